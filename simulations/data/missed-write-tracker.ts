@@ -3,12 +3,16 @@
  * checks.
  */
 import type { Millis } from '../../src/base/machine.js'
-import { REPLICA_REQUEST_METHOD } from '../../src/features/kv/core/requests/key-value.js'
 import { MissedLog, type StoredMisses } from '../../src/features/kv/core/requests/missed-log.js'
 import type { ServiceClock } from '../../src/base/timers.js'
 import type { ClusterView } from '../../src/features/kv/core/cluster-view.js'
-import { BATCH_WRITE_METHOD } from '../../src/features/kv/core/requests/batch-writes.js'
 import {
+  decodeForwardRequest,
+  FORWARD_METHOD,
+} from '../../src/features/kv/core/requests/forwarding-codec.js'
+import {
+  BATCH_WRITE_METHOD,
+  REPLICA_REQUEST_METHOD,
   decodeReplicaRequest,
   decodeWriteBatch,
 } from '../../src/features/kv/core/requests/request-codec.js'
@@ -115,6 +119,9 @@ export class SimulatedMissedWriteTracker {
 
 /** Returns the replicas that an RPC writes to. */
 function listWriteTargets(method: string, body: Uint8Array): readonly HostId[] {
+  const forward = method === FORWARD_METHOD ? decodeForwardRequest(body) : undefined
+  if (forward !== undefined)
+    return listWriteTargets(forward.method, forward.body).length > 0 ? forward.targets : []
   const batch = method === BATCH_WRITE_METHOD ? decodeWriteBatch(body) : undefined
   if (batch !== undefined) return [batch.to]
   const request = method === REPLICA_REQUEST_METHOD ? decodeReplicaRequest(body) : undefined

@@ -17,6 +17,7 @@ import { encodeRowKey } from '../../src/features/kv/core/row.js'
 import { VersionedStore } from '../../src/features/kv/core/store/versioned-store.js'
 import { decodeRowVersion } from '../../src/features/kv/core/version.js'
 import { getKeyspaceLabel } from '../../src/cluster/record/record.js'
+import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import { networkTopologyStrategy } from '../../src/ring/replication.js'
 import { applyChanges, bootstrapRing, hostIdFor } from '../cluster/fixture.js'
 import { VirtualTime } from '../virtual-time.js'
@@ -40,6 +41,13 @@ interface TimedOutcome {
   readonly millis: number
 }
 
+interface TestNode {
+  readonly kv: KeyValue
+  readonly store: VersionedStore
+  readonly storage: MemoryStorage
+  readonly ring: { records: readonly EncodedRecord[] }
+}
+
 /** Node n23 is the third node of dc2. */
 const getDatacenter = (name: string): string => `dc${name[1]}`
 
@@ -52,18 +60,19 @@ export class DatacenterCluster {
   readonly hints = new Set<string>()
   /** Whether a message is lost. Its sender learns of that only through a timeout. */
   drops: (from: string, to: string) => boolean = () => false
+  /** Whether the response to a call of this method is lost. */
+  losesReply: (method: string) => boolean = () => false
   /** Whether a connection is refused. */
   refuses: (from: string, to: string) => boolean = () => false
   /** Additional time that a node takes to respond to another node. */
   getExtraDelay: (name: string) => number = () => 0
   /** What gossip knows about broken links; see `Node.findRelays`. */
   findRelays: (from: string, to: string) => readonly string[] | undefined = () => undefined
+  /** A timestamp for rows that a test stores directly. */
+  readonly timestamp = { millis: NOON, counter: 0, hostId: hostIdFor('n11') }
   readonly names: readonly string[]
   private readonly clock = { ...this.time.clock(), after: this.time.after.bind(this.time) }
-  private readonly nodes = new Map<
-    string,
-    { kv: KeyValue; store: VersionedStore; storage: MemoryStorage }
-  >()
+  private readonly nodes = new Map<string, TestNode>()
   private readonly label: string
 
   /**
@@ -115,7 +124,7 @@ export class DatacenterCluster {
         sendCommand: noop,
         startupGraceMs: 0,
       })
-      this.nodes.set(name, { kv, store, storage })
+      this.nodes.set(name, { kv, store, storage, ring: node })
     }
   }
 
@@ -124,13 +133,23 @@ export class DatacenterCluster {
     return this.calls.reduce((sum, { isRemote, bytes }) => sum + (isRemote ? bytes : 0), 0)
   }
 
-  getNode(name: string) {
+  getNode(name: string): TestNode {
     return assertDefined(this.nodes.get(name), 'a node')
   }
 
   /** Drops all messages between datacenters. Gossip does not notice. */
   cutLink(): void {
     this.drops = (from, to) => getDatacenter(from) !== getDatacenter(to)
+  }
+
+  /** Gives one node a newer ring record, in which another node is banned. */
+  banAt(name: string, banned: string): void {
+    const { ring } = this.getNode(name)
+    const current = assertDefined(ring.records.at(-1), 'a record')
+    const { epoch } = current.record
+    const ban = { hostId: hostIdFor(banned), name: banned, as: 'removed', epoch } as const
+    const record = { ...current.record, epoch: epoch + 1, banned: [ban] }
+    ring.records = [...ring.records, { ...current, record }]
   }
 
   markDown(...names: string[]): void {
@@ -155,7 +174,7 @@ export class DatacenterCluster {
     )
   }
 
-  async run(request: Promise<GetResult | PutResult>): Promise<TimedOutcome> {
+  private async run(request: Promise<GetResult | PutResult>): Promise<TimedOutcome> {
     const startedAt = this.time.now
     let hasEnded = false
     const ending = request.finally(() => (hasEnded = true))
@@ -201,6 +220,7 @@ export class DatacenterCluster {
       if (this.refuses(from, to)) throw new RpcError('unreachable', 'connection refused')
       const response = await this.getNode(to).kv.answer(method, body)
       logged.bytes += response.length
+      if (this.losesReply(method)) throw new RpcError('broken', 'connection lost')
       await travel(to, from, oneWayMs + this.getExtraDelay(to))
       return response
     }

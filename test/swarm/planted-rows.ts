@@ -48,9 +48,9 @@ export const rowRequestBugs: readonly PlantedBug[] = [
     bug: 'a read does not hedge against slow replicas',
     seed: 67,
     scenarioFilter: hasHangingDisk,
-    file: 'features/kv/core/requests/coordinator.ts',
-    right: `const hedgeAt = now + HEDGE_DELAY_MS`,
-    wrong: `const hedgeAt = now + HEDGE_DELAY_MS * 100`,
+    file: 'features/kv/core/requests/attempt-targets.ts',
+    right: `return sentAt + Math.min(delay, MAX_RETRY_DELAY_MS, (deadline - sentAt) / 2)`,
+    wrong: `return sentAt + 100 * HEDGE_DELAY_MS`,
   },
   {
     bug: 'one RPC timeout fails all other calls on its connection',

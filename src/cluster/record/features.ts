@@ -81,6 +81,10 @@ export const FEATURE_LEVELS = {
   staleRequestRejection: 5,
   /** Voters are spread over datacenters first, and only members that are up become voters. */
   voterPlacement: 5,
+  /** Nodes forward requests to replicas in their datacenter, and around broken links. */
+  requestForwarding: 5,
+  /** A replica omits a version from its reply if the coordinator has sent its digest. */
+  digestReads: 5,
   /** A node without tokens can join. It votes, but stores no data. */
   tieBreakers: 5,
   /** Ring records travel as deltas against their parents. */

@@ -10,11 +10,11 @@ import { getRow, putRow, parseRowQuery } from '../../../src/features/kv/agent/kv
 import { machineClock } from '../../../src/agent/system/clock.js'
 import { StreamingSource } from '../../../src/features/kv/core/streaming/streaming-source.js'
 import { StreamingJournal } from '../../../src/features/kv/core/streaming/streaming-journal.js'
+import { KeyValue } from '../../../src/features/kv/core/requests/key-value.js'
 import {
+  encodeReplicaRequest,
   REPLICA_REQUEST_METHOD,
-  KeyValue,
-} from '../../../src/features/kv/core/requests/key-value.js'
-import { encodeReplicaRequest } from '../../../src/features/kv/core/requests/request-codec.js'
+} from '../../../src/features/kv/core/requests/request-codec.js'
 import { SelfRepairingStorage } from '../../../src/features/kv/core/store/self-repairing-storage.js'
 import { RangeStreamer } from '../../../src/features/kv/core/streaming/range-streamer.js'
 import { Snapshots } from '../../../src/features/kv/core/streaming/snapshots.js'

@@ -51,7 +51,7 @@ export class ClusterView implements RingAccess, RingReader {
   /** The datacenter from the node's settings, used until the node appears in a ring record. */
   private readonly configuredDc: string
   private readonly node: Pick<Node, 'records' | 'trusted' | 'isPresent' | 'addressOf' | 'time'> &
-    Partial<Pick<Node, 'isCurrent' | 'isMute' | 'keeps' | 'said' | 'namedRecord'>>
+    Partial<Pick<Node, 'isCurrent' | 'findRelays' | 'isMute' | 'keeps' | 'said' | 'namedRecord'>>
   /** The node's record list from which the cached history was built; bounded like that list. */
   private cachedSource: readonly EncodedRecord[] = []
   /**
@@ -169,6 +169,11 @@ export class ClusterView implements RingAccess, RingReader {
    */
   getMetadata(key: string): ReadonlyMap<HostId, Uint8Array> {
     return this.node.said?.(key) ?? new Map<HostId, Uint8Array>()
+  }
+
+  /** Returns members that reach this one if the direct link to it is broken, else undefined. */
+  findRelays(hostId: HostId): readonly HostId[] | undefined {
+    return this.node.findRelays?.(hostId)
   }
 
   addressOf(hostId: HostId): Address | undefined {

@@ -6,20 +6,15 @@ import { NEVER, type Millis } from '../../../../base/machine.js'
 import type { HostId } from '../../../../gossip/identity.js'
 import { maxHlcTime, MIN_HLC_TIME, type HlcTime } from '../hybrid-clock.js'
 import { mergeVersions } from '../store/row-fence.js'
-import { AckTally, isCounted, type AckRequirement } from './consistency.js'
+import { HEDGE_DELAY_MS, type AttemptTargets } from './attempt-targets.js'
+import { AckTally, type AckRequirement } from './consistency.js'
 import { ROW_CORRUPT_REASON, type ReplicaCommand, type ReplicaResponse } from './request.js'
 
 export interface AttemptRequest {
   readonly to: HostId
   readonly command: ReplicaCommand
-}
-
-export interface AttemptTargets {
-  /** All replicas of the row, in the order in which a read prefers them. */
-  readonly order: readonly HostId[]
-  isPresent(hostId: HostId): boolean
-  /** When a read stops waiting for slow replicas and contacts the rest (monotonic time). */
-  readonly hedgeAt: Millis
+  /** For a read: a version that the coordinator has, and that the replica need not send. */
+  readonly knownVersion?: Uint8Array
 }
 
 /** The result of an operation that met its consistency level. */
@@ -62,12 +57,16 @@ export interface ReplicaAttempt {
    * Handles a response, and returns any follow-up requests.
    * @param response undefined if the replica did not respond
    */
-  handleResponse(replica: HostId, response: ReplicaResponse | undefined): readonly AttemptRequest[]
+  handleResponse(
+    replica: HostId,
+    response: ReplicaResponse | undefined,
+    now: Millis,
+  ): readonly AttemptRequest[]
   /**
    * Called when the replicas contacted first are slow, so that the attempt can proceed without
    * them.
    */
-  hedge?(): readonly AttemptRequest[]
+  hedge?(now: Millis): readonly AttemptRequest[]
   success(): AttemptSuccess
   /** Whether the row is corrupt on too many replicas to be recovered. */
   readonly isLost?: boolean
@@ -106,65 +105,102 @@ export function createWriteAttempt(
  * Queries the replicas that count towards the consistency level, and merges their responses. Once
  * the level is met, the result reflects every acknowledged write. If the query presents a fencing
  * token, the replicas reject lower tokens from then on.
+ *
+ * A timestamp query precedes every write, so it goes only to as many replicas as the level needs,
+ * and to the rest if one of those is slow or fails.
  */
-export function createQueryAttempt(
-  command: QueryCommand,
-  requirements: readonly AckRequirement[],
-  targets: AttemptTargets,
-  acceptsCorrupt: boolean,
-): ReplicaAttempt {
-  const tally = new AckTally(requirements)
-  let newest: Uint8Array | null = null
-  let latest = MIN_HLC_TIME
-  let sawCorrupt = false
-  return {
-    tally,
-    wakeAt: NEVER,
-    begin: () =>
-      requestFromLiveReplicas(command, targets, (hostId) => tally.reject(hostId), requirements),
-    handleResponse: (replica, response) => {
-      if (response?.kind === 'moment') latest = maxHlcTime(latest, response.latest)
-      if (response?.kind === 'row' && response.value !== null)
-        newest = newest === null ? response.value : mergeVersions(newest, response.value)
-      // Counting a corrupt replica is safe: it accepts only writes later than any version that the
-      // corrupt row could have had.
-      const isDamaged =
-        response?.kind === 'refused' && response.why === ROW_CORRUPT_REASON && acceptsCorrupt
-      sawCorrupt ||= isDamaged
-      const hasResponded = isDamaged || response?.kind === 'row' || response?.kind === 'moment'
-      if (hasResponded) tally.accept(replica)
-      else tally.reject(replica)
-      return []
-    },
-    success: () =>
-      command.kind === 'moment'
-        ? { kind: 'moment', latest }
-        : { kind: 'row', value: newest, repaired: [], ...(sawCorrupt && { isDamaged: true }) },
+export class QueryAttempt implements ReplicaAttempt {
+  readonly tally: AckTally
+  wakeAt: Millis = NEVER
+  private readonly command: QueryCommand
+  private readonly requirements: readonly AckRequirement[] // bounded by the datacenters
+  private readonly targets: AttemptTargets
+  private readonly acceptsCorrupt: boolean
+  /** Bounded by the replicas. */
+  private contactedFirst: readonly HostId[] = []
+  private newest: Uint8Array | null = null
+  private latest = MIN_HLC_TIME
+  private sawCorrupt = false
+
+  constructor(
+    command: QueryCommand,
+    requirements: readonly AckRequirement[],
+    targets: AttemptTargets,
+    acceptsCorrupt: boolean,
+  ) {
+    this.tally = new AckTally(requirements)
+    this.command = command
+    this.requirements = requirements
+    this.targets = targets
+    this.acceptsCorrupt = acceptsCorrupt
+  }
+
+  begin(): readonly AttemptRequest[] {
+    const { command, requirements, targets } = this
+    for (const hostId of targets.order) if (!targets.isPresent(hostId)) this.tally.reject(hostId)
+    if (command.kind !== 'moment' || !targets.measuresLatency)
+      return targets.listCandidates(requirements).map((to) => ({ to, command }))
+    this.contactedFirst = targets.selectFirst(requirements)
+    this.wakeAt = targets.getRetryTime(this.contactedFirst, targets.startedAt)
+    return this.contactedFirst.map((to) => ({ to, command }))
+  }
+
+  handleResponse(
+    replica: HostId,
+    response: ReplicaResponse | undefined,
+  ): readonly AttemptRequest[] {
+    if (response?.kind === 'moment') this.latest = maxHlcTime(this.latest, response.latest)
+    if (response?.kind === 'row' && response.value !== null)
+      this.newest =
+        this.newest === null ? response.value : mergeVersions(this.newest, response.value)
+    // Counting a corrupt replica is safe: it accepts only writes later than any version that the
+    // corrupt row could have had.
+    const isDamaged =
+      response?.kind === 'refused' && response.why === ROW_CORRUPT_REASON && this.acceptsCorrupt
+    this.sawCorrupt ||= isDamaged
+    const hasResponded = isDamaged || response?.kind === 'row' || response?.kind === 'moment'
+    if (hasResponded) this.tally.accept(replica)
+    else this.tally.reject(replica)
+    return hasResponded ? [] : this.hedge()
+  }
+
+  hedge(): readonly AttemptRequest[] {
+    if (this.wakeAt === NEVER) return []
+    this.wakeAt = NEVER
+    const { command, requirements, targets, contactedFirst } = this
+    const rest = targets.order.filter((hostId) => !contactedFirst.includes(hostId))
+    for (const hostId of rest) if (!targets.isPresent(hostId)) this.tally.reject(hostId)
+    const live = targets.listCandidates(requirements).filter((hostId) => rest.includes(hostId))
+    return live.map((to) => ({ to, command }))
+  }
+
+  success(): AttemptSuccess {
+    const { command, latest, newest, sawCorrupt } = this
+    return command.kind === 'moment'
+      ? { kind: 'moment', latest }
+      : { kind: 'row', value: newest, repaired: [], ...(sawCorrupt && { isDamaged: true }) }
   }
 }
 
 /**
  * Creates a request for each live replica.
  * @param onDown called for each replica that is down
- * @param requirements if given, replicas that count towards none of them are skipped
  */
 function requestFromLiveReplicas(
   command: ReplicaCommand,
   targets: AttemptTargets,
   onDown: (hostId: HostId) => void,
-  requirements?: readonly AckRequirement[],
 ): readonly AttemptRequest[] {
   const requests: AttemptRequest[] = []
   for (const to of targets.order)
-    if (!targets.isPresent(to)) onDown(to)
-    else if (requirements === undefined || isCounted(requirements, to))
-      requests.push({ to, command })
+    if (targets.isPresent(to)) requests.push({ to, command })
+    else onDown(to)
   return requests
 }
 
 /**
- * Reads a row that is corrupt on this node from all other replicas, waiting for slow ones until
- * `hedgeAt`. Returns the newest version once enough replicas have responded to cover every write
+ * Reads a row that is corrupt on this node from all other replicas, waiting for slow ones for
+ * `HEDGE_DELAY_MS`. Returns the newest version once enough replicas have responded to cover every write
  * acknowledged by a majority.
  */
 export class RestoreAttempt implements ReplicaAttempt {
@@ -198,7 +234,7 @@ export class RestoreAttempt implements ReplicaAttempt {
     this.command = command
     this.requirements = requirements
     this.targets = targets
-    this.wakeAt = targets.hedgeAt
+    this.wakeAt = targets.startedAt + HEDGE_DELAY_MS
     this.tally = new AckTally(requirements)
   }
 

@@ -16,7 +16,6 @@ import type { ConsistencyLevel } from '../../../../base/consistency-level.js'
 import type { HlcTime } from '../hybrid-clock.js'
 import { countItemsThatFit } from '../../../../base/batch-size.js'
 import type { Millis } from '../../../../base/machine.js'
-import type { Rpc } from '../../../../base/rpc.js'
 import { withTimeout, type ServiceClock } from '../../../../base/timers.js'
 import { hasFeature } from '../../../../cluster/record/features.js'
 import { getReplicaPlan } from '../../../../cluster/plan/replica-plan.js'
@@ -30,15 +29,13 @@ import { BackgroundBatches, type BackgroundBatchesDeps } from './background-batc
 import { getAckRequirements, isCounted, isLevelAchievable } from './consistency.js'
 import type { DataPlane, PutRequest } from './data-plane.js'
 import {
-  encodeWriteBatch,
+  BATCH_WRITE_METHOD,
   encodeBatchReply,
   decodeWriteBatch,
-  decodeBatchReply,
   MAX_ROWS_PER_BATCH,
 } from './request-codec.js'
+import type { ReplicaTransport } from './replica-transport.js'
 import type { WriteBatchRequest } from './request.js'
-
-export const BATCH_WRITE_METHOD = 'kv/batch'
 
 /**
  * Limits the keys and values in one request, which must fit in an RPC message. A larger row is sent
@@ -53,9 +50,9 @@ export interface BatchWritesDeps extends Pick<
   BackgroundBatchesDeps,
   'getWriteSemaphore' | 'onWriteMissed'
 > {
-  readonly cluster: Pick<ClusterView, 'record' | 'self' | 'dc' | 'isPresent' | 'addressOf'>
+  readonly cluster: Pick<ClusterView, 'record' | 'self' | 'dc' | 'isPresent'>
   readonly store: Pick<VersionedStore, 'putAll'>
-  readonly rpc: Pick<Rpc, 'ask'>
+  readonly transport: Pick<ReplicaTransport, 'sendBatch'>
   readonly time: Pick<ServiceClock, 'now' | 'after'>
   readonly plane: Pick<
     DataPlane<never>,
@@ -101,7 +98,7 @@ export class BatchWrites {
     this.background = new BackgroundBatches({
       ...deps,
       isPresent: (hostId) => deps.cluster.isPresent(hostId),
-      send: (batch) => this.sendBatch(batch, BACKGROUND_TIMEOUT_MS),
+      send: (batch) => this.sendBatch(batch, BACKGROUND_TIMEOUT_MS, true),
     })
   }
 
@@ -217,7 +214,7 @@ export class BatchWrites {
       rest = rest.slice(chunk.length)
       const entries = chunk.map((row) => row.entry)
       const rejected = await Promise.all(
-        awaited.map((to) => this.sendBatch({ epoch, by, to, entries }, timeout)),
+        awaited.map((to) => this.sendBatch({ epoch, by, to, entries }, timeout, false)),
       )
       const isAccepted = (i: number): boolean => rejected.every((each) => each?.has(i) === false)
       // The remaining rows are retried as single writes, which go to all replicas.
@@ -240,17 +237,12 @@ export class BatchWrites {
   private async sendBatch(
     batch: WriteBatchRequest,
     timeout: Millis,
+    isBackground: boolean,
   ): Promise<ReadonlySet<number> | undefined> {
-    const { cluster, rpc, plane, time, onReplicaAccepted } = this.deps
+    const { cluster, transport, plane, time, onReplicaAccepted } = this.deps
     const { to, entries } = batch
     if (to === cluster.self) return withTimeout(this.applyBatch(batch), timeout, time.after)
-    const address = cluster.addressOf(to)
-    if (address === undefined) return undefined
-    const response = rpc.ask(address, BATCH_WRITE_METHOD, encodeWriteBatch(batch), {
-      timeout,
-      lane: 'rows',
-    })
-    const reply = await response.then(decodeBatchReply, () => undefined)
+    const reply = await transport.sendBatch(batch, timeout, isBackground)
     if (reply === undefined) return undefined
     plane.observeTimestamp(reply.clockTime, time.now())
     if (reply.rejected.size < entries.length) onReplicaAccepted(to)

@@ -8,7 +8,7 @@
  * Each attempt runs under one record, and decides which replicas to contact and when their
  * responses suffice:
  *
- * - `createQueryAttempt` reads the replicas' latest timestamp or their version of the row before a
+ * - `QueryAttempt` reads the replicas' latest timestamp or their version of the row before a
  *   write, or presents a fencing token to them.
  * - `createWriteAttempt` sends a version to all replicas.
  * - `ReadAttempt` reads from as many replicas as the consistency level needs, and repairs outdated
@@ -48,8 +48,10 @@ import {
   type ReplicaRowRequest,
 } from './request.js'
 import type { RowGuard } from '../version.js'
-import { createQueryAttempt, createWriteAttempt, RestoreAttempt } from './attempts.js'
-import type { AttemptRequest, AttemptSuccess, AttemptTargets, ReplicaAttempt } from './attempts.js'
+import { createWriteAttempt, QueryAttempt, RestoreAttempt } from './attempts.js'
+import type { AttemptRequest, AttemptSuccess, ReplicaAttempt } from './attempts.js'
+import { AttemptTargets, HEDGE_DELAY_MS } from './attempt-targets.js'
+import type { ReplicaLatencies } from './replica-latencies.js'
 import { ReadAttempt } from './read-attempt.js'
 
 /** A command for the replicas of a row, with its consistency level. */
@@ -168,29 +170,26 @@ export type CoordinatorEffect =
       readonly request: ReplicaRowRequest
       /** The response does not count towards the consistency level, so nothing may wait for it. */
       readonly isBackground: boolean
+      /** For a read: a version that the coordinator has, and that the replica need not send. */
+      readonly knownVersion?: Uint8Array | undefined
     }
   | FetchRecordEffect
   | { readonly kind: 'done'; readonly outcome: RowOperationOutcome }
-
-/**
- * How long a read waits for its first replicas before contacting the rest (speculative retry). Also
- * how long a request rejected by a row fence waits for the remaining replicas. Longer than a
- * healthy replica takes, but short compared with a client's timeout.
- */
-const HEDGE_DELAY_MS: Millis = 50
 
 interface ActiveAttempt {
   readonly attempt: ReplicaAttempt
   readonly replicaPlan: ReplicaPlan
   readonly epoch: number
-  /** When the attempt stops waiting for slow replicas. */
+  /** When the attempt stops waiting for slow replicas if a row fence has rejected it. */
   readonly hedgeAt: Millis
 }
 
 export class Coordinator {
+  readonly ring: RingReader
+  readonly deadline: Millis
+  /** Recent latencies of this kind of command; undefined if the host does not measure them. */
+  readonly latencies: ReplicaLatencies | undefined
   private readonly operation: ReplicaOperation
-  private readonly ring: RingReader
-  private readonly deadline: Millis
   private current: ActiveAttempt | undefined
   /** The number of attempts started, which also identifies the current one. */
   private attempts = 0
@@ -219,7 +218,13 @@ export class Coordinator {
   /** Bounded by the effects of one step. */
   private effects: CoordinatorEffect[] = []
 
-  constructor(operation: ReplicaOperation, ring: RingReader, deadline: Millis) {
+  constructor(
+    operation: ReplicaOperation,
+    ring: RingReader,
+    deadline: Millis,
+    latencies?: ReplicaLatencies,
+  ) {
+    this.latencies = latencies
     this.operation = operation
     this.ring = ring
     this.deadline = deadline
@@ -239,15 +244,17 @@ export class Coordinator {
   /**
    * Handles a replica's response.
    * @param response undefined if the replica was unreachable or the connection broke
+   * @param isRepeated whether the replica was sent the request more than once
    */
   handleResponse(
     replica: HostId,
     attempt: number,
     response: ReplicaResponse | undefined,
     now: Millis,
+    isRepeated = false,
   ): readonly CoordinatorEffect[] {
     const { current } = this
-    if (response !== undefined && NOT_STORED_RESPONSES.has(response.kind))
+    if (response !== undefined && !isRepeated && NOT_STORED_RESPONSES.has(response.kind))
       this.possiblyStoredCount--
     this.pendingWriteCount--
     if (this.finished || current === undefined || attempt !== this.attempts) return []
@@ -258,7 +265,7 @@ export class Coordinator {
     else if (response.kind === 'guarded') this.handleFenceRejection(response.guard, current.hedgeAt)
     else if (response.kind === 'late')
       this.writeBarrier = Math.max(this.writeBarrier ?? 0, response.upTo)
-    this.send(current.attempt.handleResponse(replica, response))
+    this.send(current.attempt.handleResponse(replica, response, now))
     return this.advance(now)
   }
 
@@ -271,7 +278,7 @@ export class Coordinator {
       return this.drain()
     }
     if (current !== undefined && now >= current.attempt.wakeAt)
-      this.send(current.attempt.hedge?.() ?? [])
+      this.send(current.attempt.hedge?.(now) ?? [])
     if (now >= this.fenceTimeoutAt) {
       this.fenceTimeoutAt = NEVER
       current?.attempt.tally.rejectPending()
@@ -322,14 +329,14 @@ export class Coordinator {
     if (ring.record === undefined || replicaPlan === undefined) return this.fail('no keyspace')
     const { epoch } = ring.record
     const hedgeAt = now + HEDGE_DELAY_MS
-    const attempt = this.createAttempt(replicaPlan, hedgeAt)
+    const attempt = this.createAttempt(replicaPlan, now)
     this.current = { attempt, replicaPlan, epoch, hedgeAt }
     const requests = attempt.begin()
     if (attempt.tally.isImpossible) this.failAttempt('unavailable', this.current)
     else this.send(requests)
   }
 
-  private createAttempt(replicaPlan: ReplicaPlan, hedgeAt: Millis): ReplicaAttempt {
+  private createAttempt(replicaPlan: ReplicaPlan, now: Millis): ReplicaAttempt {
     const { command, level, isPreWrite = false, alsoGlobal = false } = this.operation
     const { dc } = this.ring
     const { writes, reads } = replicaPlan
@@ -337,24 +344,20 @@ export class Coordinator {
       const requirements = getAckRequirements(level, replicaSet, dc)
       return alsoGlobal ? addGlobalQuorum(requirements, replicaSet) : requirements
     }
-    const createTargets = (order: readonly Member[]): AttemptTargets => ({
-      order: order.map(({ id }) => id),
-      isPresent: (hostId) => this.ring.isPresent(hostId),
-      hedgeAt,
-    })
-    if (command.kind === 'moment' || (command.kind === 'read' && isPreWrite))
-      return createQueryAttempt(
-        command,
-        getRequirements(reads),
-        createTargets(reads.members),
-        isPreWrite,
-      )
+    const createTargets = (order: readonly Member[]): AttemptTargets =>
+      new AttemptTargets(order, this, now)
+    if (command.kind === 'moment' || (command.kind === 'read' && isPreWrite)) {
+      const order = this.latencies
+        ? preferLocalDc(this.rank(reads.members, now), dc)
+        : reads.members
+      return new QueryAttempt(command, getRequirements(reads), createTargets(order), isPreWrite)
+    }
     if (command.kind !== 'read') {
       const requirements = writes.flatMap(getRequirements)
       const targets = createTargets(preferLocalDc(unionMembers(writes), dc))
       return command.kind === 'write'
         ? createWriteAttempt(command, requirements, targets)
-        : createQueryAttempt(command, requirements, targets, isPreWrite)
+        : new QueryAttempt(command, requirements, targets, isPreWrite)
     }
     if (this.operation.restoresLocalRow === true) {
       const { self } = this.ring
@@ -377,14 +380,24 @@ export class Coordinator {
     }
     // A replica that keeps the range counts towards both the old and the new set. Reading those
     // first means that the read rarely has to push its version to other replicas.
-    const staying = reads.members.filter(({ id }) =>
+    const ranked = this.rank(reads.members, now)
+    const staying = ranked.filter(({ id }) =>
       others.every((replicaSet) => includesReplica(replicaSet, id)),
     )
-    const leaving = reads.members.filter((member) => !staying.includes(member))
+    const leaving = ranked.filter((member) => !staying.includes(member))
     const localFirst = preferLocalDc([...staying, ...leaving], dc)
     const isBehind = ({ id }: Member): boolean => this.ring.isBehind?.(id) ?? false
     const order = moveToFront(localFirst, (member) => !isBehind(member))
     return new ReadAttempt(command, requirements, createTargets(order))
+  }
+
+  /** Orders replicas by measured latency. Among equals this node is first, as it needs no RPC. */
+  private rank(members: readonly Member[], now: Millis): readonly Member[] {
+    const { latencies, ring } = this
+    if (latencies === undefined) return members
+    const index = members.findIndex(({ id }) => id === ring.self)
+    const selfFirst = index > 0 ? [...members.slice(index), ...members.slice(0, index)] : members
+    return latencies.rank(selfFirst, now)
   }
 
   /**
@@ -414,7 +427,7 @@ export class Coordinator {
     const { epoch } = current
     const coordinator = ring.self
     const isLevel1 = !hasFeature(ring.record?.features ?? 0, 'rowFencing')
-    for (const { to, command: requested } of requests) {
+    for (const { to, command: requested, knownVersion } of requests) {
       if (requested.kind === 'write' && requested.repairs !== true) {
         this.possiblyStoredCount++
         this.pendingWriteCount++
@@ -425,6 +438,7 @@ export class Coordinator {
         attempt: attempts,
         request: { epoch, by: coordinator, to, ask: command },
         isBackground: requested.kind === 'write' && !current.attempt.tally.counts(to),
+        knownVersion,
       })
     }
   }

@@ -26,6 +26,7 @@ import {
   type RequestSteps,
 } from './steps.js'
 import { Replica } from './replica.js'
+import { ReplicaLatencies } from './replica-latencies.js'
 import type {
   StoreReadResult,
   ReplicaEffect,
@@ -69,6 +70,8 @@ export type PlaneEffect<Caller> =
        * until the request can be sent.
        */
       readonly isBackground?: boolean
+      /** For a read: a version that the coordinator has, and that the replica need not send. */
+      readonly knownVersion?: Uint8Array | undefined
     }
   | { readonly kind: 'reply'; readonly to: Caller; readonly reply: ReplicaReply }
   /** `operation` is set if the write belongs to an operation that this node coordinates. */
@@ -151,6 +154,8 @@ interface RunningOperation {
    * attempts.
    */
   readonly calls: Serial[]
+  /** How long the latest call that succeeded has taken. */
+  lastLatency: Millis
 }
 
 type CoordinatorCall = Extract<CoordinatorEffect, { kind: 'call' }>
@@ -160,6 +165,7 @@ interface PendingCall {
   readonly attempt: number
   readonly to: HostId
   readonly command: ReplicaCommand
+  readonly sentAt: Millis
 }
 
 /** The origin of a request to the local replica: another node, or a coordinator on this node. */
@@ -349,10 +355,14 @@ export abstract class DataPlaneBase<Caller, Effect> {
     return this.drain()
   }
 
-  handleReply(call: Serial, { answer, moment }: ReplicaReply, now: Millis): readonly Effect[] {
+  handleReply(
+    call: Serial,
+    { answer, moment, isRepeated }: ReplicaReply,
+    now: Millis,
+  ): readonly Effect[] {
     this.now = now
     this.observeTimestamp(moment, now)
-    this.handleResponse(call, answer)
+    this.handleResponse(call, answer, isRepeated)
     return this.drain()
   }
 
@@ -423,6 +433,11 @@ export abstract class DataPlaneBase<Caller, Effect> {
   /** Translates effects into those that this plane's host understands. */
   protected abstract translateEffects(effects: readonly PlaneEffect<Caller>[]): readonly Effect[]
 
+  /** Returns the replicas' recent latencies for a kind of command, if this plane measures them. */
+  protected getLatencies(_command: ReplicaCommand): ReplicaLatencies | undefined {
+    return undefined
+  }
+
   private nextTimestamp(): RowTimestamp {
     return this.clock.next(this.wallClock.at(this.now))
   }
@@ -464,8 +479,20 @@ export abstract class DataPlaneBase<Caller, Effect> {
       return
     }
     const { command } = next.value
-    const coordinator = new Coordinator(next.value, this.ring, client.deadline)
-    this.operations.set(operation, { steps, client, command, coordinator, calls: [] })
+    const coordinator = new Coordinator(
+      next.value,
+      this.ring,
+      client.deadline,
+      this.getLatencies(command),
+    )
+    this.operations.set(operation, {
+      steps,
+      client,
+      command,
+      coordinator,
+      calls: [],
+      lastLatency: 0,
+    })
     this.applyCoordinatorEffects(operation, coordinator.begin(this.now))
   }
 
@@ -480,21 +507,29 @@ export abstract class DataPlaneBase<Caller, Effect> {
   }
 
   /** @param response undefined if no response will arrive */
-  private handleResponse(call: Serial, response: ReplicaResponse | undefined): void {
+  private handleResponse(
+    call: Serial,
+    response: ReplicaResponse | undefined,
+    isRepeated = false,
+  ): void {
     const pendingCall = this.calls.get(call)
     this.calls.delete(call)
     // The operation may have moved on to another step, so a trailing response must not reach its
     // coordinator.
     const isTrailing = this.trailingCalls.delete(call)
     if (pendingCall === undefined) return
-    const { attempt, operation, to, command } = pendingCall
-    const coordinator = isTrailing ? undefined : this.operations.get(operation)?.coordinator
-    if (coordinator !== undefined)
+    const { attempt, operation, to, command, sentAt } = pendingCall
+    const running = isTrailing ? undefined : this.operations.get(operation)
+    if (running !== undefined) {
+      if (response?.kind === 'row' || response?.kind === 'moment') {
+        running.lastLatency = this.now - sentAt
+        this.getLatencies(command)?.record(to, running.lastLatency, this.now)
+      }
       this.applyCoordinatorEffects(
         operation,
-        coordinator.handleResponse(to, attempt, response, this.now),
+        running.coordinator.handleResponse(to, attempt, response, this.now, isRepeated),
       )
-    else if (response?.kind === 'open' && command.kind === 'write') {
+    } else if (response?.kind === 'open' && command.kind === 'write') {
       // The other replicas accepted the write, so the lock now guards the row. Resend it to this
       // replica as a repair.
       const epoch = this.ring.record?.epoch ?? 0
@@ -519,7 +554,7 @@ export abstract class DataPlaneBase<Caller, Effect> {
       const isTrailing =
         outcome.kind === 'written' && this.calls.get(call)?.attempt === outcome.attempts
       if (isTrailing) this.trailingCalls.add(call)
-      else this.calls.delete(call)
+      else this.abandonCall(call, running.lastLatency)
     }
     if (outcome.kind === 'written')
       for (const by of outcome.missed)
@@ -532,15 +567,31 @@ export abstract class DataPlaneBase<Caller, Effect> {
     this.runNextStep(operation, steps, client, steps.next(outcome))
   }
 
-  private sendCall(operation: Serial, { attempt, request, isBackground }: CoordinatorCall): void {
+  /**
+   * Forgets a call whose response is no longer needed. If it has already taken longer than the call
+   * that ended the step, its replica is recorded as slow.
+   */
+  private abandonCall(call: Serial, lastLatency: Millis): void {
+    const pendingCall = this.calls.get(call)
+    if (pendingCall === undefined) return
+    this.calls.delete(call)
+    const { to, command, sentAt } = pendingCall
+    const elapsed = this.now - sentAt
+    if (elapsed > lastLatency) this.getLatencies(command)?.recordLowerBound(to, elapsed, this.now)
+  }
+
+  private sendCall(
+    operation: Serial,
+    { attempt, request, isBackground, knownVersion }: CoordinatorCall,
+  ): void {
     const call = ++this.serial
     const { to, ask } = request
-    this.calls.set(call, { operation, attempt, to, command: ask })
+    this.calls.set(call, { operation, attempt, to, command: ask, sentAt: this.now })
     const running = this.operations.get(operation)
     if (running === undefined) this.trailingCalls.add(call)
     else running.calls.push(call)
     if (to !== this.ring.self)
-      this.effects.push({ kind: 'call', call, operation, to, request, isBackground })
+      this.effects.push({ kind: 'call', call, operation, to, request, isBackground, knownVersion })
     else
       this.applyReplicaEffects(
         this.replica.handleRequest({ kind: 'local', call }, request, this.now),
@@ -572,6 +623,15 @@ export abstract class DataPlaneBase<Caller, Effect> {
 
 /** The data plane of an agent, whose host supports all effects. */
 export class DataPlane<Caller> extends DataPlaneBase<Caller, PlaneEffect<Caller>> {
+  private readonly readLatencies = new ReplicaLatencies()
+  /** Separate, because a replica whose disk hangs still answers timestamp queries quickly. */
+  private readonly timestampLatencies = new ReplicaLatencies()
+
+  protected override getLatencies({ kind }: ReplicaCommand): ReplicaLatencies | undefined {
+    if (kind === 'read') return this.readLatencies
+    return kind === 'moment' ? this.timestampLatencies : undefined
+  }
+
   protected translateEffects(
     effects: readonly PlaneEffect<Caller>[],
   ): readonly PlaneEffect<Caller>[] {

@@ -3,7 +3,7 @@
  * when enough have responded. This service performs its effects on the network and in the store,
  * and feeds back the results.
  */
-import type { Address, Millis, Ticket } from '../../../../base/machine.js'
+import type { Millis, Ticket } from '../../../../base/machine.js'
 import type { ReplicaOperation, RowOperationOutcome } from './coordinator.js'
 import { DataPlane, toClientOutcome } from './data-plane.js'
 import type { PlaneEffect, PutRequest, Serial, StartedRequest } from './data-plane.js'
@@ -12,13 +12,13 @@ import type { VersionedStore } from '../store/versioned-store.js'
 import { isWriteAccepted } from './missed-write-tracker.js'
 import type { ClusterView } from '../cluster-view.js'
 import {
-  decodeReplicaReply,
+  BATCH_WRITE_METHOD,
   decodeReplicaRequest,
   encodeReplicaReply,
-  encodeReplicaRequest,
+  REPLICA_REQUEST_METHOD,
 } from './request-codec.js'
 import { getCommandKey } from './request.js'
-import type { ReplicaResponse, ReplicaCommand, ReplicaReply, ReplicaRowRequest } from './request.js'
+import type { ReplicaResponse, ReplicaCommand, ReplicaReply } from './request.js'
 import { getReplicaPlan } from '../../../../cluster/plan/replica-plan.js'
 import {
   decodeRowLocation,
@@ -35,7 +35,7 @@ import type { WriteResult } from '../store/write-rules.js'
 import { getKeyspaceLabel, type RingRecord } from '../../../../cluster/record/record.js'
 import type { HostId } from '../../../../gossip/identity.js'
 import { ByteSemaphore } from '../../../../base/byte-semaphore.js'
-import { BatchWrites, BATCH_WRITE_METHOD } from './batch-writes.js'
+import { BatchWrites } from './batch-writes.js'
 import { RequestCoalescer } from './request-coalescer.js'
 import type { ConsistencyLevel } from '../../../../base/consistency-level.js'
 import { assertDefined } from '../../../../base/assert.js'
@@ -43,9 +43,9 @@ import { forEachDeferringErrors } from '../../../../base/for-all.js'
 import { isRestorableRemotely } from './datacenter-fencing.js'
 import { CorruptRowRepairer } from './corrupt-row-repair.js'
 import type { MissedLog } from './missed-log.js'
-import { withTimeout, type ScheduleTimer, type ServiceClock } from '../../../../base/timers.js'
-
-export const REPLICA_REQUEST_METHOD = 'kv/ask'
+import { ReplicaTransport } from './replica-transport.js'
+import type { Hash } from '../digester.js'
+import type { ScheduleTimer, ServiceClock } from '../../../../base/timers.js'
 
 /** Further operations are rejected as busy. */
 const MAX_IN_FLIGHT_OPERATIONS = 4096
@@ -100,6 +100,8 @@ export interface KeyValueDeps {
   >
   readonly rpc: Pick<Rpc, 'ask'>
   readonly time: ServiceClock
+  /** Creates a SHA-256 that is faster than the default one. */
+  readonly hash?: () => Hash
   /** Overrides the default data plane, which is built on `cluster`. */
   readonly plane?: DataPlane<ReplyCallback>
   readonly sendCommand: (command: NodeCommand) => void
@@ -154,6 +156,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
   readonly corruptRows: CorruptRowRepairer
   private readonly deps: KeyValueDeps
   private readonly plane: DataPlane<ReplyCallback>
+  private readonly transport: ReplicaTransport
   private readonly batches: BatchWrites
   private readonly time: ServiceClock
   /** The completion callback of each in-flight operation; at most `MAX_IN_FLIGHT_OPERATIONS`. */
@@ -181,13 +184,15 @@ export class KeyValue implements Pick<Service, 'answer'> {
     this.time = time
     this.startedAt = time.now()
     this.plane = deps.plane ?? new DataPlane(cluster, { at: (now) => cluster.time(now) })
+    this.transport = new ReplicaTransport({ ...deps, answer: (...call) => this.answer(...call) })
     this.timestampQueries = new RequestCoalescer(
-      (request) => this.sendRequest(request, REPLICA_TIMEOUT_MS),
+      (request) => this.transport.send(request, REPLICA_TIMEOUT_MS),
       time.after,
     )
     this.batches = new BatchWrites({
       ...deps,
       plane: this.plane,
+      transport: this.transport,
       readLatestTimestamp: (...request) => this.readLatestTimestamp(...request),
       onReplicaAccepted: (hostId) => deps.missedLog.onWriteAccepted(hostId),
       getWriteSemaphore: (hostId) => this.getWriteSemaphore(hostId),
@@ -357,7 +362,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
     return Promise.all(
       [...replicaIds].map(async (to) => {
         const isUp = this.deps.cluster.isPresent(to)
-        const reply = isUp ? await this.sendRequest({ ...request, to }, timeoutMs) : undefined
+        const reply = isUp ? await this.transport.send({ ...request, to }, timeoutMs) : undefined
         return { hostId: to, response: reply?.answer }
       }),
     )
@@ -384,7 +389,11 @@ export class KeyValue implements Pick<Service, 'answer'> {
       return this.batches.handleRequest(body)
     }
     const request = method === REPLICA_REQUEST_METHOD ? decodeReplicaRequest(body) : undefined
-    if (request === undefined) return Promise.reject(new Error(`malformed ${method} request`))
+    if (request === undefined)
+      return (
+        this.transport.handleRequest(method, body) ??
+        Promise.reject(new Error(`malformed ${method} request`))
+      )
     const now = (this.lastRequestAt = this.time.now())
     return new Promise((resolve) =>
       this.performEffects(this.plane.handleRequest(resolve, request, now)),
@@ -531,7 +540,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
     const bytes = estimateWriteMemory(request.ask)
     const semaphore = bytes === 0 ? undefined : this.getWriteSemaphore(to)
     const send = (): void => {
-      void this.sendRequest(request, REPLICA_TIMEOUT_MS).then((reply) => {
+      void this.transport.send(request, REPLICA_TIMEOUT_MS, effect).then((reply) => {
         semaphore?.release(bytes)
         this.handleReply(effect, reply)
       })
@@ -566,29 +575,6 @@ export class KeyValue implements Pick<Service, 'answer'> {
         : plane.handleReply(call, reply, now),
     )
     if (ask.kind === 'write') this.recordWriteResult(to, ask.entry.key, reply?.answer)
-  }
-
-  /**
-   * Sends a request to a replica, which may be this node. Resolves to undefined if no reply
-   * arrives.
-   */
-  private sendRequest(
-    request: ReplicaRowRequest,
-    timeout: Millis,
-  ): Promise<ReplicaReply | undefined> {
-    const { rpc, cluster } = this.deps
-    const body = encodeReplicaRequest(request)
-    if (request.to === cluster.self)
-      return withTimeout(
-        this.answer(REPLICA_REQUEST_METHOD, body).then(decodeReplicaReply),
-        timeout,
-        this.time.after,
-      )
-    const address: Address | undefined = cluster.addressOf(request.to)
-    if (address === undefined) return Promise.resolve(undefined)
-    return rpc
-      .ask(address, REPLICA_REQUEST_METHOD, body, { timeout, lane: 'rows' })
-      .then(decodeReplicaReply, () => undefined)
   }
 
   private write(effect: WriteEffect): void {

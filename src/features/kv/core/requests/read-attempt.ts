@@ -4,14 +4,9 @@ import { majority } from '../../../../cluster/record/record.js'
 import type { HostId } from '../../../../gossip/identity.js'
 import { isSameWrite } from '../store/row-fence.js'
 import { compareVersions, toTombstone } from '../version.js'
-import type {
-  AttemptRequest,
-  AttemptSuccess,
-  AttemptTargets,
-  ReadCommand,
-  ReplicaAttempt,
-} from './attempts.js'
-import { AckTally, isCounted, type AckRequirement } from './consistency.js'
+import type { AttemptRequest, AttemptSuccess, ReadCommand, ReplicaAttempt } from './attempts.js'
+import type { AttemptTargets } from './attempt-targets.js'
+import { AckTally, type AckRequirement } from './consistency.js'
 import type { ReplicaResponse } from './request.js'
 
 /**
@@ -38,12 +33,17 @@ interface ReadRequirements {
  */
 export class ReadAttempt implements ReplicaAttempt {
   tally: AckTally
-  wakeAt: Millis
+  wakeAt: Millis = NEVER
   private readonly command: ReadCommand
   private readonly requirements: ReadRequirements // bounded by the datacenters
   private readonly targets: AttemptTargets
   /** The newest version received so far. */
   private newest: Uint8Array | null = null
+  /**
+   * The replicas to read first, while the remote ones among them wait for a local response, whose
+   * digest they are sent. Bounded by the replicas.
+   */
+  private deferred: readonly HostId[] | undefined
   /** Replicas that were sent the read; bounded by the replicas. */
   private readonly requested = new Set<HostId>()
   /** Replicas that are down, did not respond, or rejected the request; bounded by the replicas. */
@@ -75,7 +75,6 @@ export class ReadAttempt implements ReplicaAttempt {
     this.command = command
     this.requirements = requirements
     this.targets = targets
-    this.wakeAt = targets.hedgeAt
     this.tally = new AckTally(requirements.readSet)
   }
 
@@ -89,16 +88,32 @@ export class ReadAttempt implements ReplicaAttempt {
     for (const hostId of [...targets.order, ...movingReplicas])
       if (!targets.isPresent(hostId)) this.failed.add(hostId)
     this.recount()
-    const present = targets.order.filter((hostId) => targets.isPresent(hostId))
-    const wanted = new Set(
-      requirements.readSet.flatMap(({ count, from }) =>
-        present.filter((hostId) => from.includes(hostId)).slice(0, count),
-      ),
-    )
-    return this.requestOnce(present.filter((hostId) => wanted.has(hostId)))
+    const first = targets.selectFirst(requirements.readSet)
+    const local = first.filter((hostId) => !targets.receivesDigest(hostId))
+    const now = targets.startedAt
+    if (local.length === 0 || local.length === first.length)
+      return this.requestWithRetry(first, now)
+    this.deferred = first
+    return this.requestWithRetry(local, now)
   }
 
   handleResponse(
+    replica: HostId,
+    response: ReplicaResponse | undefined,
+    now: Millis,
+  ): readonly AttemptRequest[] {
+    const requests = this.recordResponse(replica, response)
+    return this.deferred === undefined ? requests : [...requests, ...this.hedge(now)]
+  }
+
+  /** Contacts the deferred replicas if there are any, and otherwise all remaining ones. */
+  hedge(now: Millis): readonly AttemptRequest[] {
+    const { deferred } = this
+    this.deferred = undefined
+    return deferred === undefined ? this.requestFromAll() : this.requestWithRetry(deferred, now)
+  }
+
+  private recordResponse(
     replica: HostId,
     response: ReplicaResponse | undefined,
   ): readonly AttemptRequest[] {
@@ -121,14 +136,6 @@ export class ReadAttempt implements ReplicaAttempt {
       case undefined:
         return this.handleReplicaFailure(replica)
     }
-  }
-
-  hedge(): readonly AttemptRequest[] {
-    this.wakeAt = NEVER
-    const { targets, requirements } = this
-    return this.requestOnce(
-      targets.order.filter((id) => targets.isPresent(id) && isCounted(requirements.readSet, id)),
-    )
   }
 
   /**
@@ -167,7 +174,7 @@ export class ReadAttempt implements ReplicaAttempt {
   private handleReplicaFailure(hostId: HostId): readonly AttemptRequest[] {
     this.failed.add(hostId)
     this.recount()
-    return this.hedge()
+    return this.requestFromAll()
   }
 
   /**
@@ -243,9 +250,25 @@ export class ReadAttempt implements ReplicaAttempt {
     return idle.map((to) => ({ to, command: { kind: 'write', entry, repairs: true } }))
   }
 
+  private requestWithRetry(hostIds: readonly HostId[], now: Millis): AttemptRequest[] {
+    this.wakeAt = this.targets.getRetryTime(hostIds, now)
+    return this.requestOnce(hostIds)
+  }
+
+  private requestFromAll(): AttemptRequest[] {
+    this.wakeAt = NEVER
+    this.deferred = undefined
+    return this.requestOnce(this.targets.listCandidates(this.requirements.readSet))
+  }
+
   private requestOnce(hostIds: readonly HostId[]): AttemptRequest[] {
+    const { command, newest, targets } = this
     const unrequested = hostIds.filter((hostId) => !this.requested.has(hostId))
     for (const hostId of unrequested) this.requested.add(hostId)
-    return unrequested.map((to) => ({ to, command: this.command }))
+    return unrequested.map((to) =>
+      newest !== null && targets.receivesDigest(to)
+        ? { to, command, knownVersion: newest }
+        : { to, command },
+    )
   }
 }

@@ -18,6 +18,7 @@ import {
   union,
   varint,
 } from '../../../../base/codec.js'
+import type { HostId } from '../../../../gossip/identity.js'
 import { hostId } from '../../../../cluster/record/fields.js'
 import type {
   ReplicaResponse,
@@ -33,6 +34,10 @@ import {
   MAX_STORAGE_VALUE_BYTES,
 } from '../../../../base/storage.js'
 import { FenceToken, RowGuard } from '../version.js'
+
+export const REPLICA_REQUEST_METHOD = 'kv/ask'
+export const BATCH_WRITE_METHOD = 'kv/batch'
+export const DIGEST_READ_METHOD = 'kv/digest-read'
 
 /** The first byte of every request and reply. */
 const VERSION = 2
@@ -149,6 +154,18 @@ const BatchReplyCodec = withHeader(
     ),
   }),
 )
+
+/** The fields with which the request of every method begins. */
+const AddressedCodec = withHeader(
+  [VERSION],
+  struct({ epoch: varint, by: hostId, to: hostId, rest: remainingBytes }),
+)
+
+/** Returns a copy of an encoded request for another replica; undefined if it is malformed. */
+export function readdressRequest(bytes: Uint8Array, to: HostId): Uint8Array | undefined {
+  const request = decodeBytes(AddressedCodec, bytes)
+  return request && encodeToBytes(AddressedCodec, { ...request, to }, bytes.length)
+}
 
 /** Encodes a coordinator's request to a replica. */
 export function encodeReplicaRequest(request: ReplicaRowRequest): Uint8Array {

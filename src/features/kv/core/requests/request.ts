@@ -123,6 +123,11 @@ export interface ReplicaReply {
   readonly answer: ReplicaResponse
   /** The replica's clock time. */
   readonly moment: HlcTime
+  /**
+   * Set by a transport that sent the request more than once. A rejection then does not prove that
+   * the replica stored nothing.
+   */
+  readonly isRepeated?: true
 }
 
 /** Returns the storage key of the row that a command refers to. */

@@ -1,0 +1,93 @@
+/** The replicas of one attempt: which to contact first, and how long to wait for them. */
+import type { Millis } from '../../../../base/machine.js'
+import { hasFeature } from '../../../../cluster/record/features.js'
+import type { RingRecord } from '../../../../cluster/record/record.js'
+import type { HostId } from '../../../../gossip/identity.js'
+import type { Member } from '../../../../ring/member.js'
+import { isCounted, type AckRequirement } from './consistency.js'
+import type { ReplicaLatencies } from './replica-latencies.js'
+
+/**
+ * How long to wait for a replica whose latency is unmeasured, or that an attempt can do without.
+ * Longer than a healthy replica takes, but short compared with a client's timeout.
+ */
+export const HEDGE_DELAY_MS: Millis = 50
+/** Speculative retry starts after this multiple of a replica's 99th latency percentile. */
+const RETRY_DELAY_FACTOR = 1.2
+/** Below this, timers and the event loop vary more than replicas do. */
+const MIN_RETRY_DELAY_MS: Millis = 10
+const MAX_RETRY_DELAY_MS: Millis = 1000
+
+export interface AttemptContext {
+  readonly ring: {
+    readonly dc: string
+    readonly record: RingRecord | undefined
+    isPresent(hostId: HostId): boolean
+  }
+  /** The time at which the operation fails. */
+  readonly deadline: Millis
+  /** Undefined if the host does not measure latency. Such a host does not support digests either. */
+  readonly latencies: ReplicaLatencies | undefined
+}
+
+export class AttemptTargets {
+  /** All replicas of the row, in the order in which a read prefers them. */
+  readonly order: readonly HostId[]
+  readonly startedAt: Millis
+  private readonly members: readonly Member[]
+  private readonly context: AttemptContext
+
+  constructor(members: readonly Member[], context: AttemptContext, now: Millis) {
+    this.order = members.map(({ id }) => id)
+    this.startedAt = now
+    this.members = members
+    this.context = context
+  }
+
+  get measuresLatency(): boolean {
+    return this.context.latencies !== undefined
+  }
+
+  isPresent(hostId: HostId): boolean {
+    return this.context.ring.isPresent(hostId)
+  }
+
+  /** Whether a read sends this replica the digest of a local version; see `digest-reads.ts`. */
+  receivesDigest(hostId: HostId): boolean {
+    const { dc, record } = this.context.ring
+    const isRemote = this.members[this.order.indexOf(hostId)]?.dc !== dc
+    return isRemote && this.measuresLatency && hasFeature(record?.features ?? 0, 'digestReads')
+  }
+
+  /** Returns the live replicas that count towards the requirements. */
+  listCandidates(requirements: readonly AckRequirement[]): HostId[] {
+    return this.order.filter((hostId) => isCounted(requirements, hostId) && this.isPresent(hostId))
+  }
+
+  /** Returns the preferred live replicas, just enough to meet the requirements. */
+  selectFirst(requirements: readonly AckRequirement[]): HostId[] {
+    const candidates = this.listCandidates(requirements)
+    const wanted = requirements.flatMap(({ count, from }) =>
+      candidates.filter((hostId) => from.includes(hostId)).slice(0, count),
+    )
+    return candidates.filter((hostId) => wanted.includes(hostId))
+  }
+
+  /**
+   * Returns when to stop waiting for replicas and contact others (speculative retry). At least half
+   * of the remaining time is left to those.
+   */
+  getRetryTime(contacted: readonly HostId[], sentAt: Millis): Millis {
+    const { latencies, deadline } = this.context
+    if (latencies === undefined) return sentAt + HEDGE_DELAY_MS
+    let delay = MIN_RETRY_DELAY_MS
+    for (const hostId of contacted) {
+      const percentile = latencies.getPercentile(hostId, this.startedAt)
+      delay = Math.max(
+        delay,
+        percentile === undefined ? HEDGE_DELAY_MS : percentile * RETRY_DELAY_FACTOR,
+      )
+    }
+    return sentAt + Math.min(delay, MAX_RETRY_DELAY_MS, (deadline - sentAt) / 2)
+  }
+}

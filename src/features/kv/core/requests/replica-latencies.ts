@@ -1,0 +1,101 @@
+/**
+ * Recent response times of other nodes, like Cassandra's dynamic snitch. A moving average ranks the
+ * nodes, and a percentile tells when a response is overdue.
+ */
+import type { Millis } from '../../../../base/machine.js'
+import type { HostId } from '../../../../gossip/identity.js'
+
+const WINDOW_SAMPLES = 128
+const PERCENTILE = 0.99
+/** Once the window is full, the percentile is recomputed only after this many new samples. */
+const RECOMPUTE_INTERVAL_SAMPLES = 32
+/** The weight of the newest sample in the moving average. */
+const SMOOTHING_FACTOR = 0.25
+/** A node without a sample for this long counts as unmeasured, so that it is tried again. */
+const EXPIRY_MS: Millis = 10_000
+/** A node loses its rank only if it is slower than another by this factor and this margin. */
+const SLOWNESS_FACTOR = 1.25
+const SLOWNESS_MARGIN_MS: Millis = 2
+
+/** Shared, so that computing a percentile of a full window allocates nothing. */
+const sortedSamples = new Float32Array(WINDOW_SAMPLES)
+
+class LatencyWindow {
+  average: Millis = 0
+  updatedAt: Millis = 0
+  private readonly samples = new Float32Array(WINDOW_SAMPLES)
+  private count = 0
+  private cachedPercentile: Millis = 0
+  /** The sample count at which the cached percentile becomes outdated. */
+  private recomputeAt = 0
+
+  get percentile(): Millis {
+    if (this.count < this.recomputeAt) return this.cachedPercentile
+    const size = Math.min(this.count, WINDOW_SAMPLES)
+    // Unused slots are 0, and so sort first.
+    sortedSamples.set(this.samples)
+    sortedSamples.sort()
+    this.cachedPercentile =
+      sortedSamples[WINDOW_SAMPLES - size + Math.ceil(size * PERCENTILE) - 1] ?? 0
+    this.recomputeAt = this.count + (size < WINDOW_SAMPLES ? 1 : RECOMPUTE_INTERVAL_SAMPLES)
+    return this.cachedPercentile
+  }
+
+  add(latency: Millis, now: Millis): void {
+    this.average += (latency - this.average) * (this.count === 0 ? 1 : SMOOTHING_FACTOR)
+    this.samples[this.count++ % WINDOW_SAMPLES] = latency
+    this.updatedAt = now
+  }
+}
+
+export class ReplicaLatencies {
+  /** Bounded by the nodes that were contacted within `EXPIRY_MS` of each other. */
+  private readonly windows = new Map<HostId, LatencyWindow>()
+
+  record(hostId: HostId, latency: Millis, now: Millis): void {
+    const window = this.findWindow(hostId, now) ?? this.createWindow(hostId, now)
+    window.add(latency, now)
+  }
+
+  /** Records that a node has not responded after `elapsed`, if that is slow for this node. */
+  recordLowerBound(hostId: HostId, elapsed: Millis, now: Millis): void {
+    if (elapsed > this.getAverage(hostId, now)) this.record(hostId, elapsed, now)
+  }
+
+  /** Returns the 99th percentile of a node's latency; undefined if it is unmeasured. */
+  getPercentile(hostId: HostId, now: Millis): Millis | undefined {
+    return this.findWindow(hostId, now)?.percentile
+  }
+
+  /**
+   * Returns the nodes fastest first, with unmeasured ones before all others. Keeps the given order
+   * unless it puts a clearly slower node before a faster one, so that equal nodes share the load.
+   */
+  rank<Node extends { readonly id: HostId }>(nodes: readonly Node[], now: Millis): readonly Node[] {
+    let slowest = 0
+    for (const { id } of nodes) {
+      const average = this.getAverage(id, now)
+      if (slowest > average * SLOWNESS_FACTOR + SLOWNESS_MARGIN_MS)
+        return nodes.toSorted((a, b) => this.getAverage(a.id, now) - this.getAverage(b.id, now))
+      slowest = Math.max(slowest, average)
+    }
+    return nodes
+  }
+
+  private getAverage(hostId: HostId, now: Millis): Millis {
+    return this.findWindow(hostId, now)?.average ?? 0
+  }
+
+  private findWindow(hostId: HostId, now: Millis): LatencyWindow | undefined {
+    const window = this.windows.get(hostId)
+    return window !== undefined && now - window.updatedAt < EXPIRY_MS ? window : undefined
+  }
+
+  private createWindow(hostId: HostId, now: Millis): LatencyWindow {
+    for (const id of this.windows.keys())
+      if (this.findWindow(id, now) === undefined) this.windows.delete(id)
+    const window = new LatencyWindow()
+    this.windows.set(hostId, window)
+    return window
+  }
+}

@@ -1,0 +1,201 @@
+/**
+ * Chooses the path of a coordinator's request to a replica. Most requests go directly. From feature
+ * level 5, two kinds go through a `Forwarder` on another node:
+ *
+ * - A write to several replicas in another datacenter crosses the link once, to one of them.
+ * - A request to a replica whose direct link is broken goes through a member that reaches both.
+ *
+ * If a forwarder fails, is overdue or has no reply from a replica, the request is sent again on
+ * another path. A forwarder can therefore delay a request, but not lose it.
+ */
+import type { Millis } from '../../../../base/machine.js'
+import { withTimeout, type ServiceClock } from '../../../../base/timers.js'
+import { hasFeature } from '../../../../cluster/record/features.js'
+import { findRingMember } from '../../../../cluster/record/record.js'
+import type { HostId } from '../../../../gossip/identity.js'
+import type { ClusterView } from '../cluster-view.js'
+import { findFirstDefined, type ForwarderDeps } from './forwarder.js'
+import {
+  decodeForwardReply,
+  encodeForwardRequest,
+  FORWARD_METHOD,
+  MAX_FORWARD_TARGETS,
+} from './forwarding-codec.js'
+import type { ForwardRequest } from './forwarding-codec.js'
+import { ReplicaLatencies } from './replica-latencies.js'
+
+interface ForwardingTimes {
+  /** How long a forwarder waits for the other replicas after the first has responded. */
+  readonly graceMs: Millis
+  /** The longest wait for a forwarder, in addition to `graceMs`, before bypassing it. */
+  readonly maxWaitMs: Millis
+}
+
+const AWAITED_TIMES: ForwardingTimes = { graceMs: 50, maxWaitMs: 1000 }
+/** No client waits, and sending writes again would only add to the load of a congested link. */
+const BACKGROUND_TIMES: ForwardingTimes = { graceMs: 1000, maxWaitMs: 10_000 }
+/** A forwarder is overdue after this multiple of the 99th percentile of its latency. */
+const OVERDUE_FACTOR = 2
+/** Assumed for a forwarder that has not been used recently. */
+const UNMEASURED_LATENCY_MS: Millis = 250
+
+/** A request to one replica. */
+export interface RoutedRequest {
+  readonly to: HostId
+  readonly epoch: number
+  readonly method: ForwardRequest['method']
+  readonly encode: () => Uint8Array
+  /**
+   * For a write, the object that holds its rows. Requests with the same object and epoch must
+   * differ only in `to`.
+   */
+  readonly rows?: object | undefined
+  readonly timeout: Millis
+  /** Whether no client waits for the reply. */
+  readonly isBackground: boolean
+}
+
+export interface RoutedReply {
+  readonly bytes: Uint8Array
+  /** The request was sent twice, so a rejection does not prove that the replica stored nothing. */
+  readonly isRepeated: boolean
+}
+
+type PendingReply = Promise<RoutedReply | undefined>
+
+/** The writes of the same rows to one datacenter, collected until the current task ends. */
+interface WriteGroup {
+  readonly dc: string
+  readonly epoch: number
+  readonly requests: RoutedRequest[]
+  /** Resolves to the reply of each request, once they have been sent. */
+  readonly sent: Promise<readonly PendingReply[]>
+}
+
+export interface ReplicaRouterDeps extends Pick<ForwarderDeps, 'call'> {
+  readonly cluster: Pick<ClusterView, 'record' | 'dc' | 'findRelays'>
+  readonly time: Pick<ServiceClock, 'now' | 'after'>
+}
+
+export class ReplicaRouter {
+  private readonly deps: ReplicaRouterDeps
+  private readonly forwarderLatencies = new ReplicaLatencies()
+  /** By rows; bounded by the writes of one task. */
+  private readonly groups = new Map<object, WriteGroup[]>()
+
+  constructor(deps: ReplicaRouterDeps) {
+    this.deps = deps
+  }
+
+  /** Whether a request to this replica may need a forwarder. If not, callers can skip `send`. */
+  mayForward(to: HostId): boolean {
+    const { cluster } = this.deps
+    if (!hasFeature(cluster.record?.features ?? 0, 'requestForwarding')) return false
+    return this.findRemoteDatacenter(to) !== undefined || cluster.findRelays(to) !== undefined
+  }
+
+  /**
+   * Sends a request to a replica for which `mayForward` is true. Resolves to undefined if no reply
+   * arrives.
+   */
+  async send(request: RoutedRequest): PendingReply {
+    const { to, rows, epoch, timeout } = request
+    const deadline = this.deps.time.now() + timeout
+    const dc = this.findRemoteDatacenter(to)
+    if (rows === undefined || dc === undefined) return this.sendAlone(request, deadline)
+    const groups = this.groups.get(rows) ?? []
+    this.groups.set(rows, groups)
+    let group = groups.find(
+      (each) =>
+        each.dc === dc && each.epoch === epoch && each.requests.length < MAX_FORWARD_TARGETS,
+    )
+    if (group === undefined) {
+      const requests: RoutedRequest[] = []
+      const sent = Promise.resolve().then(() => {
+        this.groups.delete(rows)
+        return this.sendTogether(requests, deadline)
+      })
+      group = { dc, epoch, requests, sent }
+      groups.push(group)
+    }
+    const index = group.requests.push(request) - 1
+    return (await group.sent)[index]
+  }
+
+  private findRemoteDatacenter(hostId: HostId): string | undefined {
+    const { record, dc: localDc } = this.deps.cluster
+    const dc = record && findRingMember(record, hostId)?.dc
+    return dc === localDc ? undefined : dc
+  }
+
+  /** Sends the writes to one datacenter through its fastest directly reachable replica. */
+  private sendTogether(requests: readonly RoutedRequest[], deadline: Millis): PendingReply[] {
+    const { cluster, time } = this.deps
+    const sendAlone = (request: RoutedRequest): PendingReply => this.sendAlone(request, deadline)
+    const reachable = requests.flatMap(({ to }) => (cluster.findRelays(to) ? [] : [{ id: to }]))
+    const [forwarder] = this.forwarderLatencies.rank(reachable, time.now())
+    if (forwarder === undefined || requests.length === 1) return requests.map(sendAlone)
+    return this.sendThrough(forwarder.id, requests, deadline, sendAlone)
+  }
+
+  /** Sends one request through each relay in turn, if its link is broken, and then directly. */
+  private async sendAlone(
+    request: RoutedRequest,
+    deadline: Millis,
+    [relay, ...otherRelays] = this.deps.cluster.findRelays(request.to) ?? [],
+  ): PendingReply {
+    const { call, time } = this.deps
+    if (time.now() >= deadline) return undefined
+    if (relay !== undefined) {
+      const resend = (): PendingReply => this.sendAlone(request, deadline, otherRelays)
+      return this.sendThrough(relay, [request], deadline, resend)[0]
+    }
+    const bytes = await call(request.to, request.method, request.encode(), deadline - time.now())
+    return bytes && { bytes, isRepeated: false }
+  }
+
+  /**
+   * Sends requests that differ only in their target through a forwarder.
+   * @param resend sends a request on another path
+   */
+  private sendThrough(
+    forwarder: HostId,
+    requests: readonly RoutedRequest[],
+    deadline: Millis,
+    resend: (request: RoutedRequest) => PendingReply,
+  ): PendingReply[] {
+    const { call, time } = this.deps
+    const { forwarderLatencies: latencies } = this
+    const [first] = requests
+    if (first === undefined) return []
+    const sentAt = time.now()
+    const isBackground = requests.every((request) => request.isBackground)
+    const { graceMs, maxWaitMs } = isBackground ? BACKGROUND_TIMES : AWAITED_TIMES
+    const expectedMs = latencies.getPercentile(forwarder, sentAt) ?? UNMEASURED_LATENCY_MS
+    const overdueMs = graceMs + Math.min(maxWaitMs, OVERDUE_FACTOR * expectedMs)
+    const targets = requests.map(({ to }) => to)
+    const body = encodeForwardRequest({
+      method: first.method,
+      graceMs,
+      targets,
+      body: first.encode(),
+    })
+    const forwarded = call(forwarder, FORWARD_METHOD, body, deadline - sentAt).then((bytes) => {
+      if (bytes !== undefined) latencies.record(forwarder, time.now() - sentAt, time.now())
+      return bytes && decodeForwardReply(bytes)
+    })
+    const timely = withTimeout(forwarded, overdueMs, time.after).then((replies) => {
+      if (replies === undefined) latencies.recordLowerBound(forwarder, overdueMs, time.now())
+      return replies
+    })
+    return requests.map(async (request, index) => {
+      const timelyBytes = (await timely)?.[index]
+      if (timelyBytes) return { bytes: timelyBytes, isRepeated: false }
+      const bytes = await findFirstDefined([
+        resend(request).then((reply) => reply?.bytes),
+        forwarded.then((replies) => replies?.[index] ?? undefined),
+      ])
+      return bytes && { bytes, isRepeated: true }
+    })
+  }
+}

@@ -1,0 +1,164 @@
+/**
+ * Carries a coordinator's requests to replicas, and decodes the replies. It also serves the methods
+ * that wrap a plain request: forwarding and digest reads.
+ */
+import type { Millis } from '../../../../base/machine.js'
+import type { Rpc } from '../../../../base/rpc.js'
+import { withTimeout, type ServiceClock } from '../../../../base/timers.js'
+import type { HostId } from '../../../../gossip/identity.js'
+import type { ClusterView } from '../cluster-view.js'
+import type { Hash } from '../digester.js'
+import { DigestReads, MIN_DIGESTED_VERSION_BYTES, restoreOmittedVersion } from './digest-reads.js'
+import { Forwarder } from './forwarder.js'
+import { FORWARD_METHOD } from './forwarding-codec.js'
+import { ReplicaRouter } from './replica-router.js'
+import {
+  BATCH_WRITE_METHOD,
+  decodeBatchReply,
+  decodeReplicaReply,
+  DIGEST_READ_METHOD,
+  encodeReplicaRequest,
+  encodeWriteBatch,
+  REPLICA_REQUEST_METHOD,
+} from './request-codec.js'
+import type { BatchReply, ReplicaReply, ReplicaRowRequest, WriteBatchRequest } from './request.js'
+
+export interface ReplicaTransportDeps {
+  readonly cluster: Pick<
+    ClusterView,
+    'self' | 'dc' | 'record' | 'isPresent' | 'addressOf' | 'findRelays'
+  >
+  readonly rpc: Pick<Rpc, 'ask'>
+  readonly time: Pick<ServiceClock, 'now' | 'after'>
+  /** Creates a SHA-256 that is faster than the default one. */
+  readonly hash?: () => Hash
+  /** Handles a request to this node. */
+  readonly answer: (method: string, body: Uint8Array) => Promise<Uint8Array>
+}
+
+export interface ReplicaCallOptions {
+  /** Whether no client waits for the reply. */
+  readonly isBackground?: boolean
+  /** For a read: a version that the coordinator has, and that the replica need not send. */
+  readonly knownVersion?: Uint8Array | undefined
+}
+
+export class ReplicaTransport {
+  private readonly deps: ReplicaTransportDeps
+  private readonly router: ReplicaRouter
+  private readonly forwarder: Forwarder
+  private readonly digestReads: DigestReads
+
+  constructor(deps: ReplicaTransportDeps) {
+    const { cluster, time } = deps
+    const call = this.call.bind(this)
+    this.deps = deps
+    this.router = new ReplicaRouter({ cluster, time, call })
+    this.forwarder = new Forwarder({
+      isPresent: (id) => cluster.isPresent(id),
+      call,
+      after: time.after,
+    })
+    this.digestReads = new DigestReads(deps.hash)
+  }
+
+  /** Sends a request to a replica, which may be this node. Resolves to undefined without a reply. */
+  send(
+    request: ReplicaRowRequest,
+    timeout: Millis,
+    options?: ReplicaCallOptions,
+  ): Promise<ReplicaReply | undefined> {
+    if (this.router.mayForward(request.to)) return this.sendRouted(request, timeout, options)
+    const body = encodeReplicaRequest(request)
+    return this.ask(request.to, REPLICA_REQUEST_METHOD, body, timeout).then(
+      decodeReplicaReply,
+      ignoreFailure,
+    )
+  }
+
+  /** Sends a batch to a replica. Resolves to undefined if the outcome is unknown. */
+  async sendBatch(
+    batch: WriteBatchRequest,
+    timeout: Millis,
+    isBackground: boolean,
+  ): Promise<BatchReply | undefined> {
+    const { to, epoch, entries: rows } = batch
+    const method = BATCH_WRITE_METHOD
+    if (!this.router.mayForward(to))
+      return this.ask(to, method, encodeWriteBatch(batch), timeout).then(
+        decodeBatchReply,
+        ignoreFailure,
+      )
+    const encode = (): Uint8Array => encodeWriteBatch(batch)
+    const routed = await this.router.send({
+      to,
+      epoch,
+      method,
+      encode,
+      rows,
+      timeout,
+      isBackground,
+    })
+    const reply = routed && decodeBatchReply(routed.bytes)
+    // A row that the replica rejected the second time may have been stored the first time.
+    return routed?.isRepeated === true && reply?.rejected.size !== 0 ? undefined : reply
+  }
+
+  /** Handles a forwarded request or a digest read. Returns undefined for any other method. */
+  handleRequest(method: string, body: Uint8Array): Promise<Uint8Array> | undefined {
+    if (method === FORWARD_METHOD) return this.forwarder.handleRequest(body)
+    if (method !== DIGEST_READ_METHOD) return undefined
+    return this.digestReads.handleRequest(body, (read) =>
+      this.deps.answer(REPLICA_REQUEST_METHOD, read),
+    )
+  }
+
+  private async sendRouted(
+    request: ReplicaRowRequest,
+    timeout: Millis,
+    { isBackground = false, knownVersion }: ReplicaCallOptions = {},
+  ): Promise<ReplicaReply | undefined> {
+    const { to, epoch, ask: command } = request
+    const usesDigest =
+      knownVersion !== undefined && knownVersion.length >= MIN_DIGESTED_VERSION_BYTES
+    const routed = await this.router.send({
+      to,
+      epoch,
+      method: usesDigest ? DIGEST_READ_METHOD : REPLICA_REQUEST_METHOD,
+      encode: () =>
+        usesDigest
+          ? this.digestReads.encodeRequest(request, knownVersion)
+          : encodeReplicaRequest(request),
+      rows: command.kind === 'write' ? command : undefined,
+      timeout,
+      isBackground,
+    })
+    const reply = routed && decodeReplicaReply(routed.bytes)
+    if (reply === undefined) return undefined
+    if (usesDigest) return restoreOmittedVersion(reply, knownVersion)
+    return routed?.isRepeated === true ? { ...reply, isRepeated: true } : reply
+  }
+
+  private call(...request: Parameters<ReplicaTransport['ask']>): Promise<Uint8Array | undefined> {
+    return this.ask(...request).catch(ignoreFailure)
+  }
+
+  /** Calls a node directly, which may be this one. Rejects if no reply arrives. */
+  private ask(to: HostId, method: string, body: Uint8Array, timeout: Millis): Promise<Uint8Array> {
+    const { cluster, rpc, time, answer } = this.deps
+    if (to === cluster.self)
+      return withTimeout(answer(method, body), timeout, time.after).then(
+        (reply) => reply ?? Promise.reject(new Error(`no response to ${method}`)),
+      )
+    const address = cluster.addressOf(to)
+    if (address === undefined) return Promise.reject(new Error(`${to} has no known address`))
+    // A forwarded request waits for requests in the `rows` lane. If it queued in that lane too, two
+    // nodes with full connections could wait for each other.
+    const lane = method === FORWARD_METHOD ? 'forward' : 'rows'
+    return rpc.ask(address, method, body, { timeout, lane })
+  }
+}
+
+function ignoreFailure(): undefined {
+  return undefined
+}
