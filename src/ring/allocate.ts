@@ -25,7 +25,12 @@ import {
   tokenMapKey,
   type Token,
 } from './token.js'
-import { TokenPlacer, collectOtherRackTokens, type OtherRackTokens } from './token-placer.js'
+import {
+  TokenPlacer,
+  createGapWindow,
+  collectOtherRackTokens,
+  type OtherRackTokens,
+} from './token-placer.js'
 import { getBalancingFactor, findBalancingDomains, createZone } from './zone.js'
 
 /** The token count for a node of weight 1, as in Cassandra 4.0. */
@@ -75,7 +80,7 @@ export function allocateTokens(
           node,
           count,
           otherRacks,
-          isQuick && count >= QUICK_MODE_MIN_TOKENS,
+          isQuick && count >= QUICK_MODE_MIN_TOKENS ? createGapWindow() : undefined,
         ).placeAll()
   return resolveCollisions(ring, tokens).sort(compareTokens)
 }
@@ -148,7 +153,7 @@ function scatterFirstTokens(count: number, random: Random, otherRacks: OtherRack
 }
 
 /** Increments tokens until they differ from each other and from all tokens in the ring. */
-function resolveCollisions(ring: Ring, tokens: readonly Token[]): Token[] {
+export function resolveCollisions(ring: Ring, tokens: readonly Token[]): Token[] {
   /** At most one entry per input token. */
   const chosen = new Map<string, Token>()
   const isTaken = (token: Token): boolean =>

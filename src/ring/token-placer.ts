@@ -40,10 +40,7 @@ const IDEAL_AND_NEARBY = [1, 0.8, 1.2, 0.6, 1.4]
  * size the sample is halved, which keeps planning fast for a thousand nodes.
  */
 const MAX_GAPS_TRIED = 2048
-/**
- * In quick mode each token tries this many consecutive gaps, and the next token continues after
- * them.
- */
+/** The default size of a `GapWindow`. */
 const QUICK_MODE_GAPS_TRIED = 128
 /**
  * How many times each token is removed and placed again, at most. Only once if the gaps are
@@ -62,6 +59,19 @@ interface GapSample {
   readonly stride: number
 }
 
+/**
+ * In quick mode each token tries `length` consecutive gaps, starting at `cursor`, and the next token
+ * continues after them. Nodes that are placed in the same zone share one window.
+ */
+interface GapWindow {
+  readonly length: number
+  cursor: number
+}
+
+export function createGapWindow(length = QUICK_MODE_GAPS_TRIED): GapWindow {
+  return { length, cursor: 0 }
+}
+
 export class TokenPlacer {
   private readonly zone: Zone
   private readonly node: number
@@ -69,29 +79,25 @@ export class TokenPlacer {
   /** Node weights, with the joining node's scaled by `JOINER_WEIGHT_FACTOR`. */
   private readonly weights: Float64Array
   private readonly evennessWeight: number
-  private readonly isQuick: boolean
+  private readonly window: GapWindow | undefined
   private readonly effect = createGapEffect()
   private readonly count: number
-  /**
-   * These two advance the sample from token to token: the count in normal mode, and the cursor (the
-   * next gap to try) in quick mode.
-   */
+  /** Advances the sample from token to token in normal mode. */
   private placedCount = 0
-  private cursor = 0
 
-  /** @param isQuick try only `QUICK_MODE_GAPS_TRIED` gaps per token */
+  /** @param window selects quick mode */
   constructor(
     zone: Zone,
     node: number,
     count: number,
     otherRacks: OtherRackTokens,
-    isQuick: boolean,
+    window?: GapWindow,
   ) {
     this.zone = zone
     this.node = node
     this.count = count
     this.otherRacks = otherRacks
-    this.isQuick = isQuick
+    this.window = window
     this.weights = zone.weights.slice()
     this.weights[node] = at(this.weights, node) * JOINER_WEIGHT_FACTOR
     const tokens = (zone.size + count) / zone.nodes.length
@@ -101,13 +107,13 @@ export class TokenPlacer {
   // ANCHOR: settle
   /** Places all of the node's tokens, refines their positions, and returns them. */
   placeAll(): Token[] {
-    const { zone, count, isQuick, effect } = this
+    const { zone, count, window, effect } = this
     for (let i = 0; i < count; i++) this.placeToken()
-    const rounds = isQuick || zone.size > MAX_GAPS_TRIED ? 1 : MAX_REFINEMENT_ROUNDS
+    const rounds = window !== undefined || zone.size > MAX_GAPS_TRIED ? 1 : MAX_REFINEMENT_ROUNDS
     for (let round = 0; round < rounds; round++) {
       const before = this.computeCost()
       for (const token of this.listOwnTokens()) {
-        if (token === this.cursor) this.cursor = at(zone.next, token)
+        if (token === window?.cursor) window.cursor = at(zone.next, token)
         zone.remove(token, effect)
         this.placeToken()
       }
@@ -144,10 +150,10 @@ export class TokenPlacer {
 
   private nextSample(): GapSample {
     const { first, size } = this.zone
-    if (this.isQuick)
+    if (this.window !== undefined)
       return {
-        from: this.cursor,
-        length: Math.min(QUICK_MODE_GAPS_TRIED, size),
+        from: this.window.cursor,
+        length: Math.min(this.window.length, size),
         start: 0,
         stride: 1,
       }
@@ -223,7 +229,7 @@ export class TokenPlacer {
         bestWidth = width
       }
     }
-    this.cursor = gap
+    if (this.window !== undefined) this.window.cursor = gap
     zone.computeEffect(effect, best, node)
     const token = offsetToken(zone.tokenAt(at(previous, best)), bestWidth)
     zone.insert(best, node, token, bestWidth, effect)

@@ -410,16 +410,16 @@ export interface BalancingDomain {
  * its rack count equals its replication factor. Then each rack stores one replica of all data and
  * is a domain of its own.
  *
- * @param joining the ID of a member to include although it has no tokens yet
+ * @param joining the IDs of members to include although they have no tokens yet
  */
 export function findBalancingDomains(
   ring: Ring,
   replication: Replication,
-  joining?: string,
+  ...joining: readonly string[]
 ): BalancingDomain[] {
   const present = new Set(ring.tokens.owners)
   const all = ring.members
-    .filter(({ id }, i) => present.has(i) || id === joining)
+    .filter(({ id }, i) => present.has(i) || joining.includes(id))
     .map((member) => ({ ...member, ...getEffectiveLocation(member, replication) }))
   const byDc = groupBy(all, ({ dc }) => dc)
   return [...byDc].flatMap(([dc, nodes]) =>

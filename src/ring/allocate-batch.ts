@@ -1,0 +1,91 @@
+/**
+ * Allocates tokens for nodes that join together. Each node is placed as if the earlier ones had
+ * joined already, so ownership ends as even as after joins one by one. A large batch is fast,
+ * because the nodes of one balancing domain share a zone (see `zone.ts`) and try only a few gaps
+ * per token.
+ */
+import { assertDefined } from '../base/assert.js'
+import { allocateTokens, resolveCollisions, type TokenRequest } from './allocate.js'
+import { withoutTokens, type TokenAssignment } from './member.js'
+import type { Replication } from './replication.js'
+import { Ring } from './ring.js'
+import { collectOtherRackTokens, createGapWindow, TokenPlacer } from './token-placer.js'
+import { compareTokens } from './token.js'
+import { createZone, findBalancingDomains, type BalancingDomain } from './zone.js'
+
+/**
+ * A batch of this many nodes, or a ring that ends with this many tokens, is cheap enough that each
+ * node gets exactly the tokens that it would get alone.
+ */
+const MAX_SMALL_BATCH = 8
+const MAX_SMALL_RING_TOKENS = 1024
+/** In a small zone each token matters more to the balance, so it tries more gaps. */
+const MAX_SMALL_ZONE_TOKENS = 4096
+const SMALL_ZONE_GAPS_TRIED = 512
+
+type CountedRequest = Required<TokenRequest>
+
+/** Returns the joining nodes' assignments, sorted by ID. Deterministic for equal arguments. */
+export function allocateBatchTokens(
+  ring: Ring,
+  replication: Replication,
+  requests: readonly CountedRequest[],
+  seed: string,
+): TokenAssignment[] {
+  const joinerIds = new Set(requests.map(({ joiner }) => joiner.id))
+  const allocateAlone = (grown: Ring, request: CountedRequest): Ring => {
+    const tokens = allocateTokens(grown, replication, request, seed, true)
+    return grown.with({ ...withoutTokens(request.joiner), tokens })
+  }
+  const allocateInDomain = (grown: Ring, domain: BalancingDomain): Ring => {
+    const ids = new Set(domain.nodes.map(({ id }) => id))
+    const joiners = requests.filter(({ joiner }) => ids.has(joiner.id))
+    // A zone can be shared only once it has more owners than replicas.
+    const aloneCount = Math.max(0, domain.replicationFactor + 1 - (ids.size - joiners.length))
+    const seeded = joiners.slice(0, aloneCount).reduce(allocateAlone, grown)
+    return allocateInSharedZone(seeded, domain, joiners.slice(aloneCount))
+  }
+  const grown =
+    requests.length <= MAX_SMALL_BATCH || ring.size + countTokens(requests) <= MAX_SMALL_RING_TOKENS
+      ? requests.reduce(allocateAlone, ring)
+      : findFinalDomains(ring, replication, requests).reduce(allocateInDomain, ring)
+  return grown.claims().filter(({ id }) => joinerIds.has(id))
+}
+
+function countTokens(requests: readonly CountedRequest[]): number {
+  return requests.reduce((sum, { count }) => sum + count, 0)
+}
+
+function findFinalDomains(
+  ring: Ring,
+  replication: Replication,
+  requests: readonly CountedRequest[],
+): BalancingDomain[] {
+  const joiners = requests.map(({ joiner }) => ({ ...withoutTokens(joiner), tokens: [] }))
+  const joined = Ring.of([...ring.claims(), ...joiners])
+  return findBalancingDomains(joined, replication, ...joiners.map(({ id }) => id))
+}
+
+/** Returns the ring with these nodes added. */
+function allocateInSharedZone(
+  ring: Ring,
+  domain: BalancingDomain,
+  requests: readonly CountedRequest[],
+): Ring {
+  if (requests.length === 0) return ring
+  const tokenCount = countTokens(requests)
+  const zone = createZone(ring, domain, tokenCount)
+  const otherRacks = collectOtherRackTokens(ring, domain)
+  const indexes = new Map(zone.nodes.map(({ id }, i) => [id, i]))
+  const isSmall = zone.size + tokenCount <= MAX_SMALL_ZONE_TOKENS
+  const window = createGapWindow(isSmall ? SMALL_ZONE_GAPS_TRIED : undefined)
+  const placed = requests.flatMap(({ joiner, count }) => {
+    const node = assertDefined(indexes.get(joiner.id), 'a node of the domain')
+    return new TokenPlacer(zone, node, count, otherRacks, window).placeAll()
+  })
+  const tokens = resolveCollisions(ring, placed)
+  const assignments = requests.map(({ joiner, count }) => {
+    return { ...withoutTokens(joiner), tokens: tokens.splice(0, count).sort(compareTokens) }
+  })
+  return Ring.of([...ring.claims(), ...assignments])
+}

@@ -1,0 +1,39 @@
+/** Tests the token allocation for many nodes that join together. */
+import { expect, test } from '@jest/globals'
+import { allocateBatchTokens } from '../../src/ring/allocate-batch.js'
+import { allocateTokens, allocateTokensForAll } from '../../src/ring/allocate.js'
+import { getRackOwnership } from '../../src/ring/ownership.js'
+import { Placement } from '../../src/ring/placement.js'
+import { networkTopologyStrategy } from '../../src/ring/replication.js'
+import { Ring } from '../../src/ring/ring.js'
+
+const REPLICATION = networkTopologyStrategy({ dc1: 3, dc2: 3 })
+const [FOUNDERS, JOINERS, TOKENS] = [48, 24, 16]
+
+function measureImbalance(ring: Ring): number {
+  return Math.max(...getRackOwnership(new Placement(ring, REPLICATION)).map(({ ratio }) => ratio))
+}
+
+test.each<[string, (i: number) => [dc: string, rack: string]]>([
+  ['one rack', () => ['dc1', 'r0']],
+  ['three racks', (i) => ['dc1', `r${i % 3}`]],
+  ['a new rack', (i) => ['dc1', `r${i < FOUNDERS ? i % 2 : 2}`]],
+  ['a new datacenter', (i) => [i < FOUNDERS ? 'dc1' : 'dc2', 'r0']],
+])('a large batch in %s ends about as even as joins one by one', (_, locate) => {
+  const requests = Array.from({ length: FOUNDERS + JOINERS }, (_, i) => {
+    const [dc, rack] = locate(i)
+    return { joiner: { id: `n${i}`, dc, rack }, count: TOKENS }
+  })
+  const founders = allocateTokensForAll(Ring.of([]), REPLICATION, requests.slice(0, FOUNDERS))
+  const joins = requests.slice(FOUNDERS)
+  const together = Ring.of([
+    ...founders,
+    ...allocateBatchTokens(Ring.of(founders), REPLICATION, joins, ''),
+  ])
+  const inTurn = joins.reduce(
+    (ring, join) => ring.with({ ...join.joiner, tokens: allocateTokens(ring, REPLICATION, join) }),
+    Ring.of(founders),
+  )
+  expect(together.size).toBe(requests.length * TOKENS)
+  expect(measureImbalance(together)).toBeLessThan(measureImbalance(inTurn) + 0.02)
+})
