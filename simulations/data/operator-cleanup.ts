@@ -9,6 +9,7 @@ import { getJoiningHosts } from '../../src/cluster/plan/stages.js'
 import { getAffectedReplicas } from '../../src/cluster/plan/affected-ranges.js'
 import { listReplications, getTokenRing } from '../../src/cluster/plan/layout.js'
 import { ringKeys } from '../../src/cluster/durable-ring.js'
+import { listMoveParts } from '../../src/cluster/record/batch.js'
 import { hasFeature } from '../../src/cluster/record/features.js'
 import {
   majority,
@@ -47,7 +48,7 @@ export function removeLostMembers(world: World, record: RingRecord): void {
     if (survives(hostId)) continue
     // Removing the joining node of a movement that is rolling back requires confirmation, because
     // the node might only be partitioned.
-    const loseData = record.moves.some(
+    const loseData = listMoveParts(record).some(
       (move) => move.stage === 'back' && getJoiningHosts(move).includes(hostId),
     )
     const change = { kind: 'remove', hostIds: [hostId], loseData } as const

@@ -20,6 +20,7 @@ import {
   getMovePlacements,
   computeMoveTransfers,
 } from '../../src/cluster/plan/affected-ranges.js'
+import { findMoveParts, getLastStreamId, listMoveParts } from '../../src/cluster/record/batch.js'
 import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import {
   getKeyspaceLabel,
@@ -173,9 +174,14 @@ export class RecordChainChecks {
     this.changedAt = this.listener.now()
     for (const move of record.moves)
       if (move.since === record.epoch) this.listener.count(`${move.kind} ${move.stage}`)
-    for (const { id, stage } of parent.record.moves)
-      if (record.moves.every((move) => move.id !== id))
-        this.listener.count(END_COUNT_BY_STAGE[stage])
+    for (const { id, stage, whole } of listMoveParts(parent.record)) {
+      if (findMoveParts(record, id).length > 0) continue
+      this.listener.count(END_COUNT_BY_STAGE[stage])
+      if (whole.batch === undefined) continue
+      if (stage === 'read-new') this.listener.count('nodes moved in batches')
+      else if (findMoveParts(record, whole.id).length > 0)
+        this.listener.count(`withdrawals in ${stage}`)
+    }
   }
 
   recordOperatorRequest(id: string): void {
@@ -188,10 +194,13 @@ export class RecordChainChecks {
    * dead node, and the removal and rebalancing policies.
    */
   private findUnrequestedChanges(parent: RingRecord, record: RingRecord): string[] {
-    const known = new Set([...parent.moves, ...parent.settled].map(({ id }) => id))
-    const started = [...record.moves, ...record.settled.filter(({ outcome }) => outcome === 'done')]
+    const known = new Set([...listMoveParts(parent), ...parent.settled].map(({ id }) => id))
+    const started = [
+      ...listMoveParts(record),
+      ...record.settled.filter(({ outcome }) => outcome === 'done'),
+    ]
     const ids = new Set(started.map(({ id }) => id).filter((id) => !known.has(id)))
-    const rollbackIds = new Set(parent.moves.map(({ id }) => createVoterRollback(id).id))
+    const rollbackIds = new Set(listMoveParts(parent).map(({ id }) => createVoterRollback(id).id))
     const unrequested = [...ids].filter(
       (id) => !this.operatorRequests.has(id) && !rollbackIds.has(id),
     )
@@ -203,7 +212,9 @@ export class RecordChainChecks {
     // If the joiner is already being read from, its join is rolled back first.
     const cancelled = [
       ...record.banned.filter(({ as, epoch }) => as === 'cancelled' && epoch === record.epoch),
-      ...record.moves.filter(({ stage, since }) => stage === 'back' && since === record.epoch),
+      ...listMoveParts(record).filter(
+        ({ id, stage }) => stage === 'back' && findMoveParts(parent, id)[0]?.stage !== 'back',
+      ),
     ]
     const due = this.listPolicyChanges(parent, record)
     if (unrequested.length <= newOrUpgraded.length + cancelled.length + due.length) return []
@@ -245,7 +256,7 @@ export class RecordChainChecks {
       .filter(({ since, stage }) => since === record.epoch && stage === 'read-new')
       .flatMap((move) =>
         getAffectedReplicas(parent.record, move)
-          .targets.filter((hostId) => !this.hasStreamed(hostId, move.id))
+          .targets.filter((hostId) => !this.hasStreamed(hostId, getLastStreamId(move)))
           .map((hostId) => `${hostId} is read from before the streamed rows are on its disk`),
       )
   }
@@ -259,7 +270,8 @@ export class RecordChainChecks {
     const isDead = (hostId: string): boolean =>
       acceptedAt - (this.lastStepAt.get(hostId) ?? 0) > FAILURE_DETECTION_MS
     const started = record.moves.filter(
-      ({ since, stage }) => since === record.epoch && stage === 'prepare',
+      ({ since, stage, batch }) =>
+        since === record.epoch && stage === 'prepare' && !batch?.withdrawn.length,
     )
     return started.flatMap((move) =>
       getAffectedReplicas(record, move)
@@ -351,7 +363,8 @@ function checkStageTransition(move: Move, after: RingRecord): string[] {
   const allowed = {
     prepare: ['prepare', 'read-new', 'gone'],
     'read-new': ['read-new', 'back', 'gone'],
-    back: ['back', 'gone'],
+    // A batch goes on without its cancelled parts.
+    back: move.batch === undefined ? ['back', 'gone'] : ['back', 'gone', 'prepare'],
   }
   return allowed[move.stage].includes(next) ? [] : [`a movement from ${move.stage} to ${next}`]
 }

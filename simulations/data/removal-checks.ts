@@ -11,6 +11,7 @@ import type { Millis } from '../../src/base/machine.js'
 import { getRemovedHosts, NO_AUTHOR, type ChangeRequest } from '../../src/cluster/change-request.js'
 import type { Ballot } from '../../src/cluster/changes/message.js'
 import type { RingMessage } from '../../src/cluster/changes/message.js'
+import { listMoveParts } from '../../src/cluster/record/batch.js'
 import { digestHex } from '../../src/cluster/record/digest.js'
 import { decodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import type { RecordDigest } from '../../src/cluster/record/digest.js'
@@ -198,7 +199,7 @@ function findAbandonedJoiners(
 ): HostId[] {
   const known = [...record.members, ...record.banned].map(({ hostId }) => hostId)
   const pending = proposer.node?.ringView().pendingRequests ?? []
-  return record.moves.flatMap((move) => {
+  return listMoveParts(record).flatMap((move) => {
     const isAutomaticCancel = ({ id, author, stamp, wish }: ChangeRequest): boolean => {
       const isBySuccessor = stamp === 0 && author !== NO_AUTHOR && !known.includes(author)
       const isOfMove = wish.kind === 'cancel' && wish.move === move.id
@@ -208,7 +209,7 @@ function findAbandonedJoiners(
     const joiners = getJoiningHosts(move)
     const removed = pending.flatMap(({ wish }) => getRemovedHosts(wish))
     const others = new Set(removed.filter((hostId) => !joiners.includes(hostId)))
-    return cannotCompleteWithout(record, move, others, indexAcks(EMPTY_PLANNER_INPUTS))
+    return cannotCompleteWithout(record, move.whole, others, indexAcks(EMPTY_PLANNER_INPUTS))
       ? []
       : joiners
   })

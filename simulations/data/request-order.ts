@@ -10,6 +10,7 @@ import {
   type ChangeRequest,
   type RingChange,
 } from '../../src/cluster/change-request.js'
+import { listMoveParts } from '../../src/cluster/record/batch.js'
 import { hasFeature } from '../../src/cluster/record/features.js'
 import { findBannedNode, type RingRecord } from '../../src/cluster/record/record.js'
 import type { Exemptions } from '../checks/exemptions.js'
@@ -59,7 +60,7 @@ export class RequestOrder {
       }
       this.applied.push(request)
     }
-    for (const { id, kind } of parent.moves) {
+    for (const { id, kind } of listMoveParts(parent)) {
       const request = this.submissions.get(id)
       const rollback = record.settled.find((each) => each.id === createVoterRollback(id).id)
       if (request === undefined || kind !== 'leave' || rollback?.epoch !== record.epoch) continue

@@ -32,6 +32,10 @@ export const INITIAL_RING_COUNTS = {
   'aborts from prepare': 0,
   'aborts from read-new': 0,
   'movements done': 0,
+  'nodes moved in batches': 0,
+  /** Cancelled joins and leaves whose batch went on, by the stage from which they ended. */
+  'withdrawals in prepare': 0,
+  'withdrawals in back': 0,
   /** Removals that an operator confirmed although they lose data. */
   'data given up': 0,
   /** Failed writes of a node's state. */

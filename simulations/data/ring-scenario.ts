@@ -3,6 +3,7 @@
  * This is also the format of scenario files, so kinds and field names cannot change.
  */
 import type { Millis } from '../../src/base/machine.js'
+import { listMoveParts } from '../../src/cluster/record/batch.js'
 import type { RingChange } from '../../src/cluster/change-request.js'
 import { networkTopologyStrategy, type Replication } from '../../src/ring/replication.js'
 import { injectFault, type Fault } from '../fault.js'
@@ -29,8 +30,8 @@ export type OperatorRequest =
   | { readonly kind: 'decommission'; readonly node: string; readonly force: boolean }
   | { readonly kind: 'remove'; readonly node: string; readonly loseData: boolean }
   | { readonly kind: 'rebalance' }
-  /** Cancels the first movement in the record of the node. */
-  | { readonly kind: 'cancel' }
+  /** Cancels the join or leave of `node`, or else the first movement in the agent's record. */
+  | { readonly kind: 'cancel'; readonly node?: string }
   /** Cancels the first request of an operator that the node knows. */
   | { readonly kind: 'cancel intent' }
   /** Cancels a node's join while it is still queued. */
@@ -49,9 +50,14 @@ export type RingAction =
   | { readonly kind: 'ask'; readonly by: string; readonly request: OperatorRequest }
   /**
    * When a movement reaches its second stage, these nodes crash temporarily, and `by` requests its
-   * cancellation.
+   * cancellation, or only that of the join or leave of the node `cancels`.
    */
-  | { readonly kind: 'ambush'; readonly nodes: readonly string[]; readonly by: string }
+  | {
+      readonly kind: 'ambush'
+      readonly nodes: readonly string[]
+      readonly by: string
+      readonly cancels?: string
+    }
   /** Injects a fault into the next node that performs `on`, after a delay of `wait`. */
   | {
       readonly kind: 'trap'
@@ -233,7 +239,12 @@ function toRingChange(world: World, request: OperatorRequest, by: string): RingC
     case 'rebalance':
       return { kind: 'rebalance', bar: 1010 }
     case 'cancel': {
-      const [move] = world.host(by).node?.record?.record.moves ?? []
+      const moves = world.host(by).node?.record?.record.moves ?? []
+      const hostId = request.node === undefined ? undefined : world.host(request.node).hostId
+      const move =
+        hostId === undefined
+          ? moves[0]
+          : listMoveParts({ moves }).find(({ nodes }) => nodes.includes(hostId))
       return move && { kind: 'cancel', move: move.id }
     }
     case 'cancel intent': {

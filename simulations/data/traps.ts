@@ -125,9 +125,10 @@ function applyTrapEffect(
   }
 }
 
-function runAmbush(world: World, { nodes, by }: Ambush): void {
+function runAmbush(world: World, { nodes, by, cancels }: Ambush): void {
+  const request = { kind: 'cancel', ...(cancels !== undefined && { node: cancels }) } as const
   injectFault(world, { kind: 'crash', nodes })
   for (const wait of CANCEL_DELAYS_MS)
-    world.after(wait, () => performAction(world, { kind: 'ask', by, request: { kind: 'cancel' } }))
+    world.after(wait, () => performAction(world, { kind: 'ask', by, request }))
   world.after(AMBUSH_DOWNTIME_MS, () => injectFault(world, { kind: 'start', nodes }))
 }

@@ -58,22 +58,22 @@ function validateFounderCount({ founders, nodes }: RingScenarioFile): FileProble
 function listActionNodes(act: RingAction): NodeReference[] {
   switch (act.kind) {
     case 'ask': {
-      const node: NodeReference[] =
-        'node' in act.request ? [['request.node', act.request.node]] : []
-      return [['by', act.by], ...node]
+      const node = 'node' in act.request ? act.request.node : undefined
+      return [['by', act.by], ...toOptionalReference('request.node', node)]
     }
     case 'ambush':
-      return [...act.nodes.map((name, i): NodeReference => [`nodes.${i}`, name]), ['by', act.by]]
+      return [
+        ...act.nodes.map((name, i): NodeReference => [`nodes.${i}`, name]),
+        ['by', act.by],
+        ...toOptionalReference('cancels', act.cancels),
+      ]
     case 'replace':
       return [
         ['node', act.node],
         ['by', act.by],
       ]
     case 'settings':
-      return [
-        ['node', act.node],
-        ...(act.replaces === undefined ? [] : [toReplacesReference(act.replaces)]),
-      ]
+      return [['node', act.node], ...toOptionalReference('replaces', act.replaces)]
     case 'rot':
     case 'lose':
     case 'recall':
@@ -91,8 +91,8 @@ function listActionNodes(act: RingAction): NodeReference[] {
   }
 }
 
-function toReplacesReference(name: string): NodeReference {
-  return ['replaces', name]
+function toOptionalReference(path: string, name: string | undefined): NodeReference[] {
+  return name === undefined ? [] : [[path, name]]
 }
 
 function sortByTime(steps: RingScenario['steps']): RingScenario['steps'] {

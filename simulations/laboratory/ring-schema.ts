@@ -18,7 +18,7 @@ const requests = [
   v.strictObject({ kind: v.literal('decommission'), node: name, force: v.optional(flag, false) }),
   v.strictObject({ kind: v.literal('remove'), node: name, loseData: v.optional(flag, false) }),
   v.strictObject({ kind: v.literal('rebalance') }),
-  v.strictObject({ kind: v.literal('cancel') }),
+  v.strictObject({ kind: v.literal('cancel'), node: v.exactOptional(name) }),
   v.strictObject({ kind: v.literal('cancel intent') }),
   v.strictObject({ kind: v.literal('cancel join'), node: name }),
   v.strictObject({ kind: v.literal('configure'), name, value: v.string('must be a string') }),
@@ -53,7 +53,12 @@ const rowFaults = [
 const ringActions = [
   ...rowFaults,
   v.strictObject({ kind: v.literal('ask'), by: name, request }),
-  v.strictObject({ kind: v.literal('ambush'), nodes: names, by: name }),
+  v.strictObject({
+    kind: v.literal('ambush'),
+    nodes: names,
+    by: name,
+    cancels: v.exactOptional(name),
+  }),
   v.strictObject({
     kind: v.literal('trap'),
     on: trapTrigger,

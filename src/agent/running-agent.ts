@@ -23,6 +23,7 @@ import { warnOnce } from '../client/warn-once.js'
 import { getCustomSettings, type CustomSettings } from '../cluster/cluster-settings.js'
 import { isLockEvent } from '../cluster/locks/lock-event.js'
 import type { Node, NodeCommand, NodeEvent } from '../cluster/node.js'
+import { listMoveParts } from '../cluster/record/batch.js'
 import { findBannedNode, findRingMember, type BannedNode } from '../cluster/record/record.js'
 import { encodeBuild } from '../cluster/reports/build-info.js'
 import { createFinding, type Finding, type FindingEvidence } from '../cluster/reports/finding.js'
@@ -631,7 +632,7 @@ export class RunningAgent implements AgentCore, Host {
   /** Returns the range movements that the new ring record starts, advances or ends. */
   private updateAffectedMoves(): readonly string[] {
     const before = this.lastMoveIds
-    this.lastMoveIds = this.node.record?.record.moves.map(({ id }) => id) ?? []
+    this.lastMoveIds = listMoveParts(this.node.record?.record ?? { moves: [] }).map(({ id }) => id)
     return [...new Set([...before, ...this.lastMoveIds])]
   }
 

@@ -119,6 +119,11 @@ const move = v.looseObject({
   // Absent from older agents.
   kind: v.optional(v.string()),
   what: v.string(),
+  /**
+   * Set if several nodes join or leave in one movement. Each has an entry of its own, and this is
+   * the ID of the whole.
+   */
+  batch: v.optional(v.string()),
   /** The names of the nodes being replaced. `by` is the name of their replacement. */
   replaces: v.optional(v.array(v.string())),
   by: v.optional(v.string()),
@@ -324,6 +329,7 @@ const recordMove = v.looseObject({
   stage: v.string(),
   since: count,
   what: v.string(),
+  batch: v.optional(v.string()),
 })
 
 const record = v.looseObject({

@@ -76,14 +76,16 @@ export class ChangeTracker {
 
   handleRecord(record: RingRecordResponse): void {
     const { epoch, why, moves = [], decided = [] } = record
-    const isMoving = (id: string): boolean => moves.some((move) => move.id === id)
-    for (const { id, stage, what } of this.lastRecord?.moves ?? []) {
+    const isMoving = (id: string): boolean => moves.some((it) => it.id === id || it.batch === id)
+    for (const { id, stage, what, batch } of this.lastRecord?.moves ?? []) {
       if (isMoving(id)) continue
       // A movement completes only from this stage. A cancelled one rolls back through a different
       // stage.
       const isDone = stage === 'read-new'
       const outcome = isDone ? 'done' : 'cancelled'
-      this.results.set(id, { outcome, epoch, why: isDone ? why : [`${what}: cancelled`] })
+      const result = { outcome, epoch, why: isDone ? why : [`${what}: cancelled`] } as const
+      this.results.set(id, result)
+      if (batch !== undefined && !isMoving(batch)) this.results.set(batch, { ...result, why })
     }
     for (const { id, outcome, why: reason } of decided)
       if (!isMoving(id))
@@ -182,7 +184,8 @@ class TrackedChange {
   handlePoll(response: MovesResponse, { preexistingIds, isCaughtUp, results }: PollContext): void {
     const { moves, intents } = response
     const all = [...moves, ...intents]
-    const isPending = (id: string): boolean => all.some((each) => each.id === id)
+    const isPending = (id: string): boolean =>
+      all.some((each) => each.id === id) || moves.some(({ batch }) => batch === id)
     if (this.ids === undefined) {
       const candidates = all.filter(({ id, what }) => {
         return !preexistingIds.includes(id) && what.startsWith(this.change.kind)

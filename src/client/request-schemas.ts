@@ -17,6 +17,8 @@ const change = v.variant('kind', [
   v.strictObject({
     kind: v.literal('leave'),
     node: v.optional(v.string()),
+    /** Instead of `node`: several nodes, which leave in one movement. An agent tracks at most 64. */
+    nodes: v.optional(v.pipe(v.array(v.string()), v.minLength(1), v.maxLength(64))),
     force: flag,
     dry: flag,
   }),

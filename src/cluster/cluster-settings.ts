@@ -25,6 +25,16 @@ export const clusterSettings = {
       'How long a majority of ring voters must see a node as down before autoReplace removes ' +
       'it. Make it longer than any planned maintenance.',
   },
+  batchWindow: {
+    kind: 'number',
+    unit: 's',
+    default: 0,
+    min: 0,
+    max: 3600,
+    why:
+      'Joins and decommissions wait until no further one has been requested for this long, and ' +
+      'then run as one range movement. They wait at most six times this long.',
+  },
   autoRebalance: {
     kind: 'flag',
     default: true,

@@ -12,6 +12,7 @@ import { waitStep, type AdvisedStep } from '../base/advice.js'
 import { command, msg } from '../base/message.js'
 import { compareNatural } from '../base/natural-order.js'
 import { DEFAULT_LOCATION, type HostId } from '../gossip/identity.js'
+import { listMoveParts } from './record/batch.js'
 import { hasFeature } from './record/features.js'
 import {
   type BannedNode,
@@ -150,7 +151,9 @@ export function listStepsToAbandonJoin(
   when: 'gone' | 'disk gone',
 ): AdvisedStep[] {
   const { hostId } = member
-  const move = record.moves.find(({ nodes, by }) => by === hostId || nodes.includes(hostId))
+  const move = listMoveParts(record).find(
+    ({ nodes, by }) => by === hostId || nodes.includes(hostId),
+  )
   if (move?.stage === 'back' && hasFeature(record.features, 'removalDuringMovement')) {
     const argv = ['murmur', 'remove', getCommandLineName(record, member), '--accept-data-loss']
     return [{ do: 'run', argv, when }]

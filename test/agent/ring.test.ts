@@ -84,6 +84,18 @@ test('three agents bootstrap a ring, a fourth joins, and one is decommissioned',
   const fourMembers = 'n1 normal, n2 normal, n3 normal, n4 normal'
   await until(() => agents.every((agent) => describeMembers(agent) === fourMembers))
 
+  // Each of the two could leave, but not both, so neither is requested.
+  expect(await postChange(first, { kind: 'leave', nodes: ['n3', 'n4'] })).toMatchObject({
+    status: 409,
+    body: { error: { code: 'change.refused' } },
+  })
+  expect((await postChange(first, { ...leave, nodes: ['n4'] })).status).toBe(400)
+  const both = { kind: 'leave', nodes: ['n3', 'n4'], force: true, dry: true }
+  expect(await postChange(first, both)).toMatchObject({
+    status: 200,
+    body: { verdict: 'done', plan: { commits: 3 } },
+  })
+
   expect(await postChange(first, { ...leave, dry: true })).toMatchObject({
     status: 200,
     body: { verdict: 'done', plan: { commits: 3, copies: [{ keyspace: 'shop' }] } },

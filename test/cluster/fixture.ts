@@ -19,6 +19,8 @@ import {
   type PlannerInputs,
   type PlannerResult,
 } from '../../src/cluster/plan/plan.js'
+import { getLastStreamId } from '../../src/cluster/record/batch.js'
+import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
 import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
 import { networkTopologyStrategy } from '../../src/ring/replication.js'
@@ -43,6 +45,14 @@ export function hostIdFor(name: string): string {
 export function bootstrapRing(...spec: string[]): EncodedRecord {
   return createFirstRecord(
     spec.map((each) => createJoiningNode(each)),
+    0,
+  )
+}
+
+/** Like `bootstrapRing`, at the feature level at which nodes join and leave in batches. */
+export function bootstrapBatchingRing(...spec: string[]): EncodedRecord {
+  return createFirstRecord(
+    spec.map((each) => createJoiningNode(each, 8, FEATURE_LEVELS.batchedMovements)),
     0,
   )
 }
@@ -106,7 +116,7 @@ export function withKeyspace(parent: EncodedRecord, replicationFactor = 3): Enco
 export function createAllAcks({ record }: EncodedRecord): Omit<PlannerInputs, 'requests'> {
   const hosts = record.members.map(({ hostId }) => hostId)
   const applied = hosts.map((hostId) => [hostId, record.epoch] as const)
-  const ids = [...record.moves.map(({ id }) => id), getLockHandoverId(record) ?? []].flat()
+  const ids = [...record.moves.map(getLastStreamId), getLockHandoverId(record) ?? []].flat()
   const streamed = ids.flatMap((id) => hosts.map((hostId) => [id, hostId] as const))
   return { applied, streamed }
 }

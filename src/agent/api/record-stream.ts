@@ -9,6 +9,7 @@
  */
 import type { ServerResponse } from 'node:http'
 import { formatMoveLabel } from '../../cluster/plan/stages.js'
+import { listMoveParts } from '../../cluster/record/batch.js'
 import type { EncodedRecord } from '../../cluster/record/record-codec.js'
 import { getClusterId, type RingRecord } from '../../cluster/record/record.js'
 import type { RingView } from '../../cluster/reports/ring-view.js'
@@ -175,9 +176,10 @@ function toRecordJson({ record, digest }: EncodedRecord) {
       tokens: tokens.length,
     })),
     banned: record.banned,
-    moves: record.moves.map((move) => {
-      const { id, kind, stage, since } = move
-      return { id, kind, stage, since, what: formatMoveLabel(record, move) }
+    moves: listMoveParts(record).map((move) => {
+      const { id, kind, stage, since, whole } = move
+      const batch = whole.batch === undefined ? {} : { batch: whole.id }
+      return { id, kind, stage, since, what: formatMoveLabel(record, move), ...batch }
     }),
     keyspaces: record.keyspaces.map(({ name, replication }) => ({
       name,

@@ -107,10 +107,14 @@ function addMemberCommands(program: Command, context: CommandContext): void {
     program,
     'decommission',
     "stream a live node's data to others, then remove and stop it",
-    (changes, options, [node]) =>
-      changes.changeRing({ kind: 'leave', node, force: options.force === true }, options, context),
+    (changes, options, nodes) => {
+      // Agents of released versions know only `node`.
+      const who = nodes.length > 1 ? { nodes: [...nodes] } : { node: nodes[0] }
+      const force = options.force === true
+      return changes.changeRing({ kind: 'leave', ...who, force }, options, context)
+    },
   )
-    .argument('[node]', 'name or host ID (default: the contacted agent)')
+    .argument('[nodes...]', 'names or host IDs (default: the contacted agent)')
     .option('--force', 'proceed even if fewer nodes or racks than replicas remain')
     .addHelpText('after', DECOMMISSION_NOTES)
   addChangeCommand<{ acceptDataLoss?: true }>(
@@ -412,11 +416,12 @@ Examples:
 
 const DECOMMISSION_NOTES = `
 The node leaves the ring permanently, and its agent then stops. murmur leave is different: it only
-stops the agent, and the node keeps its ranges.
+stops the agent, and the node keeps its ranges. Several nodes leave in one range movement.
 
 Examples:
   murmur decommission n4 --dry-run
   murmur decommission n4 --wait
+  murmur decommission n4 n5 n6 --wait
 `
 
 const WATCH_NOTES = `

@@ -11,6 +11,7 @@ import { getLockHandoverId, getStaleLockVoterAckId } from '../plan/committee.js'
 import { sortByRank } from '../plan/member-rank.js'
 import { getAffectedReplicas } from '../plan/affected-ranges.js'
 import type { PlannerInputs } from '../plan/plan.js'
+import { getLastStreamId } from '../record/batch.js'
 import type { RecordDigest } from '../record/digest.js'
 import { hasSpaceForAcks } from '../plan/record-size.js'
 import { hasFeature } from '../record/features.js'
@@ -41,9 +42,9 @@ export function collectAcks(
     const { targets, participants: moveParticipants } = getAffectedReplicas(record, move)
     for (const hostId of moveParticipants) participants.add(hostId)
     if (move.stage !== 'prepare') continue
+    const id = getLastStreamId(move)
     for (const hostId of targets)
-      if (getStreamedMoveIds(hostId, peers, localAcks).includes(move.id))
-        streamed.push([move.id, hostId])
+      if (getStreamedMoveIds(hostId, peers, localAcks).includes(id)) streamed.push([id, hostId])
   }
   const { voters, before } = record.locks ?? { voters: [], before: [] }
   for (const hostId of new Set([...voters, ...before]))

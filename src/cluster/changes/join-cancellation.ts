@@ -8,6 +8,7 @@ import { getRemovedHosts, NO_AUTHOR, type ChangeRequest } from '../change-reques
 import type { Peers } from '../peers.js'
 import { indexAcks, EMPTY_PLANNER_INPUTS } from '../plan/plan.js'
 import { cannotCompleteWithout, getJoiningHosts } from '../plan/stages.js'
+import { listMoveParts } from '../record/batch.js'
 import { findBannedNode, findRingMember, getNodeName, type RingRecord } from '../record/record.js'
 import type { RingSettings } from '../ring-settings.js'
 import { createVoterRollback } from './cancel-requests.js'
@@ -41,7 +42,9 @@ export function findObjectionToCancel(
 ): string | undefined {
   const { wish: change } = request
   const move =
-    change.kind === 'cancel' ? record.moves.find(({ id }) => id === change.move) : undefined
+    change.kind === 'cancel'
+      ? listMoveParts(record).find(({ id }) => id === change.move)
+      : undefined
   if (move === undefined || move.stage === 'back') return undefined
   const isByVoters = request.id === createVoterRollback(move.id).id
   if (!isByVoters && !isBySuccessor(request, record)) return undefined
@@ -60,7 +63,7 @@ export function findObjectionToCancel(
   const pendingRemoval = findMembersPendingRemoval(pending, peers)
   if (
     isByVoters &&
-    cannotCompleteWithout(record, move, pendingRemoval, indexAcks(EMPTY_PLANNER_INPUTS))
+    cannotCompleteWithout(record, move.whole, pendingRemoval, indexAcks(EMPTY_PLANNER_INPUTS))
   )
     return undefined
   return `${getNodeName(record, joiner)} has not been down long enough to cancel its join`

@@ -15,6 +15,7 @@ import {
   type RingChange,
 } from '../change-request.js'
 import { precheckJoin } from '../plan/membership.js'
+import { listMoveParts } from '../record/batch.js'
 import { withCurrentNames } from '../record/current-names.js'
 import {
   type BannedNode,
@@ -153,7 +154,7 @@ export class JoinRule {
   private reconsiderJoinMethod(node: NameAndAddress, { record, now }: RuleContext): void {
     const { takeover } = this
     if (takeover !== undefined && this.deps.peers.isPresent(takeover.joiner)) {
-      const isCancelled = record.moves.some(
+      const isCancelled = listMoveParts(record).some(
         ({ id, stage }) => id === takeover.move && stage === 'back',
       )
       if (!isCancelled && findRingMember(record, takeover.joiner) !== undefined) {
@@ -232,7 +233,7 @@ export class JoinRule {
   }
 
   private buildTakeoverCancellation(context: RuleContext): readonly ChangeRequest[] {
-    const move = context.record.moves.find(({ id }) => id === this.takeover?.move)
+    const move = listMoveParts(context.record).find(({ id }) => id === this.takeover?.move)
     if (move === undefined || move.stage === 'back') return []
     return [
       findOrCreateRequest(

@@ -33,6 +33,7 @@ import {
 } from '../plan/plan.js'
 import { getJoiningHosts, findRequiredAbsentNodes, isIrrevocable } from '../plan/stages.js'
 import { createCommandStep, type RequestDecision } from '../plan/step.js'
+import { listMoveParts, selectPartsOf } from '../record/batch.js'
 import { hasFeature } from '../record/features.js'
 import type { EncodedRecord } from '../record/record-codec.js'
 import {
@@ -73,21 +74,22 @@ export type PreviewResult =
   | Exclude<RequestDecision, { kind: 'done' | 'waits' }>
 
 /**
- * Runs the planner on a single change and returns the outcome.
+ * Runs the planner on a change, or on several that are requested together, and returns the outcome.
  * @param isAbsent whether a member is down or gone; by default all members count as up
  * @param isNonVoting whether a member has stopped voting; see `findRequiredAbsentNodes`
  */
 export function previewChange(
   current: EncodedRecord,
-  change: RingChange,
+  changes: RingChange | readonly RingChange[],
   author: HostId,
   isAbsent: HostPredicate = () => false,
   isNonVoting?: HostPredicate,
 ): PreviewResult {
   const { epoch } = current.record
-  const requests = expandChange(change, current.record).map((each) =>
-    createChangeRequest(author, epoch, 0, each),
-  )
+  const requests = [changes]
+    .flat()
+    .flatMap((change) => expandChange(change, current.record))
+    .map((change) => createChangeRequest(author, epoch, 0, change))
   const sorted = [...requests].sort((a, b) => (a.id < b.id ? -1 : 1))
   const inputs = withDownMembers(
     { ...EMPTY_PLANNER_INPUTS, requests: sorted },
@@ -162,7 +164,7 @@ export function expandChange(change: RingChange, record: RingRecord): readonly R
  */
 export function findJoinMove(record: RingRecord, hostId: HostId): Move | undefined {
   if (findRingMember(record, hostId)?.state !== 'joining') return undefined
-  return record.moves.find((move) => getJoiningHosts(move).includes(hostId))
+  return listMoveParts(record).find((move) => getJoiningHosts(move).includes(hostId))
 }
 
 // ---- What a change would wait for ----
@@ -280,7 +282,8 @@ function findUnfinishableMoves(
       nodes: listNodeNames(plan.record, hasNonVoting ? nonVoting : missing),
     } as const
     const advice = hasNonVoting ? DISK_ADVICE : adviseOnAbsentNodes(record, missing, plan.record)
-    return [{ id: move.id, why: describeWait(reason), reason, missing, ...advice }]
+    const why = describeWait(reason)
+    return selectPartsOf(move, missing).map(({ id }) => ({ id, why, reason, missing, ...advice }))
   })
 }
 

@@ -27,6 +27,7 @@ import {
 } from '../change-request.js'
 import type { ChangeRequests } from './requests.js'
 import { findObjectionToCancel } from './join-cancellation.js'
+import { findHeldRequests } from './gathering.js'
 import { findPolicyObjection } from './rules.js'
 import { findChangesBlockedByAbsence, addRecoveryAdvice } from './preview.js'
 import {
@@ -118,6 +119,8 @@ interface ProposalContext {
 const RECHECK_INTERVAL_MS: Millis = 1000
 /** Delay before planning again after infeasible requests were set aside. */
 const REPLAN_DELAY_MS: Millis = 20
+/** If more changes than this are infeasible together, all wait, to save a plan for each. */
+const MAX_CHANGES_PLANNED_ALONE = 8
 /** The backoff between ballots stops growing after this many consecutive failures. */
 const MAX_BACKOFF_STEPS = 6
 /** Backoff for a request that voters object to. Doubles with each objection, up to the maximum. */
@@ -308,8 +311,14 @@ export class Proposals {
     const objected = [...this.objectionBackoffs].flatMap(([id, { why, until }]) =>
       now < until ? [{ id, why, missing: [] }] : [],
     )
-    const withheld = [...opposed, ...this.infeasible, ...objected]
-    const unblocked = pending.filter(({ id }) => withheld.every((blocked) => blocked.id !== id))
+    const obstacles = [...opposed, ...this.infeasible, ...objected]
+    const held = findHeldRequests(withoutBlocked(pending, obstacles), current.record, {
+      getFirstSeenAt: (id) => this.deps.requests.getFirstSeenAt(id),
+      isEphemeral: (hostId) => peers.isEphemeral(hostId),
+      now,
+    })
+    const withheld = [...obstacles, ...held]
+    const unblocked = withoutBlocked(pending, withheld)
     const proposable = unblocked.filter(({ id }) => this.allowedIds?.has(id) ?? true)
     const next = getPlan(current, { ...acks, requests: proposable })
     const objections = listObjectableRequests(proposable, next).flatMap((request) => {
@@ -343,7 +352,9 @@ export class Proposals {
     acks: Acks,
     plan: PlannerResult,
   ): readonly BlockedChange[] {
-    if (infeasible.length === 1 || plan.kind === 'nothing') return infeasible
+    const { length } = infeasible
+    if (length === 1 || length > MAX_CHANGES_PLANNED_ALONE || plan.kind === 'nothing')
+      return infeasible
     const pending = plan.decided
       .map(({ request }) => request)
       .filter((request) => infeasible.some(({ id }) => id === request.id))
@@ -807,8 +818,16 @@ function blockForLostQuorum(
   proposable: readonly ChangeRequest[],
   blocked: readonly BlockedChange[],
 ): readonly BlockedChange[] {
-  const unblocked = proposable.filter(({ id }) => blocked.every((each) => each.id !== id))
+  const unblocked = withoutBlocked(proposable, blocked)
   return unblocked.map(({ id }) => ({ id, why: 'waits for a majority of the voters', missing: [] }))
+}
+
+function withoutBlocked(
+  requests: readonly ChangeRequest[],
+  blocked: readonly BlockedChange[],
+): readonly ChangeRequest[] {
+  const ids = new Set(blocked.map(({ id }) => id))
+  return requests.filter(({ id }) => !ids.has(id))
 }
 
 /**

@@ -10,6 +10,7 @@ import {
 } from '../change-request.js'
 import { parseClusterSettings } from '../cluster-settings.js'
 import { repeatsMove } from '../plan/supersession.js'
+import { findMoveParts } from '../record/batch.js'
 import { withCurrentNames } from '../record/current-names.js'
 import type { EncodedRecord } from '../record/record-codec.js'
 import type { Move, RingRecord } from '../record/record.js'
@@ -91,14 +92,15 @@ export function handleCancelCommand(
     cancelRequest(context, request, record, now)
     return true
   }
-  const move = record.moves.find((each) => each.id === id)
-  if (move === undefined) return false
-  preventRepeat(context, move, record, now)
-  if (move.stage !== 'back' || !isRolledBackByVoters(record, id)) return false
-  // The voters are already rolling the movement back. The abort stops its agent from resubmitting
-  // it.
-  context.local.add(createMoveAbort(context.self, record.epoch, time, id), now)
-  return true
+  const parts = findMoveParts(record, id)
+  for (const part of parts) preventRepeat(context, part, record, now)
+  // The voters are already rolling these back. The abort stops their agents from resubmitting them.
+  const rolledBack = parts.filter(
+    (part) => part.stage === 'back' && isRolledBackByVoters(record, part.id),
+  )
+  for (const part of rolledBack)
+    context.local.add(createMoveAbort(context.self, record.epoch, time, part.id), now)
+  return parts.length > 0 && rolledBack.length === parts.length
 }
 
 /**

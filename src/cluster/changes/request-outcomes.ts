@@ -14,6 +14,7 @@ import {
   type ChangeRequest,
   type RingChange,
 } from '../change-request.js'
+import { findMoveParts, listMoveParts } from '../record/batch.js'
 import { isVoter, type RingRecord } from '../record/record.js'
 import {
   createRequestCancellation,
@@ -101,7 +102,7 @@ function advanceTracked(
     const isRolledBack = state === 'turned' || isRolledBackByVoters(record, request.id)
     if (isRolledBack && pendingBefore.some((other) => isMoveAbort(other, request.id)))
       history.rememberCancelled([request])
-    if (containsRequest(record.moves, request) && request.author !== NO_AUTHOR)
+    if (containsRequest(listMoveParts(record), request) && request.author !== NO_AUTHOR)
       kept.push(withState(entry, isRolledBack ? 'turned' : 'moves', now))
     else if (!hasStartedMoving(entry) && !isFinished(request, record)) kept.push(entry)
     else ended.push(isRolledBack ? { ...entry, state: 'turned' } : entry)
@@ -124,7 +125,7 @@ function findRequestsToMirror(
   return pending.all
     .filter(
       (request) =>
-        containsRequest(record.moves, request) &&
+        containsRequest(listMoveParts(record), request) &&
         RESUBMITTABLE_KINDS.has(request.wish.kind) &&
         !isAutomatic(request) &&
         local.tracked.every((entry) => entry.request.id !== request.id),
@@ -191,7 +192,7 @@ function revertIfApplied(
   { record, previous, pendingBefore, now }: RecordTransition,
 ): void {
   const { id, author, stamp: timestamp, wish: change } = request
-  const move = record.moves.find((each) => each.id === id)
+  const move = listMoveParts(record).find((each) => each.id === id)
   if (isCancelled(request, record) || move?.stage === 'back') return
   if (move !== undefined) return local.add(createRequestCancellation(request), now)
   if (previous === undefined || isDecided(request, previous) || !wasApplied(id, record)) return
@@ -213,7 +214,7 @@ function revertIfApplied(
  */
 function shouldReportExpiry(request: ChangeRequest, record: RingRecord): boolean {
   const { wish: change } = request
-  if (change.kind === 'cancel') return record.moves.some((move) => move.id === change.move)
+  if (change.kind === 'cancel') return findMoveParts(record, change.move).length > 0
   return !isAutomatic(request)
 }
 

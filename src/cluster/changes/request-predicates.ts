@@ -10,6 +10,7 @@ import {
   type ChangeRequest,
   type RingChange,
 } from '../change-request.js'
+import { findMoveParts, listMoveParts } from '../record/batch.js'
 import type { RingRecord } from '../record/record.js'
 import { createVoterRollback, isCancelled } from './cancel-requests.js'
 
@@ -22,11 +23,10 @@ export function isFinished(request: ChangeRequest, record: RingRecord): boolean 
   if (base < record.horizon || isDecided(request, record) || isCancelled(request, record))
     return true
   // The target of the cancellation was decided and has no movement in progress.
-  const { moves, settled } = record
   return (
     change.kind === 'cancel' &&
-    settled.some(({ id }) => id === change.move) &&
-    moves.every(({ id }) => id !== change.move)
+    record.settled.some(({ id }) => id === change.move) &&
+    findMoveParts(record, change.move).length === 0
   )
 }
 
@@ -34,8 +34,8 @@ export function isFinished(request: ChangeRequest, record: RingRecord): boolean 
  * Whether the record lists the request as decided. Decisions older than its `horizon` are no longer
  * listed.
  */
-export function isDecided(request: ChangeRequest, { moves, settled }: RingRecord): boolean {
-  return containsRequest(settled, request) || containsRequest(moves, request)
+export function isDecided(request: ChangeRequest, record: RingRecord): boolean {
+  return containsRequest(record.settled, request) || containsRequest(listMoveParts(record), request)
 }
 
 export function wasApplied(id: string, { settled }: RingRecord): boolean {

@@ -33,6 +33,7 @@ import {
 } from '../change-request.js'
 import type { Peers } from '../peers.js'
 import type { BlockedChange } from '../plan/plan.js'
+import { listMoveParts } from '../record/batch.js'
 import type { EncodedRecord } from '../record/record-codec.js'
 import { isVoter, type Move, type RingRecord } from '../record/record.js'
 import type { RingOutbox } from '../ring-outbox.js'
@@ -128,7 +129,7 @@ export class ChangeRequests {
     history.latestRecord = record
     applyOutcomes(this.context, record, previous, now)
     const startTimes = new Map<string, Millis>()
-    for (const move of record.moves) {
+    for (const move of listMoveParts(record)) {
       const isNewStage = move.since === record.epoch && record !== previous
       const startedAt = isNewStage ? now : this.stageStartTimes.get(getStageKey(move))
       if (startedAt !== undefined) startTimes.set(getStageKey(move), startedAt)
@@ -238,9 +239,9 @@ export class ChangeRequests {
   }
 
   /** Returns the state of every pending request and of every movement in the record. */
-  listStatuses({ moves }: RingRecord): readonly RequestStatus[] {
+  listStatuses(record: RingRecord): readonly RequestStatus[] {
     const { local, pending } = this.context
-    const moving = moves.map((move): RequestStatus => {
+    const moving = listMoveParts(record).map((move): RequestStatus => {
       const since = this.stageStartTimes.get(getStageKey(move))
       return { id: move.id, state: 'moves', since }
     })

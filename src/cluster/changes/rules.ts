@@ -38,6 +38,7 @@ import { indexAcks, EMPTY_PLANNER_INPUTS } from '../plan/plan.js'
 import { planRebalanceMove, computeRebalancePass } from '../plan/rebalancing.js'
 import { getJoiningHosts, cannotCompleteWithout } from '../plan/stages.js'
 import { digestHex } from '../record/digest.js'
+import { listMoveParts, selectPartsOf } from '../record/batch.js'
 import { hasFeature } from '../record/features.js'
 import {
   isEligibleVoter,
@@ -496,7 +497,8 @@ export class AutomaticRules {
 
   /**
    * Rolls back movements that cannot complete: those that wait for a node that is being removed,
-   * and those whose joining node is dead while another change waits. If the movement is already
+   * and those whose joining node is dead while another change, or the rest of its batch, waits.
+   * If the movement is already
    * rolling back, its dead joining node is removed, so that the barrier skips it.
    */
   private planMoveRollbacks(context: RuleContext): readonly ChangeRequest[] {
@@ -507,16 +509,20 @@ export class AutomaticRules {
     const acks = indexAcks(
       gone.size === 0 ? EMPTY_PLANNER_INPUTS : collectAcks(record, peers, localAcks),
     )
-    return record.moves.flatMap((move): readonly ChangeRequest[] => {
+    const doomed = record.moves
+      .filter((move) => move.stage !== 'back' && cannotCompleteWithout(record, move, gone, acks))
+      .flatMap((move) => selectPartsOf(move, [...gone]).map(({ id }) => id))
+    return listMoveParts(record).flatMap((move): readonly ChangeRequest[] => {
       if (move.stage === 'back') return this.planJoinerRemoval(move, context)
       const rollback = createVoterRollback(move.id)
       // Once the rollback is pending, no change is reported as blocked by the movement, so count
       // the rollback itself.
       const blocksOtherChanges =
-        blocked.some(({ behind }) => behind === move.id) ||
+        blocked.some(({ behind }) => behind === move.whole.id) ||
+        move.whole.nodes.length > move.nodes.length ||
         requests.localPending.some(({ id }) => id === rollback.id) ||
         this.pollAutoReplaceDue(move, context)
-      const cannotComplete = cannotCompleteWithout(record, move, gone, acks)
+      const cannotComplete = doomed.includes(move.id)
       return cannotComplete || (blocksOtherChanges && this.pollJoinerTimeout(move, now))
         ? [rollback]
         : []

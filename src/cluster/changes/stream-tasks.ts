@@ -37,6 +37,7 @@ import {
   computeMoveRefills,
   computeMoveTransfers,
   getMovePlacements,
+  mustMergeSources,
 } from '../plan/affected-ranges.js'
 import { getTokenRing } from '../plan/layout.js'
 import {
@@ -46,6 +47,7 @@ import {
 } from '../plan/local-replacement.js'
 import { getLockHandoverId, getStaleLockVoterAckId } from '../plan/committee.js'
 import { filterSurvivors } from '../plan/stages.js'
+import { getLastStreamId, listStreamIds, toMoveId } from '../record/batch.js'
 import { hasFeature } from '../record/features.js'
 import type { EncodedRecord } from '../record/record-codec.js'
 import {
@@ -59,16 +61,18 @@ import {
   type RingRecord,
   getRingVoters,
 } from '../record/record.js'
-import type {
-  RangeStreamTask,
-  CleanupPermission,
-  PendingStream,
-  SourceQuorum,
-  ObsoleteRange,
+import {
+  getTaskKey,
+  type RangeStreamTask,
+  type CleanupPermission,
+  type PendingStream,
+  type SourceQuorum,
+  type ObsoleteRange,
 } from '../ring-event.js'
 import { encodeStreamedMoves, encodeEpoch } from '../ring-metadata.js'
 import { type RingOutbox, DurableMetadata } from '../ring-outbox.js'
 import { getAppliedEpoch, type LocalAcks } from './acks.js'
+import { planStreams } from './batch-streams.js'
 
 interface RangeStreamingOptions {
   readonly self: HostId
@@ -190,18 +194,44 @@ export class RangeStreaming {
   /** Requests from the data plane every stream that may start under this record. */
   requestStreams(record: RingRecord, localAcks: LocalAcks): void {
     for (const move of record.moves) {
-      if (this.requestedStreams.has(move.id) || this.streamedMoves.value.includes(move.id)) continue
+      const unfinished = this.listUnfinishedStreamIds(move)
+      if (unfinished.length === 0 || unfinished.some((id) => this.requestedStreams.has(id)))
+        continue
       if (
         !this.canStartStreaming(record, move, localAcks) ||
         (this.hasNoStore && this.involvesStore(record, move))
       )
         continue
-      const tasks = this.hasNoStore ? [] : planStreamTasks(record, move, this.self)
-      const stream = { move: move.id, epoch: move.since, tasks }
-      this.requestedStreams.set(move.id, stream)
-      if (tasks.length === 0) this.acknowledge(move.id)
-      else this.outbox.emit({ kind: 'ring.copy', ...stream })
+      const stream = this.planStreams(record, move).find(
+        ({ move: id, tasks }) => unfinished.includes(id) && tasks.length > 0,
+      )
+      if (stream === undefined) this.acknowledge(getLastStreamId(move))
+      else {
+        this.forgetEarlierStreams(move, unfinished.length)
+        this.requestedStreams.set(stream.move, stream)
+        this.outbox.emit({ kind: 'ring.copy', ...stream })
+      }
     }
+  }
+
+  /** The streams of a movement run in order, so an acknowledgement covers all earlier ones. */
+  private listUnfinishedStreamIds(move: Move): readonly string[] {
+    const ids = listStreamIds(move)
+    return ids.slice(ids.findLastIndex((id) => this.streamedMoves.value.includes(id)) + 1)
+  }
+
+  /** Keeps only the latest acknowledgement of a movement, because their number is limited. */
+  private forgetEarlierStreams(move: Move, unfinishedCount: number): void {
+    const earlier = listStreamIds(move).slice(0, -unfinishedCount - 1)
+    for (const id of earlier) this.requestedStreams.delete(id)
+    const remaining = this.streamedMoves.value.filter((id) => !earlier.includes(id))
+    if (remaining.length < this.streamedMoves.value.length) this.persistStreamedMoves(remaining)
+  }
+
+  private planStreams(record: RingRecord, move: Move): readonly PendingStream[] {
+    return planStreams(record, move, (...version) =>
+      this.hasNoStore ? [] : planStreamTasks(...version, this.self),
+    )
   }
 
   /**
@@ -245,9 +275,26 @@ export class RangeStreaming {
       this.persistStreamedMoves([...this.streamedMoves.value, move])
   }
 
+  /**
+   * Takes the ranges that a withdrawal from a batch has affected out of the running stream. Their
+   * source may be the withdrawn node, and may never respond.
+   */
+  private narrowStream(record: RingRecord, move: Move): void {
+    const running = this.pending.find((stream) => toMoveId(stream.move) === move.id)
+    if (running === undefined || running.epoch === move.since) return
+    const planned = this.planStreams(record, move).find((each) => each.move === running.move)
+    const needed = new Set(planned?.tasks.map(getTaskKey))
+    const tasks = running.tasks.filter((task) => needed.has(getTaskKey(task)))
+    if (tasks.length === running.tasks.length) return
+    this.requestedStreams.set(running.move, { ...running, tasks })
+    this.outbox.emit({ kind: 'ring.copy', ...running, tasks })
+    if (tasks.length === 0) this.acknowledge(running.move)
+  }
+
   /** Forgets movements that have ended, and stops waiting for streams of dropped keyspaces. */
   applyRecord(record: RingRecord): void {
-    const moves = record.moves.map(({ id }) => id)
+    for (const move of record.moves) if (move.batch !== undefined) this.narrowStream(record, move)
+    const moves = record.moves.flatMap(listStreamIds)
     const ids = new Set([...moves, getLockHandoverId(record), getStaleLockVoterAckId(record)])
     for (const [id, stream] of this.requestedStreams) {
       const tasks = stream.tasks.filter(({ keyspace }) => findKeyspaceByLabel(record, keyspace))
@@ -425,6 +472,9 @@ export function planStreamTasks(record: RingRecord, move: Move, self: HostId): R
       : []
     const transfers = computeMoveTransfers(record, move, keyspace)
       .filter(isOwn)
+      .map((transfer) =>
+        mustMergeSources(record, move, keyspace) ? withoutSource(transfer) : transfer,
+      )
       .map((transfer) => {
         const oldReplicas = [transfer.source ?? [], transfer.others].flat()
         const task = addPrefills(createTransferTask(keyspace, transfer, move), imported, self)
@@ -454,6 +504,10 @@ function addPrefills(
     return { range, peers: hostIds.slice(0, hostIds.indexOf(self)) }
   })
   return { ...task, prefills }
+}
+
+function withoutSource(transfer: Transfer): Transfer {
+  return { ...transfer, source: undefined, others: [transfer.source ?? [], transfer.others].flat() }
 }
 
 function createTransferTask(
@@ -619,7 +673,7 @@ type StreamEndReason = 'acknowledged' | 'done' | 'cancelled'
  * ('over'), or delete these ranges ('drop'). The API sends these names, so they are frozen.
  */
 export type MoveNotification =
-  /** Sent again, with fewer ranges, if a keyspace is dropped during the stream. */
+  /** Sent again, with fewer ranges, if a keyspace is dropped or a node leaves a batch. */
   | { readonly kind: 'copy'; readonly copy: PendingStream }
   | { readonly kind: 'over'; readonly move: string; readonly why: StreamEndReason }
   | { readonly kind: 'drop'; readonly drop: CleanupPermission }
@@ -651,7 +705,11 @@ export class MoveNotifier {
       .map((copy) => ({ kind: 'copy', copy }))
     for (const move of before.keys())
       if (!this.notifiedTaskCounts.has(move))
-        notifications.push({ kind: 'over', move, why: findStreamEndReason(move, history) })
+        notifications.push({
+          kind: 'over',
+          move,
+          why: findStreamEndReason(toMoveId(move), history),
+        })
     if (drop !== null && this.tryScheduleReminder(drop, cleanedEpoch, now))
       notifications.push({ kind: 'drop', drop })
     return notifications

@@ -72,6 +72,19 @@ export function computeMoveTransfers(
   return computeTransfers(...getMovePlacements(record, move, keyspace))
 }
 
+/**
+ * Whether each new replica must merge a quorum of the old ones, instead of copying the one that it
+ * replaces. A batch of leaves can move a range and also leave it with fewer replicas: if one node
+ * takes over from three, the one that it copies may be the one that missed a write.
+ */
+export function mustMergeSources(
+  record: RingRecord,
+  move: Move,
+  keyspace: RecordKeyspace,
+): boolean {
+  return move.batch !== undefined && areTooFewLeft(...getMovePlacements(record, move, keyspace))
+}
+
 /** Returns what the remaining replicas of a range must stream before other replicas leave it. */
 export function computeMoveRefills(
   record: RingRecord,

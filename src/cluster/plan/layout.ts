@@ -50,6 +50,18 @@ export function ringAfterMove(record: RingRecord, move: Move): Ring {
   return ring
 }
 
+/**
+ * Returns the ring for which new tokens are allocated. The tokens of nodes that are still joining
+ * count as taken, so that no token gets two owners.
+ */
+export function getRingWithJoiners(record: RingRecord): Ring {
+  const joins = record.moves.filter(({ kind }) => kind === 'join')
+  return applyRingChanges(
+    getTokenRing(record),
+    joins.flatMap((move) => getRingChanges(record, move)),
+  )
+}
+
 export function toTokenAssignment(member: RecordMember): TokenAssignment {
   return { ...toRingMember(member), tokens: member.tokens }
 }
@@ -82,11 +94,18 @@ export function getRingChanges(record: RingRecord, move: Move): PendingChange[] 
   }
 }
 
+/** With more joins and leaves than this, rebuilding the ring is faster than applying each. */
+const MAX_INCREMENTAL_CHANGES = 8
+
 /**
  * A rebalance passes tokens between members, so its changes are applied together. Applied one by
  * one, they would temporarily give a token two owners.
  */
 export function applyRingChanges(ring: Ring, changes: readonly PendingChange[]): Ring {
+  const joiners = changes.flatMap((change) => (change.kind === 'join' ? [change.claim] : []))
+  const leavers = new Set(changes.flatMap((change) => (change.kind === 'leave' ? [change.id] : [])))
+  if (changes.length > MAX_INCREMENTAL_CHANGES && joiners.length + leavers.size === changes.length)
+    return Ring.of([...ring.claims().filter(({ id }) => !leavers.has(id)), ...joiners])
   const moved = new Map(
     changes.flatMap((change) => (change.kind === 'move' ? [[change.id, change.tokens]] : [])),
   )

@@ -22,6 +22,7 @@ import {
 import { getCommandLineName, listRejoinAsNewNodeSteps } from '../recovery-advice.js'
 import {
   startMove,
+  deferWhateverRanges,
   sortUnique,
   checkLastReplica,
   isIrrevocable,
@@ -33,13 +34,12 @@ import {
 } from './stages.js'
 import {
   getAllocationReplication,
-  getRingChanges,
+  getRingWithJoiners,
   listReplicaCounts,
-  applyRingChanges,
   toRingMember,
-  getTokenRing,
 } from './layout.js'
 import { checkTokensFit } from './record-size.js'
+import { listMoveParts } from '../record/batch.js'
 import { hasFeature } from '../record/features.js'
 import {
   createCommandStep,
@@ -64,6 +64,8 @@ export function planJoin(
   if (problem !== undefined) return problem
   const member = createJoiningMember(joiner)
   if (isTieBreaker(member)) return admitTieBreaker(record, member)
+  const wait = deferWhateverRanges(record)
+  if (wait !== undefined) return wait
   const withJoiner = withMember(record, member)
   const tokens = allocateJoinTokens(record, member, joiner.tokens, seed)
   const memberTokens = { hostId: joiner.hostId, tokens }
@@ -92,6 +94,21 @@ export function planDecommission(
   hostId: HostId,
   force: boolean,
 ): RequestDecision {
+  const problem = checkDecommission(record, id, hostId, force)
+  if (problem !== undefined) return problem
+  const node = getNodeName(record, hostId)
+  const leaving = withMemberState(record, [hostId], 'leaving')
+  const move = createMove(record, id, 'leave', [hostId])
+  return startMove(leaving, move, (start) => ({ code: 'leave.started', node, start }))
+}
+
+/** Returns why a member cannot be decommissioned, if any reason applies. */
+export function checkDecommission(
+  record: RingRecord,
+  id: string,
+  hostId: HostId,
+  force: boolean,
+): RequestDecision | undefined {
   const member = findRingMember(record, hostId)
   const node = getNodeName(record, hostId)
   if (member === undefined) return noEffect({ code: 'node.not-member', node })
@@ -130,16 +147,15 @@ export function planDecommission(
       ...(checkLastReplica(record, move)?.steps ?? [remedy, forceStep]),
     )
   }
-  const leaving = withMemberState(record, [hostId], 'leaving')
-  return startMove(leaving, move, (start) => ({ code: 'leave.started', node, start }))
+  return undefined
 }
 
 /**
  * Returns the command that cancels a node's join, as advice for an operator who wants to remove
  * that node.
  */
-function createCancelJoinStep({ moves }: RingRecord, hostId: HostId): AdvisedStep {
-  const join = moves.find((move) => getJoiningHosts(move).includes(hostId))
+function createCancelJoinStep(record: RingRecord, hostId: HostId): AdvisedStep {
+  const join = listMoveParts(record).find((move) => getJoiningHosts(move).includes(hostId))
   return createCommandStep('to cancel the join', 'cancel', join?.id ?? 'ID')
 }
 
@@ -232,7 +248,10 @@ export function precheckJoin(record: RingRecord, joiner: JoiningNode): RequestDe
 }
 
 /** Returns why a node can neither join nor replace a member, if any reason applies. */
-function checkAdmission(record: RingRecord, joiner: JoiningNode): RequestDecision | undefined {
+export function checkAdmission(
+  record: RingRecord,
+  joiner: JoiningNode,
+): RequestDecision | undefined {
   const banned = findBannedNode(record, joiner.hostId)
   if (banned !== undefined) {
     return rejectWithReason(
@@ -269,15 +288,9 @@ function allocateJoinTokens(
   seed: string,
 ): Token[] {
   const wanted = { joiner: toRingMember(member), count }
-  // Tokens allocated to other joining nodes count as taken, so that no token gets two owners.
-  const joins = record.moves.filter(({ kind }) => kind === 'join')
-  const taken = applyRingChanges(
-    getTokenRing(record),
-    joins.flatMap((move) => getRingChanges(record, move)),
-  )
   const replication = getAllocationReplication(record, [member.dc])
   const useFastAllocation = hasFeature(record.features, 'fastTokenAllocation')
-  return allocateTokens(taken, replication, wanted, seed, useFastAllocation)
+  return allocateTokens(getRingWithJoiners(record), replication, wanted, seed, useFastAllocation)
 }
 
 export function createMove(

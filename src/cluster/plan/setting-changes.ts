@@ -40,6 +40,7 @@ const FORBIDDEN_NAME_CHARS = /[\u0000-\u0020\u007f-\u00a0\ud800-\udfff]/u
 const LONE_SURROGATE = /[\ud800-\udfff]/u
 
 const LIST_SETTINGS_STEP = createCommandStep('to list the settings', 'config', 'get')
+const UPGRADE_STEP = createCommandStep('once all agents are upgraded', 'config', 'upgrade')
 
 /** @param value '' restores the default */
 export function planSettingChange(
@@ -48,6 +49,13 @@ export function planSettingChange(
   value: string,
 ): RequestDecision {
   if (isCustomSetting(name)) return planCustomSettingChange(record, name, value)
+  if (name === 'batchWindow' && !hasFeature(record.features, 'batchedMovements')) {
+    const required = FEATURE_LEVELS.batchedMovements
+    return rejectWithReason(
+      { code: 'setting.needs-level', setting: name, required, level: record.features },
+      UPGRADE_STEP,
+    )
+  }
   if (validateClusterSetting(name, value) !== undefined)
     return rejectWithReason({ code: 'setting.invalid', setting: name, value }, LIST_SETTINGS_STEP)
   const defaultValue = normalizeSettingValue(name, '')
@@ -116,7 +124,7 @@ function validateCustomSetting(
     const required = FEATURE_LEVELS.customSettings
     return rejectWithReason(
       { code: 'app-setting.needs-level', setting: name, required, level: record.features },
-      createCommandStep('once all agents are upgraded', 'config', 'upgrade'),
+      UPGRADE_STEP,
     )
   }
   const size = utf8Length(stripCustomPrefix(name))

@@ -2,7 +2,9 @@
  * The stages of a range movement, from its start to its completion or rollback.
  *
  * A movement that affects no data completes immediately. One that shares a range with a running
- * movement waits for that to end.
+ * movement waits for that to end. If some parts of a batch are cancelled, the batch rolls back like
+ * any other movement, and at once starts again without them. Its targets keep what they have
+ * streamed (see `changes/batch-streams.ts`).
  *
  * Nodes in adjacent stages can safely serve side by side; nodes two stages apart cannot. Each step
  * therefore waits at a barrier until majorities of the old and the new replicas have applied the
@@ -10,6 +12,7 @@
  * change, VLDB 2013; a model in the test suite shows what breaks without this barrier).
  */
 import type { Token } from '../../ring/token.js'
+import { getLastStreamId, splitMove } from '../record/batch.js'
 import { hasFeature } from '../record/features.js'
 import {
   listNodeNames,
@@ -61,6 +64,9 @@ import type { WaitReason } from './wait-reasons.js'
 /** Limited because each movement lists its tokens in the record, which must fit into one frame. */
 export const MAX_CONCURRENT_MOVES = 64
 
+/** How a movement begins: it streams, completes at once, or only waits for the lock handover. */
+export type MoveStart = 'streaming' | 'immediate' | 'lock-handover'
+
 /**
  * Starts a movement, or completes it immediately if no data moves. May instead reject it or make it
  * wait.
@@ -70,16 +76,50 @@ export const MAX_CONCURRENT_MOVES = 64
 export function startMove(
   record: RingRecord,
   move: Move,
-  explain: (start: 'streaming' | 'immediate' | 'lock-handover') => PlanReason,
+  explain: (start: MoveStart) => PlanReason,
 ): RequestDecision {
+  const wait = deferWhateverRanges(record)
+  if (wait !== undefined) return wait
+  const blocking = findBlockingMove(record, move)
+  if (blocking !== undefined) return deferForOverlap(record, blocking)
+  const started = beginMove(record, move)
+  return 'kind' in started ? started : acceptChange(started.record, explain(started.start))
+}
+
+/**
+ * Returns why no movement can start now, whichever ranges it would affect. This costs nothing, so
+ * the planner asks before it allocates tokens.
+ */
+export function deferWhateverRanges(record: RingRecord): RequestDecision | undefined {
   if (record.moves.length >= MAX_CONCURRENT_MOVES)
     return deferChange({ code: 'wait.move-limit', limit: MAX_CONCURRENT_MOVES })
-  const blocking = findBlockingMove(record, move)
-  if (blocking !== undefined)
-    return deferChange(
-      { code: 'wait.overlapping-move', id: blocking.id, move: getMoveValues(record, blocking) },
-      blocking.id,
-    )
+  const [first] = record.moves
+  if (first?.batch !== undefined) return deferUntilEnd(record, first)
+  // A replication change affects every range of its keyspace, and so runs alone too.
+  return first !== undefined && first.alters !== null ? deferForOverlap(record, first) : undefined
+}
+
+/** Returns why a batch cannot start now. One without data to move completes at once. */
+export function deferBatch(record: RingRecord): RequestDecision | undefined {
+  const [first] = record.moves
+  if (first === undefined || record.keyspaces.length === 0) return deferWhateverRanges(record)
+  return deferUntilEnd(record, first)
+}
+
+function deferUntilEnd(record: RingRecord, move: Move): RequestDecision {
+  return deferChange({ code: 'wait.move-in-progress', move: getMoveValues(record, move) }, move.id)
+}
+
+function deferForOverlap(record: RingRecord, move: Move): RequestDecision {
+  const { id } = move
+  return deferChange({ code: 'wait.overlapping-move', id, move: getMoveValues(record, move) }, id)
+}
+
+/** Like `startMove`, for a movement that is known not to wait for any other. */
+export function beginMove(
+  record: RingRecord,
+  move: Move,
+): { readonly record: RingRecord; readonly start: MoveStart } | PlannerRejection {
   const lastReplicaRejection = hasFeature(record.features, 'lastReplicaProtection')
     ? checkLastReplica(record, move)
     : undefined
@@ -100,15 +140,15 @@ export function startMove(
   if (targets.length === 0 && oldGroups.length === 0) {
     const hasLockVoter = move.nodes.some((hostId) => isNeededForLocks(record, hostId))
     if (move.kind !== 'leave' || !hasLockVoter)
-      return acceptChange(completeMove(record, move), explain('immediate'))
+      return { record: completeMove(record, move), start: 'immediate' }
     const last = { ...move, stage: 'read-new' as const }
-    return acceptChange({ ...record, moves: [...record.moves, last] }, explain('lock-handover'))
+    return { record: { ...record, moves: [...record.moves, last] }, start: 'lock-handover' }
   }
-  const withMove = { ...record, moves: [...record.moves, move] }
+  const moving = { ...record, moves: [...record.moves, move] }
   const sizeRejection = hasFeature(record.features, 'ackSizeCheck')
-    ? checkAcksFit(withMove, participants.length, targets.length)
+    ? checkAcksFit(moving, participants.length, targets.length)
     : undefined
-  return sizeRejection ?? acceptChange(withMove, explain('streaming'))
+  return sizeRejection ?? { record: moving, start: 'streaming' }
 }
 
 /**
@@ -163,8 +203,7 @@ function findBlockingMove(record: RingRecord, move: Move): Move | undefined {
   if (record.moves.length === 0) return undefined
   // A replication change affects every range of its keyspace, so it conflicts with any other
   // movement.
-  const alters = move.alters !== null || record.moves.some((other) => other.alters !== null)
-  if (alters) return record.moves[0]
+  if (move.alters !== null) return record.moves[0]
   const nodes = new Set(listMoveNodes(move))
   const shared = record.moves.find((other) =>
     listMoveNodes(other).some((hostId) => nodes.has(hostId)),
@@ -190,8 +229,13 @@ export function filterSurvivors(group: readonly string[], move: Move): readonly 
 
 /** Returns the record with the member added, or updated if its host ID is already there. */
 export function withMember(record: RingRecord, member: RecordMember): RingRecord {
-  const others = record.members.filter(({ hostId }) => hostId !== member.hostId)
-  const members = [...others, member].sort((a, b) => (a.hostId < b.hostId ? -1 : 1))
+  return withMembers(record, [member])
+}
+
+export function withMembers(record: RingRecord, added: readonly RecordMember[]): RingRecord {
+  const hostIds = new Set(added.map(({ hostId }) => hostId))
+  const others = record.members.filter(({ hostId }) => !hostIds.has(hostId))
+  const members = [...others, ...added].sort((a, b) => (a.hostId < b.hostId ? -1 : 1))
   return { ...record, members }
 }
 
@@ -238,7 +282,7 @@ export function advanceMove(
         }
       )
     case 'back':
-      return { record: revertMove(record, move), reason: { code: 'move.cancelled', ...values } }
+      return revertCancelled(record, move)
   }
 }
 // ANCHOR_END: advance
@@ -247,20 +291,57 @@ export function advanceMove(
  * Cancels a movement. In `prepare` this is immediate, since no reads go to the new replicas yet.
  * From `read-new` it passes through the stage `back` and its barrier. Returns undefined if the
  * movement is already rolling back.
+ *
+ * @param id the ID of the movement, or of one part of a batch
  */
-export function rollBackMove(record: RingRecord, move: Move): PlanStep | undefined {
-  const values = getMoveValues(record, move)
-  switch (move.stage) {
-    case 'prepare':
-      return { record: revertMove(record, move), reason: { code: 'move.cancelled', ...values } }
-    case 'read-new':
-      return {
-        record: withStage(record, move, 'back'),
-        reason: { code: 'move.reverting', ...values },
-      }
-    case 'back':
-      return undefined
+export function rollBackMove(record: RingRecord, move: Move, id = move.id): PlanStep | undefined {
+  const parts = splitMove(move).filter(
+    (part) => (id === move.id || id === part.id) && part.stage !== 'back',
+  )
+  if (parts.length === 0) return undefined
+  const nodes = parts.flatMap((part) => part.nodes)
+  const cancelled = withCancelledParts(move, nodes)
+  if (move.stage === 'prepare') return revertCancelled(record, cancelled)
+  return {
+    record:
+      move.stage === 'back' ? withMove(record, cancelled) : withStage(record, cancelled, 'back'),
+    reason: { code: 'move.reverting', ...getMoveValues(record, { ...move, nodes }) },
   }
+}
+
+function withCancelledParts(move: Move, hostIds: readonly HostId[]): Move {
+  if (move.batch === undefined) return move
+  const parts = move.batch.parts.map((part) =>
+    hostIds.includes(part.hostId) ? { ...part, isCancelled: true } : part,
+  )
+  return { ...move, batch: { ...move.batch, parts } }
+}
+
+/**
+ * Reverts a cancelled movement whose new replicas are not read. A batch with parts that are still
+ * wanted returns to `prepare` with those.
+ */
+function revertCancelled(record: RingRecord, move: Move): PlanStep {
+  const parts = move.batch?.parts.filter(({ isCancelled }) => !isCancelled) ?? []
+  const nodes = parts.map(({ hostId }) => hostId)
+  const cancelled = { ...move, nodes: move.nodes.filter((hostId) => !nodes.includes(hostId)) }
+  const reason = { code: 'move.cancelled', ...getMoveValues(record, cancelled) } as const
+  const reverted = revertMove(record, cancelled)
+  if (move.batch === undefined || parts.length === 0) return { record: reverted, reason }
+  const epoch = record.epoch + 1
+  const newTokens = getNewTokens(record, move)
+  const withdrawn = record.members
+    .filter(({ hostId }) => cancelled.nodes.includes(hostId))
+    .map((member) => ({ epoch, member: { ...member, tokens: newTokens.get(member.hostId) ?? [] } }))
+  const rest: Move = {
+    ...move,
+    nodes,
+    tokens: move.tokens.filter(({ hostId }) => nodes.includes(hostId)),
+    stage: 'prepare',
+    since: epoch,
+    batch: { parts, withdrawn: [...move.batch.withdrawn, ...withdrawn] },
+  }
+  return { record: { ...reverted, moves: [...reverted.moves, rest] }, reason }
 }
 
 /**
@@ -275,10 +356,11 @@ export function isIrrevocable(record: RingRecord, { stage, nodes }: Move): boole
 }
 
 function withStage(record: RingRecord, move: Move, stage: Move['stage']): RingRecord {
-  const moves = record.moves.map((other) =>
-    other.id === move.id ? { ...move, stage, since: record.epoch + 1 } : other,
-  )
-  return { ...record, moves }
+  return withMove(record, { ...move, stage, since: record.epoch + 1 })
+}
+
+function withMove(record: RingRecord, move: Move): RingRecord {
+  return { ...record, moves: record.moves.map((other) => (other.id === move.id ? move : other)) }
 }
 
 /** Returns what keeps the movement in its current stage, or undefined if it may advance. */
@@ -322,7 +404,8 @@ export function checkBarrier(
     ...targets.filter((id) => lagging.has(id)),
   ])
   if (laggingReplicas.length > 0) return createEpochWait(record, move, laggingReplicas)
-  const streaming = targets.filter((hostId) => !acks.hasStreamed(move.id, hostId))
+  const streamId = getLastStreamId(move)
+  const streaming = targets.filter((hostId) => !acks.hasStreamed(streamId, hostId))
   if (streaming.length === 0) return undefined
   return {
     reason: { code: 'wait.streaming', nodes: listNodeNames(record, streaming) },
@@ -337,7 +420,9 @@ function excludeAbandoned(
   if (withDataLoss.size + joiningHosts.size === 0) return groups
   return groups.map((group) => {
     const left = group.filter((id) => !withDataLoss.has(id))
-    const others = left.filter((id) => !joiningHosts.has(id))
+    // A majority of the rest overlaps every quorum only if a single joining node is left out.
+    const joiner = left.find((id) => joiningHosts.has(id))
+    const others = left.filter((id) => id !== joiner)
     return others.length === 0 ? left : others
   })
 }

@@ -18,6 +18,7 @@
 import { encodeUtf8 } from '../../base/utf8.js'
 import { describeReplication } from '../../ring/replication.js'
 import { NO_AUTHOR, type ChangeRequest, type RingChange } from '../change-request.js'
+import { listMoveParts } from '../record/batch.js'
 import { digestHex } from '../record/digest.js'
 import {
   findRingMember,
@@ -92,8 +93,8 @@ export function repeatsMove(change: RingChange, move: Move, record: RingRecord):
 
 /** Whether the ring already is, or is becoming, what the request asks for. */
 function isRedundant({ id, wish: change }: ChangeRequest, record: RingRecord): boolean {
-  if (record.moves.some((move) => move.stage !== 'back' && repeatsMove(change, move, record)))
-    return true
+  const parts = listMoveParts(record)
+  if (parts.some((move) => move.stage !== 'back' && repeatsMove(change, move, record))) return true
   switch (change.kind) {
     case 'create':
       return planCreateKeyspace(record, change.name, change.replication).kind === 'void'
@@ -123,7 +124,9 @@ export function computeEffect(
   const { author, stamp, wish: change } = request
   // Applications create their keyspace at every start. That does not revise an operator's request.
   if (outcome === 'void' && change.kind === 'create') return undefined
-  const cancelled = record.moves.find(({ id }) => change.kind === 'cancel' && id === change.move)
+  const cancelled = listMoveParts(record).find(
+    ({ id }) => change.kind === 'cancel' && id === change.move,
+  )
   const subject = cancelled === undefined ? hashSubject(change) : hashMoveChange(cancelled)
   if (subject === undefined) return undefined
   const changesIdentity = outcome === 'done' && (change.kind === 'create' || change.kind === 'drop')

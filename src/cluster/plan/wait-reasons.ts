@@ -5,6 +5,7 @@ import { formatList } from '../../base/format-list.js'
 export type WaitReason = Readonly<
   | { code: 'wait.move-limit'; limit: number }
   | { code: 'wait.moves-in-progress' }
+  | { code: 'wait.gathering' | 'wait.earlier-requests' }
   | { code: 'wait.move-in-progress'; move: MoveValues }
   | { code: 'wait.overlapping-move'; id: string; move: MoveValues }
   | { code: 'wait.overlapping-keyspace' }
@@ -26,6 +27,10 @@ export function describeWait(reason: WaitReason): string {
       return `the limit of ${reason.limit} concurrent range movements has been reached`
     case 'wait.moves-in-progress':
       return 'other range movements are in progress'
+    case 'wait.gathering':
+      return 'more nodes may still be added to the same range movement (batchWindow)'
+    case 'wait.earlier-requests':
+      return 'earlier requests of the same kind are planned first'
     case 'wait.move-in-progress':
       return `the ${describeMovement(reason.move)} is in progress`
     case 'wait.overlapping-move':

@@ -97,6 +97,8 @@ export const FEATURE_LEVELS = {
   hintBatches: 5,
   /** A replacement needs other datacenters only as far as it takes to overlap every QUORUM. */
   localReplacement: 5,
+  /** Several nodes join, or leave, in one range movement. */
+  batchedMovements: 5,
 } satisfies Record<string, number>
 // ANCHOR_END: features
 

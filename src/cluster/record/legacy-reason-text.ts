@@ -104,6 +104,9 @@ const TEXTS: ReasonTexts<LegacyCode> = {
   'setting.changed': ({ setting, from, to }) => `${setting} from ${from} to ${to}`,
   'setting.unchanged': ({ setting, value }) => `${setting} is ${value} already`,
   'setting.invalid': renderInvalidSetting,
+  // Released planners do not know such a setting.
+  'setting.needs-level': ({ setting }) =>
+    renderInvalidSetting({ code: 'setting.invalid', setting, value: '' }),
   'app-setting.set': ({ setting, value }) => `${setting} is set to ${value}`,
   'app-setting.unset': ({ setting }) => `${setting} is unset`,
   'app-setting.unchanged': ({ setting }) => `${setting} is so already`,

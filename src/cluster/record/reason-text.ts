@@ -107,12 +107,12 @@ const TEXTS: ReasonTexts = {
   'setting.invalid': ({ setting, value }) =>
     validateClusterSetting(setting, value) ??
     `${JSON.stringify(value)} is not a valid value for ${setting}`,
+  'setting.needs-level': describeRequiredLevel,
   'app-setting.set': ({ setting, value }) => `${setting} set to ${value}`,
   'app-setting.unset': ({ setting }) => `${setting} unset`,
   'app-setting.unchanged': ({ setting }) => `${setting} already has this value`,
   'app-setting.not-set': ({ setting }) => `${setting} is not set`,
-  'app-setting.needs-level': ({ setting, required, level }) =>
-    `${setting} needs feature level ${required}; the cluster is at level ${level}`,
+  'app-setting.needs-level': describeRequiredLevel,
   'app-setting.invalid-name': ({ setting }) =>
     `${JSON.stringify(setting)} is not a valid setting name`,
   'app-setting.invalid-value': ({ setting }) => `the value of ${setting} is not valid Unicode`,
@@ -173,6 +173,10 @@ const LIST_LABELS = new Map([
 function describeStart({ start }: { readonly start: string }, what: string): string {
   if (start === 'immediate') return `${what} completed, with no data to stream`
   return start === 'lock-handover' ? `${what} started, transferring lock state` : `${what} started`
+}
+
+function describeRequiredLevel(it: Omit<PlanReason<'setting.needs-level'>, 'code'>): string {
+  return `${it.setting} needs feature level ${it.required}; the cluster is at level ${it.level}`
 }
 
 function describeReplicationFactor(it: Omit<PlanReason<'leave.too-few-nodes'>, 'code'>): string {

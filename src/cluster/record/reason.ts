@@ -98,6 +98,7 @@ const REASON_VALUES = {
   'setting.changed': { setting: 'string', from: 'string', to: 'string' },
   'setting.unchanged': { setting: 'string', value: 'string' },
   'setting.invalid': { setting: 'string', value: 'string' },
+  'setting.needs-level': { setting: 'string', required: 'number', level: 'number' },
   /** `value` is shortened if it is long. */
   'app-setting.set': { setting: 'string', value: 'string' },
   'app-setting.unset': { setting: 'string' },

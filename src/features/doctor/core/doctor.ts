@@ -9,6 +9,7 @@ import { formatChangeLabel } from '../../../cluster/change-request.js'
 import { listStreamProgress, getStoreKinds } from '../../../cluster/changes/streaming-metadata.js'
 import { findLostLockQuorum } from '../../../cluster/plan/committee.js'
 import { formatMoveLabel } from '../../../cluster/plan/stages.js'
+import { selectPartsOf, toMoveId } from '../../../cluster/record/batch.js'
 import type { EncodedRecord } from '../../../cluster/record/record-codec.js'
 import {
   majority,
@@ -367,7 +368,17 @@ function checkBlockedChanges(
     const needsRecovery =
       quorumLoss === 'voters' || !names.every((name) => startable.includes(name))
     if (steps.length > 0 && needsRecovery) return report(steps)
-    return report([resumeStep, ...(mayCancel ? [createCancelStep(id)] : [])])
+    // In a batch, only the parts of the nodes that are down need to be cancelled.
+    const parts =
+      move === undefined
+        ? []
+        : selectPartsOf(
+            move,
+            missing.filter((it) => down.has(it)),
+          )
+    const isPartial = parts.length < (move?.batch?.parts.length ?? 0)
+    const cancelIds = isPartial ? parts.map((part) => part.id) : [id]
+    return report([resumeStep, ...(mayCancel ? cancelIds.map(createCancelStep) : [])])
   })
 }
 
@@ -377,7 +388,8 @@ function createCancelStep(id: string): AdvisedStep {
 
 /** Reports streaming that is blocked, with the reason given by the waiting node. */
 function checkBlockedStreams(view: GossipView, { blockedChanges }: RingView): Finding[] {
-  return listStreamProgress(view).flatMap(({ name, move, waitsFor, causes = [] }) => {
+  return listStreamProgress(view).flatMap(({ name, move: streamId, waitsFor, causes = [] }) => {
+    const move = toMoveId(streamId)
     const offersCancel = blockedChanges.every(({ id }) => id !== move)
     return waitsFor.map((reason, i) =>
       createFinding('copy.waits', {

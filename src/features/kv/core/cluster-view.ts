@@ -12,6 +12,7 @@ import {
   getNodeName,
   type RingRecord,
 } from '../../../cluster/record/record.js'
+import { toMoveId } from '../../../cluster/record/batch.js'
 import { hasFeature } from '../../../cluster/record/features.js'
 import type { RingReader } from './requests/coordinator.js'
 import { checkEpochFence } from './requests/epoch-fence.js'
@@ -155,7 +156,8 @@ export class ClusterView implements RingAccess, RingReader {
   }
 
   isMoveInProgress(move: string): boolean {
-    return this.record?.moves.some(({ id }) => id === move) ?? false
+    const moveId = toMoveId(move)
+    return this.record?.moves.some(({ id }) => id === moveId) ?? false
   }
 
   /** Whether a keyspace with this label still exists. */

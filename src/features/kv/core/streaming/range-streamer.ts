@@ -18,7 +18,11 @@ import type {
   StreamProgress,
 } from '../../../../cluster/changes/streaming-metadata.js'
 import { hasFeature } from '../../../../cluster/record/features.js'
-import type { RangeStreamTask, PendingStream } from '../../../../cluster/ring-event.js'
+import {
+  getTaskKey,
+  type RangeStreamTask,
+  type PendingStream,
+} from '../../../../cluster/ring-event.js'
 import type { HostId } from '../../../../gossip/identity.js'
 import { formatRange, rangeFraction, type Range } from '../../../../ring/range.js'
 import { MIN_TOKEN, fractionBetween } from '../../../../ring/token.js'
@@ -102,8 +106,11 @@ export class RangeStreamer implements Pick<Service, 'answer'> {
     this.slots = { default: new TransferSlots(parallel), interDc: new TransferSlots(parallel) }
   }
 
+  /** Starts a stream. If it is running already, drops the ranges that are no longer listed. */
   startMove({ move, epoch, tasks }: PendingStream): void {
-    if (this.jobs.has(move) || this.shutdown.isStopped) return
+    const job = this.jobs.get(move)
+    if (job !== undefined) return this.narrowJob(job, tasks)
+    if (tasks.length === 0 || this.shutdown.isStopped) return
     const peers = new PrefillPeers(this.deps)
     const transfers = tasks.map((task) => this.createTransfer(move, epoch, task, peers))
     const fraction = computeDoneFraction(transfers)
@@ -135,6 +142,15 @@ export class RangeStreamer implements Pick<Service, 'answer'> {
     return Promise.resolve(encodePrefillStatus({ hasSpan, receivedChunks: this.receivedChunks }))
   }
 
+  private narrowJob(job: MoveJob, tasks: readonly RangeStreamTask[]): void {
+    const needed = new Set(tasks.map(getTaskKey))
+    for (const transfer of job.transfers)
+      transfer.isDropped ||= !needed.has(getTaskKey(transfer.task))
+    const transfers = job.transfers.filter(({ isDropped }) => !isDropped)
+    if (transfers.length === 0) this.jobs.delete(job.move)
+    else this.jobs.set(job.move, { ...job, transfers })
+  }
+
   private async runMove(move: string, transfers: readonly RangeTransfer[]): Promise<void> {
     const done = await Promise.all(transfers.map((transfer) => this.streamWithRetries(transfer)))
     this.jobs.delete(move)
@@ -148,12 +164,12 @@ export class RangeStreamer implements Pick<Service, 'answer'> {
 
   /**
    * Streams a range, retrying after failures.
-   * @returns true once the range is complete, false if the movement ended first
+   * @returns true once the range is complete or dropped, false if the movement ended first
    */
   private async streamWithRetries(transfer: RangeTransfer): Promise<boolean> {
     for (;;) {
       const next = await this.slots[transfer.slotPool].run(() => transfer.run())
-      if (typeof next === 'boolean') return next
+      if (typeof next === 'boolean') return next || transfer.isDropped
       // Wait outside the slot, so that other ranges proceed: this range's source may be down for
       // days.
       await this.time.sleep(next, this.shutdown)
@@ -298,6 +314,8 @@ class RangeTransfer {
   waitReason: WaitReason | undefined
   /** The pool in which `run` must hold a slot. */
   slotPool: SlotPool = 'default'
+  /** Whether the stream no longer includes this range. */
+  isDropped = false
   private readonly move: string
   private readonly epoch: number
   private readonly deps: RangeTransferDeps
@@ -507,7 +525,8 @@ class RangeTransfer {
     }
   }
 
-  private readonly isMoveActive = (): boolean => this.deps.cluster.isMoveInProgress(this.move)
+  private readonly isMoveActive = (): boolean =>
+    !this.isDropped && this.deps.cluster.isMoveInProgress(this.move)
 
   private createRequest(span: Span, source: HostId) {
     return { source, move: this.move, epoch: this.epoch, ...span }

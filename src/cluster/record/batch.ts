@@ -1,0 +1,79 @@
+/**
+ * Reads the batches in a ring record. A batch is one range movement in which several nodes join, or
+ * several nodes leave. Replicas, barriers and streaming see only the whole movement. Requests and
+ * operators see one part per node, which has the ID of its request and can be cancelled alone.
+ */
+import type { HostId } from '../../gossip/identity.js'
+import type { Move, RingRecord } from './record.js'
+
+/**
+ * What one request asked for: a node's part of a batch, or any other movement in full. Ranges and
+ * replicas must be computed from `whole`.
+ */
+export interface MovePart extends Omit<Move, 'batch'> {
+  readonly whole: Move
+}
+
+const partsCache = new WeakMap<RingRecord['moves'], readonly MovePart[]>()
+
+/** Returns the parts of all movements in progress. */
+export function listMoveParts({ moves }: Pick<RingRecord, 'moves'>): readonly MovePart[] {
+  const parts = partsCache.get(moves) ?? moves.flatMap(splitMove)
+  partsCache.set(moves, parts)
+  return parts
+}
+
+/** Returns the part with this ID, or all parts of the batch with this ID. */
+export function findMoveParts(record: Pick<RingRecord, 'moves'>, id: string): MovePart[] {
+  return listMoveParts(record).filter((part) => part.id === id || part.whole.id === id)
+}
+
+/**
+ * Returns the parts of one movement. While a batch passes through `back`, only its cancelled parts
+ * are rolling back. The others are shown in `prepare`, to which they return.
+ */
+export function splitMove(whole: Move): MovePart[] {
+  const { batch, ...move } = whole
+  if (batch === undefined) return [{ ...move, whole }]
+  return batch.parts.map(({ id, hostId, isCancelled }) => ({
+    ...move,
+    id,
+    nodes: [hostId],
+    tokens: move.tokens.filter((each) => each.hostId === hostId),
+    stage: move.stage === 'back' && !isCancelled ? 'prepare' : move.stage,
+    whole,
+  }))
+}
+
+/**
+ * Returns the parts of a movement that are held up by these nodes: the nodes' own parts, or all
+ * parts if they have none.
+ */
+export function selectPartsOf(move: Move, hostIds: readonly HostId[]): MovePart[] {
+  const parts = splitMove(move)
+  const own = parts.filter(({ nodes }) => nodes.some((hostId) => hostIds.includes(hostId)))
+  return own.length > 0 ? own : parts
+}
+
+/** Returns the epochs at which nodes were withdrawn from a batch, in ascending order. */
+export function listWithdrawalEpochs({ batch }: Move): number[] {
+  return [...new Set(batch?.withdrawn.map(({ epoch }) => epoch))]
+}
+
+/**
+ * Returns the IDs of a movement's streams, in the order in which a target runs them. The first is
+ * the movement's ID, and each withdrawal adds one for the ranges whose new replicas it changed.
+ */
+export function listStreamIds(move: Move): string[] {
+  return [move.id, ...listWithdrawalEpochs(move).map((epoch) => `${move.id}@${epoch}`)]
+}
+
+/** Returns the ID that a target acknowledges once it has finished all streams of the movement. */
+export function getLastStreamId(move: Move): string {
+  return move.batch === undefined ? move.id : (listStreamIds(move).at(-1) ?? move.id)
+}
+
+/** Returns the ID of the movement that a stream belongs to. */
+export function toMoveId(streamId: string): string {
+  return streamId.replace(/@\d+$/, '')
+}
