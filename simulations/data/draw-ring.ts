@@ -4,6 +4,7 @@
  */
 import type { Millis } from '../../src/base/machine.js'
 import { Random } from '../../src/base/random.js'
+import { drawBatches, isBatchSeed } from './draw-batches.js'
 import { withClockSkew } from './draw-clocks.js'
 import type { LinkOverride } from '../links.js'
 import type { PlannedNode } from '../scenario.js'
@@ -90,6 +91,7 @@ export function drawRingScenario(seed: number): RingScenario {
   if (isPolicySeed(random.fork('policy run'))) return drawPolicies(seed)
   const revision = pickRevisionScenario(random.fork('revisions'))
   if (revision !== undefined) return drawRevisions(seed, revision)
+  if (isBatchSeed(seed)) return drawBatches(seed)
   const size = random.pick(SCENARIO_SIZES)
   const founders = random.pick(size.founders)
   const nodes = drawNodes(random.fork('nodes'), founders)
