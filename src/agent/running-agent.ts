@@ -7,6 +7,7 @@ import { resolve } from 'node:path'
 import {
   API_METADATA_KEY,
   BUILD_METADATA_KEY,
+  INTERNAL_ADDRESS_METADATA_KEY,
   RING_METADATA_KEY,
   SCHEME_METADATA_KEY,
 } from '../base/metadata-keys.js'
@@ -98,6 +99,7 @@ import { createOpenApiFinding, isUnauthenticatedApi } from './health/unauthentic
 import { watchWallClock } from './health/wall-clock-watch.js'
 import { reportRejection } from './joining/rejection.js'
 import { KeyOwners, type ProgramNode } from './key-owners.js'
+import { InternalAddresses } from './net/internal-addresses.js'
 import { encodeJoinToken } from './keys/join-token.js'
 import type { LoadedFeatures } from './loaded-features.js'
 import { routesToSelf } from './net/identity-check.js'
@@ -140,6 +142,8 @@ export interface RunningAgentDeps {
   /** Undefined if authentication is disabled. */
   readonly access: AccessControl | undefined
   readonly api: Api | undefined
+  /** The address for members of the same datacenter, if it differs. */
+  readonly internalAddress: Address | undefined
   readonly transport: AgentTransport
   readonly opened: OpenedDataDirectory
   /**
@@ -187,6 +191,7 @@ export class RunningAgent implements AgentCore, Host {
   private readonly recordPause: (durationMs: Millis) => void
   private readonly connectivity: ConnectivityMonitor
   private readonly addressFamily: AddressFamilyCheck
+  private readonly internalAddresses: InternalAddresses
   readonly expectRing: () => void
   private startedAt = monotonic()
   private readonly becameReady = deferred<undefined>()
@@ -261,6 +266,7 @@ export class RunningAgent implements AgentCore, Host {
     this.manifest = new ManifestWriter({ configuration, node, log, scope: scopes.storage, flags })
     deps.log.onGap((lines) => this.emit('log.dropped', { lines }))
     reportLogFileProblems(deps.log, this.findings)
+    this.internalAddresses = new InternalAddresses(configuration.dc, transport.endpoints)
     this.addressFamily = new AddressFamilyCheck({
       address,
       canSendTo: (to) => transport.datagrams.canSendTo(to),
@@ -273,6 +279,7 @@ export class RunningAgent implements AgentCore, Host {
       view: () => this.node.view(monotonic()),
       seeds: () => this.node.seeds(),
       identity: (memberId) => this.node.identityOf(memberId),
+      getRoute: (to) => transport.endpoints.getRoute(to),
       evidence: (memberId) => this.node.evidence(memberId),
       now: wallTime,
       sleep: (delayMs) => scopes.node.sleep(delayMs),
@@ -306,10 +313,13 @@ export class RunningAgent implements AgentCore, Host {
 
   /** Call once the features are open. */
   start(): void {
-    const { configuration, transport, api, encryption } = this.deps
+    const { configuration, transport, api, encryption, internalAddress } = this.deps
     this.startedAt = monotonic()
     this.storageScope.deferTask(() => this.store.close())
     transport.setReceiver(this.driver)
+    // Published first, so that it fits into the datagram in which this node introduces itself.
+    if (internalAddress !== undefined)
+      this.publish(INTERNAL_ADDRESS_METADATA_KEY, Buffer.from(internalAddress))
     this.dataPlane?.connect()
     // Publish the scheme first, so that no peer sees the API address without it.
     if (api?.certificate !== undefined) this.publish(SCHEME_METADATA_KEY, Buffer.from('https'))
@@ -382,7 +392,8 @@ export class RunningAgent implements AgentCore, Host {
       )
     const [key] = (await openKeyring(keyring)).keys
     const others = this.node.view(monotonic()).members.filter(isLivePeer)
-    const seeds = [this.address, ...others.map(({ address }) => address)]
+    const own = [this.address, this.deps.internalAddress ?? []].flat()
+    const seeds = [...own, ...others.map(({ address }) => address)]
     return encodeJoinToken({
       cluster,
       seeds,
@@ -552,6 +563,7 @@ export class RunningAgent implements AgentCore, Host {
     const details = affectedMoves.length === 0 ? {} : { moves: affectedMoves }
     this.journal.emit({ ...payload, details: { ...payload.details, ...details } }, this.logEvent)
     this.notifyFeatures(event)
+    this.internalAddresses.handleEvent(event, this.node.table)
     this.addressFamily.handleEvent(event)
     reportRejection(event, this.hostId, () => this.node.record?.record, this.findings)
     switch (event.kind) {

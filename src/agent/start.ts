@@ -61,7 +61,11 @@ import {
   type LocalPeers,
 } from './joining/local-discovery.js'
 import { LoadedFeatures } from './loaded-features.js'
-import { resolveAdvertisedAddress, splitValidAddress } from './net/advertised-address.js'
+import {
+  resolveAdvertisedAddress,
+  resolveInternalAddress,
+  splitValidAddress,
+} from './net/advertised-address.js'
 import { identifyNodeAt, queryPeersForIdentity } from './net/identity-check.js'
 import { systemResolver } from './net/seeds.js'
 import { bindSockets, type BoundSockets } from './net/sockets.js'
@@ -139,6 +143,7 @@ async function runStartupSteps(
     const address = await resolveAdvertisedAddress(initial, bound, resolver, (text) =>
       logMessage(log, 'info', text),
     )
+    const internalAddress = await resolveInternalAddress(initial, bound)
     const host = deferred<Host>()
     const { access, api } = await openListeners(features, security, host.promise, {
       configuration: initial,
@@ -208,7 +213,7 @@ async function runStartupSteps(
     const agent = new RunningAgent({
       ...self,
       ...{ configuration, options, log, resolver, scopes, features, machine, opened },
-      ...{ address, transport, encryption, access, api, bootstrapObstacle },
+      ...{ address, internalAddress, transport, encryption, access, api, bootstrapObstacle },
     })
     for (const feature of features.enabled)
       if (feature.open !== undefined) features.setState(feature, await feature.open(agent))

@@ -37,6 +37,8 @@ export const STORE_EPOCH_METADATA_KEY = reserveKey('served', 'ring')
 export const STORE_KIND_METADATA_KEY = reserveKey('keeps', 'ring')
 /** Marks a node that never returns once stopped. An application may use the key `ephemeral`. */
 export const EPHEMERAL_METADATA_KEY = reserveKey('ring.ephemeral', 'ring')
+/** The address at which members of its own datacenter reach the node, if it has a separate one. */
+export const INTERNAL_ADDRESS_METADATA_KEY = reserveKey('murmur.internalAddress', 'ring')
 
 /** The generation in which the node's replicas were last up to date. */
 export const CAUGHT_UP_METADATA_KEY = reserveKey('current', 'dataPlane')

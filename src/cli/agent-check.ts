@@ -8,7 +8,11 @@ import { escapeText } from '../base/escape-text.js'
 import { errorMessage } from '../base/error-details.js'
 import { OperatorError } from '../agent/failure.js'
 import { getIpVersion } from '../agent/net/endpoints.js'
-import { resolveAdvertisedAddress, splitValidAddress } from '../agent/net/advertised-address.js'
+import {
+  resolveAdvertisedAddress,
+  resolveInternalAddress,
+  splitValidAddress,
+} from '../agent/net/advertised-address.js'
 import { resolveSeed, systemResolver, type Resolver } from '../agent/net/seeds.js'
 import { resolveHost } from '../agent/net/sockets.js'
 import { usesDefaultBind } from '../agent/joining/local-discovery.js'
@@ -46,13 +50,14 @@ export async function formatAgentCheck(
   const address = await resolveAdvertisedAddress(configuration, bound, resolver, (text) =>
     notes.push(String(text)),
   )
+  const internal = await resolveInternalAddress(configuration, bound)
   const found = await Promise.all(seeds.map((seed) => describeSeed(seed, resolver)))
   const rows: (readonly [string, string])[] = [
     ['name', name || hostname()],
     ['cluster', cluster],
     ['location', `${dc}, ${rack}, ${tokens} tokens`],
     ['listens at', `${joinAddress(numeric, port)}, UDP and TCP`],
-    ['advertises', address],
+    ['advertises', internal === undefined ? address : `${address}, and ${internal} within ${dc}`],
     ['API', formatApiAddress(configuration)],
     ...found.map((text, i) => [i === 0 ? 'seeds' : '', text] as const),
     ...configuration.service.map(

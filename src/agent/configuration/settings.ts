@@ -15,7 +15,7 @@ import { formatServiceMapping } from './service-mapping.js'
 import { parseServiceSetting } from './service-setting.js'
 import { splitServiceList } from './service-syntax.js'
 import { isJoinToken, decodeJoinToken } from '../keys/join-token.js'
-import { validateAddress, validateName, validateSeed } from './validators.js'
+import { validateAddress, validateHostAddress, validateName, validateSeed } from './validators.js'
 
 /** The agent's settings, excluding gossip and ring protocol parameters. */
 export const coreAgentSettings = {
@@ -48,6 +48,16 @@ export const coreAgentSettings = {
     why:
       'Address at which other agents reach this one, if it differs from the bind address, as ' +
       'behind NAT or in some containers.',
+  },
+  advertiseInternal: {
+    kind: 'text',
+    single: true,
+    shape: 'HOST:PORT',
+    default: '',
+    problem: (value) => (value === '' ? undefined : validateHostAddress(value)),
+    why:
+      'Address at which agents of the same datacenter reach this one. Other datacenters use the ' +
+      'advertised address.',
   },
   service: {
     kind: 'list',

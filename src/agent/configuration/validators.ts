@@ -20,6 +20,14 @@ export function validateAddress(value: string): string | undefined {
   return `${quoted} is not valid; expected HOST:PORT with a port from 0 to 65535 (IPv6: [::1]:7946)`
 }
 
+/** Like `validateAddress`, but rejects a wildcard, which names no host. */
+export function validateHostAddress(value: string): string | undefined {
+  const isWildcard = /^[0.:]+$/.test(splitAddress(value)?.host ?? '')
+  return isWildcard
+    ? `${JSON.stringify(value)} is a wildcard; expected an address that other hosts can reach`
+    : validateAddress(value)
+}
+
 export function validateSeed(value: string): string | undefined {
   if (value.startsWith('srv:')) {
     return parseSrvSeed(value) === undefined

@@ -47,6 +47,8 @@ interface ConnectivityMonitorDeps {
   readonly sleep: (delayMs: Millis) => Promise<boolean>
   /** Whether this agent's sockets can send to the address. IPv4 sockets cannot reach IPv6. */
   readonly canSendTo: (address: Address) => boolean
+  /** Returns the address that this agent uses for a member's advertised one. */
+  readonly getRoute: (address: Address) => Address
   /** Whether the seed rejects this agent's key or ring. Other components report that. */
   readonly isRejectedBy: (seed: Address) => Promise<boolean>
   /** Whether packets to the seed are routed back to this agent by a router or load balancer. */
@@ -205,7 +207,8 @@ export class ConnectivityMonitor implements MemberObservations {
     // suspicion.
     if (!(await sleep(createSystemRandom().between(STARTUP_GRACE_MS, 2 * STARTUP_GRACE_MS)))) return
     const memberAddress = identity(hostId)?.address ?? address
-    const result = memberAddress === address ? 'open' : await probeTcpTwice(memberAddress)
+    const result =
+      memberAddress === address ? 'open' : await probeTcpTwice(this.deps.getRoute(memberAddress))
     this.isConnecting = false
     this.connectAttempts.set(hostId, { time: now(), result })
     const member = view().members.find((each) => each.hostId === hostId)

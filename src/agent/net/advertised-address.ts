@@ -71,6 +71,22 @@ export async function resolveAdvertisedAddress(
   return chooseAdvertisedAddress({ ...bound, port }, { interfaces, seeds, resolver, log })
 }
 
+/**
+ * Returns the address at which members of the same datacenter should reach this agent, or undefined
+ * if they use the advertised one.
+ *
+ * @throws {OperatorError} if the host in `advertiseInternal` cannot be resolved
+ */
+export async function resolveInternalAddress(
+  { advertiseInternal }: Pick<Configuration, 'advertiseInternal'>,
+  bound: Pick<BoundSockets, 'port' | 'version'>,
+): Promise<Address | undefined> {
+  if (advertiseInternal === '') return undefined
+  const [host, port] = splitValidAddress(advertiseInternal)
+  const numeric = await resolveHost(host, 'advertiseInternal', bound.version)
+  return canonicalAddress(numeric, port === 0 ? bound.port : port)
+}
+
 /** Whether binding to this host listens on all interfaces. */
 export function isWildcard(host: string): boolean {
   return host === '0.0.0.0' || host === '::'

@@ -23,6 +23,8 @@ export class EndpointParser {
   private readonly version: 4 | 6
   /** Bounded by `MAX_CACHED_ADDRESSES`, and cleared when full. */
   private readonly cache = new BoundedMap<Address, HostAndPort | null>(MAX_CACHED_ADDRESSES)
+  /** Addresses that are reached at another one; bounded by the member table. */
+  private readonly routes = new Map<Address, Address>()
 
   /**
    * @param version the IP version of the sending sockets. IPv6 sockets reach IPv4 through mapped
@@ -32,8 +34,23 @@ export class EndpointParser {
     this.version = version
   }
 
+  /**
+   * Sends all further traffic for `address` to `target`. If the target is undefined or unusable,
+   * the address itself is used.
+   */
+  setRoute(address: Address, target: Address | undefined): void {
+    if (target === undefined || this.parse(target) === null) this.routes.delete(address)
+    else this.routes.set(address, target)
+  }
+
+  /** Returns the address to which traffic for `address` is sent. */
+  getRoute(address: Address): Address {
+    return this.routes.get(address) ?? address
+  }
+
   /** Returns null if the address is not numeric, or is unreachable with this IP version. */
-  getEndpoint(address: Address): HostAndPort | null {
+  getEndpoint(to: Address): HostAndPort | null {
+    const address = this.getRoute(to)
     const cached = this.cache.get(address)
     if (cached !== undefined) return cached
     const endpoint = this.parse(address)

@@ -18,6 +18,7 @@ export interface Receiver {
 }
 
 export class AgentTransport {
+  readonly endpoints: EndpointParser
   readonly datagrams: DatagramTransport
   readonly streams: StreamTransport
   /** Bounded: one for UDP and one for TCP. */
@@ -28,6 +29,7 @@ export class AgentTransport {
   constructor(bound: BoundSockets) {
     this.bound = bound
     const endpoints = new EndpointParser(bound.version)
+    this.endpoints = endpoints
     this.datagrams = new DatagramTransport(bound.udp, endpoints, (from, bytes) => {
       this.receiver?.receive(from, bytes, 'datagram')
     })

@@ -2,8 +2,14 @@
  * Assembles the broken links that members publish (`gossip/probes/broken-links.ts`) into a picture
  * of a partial partition, for the doctor and for the check whether a node can stop.
  */
-import { BROKEN_LINKS_METADATA_KEY, findMetadataValue } from '../../base/metadata-keys.js'
+import type { Address } from '../../base/machine.js'
+import {
+  BROKEN_LINKS_METADATA_KEY,
+  INTERNAL_ADDRESS_METADATA_KEY,
+  findMetadataValue,
+} from '../../base/metadata-keys.js'
 import { compareNatural } from '../../base/natural-order.js'
+import { readUtf8 } from '../../base/utf8.js'
 import { withoutGossipOnly } from '../../gossip/gossip-only.js'
 import { computeInstanceId, type HostId } from '../../gossip/identity.js'
 import { isLiveMember } from '../../gossip/member-status.js'
@@ -73,6 +79,12 @@ function getPublishedLinks({ facts }: MemberView): readonly number[] {
   return decodeBrokenLinks(findMetadataValue(facts, BROKEN_LINKS_METADATA_KEY))
 }
 
+/** Within a datacenter, members use each other's internal addresses. */
+function getAddressUsedBy(sender: MemberView, { dc, facts, address }: MemberView): Address {
+  const internal = findMetadataValue(facts, INTERNAL_ADDRESS_METADATA_KEY)
+  return (dc === sender.dc && internal ? readUtf8(internal) : undefined) ?? address
+}
+
 function compareNames(a: MemberView, b: MemberView): number {
   return compareNatural(a.name, b.name)
 }
@@ -83,7 +95,7 @@ export function checkBrokenLinks(view: GossipView): Finding[] {
   if (links.length === 0) return []
   const reported = links.slice(0, MAX_REPORTED_LINKS).map(({ ends: [one, other], relays }) => ({
     between: [one.name, other.name] as const,
-    addresses: [one.address, other.address] as const,
+    addresses: [getAddressUsedBy(other, one), getAddressUsedBy(one, other)] as const,
     relays: relays.map(({ name }) => name),
   }))
   return [createFinding('link.broken', { links: reported, total: links.length })]

@@ -50,6 +50,7 @@ function createFixture(
     log: (_, text) => logLines.push(text),
     view: () => view,
     seeds: () => view.seeds,
+    getRoute: (to) => to,
     identity: () => ({ ...member, ...overrides }) as unknown as Identity,
     evidence: () => evidence,
     now: () => NOW,

@@ -3,7 +3,11 @@
  * never send their keys, so the key is read from the keyring file on this host, which the user must
  * be able to read.
  */
-import { ENCRYPTION_METADATA_KEY, STORE_KIND_METADATA_KEY } from '../../../base/metadata-keys.js'
+import {
+  ENCRYPTION_METADATA_KEY,
+  INTERNAL_ADDRESS_METADATA_KEY,
+  STORE_KIND_METADATA_KEY,
+} from '../../../base/metadata-keys.js'
 import { openKeyring } from '../../../agent/disk/keyring-file.js'
 import {
   formatJoinInstructions,
@@ -114,7 +118,9 @@ async function createClusterInvitation(
   if (encryption.keys[0] !== formatKeyLabel(key)) throw remoteKeyringError(keyring, name)
   if (options.exchange) await addKey(keyring, true)
   const others = members.filter(({ gone, liveness }) => gone === null && liveness === 'up')
-  const seeds = [address, ...others.map((member) => member.address)]
+  // Behind NAT, a new host in the same datacenter may reach only the internal address.
+  const own = [address, getMetadata(INTERNAL_ADDRESS_METADATA_KEY)].filter((each) => each !== '')
+  const seeds = [...own, ...others.map((member) => member.address)]
   const code = { cluster, seeds: [...new Set(seeds)], key, ring: clusterId ?? undefined }
   // An agent that requires encryption has no plaintext peers. A missing mode then only means that
   // the peer's metadata has not arrived yet.
