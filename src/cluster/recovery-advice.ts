@@ -78,6 +78,28 @@ function isBeingRemoved({ moves }: RingRecord, { hostId }: RecordMember): boolea
   )
 }
 
+/** The ring rejects the replacement of a member that is being decommissioned. */
+export function isBeingDecommissioned({ moves }: RingRecord, { hostId }: RecordMember): boolean {
+  return moves.some(({ kind, nodes }) => kind === 'leave' && nodes.includes(hostId))
+}
+
+/**
+ * Returns the step for a member that lost its disk while being decommissioned. The movement goes on
+ * by itself if the other replicas form a majority, and otherwise after the loss has been accepted.
+ */
+export function createFinishDecommissionStep(
+  record: RingRecord,
+  member: RecordMember,
+  quorumLoss: QuorumLoss,
+): AdvisedStep {
+  const { name } = member
+  return quorumLoss === 'nothing'
+    ? waitStep(
+        msg`${name} leaves the ring without its disk. ${command('moves')} shows the progress`,
+      )
+    : { do: 'run', argv: buildRemoveCommand(record, [member], quorumLoss), loses: [name] }
+}
+
 function createWaitForRemovalStep({ name }: RecordMember): AdvisedStep {
   return waitStep(msg`${name} is being removed. ${command('moves')} shows the progress`)
 }
@@ -166,8 +188,7 @@ function listStepsForFullMembers(
   lost: readonly RecordMember[],
   quorumLoss: QuorumLoss,
 ): AdvisedStep[] {
-  const [first] = lost
-  if (first === undefined) return []
+  if (lost.length === 0) return []
   const names = lost.map((each) => getCommandLineName(record, each))
   const start: AdvisedStep = { do: 'start', nodes: names }
   const reconnect: AdvisedStep = { do: 'reconnect', nodes: names, when: 'running' }
@@ -180,13 +201,16 @@ function listStepsForFullMembers(
       createRejoinStep(lost.length),
       { do: 'read', section: 'ring.frozen', when: lost.length === 1 ? 'gone' : 'most gone' },
     ]
+  const replaceable = lost.find((each) => !isBeingDecommissioned(record, each))
+  const replaceSteps =
+    replaceable === undefined ? [] : listReplaceSteps(record, replaceable, lost.length, quorumLoss)
   const remove: AdvisedStep = {
     do: 'run',
     argv: buildRemoveCommand(record, lost, quorumLoss),
-    ...(lost.length > 1 ? { when: 'all gone' } : quorumLoss === 'majority' && { when: 'gone' }),
+    ...(lost.length > 1 ? { when: 'all gone' } : replaceSteps.length === 0 && { when: 'gone' }),
     loses: names,
   }
-  return [start, reconnect, ...listReplaceSteps(record, first, lost.length, quorumLoss), remove]
+  return [start, reconnect, ...replaceSteps, remove]
 }
 
 function listReplaceSteps(

@@ -62,6 +62,7 @@ export type OperatorAction =
   | 'copy keyring'
   | 'mend'
   | 'murmur remove'
+  | 'murmur replace'
   | 'murmur cancel'
   | 'murmur cluster found'
 
@@ -342,6 +343,21 @@ function withRestartedLeaver(): Scenario {
   return { world, hosts }
 }
 
+/** A member of a ring with two replicas fails while it is being decommissioned. */
+function withFailedLeaver(disk: 'kept' | 'lost'): Scenario {
+  const { world, hosts } = createClusterWithKeyspace(4, 2)
+  const [first, last] = [nth(hosts, 0), nth(hosts, 3)]
+  submitChange(world, first, { kind: 'leave', hostId: last.hostId, force: true })
+  world.until(() => first.node?.record?.record.moves.length === 1, 10_000, 1)
+  world.crash(last)
+  if (disk === 'lost') {
+    world.loseDisk(last)
+    world.start(last, world.seedsOf(last))
+  }
+  world.run(20_000)
+  return { world, hosts }
+}
+
 /** Two machines were given the same name. */
 function withDuplicateName(): Scenario {
   const { world, hosts } = createClusterWithKeyspace(4)
@@ -578,6 +594,18 @@ export const STATES: readonly FailureState[] = [
     build: withRestartedLeaver,
     required: ['node.banned'],
     forbidden: ['start', 'replace', 'murmur remove'],
+  },
+  {
+    title: 'a member is down while it is being decommissioned',
+    build: () => withFailedLeaver('kept'),
+    required: ['node.down'],
+    forbidden: ['replace', 'murmur replace'],
+  },
+  {
+    title: 'a member lost its disk while it was being decommissioned',
+    build: () => withFailedLeaver('lost'),
+    required: ['node.down'],
+    forbidden: ['replace', 'murmur replace'],
   },
   {
     title: 'two members have one name',

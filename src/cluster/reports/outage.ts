@@ -22,6 +22,8 @@ import {
   getCommandLineName,
   findReplacementName,
   buildRemoveCommand,
+  createFinishDecommissionStep,
+  isBeingDecommissioned,
   listRecoverySteps,
   listStepsToAbandonJoin,
   type QuorumLoss,
@@ -322,6 +324,8 @@ function adviseRestartOrReplace(
         )
       })
       const outside = decodeMemberFindings(other).find(({ code }) => code === 'node.outside')
+      if (isBeingDecommissioned(record, each))
+        return adviseOnLostDisk(record, each, other, quorumLoss)
       // The replacement needs the operator's confirmation, and the node's own finding has the
       // command.
       if (outside?.steps.some((step) => isReplaceStep(step, each)) === true) return outside.steps
@@ -395,6 +399,11 @@ function adviseOnLostDisk(
   if (quorumLoss === 'voters') return [restart]
   // Only a full member can be replaced. An unfinished join is cancelled instead.
   if (old.state === 'joining') return [restart, ...listStepsToAbandonJoin(record, old, 'disk gone')]
+  if (isBeingDecommissioned(record, old))
+    return [
+      restart,
+      { ...createFinishDecommissionStep(record, old, quorumLoss), when: 'disk gone' },
+    ]
   if (findRingMember(record, successor.hostId) === undefined) {
     const dataLossFlag = quorumLoss === 'nothing' ? [] : ['--accept-data-loss']
     const argv = [

@@ -14,7 +14,9 @@ import {
   type RingRecord,
 } from '../record/record.js'
 import {
+  createFinishDecommissionStep,
   createReplaceStep,
+  isBeingDecommissioned,
   listReplaceStepsWithDataLoss,
   type QuorumLoss,
 } from '../recovery-advice.js'
@@ -109,12 +111,15 @@ export function adviseReplacement(
     rejectingWrites: withoutMember(rejectingWrites),
   }
   const loss = computeQuorumLoss(record, new Set([...down, hostId]), impaired)
-  if (loss === 'nothing') return [createReplaceStep(record, member)]
+  const finishLeaving = isBeingDecommissioned(record, member)
+    ? [createFinishDecommissionStep(record, member, loss)]
+    : undefined
+  if (loss === 'nothing') return finishLeaving ?? [createReplaceStep(record, member)]
   // With one or two replicas the others can never form a majority, so the ring asks for
   // confirmation before it admits the new agent.
   const bestCase = computeBestCaseQuorumLoss(record, hostId)
   const isOnlyFailure = withoutMember(down).size + impaired.rejectingWrites.size === 0
   return loss === 'last copies' && bestCase === loss && isOnlyFailure
-    ? listReplaceStepsWithDataLoss(record, member)
+    ? (finishLeaving ?? listReplaceStepsWithDataLoss(record, member))
     : undefined
 }
