@@ -1,11 +1,14 @@
 /** Locks and ring changes keep working, without an operator, after one of three datacenters fails. */
 import { expect, test } from '@jest/globals'
 import type { World } from '../../simulations/world.js'
-import { nth } from './cluster-helpers.js'
+import { diagnose } from '../../src/features/doctor/core/doctor.js'
+import { networkTopologyStrategy } from '../../src/ring/replication.js'
+import { getGossipView, nth } from './cluster-helpers.js'
 import { LockClients } from './lock-clients.js'
 import {
   bootstrapCluster,
   getRingRecord,
+  getRingView,
   listRingMembers,
   submitChange,
   waitForRingRecord,
@@ -77,3 +80,30 @@ test('a committee member that is down is replaced only from its own datacenter',
   waitForRingRecord(world, [lastVoter], ({ config }) => config.length === 1)
   expect(getRingRecord(lastVoter).committee).toEqual(repaired)
 })
+
+test.each([
+  { added: ['dc2', 'dc2', 'dc2'], code: 'ranges.unavailable', withQuorum: ['dc1'] },
+  { added: ['dc2', 'dc3', 'dc3'], code: 'ranges.degraded', withQuorum: ['dc1', 'dc3'] },
+])(
+  'with dc2 down, $code says that LOCAL_QUORUM works in $withQuorum',
+  ({ added, code, withQuorum }) => {
+    const world = growCluster(added)
+    const first = nth(world.hosts, 0)
+    const factors = Object.fromEntries(['dc1', ...added].map((dc) => [dc, 3]))
+    submitChange(world, first, {
+      kind: 'create',
+      name: 'shop',
+      replication: networkTopologyStrategy(factors),
+    })
+    waitForRingRecord(world, world.hosts, ({ keyspaces }) => keyspaces.length === 1)
+    for (const host of world.hosts.filter(({ dc }) => dc === 'dc2')) world.crash(host)
+    world.run(15_000)
+
+    const findings = diagnose(getGossipView(world, first), getRingView(first), world.now)
+    const finding = findings.find((each) => each.code === code)
+    expect(finding?.evidence).toMatchObject({
+      datacenters: { withQuorum, withoutQuorum: ['dc2'], hasReplicas: true },
+    })
+    expect(finding?.impact).toContain('LOCAL_QUORUM')
+  },
+)

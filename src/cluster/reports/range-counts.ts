@@ -1,10 +1,11 @@
 /** Counts the ranges that are under-replicated or unavailable while some nodes are absent. */
+import { groupBy } from '../../base/group-by.js'
 import type { HostId } from '../../gossip/identity.js'
 import { forEachUnderReplicatedRange, getPlacement, type Placement } from '../../ring/placement.js'
 import { getMovePlacements } from '../plan/affected-ranges.js'
 import { getTokenRing } from '../plan/layout.js'
 import { majority, type RecordKeyspace, type RingRecord } from '../record/record.js'
-import type { RangeCounts } from './findings/data-findings.js'
+import type { DatacenterAvailability, RangeCounts } from './findings/data-findings.js'
 
 interface KeyspaceRangeCounts extends RangeCounts {
   /** The largest number of ranges that would lose their quorum if one more node failed. */
@@ -23,6 +24,29 @@ export function countKeyspaceRanges(
     countRanges(getMovePlacements(record, move, keyspace)[1], absent),
   )
   return [current, ...pending].find(({ unavailable }) => unavailable > 0) ?? current
+}
+
+/** Returns undefined unless the keyspace has replicas in several datacenters. */
+export function assessDatacenters(
+  record: RingRecord,
+  keyspace: RecordKeyspace,
+  absent: ReadonlySet<HostId>,
+): DatacenterAvailability | undefined {
+  const current = getPlacement(getTokenRing(record), keyspace.replication)
+  const dcs = current.quotas.map(({ dc }) => dc).sort()
+  if (dcs.length < 2) return undefined
+  const failing = new Set<string>()
+  let hasReplicas = true
+  const pending = record.moves.map((move) => getMovePlacements(record, move, keyspace)[1])
+  for (const placement of [current, ...pending])
+    forEachUnderReplicatedRange(placement, absent, (position, available) => {
+      if (available === 0) hasReplicas = false
+      for (const [dc, replicas] of groupBy(placement.replicasAt(position), ({ dc }) => dc))
+        if (replicas.filter(({ id }) => !absent.has(id)).length < majority(replicas.length))
+          failing.add(dc)
+    })
+  const withQuorum = dcs.filter((dc) => !failing.has(dc))
+  return { withQuorum, withoutQuorum: [...failing].sort(), hasReplicas }
 }
 
 /** The sums over all keyspaces; null if there is no keyspace. */

@@ -24,7 +24,38 @@ export interface RangeCounts {
   readonly unavailable: number
 }
 
+/** Which consistency levels work for all ranges of a keyspace that spans several datacenters. */
+export interface DatacenterAvailability {
+  /** The datacenters in which LOCAL_QUORUM works. */
+  readonly withQuorum: readonly string[]
+  /** The datacenters in which some range has no local quorum. */
+  readonly withoutQuorum: readonly string[]
+  /** Whether every range has a replica somewhere, as ONE requires. */
+  readonly hasReplicas: boolean
+}
+
+/** Returns the sentences that follow the one about QUORUM. */
+function describeOtherLevels({ datacenters, unavailable }: KeyspaceAvailability): string {
+  if (datacenters === undefined) return ''
+  const { withQuorum, withoutQuorum, hasReplicas } = datacenters
+  const sentences = [
+    withQuorum.length > 0 && `LOCAL_QUORUM still works in ${formatList(withQuorum)}.`,
+    withoutQuorum.length > 0 &&
+      `LOCAL_QUORUM fails in ${formatList(withoutQuorum)}, and EACH_QUORUM everywhere.`,
+    unavailable > 0 && hasReplicas && 'ONE still works.',
+  ]
+  return sentences.map((sentence) => (sentence === false ? '' : ` ${sentence}`)).join('')
+}
+
+function describeQuorumMargin({ keyspace, atRisk, total }: KeyspaceAvailability): string {
+  return atRisk === 0
+    ? `Reads and writes at QUORUM still work in keyspace ${keyspace}, even if another node fails.`
+    : `Reads and writes at QUORUM still work in keyspace ${keyspace}. Another failure could stop ${atRisk} of ${total} ranges.`
+}
+
 export interface KeyspaceAvailability extends RangeCounts {
+  /** Absent unless the keyspace has replicas in several datacenters. */
+  readonly datacenters?: DatacenterAvailability
   readonly keyspace: string
   /** The most ranges that the failure of one more node would make unavailable. */
   readonly atRisk: number
@@ -38,10 +69,7 @@ export const DATA_FINDINGS = {
     critical: false,
     cause: ({ keyspace, underReplicated, total }) =>
       `Keyspace ${keyspace}: ${underReplicated} of ${total} ranges are under-replicated`,
-    impact: ({ keyspace, atRisk, total }) =>
-      atRisk === 0
-        ? `Reads and writes at QUORUM still work in keyspace ${keyspace}, even if another node fails.`
-        : `Reads and writes at QUORUM still work in keyspace ${keyspace}. Another failure could stop ${atRisk} of ${total} ranges.`,
+    impact: (evidence) => describeQuorumMargin(evidence) + describeOtherLevels(evidence),
   }),
 
   'ranges.unavailable': defineFinding<KeyspaceAvailability>({
@@ -54,8 +82,11 @@ export const DATA_FINDINGS = {
       ]
       return `Keyspace ${keyspace}: ${unavailable} of ${total} ranges have no quorum because ${reasons.join(' and ')}`
     },
-    impact: ({ keyspace, unavailable, total }) =>
-      `Reads and writes at QUORUM fail for ${unavailable} of ${total} ranges in keyspace ${keyspace}.`,
+    impact: (evidence) => {
+      const { keyspace, unavailable, total } = evidence
+      const quorum = `Reads and writes at QUORUM fail for ${unavailable} of ${total} ranges in keyspace ${keyspace}.`
+      return quorum + describeOtherLevels(evidence)
+    },
   }),
 
   'keyspace.few-nodes': defineFinding<{

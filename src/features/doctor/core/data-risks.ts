@@ -12,7 +12,7 @@ import { DEFAULT_MAX_IMBALANCE } from '../../../ring/rebalance.js'
 import { parseClusterSettings } from '../../../cluster/cluster-settings.js'
 import type { Outage } from '../../../cluster/reports/outage.js'
 import { createFinding, type Finding, type HostFinding } from '../../../cluster/reports/finding.js'
-import { countKeyspaceRanges } from '../../../cluster/reports/range-counts.js'
+import { assessDatacenters, countKeyspaceRanges } from '../../../cluster/reports/range-counts.js'
 import { adviseQuorumRecovery } from '../../../cluster/reports/member-advice.js'
 import { collectMissedWrites } from '../../../cluster/reports/missed-writes-metadata.js'
 import {
@@ -63,9 +63,11 @@ function checkRangeAvailability(record: RingRecord, outage: Outage): Finding[] {
     const counts = countKeyspaceRanges(record, keyspace, absent)
     if (counts.underReplicated === 0) return []
     const [step = WAIT_FOR_STREAMING, ...laterSteps] = adviseQuorumRecovery(record, outage)
+    const datacenters = assessDatacenters(record, keyspace, absent)
     const evidence = {
       keyspace: keyspace.name,
       ...counts,
+      ...(datacenters && { datacenters }),
       down: getNames(down),
       rejectingWrites: getNames(upButRejecting),
     }
