@@ -104,6 +104,16 @@ groups:
           runbook: docs/runbook.md#nameshared
           agents: '{{ $value }}'
 
+      - alert: datacenter.case
+        expr: count by (cluster, node, grave) (murmur_findings{code="datacenter.case"})
+        for: 5m
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}the names of two datacenters differ only in case'
+          runbook: docs/runbook.md#datacentercase
+          agents: '{{ $value }}'
+
       - alert: settings.differ
         expr: count by (cluster, node, grave) (murmur_findings{code="settings.differ"})
         for: 1h

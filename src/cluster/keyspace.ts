@@ -3,8 +3,16 @@
  * caller may specify a replication; the default is three replicas in every datacenter.
  */
 import { findClosestName } from '../base/closest-name.js'
+import { findIntendedName } from '../base/datacenter-names.js'
 import { getPlacement, getAdHocPlacement, type Placement } from '../ring/placement.js'
-import { parseFactor, type ReplicationFactor, type Replication } from '../ring/replication.js'
+import {
+  describeReplication,
+  listReplicationFactors,
+  withoutZeroFactors,
+  parseFactor,
+  type ReplicationFactor,
+  type Replication,
+} from '../ring/replication.js'
 import type { Ring } from '../ring/ring.js'
 import type { EncodedRecord } from './record/record-codec.js'
 import { getKeyspaceLabel, type RingRecord } from './record/record.js'
@@ -31,6 +39,26 @@ const KEYSPACE_NAME_PATTERN = /^\w{1,48}$/
 export function findKeyspace({ keyspaces }: RingRecord, name: string): Keyspace | undefined {
   const found = keyspaces.find((keyspace) => keyspace.name === name)
   return found && { name, replication: found.replication, from: 'record' }
+}
+
+/**
+ * Returns the replication to store when a keyspace is created or altered: without factors of 0. One
+ * that is equivalent to the current replication becomes that, so that a repeated request has no
+ * effect. One that misspells the case of a datacenter is left for the planner to reject.
+ */
+export function normalizeReplication(
+  record: RingRecord,
+  name: string,
+  requested: Replication,
+): Replication {
+  const current = findKeyspace(record, name)?.replication
+  const dcs = record.members.map(({ dc }) => dc)
+  if (listReplicationFactors(requested).some(([dc]) => findIntendedName(dc, dcs))) return requested
+  const normalized = withoutZeroFactors(requested)
+  const isUnchanged =
+    current !== undefined &&
+    describeReplication(withoutZeroFactors(current)) === describeReplication(normalized)
+  return isUnchanged ? current : normalized
 }
 
 export function getKeyspacePlacement(ring: Ring, { replication, from }: Keyspace): Placement {
@@ -97,7 +125,7 @@ function parseNetworkReplication(text: string, dcs: readonly string[]): Replicat
     const factor = parseFactor(factorText)
     if (factor === undefined) return formatReplicationError(part)
     if (factors.has(dc)) return `${dc} is named twice in the replication`
-    if (!dcs.includes(dc)) {
+    if (!dcs.includes(dc) && (factor.all > 0 || findIntendedName(dc, dcs) !== undefined)) {
       const closest = findClosestName(dc, dcs)
       const hint =
         closest === undefined ? `the datacenters are ${dcs.join(', ')}` : `did you mean ${closest}?`

@@ -61,6 +61,16 @@ export function listReplicationFactors(
 }
 
 /**
+ * Drops the datacenters with a factor of 0, which means the same as omitting them. Such an entry
+ * would outlive its datacenter, and be rejected wherever the replication is used again.
+ */
+export function withoutZeroFactors(replication: Replication): Replication {
+  if (replication.kind === 'simple') return replication
+  const factors = new Map([...replication.factors].filter(([, { all }]) => all > 0))
+  return factors.size === 0 ? replication : { kind: 'network', factors }
+}
+
+/**
  * Parses `3`, `"3"` or `"3/1"` (three replicas, one of them transient).
  * @returns undefined for an invalid value
  */

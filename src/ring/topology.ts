@@ -6,7 +6,7 @@ import { findClosestName } from '../base/closest-name.js'
 import { truncateText } from '../base/escape-text.js'
 import { allocateTokensForAll } from './allocate.js'
 import { DEFAULT_RACK, type TokenAssignment } from './member.js'
-import { parseReplication, type Replication, type Strategy } from './replication.js'
+import { parseFactor, parseReplication, type Replication, type Strategy } from './replication.js'
 import { MAX_RING_MEMBERS, Ring } from './ring.js'
 import { formatToken, parseToken, type Token } from './token.js'
 
@@ -214,7 +214,8 @@ function parseReplicationField(
   const dcs = [...new Set(nodes.map(({ dc }) => dc))]
   if (!simple && nodes.length > 0)
     for (const dc of Object.keys(options))
-      if (!dcs.includes(dc) && dc !== 'replication_factor')
+      // A factor of 0 may be left over from a datacenter that was retired.
+      if (!dcs.includes(dc) && dc !== 'replication_factor' && parseFactor(options[dc])?.all !== 0)
         report(optionPath(dc), `no node is in ${dc}${formatSuggestion(dc, dcs)}`)
   const result = parseReplication(strategy, options)
   if (result.kind === 'replication') return result.replication

@@ -2,6 +2,7 @@
  * Warnings about placements that are valid but risky. Each is one sentence with the relevant
  * numbers.
  */
+import { findCaseVariants } from '../base/datacenter-names.js'
 import { getWeight } from './member.js'
 import { getRackOwnership, type RackOwnership } from './ownership.js'
 import { getEffectiveLocation, type Placement } from './placement.js'
@@ -9,7 +10,13 @@ import { listReplicationFactors } from './replication.js'
 
 export interface PlacementWarning {
   readonly kind:
-    'rf-unreachable' | 'few-racks' | 'small-rack' | 'hot-node' | 'no-copies' | 'same-name'
+    | 'rf-unreachable'
+    | 'few-racks'
+    | 'small-rack'
+    | 'hot-node'
+    | 'no-copies'
+    | 'same-name'
+    | 'datacenter-case'
   /** The datacenter, rack or node concerned. */
   readonly about: string
   /** The warning text. Fields and kinds appear in the JSON of `murmur plan`, and are frozen. */
@@ -33,6 +40,7 @@ export function findPlacementWarnings(
     ...rackWarnings(placement, groups),
     ...groups.flatMap((group) => hotNodeWarnings(group, placement, isRebalanced)),
     ...noReplicaWarnings(placement),
+    ...datacenterCaseWarnings(placement),
   ]
 }
 
@@ -138,6 +146,14 @@ function noReplicaWarnings({ ring, replication, quotas }: Placement): PlacementW
     kind: 'no-copies',
     about: dc,
     says: `nodes in ${dc || 'the ring'} store no data: the replication factor there is 0`,
+  }))
+}
+
+function datacenterCaseWarnings({ ring }: Placement): PlacementWarning[] {
+  return findCaseVariants(ring.members.map(({ dc }) => dc)).map((names) => ({
+    kind: 'datacenter-case',
+    about: names[0] ?? '',
+    says: `${names.join(' and ')} differ only in case, but are separate datacenters`,
   }))
 }
 

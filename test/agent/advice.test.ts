@@ -359,6 +359,7 @@ const CASES_BY_FINDING: Readonly<
   'node.behind': 'manual',
   'node.banned': 'manual',
   'name.shared': 'manual',
+  'datacenter.case': 'manual',
   'settings.differ': 'manual',
   'clock.differs': 'manual',
   'clock.refused': 'manual',

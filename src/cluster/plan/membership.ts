@@ -50,6 +50,7 @@ import {
   type RequestDecision,
   deferChange,
 } from './step.js'
+import { findIntendedName } from '../../base/datacenter-names.js'
 import { msg, setting } from '../../base/message.js'
 import type { PlanReason } from '../record/reason.js'
 
@@ -243,7 +244,25 @@ export function planReplacement(
 export function precheckJoin(record: RingRecord, joiner: JoiningNode): RequestDecision | undefined {
   return (
     checkAdmission(record, joiner) ??
+    checkDatacenterName(record, joiner) ??
     checkTokensFit(withMember(record, createJoiningMember(joiner)), joiner.tokens)
+  )
+}
+
+/** A member cannot change its datacenter, so a misspelled one is rejected before it joins. */
+function checkDatacenterName(
+  { features, members }: RingRecord,
+  { name, dc }: JoiningNode,
+): RequestDecision | undefined {
+  if (!hasFeature(features, 'datacenterCaseCheck')) return undefined
+  const existing = findIntendedName(
+    dc,
+    members.map((member) => member.dc),
+  )
+  if (existing === undefined) return undefined
+  return rejectWithReason(
+    { code: 'join.datacenter-case', node: name, dc, existing },
+    msg`Restart it with ${setting('dc', existing)}, or with a distinct name for a new datacenter.`,
   )
 }
 

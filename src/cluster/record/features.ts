@@ -99,6 +99,8 @@ export const FEATURE_LEVELS = {
   localReplacement: 5,
   /** Several nodes join, or leave, in one range movement. */
   batchedMovements: 5,
+  /** A node cannot join a new datacenter whose name differs from an existing one only in case. */
+  datacenterCaseCheck: 5,
 } satisfies Record<string, number>
 // ANCHOR_END: features
 

@@ -80,6 +80,7 @@ const TEXTS: ReasonTexts<LegacyCode> = {
   'remove.no-members': () => 'none of them is a member',
   'remove.all-members': () => 'nobody would be left',
   'replace.wrong-state': ({ node, state }) => `${node} is ${state}`,
+  'join.datacenter-case': ({ node, dc, existing }) => `${node} is in ${dc}, not ${existing}`,
   'replace.wrong-role': ({ node, by }) => `only one of ${node} and ${by} is a tie-breaker`,
   'replace.wrong-location': ({ node, dc, rack, by, byDc, byRack }) =>
     `${by} is in ${byDc} ${byRack}, ${node} was in ${dc} ${rack}`,

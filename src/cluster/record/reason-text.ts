@@ -78,6 +78,8 @@ const TEXTS: ReasonTexts = {
   'remove.no-members': () => 'none of these nodes is a ring member',
   'remove.all-members': () => 'no node would remain in the ring',
   'replace.wrong-state': ({ node, state }) => `${node} cannot be replaced while it is ${state}`,
+  'join.datacenter-case': ({ node, dc, existing }) =>
+    `${node} is in datacenter ${dc}, which differs from the existing ${existing} only in case`,
   'replace.wrong-role': ({ node, by }) =>
     `${by} cannot replace ${node}, because only one of them is a tie-breaker`,
   'replace.wrong-location': ({ node, dc, rack, by, byDc, byRack }) =>

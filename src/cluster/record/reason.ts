@@ -71,6 +71,7 @@ const REASON_VALUES = {
   'remove.no-members': {},
   'remove.all-members': {},
   'replace.wrong-state': { node: 'string', state: 'string' },
+  'join.datacenter-case': { node: 'string', dc: 'string', existing: 'string' },
   'replace.wrong-role': { node: 'string', by: 'string' },
   'replace.wrong-location': {
     node: 'string',

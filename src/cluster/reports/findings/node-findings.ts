@@ -151,6 +151,23 @@ export const NODE_FINDINGS = {
     ],
   }),
 
+  'datacenter.case': defineFinding<{
+    /** The spellings with their members. The first is the one that seems intended. */
+    readonly datacenters: readonly { readonly dc: string; readonly nodes: readonly string[] }[]
+  }>({
+    summary: 'the names of two datacenters differ only in case',
+    critical: false,
+    cause: ({ datacenters }) =>
+      `The datacenters ${datacenters.map(({ dc, nodes }) => `${dc} (${formatList(nodes)})`).join(' and ')} differ only in case`,
+    impact:
+      'They are separate datacenters, and a keyspace has replicas only in those that it names.',
+    steps: ({ datacenters: [intended, ...others] }) => [
+      msg`If they are meant to be one, take ${formatList(others.flatMap(({ nodes }) => nodes))} out
+        of the ring with ${command('decommission')}, one at a time. Then start each with an empty
+        data directory and ${setting('dc', intended?.dc ?? '')}`,
+    ],
+  }),
+
   'settings.differ': defineFinding<
     NodeEvidence & {
       readonly mismatches: readonly SettingMismatch[]

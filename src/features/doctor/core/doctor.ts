@@ -1,6 +1,7 @@
 /** Finds everything that blocks or endangers the ring. The text of findings is in `findings/`. */
 import { isLiveMember } from '../../../gossip/member-status.js'
 import { createAdvice, manualStep, type Advice, type AdvisedStep } from '../../../base/advice.js'
+import { findCaseVariants } from '../../../base/datacenter-names.js'
 import { groupBy } from '../../../base/group-by.js'
 import { withoutGossipOnly } from '../../../gossip/gossip-only.js'
 import type { GossipView, MemberView } from '../../../gossip/view.js'
@@ -8,6 +9,7 @@ import { previewChange } from '../../../cluster/changes/preview.js'
 import { formatChangeLabel } from '../../../cluster/change-request.js'
 import { listStreamProgress, getStoreKinds } from '../../../cluster/changes/streaming-metadata.js'
 import { findLostLockQuorum } from '../../../cluster/plan/committee.js'
+import { listReplicaCounts } from '../../../cluster/plan/layout.js'
 import { formatMoveLabel } from '../../../cluster/plan/stages.js'
 import { selectPartsOf, toMoveId } from '../../../cluster/record/batch.js'
 import type { EncodedRecord } from '../../../cluster/record/record-codec.js'
@@ -135,6 +137,7 @@ function checkRing(
     ...checkLaggingStores(record, ring),
     ...checkUnconfirmedRecords(view, record, outage, ring),
     ...checkDuplicateNames(view, record, outage),
+    ...checkDatacenterNames(record),
     ...checkSettingMismatches(view, record, outage),
     ...checkBlockedChanges(current, view, ring, outage),
     ...checkBlockedStreams(view, ring),
@@ -264,6 +267,25 @@ function checkDuplicateNames(
     .map(([node, namesakes]) =>
       createFinding('name.shared', { node, hostIds: namesakes.map(({ hostId }) => hostId) }),
     )
+}
+
+/**
+ * Reports datacenters whose names differ only in case. The spelling with the most replicas, and
+ * then the most members, counts as the intended one.
+ */
+function checkDatacenterNames({ members, keyspaces }: RingRecord): Finding[] {
+  const replicaCounts = keyspaces.flatMap(({ replication }) => listReplicaCounts(replication))
+  const countReplicas = (dc: string): number =>
+    replicaCounts.reduce((sum, [other, count]) => (other === dc ? sum + count : sum), 0)
+  return findCaseVariants(members.map(({ dc }) => dc)).map((spellings) => {
+    const datacenters = spellings
+      .map((dc) => ({
+        dc,
+        nodes: members.filter((each) => each.dc === dc).map(({ name }) => name),
+      }))
+      .sort((a, b) => countReplicas(b.dc) - countReplicas(a.dc) || b.nodes.length - a.nodes.length)
+    return createFinding('datacenter.case', { datacenters })
+  })
 }
 
 /**

@@ -1,0 +1,17 @@
+/**
+ * Datacenter names are case-sensitive, as in Cassandra. Two names that differ only in case are
+ * almost always a typing error, which makes a second datacenter that no keyspace uses.
+ */
+import { groupBy } from './group-by.js'
+
+/** Returns each group of distinct names that differ only in case, sorted. */
+export function findCaseVariants(names: readonly string[]): string[][] {
+  const groups = groupBy([...new Set(names)].sort(), (name) => name.toLowerCase())
+  return [...groups.values()].filter((group) => group.length > 1)
+}
+
+/** Returns the existing name that differs from `name` only in case, unless `name` exists itself. */
+export function findIntendedName(name: string, existing: readonly string[]): string | undefined {
+  if (existing.includes(name)) return undefined
+  return existing.find((other) => other.toLowerCase() === name.toLowerCase())
+}
