@@ -101,6 +101,8 @@ export const FEATURE_LEVELS = {
   batchedMovements: 5,
   /** A node cannot join a new datacenter whose name differs from an existing one only in case. */
   datacenterCaseCheck: 5,
+  /** A member forwards channel messages between two others that cannot reach each other. */
+  channelRelays: 5,
 } satisfies Record<string, number>
 // ANCHOR_END: features
 

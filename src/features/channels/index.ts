@@ -4,7 +4,9 @@ import type { Feature, FeatureState, Host } from '../../agent/feature.js'
 import { openApplicationRpc, type ApplicationRpc } from './agent/application-rpc.js'
 import { decodeApplicationMetadata } from './agent/channel-codec.js'
 import { ChannelError } from './agent/channel-error.js'
+import { createRelayService, RELAY_SERVICE_PREFIX } from './agent/channel-relay.js'
 import { Channels, type ChannelOptions, type ProgramChannel } from './agent/channels.js'
+import { findChannelRelays } from './agent/relay-selection.js'
 import { publishServerUrl } from './agent/server-url.js'
 
 /** The members of `Agent` through which application instances reach each other. */
@@ -38,7 +40,13 @@ function openChannels(host: Host): ChannelsState {
     channels?.close()
     void rpc?.close()
   })
-  const getRpc = (): ApplicationRpc => (rpc ??= openApplicationRpc(host))
+  const getRpc = (): ApplicationRpc => {
+    if (rpc !== undefined) return rpc
+    rpc = openApplicationRpc(host)
+    rpc.serve(RELAY_SERVICE_PREFIX, createRelayService(rpc))
+    return rpc
+  }
+  const getGeneration = (hostId: string): number => node.identityOf(hostId)?.generation ?? 0
   const getChannels = (): Channels =>
     (channels ??= new Channels({
       scope,
@@ -47,6 +55,10 @@ function openChannels(host: Host): ChannelsState {
       },
       rpc: getRpc(),
       endpoint: (hostId) => owners.findNode(hostId),
+      getGeneration,
+      getOwnGeneration: () => getGeneration(node.self),
+      findRelays: (to) => findChannelRelays(node, to),
+      isDirectlyReachable: (id) => node.isPresent(id) && node.findRelays(id) === undefined,
       getMetadata: (key) => node.said(key),
       publish: (key, value) => host.publish(key, value),
       subscribe: (listener) => host.subscribe(listener),
@@ -69,6 +81,11 @@ function openChannels(host: Host): ChannelsState {
     getRpc,
     start() {
       if (options.server !== undefined) publishServerUrl(options.server, host.address, facade)
+    },
+    onEvent(event) {
+      // An agent without an application can still be the relay between two that have one.
+      const isInUse = event.kind === 'member.facts' && event.keys.includes(APPLICATION_METADATA_KEY)
+      if (isInUse && !scope.isClosed) getRpc()
     },
     getMemberUrls: () =>
       new Map(

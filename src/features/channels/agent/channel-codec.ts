@@ -16,6 +16,18 @@ import {
 import { MAX_RPC_PAYLOAD_BYTES } from '../../../base/rpc.js'
 import { MAX_NAME_BYTES } from '../../../gossip/identity.js'
 
+/** The RPC service of the recipient. */
+export const SERVICE_PREFIX = 'channel'
+/**
+ * The method for direct messages. Its name ends in the recipient's host ID, because another
+ * instance may have taken over the address.
+ */
+export const SEND_METHOD_PREFIX = `${SERVICE_PREFIX}/send/`
+/** The method for messages from a relay. */
+export const RELAYED_METHOD = `${SERVICE_PREFIX}/relayed`
+/** The rejection code if a message was not delivered, as when the channel is not open. */
+export const ABSENT_CODE = 'channel.absent'
+
 export const MAX_URL_BYTES = 2048
 /** Per application instance. */
 export const MAX_CHANNELS = 64
@@ -40,7 +52,7 @@ export function decodeApplicationMetadata(bytes: Uint8Array): ApplicationMetadat
 }
 
 export const MAX_CHANNEL_MESSAGE_BYTES: number = 16 * 1024 * 1024
-/** An upper bound on the fields before a chunk's payload. */
+/** An upper bound on the fields before a chunk's payload, including those for a relay. */
 const MAX_CHUNK_HEADER_BYTES = 256
 /** A chunk must fit in one RPC request. */
 const MAX_CHUNK_PAYLOAD_BYTES = MAX_RPC_PAYLOAD_BYTES - MAX_CHUNK_HEADER_BYTES
@@ -82,4 +94,25 @@ export function encodeChannelChunk(chunk: ChannelChunk): Uint8Array {
 
 export function decodeChannelChunk(body: Uint8Array): ChannelChunk | undefined {
   return decodePrefix(ChannelChunk, body)
+}
+
+/** A chunk on its way through a relay, which forwards it unchanged. */
+const RelayedChunk = struct({
+  /** The recipient's host ID. */
+  to: text(MAX_NAME_BYTES),
+  /** The sender's generation. */
+  generation: varint,
+  /** How long the sender waits for the response, in milliseconds. */
+  timeout: varint,
+  /** An encoded `ChannelChunk`. */
+  chunk: remainingBytes,
+})
+export type RelayedChunk = Infer<typeof RelayedChunk>
+
+export function encodeRelayedChunk(relayed: RelayedChunk): Uint8Array {
+  return encodeToBytes(RelayedChunk, relayed, MAX_CHUNK_HEADER_BYTES + relayed.chunk.length)
+}
+
+export function decodeRelayedChunk(body: Uint8Array): RelayedChunk | undefined {
+  return decodePrefix(RelayedChunk, body)
 }

@@ -3,7 +3,8 @@
  * open channels, so messages go only to instances that listen.
  *
  * Messages from one instance to another share a connection and are delivered in order. Delivery is
- * at most once: a message without a response may have arrived, and is never resent.
+ * at most once: a message without a response may have arrived, and is never resent. If the
+ * link between them is broken, messages go through a third member (`channel-relay.ts`).
  */
 import { APPLICATION_METADATA_KEY } from '../../../base/metadata-keys.js'
 import { describeValue } from '../../../base/describe-value.js'
@@ -23,6 +24,11 @@ import type { ProgramNode } from '../../../agent/key-owners.js'
 import { MAX_NAME_BYTES, type HostId } from '../../../gossip/identity.js'
 import { callListenerSafely, type Listener } from '../../../agent/events/journal.js'
 import {
+  ABSENT_CODE,
+  RELAYED_METHOD,
+  SEND_METHOD_PREFIX,
+  SERVICE_PREFIX,
+  decodeRelayedChunk,
   MAX_CHANNELS,
   MAX_CHANNEL_MESSAGE_BYTES,
   encodeMessageChunks,
@@ -33,6 +39,8 @@ import {
   type ChannelChunk,
 } from './channel-codec.js'
 import { ChannelError } from './channel-error.js'
+import { ChannelRouter, type ChannelRouterDeps } from './channel-relay.js'
+import { DeliveryOrder } from './delivery-order.js'
 import type { ApplicationRpc } from './application-rpc.js'
 import type { Scope, Timer } from '../../../agent/system/scope.js'
 
@@ -94,11 +102,13 @@ export interface ProgramChannel extends Disposable {
   close(): void
 }
 
-export interface ChannelsDeps {
+export interface ChannelsDeps extends ChannelRouterDeps {
   readonly scope: Scope
   readonly hostId: HostId
   readonly rpc: Pick<ApplicationRpc, 'ask' | 'serve'>
   endpoint(hostId: HostId): ProgramNode | undefined
+  /** Returns a member's generation, or 0 if it is unknown. */
+  getGeneration(hostId: HostId): number
   /** Returns the value of a metadata key for every live member, including this agent. */
   getMetadata(key: string): ReadonlyMap<HostId, Uint8Array>
   /** @returns the reason if the entry was rejected */
@@ -106,15 +116,6 @@ export interface ChannelsDeps {
   subscribe(listener: Listener): () => void
   warn(text: string): void
 }
-
-/**
- * The RPC service and its only method. The method name ends in the recipient's host ID, because
- * another instance may have taken over the address.
- */
-const SERVICE_PREFIX = 'channel'
-const SEND_METHOD_PREFIX = `${SERVICE_PREFIX}/send/`
-/** The rejection code if the recipient does not have the channel open. */
-const ABSENT_CODE = 'channel.absent'
 
 const DEFAULT_TIMEOUT_MS: Millis = 15_000
 /**
@@ -155,6 +156,8 @@ export class Channels implements Service {
   private readonly partialMessages = new Map<HostId, PartialMessage>()
   /** A cache, or undefined after a membership change. Bounded by the cluster's members. */
   private peers: readonly PeerInstance[] | undefined
+  private readonly router: ChannelRouter
+  private readonly order = new DeliveryOrder()
   private readonly refreshTimer: Timer
   private readonly unsubscribe: () => void
   private lastMessageId = 0
@@ -162,6 +165,7 @@ export class Channels implements Service {
 
   constructor(deps: ChannelsDeps) {
     this.deps = deps
+    this.router = new ChannelRouter(deps)
     this.refreshTimer = deps.scope.timer(() => this.refresh())
     this.unsubscribe = deps.subscribe(({ event }) => {
       if (event.startsWith('member.')) this.scheduleRefresh()
@@ -272,11 +276,7 @@ export class Channels implements Service {
     }
     this.inFlightBytes.set(to, before + size)
     try {
-      // All chunks are sent synchronously, so no other message can come between them.
-      const options = { timeout: wait ?? DEFAULT_TIMEOUT_MS, lane: SERVICE_PREFIX }
-      const responses = await Promise.all(
-        chunks.map((chunk) => this.deps.rpc.ask(to, SEND_METHOD_PREFIX + to, chunk, options)),
-      )
+      const responses = await this.router.send(to, chunks, wait ?? DEFAULT_TIMEOUT_MS)
       return responses.at(-1) ?? EMPTY_RESPONSE
     } catch (error) {
       throw error instanceof RpcError ? toChannelError(name, error) : error
@@ -288,10 +288,19 @@ export class Channels implements Service {
   }
 
   async answer(method: string, body: Uint8Array): Promise<Uint8Array> {
-    const chunk = method.startsWith(SEND_METHOD_PREFIX) ? decodeChannelChunk(body) : undefined
+    const relayed = method === RELAYED_METHOD ? decodeRelayedChunk(body) : undefined
+    const isKnown = relayed !== undefined || method.startsWith(SEND_METHOD_PREFIX)
+    const chunk = isKnown ? decodeChannelChunk(relayed?.chunk ?? body) : undefined
     if (chunk === undefined) throw unknownMethodError(method)
-    if (method !== SEND_METHOD_PREFIX + this.deps.hostId)
+    if ((relayed?.to ?? method.slice(SEND_METHOD_PREFIX.length)) !== this.deps.hostId)
       throw new ServiceRejection(ABSENT_CODE, 'another instance now has its address')
+    const { from, messageId } = chunk
+    const isInOrder =
+      relayed === undefined
+        ? this.order.admitDirect(from, this.deps.getGeneration(from), messageId)
+        : this.order.admitRelayed(from, relayed.generation, messageId)
+    if (!isInOrder)
+      throw new ServiceRejection(ABSENT_CODE, 'a later message has arrived by another route')
     const channel = this.open.get(chunk.channel)
     if (channel === undefined)
       throw new ServiceRejection(ABSENT_CODE, `the channel ${chunk.channel} is not open there`)
@@ -341,6 +350,7 @@ export class Channels implements Service {
     for (const from of this.partialMessages.keys())
       if ((this.deps.endpoint(from)?.liveness ?? 'down') === 'down')
         this.partialMessages.delete(from)
+    this.order.forgetSenders((from) => this.deps.getGeneration(from) === 0)
     for (const channel of this.open.values()) channel.notifyMembershipChanges()
   }
 }
