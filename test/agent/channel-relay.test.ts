@@ -146,8 +146,8 @@ test.each([[undefined], [['relay1']]])(
   'the messages of a restarted sender are delivered although their IDs start over (relays %j)',
   async (relays) => {
     const network = new Network()
-    let count = 0
-    network.openChannel('recipient', { answer: () => void count++ })
+    const received: number[] = []
+    network.openChannel('recipient', { answer: (bytes) => void received.push(...bytes) })
     network.relays = ['relay1']
     const before = network.openChannel('sender')
     for (let i = 0; i < 3; i++) void before.send('recipient', Uint8Array.of(i))
@@ -156,7 +156,7 @@ test.each([[undefined], [['relay1']]])(
     network.relays = relays
     void network.openChannel('sender').send('recipient', Uint8Array.of(0))
     await network.deliver(pickFirst)
-    expect(count).toBe(4)
+    expect(received).toEqual([0, 1, 2, 0])
   },
 )
 
