@@ -42,6 +42,7 @@ const DELAYS: ReadonlyMap<string, string> = new Map(
     'node.outside': '1h',
     'node.banned': '1h',
     'name.shared': '1h',
+    'link.broken': '1m',
     'settings.differ': '1h',
     'intent.waits': '1h',
     'movement.waits': '1h',
