@@ -18,6 +18,7 @@ const config = {
     'examples/{engines,protocols}/*.mjs',
     'bench/*.ts',
     'bench/requests/node-client.ts',
+    'bench/datacenters/run-*.ts',
     'test/swarm/thread.ts',
     'test/agent/{programs/socket,process/http}-instance.ts',
     'test/judge/{run.ts,share.mjs}',

@@ -1,0 +1,126 @@
+/**
+ * The lab's network: one namespace per datacenter, with delayed links between them. The controlling
+ * process reaches every datacenter without delay, and its traffic crosses no link.
+ */
+import { execFileSync, spawn, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+
+const ROUND_TRIP_MS = 100
+const MAX_HOSTS_PER_DATACENTER = 9
+const DELAY_LINK_SCRIPT = join(import.meta.dirname, 'delay-link.sh')
+const UNSHARE_FLAGS = ['--net', '--mount', '--pid', '--fork', '--kill-child', '--mount-proc']
+
+/** Exits with code 2 and an explanation if root or a package is missing. */
+export function checkPrerequisites(): void {
+  if (spawnSync('sh', [DELAY_LINK_SCRIPT, 'check'], { stdio: 'inherit' }).status !== 0)
+    process.exit(2)
+}
+
+/**
+ * Runs a script in new network, mount and PID namespaces, so that its interfaces and processes
+ * vanish when it exits. Its working directory is temporary, and is kept only if the script fails.
+ *
+ * @returns the script's standard output, or undefined if it failed
+ */
+export async function runIsolated(
+  script: string,
+  args: readonly string[],
+): Promise<string | undefined> {
+  const cwd = mkdtempSync(join(tmpdir(), 'murmur-lab-'))
+  const command = [process.execPath, '--import', import.meta.resolve('tsx'), script, ...args]
+  const child = spawn('unshare', [...UNSHARE_FLAGS, ...command], {
+    cwd,
+    stdio: ['ignore', 'pipe', 'inherit'],
+  })
+  const abort = (): never => {
+    child.kill('SIGKILL')
+    rmSync(cwd, { recursive: true, force: true, maxRetries: 10 })
+    process.exit(130)
+  }
+  process.on('SIGINT', abort).on('SIGTERM', abort)
+  let output = ''
+  child.stdout.on('data', (chunk) => (output += String(chunk)))
+  await once(child, 'close')
+  process.off('SIGINT', abort).off('SIGTERM', abort)
+  if (child.exitCode !== 0) {
+    console.error(`The agents' logs and disks are in ${cwd}.`)
+    return undefined
+  }
+  rmSync(cwd, { recursive: true })
+  return output
+}
+
+export function getNamespace(datacenter: number): string {
+  return `dc${datacenter}`
+}
+
+export function getHostAddress(datacenter: number, host: number): string {
+  return `10.77.${datacenter}.${host}`
+}
+
+/** Creates datacenters 1 to `count`. The caller must have been started by `runIsolated`. */
+export function createNetwork(count: number): void {
+  if (process.pid !== 1) throw new Error('the lab must run in its own namespaces')
+  execFileSync('mount', ['-t', 'tmpfs', 'lab', '/run'])
+  // Otherwise the bridges of the other datacenters would answer ARP requests too, over the links.
+  execFileSync('sh', ['-c', 'echo 1 >/proc/sys/net/ipv4/conf/all/arp_ignore'])
+  runIp(['link set lo up', 'link add core up type bridge'])
+  const datacenters = listFromOne(count)
+  for (const datacenter of datacenters) createDatacenter(datacenter, datacenters)
+}
+
+function createDatacenter(datacenter: number, all: readonly number[]): void {
+  const namespace = getNamespace(datacenter)
+  const getMac = (owner: number): string => `02:00:00:00:77:0${owner}`
+  const listAddresses = (owner: number): string[] =>
+    listFromOne(MAX_HOSTS_PER_DATACENTER).map((host) => getHostAddress(owner, host))
+  execFileSync('sh', [DELAY_LINK_SCRIPT, String(datacenter), String(ROUND_TRIP_MS)])
+  runIp([
+    `netns add ${namespace}`,
+    `link add ${namespace} up master edge${datacenter} type veth peer name uplink netns ${namespace}`,
+    `address add ${getHostAddress(datacenter, 254)}/24 dev edge${datacenter}`,
+  ])
+  // With static neighbours, a cut link is silent. A failed ARP request would report an error.
+  const neighbours = all
+    .filter((other) => other !== datacenter)
+    .flatMap((other) =>
+      listAddresses(other).map((ip) => `neigh add ${ip} lladdr ${getMac(other)} dev uplink`),
+    )
+  runIp(
+    [
+      'link set lo up',
+      `link set uplink address ${getMac(datacenter)} up`,
+      ...listAddresses(datacenter).map((ip) => `address add ${ip}/16 dev uplink`),
+      ...neighbours,
+    ],
+    namespace,
+  )
+}
+
+/** Silently drops all packets between a datacenter and the others. */
+export function cutLink(datacenter: number): void {
+  runIp([`link set far${datacenter} nomaster`])
+}
+
+export function restoreLink(datacenter: number): void {
+  runIp([`link set far${datacenter} master core`])
+}
+
+/** Returns the bytes that have entered and left a datacenter, including Ethernet headers. */
+export function readLinkBytes(datacenter: number): number {
+  const counters = new RegExp(`near${datacenter}:\\s*(\\d+)(?:\\s+\\d+){7}\\s+(\\d+)`)
+  const [, received, sent] = counters.exec(readFileSync('/proc/self/net/dev', 'utf8')) ?? []
+  return Number(received) + Number(sent)
+}
+
+function runIp(commands: readonly string[], namespace?: string): void {
+  const target = namespace === undefined ? [] : ['-netns', namespace]
+  execFileSync('ip', [...target, '-batch', '-'], { input: commands.join('\n') })
+}
+
+function listFromOne(count: number): number[] {
+  return Array.from({ length: count }, (_, index) => index + 1)
+}
