@@ -13,6 +13,8 @@ export interface PlannedNode {
   readonly rack: string
   /** null if only a step starts the node. */
   readonly startAt: Millis | null
+  /** Whether the node has no tokens. Only ring-change scenarios have such nodes. */
+  readonly tieBreaker?: boolean
 }
 
 export interface Scenario {

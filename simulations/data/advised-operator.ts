@@ -117,6 +117,7 @@ export class SimulatedOperator {
         const replacement = world.add(`${step.node.slice(0, 4)}'`, {
           ...(step.dc !== undefined && { dc: step.dc }),
           ...(step.rack !== undefined && { rack: step.rack }),
+          tieBreaker: step.tokens === 0,
         })
         replacement.replaces = step.node
         world.start(replacement, [this.host.address])

@@ -6,6 +6,7 @@ import type { Millis } from '../../src/base/machine.js'
 import { Random } from '../../src/base/random.js'
 import { drawBatches, isBatchSeed } from './draw-batches.js'
 import { withClockSkew } from './draw-clocks.js'
+import { withDatacenterLoss } from './draw-datacenter-loss.js'
 import type { LinkOverride } from '../links.js'
 import type { PlannedNode } from '../scenario.js'
 import { withAbsence } from './draw-absence.js'
@@ -135,10 +136,11 @@ export function drawRingScenario(seed: number): RingScenario {
     withClockSkew(batched, random.fork('clocks')),
     random.fork('an hour ago'),
   )
-  const complete = withPrelude(
+  const restarted = withPrelude(
     withEngineFault(past, random.fork('engines')),
     random.fork('full shutdown'),
   )
+  const complete = withDatacenterLoss(restarted, random.fork('datacenter loss'))
   return random.fork('advice').int(FOLLOW_DOCTOR_ONE_IN) === 0
     ? { ...complete, advised: true }
     : complete

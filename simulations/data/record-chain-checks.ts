@@ -191,7 +191,7 @@ export class RecordChainChecks {
   /**
    * Describes changes that have no request behind them. Besides operators, there are legitimate
    * automatic sources: joining and upgraded nodes, voters that roll back a movement blocked by a
-   * dead node, and the removal and rebalancing policies.
+   * dead node or replace a dead committee member, and the removal and rebalancing policies.
    */
   private findUnrequestedChanges(parent: RingRecord, record: RingRecord): string[] {
     const known = new Set([...listMoveParts(parent), ...parent.settled].map(({ id }) => id))
@@ -217,7 +217,11 @@ export class RecordChainChecks {
       ),
     ]
     const due = this.listPolicyChanges(parent, record)
-    if (unrequested.length <= newOrUpgraded.length + cancelled.length + due.length) return []
+    const replacedVoters = parent.committee.filter(
+      (hostId) => record.committee.length > 0 && !record.committee.includes(hostId),
+    )
+    const explained = [newOrUpgraded, cancelled, due, replacedVoters].flat()
+    if (unrequested.length <= explained.length) return []
     return [`no node requested some of ${unrequested.join(', ')} of epoch ${record.epoch}`]
   }
 

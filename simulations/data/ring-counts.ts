@@ -13,6 +13,9 @@ export const INITIAL_RING_COUNTS = {
   /** Nodes that stopped voting because their disk is stale. */
   'nodes muted': 0,
   'majorities lost': 0,
+  'datacenters lost': 0,
+  /** The loss of a datacenter in a ring with a tie-breaker. */
+  'ties broken': 0,
   'disks lost': 0,
   'old disks restored': 0,
   'lost disks found again': 0,
@@ -102,6 +105,8 @@ export type RingCheckName =
   | 'connections'
   | 'deletion'
   | 'downtime'
+  /** Locks or ring changes stop after the loss of one of three datacenters. */
+  | 'failover'
   /** A purge watermark is above a row that its replica lacks. */
   | 'floors'
   /** A member was removed without justification. */

@@ -24,6 +24,7 @@ import { World } from '../world.js'
 import { AdviceFollower } from './advice-follower.js'
 import { isSalvageable, correctClocks, removeLostMembers } from './operator-cleanup.js'
 import { SimulatedClients } from './clients.js'
+import { checkFailover } from './failover-check.js'
 import { KEYSPACE } from './keyspace.js'
 import { playPrelude } from './prelude.js'
 import { RingChecks } from './ring-checks.js'
@@ -129,7 +130,7 @@ export class RingRun {
     const checks = new RingChecks(
       () => this.world.hosts,
       () => this.world.now,
-      [...new Set(scenario.nodes.map(({ dc }) => dc))].sort(),
+      [...new Set(scenario.nodes.flatMap((node) => (node.tieBreaker ? [] : [node.dc])))].sort(),
     )
     this.checks = checks
     this.world = new World({
@@ -223,7 +224,12 @@ export class RingRun {
       return this.createOutcome(null)
     }
     await this.checkProgressWithDeadNode()
-    return this.createOutcome(await this.runRecoveryPhase())
+    const agreedAfter = await this.runRecoveryPhase()
+    if (agreedAfter !== null && scenario.failover === true) {
+      this.isWaiting = true
+      await checkFailover(world, checks)
+    }
+    return this.createOutcome(agreedAfter)
   }
 
   /** Executes the work that a node's async code has queued. */
@@ -239,7 +245,7 @@ export class RingRun {
 
   private async bootstrap(): Promise<void> {
     const { world, scenario, checks } = this
-    const hosts = scenario.nodes.map(({ name, dc, rack }) => world.add(name, { dc, rack }))
+    const hosts = scenario.nodes.map((node) => world.add(node.name, node))
     const founders = hosts.slice(0, scenario.founders)
     for (const { hostId } of founders) this.founders.add(hostId)
     for (const host of hosts) host.maxExtraWriteLatency = scenario.writes

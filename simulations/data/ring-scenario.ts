@@ -5,6 +5,7 @@
 import type { Millis } from '../../src/base/machine.js'
 import { listMoveParts } from '../../src/cluster/record/batch.js'
 import type { RingChange } from '../../src/cluster/change-request.js'
+import { isTieBreaker } from '../../src/cluster/record/record.js'
 import { networkTopologyStrategy, type Replication } from '../../src/ring/replication.js'
 import { injectFault, type Fault } from '../fault.js'
 import type { LinkOverride } from '../links.js'
@@ -164,6 +165,8 @@ export interface RingScenario {
    * given time.
    */
   readonly absent?: { readonly node: string; readonly within: Millis }
+  /** Whether a datacenter fails once all else is checked. Locks and ring changes must survive. */
+  readonly failover?: boolean
   /** Whether the operator relies only on the doctor's advice in the recovery phase. */
   readonly advised?: boolean
   /**
@@ -284,9 +287,9 @@ export function createKeyspaceChange(world: World, name: string, copies: number)
   return { kind: 'create', name, replication: replicateInEachDc(world, copies) }
 }
 
-/** Returns a replication strategy with this factor in each datacenter that has members. */
+/** Returns a replication strategy with this factor in each datacenter that can store rows. */
 function replicateInEachDc(world: World, copies: number): Replication {
   const members = world.live.flatMap(({ node }) => node?.record?.record.members ?? [])
-  const dcs = [...new Set(members.map(({ dc }) => dc))].sort()
+  const dcs = [...new Set(members.flatMap((it) => (isTieBreaker(it) ? [] : [it.dc])))].sort()
   return networkTopologyStrategy(Object.fromEntries(dcs.map((dc) => [dc, copies])))
 }

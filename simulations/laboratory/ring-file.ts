@@ -28,7 +28,7 @@ export function parseRingScenario(value: unknown, defaultName: string): RingFile
       problems: parsed.issues.map((issue) => toFileProblem(issue, RING_ACTION_KINDS)),
     }
   const file = parsed.output
-  const problems = [...validateNodeReferences(file), ...validateFounderCount(file)]
+  const problems = [...validateNodeReferences(file), ...validateFounders(file)]
   if (problems.length > 0) return { kind: 'invalid', problems }
   const { name = defaultName, ...rest } = file
   return { kind: 'ring', ring: { name, ...rest, steps: sortByTime(file.steps) } }
@@ -50,7 +50,9 @@ function validateNodeReferences({ nodes, steps, absent, past }: RingScenarioFile
   ])
 }
 
-function validateFounderCount({ founders, nodes }: RingScenarioFile): FileProblem[] {
+function validateFounders({ founders, nodes }: RingScenarioFile): FileProblem[] {
+  if (nodes.slice(0, founders).some(({ tieBreaker }) => tieBreaker === true))
+    return [{ path: 'founders', message: 'a tie-breaker cannot bootstrap the ring' }]
   if (founders <= nodes.length) return []
   return [{ path: 'founders', message: `there are only ${nodes.length} nodes (got ${founders})` }]
 }

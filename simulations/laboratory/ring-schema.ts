@@ -4,7 +4,7 @@ import * as v from 'valibot'
 import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import { links, name, names, span, integerInRange } from './common-schema.js'
 import { faults, FAULT_KIND_NAMES } from './fault-schema.js'
-import { nodeList } from './scenario-schema.js'
+import { plannedNode } from './scenario-schema.js'
 
 const flag = v.boolean('must be true or false')
 const YEAR_MS = 365 * 86_400_000
@@ -94,7 +94,10 @@ export const ringScenarioSchema = v.strictObject({
   name: v.optional(name),
   /** The number of nodes, from the start of the list, that bootstrap the ring. */
   founders: integerInRange(1, 64),
-  nodes: nodeList,
+  nodes: v.pipe(
+    v.array(v.strictObject({ ...plannedNode.entries, tieBreaker: v.exactOptional(flag) })),
+    v.minLength(1, 'must not be empty'),
+  ),
   links: v.optional(links, []),
   tokens: integerInRange(1, 1024),
   copies,
@@ -162,6 +165,8 @@ export const ringScenarioSchema = v.strictObject({
    * it.
    */
   absent: v.exactOptional(v.strictObject({ node: name, within: span })),
+  /** Whether a datacenter fails at the very end. Locks and ring changes must survive that. */
+  failover: v.exactOptional(flag),
   advised: v.exactOptional(flag),
   afterwards: v.exactOptional(v.array(v.variant('kind', rowFaults), 'must be a list of acts')),
   /** Nodes that start on an older build, and when each is upgraded. */

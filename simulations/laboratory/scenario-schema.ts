@@ -6,7 +6,7 @@ import * as v from 'valibot'
 import { describedVariant, links, name, names, span, integerInRange } from './common-schema.js'
 import { faults, FAULT_KIND_NAMES } from './fault-schema.js'
 
-const node = v.strictObject({
+export const plannedNode = v.strictObject({
   name,
   dc: v.optional(name, 'dc1'),
   rack: v.optional(name, 'rack1'),
@@ -17,7 +17,7 @@ const node = v.strictObject({
 })
 
 const MAX_NODES = 20_000
-export const nodeList = v.pipe(v.array(node), v.minLength(1, 'must not be empty'))
+const nodeList = v.pipe(v.array(plannedNode), v.minLength(1, 'must not be empty'))
 const count = integerInRange(1, MAX_NODES, 'must be a number of nodes, or a list of named nodes')
 const nodeSpread = v.strictObject({
   count,

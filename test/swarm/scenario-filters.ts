@@ -21,6 +21,9 @@ export const hasLongDeadNode: ScenarioFilter = ({ past }) => past?.death !== und
 /** The automatic policies must cope without an operator. */
 export const isUnattended: ScenarioFilter = ({ policies }) => policies !== undefined
 
+/** A whole datacenter fails at the end. */
+export const losesDatacenter: ScenarioFilter = ({ failover }) => failover === true
+
 /** The ring record has nearly the maximum number of settings. */
 export const hasFullSettings: ScenarioFilter = ({ past }) => past?.settings !== undefined
 
