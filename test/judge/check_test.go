@@ -168,3 +168,18 @@ func TestShardsExemptsOnlyPausedOwners(t *testing.T) {
 	expect(t, check(`{"at":5000100,"node":"n1","what":"stood","from":3600000}`))
 	expect(t, check(`{"at":2000100,"node":"n1","what":"stood","from":600000}`), "the old owner finishes before the new owner starts")
 }
+
+func TestDurabilityDetectsLostWritesWhereLevelsOverlap(t *testing.T) {
+	check := func(writeLevel, readLevel string, readDatacenter int, value string) []Violation {
+		d := newDurability(testCluster(t), nil)
+		d.reads = []DurableRead{{Write: DurableWrite{"k", writeLevel, 1}, Level: readLevel, Datacenter: readDatacenter, Value: value}}
+		return d.check()
+	}
+	const local, each = "LOCAL_QUORUM", "EACH_QUORUM"
+	expect(t, check(local, local, 1, "k"))
+	expect(t, check(local, local, 2, ""))
+	expect(t, check(local, local, 2, "other"), "no write acknowledged at LOCAL_QUORUM is lost")
+	expect(t, check(local, local, 1, ""), "no write acknowledged at LOCAL_QUORUM is lost")
+	expect(t, check(local, each, 2, ""), "no write acknowledged at LOCAL_QUORUM is lost")
+	expect(t, check(each, local, 2, ""), "no write acknowledged at EACH_QUORUM is lost")
+}

@@ -28,6 +28,7 @@ const (
 type Node struct {
 	i         int
 	name      string
+	dc        int
 	dir       string
 	ephemeral bool     // has no data directory, so each start creates a new member
 	clock     *os.File // holds the wall clock offset that preload/clock.c reads
@@ -100,7 +101,7 @@ func (c *Cluster) bootstrap(count, all int) {
 		must(syscall.Mount("judge", dir, "tmpfs", 0, "size=160m"))
 		clock, err := os.Create(filepath.Join(c.dir, fmt.Sprintf("clock%d", i)))
 		must(err)
-		node := &Node{i: i, name: fmt.Sprintf("n%d", i), dir: dir, clock: clock, http: c.client(i)}
+		node := &Node{i: i, name: fmt.Sprintf("n%d", i), dc: c.dc(i), dir: dir, clock: clock, http: c.client(i)}
 		node.setClockOffset(c.baseClockOffset(node))
 		node.ephemeral = i > count-c.options.ephemeral && (i <= count || c.options.ephemeral == count)
 		// For upgrade tests the released build bootstraps the ring, as it would in production.
@@ -192,7 +193,7 @@ func (c *Cluster) arguments(node *Node) []string {
 	}
 	args := []string{murmur, "agent", "--name", node.name, "--bind", c.ip(node.i) + ":7946",
 		"--api", strings.TrimPrefix(api, "http://"), "--consul", strings.TrimPrefix(consul, "http://"),
-		"--lock-ttl", fmt.Sprint(o.ttl)}
+		"--dc", fmt.Sprintf("dc%d", node.dc), "--lock-ttl", fmt.Sprint(o.ttl)}
 	if node.ephemeral {
 		args = append(args, "--ephemeral")
 	} else {
@@ -200,6 +201,9 @@ func (c *Cluster) arguments(node *Node) []string {
 	}
 	if c.hasRows() {
 		args = append(args, "--kv")
+	}
+	if o.resize {
+		args = append(args, "--stream-throughput", "1")
 	}
 	if o.kind == "shares" {
 		args = append(args, "--program", o.share)

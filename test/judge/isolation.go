@@ -26,7 +26,7 @@ func runIsolated() int {
 	signals := make(chan os.Signal, 4)
 	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
 	if err := cmd.Start(); err != nil {
-		fmt.Fprintln(os.Stderr, "judge: cannot create namespaces:", err)
+		fmt.Fprintln(os.Stderr, "judge: cannot create namespaces, which needs Linux and root:", err)
 		return 2
 	}
 	go func() {

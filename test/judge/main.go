@@ -39,6 +39,7 @@ type Options struct {
 	mixed     bool // every other agent runs the released build for the whole run
 	share     string
 	faults    []string
+	resize    bool // run the resize scenario instead of random faults
 }
 
 // Workload generates client requests during a run and checks the resulting history.
@@ -202,9 +203,14 @@ func configureCluster() *Cluster {
 	flag.StringVar(&o.murmur, "murmur", "dist/murmur.js", "the command under test")
 	flag.StringVar(&o.released, "released", "", "the command of a released build, for the release fault and --mixed")
 	flag.BoolVar(&o.mixed, "mixed", false, "run every other agent with the released build")
-	given := flag.String("faults", "", strings.Join(defaultFaults, ",")+",alter or none; by default the seed chooses")
+	given := flag.String("faults", "", strings.Join(slices.Concat(defaultFaults, datacenterFaults), ",")+",alter or none; by default the seed chooses")
 	flag.IntVar(&o.ephemeral, "ephemeral", -1, "number of ephemeral agents; by default the seed chooses")
 	mode := flag.String("join", "", "yes or no: bootstrap an encrypted cluster with --new and --join; by default the seed chooses")
+	var hosts Hosts
+	flag.IntVar(&hosts.datacenters, "datacenters", 1, "1 to 3 datacenters, by default with three agents each")
+	flag.IntVar(&hosts.rttMillis, "rtt", 100, "round trip between two datacenters, in milliseconds")
+	flag.StringVar(&hosts.linkScript, "link-script", "bench/datacenters/delay-link.sh", "the script that builds a delayed link")
+	flag.BoolVar(&o.resize, "resize", false, "instead of random faults, grow from 6 to 12 agents in one movement and shrink back")
 	net := flag.Int("net", 0, "third octet of the hosts' addresses, 10.77.N.x")
 	out := flag.String("out", "runs", "folder for logs and histories")
 	clockLibrary := flag.String("clock", "clock.so", "the shared library built from preload/clock.c")
@@ -217,12 +223,27 @@ func configureCluster() *Cluster {
 	// leaves the other choices unchanged.
 	rng := rand.New(rand.NewSource(o.seed ^ 0x5eed))
 	nodes, ttl, join := []int{3, 5}[rng.Intn(2)], []int{2000, 2000, 3000, 10_000}[rng.Intn(4)], rng.Intn(3) == 0
+	if hosts.datacenters != 1 {
+		hosts.checkDatacenters(o.nodes)
+		nodes = replicasPerDatacenter * hosts.datacenters
+	}
+	if o.resize {
+		if o.kind != "rows" || o.nodes != 0 || *given != "" || o.mixed || hosts.datacenters > 1 {
+			exitWithUsageError("--resize needs --kind rows, and excludes --nodes, --faults, --mixed and --datacenters")
+		}
+		nodes, o.spares, *given = resizeNodes, resizeNodes, "none"
+	}
 	if o.nodes == 0 {
 		o.nodes = nodes
 	}
 	ephemeral := []int{0, 1 + rng.Intn(o.nodes-1), o.nodes}[rng.Intn(3)]
 	if o.kind != "locks" && o.kind != "shares" {
 		o.ephemeral = 0 // Rows and value registers need disks to survive a restart of all agents.
+	} else if hosts.datacenters > 1 {
+		if o.ephemeral > 0 {
+			exitWithUsageError("--datacenters excludes --ephemeral")
+		}
+		o.ephemeral = 0
 	} else if o.ephemeral < 0 {
 		o.ephemeral = ephemeral
 	}
@@ -230,6 +251,9 @@ func configureCluster() *Cluster {
 	kinds := slices.DeleteFunc(slices.Clone(defaultFaults), isUnsupported)
 	rng.Shuffle(len(kinds), func(i, j int) { kinds[i], kinds[j] = kinds[j], kinds[i] })
 	o.faults = kinds[:2+rng.Intn(4)]
+	if hosts.datacenters > 1 {
+		o.faults = slices.Concat(o.faults, datacenterFaults)
+	}
 	if o.ttl == 0 {
 		o.ttl = ttl
 	}
@@ -241,17 +265,17 @@ func configureCluster() *Cluster {
 	slices.Sort(o.faults)
 	for _, each := range o.faults {
 		if faults[each] == nil {
-			fmt.Fprintln(os.Stderr, "judge: no such fault:", each)
-			os.Exit(2)
+			exitWithUsageError("no such fault: " + each)
+		}
+		if hosts.datacenters == 1 && slices.Contains(datacenterFaults, each) {
+			exitWithUsageError("the fault " + each + " needs --datacenters")
 		}
 	}
 	if o.mixed && o.released == "" {
-		fmt.Fprintln(os.Stderr, "judge: --mixed needs --released")
-		os.Exit(2)
+		exitWithUsageError("--mixed needs --released")
 	}
 	if workloads[o.kind] == nil {
-		fmt.Fprintln(os.Stderr, "judge: no such kind:", o.kind)
-		os.Exit(2)
+		exitWithUsageError("no such kind: " + o.kind)
 	}
 	// --new requires a persistent agent, and persistent agents must then remain the majority.
 	o.join = (*mode == "yes" || *mode == "" && join) && 2*o.ephemeral < o.nodes
@@ -265,9 +289,15 @@ func configureCluster() *Cluster {
 	if o.released != "" {
 		o.released = absolutePath(o.released)
 	}
-	c := &Cluster{Hosts: Hosts{fmt.Sprintf("10.77.%d.", *net)}, options: o, dir: folder, clockLibrary: absolutePath(*clockLibrary)}
+	hosts.subnet, hosts.linkScript = fmt.Sprintf("10.77.%d.", *net), absolutePath(hosts.linkScript)
+	c := &Cluster{Hosts: hosts, options: o, dir: folder, clockLibrary: absolutePath(*clockLibrary)}
 	c.rate = o.rate
 	return c
+}
+
+func exitWithUsageError(message string) {
+	fmt.Fprintln(os.Stderr, "judge:", message)
+	os.Exit(2)
 }
 
 func absolutePath(path string) string {
@@ -285,8 +315,8 @@ var workloads = map[string]func(*Cluster, *Progress) Workload{
 
 func run(c *Cluster) int {
 	o := c.options
-	fmt.Printf("kind %s, seed %d, %.0f requests/s, %d agents (%d ephemeral), lock ttl %d ms, encrypted: %v, faults: %s, %d s, in %s\n",
-		o.kind, o.seed, o.rate, o.nodes, o.ephemeral, o.ttl, o.join, strings.Join(o.faults, " "), o.seconds, filepath.Base(c.dir))
+	fmt.Printf("kind %s, seed %d, %.0f requests/s, %d agents (%d ephemeral), datacenters: %d, lock ttl %d ms, encrypted: %v, faults: %s, %d s, in %s\n",
+		o.kind, o.seed, o.rate, o.nodes, o.ephemeral, c.datacenters, o.ttl, o.join, strings.Join(o.faults, " "), o.seconds, filepath.Base(c.dir))
 	stop := make(chan os.Signal, 1)
 	signal.Notify(stop, syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
 	go func() {
@@ -309,7 +339,11 @@ func run(c *Cluster) int {
 		clients.Go(func() { load.client(id, rand.New(rand.NewSource(o.seed*1000+int64(id))), done) })
 	}
 	nemesis := newNemesis(c)
-	nemesis.run(time.Now().Add(time.Duration(o.seconds) * time.Second))
+	if !o.resize {
+		nemesis.run(time.Now().Add(time.Duration(o.seconds) * time.Second))
+	} else if err := c.runResize(); err != nil {
+		c.addViolation("the ring grows and shrinks in one movement each", "%v", err)
+	}
 	recoveryErr := nemesis.healAll()
 	c.logEvent("", "recovery finished, error: %v", recoveryErr)
 	if recoveryErr != nil {

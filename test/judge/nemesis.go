@@ -32,6 +32,10 @@ var faults = map[string]fault{
 	"earlier": restoreStaleDisk,
 	"release": switchBuild,
 	"twin":    startTwin,
+	// Only with several datacenters. An outage never overlaps with another fault.
+	"outage":  loseDatacenter,
+	"link":    cutDatacenterLink,
+	"partial": partitionPartially,
 	// Runs only if named in --faults; the seed never selects it.
 	"alter": alterReplication,
 }
@@ -94,7 +98,7 @@ func (n *Nemesis) run(until time.Time) {
 // acceptor state when it exits. Together with a lost disk, that could destroy a majority, which is
 // outside the documented guarantees.
 func (n *Nemesis) isExclusive(kind string) bool {
-	return kind == "earlier" || kind == "empty" && n.c.options.ephemeral > 0
+	return kind == "earlier" || kind == "outage" || kind == "empty" && n.c.options.ephemeral > 0
 }
 
 func (n *Nemesis) randomDuration(least, most int) time.Duration {
@@ -283,7 +287,12 @@ func partitionNetwork(n *Nemesis) func() {
 			}
 		}
 	}
-	n.c.logEvent("part", "%s", what)
+	return n.blockLinks("part", what, pairs)
+}
+
+// blockLinks starts a fault that blocks the (receiver, sender) pairs, and returns its heal function.
+func (n *Nemesis) blockLinks(kind, what string, pairs [][2]int) func() {
+	n.c.logEvent(kind, "%s", what)
 	n.adjustBlocks(pairs, 1)
 	return func() {
 		n.c.logEvent("", "healed: %s", what)
@@ -415,7 +424,11 @@ func changeRing(n *Nemesis) func() {
 			n.c.logEvent("", "%s has joined: %v", spare.name, err)
 		}()
 	case len(up) > n.c.options.nodes:
-		leaver := up[choice%len(up)]
+		// Leave each datacenter at least as many nodes as it began with.
+		surplus := slices.DeleteFunc(slices.Clone(up), func(node *Node) bool {
+			return len(inDatacenter(up, node.dc)) <= n.c.options.nodes/n.c.datacenters
+		})
+		leaver := surplus[choice%len(surplus)]
 		coordinator := up[(choice+1)%len(up)]
 		n.c.logEvent("ring", "decommission %s", leaver.name)
 		go func() {
@@ -432,8 +445,9 @@ func changeRing(n *Nemesis) func() {
 				}
 			}
 		}()
-	case spare != nil:
-		victim := up[choice%len(up)]
+	case spare != nil && len(inDatacenter(up, spare.dc)) > 0:
+		neighbours := inDatacenter(up, spare.dc)
+		victim := neighbours[choice%len(neighbours)]
 		n.c.logEvent("ring", "%s fails permanently, and %s replaces it", victim.name, spare.name)
 		victim.mu.Lock()
 		victim.gone = true
@@ -588,7 +602,7 @@ func alterReplication(n *Nemesis) func() {
 	if len(up) == 0 {
 		return func() {}
 	}
-	body := fmt.Sprintf(`{"kind":"alter","keyspace":"judge","replication":{"dc1":%d}}`, replicationFactor)
+	body := fmt.Sprintf(`{"kind":"alter","keyspace":"judge","replication":%s}`, n.c.replicationJSON(replicationFactor))
 	reply := up[n.rng.Intn(len(up))].request("POST", api+"/v1/changes", body, 3*time.Second)
 	n.c.logEvent("alter", "set the replication factor to %d: status %d", replicationFactor, reply.status)
 	return func() {}

@@ -72,17 +72,37 @@ func must(err error) {
 }
 
 // Hosts is the virtual network of one run. The subnet is an address prefix such as "10.77.0.".
-type Hosts struct{ subnet string }
+// Hosts are assigned to the datacenters in turn.
+type Hosts struct {
+	subnet      string
+	datacenters int
+	rttMillis   int    // the round trip between two datacenters
+	linkScript  string // the path of delay-link.sh
+}
 
 const bridge = "bridge"
 
 func (h Hosts) ns(i int) string { return fmt.Sprintf("n%d", i) }
 func (h Hosts) ip(i int) string { return fmt.Sprintf("%s%d", h.subnet, i) }
+func (h Hosts) dc(i int) int    { return (i-1)%h.datacenters + 1 }
+
+// bridgeOf returns the bridge of host i: that of its datacenter, if there are several.
+func (h Hosts) bridgeOf(i int) string {
+	if h.datacenters == 1 {
+		return "core"
+	}
+	return fmt.Sprintf("edge%d", h.dc(i))
+}
 
 func (h Hosts) createNetwork(count int) {
 	must(runCommand("", "", "ip", "netns", "add", bridge))
-	must(runCommand(bridge, "", "ip", "link", "add", "br0", "type", "bridge"))
-	must(runCommand(bridge, "", "ip", "link", "set", "br0", "up"))
+	must(runCommand(bridge, "", "ip", "link", "add", "core", "type", "bridge"))
+	must(runCommand(bridge, "", "ip", "link", "set", "core", "up"))
+	if h.datacenters > 1 {
+		for dc := 1; dc <= h.datacenters; dc++ {
+			must(runCommand(bridge, "", "sh", h.linkScript, fmt.Sprint(dc), fmt.Sprint(h.rttMillis)))
+		}
+	}
 	for i := 1; i <= count; i++ {
 		h.addHost(i)
 	}
@@ -92,7 +112,7 @@ func (h Hosts) addHost(i int) {
 	ns, port := h.ns(i), fmt.Sprintf("p%d", i)
 	must(runCommand("", "", "ip", "netns", "add", ns))
 	must(runCommand(bridge, "", "ip", "link", "add", port, "type", "veth", "peer", "name", "eth0", "netns", ns))
-	must(runCommand(bridge, "", "ip", "link", "set", port, "master", "br0", "up"))
+	must(runCommand(bridge, "", "ip", "link", "set", port, "master", h.bridgeOf(i), "up"))
 	must(runCommand(ns, "", "ip", "link", "set", "lo", "up"))
 	must(runCommand(ns, "", "ip", "addr", "add", h.ip(i)+"/24", "dev", "eth0"))
 	must(runCommand(ns, "", "ip", "link", "set", "eth0", "up"))

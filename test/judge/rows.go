@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"math/rand"
 	"slices"
 	"sort"
@@ -20,15 +21,16 @@ import (
 // pass the newest timestamp seen so far as `seen`. With the release fault all keys do, because
 // replicas of the released build can lose a write without it under clock skew.
 type Rows struct {
-	c        *Cluster
-	progress *Progress
-	fence    *Fence
-	mu       sync.Mutex
-	ops      []RowOp
-	seen     map[string]Timestamp
-	next     int
-	began    time.Time
-	errors   map[string]int
+	c          *Cluster
+	progress   *Progress
+	fence      *Fence
+	durability *Durability
+	mu         sync.Mutex
+	ops        []RowOp
+	seen       map[string]Timestamp
+	next       int
+	began      time.Time
+	errors     map[string]int
 }
 
 // Timestamp orders the versions of a row. The zero value means that the row has no version.
@@ -78,12 +80,13 @@ type rowResponse struct {
 }
 
 func newRows(c *Cluster, progress *Progress) *Rows {
-	return &Rows{c: c, progress: progress, fence: newFence(c, progress), seen: map[string]Timestamp{}, began: time.Now(), errors: map[string]int{}}
+	return &Rows{c: c, progress: progress, fence: newFence(c, progress), durability: newDurability(c, progress), seen: map[string]Timestamp{}, began: time.Now(), errors: map[string]int{}}
 }
 
 func createKeyspace(c *Cluster) error {
 	first := c.nodes[0]
-	reply := first.request("POST", api+"/v1/changes", `{"kind":"create","keyspace":"judge","replication":{"dc1":3}}`, 5*time.Second)
+	body := fmt.Sprintf(`{"kind":"create","keyspace":"judge","replication":%s}`, c.replicationJSON(replicasPerDatacenter))
+	reply := first.request("POST", api+"/v1/changes", body, 5*time.Second)
 	if reply.status != 202 {
 		return fmt.Errorf("create: %d %s", reply.status, reply.body)
 	}
@@ -103,9 +106,22 @@ func createKeyspace(c *Cluster) error {
 }
 
 func (r *Rows) prepare() error { return createKeyspace(r.c) }
-func (r *Rows) clients() int   { return 8 * r.c.scale() }
+
+// clients returns the number of clients. Those beyond registerClients write each key only once.
+func (r *Rows) clients() int {
+	if r.c.datacenters > 1 || r.c.options.resize {
+		return r.registerClients() * 3 / 2
+	}
+	return r.registerClients()
+}
+
+func (r *Rows) registerClients() int { return 8 * r.c.scale() }
 
 func (r *Rows) client(id int, rng *rand.Rand, done <-chan struct{}) {
+	if id >= r.registerClients() {
+		r.durability.runClient(rng, done)
+		return
+	}
 	if id%4 == 0 {
 		r.fence.runClient(rng, done)
 		return
@@ -183,7 +199,7 @@ func (r *Rows) write(node *Node, key, kind string) {
 
 func (r *Rows) read(node *Node, key, level string) {
 	op := RowOp{Node: node.name, Key: key, Kind: "read", Done: "yes", Level: level, Call: now()}
-	reply := node.request("GET", api+"/v1/kv/judge/"+key+"?level="+level, "", 6*time.Second)
+	reply := node.request("GET", rowURL(key, level), "", 6*time.Second)
 	op.Ret = now()
 	var parsed rowResponse
 	if !reply.decode(&parsed) {
@@ -202,12 +218,11 @@ func (r *Rows) finish() {
 	}
 	for _, level := range []string{"QUORUM", "ALL"} {
 		for _, node := range r.c.up() {
-			for key := range keys {
-				r.read(node, key, level)
-			}
+			forEachConcurrently(sortedKeys(keys), func(key string) { r.read(node, key, level) })
 		}
 	}
 	r.fence.finish()
+	r.durability.finish()
 }
 
 var rowRegister = porcupine.Model{
@@ -257,7 +272,7 @@ func (r *Rows) check() []Violation {
 			found = append(found, Violation{"a read at QUORUM sees every earlier write at QUORUM", key + " is not linearizable", ops[0].Call})
 		}
 	}
-	return append(found, r.fence.check()...)
+	return slices.Concat(found, r.fence.check(), r.durability.check())
 }
 
 // checkTimestamps checks that the timestamps of one key's operations agree with real-time order.
@@ -307,6 +322,7 @@ func (r *Rows) checkTimestamps(key string, ops []RowOp) []Violation {
 
 func (r *Rows) counts() map[string]int {
 	counts := r.fence.counts()
+	maps.Copy(counts, r.durability.counts())
 	for _, op := range r.ops {
 		counts[op.Kind+" "+op.Done]++
 	}

@@ -26,7 +26,8 @@ for (const goArgs of [['vet'], ['test'], ['build', '-o', join(folder, 'judge')]]
 
 const released = args.includes('--released') ? [] : prepareReleasedBuild()
 const own = ['--murmur', join(root, 'dist/murmur.js'), '--share', join(here, 'share.mjs')]
-const files = ['--clock', clock, '--out', join(folder, 'runs')]
+const linkScript = join(root, 'bench/datacenters/delay-link.sh')
+const files = ['--clock', clock, '--link-script', linkScript, '--out', join(folder, 'runs')]
 const judge = spawn(join(folder, 'judge'), [...own, ...files, ...released, ...args], {
   stdio: 'inherit',
 })
