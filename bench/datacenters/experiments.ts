@@ -203,7 +203,9 @@ async function measureAddingDatacenter(cluster: LabCluster): Promise<LabFigure[]
 
 /** Repeats a dry run until its estimate stops changing. It relies on gossiped disk usage. */
 async function readStableEstimate(cluster: LabCluster, command: string): Promise<number> {
-  const Preview = v.object({ plan: v.object({ bytes: v.nullable(v.number()) }) })
+  const count = v.nullish(v.number())
+  // Released builds report only `bytes`.
+  const Preview = v.object({ plan: v.object({ bytes: count, interDcBytes: count }) })
   let bytes = 0
   await waitFor('the estimate is stable', async () => {
     await sleep(10_000)
@@ -212,7 +214,7 @@ async function readStableEstimate(cluster: LabCluster, command: string): Promise
       Preview,
       JSON.parse(await cluster.run('a1', `${command} --dry-run --json`)),
     )
-    bytes = plan.bytes ?? 0
+    bytes = plan.interDcBytes ?? plan.bytes ?? 0
     return Math.abs(bytes - previous) < 0.02 * bytes && bytes > 1e6
   })
   return bytes
