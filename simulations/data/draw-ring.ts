@@ -140,7 +140,11 @@ export function drawRingScenario(seed: number): RingScenario {
     withEngineFault(past, random.fork('engines')),
     random.fork('full shutdown'),
   )
-  const complete = withDatacenterLoss(restarted, random.fork('datacenter loss'))
+  // A stage that brings its own nodes also has its own script, which an outage would upset.
+  const complete =
+    restarted.nodes === nodes
+      ? withDatacenterLoss(restarted, random.fork('datacenter loss'))
+      : restarted
   return random.fork('advice').int(FOLLOW_DOCTOR_ONE_IN) === 0
     ? { ...complete, advised: true }
     : complete
