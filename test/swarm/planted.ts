@@ -54,7 +54,7 @@ export const gossipBugs: readonly PlantedBug[] = [
   },
   {
     bug: 'a direct ack does not clear a broken link',
-    seed: 1,
+    seed: 6,
     file: 'gossip/probes/broken-links.ts',
     right: `this.links.delete(sender)`,
     wrong: ``,
