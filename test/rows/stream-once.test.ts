@@ -1,5 +1,6 @@
 /** Tests that streaming sends rows once, and still merges everything that its sources have. */
 import { expect, test } from '@jest/globals'
+import { compareBytes } from '../../src/base/byte-order.js'
 import { countEntryBytes, StorageError, type Entry } from '../../src/base/storage.js'
 import { createChangePreview } from '../../src/cluster/changes/preview.js'
 import { ALL_ROWS } from '../../src/features/kv/core/row.js'
@@ -125,4 +126,23 @@ test('the limit between datacenters slows remote sources, but not local ones', a
   expect(await ring.stream(['n4'])).toBe(true)
   // The last batch is stored before the limiter charges for it.
   expect(ring.time.now / 1000).toBeGreaterThan(countEntryBytes(rows) / interDcRate / 2)
+})
+
+test('a batch that has outgrown one message since its digest is fetched in full', async () => {
+  const ring = await new LinkedDatacenters({ dc1: 1, dc2: 1 }, { dc1: 1 }).start()
+  const create = (size: number, millis: number) => createRows(8, size, millis, ring.keyspace)
+  await ring.write(['n1'], create(10, 20))
+  ring.alter({ dc1: 1, dc2: 1 })
+  await ring.write(['n2'], create(10, 30))
+  const grown = create(400_000, 40)
+  const { storage } = ring.getNode('n2')
+  const digest = storage.digest.bind(storage)
+  storage.digest = async (span) => {
+    const inSpan = ({ key }: Entry): boolean =>
+      compareBytes(span.from, key) <= 0 && (span.to === null || compareBytes(key, span.to) < 0)
+    await ring.write(['n1'], grown.filter(inSpan))
+    return digest(span)
+  }
+  expect(await ring.stream(['n2'])).toBe(true)
+  await expectRows(ring, ['n2'], grown)
 })

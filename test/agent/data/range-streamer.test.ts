@@ -345,7 +345,7 @@ test('rows that the disk silently dropped are detected by digest and fetched aga
   expect(await target.readAllRows()).toEqual(rowsInRange(rows))
 })
 
-test('a move of many ranges reports completion exactly once', async () => {
+test('a move of many ranges reuses its connections, and reports completion exactly once', async () => {
   const [target, source] = [await cluster.add('y'), await cluster.add('c')]
   const rows = createRows(2000)
   await source.writeRows(rows)
@@ -361,6 +361,8 @@ test('a move of many ranges reports completion exactly once', async () => {
   expect(streamer.progress()[0]).toMatchObject({ move: TEST_MOVE_ID, ranges: 16, bytesLeft: null })
   await until(() => target.completedMoves.length > 0, 'streaming to complete')
   expect(target.completedMoves).toEqual([TEST_MOVE_ID])
+  // One connection for requests, and one for each concurrent range.
+  expect(source.sockets.size).toBeLessThanOrEqual(4)
   const range = { left: mustExist(boundaries[0]), right: mustExist(boundaries[16]) }
   expect(await target.readAllRows()).toEqual(rowsInRange(rows, range))
 })
