@@ -52,6 +52,8 @@ export interface Workload {
   readonly atOne?: boolean
   /** Whether rows are written through the batch API, as in an import. */
   readonly batches?: boolean
+  /** Whether concurrent writes are merged into batches, as those of HTTP clients are. */
+  readonly merged?: boolean
   /**
    * Whether half of the keys are protected by a lock, whose fencing token most of their reads and
    * writes carry.
@@ -293,10 +295,7 @@ export class SimulatedClients {
     }
     this.runOperation(host, node, session, async (keyValue) => {
       const observed: ObservedPut = { ...request, onAttempt }
-      const result =
-        this.load.batches === true
-          ? (await keyValue.putAll([observed], OPERATION_TIMEOUT_MS))[0]
-          : await keyValue.put(observed, OPERATION_TIMEOUT_MS)
+      const result = await this.sendWrite(keyValue, observed)
       if (text !== null && firstAttempt === undefined && isDefiniteFailure(result))
         this.rejectedValues.add(text)
       if (result?.kind !== 'ended') return undefined
@@ -326,6 +325,13 @@ export class SimulatedClients {
       this.observer.onWriteAcknowledged(host, key, version, epoch)
       return outcome
     })
+  }
+
+  private async sendWrite(keyValue: KeyValue, put: ObservedPut): Promise<PutResult | undefined> {
+    if (this.load.batches === true) return (await keyValue.putAll([put], OPERATION_TIMEOUT_MS))[0]
+    return this.load.merged === true
+      ? await keyValue.putMerged(put, OPERATION_TIMEOUT_MS)
+      : await keyValue.put(put, OPERATION_TIMEOUT_MS)
   }
 
   /** Checks that a hung disk or an oversized key does not make unrelated operations fail. */

@@ -131,7 +131,9 @@ export function drawRingScenario(seed: number): RingScenario {
   const interrupted = withInterruptedStreaming(late, random.fork('broken copies'))
   const remote = withRemoteStreaming(interrupted, random.fork('remote streaming'))
   const isBatched = random.fork('batched writes').int(6) === 0
-  const batched = isBatched ? { ...remote, load: { ...remote.load, batches: true } } : remote
+  const isMerged = random.fork('merged writes').int(3) === 0
+  const batching = isBatched ? { batches: true } : isMerged && { merged: true }
+  const batched = { ...remote, load: { ...remote.load, ...batching } }
   const past = withLongDeadNode(
     withClockSkew(batched, random.fork('clocks')),
     random.fork('an hour ago'),

@@ -109,6 +109,7 @@ export const ringScenarioSchema = v.strictObject({
     deletions: v.exactOptional(integerInRange(1, 1000)),
     atOne: v.exactOptional(v.boolean()),
     batches: v.exactOptional(v.boolean()),
+    merged: v.exactOptional(v.boolean()),
     longKeys: v.exactOptional(v.boolean()),
     isServed: v.exactOptional(v.boolean()),
   }),

@@ -174,7 +174,7 @@ export class DatacenterCluster {
     )
   }
 
-  private async run(request: Promise<GetResult | PutResult>): Promise<TimedOutcome> {
+  async run(request: Promise<GetResult | PutResult>): Promise<TimedOutcome> {
     const startedAt = this.time.now
     let hasEnded = false
     const ending = request.finally(() => (hasEnded = true))

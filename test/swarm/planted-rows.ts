@@ -22,6 +22,20 @@ export const rowRequestBugs: readonly PlantedBug[] = [
     wrong: `const entry = attemptedEntry ?? this.timestampWrite(request, key, now)`,
   },
   {
+    bug: 'a batch is timestamped without a timestamp query',
+    seed: 98,
+    file: 'features/kv/core/requests/batch-writes.ts',
+    right: `if (plane.canQueryTimestamps && !(await this.advanceClock(batch, deadline))) return []`,
+    wrong: `await Promise.resolve()`,
+  },
+  {
+    bug: 'a batch is acknowledged without a quorum',
+    seed: 4,
+    file: 'features/kv/core/requests/batch-sender.ts',
+    right: `if (this.tally.isImpossible) this.decide(false)`,
+    wrong: `if (this.blockers.size === 0) this.decide(true)`,
+  },
+  {
     bug: 'a row read by a new lock holder is not rewritten under its fencing token',
     seed: 9,
     file: 'features/kv/core/requests/steps.ts',

@@ -62,7 +62,7 @@ beforeEach(async () => {
     log: LOG,
     locks: { size: 0, listHeldNames: () => [] },
     kv: {
-      put: ({ value }: { value: Uint8Array | null }) => {
+      putMerged: ({ value }: { value: Uint8Array | null }) => {
         if (value !== null) values.push(Buffer.from(value).toString())
         recordAction(value === null ? 'delete' : 'put')
         return busyResult

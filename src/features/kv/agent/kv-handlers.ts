@@ -265,7 +265,7 @@ export async function putRow(
   const put = createPutRequest(rowQuery, key, value)
   return put instanceof HttpResponse
     ? put
-    : toWriteResponse(kv, rowQuery, key, await kv.put(put, rowQuery.patience))
+    : toWriteResponse(kv, rowQuery, key, await kv.putMerged(put, rowQuery.patience))
 }
 
 /**

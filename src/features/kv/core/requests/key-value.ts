@@ -35,6 +35,8 @@ import type { WriteResult } from '../store/write-rules.js'
 import { getKeyspaceLabel, type RingRecord } from '../../../../cluster/record/record.js'
 import type { HostId } from '../../../../gossip/identity.js'
 import { ByteSemaphore } from '../../../../base/byte-semaphore.js'
+import { BatchReplica } from './batch-replica.js'
+import { BatchSender, type BatchTarget } from './batch-sender.js'
 import { BatchWrites } from './batch-writes.js'
 import { RequestCoalescer } from './request-coalescer.js'
 import type { ConsistencyLevel } from '../../../../base/consistency-level.js'
@@ -63,8 +65,8 @@ const BUSY_WINDOW_MS: Millis = 500
 const RESTORE_TIMEOUT_MS: Millis = 1500
 const HINT_DELIVERY_TIMEOUT_MS: Millis = 5000
 /**
- * After this time, the rows of a batch are written individually, which needs only as many replicas
- * as each row's level requires.
+ * After this time, or half of their timeout, the rows of a batch are written individually. A single
+ * write follows ring changes, and reports which replicas are to blame.
  */
 const BATCH_TIMEOUT_MS: Millis = 2000
 /**
@@ -158,6 +160,8 @@ export class KeyValue implements Pick<Service, 'answer'> {
   private readonly plane: DataPlane<ReplyCallback>
   private readonly transport: ReplicaTransport
   private readonly batches: BatchWrites
+  private readonly batchSender: BatchSender
+  private readonly batchReplica: BatchReplica
   private readonly time: ServiceClock
   /** The completion callback of each in-flight operation; at most `MAX_IN_FLIGHT_OPERATIONS`. */
   private readonly doneCallbacks = new Map<Serial, (done: DoneEffect) => void>()
@@ -189,14 +193,21 @@ export class KeyValue implements Pick<Service, 'answer'> {
       (request) => this.transport.send(request, REPLICA_TIMEOUT_MS),
       time.after,
     )
-    this.batches = new BatchWrites({
-      ...deps,
-      plane: this.plane,
+    const batchDeps = { ...deps, plane: this.plane }
+    this.batchReplica = new BatchReplica(batchDeps)
+    this.batchSender = new BatchSender({
+      ...batchDeps,
       transport: this.transport,
-      readLatestTimestamp: (...request) => this.readLatestTimestamp(...request),
-      onReplicaAccepted: (hostId) => deps.missedLog.onWriteAccepted(hostId),
+      localReplica: this.batchReplica,
+      replicaTimeoutMs: REPLICA_TIMEOUT_MS,
       getWriteSemaphore: (hostId) => this.getWriteSemaphore(hostId),
+      onReplicaAccepted: (hostId) => deps.missedLog.onWriteAccepted(hostId),
       onWriteMissed: (hostId, key) => this.recordMissedWrite(hostId, key),
+    })
+    this.batches = new BatchWrites({
+      ...batchDeps,
+      sender: this.batchSender,
+      readLatestTimestamp: (...request) => this.readLatestTimestamp(...request),
     })
     this.corruptRows = new CorruptRowRepairer({
       store,
@@ -264,31 +275,41 @@ export class KeyValue implements Pick<Service, 'answer'> {
     return { kind: 'ended', outcome: toClientOutcome(done), ...(stamp && { stamp }) }
   }
 
-  /** Writes many rows, in batches if possible and individually otherwise. */
-  async putAll(puts: readonly PutRequest[], timeoutMs: Millis): Promise<readonly PutResult[]> {
-    const startedAt = (this.lastRequestAt = this.time.now())
-    const batchResults = await this.batches.write(puts, Math.min(BATCH_TIMEOUT_MS, timeoutMs / 2))
-    const remainingMs = timeoutMs - (this.time.now() - startedAt)
-    return Promise.all(
-      puts.map(async (put, i): Promise<PutResult> => {
-        const attempt = batchResults[i]
-        if (attempt?.isStored !== true) return this.put(put, remainingMs, attempt?.entry)
-        const { entry, epoch, missed } = attempt
-        const version = entry.value
-        const outcome: RowOperationOutcome = {
-          kind: 'written',
-          missed,
-          attempts: 1,
-          version,
-          epoch,
-        }
-        return {
-          kind: 'ended',
-          outcome,
-          stamp: assertDefined(decodeVersionTimestamp(version), 'the timestamp of a write'),
-        }
-      }),
-    )
+  /**
+   * Like `put`, but merges the write into a batch with concurrent ones if possible. That needs
+   * timestamp queries: without them, a batch does not supersede rows from a fast clock.
+   */
+  putMerged(request: PutRequest, timeoutMs: Millis): Promise<PutResult> {
+    return this.plane.canQueryTimestamps
+      ? this.putInBatch(request, timeoutMs, 'quorum')
+      : this.put(request, timeoutMs)
+  }
+
+  /**
+   * Writes many rows, in batches if possible and individually otherwise. A batch waits for slow
+   * replicas too, so that an import does not outrun them, and can report those that missed rows.
+   */
+  putAll(puts: readonly PutRequest[], timeoutMs: Millis): Promise<readonly PutResult[]> {
+    return Promise.all(puts.map((put) => this.putInBatch(put, timeoutMs, 'all')))
+  }
+
+  private async putInBatch(
+    request: PutRequest,
+    timeoutMs: Millis,
+    waitsFor: BatchTarget['waitsFor'],
+  ): Promise<PutResult> {
+    if (this.closed) return { kind: 'busy' }
+    const deadline = (this.lastRequestAt = this.time.now()) + timeoutMs
+    const batchTimeoutMs = Math.min(BATCH_TIMEOUT_MS, timeoutMs / 2)
+    const attempt = await this.batches.write(request, batchTimeoutMs, waitsFor)
+    if (attempt?.isWritten !== true)
+      return this.put(request, deadline - this.time.now(), attempt?.entry)
+    const { entry, missed, epoch } = attempt
+    return {
+      kind: 'ended',
+      outcome: { kind: 'written', missed, attempts: 1, version: entry.value, epoch },
+      stamp: assertDefined(decodeVersionTimestamp(entry.value), 'the timestamp of a write'),
+    }
   }
 
   /**
@@ -386,7 +407,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
   answer(method: string, body: Uint8Array): Promise<Uint8Array> {
     if (method === BATCH_WRITE_METHOD) {
       this.lastRequestAt = this.time.now()
-      return this.batches.handleRequest(body)
+      return this.batchReplica.handleRequest(body)
     }
     const request = method === REPLICA_REQUEST_METHOD ? decodeReplicaRequest(body) : undefined
     if (request === undefined)
@@ -403,13 +424,13 @@ export class KeyValue implements Pick<Service, 'answer'> {
   /** Advances waiting requests. Call it when the ring record may have changed. */
   tick(): void {
     if (this.closed) return
-    this.batches.background.tick()
+    this.batchSender.failDownReplicas()
     this.performEffects(this.plane.tick(this.time.now()))
   }
 
   close(): void {
     this.closed = true
-    this.batches.background.close()
+    this.batchSender.close()
     this.cancelTimer()
   }
 

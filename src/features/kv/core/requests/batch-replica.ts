@@ -1,0 +1,81 @@
+/** The replica side of batched writes: stores the rows of one request in one group commit. */
+import { DamagedRow, type Entry } from '../../../../base/storage.js'
+import type { ServiceClock } from '../../../../base/timers.js'
+import { hasFeature } from '../../../../cluster/record/features.js'
+import type { ClusterView } from '../cluster-view.js'
+import type { VersionedStore } from '../store/versioned-store.js'
+import type { WriteResult } from '../store/write-rules.js'
+import { decodeVersionTime, hasGuardOrToken } from '../version.js'
+import type { DataPlane } from './data-plane.js'
+import { BATCH_WRITE_METHOD, decodeWriteBatch, encodeBatchReply } from './request-codec.js'
+import type { WriteBatchRequest } from './request.js'
+
+/**
+ * The indexes of the rows that a replica rejected, or undefined if the outcome is unknown. In that
+ * case the rows may be stored and already read, so a retry must reuse their timestamps.
+ */
+export type BatchResponse = ReadonlySet<number> | undefined
+
+export interface BatchReplicaDeps {
+  readonly cluster: Pick<ClusterView, 'record'>
+  readonly store: Pick<VersionedStore, 'putAll'>
+  readonly time: Pick<ServiceClock, 'now'>
+  readonly plane: Pick<DataPlane<never>, 'canServe' | 'observeTimestamp' | 'latestTime'>
+}
+
+export class BatchReplica {
+  private readonly deps: BatchReplicaDeps
+
+  constructor(deps: BatchReplicaDeps) {
+    this.deps = deps
+  }
+
+  /** Handles a batch from a coordinator on another node. */
+  async handleRequest(body: Uint8Array): Promise<Uint8Array> {
+    const batch = decodeWriteBatch(body)
+    if (batch === undefined) throw new Error(`malformed ${BATCH_WRITE_METHOD} request`)
+    const rejected = await this.applyBatch(batch)
+    if (rejected === undefined) throw new Error('the outcome of the batch is unknown')
+    return encodeBatchReply({ clockTime: this.deps.plane.latestTime, rejected })
+  }
+
+  /**
+   * Stores a batch. The epoch fence is checked before and after the write, because the ring may
+   * change while the write is in flight.
+   */
+  async applyBatch({ epoch, by, to, entries }: WriteBatchRequest): Promise<BatchResponse> {
+    const { store, plane, time, cluster } = this.deps
+    const { record } = cluster
+    const passesFence = (each: Entry): boolean =>
+      plane.canServe({ epoch, by, to, ask: { kind: 'write', entry: each } })
+    if (!entries.every(passesFence)) return new Set(entries.keys())
+    // The coordinator assigns timestamps in order, so the last one is the highest.
+    const last = entries.at(-1)
+    if (last !== undefined) plane.observeTimestamp(decodeVersionTime(last.value), time.now())
+    let results: readonly WriteResult[]
+    try {
+      results = await store.putAll(entries)
+    } catch (error) {
+      // A corrupt row aborts the batch before any write.
+      return error instanceof DamagedRow ? new Set(entries.keys()) : undefined
+    }
+    // The fence needs rechecking only if the ring record has changed.
+    if (cluster.record !== record && !entries.every(passesFence)) return undefined
+    const readsTimestamps = hasFeature(record?.features ?? 0, 'timestampReads')
+    const rejected = new Set<number>()
+    entries.forEach((_, i) => {
+      if (!isAccepted(results[i], readsTimestamps)) rejected.add(i)
+    })
+    return rejected
+  }
+}
+
+/**
+ * Whether the store has the write, or a version that rightly supersedes it. If coordinators read
+ * the latest timestamp first, a newer version comes from a concurrent write. Otherwise it may come
+ * from a fast clock. That case and fenced rows are left to the rules for single writes.
+ */
+function isAccepted(result: WriteResult | undefined, readsTimestamps: boolean): boolean {
+  if (result?.kind !== 'written') return false
+  return result.instead === undefined || (readsTimestamps && !hasGuardOrToken(result.instead))
+}
