@@ -4,6 +4,7 @@
  * was received since it started, the connection may be dead. It is then retired: new requests use
  * another connection, and this one closes after its last call finishes.
  */
+import { InFlightMap } from './in-flight-map.js'
 import { NEVER, type Millis } from './machine.js'
 import type { RpcError } from './rpc.js'
 import type { ServiceClock } from './timers.js'
@@ -34,7 +35,7 @@ export class PendingCalls<Call extends PendingCall> {
   private readonly clock: Pick<ServiceClock, 'now' | 'after'>
   private readonly owner: ConnectionOwner
   /** Calls by ID; bounded by the number of waiting callers. */
-  private readonly calls = new Map<number, Call>()
+  private readonly calls = new InFlightMap<number, Call>()
   private isRetiring = false
   private cancelTimer = (): void => undefined
   /** The deadline for which the timer is set. */
@@ -75,10 +76,10 @@ export class PendingCalls<Call extends PendingCall> {
 
   /** Fails every pending call. Used when the connection closes. */
   failAll(error: RpcError): void {
-    const calls = [...this.calls.values()]
-    this.calls.clear()
+    const calls = this.calls.entries()
+    for (const [callId] of calls) this.calls.delete(callId)
     this.cancelTimer()
-    for (const call of calls) call.fail(error)
+    for (const [, call] of calls) call.fail(error)
   }
 
   /**
@@ -96,7 +97,7 @@ export class PendingCalls<Call extends PendingCall> {
     this.timerDeadline = NEVER
     const now = this.clock.now()
     let next = NEVER
-    for (const [callId, call] of [...this.calls]) {
+    for (const [callId, call] of this.calls.entries()) {
       const { deadline = NEVER, receivedAtStart = 0 } = call
       if (deadline > now) next = Math.min(next, deadline)
       else {

@@ -5,6 +5,7 @@
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
+import { InFlightMap } from '../../base/in-flight-map.js'
 import { ConnectionLimiter } from '../net/connection-limiter.js'
 import { maxHeaderSize, type WebServer } from './web-server.js'
 import { createErrorBody, type ErrorBody } from './error-response.js'
@@ -49,7 +50,8 @@ export class ConnectionGate {
   private readonly closesSilently: boolean
   private readonly limiter: ConnectionLimiter<Socket>
   /** Bounded by the connection limit. */
-  private readonly inFlight = new Set<ServerResponse>()
+  private readonly inFlight = new InFlightMap<number, ServerResponse>()
+  private lastResponseId = 0
   /**
    * Responses queued behind another one on their connection (RFC 9112, 9.3.2). Bounded like those
    * in flight.
@@ -109,12 +111,13 @@ export class ConnectionGate {
       response.writeHead(503, headers).end(JSON.stringify(body))
       return false
     }
-    this.inFlight.add(response)
+    const id = ++this.lastResponseId
+    this.inFlight.set(id, response)
     if (response.socket === null)
       this.pipelined.add(response.once('socket', () => this.pipelined.delete(response)))
     response.on('close', () => {
       this.pipelined.delete(response)
-      this.inFlight.delete(response)
+      this.inFlight.delete(id)
       this.limiter.setState(socket, 'idle')
       if (this.isClosing) this.closeRetryably(socket)
     })
@@ -124,7 +127,7 @@ export class ConnectionGate {
   /** Closes busy connections after their current response, and idle or new ones immediately. */
   close(): void {
     this.isClosing = true
-    for (const response of this.inFlight)
+    for (const response of this.inFlight.values())
       if (!response.headersSent) response.setHeader('connection', 'close')
     for (const socket of this.limiter.idleConnections) this.closeRetryably(socket)
   }

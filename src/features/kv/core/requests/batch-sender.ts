@@ -4,6 +4,7 @@
  * the local disk, and until the batch has been sent to every replica that counts towards the level.
  * A replica that fails gets hints.
  */
+import { InFlightMap } from '../../../../base/in-flight-map.js'
 import type { ByteSemaphore } from '../../../../base/byte-semaphore.js'
 import type { Millis } from '../../../../base/machine.js'
 import { countEntryBytes, type Entry } from '../../../../base/storage.js'
@@ -60,7 +61,8 @@ export type BatchAttempts = readonly (BatchWriteAttempt | undefined)[]
 export class BatchSender {
   private readonly deps: BatchSenderDeps
   /** Batches that some replica has not responded to; bounded by the write semaphores. */
-  private readonly inFlight = new Set<InFlightBatch>()
+  private readonly inFlight = new InFlightMap<number, InFlightBatch>()
+  private lastBatchId = 0
 
   constructor(deps: BatchSenderDeps) {
     this.deps = deps
@@ -68,23 +70,24 @@ export class BatchSender {
 
   send(target: BatchTarget, entries: readonly Entry[], timeoutMs: Millis): Promise<BatchAttempts> {
     return new Promise((resolve) => {
-      const batch: InFlightBatch = new InFlightBatch(this.deps, target, entries, timeoutMs, {
+      const id = ++this.lastBatchId
+      const batch = new InFlightBatch(this.deps, target, entries, timeoutMs, {
         onDecided: resolve,
-        onAllResponded: () => this.inFlight.delete(batch),
+        onAllResponded: () => this.inFlight.delete(id),
       })
-      this.inFlight.add(batch)
+      this.inFlight.set(id, batch)
       batch.start()
     })
   }
 
   /** Stops waiting for replicas that have gone down. */
   failDownReplicas(): void {
-    for (const batch of this.inFlight) batch.failReplicas((id) => !this.deps.cluster.isPresent(id))
+    for (const batch of this.inFlight.values()) batch.failReplicas((id) => !this.deps.cluster.isPresent(id))
   }
 
   /** Records the batches in flight as missed, because their responses will not be handled. */
   close(): void {
-    for (const batch of this.inFlight) batch.failReplicas(() => true)
+    for (const batch of this.inFlight.values()) batch.failReplicas(() => true)
   }
 }
 

@@ -8,6 +8,7 @@
  * have stored the row, the retry keeps its timestamp: a later one would undo what other clients
  * have written since reading it.
  */
+import { InFlightMap } from '../../../../base/in-flight-map.js'
 import type { ConsistencyLevel } from '../../../../base/consistency-level.js'
 import type { Millis } from '../../../../base/machine.js'
 import type { ServiceClock } from '../../../../base/timers.js'
@@ -65,9 +66,9 @@ interface Batch {
 export class BatchWrites {
   private readonly deps: BatchWritesDeps
   /** The batch that is collecting rows, by group; bounded by the waiting callers. */
-  private readonly collecting = new Map<string, Batch>()
+  private readonly collecting = new InFlightMap<string, Batch>()
   /** The latest batch that is being written, by group; bounded by the waiting callers. */
-  private readonly writing = new Map<string, Batch>()
+  private readonly writing = new InFlightMap<string, Batch>()
 
   constructor(deps: BatchWritesDeps) {
     this.deps = deps
@@ -130,7 +131,7 @@ export class BatchWrites {
       resolve(this.writeBatch(group, batch, deadline))
     }
     const batch: Batch = { target, rows: [], bytes: 0, attempts, close }
-    const cancelTimer = time.after(this.writing.has(group) ? MAX_COLLECT_MS : 0, close)
+    const cancelTimer = time.after(this.writing.get(group) === undefined ? 0 : MAX_COLLECT_MS, close)
     this.collecting.set(group, batch)
     return batch
   }

@@ -4,6 +4,7 @@
  * the calls to other nodes and to the store, and reports their results. The agent and the simulator
  * both host this class.
  */
+import { InFlightMap } from '../../../../base/in-flight-map.js'
 import { assertDefined } from '../../../../base/assert.js'
 import type { Millis, Ticket } from '../../../../base/machine.js'
 import type { HostId } from '../../../../gossip/identity.js'
@@ -183,9 +184,9 @@ export abstract class DataPlaneBase<Caller, Effect> {
   private readonly clock: HybridClock
   private readonly replica: Replica<Requester<Caller>>
   /** In-flight operations; bounded by the host, which starts them. */
-  private readonly operations = new Map<Serial, RunningOperation>()
+  private readonly operations = new InFlightMap<Serial, RunningOperation>()
   /** Calls awaiting a response; bounded by the operations and by the host's timeout. */
-  private readonly calls = new Map<Serial, PendingCall>()
+  private readonly calls = new InFlightMap<Serial, PendingCall>()
   /**
    * Pending calls whose write has already been acknowledged to the client. If such a call fails,
    * its replica is reported as having missed the write. Bounded by the pending calls.
@@ -422,7 +423,7 @@ export abstract class DataPlaneBase<Caller, Effect> {
   tick(now: Millis): readonly Effect[] {
     this.now = now
     this.applyReplicaEffects(this.replica.tick(now))
-    for (const [serial, { coordinator }] of [...this.operations])
+    for (const [serial, { coordinator }] of this.operations.entries())
       this.applyCoordinatorEffects(serial, coordinator.tick(now))
     for (const call of this.trailingCalls)
       if (!this.ring.isPresent(assertDefined(this.calls.get(call), 'a pending call').to))

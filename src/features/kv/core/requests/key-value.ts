@@ -3,6 +3,7 @@
  * when enough have responded. This service performs its effects on the network and in the store,
  * and feeds back the results.
  */
+import { InFlightMap } from '../../../../base/in-flight-map.js'
 import type { Millis, Ticket } from '../../../../base/machine.js'
 import type { ReplicaOperation, RowOperationOutcome } from './coordinator.js'
 import { DataPlane, toClientOutcome } from './data-plane.js'
@@ -164,11 +165,11 @@ export class KeyValue implements Pick<Service, 'answer'> {
   private readonly batchReplica: BatchReplica
   private readonly time: ServiceClock
   /** The completion callback of each in-flight operation; at most `MAX_IN_FLIGHT_OPERATIONS`. */
-  private readonly doneCallbacks = new Map<Serial, (done: DoneEffect) => void>()
+  private readonly doneCallbacks = new InFlightMap<Serial, (done: DoneEffect) => void>()
   /**
    * The backpressure state of each client write, by operation; bounded by the in-flight operations.
    */
-  private readonly backpressure = new Map<Serial, WriteBackpressure>()
+  private readonly backpressure = new InFlightMap<Serial, WriteBackpressure>()
   private readonly timestampQueries: RequestCoalescer
   /** Limits the in-flight write bytes per replica; bounded by the members that were written to. */
   private readonly writeSemaphores = new Map<HostId, ByteSemaphore>()

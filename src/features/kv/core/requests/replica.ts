@@ -10,6 +10,7 @@
  * is confirmed to be current. Writes are stored immediately, but acknowledged only after that
  * confirmation.
  */
+import { InFlightMap } from '../../../../base/in-flight-map.js'
 import { NEVER, type Millis, type Ticket } from '../../../../base/machine.js'
 import type { HostId } from '../../../../gossip/identity.js'
 import { hasFeature } from '../../../../cluster/record/features.js'
@@ -120,7 +121,7 @@ export class Replica<Caller> {
    */
   private held: PendingRequest<Caller>[] = []
   /** Bounded by `MAX_STORE_REQUESTS`. */
-  private readonly inStore = new Map<Ticket, AdmittedRequest<Caller>>()
+  private readonly inStore = new InFlightMap<Ticket, AdmittedRequest<Caller>>()
   private lastTicket: Ticket = 0
   /** Bounded by the effects of one step. */
   private effects: ReplicaEffect<Caller>[] = []

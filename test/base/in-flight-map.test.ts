@@ -1,0 +1,20 @@
+import { expect, test } from '@jest/globals'
+import fc from 'fast-check'
+import { InFlightMap } from '../../src/base/in-flight-map.js'
+
+test('an InFlightMap behaves like a Map under any sequence of changes', () => {
+  const changes = fc.array(fc.tuple(fc.nat(5), fc.option(fc.record({ id: fc.nat() }))))
+  const property = fc.property(changes, (steps) => {
+    const [actual, expected] = [new InFlightMap<number, object>(), new Map<number, object>()]
+    for (const [key, value] of steps) {
+      for (const map of [actual, expected])
+        if (value === null) map.delete(key)
+        else map.set(key, value)
+      expect(actual.get(key)).toBe(expected.get(key))
+    }
+    expect(actual.size).toBe(expected.size)
+    expect(actual.entries()).toEqual([...expected])
+    expect(actual.values()).toEqual([...expected.values()])
+  })
+  fc.assert(property, { seed: 1, numRuns: 50 })
+})
