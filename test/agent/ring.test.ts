@@ -87,7 +87,7 @@ test('three agents bootstrap a ring, a fourth joins, and one is decommissioned',
   // Each of the two could leave, but not both, so neither is requested.
   expect(await postChange(first, { kind: 'leave', nodes: ['n3', 'n4'] })).toMatchObject({
     status: 409,
-    body: { error: { code: 'change.refused' } },
+    body: { error: { code: 'change.refused', next: expect.stringContaining('n3 n4 --force') } },
   })
   expect((await postChange(first, { ...leave, nodes: ['n4'] })).status).toBe(400)
   const both = { kind: 'leave', nodes: ['n3', 'n4'], force: true, dry: true }
