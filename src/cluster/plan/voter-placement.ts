@@ -75,7 +75,12 @@ function pickEvenly(
 ): RecordMember[] {
   const getPreference = ({ hostId }: RecordMember): number =>
     isDown(hostId) ? 2 : incumbents.includes(hostId) ? 0 : 1
-  const remaining = sortByRank(pool, seed).sort((a, b) => getPreference(a) - getPreference(b))
+  const byPreference = groupBy(sortByRank(pool, seed), getPreference)
+  const ordered = [0, 1, 2].flatMap((preference) => byPreference.get(preference) ?? [])
+  // Only the first few of a rack can be picked. Every plan runs this, even for 10,000 members.
+  const racks = groupBy(ordered, ({ dc, rack }) => `${dc.length} ${dc}${rack}`)
+  const eligible = new Set([...racks.values()].flatMap((members) => members.slice(0, maxVoters)))
+  const remaining = ordered.filter((member) => eligible.has(member))
   const picked: RecordMember[] = []
   const getCrowding = ({ dc, rack }: RecordMember): number => {
     const inDatacenter = picked.filter((voter) => voter.dc === dc)
