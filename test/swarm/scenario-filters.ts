@@ -236,3 +236,6 @@ const failsMajorityOfDisks: ActionFilter = (act, { nodes, founders }) => {
 export function revises(scenarioName: RevisionScenarioName): ScenarioFilter {
   return ({ name }) => name.startsWith(scenarioName.replaceAll(' ', '-'))
 }
+
+/** Several nodes join or leave in one movement. */
+export const movesInBatches: ScenarioFilter = ({ name }) => name.startsWith('batches')
