@@ -73,10 +73,10 @@ function pickEvenly(
   pool: readonly RecordMember[],
   { incumbents, maxVoters, isDown, seed }: PlacementRequest,
 ): RecordMember[] {
-  const getPreference = ({ hostId }: RecordMember): number =>
-    isDown(hostId) ? 2 : incumbents.includes(hostId) ? 0 : 1
+  const getPreference = ({ hostId }: RecordMember): string =>
+    isDown(hostId) ? 'down' : incumbents.includes(hostId) ? 'incumbent' : 'up'
   const byPreference = groupBy(sortByRank(pool, seed), getPreference)
-  const ordered = [0, 1, 2].flatMap((preference) => byPreference.get(preference) ?? [])
+  const ordered = ['incumbent', 'up', 'down'].flatMap((each) => byPreference.get(each) ?? [])
   // Only the first few of a rack can be picked. Every plan runs this, even for 10,000 members.
   const racks = groupBy(ordered, ({ dc, rack }) => `${dc.length} ${dc}${rack}`)
   const eligible = new Set([...racks.values()].flatMap((members) => members.slice(0, maxVoters)))
