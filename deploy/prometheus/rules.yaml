@@ -484,6 +484,16 @@ groups:
           runbook: docs/runbook.md#rowsold-disk
           agents: '{{ $value }}'
 
+      - alert: rows.unconfirmed
+        expr: count by (cluster, node, grave) (murmur_findings{code="rows.unconfirmed"})
+        for: 1m
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a restarted node serves no rows because too few peers can confirm its disk'
+          runbook: docs/runbook.md#rowsunconfirmed
+          agents: '{{ $value }}'
+
       - alert: data.mixed
         expr: count by (cluster, node, grave) (murmur_findings{code="data.mixed"})
         for: 5m

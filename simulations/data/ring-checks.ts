@@ -520,7 +520,7 @@ export class RingChecks implements ClientObserver, ReplicaStates {
       kind === 'read' ? ({ kind, key } as const) : { kind, entry: { key, value: key } }
     const decision = node.getStoreDecision({ epoch, by: hostId, to: hostId, ask: command })
     if (decision !== undefined) return decision.kind === 'serve' || decision.kind === 'behind'
-    if (!node.trusted || node.record === undefined) return false
+    if (!node.canServeRows(hostId) || node.record === undefined) return false
     return this.serveDecisions.serves(node.clusterView.history, hostId, epoch, kind, key)
   }
 

@@ -84,6 +84,7 @@ import type {
 } from './feature.js'
 import { AddressFamilyCheck } from './health/address-family.js'
 import { ConnectivityMonitor } from './health/connectivity-monitor.js'
+import { watchDiskConfirmation } from './health/disk-confirmation.js'
 import { startListenerWatchdog } from './health/listener-watchdog.js'
 import { LocalFindings } from './health/local-findings.js'
 import { createNoRingAdvisor } from './health/no-ring-advice.js'
@@ -91,6 +92,7 @@ import { createPauseReporter } from './health/process-pauses.js'
 import {
   computeReadiness,
   isLivePeer,
+  NOT_READY_DISK_UNCONFIRMED,
   NOT_READY_JOINING,
   NOT_READY_LOCK_GRACE,
   type Readiness,
@@ -485,6 +487,7 @@ export class RunningAgent implements AgentCore, Host {
       onClosed: (address) => this.emit('address.shut', { address }),
       onReopened: (address) => this.emit('address.opened', { address }),
     })
+    watchDiskConfirmation(scopes.node, this.node, this.findings)
     watchWallClock(scopes.node, (wall) => this.command({ kind: 'clock', wall }))
   }
 
@@ -809,6 +812,7 @@ export class RunningAgent implements AgentCore, Host {
         const readiness = this.getReadiness()
         if (!readiness.ready) return readiness
         if (this.node.hasQuietLocks(monotonic())) return NOT_READY_LOCK_GRACE
+        if (this.node.isAwaitingDiskConfirmation) return NOT_READY_DISK_UNCONFIRMED
         return this.isJoining || this.node.isTakingOver ? NOT_READY_JOINING : readiness
       },
       heldLocks: () => this.findHook('getHeldLocks')?.() ?? { count: 0, names: [] },

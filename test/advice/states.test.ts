@@ -54,6 +54,7 @@ const SELF_DETECTION_TESTS: Readonly<Record<string, readonly FindingCode[]>> = {
   ],
   'test/agent/health/reachability.test.ts': ['bind.loopback', 'udp.blocked'],
   'test/agent/net/address-family.test.ts': ['address.family'],
+  'test/agent/health/disk-confirmation.test.ts': ['rows.unconfirmed'],
   'test/agent/health/process-pauses.test.ts': ['node.stalled'],
   'test/agent/events/log-file.test.ts': ['log.unwritable'],
   'test/agent/health/api-exposure.test.ts': ['api.open'],

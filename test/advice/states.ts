@@ -566,6 +566,7 @@ export const SELF_REPORTED_FINDINGS: readonly FindingCode[] = [
   ...(['rows.refused', 'rows.engine', 'rows.damaged', 'rows.lost', 'rows.old-disk'] as const),
   ...(['locks.old-disk', 'databases.full', 'database.unwritable', 'service.failing'] as const),
   'state.lost',
+  'rows.unconfirmed',
 ]
 
 /** All lock voters of a recovered ring are up, and wait for earlier leases to expire. */

@@ -380,6 +380,7 @@ const CASES_BY_FINDING: Readonly<
   'locks.resting': 'manual',
   'data.mixed': 'manual',
   'store.behind': 'manual',
+  'rows.unconfirmed': 'manual',
 }
 
 function diagnoseFirstHost({ world, hosts }: BootstrappedCluster): Finding<string>[] {

@@ -53,6 +53,18 @@ export const NOT_READY_JOINING: Readiness = {
   reasons: [{ code: 'ring.joining', message: 'The node has not taken its place in the ring yet.' }],
 }
 
+/** The agent stores rows, but may not serve them yet. */
+export const NOT_READY_DISK_UNCONFIRMED: Readiness = {
+  ready: false,
+  reasons: [
+    {
+      code: 'rows.unconfirmed',
+      message:
+        'Not serving rows after a restart, until enough peers confirm that the local disk is not stale.',
+    },
+  ],
+}
+
 export function computeReadiness(inputs: ReadinessInputs): Readiness {
   const reasons = listNotReadyReasons(inputs)
   return { ready: reasons.length === 0, reasons }

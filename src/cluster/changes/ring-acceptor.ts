@@ -28,6 +28,7 @@ import { sameBytes } from '../record/fields.js'
 import type { EncodedRecord } from '../record/record-codec.js'
 import { majority, findRingMember, type RingRecord, getRingVoters } from '../record/record.js'
 import type { RingOutbox } from '../ring-outbox.js'
+import { hasDatacenterMajority, listDatacenterPeers } from './datacenter-check.js'
 import type { Ballot, RingMessageBody } from './message.js'
 
 /** Whether `a` is higher than `b`. Ballots are ordered by round, then by host ID. */
@@ -123,13 +124,17 @@ export class RingAcceptor {
   private readonly pendingReplies = new Map<Ticket, PendingReply>()
 
   private readonly staleCheckTimer: RetryTimer
-  /** The voters that have answered the stale-disk check since startup. */
+  /** The members that have answered the stale-disk check since startup. */
   private readonly staleCheckResponders = new Set<HostId>()
   private staleCheckRounds = 0
   /** Whether enough voters have answered the stale-disk check at startup. */
   isStaleCheckDone: boolean
   /** Whether this node has had the latest known record on disk at some point since that check. */
   hasCaughtUp = false
+  /** Whether a majority of this datacenter has answered instead; see `datacenter-check.ts`. */
+  isDatacenterCheckDone = false
+  /** Like `hasCaughtUp`, but since the check in this datacenter. */
+  hasCaughtUpInDatacenter = false
 
   constructor(
     self: HostId,
@@ -155,6 +160,11 @@ export class RingAcceptor {
 
   get isDiskStale(): boolean {
     return this.hasStaleDisk
+  }
+
+  /** Whether this node has run long enough to have heard from the voters that it can reach. */
+  get hasWaitedForVoters(): boolean {
+    return this.isStaleCheckDone || this.staleCheckRounds > MAX_STALE_CHECK_ROUNDS
   }
 
   // Paxos messages.
@@ -280,7 +290,8 @@ export class RingAcceptor {
 
   /**
    * After startup, queries the other voters until a majority (including this node) has replied.
-   * Waits up to `MAX_STALE_CHECK_ROUNDS` rounds for the remaining voters that are up.
+   * Waits up to `MAX_STALE_CHECK_ROUNDS` rounds for the remaining voters that are up. From the
+   * second round on, it also queries the members of its datacenter that are up.
    */
   runStaleCheck({ record, digest }: EncodedRecord, now: Millis): void {
     if (this.isStaleCheckDone) return
@@ -296,10 +307,17 @@ export class RingAcceptor {
       this.staleCheckTimer.stop()
       return
     }
+    const hasReplied = (hostId: HostId): boolean => this.staleCheckResponders.has(hostId)
+    this.isDatacenterCheckDone ||=
+      this.hasWaitedForVoters && hasDatacenterMajority(record, this.self, hasReplied)
     if (!this.staleCheckTimer.isDue(now)) return
     this.staleCheckTimer.restart(now)
     this.staleCheckRounds++
-    for (const { hostId, address } of silent)
+    const silentLocalPeers = listDatacenterPeers(record, this.self).filter(
+      ({ hostId }) =>
+        this.staleCheckRounds > 1 && !hasReplied(hostId) && this.peers.isPresent(hostId),
+    )
+    for (const { hostId, address } of new Set([...silent, ...silentLocalPeers]))
       this.outbox.send(hostId, { kind: 'fetchRecords', epoch: record.epoch, digest }, address)
   }
 }

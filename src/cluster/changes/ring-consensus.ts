@@ -231,6 +231,16 @@ export class RingConsensus {
     return this.acceptor.hasCaughtUp && this.acceptor.canVote
   }
 
+  /** Whether this node may serve a coordinator's reads and writes; see `datacenter-check.ts`. */
+  canServeRows(coordinator: HostId): boolean {
+    const { acceptor, current } = this
+    if (this.isStateCurrent) return true
+    if (current === undefined || !acceptor.hasCaughtUpInDatacenter || !acceptor.canVote)
+      return false
+    const getDatacenter = (hostId: HostId) => findRingMember(current.record, hostId)?.dc
+    return getDatacenter(coordinator) === getDatacenter(this.self)
+  }
+
   /** Whether this node has no record yet, but knows that a ring exists. */
   get isAwaitingRecord(): boolean {
     return this.current === undefined && this.bootstrap.evidence.hasHeardOfRing
@@ -634,8 +644,9 @@ export class RingConsensus {
     const { current } = this
     if (current === undefined) this.tickBeforeFirstRecord(now)
     else this.tickWithRecord(current, now)
-    this.acceptor.hasCaughtUp ||=
-      this.acceptor.isStaleCheckDone && !this.learner.isBehind && !this.log.isWriting
+    const hasLatestRecord = !this.learner.isBehind && !this.log.isWriting
+    this.acceptor.hasCaughtUp ||= this.acceptor.isStaleCheckDone && hasLatestRecord
+    this.acceptor.hasCaughtUpInDatacenter ||= this.acceptor.isDatacenterCheckDone && hasLatestRecord
     this.publishRingState(now)
   }
 

@@ -103,6 +103,8 @@ export const FEATURE_LEVELS = {
   datacenterCaseCheck: 5,
   /** A member forwards channel messages between two others that cannot reach each other. */
   channelRelays: 5,
+  /** Agents that support this level serve their datacenter after a restart without a ring quorum. */
+  restartWithoutQuorum: 5,
 } satisfies Record<string, number>
 // ANCHOR_END: features
 

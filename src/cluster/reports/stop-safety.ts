@@ -14,11 +14,13 @@ import type { Millis } from '../../base/machine.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { Evidence, GossipView } from '../../gossip/view.js'
 import { getPlacement } from '../../ring/placement.js'
+import { hasDatacenterMajority } from '../changes/datacenter-check.js'
 import { getStoreKinds } from '../changes/streaming-metadata.js'
 import { computeStartupGrace } from '../locks/timing.js'
 import { formatMoveLabel } from '../plan/stages.js'
 import { getAffectedReplicas } from '../plan/affected-ranges.js'
 import { getTokenRing } from '../plan/layout.js'
+import { hasFeature } from '../record/features.js'
 import {
   majority,
   findRingMember,
@@ -121,7 +123,7 @@ export function computeFailureTolerance(
       ...record.keyspaces.map((keyspace) =>
         assessKeyspace(record, keyspace, reachable(serving), unhealthySummary),
       ),
-      assessRingVoters(record, reachable(voting)),
+      assessRingVoters(record, view, reachable(voting)),
       assessLockVoters(record, record.locks?.voters, reachable(granting)),
       assessLockVoters(record, record.locks?.before, reachable(granting)),
     ])
@@ -270,7 +272,11 @@ function assessKeyspace(
 }
 
 /** @param available the members that are up and voting */
-function assessRingVoters(record: RingRecord, available: ReadonlySet<HostId>): FailureTolerance {
+function assessRingVoters(
+  record: RingRecord,
+  view: GossipView,
+  available: ReadonlySet<HostId>,
+): FailureTolerance {
   const voters = getRingVoters(record).map(({ hostId }) => hostId)
   const needed = majority(voters.length)
   const createObjection = (left: number): StopObjection => ({
@@ -279,13 +285,20 @@ function assessRingVoters(record: RingRecord, available: ReadonlySet<HostId>): F
   })
   const tolerance = assessVoterSet(record, voters, available, createObjection)
   if (tolerance.mayFail >= 0 || record.members.length < 2) return tolerance
-  // A restarted node serves no rows until a majority of the voters has confirmed that its disk is
-  // not stale.
+  // Without a quorum, only the built-in store serves after a restart, and only if a majority of its
+  // datacenter confirms that the disk is not stale.
+  const storeKinds = getStoreKinds(view)
+  const wouldNotServe = record.members.filter(
+    ({ hostId, features }) =>
+      storeKinds.get(hostId) !== 'kv' ||
+      !hasFeature(features, 'restartWithoutQuorum') ||
+      !hasDatacenterMajority(record, hostId, (peer) => available.has(peer)),
+  )
   const frozen: StopObjection = {
     code: 'ring.frozen',
-    what: 'the ring has no quorum, and a restarted node serves no rows until the quorum is restored',
+    what: 'the ring has no quorum, so the node would serve no rows after its restart',
   }
-  return { ...tolerance, needed: new Map(record.members.map(({ hostId }) => [hostId, [frozen]])) }
+  return { ...tolerance, needed: new Map(wouldNotServe.map(({ hostId }) => [hostId, [frozen]])) }
 }
 
 /**

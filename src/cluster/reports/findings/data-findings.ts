@@ -194,6 +194,17 @@ export const DATA_FINDINGS = {
     impact: 'Repair restores the rows, but the node has to be replaced.',
   }),
 
+  'rows.unconfirmed': defineFinding({
+    summary: 'a restarted node serves no rows because too few peers can confirm its disk',
+    critical: true,
+    cause: () =>
+      'Too few peers are reachable to confirm after a restart that the disk is not stale',
+    impact: 'The node serves no rows, even at ONE. No data is lost.',
+    steps: () => [
+      'Start or reconnect a majority of the ring voters. With the built-in store, a majority of the datacenter is enough',
+    ],
+  }),
+
   'data.mixed': defineFinding<{
     /** `store` is 'kv', 'own' or ''. */
     readonly members: readonly { readonly name: string; readonly store: string }[]

@@ -38,6 +38,8 @@ export interface RingAccess {
    * writes.
    */
   readonly trusted: boolean
+  /** Whether the replica may serve this coordinator even though it is not `trusted`. */
+  canServeCoordinator?(hostId: HostId): boolean
   /** Overrides the epoch fence. */
   rule?(request: ReplicaRowRequest): EpochFenceDecision
 }
@@ -142,7 +144,7 @@ export class Replica<Caller> {
 
   /** Whether the disk is confirmed and the request passes the epoch fence. */
   canServe(request: ReplicaRowRequest): boolean {
-    return this.ring.trusted && this.checkFence(request).kind === 'serve'
+    return this.isConfirmedFor(request) && this.checkFence(request).kind === 'serve'
   }
 
   handleRequest(
@@ -206,7 +208,7 @@ export class Replica<Caller> {
         this.reply(
           pending,
           createRejection(
-            this.ring.trusted
+            this.isConfirmedFor(pending.request)
               ? 'timed out waiting for a newer ring epoch'
               : DISK_UNCONFIRMED_REASON,
           ),
@@ -217,7 +219,7 @@ export class Replica<Caller> {
 
   private admit(pending: PendingRequest<Caller>): void {
     const { caller, request, deadline, isStored = request.ask.kind !== 'write' } = pending
-    const { trusted } = this.ring
+    const trusted = this.isConfirmedFor(request)
     const decision = this.checkFence(request)
     if (decision.kind === 'behind') this.requestNewerRecord(request)
     if (decision.kind === 'behind' || (!trusted && isStored)) return this.hold(pending)
@@ -227,6 +229,10 @@ export class Replica<Caller> {
     const ticket = ++this.lastTicket
     this.inStore.set(ticket, { caller, request, deadline, admittedRecord: this.newest })
     this.effects.push(createStoreEffect(request.ask, ticket, caller))
+  }
+
+  private isConfirmedFor({ by }: ReplicaRowRequest): boolean {
+    return this.ring.trusted || this.ring.canServeCoordinator?.(by) === true
   }
 
   private get newest(): RingRecord | undefined {
@@ -271,7 +277,7 @@ export class Replica<Caller> {
     const isSameRecord = this.ring.rule === undefined && pending.admittedRecord === this.newest
     const decision = isSameRecord ? SERVE : this.checkFence(pending.request)
     const isServed = decision.kind === 'serve' || decision.kind === 'behind'
-    if (isServed && !this.ring.trusted) this.hold({ ...pending, isStored: true })
+    if (isServed && !this.isConfirmedFor(pending.request)) this.hold({ ...pending, isStored: true })
     else this.reply(pending, isServed ? response : toFenceResponse(decision))
     return this.drain()
   }

@@ -1,0 +1,26 @@
+/** Reports a restarted node that serves no rows, because too few peers can confirm its disk. */
+import type { Millis } from '../../base/machine.js'
+import type { Node } from '../../cluster/node.js'
+import { createFinding } from '../../cluster/reports/finding.js'
+import type { Scope } from '../system/scope.js'
+import type { FindingReporter } from './local-findings.js'
+
+/** A node whose peers are reachable needs a few seconds at most. */
+const REPORT_AFTER_MS: Millis = 10_000
+const RECHECK_INTERVAL_MS: Millis = 500
+
+export function watchDiskConfirmation(
+  scope: Scope,
+  node: Pick<Node, 'isAwaitingDiskConfirmation'>,
+  findings: FindingReporter,
+): void {
+  const timer = scope.timer(() => {
+    if (!node.isAwaitingDiskConfirmation) {
+      findings.clear('rows.unconfirmed')
+      return
+    }
+    findings.report(createFinding('rows.unconfirmed', {}))
+    timer.start(RECHECK_INTERVAL_MS)
+  })
+  timer.start(REPORT_AFTER_MS)
+}
