@@ -304,6 +304,16 @@ groups:
           runbook: docs/runbook.md#ringfrozen
           agents: '{{ $value }}'
 
+      - alert: ring.recovering
+        expr: count by (cluster, node, grave) (murmur_findings{code="ring.recovering"})
+        for: 1m
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}the recovery after the loss of a datacenter is waiting for survivors'
+          runbook: docs/runbook.md#ringrecovering
+          agents: '{{ $value }}'
+
       - alert: voters.few
         expr: count by (cluster, node, grave) (murmur_findings{code="voters.few"})
         for: 5m

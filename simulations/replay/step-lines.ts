@@ -97,6 +97,8 @@ function formatCommand(command: NodeCommand): string {
       return `command ban ${command.hostId} as ${command.as}`
     case 'intend':
       return `command intend ${command.wish.kind}`
+    case 'recover':
+      return `command recover without ${command.lost.join(' ')}`
     case 'withdraw':
       return `command withdraw ${command.id}`
     case 'copied':

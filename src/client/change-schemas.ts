@@ -22,6 +22,36 @@ export const acceptedSchema = v.looseObject({
   steps,
 })
 
+/** What the removal of a datacenter does, or would do. */
+export const datacenterRemovalSchema = v.looseObject({
+  datacenters: v.array(v.string()),
+  /** Whether the ring quorum is lost, so that the survivors continue with a new cluster ID. */
+  recovery: v.boolean(),
+  /** The nodes that leave the ring. */
+  nodes: v.array(v.string()),
+  keyspaces: v.array(
+    v.looseObject({
+      keyspace: v.string(),
+      /** The replication, such as `dc1=3,dc2=3`. */
+      before: v.string(),
+      /** Null if the keyspace has no other datacenter. It is then left unchanged. */
+      after: v.nullable(v.string()),
+      ranges: v.number(),
+      /** Ranges that lose all their replicas. */
+      withoutReplica: v.number(),
+      /** Other ranges that lose a quorum in some datacenter, and so may lose recent writes. */
+      withoutQuorum: v.number(),
+    }),
+  ),
+  /** The range movements that a recovery rolls back. */
+  rolledBack: v.array(v.string()),
+  /** The joining nodes of those movements. They can join again only with an empty disk. */
+  cancelledJoins: v.array(v.string()),
+  next: v.nullable(v.string()),
+  steps,
+})
+export type DatacenterRemovalResponse = v.InferOutput<typeof datacenterRemovalSchema>
+
 /** The fraction of the ring that a node owns before and after a change. */
 const ownershipChange = v.looseObject({
   name: v.string(),
@@ -166,6 +196,8 @@ const moves = v.looseObject({
   epoch: v.nullable(v.number()),
   /** Whether the ring voters have no quorum. */
   frozen: v.boolean(),
+  /** Present during an online recovery: the survivors that have not agreed to it yet. */
+  recoveryWaitsFor: v.optional(v.array(v.string())),
   cleaned: v.optional(v.nullable(v.number())),
   cleanedWaitsFor: v.optional(v.nullable(v.string())),
   served: v.optional(v.nullable(v.number())),

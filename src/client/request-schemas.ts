@@ -9,6 +9,15 @@ import { dictionary } from './common-schemas.js'
 const replicationFactors = dictionary(v.string(), v.union([v.number(), v.string()]))
 const flag = v.optional(v.boolean(), false)
 
+/** The removal of permanently lost datacenters. With `dry`, it is only previewed. */
+const datacenterRemoval = v.strictObject({
+  datacenters: v.pipe(v.array(v.pipe(v.string(), v.minLength(1))), v.minLength(1)),
+  /** Nodes of other datacenters that are permanently lost too. */
+  alsoRemove: v.optional(v.array(v.string()), []),
+  acceptDataLoss: flag,
+  dry: flag,
+})
+
 /** A ring change. With `dry`, it is only previewed. */
 const change = v.variant('kind', [
   /** Bootstraps the ring. */
@@ -196,7 +205,7 @@ const emptyBody = v.nullish(v.strictObject({}))
 
 export const requestSchemas = {
   ...{ change, join, repair, comparison, serving, batch, writes, emptyBody },
-  ...{ service, health },
+  ...{ service, health, datacenterRemoval },
 } as const
 
 /** A ring change as an operator requests it. */

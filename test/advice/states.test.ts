@@ -36,6 +36,7 @@ const FINDINGS_TESTED_ELSEWHERE: Readonly<Record<string, readonly FindingCode[]>
   'test/world/external-store-epoch.test.ts': ['store.behind'],
   'test/world/partial-partition.test.ts': ['link.broken'],
   'test/world/datacenter-names.test.ts': ['datacenter.case'],
+  'test/world/datacenter-removal.test.ts': ['ring.recovering'],
   'test/world/clocks.test.ts': ['clock.differs'],
   'test/agent/data/corrupt-rows.test.ts': ['copy.waits'],
   'test/cluster/repair-status.test.ts': ['copies.unproved'],

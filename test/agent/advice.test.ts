@@ -381,6 +381,7 @@ const CASES_BY_FINDING: Readonly<
   'data.mixed': 'manual',
   'store.behind': 'manual',
   'rows.unconfirmed': 'manual',
+  'ring.recovering': 'manual',
 }
 
 function diagnoseFirstHost({ world, hosts }: BootstrappedCluster): Finding<string>[] {

@@ -97,6 +97,10 @@ export function createKernelRoutes(
       return new HttpResponse(202, { meeting: seeds })
     },
     'POST /v1/changes': ({ body }) => serveChange(body, sources),
+    'POST /v1/datacenters/remove': async ({ body }) => {
+      const { serveDatacenterRemoval } = await import('./datacenter-removal.js')
+      return serveDatacenterRemoval(body, sources)
+    },
     'PUT /v1/facts/:key': async ({ params, request, response }) => {
       const message = `The metadata value exceeds the limit of ${MAX_BODY_BYTES} bytes.`
       const tooLong = errorResponse(413, 'fact.refused', message, 'Use a smaller value.')

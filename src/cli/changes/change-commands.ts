@@ -8,6 +8,7 @@ import type { CommandContext } from '../command-context.js'
 import { addDeprecatedCommands, addRenamedOption } from '../deprecated-names.js'
 import type { SettingOptions } from './agent-settings.js'
 import type * as Changes from './changes.js'
+import type { DatacenterRemovalOptions } from './datacenter-removal.js'
 import type { RecoverOptions } from './recover.js'
 
 /** Adds a command that calls an agent, with the --api and --json flags. */
@@ -72,6 +73,7 @@ export function addChangeCommands(program: Command, context: CommandContext): vo
     .argument('<seeds...>', 'gossip addresses (HOST:PORT) of other agents')
     .addHelpText('after', JOIN_NOTES)
   addMemberCommands(program, context)
+  addDatacenterCommands(program, context)
   addMovementCommands(program, context)
   addKeyspaceCommands(program, context)
   addConfigCommands(program, context)
@@ -165,6 +167,23 @@ function addMemberCommands(program: Command, context: CommandContext): void {
     'show the status of the automatic cleanup after range movements',
     (changes, options) => changes.printCleanupStatus(options, context),
   ).addHelpText('after', CLEANUP_NOTES)
+}
+
+function addDatacenterCommands(program: Command, context: CommandContext): void {
+  const datacenter = program.command('datacenter').description('remove a lost datacenter')
+  addChangeCommand<DatacenterRemovalOptions>(
+    datacenter,
+    'remove',
+    'remove a permanently lost datacenter from the ring and from all keyspaces',
+    async (_, options, names) => {
+      const { removeDatacenters } = await import('./datacenter-removal.js')
+      await removeDatacenters(names, options, context)
+    },
+  )
+    .argument('<names...>', 'the lost datacenters')
+    .option('--accept-data-loss', 'confirm the loss of writes that reached only those nodes')
+    .option('--also-remove <NODES>', 'comma-separated nodes elsewhere that are lost too')
+    .addHelpText('after', DATACENTER_REMOVE_NOTES)
 }
 
 function addMovementCommands(program: Command, context: CommandContext): void {
@@ -358,7 +377,8 @@ Example:
 
 const RECOVER_NOTES = `
 If a quorum of the ring voters can be restarted, do that instead: it loses no
-data. Otherwise:
+data. If a whole datacenter is lost, murmur datacenter remove needs no downtime.
+Otherwise:
 
   1. Find the survivor with the highest epoch (murmur info). Stop all survivors.
   2. Run this command on that node, then on each other survivor with --use.
@@ -372,6 +392,19 @@ Examples:
   murmur cluster recover --data-dir /var/lib/murmur --survivors n1,n2 --out ring.record
   murmur cluster recover --data-dir /var/lib/murmur --survivors n1,n2 --out ring.record --yes
   murmur cluster recover --data-dir /var/lib/murmur --use ring.record
+`
+
+const DATACENTER_REMOVE_NOTES = `
+First make sure that the agents of the datacenter are stopped for good. The
+survivors keep running. If the command is interrupted, repeat it.
+
+If the ring has no quorum without the datacenter, all survivors must be up. They
+continue with a new cluster ID, so the removed nodes can never rejoin. Lock state
+is reset, and no locks are granted for one minute. This cannot be cancelled.
+
+Examples:
+  murmur datacenter remove dc2 --dry-run
+  murmur datacenter remove dc2 --accept-data-loss --wait
 `
 
 const REPLACE_NOTES = `

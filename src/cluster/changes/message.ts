@@ -9,6 +9,7 @@
  * - Catching up and joining: `fetchRecords`, answered by `records`.
  * - History for watchers: `fetchHistory`, answered by `history`.
  * - Bootstrap: `bootstrapRequest`, answered by `bootstrapVote` or `bootstrapRejection`.
+ * - Recovery without a quorum: `recovery`, in both directions.
  * - One-way: `ack` (acknowledgement for barriers) and `stale` (the receiver's disk is stale).
  *
  * From feature level 5 on, records travel as deltas (`delta-messages.ts`), and a message that
@@ -16,6 +17,7 @@
  */
 import {
   blob,
+  flag,
   checked,
   textTruncatedToBytes,
   withHeader,
@@ -39,6 +41,7 @@ import {
   name,
   tryEncode,
 } from '../record/fields.js'
+import { MAX_RECORD_MEMBERS } from '../record/record.js'
 import { MAX_STREAMED_MOVES } from '../ring-metadata.js'
 
 /** The first byte of every ring message. Gossip messages start with their version instead. */
@@ -139,6 +142,14 @@ const RingMessageBody = union({
   fetchChunk: { digest, offset: count },
   /** Response to `fetchChunk`. */
   chunk: { digest, offset: count, bytes: blob(CHUNK_BYTES) },
+  /** The state of a survivor; see `online-recovery.ts`. From feature level 5 on. */
+  recovery: {
+    /** The members that the sender is fenced against; empty once it has the recovered record. */
+    lost: list(hostId, MAX_RECORD_MEMBERS),
+    /** The sender's record, if the receiver lacks it. */
+    record: nullable(blob(MAX_RECORD_BYTES)),
+    isReply: flag,
+  },
 })
 export type RingMessageBody = Infer<typeof RingMessageBody>
 export type RingMessageOf<Kind> = Extract<RingMessageBody, { kind: Kind }>

@@ -57,6 +57,16 @@ const MOVE_ID_DIGITS = 16
  * @param survivors host IDs; all other members are permanently removed
  */
 export function recoverRing(current: EncodedRecord, survivors: readonly HostId[]): RecoveryResult {
+  const recovery = buildRecovery(current, survivors)
+  if (recovery.kind !== 'recovered') return recovery
+  return checkQuorumIsLost(current.record, survivors) ?? recovery
+}
+
+/** Like `recoverRing`, but also if the survivors have a quorum. */
+export function buildRecovery(
+  current: EncodedRecord,
+  survivors: readonly HostId[],
+): RecoveryResult {
   const { record } = current
   const problem = validateSurvivors(record, survivors)
   if (problem !== undefined) return problem
@@ -117,6 +127,13 @@ function validateSurvivors(
     const names = owners.map(({ name }) => name).join(', ')
     return rejectOperation('a survivor must be a member with tokens', `Choose from ${names}.`)
   }
+  return undefined
+}
+
+function checkQuorumIsLost(
+  record: RingRecord,
+  survivors: readonly HostId[],
+): RecoveryResult | undefined {
   const voters = getRingVoters(record)
   const survivingVoters = voters.filter(({ hostId }) => survivors.includes(hostId)).length
   if (survivingVoters < majority(voters.length)) return undefined

@@ -44,6 +44,7 @@ import type { RingOutbox, CompletedWrite } from '../ring-outbox.js'
 import type { RingSettings } from '../ring-settings.js'
 import { RingBootstrap } from './bootstrap.js'
 import { Learner, UPGRADE_REQUIRED_MESSAGE } from './learner.js'
+import { KINDS_HANDLED_WHILE_FENCED, OnlineRecovery, RECOVERY_KINDS } from './online-recovery.js'
 import { PresumedDownStore } from './presumed-down.js'
 import { RecordLog } from './log.js'
 import { describeReasons, readReasons } from '../record/record-reasons.js'
@@ -102,6 +103,8 @@ export class RingConsensus {
    * stale disk.
    */
   private readonly highWaterMarks: VoterHighWaterMarks
+
+  readonly recovery: OnlineRecovery
 
   /** The pending change requests. */
   readonly requests: ChangeRequests
@@ -173,6 +176,8 @@ export class RingConsensus {
     this.bootstrap = bootstrap
     const learnerDeps = { ...common, log, bootstrap, acceptor, features }
     this.learner = new Learner(self, learnerDeps, timeout, random)
+    const recoveryDeps = { outbox, log, learner: this.learner, acceptor }
+    this.recovery = new OnlineRecovery(self, recoveryDeps, timeout, restored.recoveryFence ?? null)
 
     const { silentFor, joinerPatience } = settings
     const { replaces, bootstrapExpect, lockTtl } = options
@@ -228,13 +233,14 @@ export class RingConsensus {
    * it missed while down.
    */
   get isStateCurrent(): boolean {
-    return this.acceptor.hasCaughtUp && this.acceptor.canVote
+    return this.acceptor.hasCaughtUp && this.acceptor.canVote && !this.recovery.suspendsRows
   }
 
   /** Whether this node may serve a coordinator's reads and writes; see `datacenter-check.ts`. */
   canServeRows(coordinator: HostId): boolean {
     const { acceptor, current } = this
     if (this.isStateCurrent) return true
+    if (this.recovery.suspendsRows) return false
     if (current === undefined || !acceptor.hasCaughtUpInDatacenter || !acceptor.canVote)
       return false
     const getDatacenter = (hostId: HostId) => findRingMember(current.record, hostId)?.dc
@@ -299,9 +305,33 @@ export class RingConsensus {
   /** Submits an operator's request for a change or a cancellation. See `ChangeRequests.submit`. */
   requestChange(change: RingChange, time: number, now: Millis): SubmitResult {
     if (this.current === undefined) return { why: 'this node has not joined a ring yet' }
+    if (this.recovery.isFenced) return { why: 'a recovery of the ring is in progress' }
     const requested = this.requests.submit(change, this.current, time, now)
     this.dirty ||= 'requests' in requested
     return requested
+  }
+
+  /**
+   * Starts an online recovery, on an operator's command.
+   * @returns the reason if that is not possible
+   */
+  startRecovery(lost: readonly HostId[]): string | undefined {
+    const { current, recovery, acceptor, peers } = this
+    if (current === undefined) return 'this node has not joined a ring yet'
+    if (!hasFeature(current.record.features, 'onlineRecovery'))
+      return 'the feature level of the ring does not support an online recovery'
+    if (lost.length === 0 || lost.some((hostId) => !findRingMember(current.record, hostId)))
+      return 'the lost nodes must be members of the ring'
+    if (!recovery.isSurvivor(this.self, lost) || acceptor.isDiskStale)
+      return 'only a surviving full member with an intact disk can start a recovery'
+    // Just after a start, members that are up still appear to be down.
+    if (!acceptor.hasWaitedForVoters || this.log.isWriting)
+      return 'this node is still checking the state of the ring; retry in a few seconds'
+    if (lost.some((hostId) => peers.isPresent(hostId) && !recovery.isExcluded(hostId)))
+      return 'a lost node is up'
+    this.dirty = true
+    recovery.start(lost)
+    return undefined
   }
 
   withdrawRequest(id: string): boolean {
@@ -331,7 +361,7 @@ export class RingConsensus {
 
   /** Records that node `by` has reached `epoch`, as seen outside the ring's own messages. */
   observeEpoch(epoch: number, by: HostId, now: Millis): void {
-    if (this.current === undefined) return
+    if (this.current === undefined || this.recovery.isFenced) return
     this.learner.observeEpoch(epoch, by, now)
     this.dirty = true
   }
@@ -340,7 +370,10 @@ export class RingConsensus {
 
   receive(message: RingMessage, from: Address, now: Millis): void {
     const { head, body } = message
-    if (this.detectForeignCluster(head, now)) return
+    const isFromSurvivor = this.recovery.isSurvivor(head.sender)
+    if (this.recovery.isFenced && !isFromSurvivor) return
+    const mayCrossRings = isFromSurvivor && RECOVERY_KINDS.has(body.kind)
+    if (!mayCrossRings && this.detectForeignCluster(head, now)) return
     this.dirty ||= !KINDS_HANDLED_INLINE.has(body.kind)
     this.highWaterMarks.observe(head.sender, head)
     const stale = this.highWaterMarks.detectRollback(head.sender, head)
@@ -362,7 +395,10 @@ export class RingConsensus {
   private dispatch(message: RingMessage, from: Address, now: Millis): void {
     const { head, body } = message
     const { sender } = head
+    if (this.recovery.isFenced && !KINDS_HANDLED_WHILE_FENCED.has(body.kind)) return
     switch (body.kind) {
+      case 'recovery':
+        return this.recovery.handleMessage(head, body, from, now)
       case 'fetchRecords':
         return this.sendRecordsAfter(body.epoch, body.digest, sender, from)
       case 'records':
@@ -496,7 +532,9 @@ export class RingConsensus {
   private replayDeferredMessages(now: Millis): void {
     const deferred = [...this.deferredMessages.values()]
     this.deferredMessages.clear()
-    for (const { message, from } of deferred) this.dispatch(message, from, now)
+    // After a recovery, messages of the old ring may be left.
+    for (const { message, from } of deferred)
+      if (message.head.clusterId === this.log.clusterId) this.dispatch(message, from, now)
   }
 
   /** Handles the end of a ballot that this node proposed. */
@@ -539,6 +577,9 @@ export class RingConsensus {
       case ringKeys.record:
         this.applyPersistedRecords(now)
         break
+      case ringKeys.recoveryFence:
+        this.recovery.handleFencePersisted()
+        break
       case ringKeys.requests:
         this.requests.handlePersisted(now)
         break
@@ -578,6 +619,7 @@ export class RingConsensus {
       before = config
       if (names.length > 0) this.outbox.emit({ kind: 'ring.configured', epoch, names })
     }
+    this.recovery.handleRecordApplied(last)
     this.proposals.reset()
     this.requests.applyRecord(last.record, now)
     this.streaming.applyRecord(last.record)
@@ -640,9 +682,11 @@ export class RingConsensus {
     this.outbox.retryFailedWrites(now)
     this.chunks.expire(now)
     this.learner.expireForeignRings(now)
-    this.learner.confirmCandidates(now)
+    const { isFenced } = this.recovery
+    if (!isFenced) this.learner.confirmCandidates(now)
     const { current } = this
     if (current === undefined) this.tickBeforeFirstRecord(now)
+    else if (isFenced) this.tickFenced(current, now)
     else this.tickWithRecord(current, now)
     const hasLatestRecord = !this.learner.isBehind && !this.log.isWriting
     this.acceptor.hasCaughtUp ||= this.acceptor.isStaleCheckDone && hasLatestRecord
@@ -659,6 +703,12 @@ export class RingConsensus {
     for (const { hostId, ring } of this.peers.all())
       if (ring?.clusterId === votedRecord.digest) this.learner.observeEpoch(ring.epoch, hostId, now)
     this.learner.catchUp(now)
+  }
+
+  /** A fenced node neither learns, proposes, streams nor deletes anything in the old ring. */
+  private tickFenced(current: EncodedRecord, now: Millis): void {
+    this.acceptor.runStaleCheck(current, now)
+    this.recovery.tick(now)
   }
 
   private tickWithRecord(current: EncodedRecord, now: Millis): void {
@@ -718,6 +768,7 @@ export class RingConsensus {
   auditRules(now: Millis): string | undefined {
     const { current } = this
     if (current === undefined || !this.running || this.wakeAt <= now) return undefined
+    if (this.recovery.isFenced) return undefined
     return this.rules.audit(this.buildRuleContext(current, now))
   }
 
@@ -761,6 +812,8 @@ export class RingConsensus {
   get wakeAt(): Millis {
     if (!this.running) return NEVER
     if (this.dirty || this.peers.revision !== this.seenRevision) return 0
+    if (this.recovery.isFenced)
+      return Math.min(this.outbox.wakeAt, this.acceptor.wakeAt, this.recovery.wakeAt)
     const earliest = Math.min(this.outbox.wakeAt, this.learner.wakeAt)
     if (this.current === undefined) return Math.min(earliest, this.bootstrap.wakeAt)
     return Math.min(

@@ -99,6 +99,8 @@ export class Locks {
   private readonly queries = new LockQueries(this.outbox)
   private readonly valueRegisters: ValueRegisters
   private readonly fragments: FragmentTransport
+  /** While set, no message is handled, so this node neither votes on locks nor renews its own. */
+  isSuspended = false
   /** The ring's feature level. */
   private features = 0
   private configuration: LockVoters | undefined
@@ -256,6 +258,7 @@ export class Locks {
   ): NewerConfiguration | undefined {
     const { head, body } = message
     const { configuration } = this
+    if (this.isSuspended) return undefined
     if (configuration === undefined || head.cluster !== this.clusterIdPrefix) return undefined
     if (head.configurationEpoch > configuration.since)
       return { epoch: head.configurationEpoch, sender: head.sender }

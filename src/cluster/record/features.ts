@@ -105,6 +105,8 @@ export const FEATURE_LEVELS = {
   channelRelays: 5,
   /** Agents that support this level serve their datacenter after a restart without a ring quorum. */
   restartWithoutQuorum: 5,
+  /** Running survivors recover from the loss of the ring quorum. */
+  onlineRecovery: 5,
 } satisfies Record<string, number>
 // ANCHOR_END: features
 

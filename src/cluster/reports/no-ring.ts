@@ -35,10 +35,14 @@ export function findHostsInOtherRings({ clusterId, peers }: RingView): ReadonlyS
  */
 export function findActivePeersInOtherRings(
   { members }: Pick<GossipView, 'members'>,
-  { clusterId, peers }: RingView,
+  { clusterId, peers, current }: RingView,
 ): readonly PeerView[] {
   const left = new Set(members.flatMap(({ hostId, gone }) => (gone === 'left' ? hostId : [])))
-  return peers.filter((peer) => peer.clusterId !== clusterId && !left.has(peer.hostId))
+  // Gossip remembers the old cluster ID of the members that were down during an online recovery.
+  const isRecovered = (current?.record.generation ?? 0) > 0
+  return peers.filter(
+    (peer) => peer.clusterId !== clusterId && !left.has(peer.hostId) && (peer.present || !isRecovered),
+  )
 }
 
 /** Reports seeds that responded but belong to a cluster with another name. */

@@ -218,6 +218,12 @@ describe('responses match the OpenAPI document', () => {
       body: { kind: 'configure', name: 'app.a', value: '1' },
       status: 202,
     },
+    {
+      route: 'POST /v1/datacenters/remove',
+      path: '/v1/datacenters/remove',
+      body: { datacenters: ['dc9'], dry: true },
+      status: 404,
+    },
     { route: 'POST /v1/join', path: '/v1/join', body: { seeds: ['127.0.0.1:1'] }, status: 202 },
     { route: 'POST /v1/repair', path: '/v1/repair', body: {}, status: 202 },
     { route: 'PUT /v1/facts/:key', path: '/v1/facts/a', body: 'one', status: 204 },

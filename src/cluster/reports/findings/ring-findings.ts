@@ -161,6 +161,18 @@ export const RING_FINDINGS = {
     impact: 'Nodes cannot join, leave or be replaced, and keyspaces cannot be changed.',
   }),
 
+  'ring.recovering': defineFinding<{ readonly waitingFor: readonly string[] }>({
+    summary: 'the recovery after the loss of a datacenter is waiting for survivors',
+    critical: true,
+    cause: ({ waitingFor }) =>
+      `The recovery of the ring is waiting for ${formatList(waitingFor) || 'the local disk'}`,
+    impact: 'The ring cannot change and no lock is granted until the recovery is complete.',
+    steps: ({ waitingFor }) => [
+      waitingFor.length === 0 ? '' : { do: 'start', nodes: waitingFor },
+      { do: 'read', section: 'ring.recovering', when: 'late' },
+    ],
+  }),
+
   'voters.few': defineFinding<VoterCount>({
     summary: 'the ring loses its quorum if one more voter fails',
     critical: false,

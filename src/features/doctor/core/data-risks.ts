@@ -2,13 +2,15 @@
  * Findings about risks to data: replicas that are down or behind, too few nodes, and an unbalanced
  * ring.
  */
-import { waitStep, type AdvisedStep } from '../../../base/advice.js'
+import { manualStep, waitStep, type AdvisedStep } from '../../../base/advice.js'
 import { command, msg } from '../../../base/message.js'
 import type { HostId } from '../../../gossip/identity.js'
 import type { GossipView } from '../../../gossip/view.js'
 import { getImbalance } from '../../../ring/ownership.js'
 import { getPlacement } from '../../../ring/placement.js'
 import { DEFAULT_MAX_IMBALANCE } from '../../../ring/rebalance.js'
+import { formatReplicationOption } from '../../../ring/replication.js'
+import { omitDatacenters } from '../../../cluster/changes/datacenter-removal.js'
 import { parseClusterSettings } from '../../../cluster/cluster-settings.js'
 import type { Outage } from '../../../cluster/reports/outage.js'
 import { createFinding, type Finding, type HostFinding } from '../../../cluster/reports/finding.js'
@@ -27,7 +29,12 @@ import {
   isWorthRebalancing,
   AUTO_REBALANCE_MAX_IMBALANCE,
 } from '../../../cluster/changes/rules.js'
-import { findRingMember, getNodeName, type RingRecord } from '../../../cluster/record/record.js'
+import {
+  findRingMember,
+  getNodeName,
+  type RecordKeyspace,
+  type RingRecord,
+} from '../../../cluster/record/record.js'
 import type { RingView } from '../../../cluster/reports/ring-view.js'
 
 export function checkDataRisks(
@@ -110,18 +117,35 @@ function checkReplicationFactors(record: RingRecord): Finding[] {
   const count = (dc: string): number =>
     record.members.filter((member) => member.tokens.length > 0 && (dc === '' || member.dc === dc))
       .length
-  return record.keyspaces.flatMap(({ name, replication }) => {
+  return record.keyspaces.flatMap((keyspace) => {
+    const { name, replication } = keyspace
     return listReplicaCounts(replication)
       .filter(([dc, factor]) => count(dc) < factor)
-      .map(([dc, replicationFactor]) =>
-        createFinding('keyspace.few-nodes', {
-          keyspace: name,
-          dc,
-          replicationFactor,
-          nodes: count(dc),
-        }),
-      )
+      .map(([dc, replicationFactor]) => {
+        const evidence = { keyspace: name, dc, replicationFactor, nodes: count(dc) }
+        const steps = count(dc) === 0 ? adviseOnEmptyDatacenter(record, keyspace, dc) : undefined
+        return createFinding('keyspace.few-nodes', evidence, steps)
+      })
   })
+}
+
+/** Returns the steps for a keyspace that names a datacenter without nodes, if it has another one. */
+function adviseOnEmptyDatacenter(
+  { members }: RingRecord,
+  { name, replication }: RecordKeyspace,
+  dc: string,
+): AdvisedStep[] | undefined {
+  // The planner rejects a replication that names any datacenter without members.
+  const deserted = listReplicaCounts(replication)
+    .map(([each]) => each)
+    .filter((each) => members.every((member) => member.dc !== each))
+  const rest = omitDatacenters(replication, [dc, ...deserted])
+  if (rest === undefined || rest === replication) return undefined
+  const argv = ['murmur', 'keyspace', 'alter', name, '--replication', formatReplicationOption(rest)]
+  return [
+    { do: 'run', argv, why: `to stop replicating to ${dc}` },
+    manualStep(`Or add nodes in ${dc}`),
+  ]
 }
 
 /**

@@ -123,6 +123,11 @@ function checkRing(
   const { current } = ring
   // Every other check would be based on an outdated ring record.
   if (current === null || ring.unsupportedRecord !== null) return checkVersionTooOld(ring)
+  // This node has left the old ring for good, so advice on that ring would not help.
+  if (ring.recovery !== undefined) {
+    const waitingFor = ring.recovery.waitingFor.map((hostId) => getNodeName(record, hostId))
+    return [createFinding('ring.recovering', { waitingFor })]
+  }
   return [
     ...checkForeignSeeds(view, ring),
     ...checkUnusedFeatures(record),

@@ -52,7 +52,7 @@ export class ClusterView implements RingAccess, RingReader {
   /** The datacenter from the node's settings, used until the node appears in a ring record. */
   private readonly configuredDc: string
   private readonly node: Pick<Node, 'records' | 'trusted' | 'isPresent' | 'addressOf' | 'time'> &
-    Partial<Pick<Node, 'canServeRows' | 'isCurrent' | 'findRelays' | 'isMute' | 'keeps' | 'said' | 'namedRecord'>>
+    Partial<Pick<Node, 'canServeRows' | 'isExcluded' | 'isCurrent' | 'findRelays' | 'isMute' | 'keeps' | 'said' | 'namedRecord'>>
   /** The node's record list from which the cached history was built; bounded like that list. */
   private cachedSource: readonly EncodedRecord[] = []
   /**
@@ -102,6 +102,10 @@ export class ClusterView implements RingAccess, RingReader {
    */
   get trusted(): boolean {
     return this.node.trusted
+  }
+
+  isExcluded(hostId: HostId): boolean {
+    return this.node.isExcluded?.(hostId) ?? false
   }
 
   canServeCoordinator(hostId: HostId): boolean {

@@ -50,6 +50,7 @@ import { RingConsensus } from '../../../cluster/changes/ring-consensus.js'
 import { ChunkedMessages } from '../../../cluster/changes/chunked-messages.js'
 import { JoinRule } from '../../../cluster/changes/join-rule.js'
 import { ObservedDecisions } from '../../../cluster/changes/observed-decisions.js'
+import { OnlineRecovery } from '../../../cluster/changes/online-recovery.js'
 import { PresumedDownStore } from '../../../cluster/changes/presumed-down.js'
 import { RingEvidence } from '../../../cluster/changes/ring-evidence.js'
 import { DowntimeTracker } from '../../../cluster/downtime.js'
@@ -136,6 +137,7 @@ export const nodeClasses: SnapshotClasses = {
   Node,
   NodeMetadata,
   ObservedDecisions,
+  OnlineRecovery,
   Outbox,
   Peers,
   PendingPings,

@@ -40,6 +40,8 @@ export interface RingAccess {
   readonly trusted: boolean
   /** Whether the replica may serve this coordinator even though it is not `trusted`. */
   canServeCoordinator?(hostId: HostId): boolean
+  /** Whether a recovery removes this coordinator, whatever the ring records show so far. */
+  isExcluded?(hostId: HostId): boolean
   /** Overrides the epoch fence. */
   rule?(request: ReplicaRowRequest): EpochFenceDecision
 }
@@ -241,6 +243,7 @@ export class Replica<Caller> {
 
   private checkFence(request: ReplicaRowRequest): EpochFenceDecision {
     const { ring } = this
+    if (ring.isExcluded?.(request.by) === true) return COORDINATOR_EXCLUDED
     return ring.rule ? ring.rule(request) : checkEpochFence(request, this.self, ring.history)
   }
 
@@ -303,6 +306,10 @@ export class Replica<Caller> {
 }
 
 const SERVE: EpochFenceDecision = { kind: 'serve' }
+const COORDINATOR_EXCLUDED: EpochFenceDecision = {
+  kind: 'refuse',
+  why: 'the coordinator was removed by a recovery',
+}
 
 /** Creates the store effect for a command. Avoids object spread, which would dominate the cost. */
 function createStoreEffect<Caller>(

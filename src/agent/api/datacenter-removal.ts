@@ -1,0 +1,114 @@
+/** `POST /v1/datacenters/remove`: removes permanently lost datacenters, or previews that. */
+import type * as v from 'valibot'
+import { formatSteps, toApiStep, type AdvisedStep } from '../../base/advice.js'
+import { formatList } from '../../base/format-list.js'
+import { compareNatural } from '../../base/natural-order.js'
+import { toSentence } from '../../base/sentence.js'
+import type { requestSchemas } from '../../client/request-schemas.js'
+import {
+  omitDatacenters,
+  planDatacenterRemoval,
+  type DatacenterRemovalPlan,
+} from '../../cluster/changes/datacenter-removal.js'
+import { computeKeyspaceLosses } from '../../cluster/changes/recovery.js'
+import { createCommandStep } from '../../cluster/plan/step.js'
+import { formatMoveLabel, getJoiningHosts } from '../../cluster/plan/stages.js'
+import { listNodeNames, type RingRecord } from '../../cluster/record/record.js'
+import { findNonVotingMembers } from '../../cluster/reports/quorum-loss.js'
+import type { HostId } from '../../gossip/identity.js'
+import { isLiveMember } from '../../gossip/member-status.js'
+import { formatReplicationOption } from '../../ring/replication.js'
+import { findReasonNotInRing, resolveRingMember } from './changes.js'
+import { errorResponse, noRingResponse } from './error-response.js'
+import { HttpResponse } from './http-response.js'
+import type { ApiSources } from './sources.js'
+
+type RemovalBody = v.InferOutput<typeof requestSchemas.datacenterRemoval>
+
+export function serveDatacenterRemoval(body: RemovalBody, sources: ApiSources): HttpResponse {
+  const record = sources.record()?.record
+  if (record === undefined)
+    return noRingResponse('it cannot remove a datacenter', findReasonNotInRing(sources)?.steps)
+  const resolved = body.alsoRemove.map((node) => resolveRingMember(node, sources, record))
+  const failure = resolved.find((each) => each instanceof HttpResponse)
+  if (failure !== undefined) return failure
+
+  const datacenters = [...new Set(body.datacenters)]
+  const ring = sources.ring()
+  const live = new Set(
+    sources
+      .view()
+      .members.filter(isLiveMember)
+      .map(({ hostId }) => hostId),
+  )
+  const nonVoting = findNonVotingMembers(ring)
+  const plan = planDatacenterRemoval(
+    { datacenters, alsoRemove: resolved.filter((each) => typeof each === 'string') },
+    {
+      record,
+      isUp: (hostId) => live.has(hostId),
+      hasUnusableDisk: (hostId) => nonVoting.has(hostId),
+      fenced: ring.recovery?.lost ?? [],
+    },
+  )
+  if (plan.kind === 'rejected') {
+    const status = plan.code === 'datacenter.unknown' ? 404 : 409
+    return errorResponse(status, plan.code, toSentence(plan.why), plan.steps)
+  }
+  const description = describePlan(plan, datacenters, record)
+  if (body.dry) return new HttpResponse(200, description)
+  if (!body.acceptDataLoss)
+    return errorResponse(
+      409,
+      'datacenter.unconfirmed',
+      `Removing datacenter ${formatList(datacenters)} loses the writes that reached only its nodes.`,
+      'Preview the loss with --dry-run (`dry`), and confirm it with --accept-data-loss (`acceptDataLoss`).',
+    )
+  for (const command of plan.commands) {
+    const rejection = sources.command(command)
+    if (rejection !== undefined)
+      return errorResponse(
+        409,
+        'change.refused',
+        toSentence(rejection.reason),
+        rejection.steps ?? [],
+      )
+  }
+  return new HttpResponse(202, description)
+}
+
+function describePlan(
+  { isRecovery, lost }: DatacenterRemovalPlan,
+  datacenters: readonly string[],
+  record: RingRecord,
+) {
+  const getNames = (hostIds: readonly HostId[]): string[] =>
+    listNodeNames(record, hostIds).sort(compareNatural)
+  const losses = computeKeyspaceLosses(record, lost)
+  const keyspaces = record.keyspaces.map(({ replication }, index) => {
+    const after = omitDatacenters(replication, datacenters)
+    return {
+      ...losses[index],
+      before: formatReplicationOption(replication),
+      after: after === undefined ? null : formatReplicationOption(after),
+    }
+  })
+  const rolledBack = isRecovery ? record.moves : []
+  const steps = keyspaces.flatMap(({ keyspace = '', after }): AdvisedStep[] =>
+    after === null
+      ? [createCommandStep('because it has no other datacenter', 'keyspace', 'drop', keyspace)]
+      : [],
+  )
+  return {
+    datacenters,
+    recovery: isRecovery,
+    nodes: getNames(lost),
+    keyspaces,
+    rolledBack: rolledBack.map((move) => formatMoveLabel(record, move)),
+    cancelledJoins: getNames(
+      rolledBack.flatMap(getJoiningHosts).filter((id) => !lost.includes(id)),
+    ),
+    next: formatSteps(steps) || null,
+    steps: steps.map(toApiStep),
+  }
+}

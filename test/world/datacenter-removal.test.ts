@@ -1,0 +1,142 @@
+/** The removal of a permanently lost datacenter, with and without a surviving ring quorum. */
+import { expect, test } from '@jest/globals'
+import { removeDatacenter, runRemovalEpisode } from '../../simulations/data/removal-episode.js'
+import type { VirtualHost } from '../../simulations/host.js'
+import { Random } from '../../src/base/random.js'
+import { planDatacenterRemoval } from '../../src/cluster/changes/datacenter-removal.js'
+import { diagnose } from '../../src/features/doctor/core/doctor.js'
+import { formatReplicationOption, networkTopologyStrategy } from '../../src/ring/replication.js'
+import { seeds } from '../soak.js'
+import { getGossipView, nth } from './cluster-helpers.js'
+import { bootstrapDatacenters, type DatacenterCluster } from './datacenter-helpers.js'
+import { LockClients } from './lock-clients.js'
+import {
+  getRingRecord,
+  getRingView,
+  healPartition,
+  listRingMembers,
+  partitionHosts,
+  submitChange,
+  waitForRingRecord,
+} from './ring-helpers.js'
+
+const DETECTION_MS = 15_000
+
+function createCluster(sizes: Readonly<Record<string, number>>, seed = 1): DatacenterCluster {
+  const cluster = bootstrapDatacenters(sizes, seed)
+  const { world } = cluster
+  const replication = networkTopologyStrategy(sizes)
+  submitChange(world, nth(world.hosts, 0), { kind: 'create', name: 'shop', replication })
+  waitForRingRecord(world, world.hosts, ({ keyspaces }) => keyspaces.length === 1)
+  return cluster
+}
+
+function listFindingCodes({ world }: DatacenterCluster, host: VirtualHost): string[] {
+  return diagnose(getGossipView(world, host), getRingView(host), 0).map(({ code }) => code)
+}
+
+const TOPOLOGIES: readonly Readonly<Record<string, number>>[] = [
+  { dc1: 2, dc2: 2 },
+  { dc1: 3, dc2: 3 },
+  { dc1: 2, dc2: 3 },
+  { dc1: 2, dc2: 1, dc3: 1 },
+]
+
+test.each(seeds(...Array.from({ length: 200 }, (_, index) => index + 4)))(
+  'a lost datacenter is removed despite concurrent operators, crashes and its return (seed %i)',
+  async (seed) => {
+    const { world } = createCluster(nth(TOPOLOGIES, seed % TOPOLOGIES.length), seed)
+    expect((await runRemovalEpisode(world, Random.from(seed))).violations).toEqual([])
+  },
+)
+
+test.each([
+  { sizes: { dc1: 2, dc2: 2 }, after: 'dc1=2', generation: 1 },
+  { sizes: { dc1: 2, dc2: 1 }, after: 'dc1=2', generation: 0 },
+])('one command removes dc2 of $sizes from the ring and the keyspace', (scenario) => {
+  const cluster = createCluster(scenario.sizes)
+  const { world, hostsIn } = cluster
+  const first = nth(hostsIn('dc1'), 0)
+  for (const host of hostsIn('dc2')) world.crash(host)
+  world.run(DETECTION_MS)
+
+  removeDatacenter(world, first, 'dc2')
+  waitForRingRecord(world, hostsIn('dc1'), ({ keyspaces }) =>
+    keyspaces.every(({ replication }) => formatReplicationOption(replication) === scenario.after),
+  )
+  expect(listRingMembers(getRingRecord(first))).toEqual(['n1', 'n2'])
+  expect(getRingRecord(first).generation).toBe(scenario.generation)
+  world.run(3000)
+  expect(listFindingCodes(cluster, first)).toEqual([])
+})
+
+test('a fenced survivor lends the returning side no quorum, and waits for a survivor that is down', () => {
+  const cluster = createCluster({ dc1: 2, dc2: 2 })
+  const { world, hostsIn } = cluster
+  const [first, second] = [nth(hostsIn('dc1'), 0), nth(hostsIn('dc1'), 1)]
+  const returning = nth(hostsIn('dc2'), 0)
+  const { epoch } = getRingRecord(first)
+  partitionHosts(world, hostsIn('dc1'))
+  world.run(DETECTION_MS)
+  world.crash(second)
+  expect(removeDatacenter(world, first, 'dc2')).toBe(true)
+
+  world.run(100)
+  world.crash(first)
+  world.start(first, world.seedsOf(first))
+  healPartition(world)
+  submitChange(world, returning, { kind: 'configure', name: 'app.side', value: 'lost' })
+  const clients = new LockClients(world)
+  const request = clients.acquire(first, 'job')
+  world.run(DETECTION_MS)
+  expect(getRingRecord(returning).epoch).toBe(epoch)
+  expect(clients.getFencingToken(request)).toBeUndefined()
+  expect(first.node?.isExcluded(returning.hostId)).toBe(true)
+  expect(listFindingCodes(cluster, first)).toEqual(['ring.recovering'])
+
+  world.start(second, world.seedsOf(second))
+  waitForRingRecord(world, [first, second], ({ members }) => members.length === 2)
+  expect(getRingRecord(returning).generation).toBe(0)
+})
+
+test('doctor advises the keyspace alter that is left after the nodes of a datacenter were removed', () => {
+  const { world, hostsIn } = createCluster({ dc1: 2, dc2: 1 })
+  const [first, lost] = [nth(hostsIn('dc1'), 0), nth(hostsIn('dc2'), 0)]
+  world.crash(lost)
+  world.run(DETECTION_MS)
+  submitChange(world, first, { kind: 'remove', hostIds: [lost.hostId], loseData: true })
+  waitForRingRecord(world, hostsIn('dc1'), ({ members }) => members.length === 2)
+
+  const [finding] = diagnose(getGossipView(world, first), getRingView(first), 0)
+  expect(finding?.steps[0]).toMatchObject({
+    argv: ['murmur', 'keyspace', 'alter', 'shop', '--replication', 'dc1=2'],
+  })
+})
+
+test('a removal is rejected unless the datacenter is known and down, and the survivors suffice', () => {
+  const { world } = createCluster({ dc1: 2, dc2: 2 })
+  const record = getRingRecord(nth(world.hosts, 0))
+  const getIds = (names: string): string[] =>
+    world.hosts.filter(({ name }) => names.includes(name)).map(({ hostId }) => hostId)
+  const plan = (datacenters: string[], up: string, alsoRemove = '', features = record.features) => {
+    const result = planDatacenterRemoval(
+      { datacenters, alsoRemove: getIds(alsoRemove) },
+      {
+        record: { ...record, features },
+        isUp: (hostId) => getIds(up).includes(hostId),
+        hasUnusableDisk: () => false,
+        fenced: [],
+      },
+    )
+    return result.kind === 'rejected' ? result.code : result.lost.length
+  }
+
+  expect(plan(['dc2'], 'n1 n2')).toBe(2)
+  expect(plan(['dc2', 'dc9'], 'n1 n2')).toBe('datacenter.unknown')
+  expect(plan(['dc2'], 'n1 n2 n3')).toBe('datacenter.live')
+  expect(plan(['dc2'], 'n1 n2', 'n2')).toBe('datacenter.live')
+  expect(plan(['dc1', 'dc2'], '')).toBe('datacenter.last')
+  expect(plan(['dc2'], 'n1')).toBe('datacenter.survivors')
+  expect(plan(['dc2'], 'n1', 'n2')).toBe(3)
+  expect(plan(['dc2'], 'n1 n2', '', 4)).toBe('datacenter.level')
+})
