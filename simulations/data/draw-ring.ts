@@ -147,9 +147,13 @@ export function drawRingScenario(seed: number): RingScenario {
     restarted.nodes === nodes
       ? withDatacenterLoss(restarted, random.fork('datacenter loss'))
       : restarted
-  return random.fork('advice').int(FOLLOW_DOCTOR_ONE_IN) === 0
-    ? { ...complete, advised: true }
-    : complete
+  const hasSeveralDatacenters = complete.nodes.some(({ dc }) => dc !== 'dc1')
+  const removesDatacenter = hasSeveralDatacenters && complete.failover !== true && random.fork('removal').int(2) === 0
+  return {
+    ...complete,
+    ...(removesDatacenter && { removesDatacenter }),
+    ...(random.fork('advice').int(FOLLOW_DOCTOR_ONE_IN) === 0 && { advised: true }),
+  }
 }
 
 function drawNodes(random: Random, founders: number): PlannedNode[] {

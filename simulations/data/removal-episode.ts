@@ -8,6 +8,7 @@ import type { Random } from '../../src/base/random.js'
 import type { RingChange } from '../../src/cluster/change-request.js'
 import { planDatacenterRemoval } from '../../src/cluster/changes/datacenter-removal.js'
 import { ringKeys } from '../../src/cluster/durable-ring.js'
+import { hasFeature } from '../../src/cluster/record/features.js'
 import { findRingMember, type RingRecord } from '../../src/cluster/record/record.js'
 import { listReplicationFactors, networkTopologyStrategy } from '../../src/ring/replication.js'
 import type { VirtualHost } from '../host.js'
@@ -45,7 +46,19 @@ export function removeDatacenter(world: World, host: VirtualHost, dc: string): b
   return node.ringView().recovery !== undefined
 }
 
-/** @param world a converged cluster, whose members are all up and in at least two datacenters */
+/** Whether the ring is at the needed level, is healthy, and has tokens in several datacenters. */
+export function canRunRemovalEpisode({ live }: World): boolean {
+  const record = live[0]?.node?.record?.record
+  if (record === undefined || !hasFeature(record.features, 'onlineRecovery')) return false
+  const healthy = live.filter(({ node }) => node?.trusted === true && !node.lockStanding?.muted)
+  const owners = record.members.filter(({ tokens }) => tokens.length > 0)
+  return (
+    new Set(owners.map(({ dc }) => dc)).size > 1 &&
+    record.members.every((member) => healthy.some(({ hostId }) => hostId === member.hostId))
+  )
+}
+
+/** @param world a converged cluster for which `canRunRemovalEpisode` holds */
 export function runRemovalEpisode(world: World, random: Random): Promise<EpisodeResult> {
   return new RemovalEpisode(world, random).run()
 }

@@ -92,6 +92,8 @@ export class RingChecks implements ClientObserver, ReplicaStates {
   isUnattended = false
   readonly claimChecks = new StoreClaimChecks(this)
   usesExternalStores = false
+  /** Turns off the other checks, which assume one chain of records and no lost datacenter. */
+  isRemovingDatacenter = false
   /** By host id; bounded by the disks of the run. */
   private readonly stores = new Map<HostId, RowStore>()
   /** The last epoch seen at each node; bounded by the disks of the run. */
@@ -164,6 +166,7 @@ export class RingChecks implements ClientObserver, ReplicaStates {
 
   reportViolation(check: RingCheckName, host: VirtualHost, what: string): void {
     if (this.violations.length >= MAX_VIOLATIONS) return
+    if (this.isRemovingDatacenter && check !== 'removal') return
     if (
       this.checkRecordLoss() &&
       this.exemptions.allow('the newest record was lost with most disks')

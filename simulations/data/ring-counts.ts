@@ -17,6 +17,8 @@ export const INITIAL_RING_COUNTS = {
   /** The loss of a datacenter in a ring with a tie-breaker. */
   'ties broken': 0,
   'disks lost': 0,
+  'datacenters removed': 0,
+  'rings recovered online': 0,
   'old disks restored': 0,
   'lost disks found again': 0,
   /** Movements by kind, and by the stage that they entered. */
@@ -122,6 +124,7 @@ export type RingCheckName =
   | 'plan'
   | 'policies'
   | 'progress'
+  | 'removal'
   | 'repair'
   | 'request order'
   /** A row is still corrupt at the end. */

@@ -27,6 +27,7 @@ import { SimulatedClients } from './clients.js'
 import { checkFailover } from './failover-check.js'
 import { KEYSPACE } from './keyspace.js'
 import { playPrelude } from './prelude.js'
+import { canRunRemovalEpisode, runRemovalEpisode } from './removal-episode.js'
 import { RingChecks } from './ring-checks.js'
 import { DataNode, type DataNodeOptions } from './data-node.js'
 import {
@@ -454,7 +455,18 @@ export class RingRun {
         `no agreement: ${formatBlockedChanges(world)}`,
       )
     else await this.verifyData()
+    if (agreed && this.scenario.removesDatacenter === true) await this.removeDatacenter()
     return agreed ? after : null
+  }
+
+  private async removeDatacenter(): Promise<void> {
+    const { world, checks } = this
+    if (checks.violations.length > 0 || !canRunRemovalEpisode(world)) return
+    this.isWaiting = true
+    checks.isRemovingDatacenter = true
+    const result = await runRemovalEpisode(world, Random.from(this.seed).fork('removal'))
+    checks.count(result.isRecovery ? 'rings recovered online' : 'datacenters removed')
+    for (const what of result.violations) checks.reportViolation('removal', world.host('n1'), what)
   }
 
   /**

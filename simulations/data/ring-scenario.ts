@@ -167,6 +167,8 @@ export interface RingScenario {
   readonly absent?: { readonly node: string; readonly within: Millis }
   /** Whether a datacenter fails once all else is checked. Locks and ring changes must survive. */
   readonly failover?: boolean
+  /** Whether a datacenter is lost for good and removed, once everything else is checked. */
+  readonly removesDatacenter?: boolean
   /** Whether the operator relies only on the doctor's advice in the recovery phase. */
   readonly advised?: boolean
   /**

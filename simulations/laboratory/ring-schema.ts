@@ -168,6 +168,8 @@ export const ringScenarioSchema = v.strictObject({
   absent: v.exactOptional(v.strictObject({ node: name, within: span })),
   /** Whether a datacenter fails at the very end. Locks and ring changes must survive that. */
   failover: v.exactOptional(flag),
+  /** Whether a datacenter is lost for good and removed at the very end. */
+  removesDatacenter: v.exactOptional(flag),
   advised: v.exactOptional(flag),
   afterwards: v.exactOptional(v.array(v.variant('kind', rowFaults), 'must be a list of acts')),
   /** Nodes that start on an older build, and when each is upgraded. */

@@ -127,3 +127,22 @@ test('a read returns the stored value or null, and is rejected on a disk error',
     ['d', { kind: 'refused', why: 'disk is full' }],
   ])
 })
+
+test('a replica with an unconfirmed disk serves only the coordinators that it is confirmed for', () => {
+  const replica = new Replica<string>(hostIdFor('n1'), {
+    history: [beforeMove],
+    trusted: false,
+    canServeCoordinator: (hostId) => hostId === hostIdFor('n2'),
+  })
+  const read = { ...createWriteRequest(beforeMove.epoch), ask: { kind: 'read', key } } as const
+  expect(replica.handleRequest('local', read, 0)).toMatchObject([{ kind: 'read', key }])
+  expect(replica.handleRequest('remote', { ...read, by: hostIdFor('n3') }, 0)).toEqual([])
+})
+
+test('a write from a coordinator that a recovery removes is rejected without being stored', () => {
+  const ringView = { history: [beforeMove], trusted: true, isExcluded: () => true }
+  const replica = new Replica<string>(hostIdFor('n1'), ringView)
+  expect(replica.handleRequest('c', createWriteRequest(beforeMove.epoch), 0)).toMatchObject([
+    { kind: 'reply', answer: { kind: 'refused' } },
+  ])
+})

@@ -41,7 +41,8 @@ export function findActivePeersInOtherRings(
   // Gossip remembers the old cluster ID of the members that were down during an online recovery.
   const isRecovered = (current?.record.generation ?? 0) > 0
   return peers.filter(
-    (peer) => peer.clusterId !== clusterId && !left.has(peer.hostId) && (peer.present || !isRecovered),
+    (peer) =>
+      peer.clusterId !== clusterId && !left.has(peer.hostId) && (peer.present || !isRecovered),
   )
 }
 
