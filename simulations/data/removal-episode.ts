@@ -21,6 +21,7 @@ export interface EpisodeResult {
 }
 
 const OPERATOR_INTERVAL_MS: Millis = 3000
+const RETURN_RETRY_MS: Millis = 50
 const REMOVAL_TIMEOUT_MS: Millis = 180_000
 /** Covers the lease grace period after a reset of the lock state. */
 const LOCK_TIMEOUT_MS: Millis = 90_000
@@ -164,11 +165,18 @@ class RemovalEpisode {
         if (this.holder === victim.name) this.holder = undefined
         world.after(downtime, () => void world.start(victim, world.seedsOf(victim)))
       })
-    world.after(random.pick([0, 1000, 20_000]), () => {
-      world.network.passes = () => true
-      for (const host of this.lost)
-        if (host.node === undefined) world.start(host, world.seedsOf(host))
-    })
+    world.after(random.pick([0, 1000, 20_000]), () => this.returnLostSide())
+  }
+
+  /** Waits for a fence on some disk. Before that, a crash would simply cancel the removal. */
+  private returnLostSide(): void {
+    const { world, lost, survivors } = this
+    if (!survivors.some(({ disk }) => disk.has(ringKeys.recoveryFence))) {
+      world.after(RETURN_RETRY_MS, () => this.returnLostSide())
+      return
+    }
+    world.network.passes = () => true
+    for (const host of lost) if (host.node === undefined) world.start(host, world.seedsOf(host))
   }
 
   private checkRecoveredRecord(host: VirtualHost): void {
@@ -192,7 +200,7 @@ class RemovalEpisode {
     // A keyspace in no other datacenter is left as it is.
     const isNamed = keyspaces.some(({ replication }) => {
       const datacenters = listReplicationFactors(replication).map(([dc]) => dc)
-      return datacenters.length > 1 && datacenters.includes(this.dc)
+      return datacenters.includes(this.dc) && members.some(({ dc }) => datacenters.includes(dc))
     })
     return moves.length === 0 && !isNamed && members.every(({ dc }) => dc !== this.dc)
   }

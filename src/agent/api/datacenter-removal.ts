@@ -2,6 +2,7 @@
 import type * as v from 'valibot'
 import { formatSteps, toApiStep, type AdvisedStep } from '../../base/advice.js'
 import { formatList } from '../../base/format-list.js'
+import { command, msg } from '../../base/message.js'
 import { compareNatural } from '../../base/natural-order.js'
 import { toSentence } from '../../base/sentence.js'
 import type { requestSchemas } from '../../client/request-schemas.js'
@@ -10,6 +11,7 @@ import {
   planDatacenterRemoval,
   type DatacenterRemovalPlan,
 } from '../../cluster/changes/datacenter-removal.js'
+import { listSurvivors } from '../../cluster/changes/online-recovery.js'
 import { computeKeyspaceLosses } from '../../cluster/changes/recovery.js'
 import { createCommandStep } from '../../cluster/plan/step.js'
 import { formatMoveLabel, getJoiningHosts } from '../../cluster/plan/stages.js'
@@ -62,10 +64,11 @@ export function serveDatacenterRemoval(body: RemovalBody, sources: ApiSources): 
       409,
       'datacenter.unconfirmed',
       `Removing datacenter ${formatList(datacenters)} loses the writes that reached only its nodes.`,
-      'Preview the loss with --dry-run (`dry`), and confirm it with --accept-data-loss (`acceptDataLoss`).',
+      msg`Preview the loss with ${command('datacenter remove', ...datacenters, '--dry-run')}. To accept it, run
+        ${command('datacenter remove', ...datacenters, '--accept-data-loss')}, or send "acceptDataLoss": true.`,
     )
-  for (const command of plan.commands) {
-    const rejection = sources.command(command)
+  for (const nodeCommand of plan.commands) {
+    const rejection = sources.command(nodeCommand)
     if (rejection !== undefined)
       return errorResponse(
         409,
@@ -84,9 +87,10 @@ function describePlan(
 ) {
   const getNames = (hostIds: readonly HostId[]): string[] =>
     listNodeNames(record, hostIds).sort(compareNatural)
+  const survivors = listSurvivors(record, lost)
   const losses = computeKeyspaceLosses(record, lost)
   const keyspaces = record.keyspaces.map(({ replication }, index) => {
-    const after = omitDatacenters(replication, datacenters)
+    const after = omitDatacenters(replication, datacenters, survivors)
     return {
       ...losses[index],
       before: formatReplicationOption(replication),

@@ -100,7 +100,7 @@ export function planDatacenterRemoval(
     return rejectForUnavailable(unavailable, 'the ring has no quorum', request, record)
   const changes = [
     ...listNodeRemovals(record, namedIds),
-    ...listKeyspaceAlterations(record, datacenters),
+    ...listKeyspaceAlterations(record, datacenters, namedIds),
   ]
   const commands = changes.map((wish) => ({ kind: 'intend', wish }) as const)
   return { kind: 'plan', isRecovery: false, lost: namedIds, commands }
@@ -115,13 +115,18 @@ function listNodeRemovals({ moves }: RingRecord, members: readonly HostId[]): Ri
   return hostIds.length === 0 ? [] : [{ kind: 'remove', hostIds, loseData: true }]
 }
 
-/** Returns the changes that take the datacenters out of each keyspace that has other replicas. */
+/**
+ * Returns the changes that take the datacenters out of each keyspace that has other replicas.
+ * @param lost members that are about to leave the ring
+ */
 export function listKeyspaceAlterations(
-  { keyspaces }: RingRecord,
+  record: RingRecord,
   datacenters: readonly string[],
+  lost: readonly HostId[] = [],
 ): KeyspaceAlteration[] {
-  return keyspaces.flatMap(({ name, replication: before }): KeyspaceAlteration[] => {
-    const replication = omitDatacenters(before, datacenters)
+  const survivors = listSurvivors(record, lost)
+  return record.keyspaces.flatMap(({ name, replication: before }): KeyspaceAlteration[] => {
+    const replication = omitDatacenters(before, datacenters, survivors)
     return replication === before || replication === undefined
       ? []
       : [{ kind: 'alter', name, replication }]
@@ -130,15 +135,18 @@ export function listKeyspaceAlterations(
 
 /**
  * Returns a replication without the datacenters: the same object if it names none of them, and
- * undefined if no replica would be left.
+ * undefined if no replica would be left. A changed replication also omits other datacenters that
+ * have none of the `members`, because the planner would reject it otherwise.
  */
 export function omitDatacenters(
   replication: Replication,
   datacenters: readonly string[],
+  members: readonly RecordMember[],
 ): Replication | undefined {
   const all = listReplicationFactors(replication)
-  const kept = all.filter(([dc]) => !datacenters.includes(dc))
-  if (replication.kind === 'simple' || kept.length === all.length) return replication
+  if (replication.kind === 'simple' || !all.some(([dc]) => datacenters.includes(dc)))
+    return replication
+  const kept = all.filter(([dc]) => !datacenters.includes(dc) && members.some((it) => it.dc === dc))
   const hasReplicas = kept.some(([, factor]) => factor.all > 0)
   return hasReplicas ? { kind: 'network', factors: new Map(kept) } : undefined
 }

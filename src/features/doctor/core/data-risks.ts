@@ -135,11 +135,7 @@ function adviseOnEmptyDatacenter(
   { name, replication }: RecordKeyspace,
   dc: string,
 ): AdvisedStep[] | undefined {
-  // The planner rejects a replication that names any datacenter without members.
-  const deserted = listReplicaCounts(replication)
-    .map(([each]) => each)
-    .filter((each) => members.every((member) => member.dc !== each))
-  const rest = omitDatacenters(replication, [dc, ...deserted])
+  const rest = omitDatacenters(replication, [dc], members)
   if (rest === undefined || rest === replication) return undefined
   const argv = ['murmur', 'keyspace', 'alter', name, '--replication', formatReplicationOption(rest)]
   return [
