@@ -148,7 +148,8 @@ export function drawRingScenario(seed: number): RingScenario {
       ? withDatacenterLoss(restarted, random.fork('datacenter loss'))
       : restarted
   const hasSeveralDatacenters = complete.nodes.some(({ dc }) => dc !== 'dc1')
-  const removesDatacenter = hasSeveralDatacenters && complete.failover !== true && random.fork('removal').int(2) === 0
+  const removesDatacenter =
+    hasSeveralDatacenters && complete.failover !== true && random.fork('removal').int(2) === 0
   return {
     ...complete,
     ...(removesDatacenter && { removesDatacenter }),

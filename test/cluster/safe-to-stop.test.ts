@@ -18,10 +18,12 @@ import {
 } from '../../src/cluster/reports/stop-safety.js'
 import { encodeFindings } from '../../src/cluster/reports/findings-metadata.js'
 import type { GossipView, Liveness, MemberView } from '../../src/gossip/view.js'
+import { encodeUtf8 } from '../../src/base/utf8.js'
 import { networkTopologyStrategy } from '../../src/ring/replication.js'
 import { encodeServices, encodeServiceHealth } from '../../src/cluster/reports/service-metadata.js'
 import {
   applyChanges,
+  bootstrapBatchingRing,
   bootstrapRing,
   hostIdFor,
   createJoiningNode,
@@ -123,6 +125,22 @@ test('no node may stop while the ring has no quorum, because a restarted node wo
   const ring = bootstrapRing('n1', 'n2', 'n3', 'n4', 'n5')
   const views = createViews(ring, { liveness: { n3: 'down', n4: 'down', n5: 'down' } })
   expect(computeFailureTolerance(ring.record, ...views).needed.size).toBe(5)
+})
+
+test('without a ring quorum, a node may stop if a majority of its datacenter would confirm its disk', () => {
+  const ring = bootstrapBatchingRing('n1', 'n2', 'n3', 'n4@dc2/r', 'n5@dc2/r', 'n6@dc2/r')
+  const getCodes = (store: string, liveness: Conditions['liveness']): string[] => {
+    const [view, ringView] = createViews(
+      { ...ring, record: { ...ring.record, locks: null } },
+      { liveness: { n4: 'down', n5: 'down', n6: 'down', ...liveness } },
+    )
+    const facts = [{ key: STORE_KIND_METADATA_KEY, value: encodeUtf8(store), version: 1 }]
+    const members = view.members.map((member) => ({ ...member, facts }))
+    return findStopObjections({ ...view, members }, ringView).map(({ code }) => code)
+  }
+  expect(getCodes('kv', {})).toEqual([])
+  expect(getCodes('kv', { n2: 'down', n3: 'down' })).toEqual(['ring.frozen'])
+  expect(getCodes('own', {})).toEqual(['ring.frozen'])
 })
 
 /** Evidence that n3 refuted a suspicion `refutedAgoMs` ms ago. */

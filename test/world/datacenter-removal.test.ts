@@ -2,10 +2,13 @@
 import { expect, test } from '@jest/globals'
 import { removeDatacenter, runRemovalEpisode } from '../../simulations/data/removal-episode.js'
 import type { VirtualHost } from '../../simulations/host.js'
+import { serveChange } from '../../src/agent/api/changes.js'
+import { serveDatacenterRemoval } from '../../src/agent/api/datacenter-removal.js'
 import { Random } from '../../src/base/random.js'
 import { planDatacenterRemoval } from '../../src/cluster/changes/datacenter-removal.js'
 import { diagnose } from '../../src/features/doctor/core/doctor.js'
 import { formatReplicationOption, networkTopologyStrategy } from '../../src/ring/replication.js'
+import { createVirtualAgentSources } from '../agent/virtual-agent.js'
 import { seeds } from '../soak.js'
 import { getGossipView, nth } from './cluster-helpers.js'
 import { bootstrapDatacenters, type DatacenterCluster } from './datacenter-helpers.js'
@@ -97,6 +100,33 @@ test('a fenced survivor lends the returning side no quorum, and waits for a surv
   world.start(second, world.seedsOf(second))
   waitForRingRecord(world, [first, second], ({ members }) => members.length === 2)
   expect(getRingRecord(returning).generation).toBe(0)
+})
+
+test('without a quorum, a dry run of remove points to the removal of the datacenter, which needs consent', () => {
+  const { world, hostsIn } = createCluster({ dc1: 1, dc2: 1 })
+  const first = nth(hostsIn('dc1'), 0)
+  const sources = createVirtualAgentSources(world, first)
+  world.crash(nth(hostsIn('dc2'), 0))
+  world.run(DETECTION_MS)
+
+  const argv = ['murmur', 'datacenter', 'remove', 'dc2', '--accept-data-loss']
+  const change = { kind: 'remove' as const, nodes: ['n2'], acceptDataLoss: true, dry: true }
+  expect(serveChange(change, sources).body).toMatchObject({
+    verdict: 'waits',
+    plan: null,
+    steps: expect.arrayContaining([expect.objectContaining({ argv })]),
+  })
+
+  const request = { datacenters: ['dc2'], alsoRemove: [], acceptDataLoss: false, dry: false }
+  expect(serveDatacenterRemoval({ ...request, dry: true }, sources).body).toMatchObject({
+    recovery: true,
+    nodes: ['n2'],
+    keyspaces: [{ keyspace: 'shop', after: 'dc1=1', withoutReplica: 0, withoutQuorum: 32 }],
+  })
+  expect(serveDatacenterRemoval(request, sources).status).toBe(409)
+  expect(getRingView(first).recovery).toBeUndefined()
+  expect(serveDatacenterRemoval({ ...request, acceptDataLoss: true }, sources).status).toBe(202)
+  waitForRingRecord(world, [first], ({ members }) => members.length === 1)
 })
 
 test('doctor advises the keyspace alter that is left after the nodes of a datacenter were removed', () => {

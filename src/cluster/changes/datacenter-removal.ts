@@ -11,7 +11,6 @@ import { compareNatural } from '../../base/natural-order.js'
 import type { HostId } from '../../gossip/identity.js'
 import { listReplicationFactors, type Replication } from '../../ring/replication.js'
 import type { RingChange } from '../change-request.js'
-import type { RingCommand } from '../node.js'
 import { sortUnique } from '../plan/stages.js'
 import { createCommandStep } from '../plan/step.js'
 import { FEATURE_LEVELS, hasFeature } from '../record/features.js'
@@ -26,6 +25,15 @@ import { getCommandLineName } from '../recovery-advice.js'
 import { listSurvivors } from './online-recovery.js'
 
 type KeyspaceAlteration = Extract<RingChange, { kind: 'alter' }>
+
+/** The node commands by which a removal is carried out. */
+type RemovalCommand =
+  | { readonly kind: 'intend'; readonly wish: RingChange }
+  | {
+      readonly kind: 'recover'
+      readonly lost: readonly HostId[]
+      readonly datacenters: readonly string[]
+    }
 
 export interface DatacenterRemovalRequest {
   readonly datacenters: readonly string[]
@@ -50,7 +58,7 @@ export interface DatacenterRemovalPlan {
   /** The members that leave the ring, sorted. */
   readonly lost: readonly HostId[]
   /** What the planning node has to execute. Empty if everything is already under way. */
-  readonly commands: readonly RingCommand[]
+  readonly commands: readonly RemovalCommand[]
 }
 
 export interface DatacenterRemovalRejection {

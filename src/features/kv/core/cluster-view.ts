@@ -52,7 +52,19 @@ export class ClusterView implements RingAccess, RingReader {
   /** The datacenter from the node's settings, used until the node appears in a ring record. */
   private readonly configuredDc: string
   private readonly node: Pick<Node, 'records' | 'trusted' | 'isPresent' | 'addressOf' | 'time'> &
-    Partial<Pick<Node, 'canServeRows' | 'isExcluded' | 'isCurrent' | 'findRelays' | 'isMute' | 'keeps' | 'said' | 'namedRecord'>>
+    Partial<
+      Pick<
+        Node,
+        | 'canServeRows'
+        | 'isExcluded'
+        | 'isCurrent'
+        | 'findRelays'
+        | 'isMute'
+        | 'keeps'
+        | 'said'
+        | 'namedRecord'
+      >
+    >
   /** The node's record list from which the cached history was built; bounded like that list. */
   private cachedSource: readonly EncodedRecord[] = []
   /**
