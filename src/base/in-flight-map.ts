@@ -40,6 +40,8 @@ export class InFlightMap<Key extends number | string, Value extends object> {
 
   /** Returns a snapshot of the entries, in insertion order. */
   entries(): [Key, Value][] {
-    return [...this.boxes].flatMap(([key, { value }]) => (value === undefined ? [] : [[key, value]]))
+    return [...this.boxes].flatMap(([key, { value }]) =>
+      value === undefined ? [] : [[key, value]],
+    )
   }
 }

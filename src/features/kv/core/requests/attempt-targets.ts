@@ -67,9 +67,16 @@ export class AttemptTargets {
   /** Returns the preferred live replicas, just enough to meet the requirements. */
   selectFirst(requirements: readonly AckRequirement[]): HostId[] {
     const candidates = this.listCandidates(requirements)
-    const wanted = requirements.flatMap(({ count, from }) =>
-      candidates.filter((hostId) => from.includes(hostId)).slice(0, count),
-    )
+    // Avoids `flatMap`, which would cost more than the rest of this method.
+    const wanted: HostId[] = []
+    for (const { count, from } of requirements) {
+      let missing = count
+      for (const hostId of candidates)
+        if (missing > 0 && from.includes(hostId)) {
+          wanted.push(hostId)
+          missing--
+        }
+    }
     return candidates.filter((hostId) => wanted.includes(hostId))
   }
 

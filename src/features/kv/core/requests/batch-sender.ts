@@ -82,7 +82,8 @@ export class BatchSender {
 
   /** Stops waiting for replicas that have gone down. */
   failDownReplicas(): void {
-    for (const batch of this.inFlight.values()) batch.failReplicas((id) => !this.deps.cluster.isPresent(id))
+    for (const batch of this.inFlight.values())
+      batch.failReplicas((id) => !this.deps.cluster.isPresent(id))
   }
 
   /** Records the batches in flight as missed, because their responses will not be handled. */

@@ -131,7 +131,10 @@ export class BatchWrites {
       resolve(this.writeBatch(group, batch, deadline))
     }
     const batch: Batch = { target, rows: [], bytes: 0, attempts, close }
-    const cancelTimer = time.after(this.writing.get(group) === undefined ? 0 : MAX_COLLECT_MS, close)
+    const cancelTimer = time.after(
+      this.writing.get(group) === undefined ? 0 : MAX_COLLECT_MS,
+      close,
+    )
     this.collecting.set(group, batch)
     return batch
   }

@@ -166,18 +166,18 @@ export interface AckShortfall {
 export class AckTally {
   /** Bounded by the old and new replicas of one key. */
   private readonly requirements: readonly AckRequirement[]
-  /** Bounded by the replicas of one key. */
-  private readonly accepted = new Set<HostId>()
+  /** Bounded by the replicas of one key, which are so few that an array is faster than a set. */
+  private readonly accepted: HostId[] = []
   /** Replicas that rejected the request or are down; bounded by the replicas of one key. */
-  private readonly failed = new Set<HostId>()
+  private readonly failed: HostId[] = []
 
   constructor(requirements: readonly AckRequirement[]) {
     this.requirements = requirements
   }
 
   accept(hostId: HostId): void {
-    this.accepted.add(hostId)
-    this.failed.delete(hostId)
+    if (!this.accepted.includes(hostId)) this.accepted.push(hostId)
+    if (this.failed.includes(hostId)) this.failed.splice(this.failed.indexOf(hostId), 1)
   }
 
   /**
@@ -185,7 +185,7 @@ export class AckTally {
    * takes precedence.
    */
   reject(hostId: HostId): void {
-    if (!this.accepted.has(hostId)) this.failed.add(hostId)
+    if (!this.accepted.includes(hostId) && !this.failed.includes(hostId)) this.failed.push(hostId)
   }
 
   /** Whether the replica's response counts towards any requirement. */
@@ -227,13 +227,15 @@ export class AckTally {
       .map(({ count, from }) => ({
         needed: count,
         got: this.countAmong(from, this.accepted),
-        missing: from.filter((hostId) => !this.accepted.has(hostId)),
-        refused: from.filter((hostId) => this.failed.has(hostId)),
+        missing: from.filter((hostId) => !this.accepted.includes(hostId)),
+        refused: from.filter((hostId) => this.failed.includes(hostId)),
       }))
       .filter(({ needed, got }) => got < needed)
   }
 
-  private countAmong(from: readonly HostId[], subset: ReadonlySet<HostId>): number {
-    return from.reduce((sum, hostId) => sum + (subset.has(hostId) ? 1 : 0), 0)
+  private countAmong(from: readonly HostId[], subset: readonly HostId[]): number {
+    let count = 0
+    for (const hostId of subset) if (from.includes(hostId)) count++
+    return count
   }
 }

@@ -371,24 +371,20 @@ export class Coordinator {
     }
     const others = writes.filter((replicaSet) => replicaSet !== reads)
     const { hintedReplica } = this.operation
-    const requirements = {
-      readSet: [...getRequirements(reads), ...this.getHintReplayRequirements(reads)],
-      movingSet: [
-        ...others.flatMap((replicaSet) => getPendingSetRequirements(level, replicaSet, dc)),
-        ...requireHintTarget(hintedReplica, others),
-      ],
-    }
+    const readSet = getRequirements(reads)
+    readSet.push(...this.getHintReplayRequirements(reads))
+    const movingSet = requireHintTarget(hintedReplica, others)
+    for (const replicaSet of others)
+      movingSet.push(...getPendingSetRequirements(level, replicaSet, dc))
     // A replica that keeps the range counts towards both the old and the new set. Reading those
     // first means that the read rarely has to push its version to other replicas.
-    const ranked = this.rank(reads.members, now)
-    const staying = ranked.filter(({ id }) =>
+    const stayingFirst = moveToFront(this.rank(reads.members, now), ({ id }) =>
       others.every((replicaSet) => includesReplica(replicaSet, id)),
     )
-    const leaving = ranked.filter((member) => !staying.includes(member))
-    const localFirst = preferLocalDc([...staying, ...leaving], dc)
+    const localFirst = preferLocalDc(stayingFirst, dc)
     const isBehind = ({ id }: Member): boolean => this.ring.isBehind?.(id) ?? false
     const order = moveToFront(localFirst, (member) => !isBehind(member))
-    return new ReadAttempt(command, requirements, createTargets(order))
+    return new ReadAttempt(command, { readSet, movingSet }, createTargets(order))
   }
 
   /** Orders replicas by measured latency. Among equals this node is first, as it needs no RPC. */

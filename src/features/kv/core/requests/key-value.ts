@@ -82,6 +82,11 @@ const WRITE_OVERHEAD_BYTES = 1024
  */
 const POLL_INTERVAL_MS: Millis = 50
 /**
+ * A timer that is due within this time stays set when no operation is left. A client that sends one
+ * request after another would otherwise set and cancel a timer for each.
+ */
+const MAX_IDLE_TIMER_MS: Millis = 50
+/**
  * For this long after the start, operations that find too few live replicas are retried, because
  * gossip may not have discovered them yet.
  */
@@ -710,7 +715,8 @@ export class KeyValue implements Pick<Service, 'answer'> {
     const at = Math.min(plane.wakeAt, plane.hasHeldRequests ? now + POLL_INTERVAL_MS : Infinity)
     // Keep an earlier timer. Firing early is harmless, and most operations finish long before their
     // deadline.
-    const isSoonEnough = at < Infinity && this.timerAt <= at
+    const isSoonEnough =
+      at < Infinity ? this.timerAt <= at : this.timerAt <= now + MAX_IDLE_TIMER_MS
     if (this.closed || isSoonEnough) return
     this.cancelTimer()
     this.timerAt = at

@@ -84,10 +84,8 @@ export class ReadAttempt implements ReplicaAttempt {
 
   begin(): readonly AttemptRequest[] {
     const { requirements, targets } = this
-    const movingReplicas = requirements.movingSet.flatMap(({ from }) => from)
-    for (const hostId of [...targets.order, ...movingReplicas])
-      if (!targets.isPresent(hostId)) this.failed.add(hostId)
-    this.recount()
+    this.failAbsentReplicas(targets.order)
+    for (const { from } of requirements.movingSet) this.failAbsentReplicas(from)
     const first = targets.selectFirst(requirements.readSet)
     const local = first.filter((hostId) => !targets.receivesDigest(hostId))
     const now = targets.startedAt
@@ -111,6 +109,14 @@ export class ReadAttempt implements ReplicaAttempt {
     const { deferred } = this
     this.deferred = undefined
     return deferred === undefined ? this.requestFromAll() : this.requestWithRetry(deferred, now)
+  }
+
+  private failAbsentReplicas(hostIds: readonly HostId[]): void {
+    for (const hostId of hostIds) {
+      if (this.targets.isPresent(hostId)) continue
+      this.failed.add(hostId)
+      this.tally.reject(hostId)
+    }
   }
 
   private recordResponse(
@@ -149,11 +155,22 @@ export class ReadAttempt implements ReplicaAttempt {
     this.store.set(replica, compareVersions(version, knownVersion) > 0 ? version : knownVersion)
     if (compareVersions(version, this.newest) > 0) this.newest = version
     if (this.isNewestResurrected) return this.deleteResurrectedRow()
-    this.recount()
-    if (!this.isRepairing && !this.tally.isMet) return []
-    this.isRepairing = true
+    if (!this.isRepairing) {
+      this.tally.accept(replica)
+      if (!this.tally.isMet) return []
+      this.isRepairing = true
+      // In the usual case the replicas agree, and the read is complete.
+      if (this.isUnanimous && this.requirements.movingSet.length === 0) return []
+    }
     this.recount()
     return this.sendReadRepairs()
+  }
+
+  /** Whether all replicas that have responded hold the newest version. */
+  private get isUnanimous(): boolean {
+    for (const version of this.store.values())
+      if (compareVersions(version, this.newest) !== 0) return false
+    return true
   }
 
   /** Handles a replica that rejected a read repair because it knows the row to be deleted. */

@@ -12,10 +12,7 @@ import type { ReplicaReply, ReplicaRowRequest } from './request.js'
 const MAX_QUEUE_DELAY_MS: Millis = 50
 
 interface ReplicaQueue {
-  /**
-   * Resolves when the last request completes or has taken `MAX_QUEUE_DELAY_MS`. Undefined if none
-   * is in flight.
-   */
+  /** The reply to the last request; undefined if none is in flight. */
   inFlight: Promise<unknown> | undefined
   next: { readonly epoch: number; readonly reply: Promise<ReplicaReply | undefined> } | undefined
 }
@@ -46,7 +43,7 @@ export class RequestCoalescer {
     if (queue.inFlight === undefined) return this.sendNow(request, queue)
     const next = {
       epoch,
-      reply: queue.inFlight.then(() => {
+      reply: withTimeout(queue.inFlight, MAX_QUEUE_DELAY_MS, this.after).then(() => {
         if (queue.next === next) queue.next = undefined
         return this.sendNow(request, queue)
       }),
@@ -60,10 +57,10 @@ export class RequestCoalescer {
     queue: ReplicaQueue,
   ): Promise<ReplicaReply | undefined> {
     const reply = this.send(request)
-    const inFlight = withTimeout(reply, MAX_QUEUE_DELAY_MS, this.after).then(() => {
-      if (queue.inFlight === inFlight) queue.inFlight = undefined
+    queue.inFlight = reply
+    void reply.then(() => {
+      if (queue.inFlight === reply) queue.inFlight = undefined
     })
-    queue.inFlight = inFlight
     return reply
   }
 }
