@@ -25,6 +25,8 @@ export const RESERVED_METADATA_KEYS: ReadonlyMap<string, MetadataKeyRole> = role
 export const TOKENS_METADATA_KEY = reserveKey('tokens', 'ring')
 /** The epoch and digest of the node's ring record, and its state as a voter. */
 export const RING_METADATA_KEY = reserveKey('ring', 'ring')
+/** On a voter of a large ring: which members have applied the latest record. */
+export const PROGRESS_METADATA_KEY = reserveKey('ring.progress', 'ring')
 /** The change requests that the node has pending. */
 export const REQUESTS_METADATA_KEY = reserveKey('intents', 'ring')
 /** The range movements for which the node has finished streaming. */

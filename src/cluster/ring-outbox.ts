@@ -155,12 +155,15 @@ export class RingOutbox {
   }
 }
 
+export type MetadataPublisher = Pick<RingOutbox, 'publish'>
+
 /**
  * A metadata entry that is gossiped only after it has been persisted, because whatever peers rely
  * on must survive a crash. If newer values arrive during a write, only the last is published.
  */
 export class DurableMetadata<T> {
   private readonly outbox: RingOutbox
+  private readonly publisher: MetadataPublisher
   /** The storage key and the gossip metadata key. */
   private readonly keys: { readonly disk: string; readonly gossip: string }
   /** The newest value, which may not be persisted or published yet. */
@@ -175,13 +178,15 @@ export class DurableMetadata<T> {
     keys: { readonly disk: string; readonly gossip: string },
     restored: T,
     bytes: Uint8Array | null,
+    publisher: MetadataPublisher = outbox,
   ) {
     this.outbox = outbox
+    this.publisher = publisher
     this.keys = keys
     this.value = restored
     this.published = restored
     this.gossipBytes = bytes
-    if (bytes !== null) outbox.publish(keys.gossip, bytes)
+    if (bytes !== null) publisher.publish(keys.gossip, bytes)
   }
 
   /**
@@ -204,6 +209,6 @@ export class DurableMetadata<T> {
    */
   publish(value: T, bytes: Uint8Array | null): void {
     this.published = value
-    this.outbox.publish(this.keys.gossip, bytes)
+    this.publisher.publish(this.keys.gossip, bytes)
   }
 }

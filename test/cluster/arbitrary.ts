@@ -191,6 +191,8 @@ const delta = fc.record({
   }),
 })
 
+export const progressRuns = fc.array(fc.tuple(count, fc.nat(127)), { maxLength: 4 })
+
 const body: fc.Arbitrary<RingMessageBody> = fc.oneof(
   fc.record({ kind: fc.constant('fetchRecords'), epoch: count, digest }),
   fc.record({ kind: fc.constant('records'), records: fc.array(bytes, { maxLength: 3 }) }),
@@ -217,6 +219,8 @@ const body: fc.Arbitrary<RingMessageBody> = fc.oneof(
   fc.record({ kind: fc.constant('acceptDelta'), ballot, delta, inputs: fc.option(inputs) }),
   fc.record({ kind: fc.constant('promiseDelta'), ballot, acceptedBallot: ballot, delta }),
   fc.record({ kind: fc.constant('chunkedMessage'), digest, size: fc.nat(6_000_000) }),
+  fc.record({ kind: fc.constantFrom('memberProgress', 'groupProgress'), runs: progressRuns }),
+  fc.record({ kind: fc.constant('voterState'), generation: count, requestsHash: fc.nat() }),
   fc.record({ kind: fc.constant('fetchChunk'), digest, offset: count }),
   fc.record({ kind: fc.constant('chunk'), digest, offset: count, bytes }),
 )

@@ -18,6 +18,7 @@ import {
   encodeStreamProgress,
   decodeStreamProgress,
 } from '../../src/cluster/changes/streaming-metadata.js'
+import { decodeProgressSummary, encodeProgressSummary } from '../../src/cluster/progress-summary.js'
 import { decodeRecord, encodeRecord } from '../../src/cluster/record/record-codec.js'
 import { encodeFindings, decodeFindings } from '../../src/cluster/reports/findings-metadata.js'
 import {
@@ -98,6 +99,14 @@ const ring: readonly Format[] = [
     read: decodeRingMessage,
     truncates: true,
   }),
+  format(
+    'a progress summary',
+    fc.record({ digest: ringArbitrary.digest, runs: ringArbitrary.progressRuns }),
+    {
+      write: encodeProgressSummary,
+      read: decodeProgressSummary,
+    },
+  ),
   format('intents', fc.array(ringArbitrary.changeRequest, { minLength: 1, maxLength: 3 }), {
     write: encodeChangeRequests,
     read: decodeChangeRequests,

@@ -1,21 +1,24 @@
 /** `GET /v1/gossip`: the gossip state and metadata of every member. */
 import { RING_METADATA_KEY, findMetadataValue } from '../../base/metadata-keys.js'
 import { decodeRingState } from '../../cluster/ring-metadata.js'
+import type { PeerView } from '../../cluster/reports/ring-view.js'
 import { readUtf8 } from '../../base/utf8.js'
 import type { MetadataEntryView, GossipView, MemberView } from '../../gossip/view.js'
 
 const PRINTABLE = /^[^\p{Cc}]*$/u
 
-export function createGossipTable(view: GossipView) {
+/** @param peers their epochs may be later than those in the metadata, which a large ring rarely updates */
+export function createGossipTable(view: GossipView, peers: readonly PeerView[] = []) {
   const { cluster, self, started, health, differing, seeds, members } = view
   const digest = view.digest.toString(16).padStart(8, '0')
-  const memberJson = members.map(toMemberJson)
+  const peersById = new Map(peers.map((peer) => [peer.hostId, peer]))
+  const memberJson = members.map((member) => toMemberJson(member, peersById.get(member.hostId)))
   return { cluster, self, started, digest, health, differing, seeds, members: memberJson }
 }
 
-function toMemberJson(member: MemberView) {
+function toMemberJson(member: MemberView, peer: PeerView | undefined) {
   const { facts, since, ...rest } = member
-  const ring = decodeRingState(findMetadataValue(facts, RING_METADATA_KEY) ?? null)
+  const ring = peer ?? decodeRingState(findMetadataValue(facts, RING_METADATA_KEY) ?? null)
   return {
     ...rest,
     ring: ring === undefined ? null : { epoch: ring.epoch, digest: ring.digest },

@@ -16,7 +16,7 @@ import type { RecordDigest } from '../record/digest.js'
 import { hasSpaceForAcks } from '../plan/record-size.js'
 import { hasFeature } from '../record/features.js'
 import type { EncodedRecord } from '../record/record-codec.js'
-import { type Move, type RecordMember, type RingRecord, getRingVoters } from '../record/record.js'
+import { type Move, type RingRecord, getRingVoters } from '../record/record.js'
 
 /** The local node's acknowledgements. Those of other nodes come from `Peers`. */
 export interface LocalAcks {
@@ -141,15 +141,6 @@ export function hasMovesInFlight(record: RingRecord): boolean {
   return record.moves.length > 0 || getLockHandoverId(record) !== undefined
 }
 
-/** Returns all members, with the voters and the members involved in a movement first. */
-export function listParticipantsFirst(record: RingRecord): readonly RecordMember[] {
-  const first = findMoveParticipants(record)
-  return [
-    ...record.members.filter(({ hostId }) => first.has(hostId)),
-    ...record.members.filter(({ hostId }) => !first.has(hostId)),
-  ]
-}
-
 /**
  * Returns the members that wait for acknowledgements of the record: the next proposers, and the
  * targets that start streaming once the first barrier has passed.
@@ -168,7 +159,8 @@ function findNextProposers({ record, digest }: EncodedRecord, peers: Peers): Hos
   return first.map(({ hostId }) => hostId)
 }
 
-function findMoveParticipants(record: RingRecord): ReadonlySet<HostId> {
+/** Returns the voters and the members involved in a movement. */
+export function findMoveParticipants(record: RingRecord): ReadonlySet<HostId> {
   const moveParticipants = record.moves.flatMap(
     (move) => getAffectedReplicas(record, move).participants,
   )

@@ -11,6 +11,7 @@
  * - Bootstrap: `bootstrapRequest`, answered by `bootstrapVote` or `bootstrapRejection`.
  * - Recovery without a quorum: `recovery`, in both directions.
  * - One-way: `ack` (acknowledgement for barriers) and `stale` (the receiver's disk is stale).
+ * - One-way, in large rings: `memberProgress`, `groupProgress` and `voterState`.
  *
  * From feature level 5 on, records travel as deltas (`delta-messages.ts`), and a message that
  * exceeds a frame travels in chunks (`chunked-messages.ts`).
@@ -25,11 +26,13 @@ import {
   nullable,
   decodeBytes,
   struct,
+  u32,
   union,
   type Infer,
 } from '../../base/codec.js'
 import type { Address } from '../../base/machine.js'
 import { PlannerInputs } from '../plan/plan.js'
+import { ProgressRuns } from '../progress-summary.js'
 import { RecordDelta } from '../record/delta.js'
 import {
   MAX_RECORD_BYTES,
@@ -150,6 +153,12 @@ const RingMessageBody = union({
     record: nullable(blob(MAX_RECORD_BYTES)),
     isReply: flag,
   },
+  /** From a member to its relay: its progress with the record in the header. */
+  memberProgress: { runs: ProgressRuns },
+  /** From a relay to the collector: the progress of its group with the record in the header. */
+  groupProgress: { runs: ProgressRuns },
+  /** From a voter to the other voters, in place of gossip: the hash of its pending requests. */
+  voterState: { generation: count, requestsHash: u32 },
 })
 export type RingMessageBody = Infer<typeof RingMessageBody>
 export type RingMessageOf<Kind> = Extract<RingMessageBody, { kind: Kind }>

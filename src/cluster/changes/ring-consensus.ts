@@ -8,7 +8,7 @@
  * `requests.ts` tracks change requests, and `stream-tasks.ts` drives streaming and cleanup. This
  * file dispatches messages, completed disk writes and timer deadlines to those components.
  */
-import { BOOTSTRAP_METADATA_KEY, RING_METADATA_KEY } from '../../base/metadata-keys.js'
+import { BOOTSTRAP_METADATA_KEY } from '../../base/metadata-keys.js'
 import { NEVER, type Address, type Millis, type Ticket } from '../../base/machine.js'
 import type { Random } from '../../base/random.js'
 import type { HostId } from '../../gossip/identity.js'
@@ -30,7 +30,7 @@ import { ChangeRequests } from './requests.js'
 import { RingEvidence, type GossipRingEvidence } from './ring-evidence.js'
 import type { RuleContext } from './rule-inputs.js'
 import { AutomaticRules } from './rules.js'
-import { findAckRecipients, listParticipantsFirst, isMoveParticipant } from './acks.js'
+import { findAckRecipients, isMoveParticipant } from './acks.js'
 import { RangeStreaming } from './stream-tasks.js'
 import { diffCustomSettings } from '../cluster-settings.js'
 import type { Peers } from '../peers.js'
@@ -39,13 +39,16 @@ import type { RecordDigest } from '../record/digest.js'
 import { hasFeature } from '../record/features.js'
 import { findBannedNode, findRingMember, type RingRecord } from '../record/record.js'
 import { decodeRecord, exceedsDecoderLimits, type EncodedRecord } from '../record/record-codec.js'
-import { encodeBootstrapOffer, hashRequestIds, encodeRingState } from '../ring-metadata.js'
+import { encodeBootstrapOffer, hashRequestIds } from '../ring-metadata.js'
 import type { RingOutbox, CompletedWrite } from '../ring-outbox.js'
 import type { RingSettings } from '../ring-settings.js'
 import { RingBootstrap } from './bootstrap.js'
 import { Learner, UPGRADE_REQUIRED_MESSAGE } from './learner.js'
 import { KINDS_HANDLED_WHILE_FENCED, OnlineRecovery, RECOVERY_KINDS } from './online-recovery.js'
 import { PresumedDownStore } from './presumed-down.js'
+import { usesMemberGroups } from './member-groups.js'
+import { ProgressReporter } from './progress-reporter.js'
+import { broadcastChosenRecord, relayToGroup } from './record-broadcast.js'
 import { RecordLog } from './log.js'
 import { describeReasons, readReasons } from '../record/record-reasons.js'
 
@@ -77,8 +80,6 @@ interface RingConsensusOptions {
  * bootstrap starts.
  */
 const BOOTSTRAP_DEBOUNCE_FACTOR = 3
-/** How many members a proposer sends a newly chosen record to. The rest learn of it by gossip. */
-const MAX_BROADCAST_RECIPIENTS = 128
 /** Limit on deferred Paxos messages. Further messages are dropped, and their senders retry. */
 const MAX_DEFERRED_MESSAGES = 64
 
@@ -90,6 +91,7 @@ export class RingConsensus {
   private readonly peers: Peers
 
   private readonly chunks: ChunkedMessages
+  private readonly progress: ProgressReporter
 
   readonly log: RecordLog
   readonly learner: Learner
@@ -123,8 +125,6 @@ export class RingConsensus {
    * Set if this node was the first to learn that the next record is chosen, and must broadcast it.
    */
   private mustBroadcast = false
-  /** Identifies the ring state last published by gossip, to avoid publishing it again. */
-  private publishedFingerprint = ''
   /** Whether any state has changed since `tick` last ran. */
   private dirty = true
   private seenRevision = -1
@@ -153,6 +153,7 @@ export class RingConsensus {
 
     this.chunks = new ChunkedMessages(outbox, timeout)
     const log = (this.log = new RecordLog(outbox, settings, restored))
+    this.progress = new ProgressReporter(self, { ...common, log })
     const requests = (this.requests = new ChangeRequests(self, common, restored.requests))
     const acceptor = (this.acceptor = new RingAcceptor(self, common, timeout, restored))
     const proposer = (this.proposer = new RingProposer(self, outbox))
@@ -192,7 +193,7 @@ export class RingConsensus {
     this.rules = new AutomaticRules(self, { ...common, requests }, ruleSettings)
 
     const streamingOptions = { self, hasNoStore, grace: settings.dropGrace, restored }
-    this.streaming = new RangeStreaming(streamingOptions, outbox, peers)
+    this.streaming = new RangeStreaming(streamingOptions, outbox, peers, this.progress)
   }
 
   /** The latest persisted record, which is the one in effect on this node. */
@@ -359,6 +360,13 @@ export class RingConsensus {
     return this.streaming.reportStoreEpoch(epoch, this.log.epoch)
   }
 
+  /** See `ProgressReporter.takeOverUpdate`. */
+  takeOverUpdate(key: string, value: Uint8Array | null): boolean {
+    const isTakenOver = this.progress.takeOverUpdate(key, value)
+    this.dirty ||= isTakenOver
+    return isTakenOver
+  }
+
   /** Records that node `by` has reached `epoch`, as seen outside the ring's own messages. */
   observeEpoch(epoch: number, by: HostId, now: Millis): void {
     if (this.current === undefined || this.recovery.isFenced) return
@@ -376,6 +384,7 @@ export class RingConsensus {
     if (!mayCrossRings && this.detectForeignCluster(head, now)) return
     this.dirty ||= !KINDS_HANDLED_INLINE.has(body.kind)
     this.highWaterMarks.observe(head.sender, head)
+    this.peers.rememberSummarizedEpoch(head.sender)
     const stale = this.highWaterMarks.detectRollback(head.sender, head)
     if (stale !== undefined && body.kind === 'fetchRecords')
       this.outbox.send(head.sender, { kind: 'stale', ...stale }, from)
@@ -402,7 +411,14 @@ export class RingConsensus {
       case 'fetchRecords':
         return this.sendRecordsAfter(body.epoch, body.digest, sender, from)
       case 'records':
-        return this.learner.handleRecords(body.records, head, now)
+        this.learner.handleRecords(body.records, head, now)
+        return this.observeSenderEpoch(head, now)
+      case 'memberProgress':
+      case 'groupProgress':
+        this.progress.handleReport(body, head, now)
+        return this.observeSenderEpoch(head, now)
+      case 'voterState':
+        return this.peers.handleVoterState(head, body)
       case 'recordDeltas':
         return this.learner.handleRecordDeltas(body, head, now)
       case 'chunkedMessage':
@@ -447,6 +463,13 @@ export class RingConsensus {
       case 'objection':
         return this.handlePaxosMessage(message, from, now)
     }
+  }
+
+  /** Few members of a large ring gossip their epoch, so a header may be the first sign of it. */
+  private observeSenderEpoch({ epoch, sender }: RingMessageHeader, now: Millis): void {
+    const { current, newestEpoch } = this.log
+    if (current !== undefined && usesMemberGroups(current.record) && epoch > newestEpoch)
+      this.observeEpoch(epoch, sender, now)
   }
 
   private sendRecordsAfter(epoch: number, digest: RecordDigest, to: HostId, from: Address): void {
@@ -597,6 +620,7 @@ export class RingConsensus {
   /** Applies the records that have just become durable. */
   private applyPersistedRecords(now: Millis): void {
     let before = this.current?.record.config ?? []
+    const previousDigest = this.log.digest
     const records = this.log.handlePersisted()
     const first = records[0]
     const last = records.at(-1)
@@ -625,7 +649,7 @@ export class RingConsensus {
     this.streaming.applyRecord(last.record)
     this.outbox.publish(BOOTSTRAP_METADATA_KEY, null)
     this.applyBans(records, last.record)
-    this.broadcastChosenRecord(last)
+    this.pushRecord(last, previousDigest)
     this.sendAcks()
     this.replayDeferredMessages(now)
   }
@@ -642,17 +666,12 @@ export class RingConsensus {
       this.outbox.emit({ kind: 'ring.decommissioned', epoch: left.epoch })
   }
 
-  /**
-   * Broadcasts the record if this node saw it chosen. Members beyond the recipient limit learn of
-   * it by gossip.
-   */
-  private broadcastChosenRecord({ record, bytes }: EncodedRecord): void {
-    if (!this.mustBroadcast) return
+  /** Pushes a record that was just applied, if this node saw it chosen or is a relay. */
+  private pushRecord(applied: EncodedRecord, previous: RecordDigest): void {
+    const context = { self: this.self, outbox: this.outbox, peers: this.peers, log: this.log }
+    if (this.mustBroadcast) broadcastChosenRecord(applied, context)
     this.mustBroadcast = false
-    const body = createDeltasAfter(this.log, record.parent) ?? { kind: 'records', records: [bytes] }
-    const others = listParticipantsFirst(record).filter(({ hostId }) => hostId !== this.self)
-    for (const { hostId, address } of others.slice(0, MAX_BROADCAST_RECIPIENTS))
-      this.outbox.send(hostId, body, address)
+    relayToGroup(applied, previous, context)
   }
 
   /**
@@ -714,6 +733,7 @@ export class RingConsensus {
   private tickWithRecord(current: EncodedRecord, now: Millis): void {
     const { record } = current
     const { learner, log, peers, proposals, acceptor } = this
+    this.progress.readSummaries(record)
     // Fetch missing records, and check that the local disk is not stale.
     for (const { hostId, ring } of peers.takeChangedPeers())
       if (ring?.clusterId === log.clusterId) learner.observeEpoch(ring.epoch, hostId, now)
@@ -791,8 +811,7 @@ export class RingConsensus {
   }
 
   /**
-   * Publishes by gossip this node's current record, voting status and a hash of the requests that
-   * it knows.
+   * Publishes this node's current record, voting status and a hash of the requests that it knows.
    */
   private publishRingState(now: Millis): void {
     const { current, clusterId, epoch, digest } = this.log
@@ -800,11 +819,8 @@ export class RingConsensus {
     const pending = this.requests.refreshPending(current.record, now)
     const requestsHash = hashRequestIds(pending.map(({ id }) => id))
     const { canVote, persistedVoteCount } = this.acceptor
-    const fingerprint = `${digest} ${requestsHash} ${canVote}`
-    if (fingerprint === this.publishedFingerprint) return
-    this.publishedFingerprint = fingerprint
     const state = { clusterId, epoch, digest, requestsHash, canVote, voteCount: persistedVoteCount }
-    this.outbox.publish(RING_METADATA_KEY, encodeRingState(state))
+    this.progress.tick(current, state, this.streaming.getLocalAcks(this.log).epoch, now)
   }
 
   // The time of the next tick.
@@ -823,6 +839,7 @@ export class RingConsensus {
       this.highWaterMarks.wakeAt,
       this.rules.wakeAt,
       this.streaming.wakeAt,
+      this.progress.wakeAt,
     )
   }
 }
@@ -840,4 +857,6 @@ const KINDS_HANDLED_INLINE: ReadonlySet<RingMessageBody['kind']> = new Set([
   'chunkedMessage',
   'fetchChunk',
   'chunk',
+  'memberProgress',
+  'groupProgress',
 ])

@@ -70,7 +70,7 @@ import {
   type ObsoleteRange,
 } from '../ring-event.js'
 import { encodeStreamedMoves, encodeEpoch } from '../ring-metadata.js'
-import { type RingOutbox, DurableMetadata } from '../ring-outbox.js'
+import { type MetadataPublisher, type RingOutbox, DurableMetadata } from '../ring-outbox.js'
 import { getAppliedEpoch, type LocalAcks } from './acks.js'
 import { planStreams } from './batch-streams.js'
 
@@ -109,6 +109,7 @@ export class RangeStreaming {
   private readonly grace: Millis
   private readonly outbox: RingOutbox
   private readonly peers: Peers
+  private readonly storeEpochPublisher: MetadataPublisher
 
   /**
    * Streams requested from the data plane since this process started, by movement ID. Bounded by
@@ -131,7 +132,9 @@ export class RangeStreaming {
     { self, hasNoStore, grace, restored }: RangeStreamingOptions,
     outbox: RingOutbox,
     peers: Peers,
+    storeEpochPublisher: MetadataPublisher = outbox,
   ) {
+    this.storeEpochPublisher = storeEpochPublisher
     this.self = self
     this.hasNoStore = hasNoStore
     this.grace = grace
@@ -153,6 +156,7 @@ export class RangeStreaming {
       storeEpochKeys,
       storeEpoch,
       encodeEpochOrNull(storeEpoch),
+      storeEpochPublisher,
     )
   }
 
@@ -338,7 +342,7 @@ export class RangeStreaming {
     }
     // The first report is safe to publish before it is durable, because it can only delay barriers.
     if (value === null && published === null)
-      this.outbox.publish(STORE_EPOCH_METADATA_KEY, encodeEpochOrNull(epoch))
+      this.storeEpochPublisher.publish(STORE_EPOCH_METADATA_KEY, encodeEpochOrNull(epoch))
     this.storeEpoch.persist(epoch, encodeEpochOrNull(epoch))
     return undefined
   }

@@ -107,6 +107,8 @@ export const FEATURE_LEVELS = {
   restartWithoutQuorum: 5,
   /** Running survivors recover from the loss of the ring quorum. */
   onlineRecovery: 5,
+  /** The members of a large ring report their epochs to a collector instead of gossiping them. */
+  progressSummaries: 5,
 } satisfies Record<string, number>
 // ANCHOR_END: features
 

@@ -48,6 +48,9 @@ import { ClusterIdentity } from '../../../gossip/wire/cluster-identity.js'
 import { RetryTimer } from '../../../base/timers.js'
 import { RingConsensus } from '../../../cluster/changes/ring-consensus.js'
 import { ChunkedMessages } from '../../../cluster/changes/chunked-messages.js'
+import { ProgressAggregator } from '../../../cluster/changes/progress-aggregator.js'
+import { ProgressReporter } from '../../../cluster/changes/progress-reporter.js'
+import { ProgressSummaries } from '../../../cluster/progress-summary.js'
 import { JoinRule } from '../../../cluster/changes/join-rule.js'
 import { ObservedDecisions } from '../../../cluster/changes/observed-decisions.js'
 import { OnlineRecovery } from '../../../cluster/changes/online-recovery.js'
@@ -146,6 +149,9 @@ export const nodeClasses: SnapshotClasses = {
   PresumedDownStore,
   ProbeOrder,
   Prober,
+  ProgressAggregator,
+  ProgressReporter,
+  ProgressSummaries,
   Proposals,
   Random,
   RangeStreaming,

@@ -1,0 +1,63 @@
+/**
+ * The tree along which a large ring distributes a record and collects its members' progress. The
+ * members are split into groups, in the order of the record. One member of each group is its relay,
+ * and one voter is the collector:
+ *
+ *   proposer -record-> relays -record-> members
+ *   members -progress-> relays -progress-> collector -summary by gossip-> everyone
+ *
+ * Each node derives these roles from its own view of which members are up. If views differ, a
+ * change spreads more slowly or with more messages, but safety does not depend on the roles.
+ */
+import type { HostId } from '../../gossip/identity.js'
+import type { Peers } from '../peers.js'
+import { MAX_MEMBERS_WITHOUT_COMMITTEE } from '../plan/committee.js'
+import { hasFeature } from '../record/features.js'
+import {
+  findMemberIndex,
+  getRingVoters,
+  type RecordMember,
+  type RingRecord,
+} from '../record/record.js'
+
+/** With groups of this size, no node has more than about 150 children among 20,000 members. */
+const GROUP_SIZE = 128
+
+/** Whether the ring uses the tree. In a smaller ring all members vote, and gossip is cheap. */
+export function usesMemberGroups({ features, members, committee }: RingRecord): boolean {
+  return (
+    hasFeature(features, 'progressSummaries') &&
+    members.length > MAX_MEMBERS_WITHOUT_COMMITTEE &&
+    committee.length > 0
+  )
+}
+
+/** Returns the group that contains a member. Empty for a node that is not a member. */
+export function getMemberGroup(record: RingRecord, hostId: HostId): readonly RecordMember[] {
+  const index = findMemberIndex(record, hostId)
+  if (index === undefined) return []
+  const start = index - (index % GROUP_SIZE)
+  return record.members.slice(start, start + GROUP_SIZE)
+}
+
+/** Returns the relay of a member's group. */
+export function findRelay(record: RingRecord, hostId: HostId, peers: Peers): HostId | undefined {
+  return findFirstAvailable(getMemberGroup(record, hostId), peers)
+}
+
+/** Returns the relays of all groups. */
+export function listRelays(record: RingRecord, peers: Peers): HostId[] {
+  return record.members.flatMap(({ hostId }, index) =>
+    index % GROUP_SIZE === 0 ? (findRelay(record, hostId, peers) ?? []) : [],
+  )
+}
+
+export function findCollector(record: RingRecord, peers: Peers): HostId | undefined {
+  return findFirstAvailable(getRingVoters(record), peers)
+}
+
+/** A member whose disk fails cannot apply records, so it takes no role. */
+function findFirstAvailable(members: readonly RecordMember[], peers: Peers): HostId | undefined {
+  return members.find(({ hostId }) => peers.isPresent(hostId) && !peers.hasUnusableDisk(hostId))
+    ?.hostId
+}

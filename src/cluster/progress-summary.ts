@@ -1,0 +1,139 @@
+/**
+ * Progress summaries: how far each member of a large ring has got with one record. One summary
+ * replaces the gossip in which every member would announce that record to every other member.
+ * `changes/progress-reporter.ts` describes how it is collected.
+ *
+ * A summary only ever adds to what a member has gossiped itself, and only with what that member
+ * has reported after persisting it.
+ */
+import { checked, decodePrefix, list, pair, struct, type Infer } from '../base/codec.js'
+import type { HostId } from '../gossip/identity.js'
+import type { RecordDigest } from './record/digest.js'
+import { count, digest, encodeOrThrow } from './record/fields.js'
+import type { EncodedRecord } from './record/record-codec.js'
+import { findMemberIndex } from './record/record.js'
+
+/** Bit flags for a member's progress with a record. */
+export const PROGRESS = {
+  /** The node has persisted and applied the record. */
+  applied: 1,
+  /** So has its external store, if it has one. Barriers wait for this flag. */
+  acknowledged: 2,
+  /** The node has deleted the rows that it does not own under the record. */
+  cleaned: 4,
+} as const
+
+const MAX_PROGRESS_FLAGS = 127
+/** Keeps a summary within the size of a metadata value. Members after the last run are unknown. */
+const MAX_RUNS = 8192
+
+/**
+ * The flags of consecutive members, in the order of the record, as pairs of a number of members
+ * and their flags. Nearly all members have the same flags, so this usually takes a few bytes.
+ */
+export const ProgressRuns = list(
+  pair(
+    count,
+    checked(count, (flags) => flags <= MAX_PROGRESS_FLAGS),
+  ),
+  MAX_RUNS,
+)
+export type ProgressRuns = Infer<typeof ProgressRuns>
+
+/** Converts flags by member index to runs. */
+export function toProgressRuns(flagsByIndex: Uint8Array): ProgressRuns {
+  const runs: [length: number, flags: number][] = []
+  for (const flags of flagsByIndex) {
+    const last = runs.at(-1)
+    if (last?.[1] === flags) last[0]++
+    else runs.push([1, flags])
+  }
+  return runs.slice(0, MAX_RUNS)
+}
+
+/** Adds the flags of the runs to `flagsByIndex`. Members beyond its end are ignored. */
+export function mergeProgressRuns(flagsByIndex: Uint8Array, runs: ProgressRuns): void {
+  let start = 0
+  for (const [length, flags] of runs) {
+    const end = Math.min(start + length, flagsByIndex.length)
+    for (let index = start; flags !== 0 && index < end; index++)
+      flagsByIndex[index] = (flagsByIndex[index] ?? 0) | flags
+    start = end
+  }
+}
+
+/** Returns the flags of the member at an index; 0 if the runs do not reach that far. */
+export function getProgressFlags(runs: ProgressRuns, index: number): number {
+  let end = 0
+  for (const [length, flags] of runs) {
+    end += length
+    if (index < end) return flags
+  }
+  return 0
+}
+
+const ProgressSummary = struct({ digest, runs: ProgressRuns })
+export type ProgressSummary = Infer<typeof ProgressSummary>
+
+export function encodeProgressSummary(summary: ProgressSummary): Uint8Array {
+  return encodeOrThrow(ProgressSummary, summary)
+}
+
+/** Keyed by buffer, since a published summary is read on every tick. */
+const decodeCache = new WeakMap<Uint8Array, ProgressSummary>()
+
+export function decodeProgressSummary(bytes: Uint8Array): ProgressSummary | undefined {
+  const summary = decodeCache.get(bytes) ?? decodePrefix(ProgressSummary, bytes)
+  if (summary !== undefined) decodeCache.set(bytes, summary)
+  return summary
+}
+
+/** A member that is missing from the newest summary may still be found in an earlier one. */
+const MAX_RETAINED_SUMMARIES = 3
+
+/** The summaries that this node has seen for the latest records. */
+export class ProgressSummaries {
+  /** Newest record first. Bounded by `MAX_RETAINED_SUMMARIES`. */
+  private entries: readonly { readonly encoded: EncodedRecord; readonly runs: ProgressRuns }[] = []
+  /** The summary last added from each publisher, to skip repetitions. Bounded by the voters. */
+  private lastAdded: readonly ProgressSummary[] = []
+
+  get isEmpty(): boolean {
+    return this.entries.length === 0
+  }
+
+  /**
+   * Adds the summaries that the voters publish now. A member's index has a meaning only in its
+   * record, so a summary is skipped until this node has that record.
+   */
+  update(
+    published: readonly ProgressSummary[],
+    findRecord: (digest: RecordDigest) => EncodedRecord | undefined,
+  ): void {
+    this.lastAdded = published.filter((summary) => {
+      if (this.lastAdded.includes(summary)) return true
+      const encoded = findRecord(summary.digest)
+      if (encoded !== undefined) this.add(encoded, summary.runs)
+      return encoded !== undefined
+    })
+  }
+
+  /** Returns the newest record for which a summary gives the member this flag. */
+  findNewestRecord(hostId: HostId, flag: number): EncodedRecord | undefined {
+    return this.entries.find(({ encoded, runs }) => {
+      const index = findMemberIndex(encoded.record, hostId)
+      return index !== undefined && (getProgressFlags(runs, index) & flag) !== 0
+    })?.encoded
+  }
+
+  /** Summaries of the same record are merged, because a new collector starts with nothing. */
+  private add(encoded: EncodedRecord, runs: ProgressRuns): void {
+    const earlier = this.entries.find((entry) => entry.encoded.digest === encoded.digest)
+    const flags = new Uint8Array(encoded.record.members.length)
+    for (const each of [earlier?.runs ?? [], runs]) mergeProgressRuns(flags, each)
+    const others = this.entries.filter((entry) => entry !== earlier)
+    this.entries = [...others, { encoded, runs: toProgressRuns(flags) }]
+      .sort((a, b) => b.encoded.record.epoch - a.encoded.record.epoch)
+      .slice(0, MAX_RETAINED_SUMMARIES)
+  }
+}
