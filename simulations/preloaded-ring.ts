@@ -7,7 +7,7 @@ import { ringKeys } from '../src/cluster/durable-ring.js'
 import type { JoiningNode } from '../src/cluster/change-request.js'
 import { MAX_FEATURE_LEVEL } from '../src/cluster/record/features.js'
 import { createFirstRecord } from '../src/cluster/plan/first-record.js'
-import { encodeRecord, type EncodedRecord } from '../src/cluster/record/record-codec.js'
+import { decodeRecord, encodeRecord, type EncodedRecord } from '../src/cluster/record/record-codec.js'
 import type { ConfigEntry } from '../src/cluster/record/record.js'
 import { networkTopologyStrategy } from '../src/ring/replication.js'
 import { World } from './world.js'
@@ -16,6 +16,8 @@ export interface PreloadedRingOptions {
   readonly nodes: number
   readonly seed?: number
   readonly tokens?: number
+  /** The ring's feature level. Defaults to the highest. */
+  readonly features?: number
   /** Settings that differ from their defaults, sorted by name. */
   readonly config?: readonly ConfigEntry[]
 }
@@ -34,14 +36,16 @@ export function createWorldWithRing({
   nodes,
   seed = 1,
   tokens = DEFAULT_TOKENS,
+  features = MAX_FEATURE_LEVEL,
   config = [],
 }: PreloadedRingOptions): World {
   const world = new World({ seed, tokens })
   for (let i = 0; i < nodes; i++) world.add(`n${i}`, { rack: rackForIndex(i) })
   const founders = world.hosts.map(({ name, hostId, address, dc, rack }): JoiningNode => {
-    return { hostId, name, address, dc, rack, tokens, features: MAX_FEATURE_LEVEL }
+    return { hostId, name, address, dc, rack, tokens, features }
   })
-  const { bytes } = createInitialRecord(founders, config)
+  // Each node recognizes the buffer of a decoded record, and need not hash it again.
+  const { bytes } = assertDefined(decodeRecord(createInitialRecord(founders, config).bytes), 'a valid record')
   for (const host of world.hosts) host.disk.set(ringKeys.record, bytes)
   world.settle(world.hosts)
   return world
