@@ -7,7 +7,11 @@ import { ringKeys } from '../src/cluster/durable-ring.js'
 import type { JoiningNode } from '../src/cluster/change-request.js'
 import { MAX_FEATURE_LEVEL } from '../src/cluster/record/features.js'
 import { createFirstRecord } from '../src/cluster/plan/first-record.js'
-import { decodeRecord, encodeRecord, type EncodedRecord } from '../src/cluster/record/record-codec.js'
+import {
+  decodeRecord,
+  encodeRecord,
+  type EncodedRecord,
+} from '../src/cluster/record/record-codec.js'
 import type { ConfigEntry } from '../src/cluster/record/record.js'
 import { networkTopologyStrategy } from '../src/ring/replication.js'
 import { World } from './world.js'
@@ -45,7 +49,10 @@ export function createWorldWithRing({
     return { hostId, name, address, dc, rack, tokens, features }
   })
   // Each node recognizes the buffer of a decoded record, and need not hash it again.
-  const { bytes } = assertDefined(decodeRecord(createInitialRecord(founders, config).bytes), 'a valid record')
+  const { bytes } = assertDefined(
+    decodeRecord(createInitialRecord(founders, config).bytes),
+    'a valid record',
+  )
   for (const host of world.hosts) host.disk.set(ringKeys.record, bytes)
   world.settle(world.hosts)
   return world

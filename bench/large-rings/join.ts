@@ -85,7 +85,9 @@ const { values, positionals } = parseArgs({
 // As in an agent.
 setSha256Implementation((bytes) => createHash('sha256').update(bytes).digest())
 for (const members of positionals.length > 0 ? positionals.map(Number) : [100, 1000]) {
-  console.log(JSON.stringify(measureJoin(members, Number(values.level), Number(values.after) * 1000)))
+  console.log(
+    JSON.stringify(measureJoin(members, Number(values.level), Number(values.after) * 1000)),
+  )
 }
 const { userCPUTime, maxRSS } = process.resourceUsage()
 console.log(`${Math.round(userCPUTime / 1e6)} s of CPU, ${Math.round(maxRSS / 1024)} MiB of memory`)
