@@ -55,9 +55,14 @@ export class DowntimeTracker {
     return this.gaps.at(-1)?.to !== Infinity
   }
 
-  /** Must be called whenever the record or the presence of a member has changed. */
-  update(record: RingRecord, now: Millis): void {
-    if (record.members !== this.ringMembers) {
+  /**
+   * Must be called whenever the record or the presence of a member has changed.
+   *
+   * @param findsUnknownMembers false skips the search for members that gossip has no entry for. A
+   *   node that votes later then counts their absence from that time.
+   */
+  update(record: RingRecord, now: Millis, findsUnknownMembers = true): void {
+    if (findsUnknownMembers && record.members !== this.ringMembers) {
       this.ringMembers = record.members
       for (const hostId of this.unknownSince.keys())
         if (findRingMember(record, hostId) === undefined) this.markKnown(hostId)

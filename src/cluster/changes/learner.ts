@@ -63,6 +63,11 @@ const MAX_HISTORY_ATTEMPTS = 6
 const MAX_CONFIRM_ATTEMPTS = 3
 /** Limit on candidate records awaiting confirmation. The oldest is dropped first. */
 const MAX_CANDIDATES = 4
+/**
+ * A new node ticks once for each member that it discovers. With more record holders than this, it
+ * reconsiders whom to query only when its request has timed out.
+ */
+const MAX_HOLDERS_SORTED_PER_TICK = 50
 /** The most likely reason why a record cannot be decoded. */
 export const UPGRADE_REQUIRED_MESSAGE =
   'this version cannot decode the new ring metadata; upgrade murmur on this node'
@@ -338,10 +343,12 @@ export class Learner {
 
   /** For a node without a record: queries the next peer whose record is not a candidate yet. */
   searchForRing(now: Millis): void {
+    const isWaiting = this.searchTimer.wakeAt !== NEVER && !this.searchTimer.isDue(now)
+    if (isWaiting && this.peers.recordHolderCount > MAX_HOLDERS_SORTED_PER_TICK) return
     const found = this.isRingUnambiguous ? this.listRecordHolders() : []
     const unseen = found.filter(({ digest }) => !this.candidates.has(digest))
     if (unseen.length === 0) return this.searchTimer.stop()
-    if (this.searchTimer.wakeAt !== NEVER && !this.searchTimer.isDue(now)) return
+    if (isWaiting) return
     this.searchTimer.restart(now)
     const next = unseen[this.searchIndex++ % unseen.length]
     if (next !== undefined)

@@ -16,6 +16,7 @@ import { hasFeature } from '../record/features.js'
 import {
   findMemberIndex,
   getRingVoters,
+  isVoter,
   type RecordMember,
   type RingRecord,
 } from '../record/record.js'
@@ -30,6 +31,15 @@ export function usesMemberGroups({ features, members, committee }: RingRecord): 
     members.length > MAX_MEMBERS_WITHOUT_COMMITTEE &&
     committee.length > 0
   )
+}
+
+/**
+ * Whether a node is a member of a large ring but does not vote. Such a node decides nothing, so it
+ * skips or delays work that takes time for each member.
+ */
+export function isNonVoterInLargeRing(record: RingRecord, hostId: HostId): boolean {
+  const isMember = findMemberIndex(record, hostId) !== undefined
+  return isMember && usesMemberGroups(record) && !isVoter(record, hostId)
 }
 
 /** Returns the group that contains a member. Empty for a node that is not a member. */

@@ -28,6 +28,7 @@ import {
 import type { ChangeRequests } from './requests.js'
 import { findObjectionToCancel } from './join-cancellation.js'
 import { findHeldRequests } from './gathering.js'
+import { isNonVoterInLargeRing } from './member-groups.js'
 import { findPolicyObjection } from './rules.js'
 import { findChangesBlockedByAbsence, addRecoveryAdvice } from './preview.js'
 import {
@@ -117,6 +118,11 @@ interface ProposalContext {
  * meanwhile.
  */
 const RECHECK_INTERVAL_MS: Millis = 1000
+/**
+ * A non-voter plans only to report why a change is blocked. In a large ring it first waits this
+ * long, because most epochs are decided sooner.
+ */
+const NON_VOTER_PLAN_DELAY_MS: Millis = 5000
 /** Delay before planning again after infeasible requests were set aside. */
 const REPLAN_DELAY_MS: Millis = 20
 /** If more changes than this are infeasible together, all wait, to save a plan for each. */
@@ -163,6 +169,8 @@ export class Proposals {
    * on every message.
    */
   private recheckAt: Millis = 0
+  /** Since when there have been requests or movements in this epoch. */
+  private busySince: Millis = NEVER
   /**
    * Requests that would wait for an absent node or exceed the record size. At most one entry per
    * request.
@@ -216,7 +224,12 @@ export class Proposals {
       pending.length + received.streamed.length > 0 ||
       hasMovesInFlight(current.record) ||
       canImproveVoters(current.record)
+    this.busySince = hasWork ? Math.min(this.busySince, now) : NEVER
     if (!hasWork) return this.tickIdle(current, localAcks, mayPropose, now)
+    if (this.shouldDelayPlan(current.record, localAcks.hostId, now)) {
+      this.dueAt = this.recheckAt
+      return
+    }
     const withDown = withDownMembers(
       received,
       current.record,
@@ -238,6 +251,15 @@ export class Proposals {
       return this.tickIdle(current, localAcks, mayPropose, now)
     if (this.neededSince === NEVER) this.neededSince = now
     this.proposeInTurn({ current, localAcks, acks, proposable, agreement }, mayPropose, now)
+  }
+
+  /** A node with requests of its own never delays, because an operator may be waiting on it. */
+  private shouldDelayPlan(record: RingRecord, self: HostId, now: Millis): boolean {
+    return (
+      now < this.busySince + NON_VOTER_PLAN_DELAY_MS &&
+      isNonVoterInLargeRing(record, self) &&
+      this.deps.requests.localPending.length === 0
+    )
   }
 
   private measureAgreement(
@@ -672,6 +694,7 @@ export class Proposals {
     this.lastReportedLaggards = ''
     this.dueAt = NEVER
     this.recheckAt = 0
+    this.busySince = NEVER
     this.allowedIds = null
     this.infeasible = []
     this.blocked = []

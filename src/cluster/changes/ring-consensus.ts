@@ -798,6 +798,8 @@ export class RingConsensus {
    */
   private persistEphemeralMembers({ members }: RingRecord): void {
     const { peers, lastEphemeralInputs } = this
+    const hasSeenEphemeralNode = peers.ephemeralRevision > 0 || peers.ephemeral.size > 0
+    if (!hasSeenEphemeralNode) return
     if (
       lastEphemeralInputs?.members === members &&
       lastEphemeralInputs.revision === peers.ephemeralRevision

@@ -54,6 +54,7 @@ import {
 import type { RingSettings } from '../ring-settings.js'
 import { collectAcks } from './acks.js'
 import { DETECTION_SPREAD_MS, findMembersPendingRemoval } from './join-cancellation.js'
+import { isNonVoterInLargeRing } from './member-groups.js'
 import { JoinRule } from './join-rule.js'
 import { findOrCreateRequest, type RuleDeps, type RuleContext } from './rule-inputs.js'
 import { findJoinMove } from './preview.js'
@@ -173,7 +174,7 @@ export class AutomaticRules {
   private evaluate(context: RuleContext): void {
     const { record } = context
     const isMember = findRingMember(record, this.self) !== undefined
-    this.deps.peers.downtime.update(record, context.now)
+    this.deps.peers.downtime.update(record, context.now, !isNonVoterInLargeRing(record, this.self))
     this.dueAt = NEVER
     const isVoting = isVoter(record, this.self)
     this.isRingLost = this.detectLostRing(context, isMember)
