@@ -52,7 +52,7 @@ function createRing(count: number, features: number, getTokens: () => Token[]): 
   const members = Array.from({ length: count }, (_, i) => ({
     hostId: hostIdFromWords(i + 1, 1, 1, 1),
     name: `node-${String(i).padStart(5, '0')}`,
-    address: `10.0.${100 + (i >> 7)}.${100 + (i & 127)}:7946`,
+    address: `10.0.${100 + Math.floor(i / 150)}.${100 + (i % 150)}:7946`,
     dc: 'dc1',
     rack: `rack${i % 3}`,
     weight: 1000,
@@ -159,7 +159,7 @@ test('a rebalance that moves every token of 10,000 members fits', () => {
 })
 
 test('a join into a full ring is rejected with the reason', () => {
-  const full = encode(createRing(2340, LEVEL, () => drawTokens(256)))
+  const full = encode(createRing(2360, LEVEL, () => drawTokens(256)))
   const outcome = planOutcome(full, { kind: 'join', who: createJoiningNode('n1', 1024, LEVEL) })
   expect(outcome).toMatchObject({ kind: 'refused', reason: { code: 'record.full-for-tokens' } })
 })

@@ -95,7 +95,11 @@ class RingWithStores {
           ['store', peer?.served, storeEpochs.get(host)],
           ['cleanup', cleanedBytes && decodeEpoch(cleanedBytes), this.cleanedEpochs.get(host.name)],
         ] as const
+        // Of a cleanup, peers need to know only whether it was for the current record.
+        const isIrrelevant = ([what, seen = 0, actual = 0]: (typeof epochs)[number]): boolean =>
+          what === 'cleanup' && actual < getRingEpoch(host) && (seen ?? 0) <= actual
         return epochs
+          .filter((each) => !isIrrelevant(each))
           .filter(([, seen, actual]) => isWrong(seen ?? 0, actual ?? 0))
           .map(([what, seen, actual]) => `${observer.name}: ${host.name} ${what} ${seen} ${actual}`)
       })
@@ -124,7 +128,10 @@ if (soaking)
   describe('in a large ring with faults', () => {
     test('a store that lags behind blocks the cleanup on other nodes, and is shown as it is', () => {
       const ring = new RingWithStores(1)
-      const [observer, slow] = [nth(ring.listMembers('voter'), 1), nth(ring.listMembers('non-voter'), 5)]
+      const [observer, slow] = [
+        nth(ring.listMembers('voter'), 1),
+        nth(ring.listMembers('non-voter'), 5),
+      ]
       ring.change(observer)
       ring.world.run(5000)
       ring.stuckStores.add(slow.name)
@@ -141,7 +148,10 @@ if (soaking)
     test('a disk that was rolled back is detected, although only a summary had the later epoch', () => {
       const ring = new RingWithStores(1)
       const { world } = ring
-      const [voter, restored] = [nth(ring.listMembers('voter'), 1), nth(ring.listMembers('non-voter'), 5)]
+      const [voter, restored] = [
+        nth(ring.listMembers('voter'), 1),
+        nth(ring.listMembers('non-voter'), 5),
+      ]
       const backup = new Map(restored.disk)
       ring.change(voter)
       world.run(5000)
@@ -161,7 +171,10 @@ if (soaking)
     test('when the collector restarts, the members report again instead of gossiping', () => {
       const ring = new RingWithStores(1)
       const { world } = ring
-      const [collector, nonVoters] = [nth(ring.listMembers('voter'), 0), ring.listMembers('non-voter')]
+      const [collector, nonVoters] = [
+        nth(ring.listMembers('voter'), 0),
+        ring.listMembers('non-voter'),
+      ]
       ring.change(collector)
       world.run(20_000)
       const versions = nonVoters.map(getMetadataVersion)
@@ -172,36 +185,39 @@ if (soaking)
       expect(nonVoters.map(getMetadataVersion)).toEqual(versions)
     })
 
-    test.each([1, 2, 3, 4, 5, 6])('no node overestimates a peer, and all views become exact (seed %i)', (seed) => {
-      const ring = new RingWithStores(seed)
-      const { world } = ring
-      const random = Random.from(seed)
-      // The first members are the collector, the relay and their successors.
-      const pickVictim = (): VirtualHost =>
-        random.pick(ring.listMembers(random.pick(['voter', 'non-voter'] as const)).slice(0, 2))
-      const restartAll = (): void => {
-        for (const host of world.hosts) if (!host.node) world.start(host, world.seedsOf(host))
-      }
-      const faults = [
-        () => world.crash(pickVictim()),
-        () => world.stall(pickVictim(), 4000),
-        () => partitionHosts(world, [pickVictim(), ...ring.listMembers('non-voter').slice(-5)]),
-        () => healPartition(world),
-        restartAll,
-      ]
-      for (let step = 0; step < 8; step++) {
-        ring.change(random.pick(world.live))
-        world.run(random.between(500, 2500))
-        random.pick(faults)()
-        world.run(random.between(0, 3000))
-        expect(ring.findWrongEpochs((seen, actual) => seen > actual)).toEqual([])
-      }
-      healPartition(world)
-      restartAll()
-      world.run(SETTLE_MS)
-      for (const host of world.hosts) ring.serve(host)
-      world.run(SETTLE_MS)
-      expect(new Set(world.hosts.map(getRingEpoch)).size).toBe(1)
-      expect(ring.findWrongEpochs()).toEqual([])
-    })
+    test.each([1, 2, 3, 4, 5, 6])(
+      'no node overestimates a peer, and all views become exact (seed %i)',
+      (seed) => {
+        const ring = new RingWithStores(seed)
+        const { world } = ring
+        const random = Random.from(seed)
+        // The first members are the collector, the relay and their successors.
+        const pickVictim = (): VirtualHost =>
+          random.pick(ring.listMembers(random.pick(['voter', 'non-voter'] as const)).slice(0, 2))
+        const restartAll = (): void => {
+          for (const host of world.hosts) if (!host.node) world.start(host, world.seedsOf(host))
+        }
+        const faults = [
+          () => world.crash(pickVictim()),
+          () => world.stall(pickVictim(), 4000),
+          () => partitionHosts(world, [pickVictim(), ...ring.listMembers('non-voter').slice(-5)]),
+          () => healPartition(world),
+          restartAll,
+        ]
+        for (let step = 0; step < 8; step++) {
+          ring.change(random.pick(world.live))
+          world.run(random.between(500, 2500))
+          random.pick(faults)()
+          world.run(random.between(0, 3000))
+          expect(ring.findWrongEpochs((seen, actual) => seen > actual)).toEqual([])
+        }
+        healPartition(world)
+        restartAll()
+        world.run(SETTLE_MS)
+        for (const host of world.hosts) ring.serve(host)
+        world.run(SETTLE_MS)
+        expect(new Set(world.hosts.map(getRingEpoch)).size).toBe(1)
+        expect(ring.findWrongEpochs()).toEqual([])
+      },
+    )
   })

@@ -28,7 +28,7 @@ import {
 import type { ChangeRequests } from './requests.js'
 import { findObjectionToCancel } from './join-cancellation.js'
 import { findHeldRequests } from './gathering.js'
-import { isNonVoterInLargeRing } from './member-groups.js'
+import { isNonVoterInLargeRing, usesMemberGroups } from './member-groups.js'
 import { findPolicyObjection } from './rules.js'
 import { findChangesBlockedByAbsence, addRecoveryAdvice } from './preview.js'
 import {
@@ -123,6 +123,11 @@ const RECHECK_INTERVAL_MS: Millis = 1000
  * long, because most epochs are decided sooner.
  */
 const NON_VOTER_PLAN_DELAY_MS: Millis = 5000
+/**
+ * A plan takes time for each member, so a voter of a large ring does not plan again for every
+ * acknowledgement. With 10,000 members it plans twice a second.
+ */
+const PLAN_INTERVAL_PER_MEMBER_MS: Millis = 0.05
 /** Delay before planning again after infeasible requests were set aside. */
 const REPLAN_DELAY_MS: Millis = 20
 /** If more changes than this are infeasible together, all wait, to save a plan for each. */
@@ -171,6 +176,8 @@ export class Proposals {
   private recheckAt: Millis = 0
   /** Since when there have been requests or movements in this epoch. */
   private busySince: Millis = NEVER
+  /** Until this time only a deadline causes a new plan, not a message. */
+  private throttledUntil: Millis = 0
   /**
    * Requests that would wait for an absent node or exceed the record size. At most one entry per
    * request.
@@ -209,6 +216,10 @@ export class Proposals {
 
   /** Plans the next record, and proposes it once gossip has converged. */
   tick(current: EncodedRecord, localAcks: LocalAcks, canVote: boolean, now: Millis): void {
+    if (now < Math.min(this.throttledUntil, this.dueAt)) {
+      this.dueAt = Math.min(this.throttledUntil, this.dueAt)
+      return
+    }
     this.dueAt = NEVER
     const mayPropose = canVote && isVoter(current.record, localAcks.hostId)
     if (!mayPropose && now < this.recheckAt) {
@@ -230,6 +241,8 @@ export class Proposals {
       this.dueAt = this.recheckAt
       return
     }
+    if (usesMemberGroups(current.record))
+      this.throttledUntil = now + current.record.members.length * PLAN_INTERVAL_PER_MEMBER_MS
     const withDown = withDownMembers(
       received,
       current.record,
@@ -695,6 +708,7 @@ export class Proposals {
     this.dueAt = NEVER
     this.recheckAt = 0
     this.busySince = NEVER
+    this.throttledUntil = 0
     this.allowedIds = null
     this.infeasible = []
     this.blocked = []
