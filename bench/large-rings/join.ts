@@ -44,7 +44,8 @@ function measureJoin(members: number, features: number, afterMs: number) {
 
   const payloadByKind = new Map<string, number>()
   world.network.onSent = ({ bytes }) => {
-    const kind = (isRingMessage(bytes) && decodeRingMessage(bytes)?.body.kind) || 'gossip'
+    const message = isRingMessage(bytes) ? decodeRingMessage(bytes) : undefined
+    const kind = message?.body.kind ?? 'gossip'
     payloadByKind.set(kind, (payloadByKind.get(kind) ?? 0) + bytes.length)
   }
   const joiner = world.add(`n${members}`, { rack: rackForIndex(members) })
