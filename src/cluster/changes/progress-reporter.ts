@@ -141,7 +141,9 @@ export class ProgressReporter {
     const { record } = current
     const index = usesMemberGroups(record) ? findMemberIndex(record, this.self) : undefined
     this.forwardReports(current, now)
-    if (index !== undefined) this.notifyVoters(record, state)
+    // Right after a recovery, the other voters may not have the new cluster ID yet.
+    const isRecovered = (this.gossipedState ?? state).clusterId !== state.clusterId
+    if (index !== undefined) this.notifyVoters(record, state, isRecovered)
     this.isReporting = index !== undefined && !this.mustGossip(record, state)
     if (index === undefined || !this.isReporting) return this.gossip(state)
 
@@ -224,11 +226,15 @@ export class ProgressReporter {
       outbox.publish(PROGRESS_METADATA_KEY, encodeProgressSummary({ digest: current.digest, runs }))
   }
 
-  private notifyVoters(record: RingRecord, { digest, requestsHash }: GossipedRingState): void {
+  private notifyVoters(
+    record: RingRecord,
+    { digest, requestsHash }: GossipedRingState,
+    isRecovered: boolean,
+  ): void {
     const fingerprint = `${digest} ${requestsHash}`
     if (fingerprint === this.voterFingerprint) return
     this.voterFingerprint = fingerprint
-    if (!isVoter(record, this.self)) return
+    if (isRecovered || !isVoter(record, this.self)) return
     const { outbox, peers } = this.deps
     const generation = peers.identity(this.self)?.generation ?? 0
     const body = { kind: 'voterState', generation, requestsHash } as const

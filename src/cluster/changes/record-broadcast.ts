@@ -4,7 +4,7 @@
  */
 import type { HostId } from '../../gossip/identity.js'
 import type { Peers } from '../peers.js'
-import type { RecordDigest } from '../record/digest.js'
+import { NO_DIGEST } from '../record/digest.js'
 import type { EncodedRecord } from '../record/record-codec.js'
 import type { RecordMember, RingRecord } from '../record/record.js'
 import type { RingOutbox } from '../ring-outbox.js'
@@ -49,16 +49,18 @@ function listRecipients(record: RingRecord, self: HostId, peers: Peers): readonl
 
 /**
  * If this node is a relay, sends the records that it has just applied to its group.
- * @param previous the digest of the record that this node had before
+ * @param previous the record that this node had before
  */
 export function relayToGroup(
   { record, digest }: EncodedRecord,
-  previous: RecordDigest,
+  previous: EncodedRecord | undefined,
   { self, outbox, peers, log }: BroadcastContext,
 ): void {
   if (!usesMemberGroups(record) || findRelay(record, self, peers) !== self) return
+  // A recovery spreads its own record. Members that lack it would report this node as foreign.
+  if (previous !== undefined && previous.record.generation !== record.generation) return
   // Without deltas, the header alone makes the members that are behind fetch the record.
-  const body = createDeltasAfter(log, previous) ?? {
+  const body = createDeltasAfter(log, previous?.digest ?? NO_DIGEST) ?? {
     kind: 'recordDeltas',
     base: digest,
     deltas: [],

@@ -620,7 +620,7 @@ export class RingConsensus {
   /** Applies the records that have just become durable. */
   private applyPersistedRecords(now: Millis): void {
     let before = this.current?.record.config ?? []
-    const previousDigest = this.log.digest
+    const previous = this.current
     const records = this.log.handlePersisted()
     const first = records[0]
     const last = records.at(-1)
@@ -649,7 +649,7 @@ export class RingConsensus {
     this.streaming.applyRecord(last.record)
     this.outbox.publish(BOOTSTRAP_METADATA_KEY, null)
     this.applyBans(records, last.record)
-    this.pushRecord(last, previousDigest)
+    this.pushRecord(last, previous)
     this.sendAcks()
     this.replayDeferredMessages(now)
   }
@@ -667,7 +667,7 @@ export class RingConsensus {
   }
 
   /** Pushes a record that was just applied, if this node saw it chosen or is a relay. */
-  private pushRecord(applied: EncodedRecord, previous: RecordDigest): void {
+  private pushRecord(applied: EncodedRecord, previous: EncodedRecord | undefined): void {
     const context = { self: this.self, outbox: this.outbox, peers: this.peers, log: this.log }
     if (this.mustBroadcast) broadcastChosenRecord(applied, context)
     this.mustBroadcast = false
