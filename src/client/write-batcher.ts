@@ -45,7 +45,7 @@ export interface RowWrite {
 
 interface Call {
   readonly write: RowWrite
-  readonly resolve: (response: WriteResponse | Promise<WriteResponse>) => void
+  readonly resolve: (response: WriteResponse) => void
   readonly reject: (error: unknown) => void
 }
 
@@ -105,9 +105,9 @@ export class WriteBatcher {
       const status = calls.length > 1 && error instanceof ClientError ? error.status : 0
       if (UNSUPPORTED_STATUSES.includes(status))
         this.pausedUntil = performance.now() + UNSUPPORTED_PAUSE_MS
-      for (const { write, resolve, reject } of calls)
-        if (status >= 400 && status < 500) resolve(this.sendAlone(write))
-        else reject(error)
+      for (const call of calls)
+        if (status >= 400 && status < 500) this.resendAlone(call)
+        else call.reject(error)
     } finally {
       this.requestsInFlight--
     }
@@ -135,9 +135,13 @@ export class WriteBatcher {
       if (!('status' in result)) return call.resolve(result)
       const error = toClientError(result, result.status)
       // The agent did not execute this write, so it can fail over.
-      if (isAgentLocalError(error)) call.resolve(this.sendAlone(call.write))
+      if (isAgentLocalError(error)) this.resendAlone(call)
       else call.reject(error)
     })
+  }
+
+  private resendAlone({ write, resolve, reject }: Call): void {
+    this.sendAlone(write).then(resolve, reject)
   }
 
   private async sendAlone({ query, key, value, signal }: RowWrite): Promise<WriteResponse> {

@@ -1,5 +1,6 @@
 /** Tests that calls which the client merges into one request behave as if each were sent alone. */
 import { expect, test } from '@jest/globals'
+import { setImmediate as nextTick } from 'node:timers/promises'
 import fc from 'fast-check'
 import { errorResponse } from '../../src/agent/api/error-response.js'
 import { HttpResponse } from '../../src/agent/api/http-response.js'
@@ -141,6 +142,25 @@ test('an aborted write rejects without waiting for the response to its merged re
   expect(await other).toMatchObject({ key: 'b' })
   expect(await aborted).toBe('stopped')
 })
+
+test.each([
+  { rejected: 'the write', knowsMergedWrites: true },
+  { rejected: 'the merged request', knowsMergedWrites: false },
+])(
+  'an aborted write is not resent if the agent rejects $rejected',
+  async ({ knowsMergedWrites }) => {
+    const agents = new StubAgents()
+    const stop = new AbortController()
+    agents.knowsMergedWrites = knowsMergedWrites
+    agents.onRequest = () => stop.abort('stopped')
+    const aborted = toOutcome(agents.client.put('shop', 'busy', '', { signal: stop.signal }))
+    expect(await agents.client.put('shop', 'b', '')).toMatchObject({ key: 'b' })
+    expect(await aborted).toBe('stopped')
+    // An unhandled rejection would be reported during this tick.
+    await nextTick()
+    expect(agents.executed).toHaveLength(1)
+  },
+)
 
 test.each([
   { writes: [{ key: 'a' }] },
