@@ -12,9 +12,11 @@ const KEYS = Array.from({ length: 20 }, (_, i) => `row ${i}`)
 const WRITE_MS = 2 * LOCAL_ROUND_TRIP_MS
 
 /** Starts a QUORUM write through n11. */
-function putMerged(cluster: DatacenterCluster, key: string): Promise<PutResult> {
+function putMerged(cluster: DatacenterCluster, key: string, timeoutMs = 2000): Promise<PutResult> {
   const row = { keyspace: 'shop', key: encodeUtf8(key), value: encodeUtf8('new') }
-  return cluster.getNode('n11').kv.putMerged({ ...row, level: 'QUORUM', seen: MIN_HLC_TIME }, 2000)
+  return cluster
+    .getNode('n11')
+    .kv.putMerged({ ...row, level: 'QUORUM', seen: MIN_HLC_TIME }, timeoutMs)
 }
 
 /** Stores a version on n12 and n13, as if another coordinator had written it. */
@@ -64,6 +66,17 @@ test('a batch does not wait for a silent replica, which gets hints once it is do
   expect([outcome, millis < 100, cluster.listHinted('apple')]).toEqual(['written', true, []])
   cluster.markDown('n13')
   expect(cluster.listHinted('apple')).toEqual(['n13'])
+})
+
+test('a write with a short timeout does not spend it waiting for the previous batch', async () => {
+  const cluster = await DatacenterCluster.start([3])
+  const timeoutMs = 2 * WRITE_MS
+  cluster.drops = () => true
+  void putMerged(cluster, 'pear', timeoutMs)
+  await cluster.advance(0.1)
+  const startedAt = cluster.time.now
+  await cluster.run(putMerged(cluster, 'apple', timeoutMs))
+  expect(cluster.time.now - startedAt).toBeLessThanOrEqual(timeoutMs + 1)
 })
 
 test('a batch without a quorum fails with an unknown outcome', async () => {
