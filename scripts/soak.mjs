@@ -23,6 +23,7 @@ const HELP = `npm run soak -- [PART...] [--runs N] [--seed N] [--rounds N] [--fr
   samples     the full size of tests that the suite only samples, such as the Spin models
   processes   real agents are killed, replaced and removed under load, --rounds times
   judge       fault injection with real agents in network namespaces: test/judge/README.md
+  datacenters docs/datacenters.md is followed under load, with delay between real agents
   deploy      the release on bare hosts and Kubernetes; installs packages: test/deploy/README.md
   upgrade     a rolling upgrade from a released build under load, --rounds times
   deaths      ring changes and crashes in a cluster of two versions, --rounds times
@@ -65,6 +66,10 @@ const parts = {
   samples: { rounds: 1, what: () => 'all', args: () => [JEST, ...SAMPLED_TESTS] },
   processes: seededScriptPart('bench/proof.ts'),
   judge: judgePart(),
+  datacenters: {
+    ...singleRunPart('bench/datacenters/procedures.ts'),
+    needs: ['root', 'ip', 'vde_switch', 'wirefilter'],
+  },
   deploy: deployPart(),
   upgrade: seededScriptPart('bench/upgrade.ts'),
   deaths: seededScriptPart('bench/deaths.ts'),
