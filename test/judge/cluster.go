@@ -202,9 +202,6 @@ func (c *Cluster) arguments(node *Node) []string {
 	if c.hasRows() {
 		args = append(args, "--kv")
 	}
-	if o.resize {
-		args = append(args, "--stream-throughput", "1")
-	}
 	if o.kind == "shares" {
 		args = append(args, "--program", o.share)
 	}

@@ -14,9 +14,9 @@ import (
 const (
 	resizeNodes   = 6
 	resizeTimeout = 4 * time.Minute
-	// The ballast keeps the joining agents streaming for some seconds at 1 MiB/s.
-	ballastRows       = 2000
-	ballastValueBytes = 8000
+	// The ballast keeps the agent that will be killed streaming for some seconds, at 1 MiB/s.
+	ballastRows       = 1000
+	ballastValueBytes = 16_000
 )
 
 // Move is one node's part of a range movement. The parts of one movement have the same batch.
@@ -32,6 +32,8 @@ func (c *Cluster) runResize() error {
 		return err
 	}
 	c.logEvent("grow", "%s join", joinNames(joiners))
+	victim := joiners[c.options.seed/2%int64(len(joiners))]
+	victim.extra = []string{"--stream-throughput", "1"}
 	c.refreshJoinToken()
 	for _, node := range joiners {
 		must(c.start(node))
@@ -41,9 +43,9 @@ func (c *Cluster) runResize() error {
 		return err
 	}
 
-	victim := joiners[c.options.seed/2%int64(len(joiners))]
-	time.Sleep(1500 * time.Millisecond)
+	time.Sleep(time.Second)
 	c.kill(victim)
+	victim.extra = nil
 	c.logEvent("kill", "signal %s: %v", victim.name, syscall.SIGKILL)
 	time.Sleep(10 * time.Second)
 	if !slices.Contains(first.listMoves(), Move{"join " + victim.name, "prepare", batch}) {
