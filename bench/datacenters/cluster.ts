@@ -172,6 +172,8 @@ export class LabCluster {
     const child = spawn('ip', this.toIpArgs(agent, args), {
       env: createEnvironment(agent),
       stdio: ['ignore', log, log],
+      // Linux shares the CPU between sessions, so a busy agent then delays the others less.
+      detached: true,
     })
     closeSync(log)
     this.processes.set(agent, child)

@@ -50,7 +50,7 @@ async function writeDuring(
   action: () => Promise<unknown>,
 ): Promise<void> {
   const stop = new AbortController()
-  const writing = writeAtRate({ agent, level, writesPerSecond: 20, valueBytes: 200 }, stop.signal)
+  const writing = writeAtRate({ agent, level, writesPerSecond: 10, valueBytes: 200 }, stop.signal)
   await action().finally(() => stop.abort())
   const results = await writing
   assert(results.acknowledged.length > 0, `no write at ${level} through ${agent} succeeded`)

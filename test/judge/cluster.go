@@ -245,7 +245,8 @@ func (c *Cluster) start(node *Node) error {
 	}
 	cmd.Env = append(os.Environ(), "LD_PRELOAD="+c.clockLibrary, "JUDGE_CLOCK="+node.clock.Name(),
 		"JUDGE_LOG="+filepath.Join(c.dir, node.name+".share"), "HOME="+home)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	// Linux shares the CPU between sessions, so a busy agent then delays the others less.
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if err := inNamespace(c.ns(node.i), cmd.Start); err != nil {
 		return err
 	}

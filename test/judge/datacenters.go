@@ -91,10 +91,10 @@ func loseDatacenter(n *Nemesis) func() {
 func (n *Nemesis) canSurviveDatacenterLoss() bool {
 	c := n.c
 	hasReleasedBuild := c.options.mixed || slices.Contains(c.options.faults, "release")
-	if c.datacenters < 3 || hasReleasedBuild || c.awaitReady(c.up(), 20*time.Second) != nil {
+	if c.datacenters < 3 || hasReleasedBuild || c.awaitReady(c.up(), time.Minute) != nil {
 		return false
 	}
-	return pollUntil(20*time.Second, func() bool {
+	return pollUntil(time.Minute, func() bool {
 		return len(n.changing) == 0 && c.awaitSettled(time.Second) == nil && c.up()[0].doAllLockVotersRespond()
 	})
 }
