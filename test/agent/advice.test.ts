@@ -598,13 +598,14 @@ const HARMLESS_COMMANDS = [
   'murmur drain --check',
 ]
 /**
- * These commands need more than a ring (tokens, keys, rows, locks, files or an older release) and
- * have their own tests.
+ * These commands need more than a ring (tokens, keys, rows, locks, files, datacenters or an older
+ * release) and have their own tests.
  */
 const COMMANDS_TESTED_ELSEWHERE = [
   ...[
     'access',
     'agent',
+    'datacenter',
     'key',
     'lock',
     'snapshot',

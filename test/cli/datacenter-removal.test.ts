@@ -1,0 +1,45 @@
+/** Runs `murmur datacenter remove` against the API of a simulated node. */
+import { expect, test } from '@jest/globals'
+// Imported up front, because on a busy machine a lazy import can outlast the timeout of a command.
+import '../../src/agent/api/datacenter-removal.js'
+import { openApi } from '../../src/agent/api/server.js'
+import { runCli } from '../../src/cli/run.js'
+import { createVirtualAgentSources } from '../agent/virtual-agent.js'
+import { nth } from '../world/cluster-helpers.js'
+import { bootstrapDatacenters } from '../world/datacenter-helpers.js'
+import { getRingView, listRingMembers, waitForRingRecord } from '../world/ring-helpers.js'
+import { FakeContext } from './fake-context.js'
+
+test('datacenter remove names what stops it, previews as JSON, and removes further lost nodes', async () => {
+  const { world, hostsIn } = bootstrapDatacenters({ dc1: 2, dc2: 2 })
+  const survivor = nth(hostsIn('dc1'), 0)
+  for (const host of world.hosts) if (host !== survivor) world.crash(host)
+  world.run(20_000)
+  const sources = Promise.resolve(createVirtualAgentSources(world, survivor))
+  const api = await openApi({ host: '127.0.0.1', port: 0 }, sources)
+  const run = async (args: string) => {
+    const context = new FakeContext()
+    context.env['MURMUR_API'] = api.address
+    const code = await runCli(['datacenter', 'remove', ...args.split(' ')], context)
+    return { code, out: context.out.text, err: context.err.text }
+  }
+
+  try {
+    expect(await run('dc9 --dry-run')).toMatchObject({
+      code: 1,
+      err: expect.stringContaining('dc9'),
+    })
+    expect(await run('dc2 --accept-data-loss')).toMatchObject({
+      code: 1,
+      err: expect.stringContaining('--also-remove n2'),
+    })
+    const preview = await run('dc2 --also-remove n2 --dry-run --json')
+    expect(JSON.parse(preview.out)).toMatchObject({ recovery: true, nodes: ['n2', 'n3', 'n4'] })
+    expect(getRingView(survivor).recovery).toBeUndefined()
+
+    expect((await run('dc2 --also-remove n2 --accept-data-loss')).code).toBe(0)
+    waitForRingRecord(world, [survivor], (record) => listRingMembers(record).join() === 'n1')
+  } finally {
+    await api.close()
+  }
+})
