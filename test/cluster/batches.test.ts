@@ -79,6 +79,17 @@ describe('starting a batch', () => {
     expect(listMemberStates(record).slice(6)).toEqual(['n7 joining', 'n8 joining', 'n10'])
   })
 
+  test.each([
+    ['a member', ['n7', 'n8', 'n9@DC1/rack1']],
+    ['an earlier joiner', ['n7@dc2/rack1', 'n8', 'n9@DC2/rack1']],
+  ])('a joiner is rejected if its datacenter differs only in case from that of %s', (_, specs) => {
+    const changes = specs.map((spec) => join(spec))
+    expect(planChanges(six, changes)).toMatchObject({
+      record: { moves: [{ nodes: listNames(7, 8).map(hostIdFor) }] },
+      decided: [{}, {}, { decision: { reason: { code: 'join.datacenter-case', node: 'n9' } } }],
+    })
+  })
+
   test('below feature level 5, joins start one by one and batchWindow is rejected', () => {
     const old = withKeyspace(bootstrapRing(...listNames(1, 6)))
     expect(applyChanges(old, joins(7, 9)).record.moves).toMatchObject([

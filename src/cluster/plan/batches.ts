@@ -14,7 +14,13 @@ import { hasFeature } from '../record/features.js'
 import { getNodeName, type Move, type RingRecord } from '../record/record.js'
 import type { PlanReason } from '../record/reason.js'
 import { getAllocationReplication, getRingWithJoiners, toRingMember } from './layout.js'
-import { checkAdmission, checkDecommission, createJoiningMember, createMove } from './membership.js'
+import {
+  checkAdmission,
+  checkDatacenterName,
+  checkDecommission,
+  createJoiningMember,
+  createMove,
+} from './membership.js'
 import { checkListLimits, checkTokensFit } from './record-size.js'
 import {
   beginMove,
@@ -73,11 +79,15 @@ function planJoins(
   seed: string,
 ): BatchDecisions {
   const admitted = new Map<HostId, JoinRequest>()
+  const datacenters = new Set(record.members.map(({ dc }) => dc))
   for (const { id, wish: change } of requests) {
     if (change.kind !== 'join' || admitted.has(change.who.hostId)) continue
     const { who: joiner } = change
-    if (checkAdmission(record, joiner) === undefined)
-      admitted.set(joiner.hostId, { id, hostId: joiner.hostId, joiner })
+    const problem =
+      checkAdmission(record, joiner) ?? checkDatacenterName(record, joiner, [...datacenters])
+    if (problem !== undefined) continue
+    admitted.set(joiner.hostId, { id, hostId: joiner.hostId, joiner })
+    datacenters.add(joiner.dc)
   }
   return startLargestBatch(record, [...admitted.values()], (joins) =>
     startJoins(record, joins, seed),

@@ -244,21 +244,26 @@ export function planReplacement(
 export function precheckJoin(record: RingRecord, joiner: JoiningNode): RequestDecision | undefined {
   return (
     checkAdmission(record, joiner) ??
-    checkDatacenterName(record, joiner) ??
+    checkDatacenterName(
+      record,
+      joiner,
+      record.members.map(({ dc }) => dc),
+    ) ??
     checkTokensFit(withMember(record, createJoiningMember(joiner)), joiner.tokens)
   )
 }
 
-/** A member cannot change its datacenter, so a misspelled one is rejected before it joins. */
-function checkDatacenterName(
-  { features, members }: RingRecord,
+/**
+ * A member cannot change its datacenter, so a misspelled one is rejected before it joins.
+ * @param datacenters the names that are in use
+ */
+export function checkDatacenterName(
+  { features }: RingRecord,
   { name, dc }: JoiningNode,
+  datacenters: readonly string[],
 ): RequestDecision | undefined {
   if (!hasFeature(features, 'datacenterCaseCheck')) return undefined
-  const existing = findIntendedName(
-    dc,
-    members.map((member) => member.dc),
-  )
+  const existing = findIntendedName(dc, datacenters)
   if (existing === undefined) return undefined
   return rejectWithReason(
     { code: 'join.datacenter-case', node: name, dc, existing },
