@@ -8,6 +8,7 @@ import { Random } from '../../src/base/random.js'
 import type { RingConsensus } from '../../src/cluster/changes/ring-consensus.js'
 import { diagnose } from '../../src/features/doctor/core/doctor.js'
 import { computeInstanceId } from '../../src/gossip/identity.js'
+import { isLiveMember } from '../../src/gossip/member-status.js'
 import type { VirtualHost } from '../../simulations/host.js'
 import { World } from '../../simulations/world.js'
 import { sample, seeds } from '../soak.js'
@@ -165,6 +166,26 @@ describe('two rings with the same cluster name', () => {
     )
     expect(findings.map(({ code }) => code)).toContain('ring.several')
   })
+
+  test.each(seeds(7, 8, 9))(
+    'are not mixed by nodes without a ring that relay pings for each other (seed %i)',
+    (seed) => {
+      const { world, hosts, foreignHosts } = bootstrapTwoRings(seed)
+      const [ours, theirs] = [nth(hosts, 0).address, nth(foreignHosts, 0).address]
+      const [one, other] = [world.add('one'), world.add('other')]
+      // Each adopts a different ring tentatively, and joins neither because it has seeds in both.
+      world.start(one, [ours, theirs])
+      world.start(other, [theirs, ours])
+      world.run(10_000)
+      const listLiveNames = (host: VirtualHost): string[] =>
+        getGossipView(world, host)
+          .members.filter(isLiveMember)
+          .map(({ name }) => name)
+          .sort()
+      expect(listLiveNames(one)).toEqual(['n1', 'n2', 'one', 'other'])
+      expect(listLiveNames(other)).toEqual(['g1', 'g2', 'one', 'other'])
+    },
+  )
 })
 
 /**

@@ -100,6 +100,15 @@ export class ClusterIdentity {
   isFromRinglessNode({ clusterFingerprint }: ClusterFields): boolean {
     return this.ringId !== '' && clusterFingerprint % RING_HASH_RANGE === 0
   }
+
+  /**
+   * Whether an ack that the sender relays shows that its target belongs here. A relay without a
+   * ring may have adopted another ring than this node, and then accepts that ring's acks.
+   */
+  canRelayVouchForMembers({ clusterFingerprint }: ClusterFields): boolean {
+    const knowsRing = this.ringId !== '' || this.hasSeenRing
+    return !knowsRing || clusterFingerprint % RING_HASH_RANGE !== 0
+  }
 }
 
 /** @param id the ring ID, or '' if there is no ring yet, which is encoded as 0 */
