@@ -3,7 +3,7 @@
  * loss of quorum. It modifies the data directories of stopped agents. Without --yes it only shows
  * what would be lost.
  */
-import { findMatchingNodes } from '../../gossip/member-status.js'
+import { findNodesByIdOrName } from '../../gossip/member-status.js'
 import { formatList } from '../../base/format-list.js'
 import { toSentence } from '../../base/sentence.js'
 import { errorMessage } from '../../base/error-details.js'
@@ -168,7 +168,7 @@ function formatRecoveryPlan({ record, digest }: EncodedRecord, lost: readonly st
 }
 
 function resolveHostId({ record }: EncodedRecord, nameOrId: string): string {
-  const found = findMatchingNodes(record.members, nameOrId.trim())
+  const found = findNodesByIdOrName(record.members, nameOrId.trim())
   const [only] = found
   if (only !== undefined && found.length === 1) return only.hostId
   if (only !== undefined) {
