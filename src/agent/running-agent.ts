@@ -770,11 +770,13 @@ export class RunningAgent implements AgentCore, Host {
     resolver,
     log,
     address,
+    internalAddress,
     transport,
   }: RunningAgentDeps): SeedLookup {
     return new SeedLookup(this.background, {
       seeds: configuration.seeds,
-      isSelf: (seed, isNamed) => seed === address || transport.isOwnAddress(seed, isNamed),
+      isSelf: (seed, isNamed) =>
+        seed === address || seed === internalAddress || transport.isOwnAddress(seed, isNamed),
       canSendTo: (seed) => transport.datagrams.canSendTo(seed),
       resolver,
       onAddresses: (addresses, { self, unresolved }) => {

@@ -143,7 +143,7 @@ async function runStartupSteps(
     const address = await resolveAdvertisedAddress(initial, bound, resolver, (text) =>
       logMessage(log, 'info', text),
     )
-    const internalAddress = await resolveInternalAddress(initial, bound)
+    const internalAddress = await resolveInternalAddress(initial, bound, address)
     const host = deferred<Host>()
     const { access, api } = await openListeners(features, security, host.promise, {
       configuration: initial,

@@ -50,7 +50,7 @@ export async function formatAgentCheck(
   const address = await resolveAdvertisedAddress(configuration, bound, resolver, (text) =>
     notes.push(String(text)),
   )
-  const internal = await resolveInternalAddress(configuration, bound)
+  const internal = await resolveInternalAddress(configuration, bound, address)
   const found = await Promise.all(seeds.map((seed) => describeSeed(seed, resolver)))
   const rows: (readonly [string, string])[] = [
     ['name', name || hostname()],

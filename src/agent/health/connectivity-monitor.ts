@@ -211,8 +211,10 @@ export class ConnectivityMonitor implements MemberObservations {
       memberAddress === address ? 'open' : await probeTcpTwice(this.deps.getRoute(memberAddress))
     this.isConnecting = false
     this.connectAttempts.set(hostId, { time: now(), result })
-    const member = view().members.find((each) => each.hostId === hostId)
-    const finding = member && checkFlappingMember(member, this, now())
+    const { members } = view()
+    const member = members.find((each) => each.hostId === hostId)
+    const self = members.find((each) => each.self)
+    const finding = member && checkFlappingMember(member, this, now(), self)
     if (
       finding === undefined ||
       now() - (this.lastWarnedAt.get(hostId) ?? -Infinity) < WARNING_INTERVAL_MS

@@ -11,6 +11,7 @@ import { isLoopback, splitAddress } from '../../base/address.js'
 import type { Address, Millis } from '../../base/machine.js'
 import { msg, setting, type MessageText } from '../../base/message.js'
 import type { Configuration } from '../configuration/configuration.js'
+import { OperatorError } from '../failure.js'
 import { within } from '../system/deferred.js'
 import { canonicalAddress, getIpVersion, type HostAndPort } from './endpoints.js'
 import type { Resolver } from './seeds.js'
@@ -75,15 +76,24 @@ export async function resolveAdvertisedAddress(
  * Returns the address at which members of the same datacenter should reach this agent, or undefined
  * if they use the advertised one.
  *
- * @throws {OperatorError} if the host in `advertiseInternal` cannot be resolved
+ * @throws {OperatorError} if the host in `advertiseInternal` cannot be resolved, or is loopback
+ *   although the advertised address is not
  */
 export async function resolveInternalAddress(
   { advertiseInternal }: Pick<Configuration, 'advertiseInternal'>,
   bound: Pick<BoundSockets, 'port' | 'version'>,
+  advertised: Address,
 ): Promise<Address | undefined> {
   if (advertiseInternal === '') return undefined
   const [host, port] = splitValidAddress(advertiseInternal)
   const numeric = await resolveHost(host, 'advertiseInternal', bound.version)
+  // Many systems resolve their own host name to a loopback address.
+  if (isLoopback(numeric) && !isLoopback(splitValidAddress(advertised)[0]))
+    throw new OperatorError(
+      'address.refused',
+      msg`${setting('advertiseInternal')}: ${host} is a loopback address (${numeric}), at which other hosts would reach only themselves.`,
+      msg`Set ${setting('advertiseInternal')} to this host's address on the private network.`,
+    )
   return canonicalAddress(numeric, port === 0 ? bound.port : port)
 }
 

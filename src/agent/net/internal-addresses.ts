@@ -7,11 +7,11 @@
  */
 import type { Address } from '../../base/machine.js'
 import { INTERNAL_ADDRESS_METADATA_KEY } from '../../base/metadata-keys.js'
-import { readUtf8 } from '../../base/utf8.js'
 import type { NodeEvent } from '../../cluster/node.js'
 import type { HostId, Identity } from '../../gossip/identity.js'
-import { NO_MEMBER, type ReadonlyMemberTable } from '../../gossip/table/members.js'
-import { findMetadataEntry } from '../../gossip/wire/metadata-set.js'
+import { readInternalAddress } from '../../gossip/internal-address.js'
+import { isPresent } from '../../gossip/precedence.js'
+import { NO_MEMBER, SELF, type ReadonlyMemberTable } from '../../gossip/table/members.js'
 import type { EndpointParser } from './endpoints.js'
 
 export class InternalAddresses {
@@ -39,12 +39,13 @@ export class InternalAddresses {
   }
 
   private updateRoute(member: Identity, table: ReadonlyMemberTable): void {
+    const index = table.indexOfHost(member.hostId)
+    if (index === NO_MEMBER) return
+    // Gossip also spreads the metadata of a down member, whose address may have a new owner.
+    if (!isPresent(table.state(index)) && hasPresentMemberAt(table, member.address)) return
     // The member may have moved, or have taken over the address of another.
     this.removeRoutes((address, hostId) => hostId === member.hostId || address === member.address)
-    const index = table.indexOfHost(member.hostId)
-    if (member.dc !== this.dc || index === NO_MEMBER) return
-    const value = findMetadataEntry(table.metadata(index), INTERNAL_ADDRESS_METADATA_KEY)?.value
-    const internal = value ? readUtf8(value) : undefined
+    const internal = member.dc === this.dc ? readInternalAddress(table, index) : undefined
     if (internal === undefined) return
     this.routedHosts.set(member.address, member.hostId)
     this.endpoints.setRoute(member.address, internal)
@@ -57,4 +58,15 @@ export class InternalAddresses {
       this.endpoints.setRoute(address, undefined)
     }
   }
+}
+
+function hasPresentMemberAt(table: ReadonlyMemberTable, address: Address): boolean {
+  for (let index = SELF; index < table.end; index++)
+    if (
+      table.has(index) &&
+      isPresent(table.state(index)) &&
+      table.identity(index).address === address
+    )
+      return true
+  return false
 }

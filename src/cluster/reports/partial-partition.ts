@@ -3,15 +3,11 @@
  * of a partial partition, for the doctor and for the check whether a node can stop.
  */
 import type { Address } from '../../base/machine.js'
-import {
-  BROKEN_LINKS_METADATA_KEY,
-  INTERNAL_ADDRESS_METADATA_KEY,
-  findMetadataValue,
-} from '../../base/metadata-keys.js'
+import { BROKEN_LINKS_METADATA_KEY, findMetadataValue } from '../../base/metadata-keys.js'
 import { compareNatural } from '../../base/natural-order.js'
-import { readUtf8 } from '../../base/utf8.js'
 import { withoutGossipOnly } from '../../gossip/gossip-only.js'
 import { computeInstanceId, type HostId } from '../../gossip/identity.js'
+import { findInternalAddressUsedBy } from '../../gossip/internal-address.js'
 import { isLiveMember } from '../../gossip/member-status.js'
 import { decodeBrokenLinks } from '../../gossip/probes/broken-links.js'
 import type { GossipView, MemberView } from '../../gossip/view.js'
@@ -80,9 +76,8 @@ function getPublishedLinks({ facts }: MemberView): readonly number[] {
 }
 
 /** Within a datacenter, members use each other's internal addresses. */
-function getAddressUsedBy(sender: MemberView, { dc, facts, address }: MemberView): Address {
-  const internal = findMetadataValue(facts, INTERNAL_ADDRESS_METADATA_KEY)
-  return (dc === sender.dc && internal ? readUtf8(internal) : undefined) ?? address
+function getAddressUsedBy(sender: MemberView, member: MemberView): Address {
+  return findInternalAddressUsedBy(sender, member) ?? member.address
 }
 
 function compareNames(a: MemberView, b: MemberView): number {

@@ -4,6 +4,7 @@
  * a TCP connection to the member's advertised address failed, or the member itself reports process
  * pauses.
  */
+import { findInternalAddressUsedBy } from '../../gossip/internal-address.js'
 import { isLiveMember } from '../../gossip/member-status.js'
 import type { Millis } from '../../base/machine.js'
 import type { HostId } from '../../gossip/identity.js'
@@ -28,18 +29,26 @@ export interface MemberObservations {
 // ANCHOR: text
 /**
  * @param now epoch milliseconds
+ * @param self the observing node, which uses the internal addresses of its own datacenter
  * @returns undefined if the member is not flapping, or already reports its own pauses
  */
 export function checkFlappingMember(
   member: MemberView,
   observations: MemberObservations,
   now: number,
+  self?: MemberView,
 ): Finding | undefined {
   const { name: node, hostId, address, rtt } = member
   const refutations = countRecentRefutations(observations.evidence(hostId), now)
   if (refutations === 0 || decodeMemberFindings(member).some(({ code }) => code === 'node.stalled'))
     return undefined
-  const evidence = { node, address, suspicions: refutations }
+  const internalAddress = findInternalAddressUsedBy(self, member)
+  const evidence = {
+    node,
+    address,
+    suspicions: refutations,
+    ...(internalAddress && { internalAddress }),
+  }
   const connection = observations.getConnectResult(hostId)
   if (connection === 'refused' || connection === 'silent')
     return createFinding('member.unreached', { ...evidence, connection })
@@ -64,7 +73,8 @@ export function checkFlappingMembers(
   observations: MemberObservations,
   now: number,
 ): Finding[] {
+  const self = members.find((member) => member.self)
   return members
     .filter(isLiveMember)
-    .flatMap((member) => checkFlappingMember(member, observations, now) ?? [])
+    .flatMap((member) => checkFlappingMember(member, observations, now, self) ?? [])
 }

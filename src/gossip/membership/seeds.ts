@@ -4,6 +4,7 @@
  */
 import type { Address } from '../../base/machine.js'
 import type { Identity, InstanceId } from '../identity.js'
+import { readInternalAddress } from '../internal-address.js'
 import { NO_MEMBER, SELF, type MemberTable } from '../table/members.js'
 import type { Outbox } from '../outbox.js'
 import { isGone } from '../precedence.js'
@@ -132,6 +133,7 @@ export class SeedList {
     if (seed.isFallback && this.hasJoined && seed.tries >= MAX_FALLBACK_TRIES)
       this.seeds = this.seeds.filter((other) => other !== seed)
     if (this.isHidden(seed) || isForeign(seed) || seed.tries % REPORT_EVERY_N_FAILURES !== 1) return
+    if (this.isInternalToOtherDatacenter(address)) return
     this.outbox.event({ kind: 'seed.silent', address, tries: seed.tries })
   }
 
@@ -152,6 +154,15 @@ export class SeedList {
 
   private isHidden({ isFallback, hadLeft }: Seed): boolean {
     return isFallback && (hadLeft || this.hasJoined)
+  }
+
+  /** No response is expected from such an address, which a join token may contain. */
+  private isInternalToOtherDatacenter(address: Address): boolean {
+    const { members } = this
+    for (let index = SELF + 1; index < members.end; index++)
+      if (members.has(index) && readInternalAddress(members, index) === address)
+        return members.identity(index).dc !== members.identity(SELF).dc
+    return false
   }
 
   /** Drops fallbacks whose addresses now belong to known members. */

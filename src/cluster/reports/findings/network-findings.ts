@@ -11,6 +11,8 @@ function parsePort(address: Address): number {
 
 export interface RefutedSuspicions extends NodeEvidence {
   readonly address: Address
+  /** Present if this agent uses the member's internal address instead of `address`. */
+  readonly internalAddress?: Address
   /** Refuted suspicions in the last five minutes. */
   readonly suspicions: number
 }
@@ -139,13 +141,18 @@ export const NETWORK_FINDINGS = {
     summary: 'a member is suspected repeatedly because messages do not reach it',
     critical: false,
     cause: (evidence) =>
-      `${describeSuspicions(evidence)}; connections to its advertised address ${evidence.address} ` +
+      `${describeSuspicions(evidence)}; connections to its ` +
+      (evidence.internalAddress === undefined
+        ? `advertised address ${evidence.address} `
+        : `internal address ${evidence.internalAddress} `) +
       (evidence.connection === 'refused' ? 'are refused' : 'time out'),
     impact: 'Requests to the node may fail, and it may be marked down.',
-    steps: ({ address }) => [
-      `Open port ${parsePort(address)} on its host for UDP and TCP`,
-      msg`If it is behind NAT, restart it with ${setting('advertise', 'HOST:PORT')}, using an
-        address that the other nodes can reach`,
+    steps: ({ address, internalAddress }) => [
+      `Open port ${parsePort(internalAddress ?? address)} on its host for UDP and TCP`,
+      internalAddress === undefined
+        ? msg`If it is behind NAT, restart it with ${setting('advertise', 'HOST:PORT')}, using an
+        address that the other nodes can reach`
+        : msg`If that address is wrong, restart it with ${setting('advertiseInternal', 'HOST:PORT')}`,
     ],
   }),
 

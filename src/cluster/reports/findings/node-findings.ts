@@ -54,7 +54,12 @@ export interface LogFileProblem {
 
 export const NODE_FINDINGS = {
   'node.down': defineFinding<
-    NodeEvidence & { readonly hostId: HostId; readonly isNameShared: boolean }
+    NodeEvidence & {
+      readonly hostId: HostId
+      readonly isNameShared: boolean
+      /** Present if this agent uses the member's internal address, which may be wrong. */
+      readonly internalAddress?: string
+    }
   >({
     summary: 'a member is down',
     critical: false,

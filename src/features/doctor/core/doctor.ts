@@ -4,6 +4,7 @@ import { createAdvice, manualStep, type Advice, type AdvisedStep } from '../../.
 import { findCaseVariants } from '../../../base/datacenter-names.js'
 import { groupBy } from '../../../base/group-by.js'
 import { withoutGossipOnly } from '../../../gossip/gossip-only.js'
+import { findInternalAddressUsedBy } from '../../../gossip/internal-address.js'
 import type { GossipView, MemberView } from '../../../gossip/view.js'
 import { previewChange } from '../../../cluster/changes/preview.js'
 import { formatChangeLabel } from '../../../cluster/change-request.js'
@@ -137,7 +138,7 @@ function checkRing(
     ...checkLockQuorum(record, outage, view),
     ...checkDataRisks(record, outage, view, now, ring.downSince),
     ...checkOverdueRepairs(view, record, outage, now),
-    ...checkDownNodes(record, outage),
+    ...checkDownNodes(view, record, outage),
     ...checkLaggingNodes(current, ring),
     ...checkLaggingStores(record, ring),
     ...checkUnconfirmedRecords(view, record, outage, ring),
@@ -192,13 +193,27 @@ export function checkOverdueRepairs(
   })
 }
 
-function checkDownNodes(record: RingRecord, { down, steps }: Outage): Finding[] {
+function checkDownNodes(
+  { members }: GossipView,
+  record: RingRecord,
+  { down, steps }: Outage,
+): Finding[] {
+  const self = members.find((member) => member.self)
   return record.members
     .filter(({ hostId, state }) => down.has(hostId) && state !== 'lost')
     .map((member) => {
       const { name: node, hostId } = member
       const isNameShared = getCommandLineName(record, member) !== node
-      return createFinding('node.down', { node, hostId, isNameShared }, steps)
+      const known = members.find((each) => each.hostId === hostId)
+      const internalAddress = known && findInternalAddressUsedBy(self, known)
+      const evidence = { node, hostId, isNameShared }
+      if (internalAddress === undefined) return createFinding('node.down', evidence, steps)
+      const check = manualStep(
+        `If ${node} is running, check that its internal address ${internalAddress} is right`,
+      )
+      // The check must come before any step that gives the node up.
+      const allSteps = [...steps.slice(0, 1), check, ...steps.slice(1)]
+      return createFinding('node.down', { ...evidence, internalAddress }, allSteps)
     })
 }
 
