@@ -68,7 +68,7 @@ const WARNING_INTERVAL_MS: Millis = 3_600_000
 const CONNECT_RESULT_TTL_MS: Millis = 300_000
 /** A starting agent accepts TCP connections up to this long before it responds to UDP. */
 const STARTUP_GRACE_MS: Millis = 5000
-/** Size limit of the per-member maps. A full map is cleared. */
+/** Size limit of the per-member maps. */
 const MAX_TRACKED_MEMBERS = 256
 
 /** The result of a connection attempt, and its time in epoch milliseconds. */

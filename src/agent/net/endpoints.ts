@@ -21,7 +21,7 @@ const IPV4_MAPPED_PREFIX = '::ffff:'
 
 export class EndpointParser {
   private readonly version: 4 | 6
-  /** Bounded by `MAX_CACHED_ADDRESSES`, and cleared when full. */
+  /** Bounded by `MAX_CACHED_ADDRESSES`. */
   private readonly cache = new BoundedMap<Address, HostAndPort | null>(MAX_CACHED_ADDRESSES)
   /** Addresses that are reached at another one; bounded by the member table. */
   private readonly routes = new Map<Address, Address>()
