@@ -2,6 +2,7 @@
 import { isLiveMember } from '../../../gossip/member-status.js'
 import { createAdvice, manualStep, type Advice, type AdvisedStep } from '../../../base/advice.js'
 import { findCaseVariants } from '../../../base/datacenter-names.js'
+import { formatList } from '../../../base/format-list.js'
 import { groupBy } from '../../../base/group-by.js'
 import { withoutGossipOnly } from '../../../gossip/gossip-only.js'
 import { findInternalAddressUsedBy } from '../../../gossip/internal-address.js'
@@ -199,22 +200,24 @@ function checkDownNodes(
   { down, steps }: Outage,
 ): Finding[] {
   const self = members.find((member) => member.self)
-  return record.members
+  const nodes = record.members
     .filter(({ hostId, state }) => down.has(hostId) && state !== 'lost')
     .map((member) => {
       const { name: node, hostId } = member
       const isNameShared = getCommandLineName(record, member) !== node
       const known = members.find((each) => each.hostId === hostId)
       const internalAddress = known && findInternalAddressUsedBy(self, known)
-      const evidence = { node, hostId, isNameShared }
-      if (internalAddress === undefined) return createFinding('node.down', evidence, steps)
-      const check = manualStep(
-        `If ${node} is running, check that its internal address ${internalAddress} is right`,
-      )
-      // The check must come before any step that gives the node up.
-      const allSteps = [...steps.slice(0, 1), check, ...steps.slice(1)]
-      return createFinding('node.down', { ...evidence, internalAddress }, allSteps)
+      return { node, hostId, isNameShared, ...(internalAddress && { internalAddress }) }
     })
+  const addresses = nodes.flatMap(({ node, internalAddress }) =>
+    internalAddress === undefined ? [] : `${internalAddress} for ${node}`,
+  )
+  // All findings get the same steps, so that they are shown as one problem. The check must come
+  // before any step that gives a node up.
+  const check = `If a node is running, check its internal address: ${formatList(addresses)}`
+  const allSteps =
+    addresses.length === 0 ? steps : [...steps.slice(0, 1), manualStep(check), ...steps.slice(1)]
+  return nodes.map((evidence) => createFinding('node.down', evidence, allSteps))
 }
 
 /** Reports present nodes whose ring record is older than this node's. */
