@@ -75,7 +75,7 @@ func (c *Cluster) runResize() error {
 
 func (c *Cluster) prepareResize() error {
 	first := c.nodes[0]
-	for rows := range slices.Chunk(ballast(), 100) {
+	for rows := range slices.Chunk(ballast(), 40) {
 		reply := first.request("POST", api+"/v1/kv/judge?level=ALL&timeout=30000", toJSON(map[string]any{"put": rows}), time.Minute)
 		if reply.status != 200 || strings.Contains(string(reply.body), `"error"`) {
 			return fmt.Errorf("cannot write the ballast: %d %.300s", reply.status, reply.body)
