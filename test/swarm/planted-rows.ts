@@ -3,7 +3,7 @@
  * They are applied only to test bundles.
  */
 import type { PlantedBug } from './planted.js'
-import { hasHangingDisk, hasPermanentlyDeadNode } from './scenario-filters.js'
+import { forwardsWrites, hasHangingDisk, hasPermanentlyDeadNode } from './scenario-filters.js'
 
 export const rowRequestBugs: readonly PlantedBug[] = [
   {
@@ -34,6 +34,14 @@ export const rowRequestBugs: readonly PlantedBug[] = [
     file: 'features/kv/core/requests/batch-sender.ts',
     right: `if (this.tally.isImpossible) this.decide(false)`,
     wrong: `if (this.blockers.size === 0) this.decide(true)`,
+  },
+  {
+    bug: 'the acknowledgement of a forwarder counts for replicas that have not responded',
+    seed: 33,
+    scenarioFilter: forwardsWrites,
+    file: 'features/kv/core/requests/forwarder.ts',
+    right: `return encodeForwardReply(replies)`,
+    wrong: `return encodeForwardReply(replies.map((reply) => reply ?? replies.find(Boolean) ?? null))`,
   },
   {
     bug: 'a row read by a new lock holder is not rewritten under its fencing token',

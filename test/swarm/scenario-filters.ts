@@ -153,6 +153,13 @@ export const fillsDiskWhileStreaming: ScenarioFilter = ({ load, steps }) =>
 export const fillsDisk: ScenarioFilter = ({ steps, outside, trouble }) =>
   outside === undefined && trouble < 10_000 && steps.some(({ act }) => act.kind === 'full')
 
+/** Of several datacenters, one has at least two replicas of each row. */
+export const forwardsWrites: ScenarioFilter = ({ nodes, founders, copies }) => {
+  const datacenters = nodes.slice(0, founders).map(({ dc }) => dc)
+  const { size } = new Set(datacenters)
+  return copies > 1 && size > 1 && size < founders
+}
+
 /** One disk hangs, with no other faults. */
 export const hasHangingDisk: ScenarioFilter = ({ steps }) =>
   steps.some(({ act }) => act.kind === 'hang')
