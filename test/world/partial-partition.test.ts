@@ -3,10 +3,13 @@ import { describe, expect, test } from '@jest/globals'
 import type { VirtualHost } from '../../simulations/host.js'
 import { FAULT_FREE_LINK } from '../../simulations/links.js'
 import type { World } from '../../simulations/world.js'
-import { BROKEN_LINKS_METADATA_KEY } from '../../src/base/metadata-keys.js'
+import { BROKEN_LINKS_METADATA_KEY, STORE_KIND_METADATA_KEY } from '../../src/base/metadata-keys.js'
+import { assertDefined } from '../../src/base/assert.js'
 import { Random } from '../../src/base/random.js'
+import { encodeUtf8 } from '../../src/base/utf8.js'
 import { findStopObjections } from '../../src/cluster/reports/stop-safety.js'
 import { diagnose } from '../../src/features/doctor/core/doctor.js'
+import { ClusterView } from '../../src/features/kv/core/cluster-view.js'
 import { seeds } from '../soak.js'
 import {
   findEvents,
@@ -78,6 +81,17 @@ describe('detection of broken links', () => {
     for (const left of hosts.slice(0, 4))
       for (const right of hosts.slice(4, 8))
         expect(left.node?.findRelays(right.hostId)).toEqual([bridge.hostId])
+  })
+
+  test('requests for rows are relayed only by members with a key-value store', () => {
+    const { world, hosts } = formCluster(9, { seed: 2 })
+    const [a, b, c] = [nth(hosts, 0), nth(hosts, 8), nth(hosts, 1)]
+    for (const host of [a, b, c])
+      world.tell(host, { kind: 'publish', key: STORE_KIND_METADATA_KEY, value: encodeUtf8('kv') })
+    cutLink(world, a, c)
+    world.run(20_000)
+    const view = new ClusterView(assertDefined(a.node, 'a running node'), a.hostId, 'dc1')
+    expect(view.findRelays(c.hostId)).toEqual([b.hostId])
   })
 
   test('a member that restarts behind a broken link is admitted through a relay', () => {

@@ -119,8 +119,13 @@ export class BrokenLinks {
   /**
    * Returns up to `MAX_RELAYS` members that reach both this node and the given member, or undefined
    * unless the direct link is broken. The relay that last forwarded an ack comes first.
+   *
+   * @param canRelay whether a member runs the service that would relay the request
    */
-  findRelays(hostId: HostId): readonly HostId[] | undefined {
+  findRelays(
+    hostId: HostId,
+    canRelay: (relay: HostId) => boolean = () => true,
+  ): readonly HostId[] | undefined {
     if (this.links.size === 0) return undefined
     const { members } = this
     const index = members.indexOfHost(hostId)
@@ -130,15 +135,16 @@ export class BrokenLinks {
     if (link === undefined || !isBroken(link)) return undefined
 
     const unreachedByTarget = this.getPublishedLinks(index)
-    const reachesBoth = (relay: MemberIndex): boolean =>
+    const isSuitable = (relay: MemberIndex): boolean =>
       members.isPresent(relay) &&
+      canRelay(members.identity(relay).hostId) &&
       !this.links.has(members.instanceId(relay)) &&
       !unreachedByTarget.includes(members.instanceId(relay)) &&
       !this.getPublishedLinks(relay).includes(target)
     const lastRelay = this.getLastRelay(target)
-    const relays = lastRelay !== NO_MEMBER && reachesBoth(lastRelay) ? [lastRelay] : []
+    const relays = lastRelay !== NO_MEMBER && isSuitable(lastRelay) ? [lastRelay] : []
     for (let other = SELF + 1; other < members.end && relays.length < MAX_RELAYS; other++)
-      if (other !== lastRelay && reachesBoth(other)) relays.push(other)
+      if (other !== lastRelay && isSuitable(other)) relays.push(other)
     return relays.map((relay) => members.identity(relay).hostId)
   }
 

@@ -193,9 +193,13 @@ export class ClusterView implements RingAccess, RingReader {
     return this.node.said?.(key) ?? new Map<HostId, Uint8Array>()
   }
 
-  /** Returns members that reach this one if the direct link to it is broken, else undefined. */
+  /**
+   * Returns members that can forward requests to a member whose direct link is broken. Returns
+   * undefined if the link works.
+   */
   findRelays(hostId: HostId): readonly HostId[] | undefined {
-    return this.node.findRelays?.(hostId)
+    const { node, self } = this
+    return node.findRelays?.(hostId, (relay) => node.keeps?.(relay) === node.keeps?.(self))
   }
 
   addressOf(hostId: HostId): Address | undefined {
