@@ -1,6 +1,17 @@
 /** Writes that cross the link between datacenters once, and requests around a broken link. */
 import { describe, expect, test } from '@jest/globals'
-import { decodeForwardRequest } from '../../src/features/kv/core/requests/forwarding-codec.js'
+import {
+  Forwarder,
+  MAX_FORWARDED_BYTES_PER_REPLICA,
+} from '../../src/features/kv/core/requests/forwarder.js'
+import {
+  decodeForwardReply,
+  decodeForwardRequest,
+  encodeForwardRequest,
+} from '../../src/features/kv/core/requests/forwarding-codec.js'
+import { encodeWriteBatch } from '../../src/features/kv/core/requests/request-codec.js'
+import { hostIdFor } from '../cluster/fixture.js'
+import { VirtualTime } from '../virtual-time.js'
 import { DatacenterCluster, REMOTE_ROUND_TRIP_MS } from './datacenter-cluster.js'
 
 const VALUE = 'x'.repeat(1000)
@@ -140,6 +151,33 @@ describe('with the link between n11 and n13 broken', () => {
     const cluster = await startCluster(3, 4)
     expect(await cluster.request('put', 'ALL', 'a')).toMatchObject({ outcome: 'timeout' })
   })
+})
+
+test('a forwarder limits the bytes in flight to a silent replica, and still serves the others', async () => {
+  const time = new VirtualTime()
+  const [healthy, silent] = [hostIdFor('n21'), hostIdFor('n22')]
+  const acknowledgement = Uint8Array.of(1)
+  let silentBytes = 0
+  const forwarder = new Forwarder({
+    isPresent: () => true,
+    after: time.after.bind(time),
+    call: (to, _method, body) => {
+      if (to === healthy) return Promise.resolve(acknowledgement)
+      silentBytes += body.length
+      return new Promise(() => undefined)
+    },
+  })
+  const entries = [{ key: Uint8Array.of(1), value: new Uint8Array(500_000) }]
+  const body = encodeWriteBatch({ epoch: 1, by: hostIdFor('n11'), to: healthy, entries })
+  const targets = [healthy, silent]
+  const request = encodeForwardRequest({ method: 'kv/batch', graceMs: 50, targets, body })
+  for (let sent = 0; sent < 2 * MAX_FORWARDED_BYTES_PER_REPLICA; sent += body.length) {
+    const reply = forwarder.handleRequest(request)
+    await time.until(() => false, time.now + 100)
+    expect(decodeForwardReply(await reply)).toEqual([acknowledgement, null])
+  }
+  expect(silentBytes).toBeGreaterThan(MAX_FORWARDED_BYTES_PER_REPLICA / 2)
+  expect(silentBytes).toBeLessThanOrEqual(MAX_FORWARDED_BYTES_PER_REPLICA)
 })
 
 test('a node rejects a malformed request to forward', async () => {

@@ -11,7 +11,7 @@ import { decodeForwardRequest, encodeForwardReply, FORWARD_METHOD } from './forw
 import { readdressRequest } from './request-codec.js'
 
 /** Further requests to the replica are not forwarded, so their coordinators send them directly. */
-const MAX_FORWARDED_BYTES_PER_REPLICA = 16 * 1024 * 1024
+export const MAX_FORWARDED_BYTES_PER_REPLICA = 16 * 1024 * 1024
 /** Approximate memory per forwarded request, in addition to its body. */
 const REQUEST_OVERHEAD_BYTES = 1024
 /** As long as the longest client operation. */
