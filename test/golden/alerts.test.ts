@@ -28,6 +28,8 @@ const DELAYS: ReadonlyMap<string, string> = new Map(
     'ring.none': '15m',
     'ring.founding': '15m',
     'ring.frozen': '1m',
+    'ring.recovering': '1m',
+    'rows.unconfirmed': '1m',
     'ring.uneven': '1d',
     'locks.frozen': '1m',
     // The finding itself lasts only about a minute.

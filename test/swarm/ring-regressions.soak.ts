@@ -140,7 +140,7 @@ test.each([
 /** Shrunk from seed 353167: at RF 1, a paused node is removed with data loss accepted. */
 const removedWhileAlive: RingScenario = {
   ...twoNodeRing,
-  name: 'given up alive',
+  name: 'removed while alive',
   founders: 3,
   tokens: 2,
   copies: 1,
