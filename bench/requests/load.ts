@@ -144,7 +144,12 @@ export async function benchRowsAgainstEtcd(rounds: number, withExtras: boolean):
       const baseline = { kind: 'etcd', urls: etcd.urls, pids: etcd.pids } as const
       await createBenchKeyspace(voters)
       const bareServers: Servers = { kind: 'http', urls: bare.urls, pids: bare.pids }
-      await preloadRows([ours, baseline, bareServers])
+      // The writes also create every row that the reads need.
+      for (const operation of ['write', 'read'] as const)
+        for (const servers of withExtras ? [baseline, ours, bareServers] : [baseline, ours]) {
+          const warmUp = { operation, clients: 16, rows: ROWS, countFlags: WARM_UP_FLAGS }
+          await runLoad(client, warmUp, servers)
+        }
       const comparisons: Comparison[] = (['read', 'write'] as const).flatMap((question) =>
         CLIENT_COUNTS.map((clients) => ({
           label: `a ${question} at QUORUM, ${clients === 1 ? 'one client' : `${clients} clients`}`,
@@ -153,9 +158,6 @@ export async function benchRowsAgainstEtcd(rounds: number, withExtras: boolean):
           ...(clients > 1 && { maxLatencyRatio: 2 }),
         })),
       )
-      for (const comparison of comparisons.filter(({ clients }) => clients === 16))
-        for (const servers of [baseline, ours])
-          await runLoad(client, { ...comparison, countFlags: WARM_UP_FLAGS }, servers)
       comparisons.push({
         label:
           "a write at QUORUM through the Node client and etcd's Go client, 128 concurrent calls",
@@ -214,22 +216,6 @@ export async function createBenchKeyspace(voters: VoterCluster): Promise<void> {
   )
 }
 
-/** Writes each row once, under the keys that the Go client uses. */
-async function preloadRows(servers: readonly Servers[]): Promise<void> {
-  const value = 'v'.repeat(100)
-  for (let row = 0; row < ROWS; row++)
-    await Promise.all(
-      servers.map(async ({ kind, urls: [url = ''] }) => {
-        const name = `row${row}`
-        const put = { key: btoa(name), value: btoa(value) }
-        const response = await (kind === 'http'
-          ? fetch(url + name, { method: 'PUT', body: value })
-          : fetch(`${url}/v3/kv/put`, { method: 'POST', body: JSON.stringify(put) }))
-        if (!response.ok) throw new Error(`${url}: ${await response.text()}`)
-      }),
-    )
-}
-
 async function runComparisons(
   client: string,
   comparisons: readonly Comparison[],
@@ -247,7 +233,11 @@ async function runComparisons(
   return figures
 }
 
-async function runLoad(client: string, comparison: Comparison, servers: Servers): Promise<Load> {
+async function runLoad(
+  client: string,
+  comparison: Pick<Comparison, 'operation' | 'clients' | 'rows' | 'countFlags'>,
+  servers: Servers,
+): Promise<Load> {
   const { operation, clients, rows } = comparison
   const { kind, urls, pids } = servers
   const workloadFlags = [
