@@ -10,12 +10,10 @@ import { NO_MEMBER } from '../../../gossip/table/members.js'
  * without a ring, in which case the agents' own feature levels decide.
  */
 export function findChannelRelays(node: Node, to: HostId): readonly HostId[] | undefined {
-  const relays = node.findRelays(to)
+  const relays = node.findRelays(to, (relay) => supportsRelays(node, relay))
   if (relays === undefined) return undefined
   const isEnabled = hasFeature(node.record?.record.features ?? Infinity, 'channelRelays')
-  return isEnabled && supportsRelays(node, to)
-    ? relays.filter((relay) => supportsRelays(node, relay))
-    : []
+  return isEnabled && supportsRelays(node, to) ? relays : []
 }
 
 function supportsRelays({ table }: Node, hostId: HostId): boolean {
