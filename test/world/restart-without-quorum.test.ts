@@ -47,3 +47,19 @@ test('a node restored from a backup without a ring quorum is found stale by its 
   expect(world.until(() => listServed(restored, world.hosts).length > 0, 8000)).toBeUndefined()
   expect(restored.node?.ringView().votes).toBe(false)
 })
+
+test('the only node of a datacenter does not confirm its own disk', () => {
+  const { world, hostsIn } = bootstrapDatacenters({ dc1: 1, dc2: 1, dc3: 1 })
+  const restored = nth(hostsIn('dc1'), 0)
+  const backup = new Map(restored.disk)
+  submitChange(world, restored, { kind: 'configure', name: 'app.mode', value: 'new' })
+  waitForRingRecord(world, world.hosts, ({ config }) => config.length === 1)
+  world.run(2000)
+  world.crash(restored)
+  restored.disk.clear()
+  for (const [key, bytes] of backup) restored.disk.set(key, bytes)
+  partitionHosts(world, [restored])
+
+  world.start(restored, world.seedsOf(restored))
+  expect(world.until(() => listServed(restored, world.hosts).length > 0, 8000)).toBeUndefined()
+})

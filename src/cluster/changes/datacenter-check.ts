@@ -12,7 +12,7 @@
  * are unreachable, a majority of its own datacenter stands in for them, and the node then serves
  * the coordinators of that datacenter. Both checks miss a stale disk only if no peer that replies
  * has seen the node's later state. A local quorum has the same protection as in a cluster that
- * consists of this datacenter alone.
+ * consists of this datacenter alone. The only node of a datacenter has no such peer, and so waits.
  *
  * Everything else waits for the ring voters: voting, streaming, repair, cleanup, external stores,
  * and coordinators in other datacenters. The node keeps asking, and stops serving as soon as any
@@ -35,7 +35,10 @@ export function listDatacenterPeers(record: RingRecord, self: HostId): RecordMem
   )
 }
 
-/** Whether a member and the peers that have replied to it are a majority of its datacenter. */
+/**
+ * Whether a member and the peers that have replied to it are a majority of its datacenter. At least
+ * one peer must have replied, because a node cannot tell that its own disk is stale.
+ */
 export function hasDatacenterMajority(
   record: RingRecord,
   self: HostId,
@@ -43,5 +46,6 @@ export function hasDatacenterMajority(
 ): boolean {
   if (findRingMember(record, self) === undefined) return false
   const peers = listDatacenterPeers(record, self)
-  return peers.filter(({ hostId }) => hasReplied(hostId)).length + 1 >= majority(peers.length + 1)
+  const replies = peers.filter(({ hostId }) => hasReplied(hostId)).length
+  return replies > 0 && replies + 1 >= majority(peers.length + 1)
 }

@@ -201,7 +201,7 @@ export const DATA_FINDINGS = {
       'Too few peers are reachable to confirm after a restart that the disk is not stale',
     impact: 'The node serves no rows, even at ONE. No data is lost.',
     steps: () => [
-      'Start or reconnect a majority of the ring voters. With the built-in store, a majority of the datacenter is enough',
+      'Start or reconnect a majority of the ring voters. With the built-in store, a majority of a datacenter with several nodes is enough',
     ],
   }),
 
