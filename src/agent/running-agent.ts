@@ -92,9 +92,9 @@ import { createPauseReporter } from './health/process-pauses.js'
 import {
   computeReadiness,
   isLivePeer,
-  NOT_READY_DISK_UNCONFIRMED,
   NOT_READY_JOINING,
   NOT_READY_LOCK_GRACE,
+  READY_WITH_DISK_UNCONFIRMED,
   type Readiness,
 } from './health/readiness.js'
 import { createOpenApiFinding, isUnauthenticatedApi } from './health/unauthenticated-api.js'
@@ -814,8 +814,8 @@ export class RunningAgent implements AgentCore, Host {
         const readiness = this.getReadiness()
         if (!readiness.ready) return readiness
         if (this.node.hasQuietLocks(monotonic())) return NOT_READY_LOCK_GRACE
-        if (this.node.isAwaitingDiskConfirmation) return NOT_READY_DISK_UNCONFIRMED
-        return this.isJoining || this.node.isTakingOver ? NOT_READY_JOINING : readiness
+        if (this.isJoining || this.node.isTakingOver) return NOT_READY_JOINING
+        return this.node.isAwaitingDiskConfirmation ? READY_WITH_DISK_UNCONFIRMED : readiness
       },
       heldLocks: () => this.findHook('getHeldLocks')?.() ?? { count: 0, names: [] },
       journal: this.journal,

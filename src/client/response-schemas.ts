@@ -205,6 +205,7 @@ const info = v.looseObject({
 const readiness = v.looseObject({
   ready: v.boolean(),
   reasons: v.array(v.looseObject({ code: v.optional(v.string()), message: v.string() })),
+  warnings: v.optional(v.array(v.looseObject({ code: v.string(), message: v.string() }))),
 })
 
 const metadataEntry = v.looseObject({

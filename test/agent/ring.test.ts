@@ -311,3 +311,20 @@ test('a change is rejected without a ring or if it is malformed', async () => {
   expect((await postChange(alone, { kind: 'found' })).status).toBe(202)
   await until(() => describeMembers(alone) === 'n1 normal')
 })
+
+test('the first agent of a restarted cluster becomes ready alone, and warns that it serves no rows', async () => {
+  const settings = { kv: 'true', lockTtl: 3000 }
+  await startAgent('n1', 2, settings)
+  await startAgent('n2', 2, settings)
+  await until(() => agents.every((agent) => describeMembers(agent) === 'n1 normal, n2 normal'))
+  await Promise.all(agents.splice(0).map((agent) => agent.stop('now')))
+
+  // An ordered rollout starts the second agent only after this.
+  const { api } = await startAgent('n1', 2, settings)
+  await until(async () => (await fetch(`http://${api}/readyz`)).ok)
+  expect(await (await fetch(`http://${api}/readyz`)).json()).toMatchObject({
+    ready: true,
+    reasons: [],
+    warnings: [{ code: 'rows.unconfirmed' }],
+  })
+})

@@ -124,6 +124,14 @@ test('health works without a token against an agent that requires one', async ()
   })
 })
 
+test('health fails for an agent that is ready but serves no rows', async () => {
+  const warnings = [{ code: 'rows.unconfirmed', message: 'No rows.' }]
+  const readiness = { ...READY, warnings }
+  const { code, out } = await runHealthAll(readiness, [], ' --json')
+  expect(code).toBe(1)
+  expect(JSON.parse(out)).toMatchObject([{ healthy: true }, { healthy: false, says: 'No rows.' }])
+})
+
 describe('doctor --exit-code', () => {
   const finding = { code: 'ring.frozen', what: 'the ring is frozen', next: 'Bring nodes back.' }
 

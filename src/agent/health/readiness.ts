@@ -12,6 +12,8 @@ export interface NotReadyReason {
 export interface Readiness {
   readonly ready: boolean
   readonly reasons: readonly NotReadyReason[]
+  /** Problems of a ready agent that fail `murmur health`, but must not fail a readiness probe. */
+  readonly warnings?: readonly NotReadyReason[]
 }
 
 type SeedResolution = Pick<SeedState, 'seed' | 'addresses' | 'problem'>
@@ -53,10 +55,14 @@ export const NOT_READY_JOINING: Readiness = {
   reasons: [{ code: 'ring.joining', message: 'The node has not taken its place in the ring yet.' }],
 }
 
-/** The agent stores rows, but may not serve them yet. */
-export const NOT_READY_DISK_UNCONFIRMED: Readiness = {
-  ready: false,
-  reasons: [
+/**
+ * The agent stores rows, but may not serve them yet. It counts as ready, because it waits for its
+ * peers, and an ordered start of the whole cluster starts those only once this agent is ready.
+ */
+export const READY_WITH_DISK_UNCONFIRMED: Readiness = {
+  ready: true,
+  reasons: [],
+  warnings: [
     {
       code: 'rows.unconfirmed',
       message:
