@@ -4,8 +4,9 @@
  * No majority can choose it, so all survivors must agree instead.
  *
  * 1. An operator gives one node the lost members. That node persists them, and is then *fenced*: it
- *    never again votes or learns records in the old ring, takes no part in locks, and exchanges no
- *    rows with the lost members. A fence cannot be undone, except by an offline recovery.
+ *    never again votes or learns records in the old ring, takes no part in locks, and shares no
+ *    quorum, repair round or handover with the lost members. They can still copy rows from it, which
+ *    changes nothing here. A fence cannot be undone, except by an offline recovery.
  * 2. A fenced node reports its persisted lost members and its record to the survivors, which are
  *    the other full members of that record. The receiver fences itself too, merges the lost members
  *    into its own, takes over a newer record, and replies once that is on disk.

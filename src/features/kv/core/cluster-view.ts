@@ -230,6 +230,7 @@ export class ClusterView implements RingAccess, RingReader {
   ): string | undefined {
     if (!this.trusted) return DISK_UNCONFIRMED_MESSAGE
     const { epoch, by } = origin
+    if (this.isExcluded(by)) return 'the sender was removed by a recovery'
     const { self: to, history } = this
     for (const entry of entries) {
       const decision = checkEpochFence(

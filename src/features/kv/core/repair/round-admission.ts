@@ -9,7 +9,8 @@ import { isRangeMoving } from './segment.js'
 import type { RepairRoundRequest } from './repair-messages.js'
 import { hasFeature } from '../../../../cluster/record/features.js'
 
-export type RepairRoundView = Pick<ClusterView, 'self' | 'record' | 'trusted'>
+export type RepairRoundView = Pick<ClusterView, 'self' | 'record' | 'trusted'> &
+  Partial<Pick<ClusterView, 'isExcluded'>>
 
 /**
  * Checks whether this replica may serve a repair request.
@@ -18,11 +19,13 @@ export type RepairRoundView = Pick<ClusterView, 'self' | 'record' | 'trusted'>
  */
 export function findRoundRejection(
   { epoch, leader, to, keyspace, range, sessionId }: RepairRoundRequest,
-  { self, record, trusted }: RepairRoundView,
+  cluster: RepairRoundView,
   localSessionId: number,
 ): string | undefined {
+  const { self, record, trusted } = cluster
   if (to !== self) return `the request is addressed to another node (${to})`
   if (!trusted) return DISK_UNCONFIRMED_MESSAGE
+  if (cluster.isExcluded?.(leader) === true) return 'the leader was removed by a recovery'
   if (record?.epoch !== epoch) return `this node is at epoch ${record?.epoch ?? 0}`
   if (!hasFeature(record.features, 'repair')) return 'repair needs feature level 2'
   if (sessionId !== 0 && sessionId !== localSessionId)
