@@ -4,9 +4,14 @@ import { removeDatacenter, runRemovalEpisode } from '../../simulations/data/remo
 import type { VirtualHost } from '../../simulations/host.js'
 import { serveChange } from '../../src/agent/api/changes.js'
 import { serveDatacenterRemoval } from '../../src/agent/api/datacenter-removal.js'
+import { assertDefined } from '../../src/base/assert.js'
 import { Random } from '../../src/base/random.js'
 import { planDatacenterRemoval } from '../../src/cluster/changes/datacenter-removal.js'
+import { getKeyspaceLabel } from '../../src/cluster/record/record.js'
 import { diagnose } from '../../src/features/doctor/core/doctor.js'
+import { ClusterView } from '../../src/features/kv/core/cluster-view.js'
+import { findRoundRejection } from '../../src/features/kv/core/repair/round-admission.js'
+import { computeRepairSegments } from '../../src/features/kv/core/repair/segment.js'
 import { formatReplicationOption, networkTopologyStrategy } from '../../src/ring/replication.js'
 import { createVirtualAgentSources } from '../agent/virtual-agent.js'
 import { seeds } from '../soak.js'
@@ -169,4 +174,52 @@ test('a removal is rejected unless the datacenter is known and down, and the sur
   expect(plan(['dc2'], 'n1')).toBe('datacenter.survivors')
   expect(plan(['dc2'], 'n1', 'n2')).toBe(3)
   expect(plan(['dc2'], 'n1 n2', '', 4)).toBe('datacenter.level')
+})
+
+test('a fenced survivor rejects the repair rounds and handovers of a lost member', () => {
+  const { world, hostsIn } = createCluster({ dc1: 2, dc2: 2 })
+  const [first, second] = [nth(hostsIn('dc1'), 0), nth(hostsIn('dc1'), 1)]
+  for (const host of hostsIn('dc2')) world.crash(host)
+  world.run(DETECTION_MS)
+  world.crash(second)
+  expect(removeDatacenter(world, first, 'dc2')).toBe(true)
+
+  const cluster = new ClusterView(assertDefined(first.node, 'a node'), first.hostId, 'dc1')
+  const { epoch, keyspaces } = getRingRecord(first)
+  const { range } = nth(computeRepairSegments(getRingRecord(first), first.hostId, 1), 0)
+  const round = {
+    ...{ epoch, to: first.hostId, sessionId: 0, keyspace: getKeyspaceLabel(nth(keyspaces, 0)) },
+    ...{ range, writeBarrier: 5, upTo: 5, purgeWatermark: 0 },
+    operation: { kind: 'raiseWatermark' },
+  } as const
+  const isAccepted = ({ hostId }: VirtualHost) => ({
+    repair: findRoundRejection({ ...round, leader: hostId }, cluster, 1) === undefined,
+    handover: cluster.findHandoverRejection([], { epoch, by: hostId }) === undefined,
+  })
+  expect(isAccepted(second)).toEqual({ repair: true, handover: true })
+  expect(isAccepted(nth(hostsIn('dc2'), 0))).toEqual({ repair: false, handover: false })
+})
+
+test('a recovery that waits for a dead survivor completes once that is removed too, and a tie-breaker remains', () => {
+  const { world, hostsIn } = createCluster({ dc1: 1, dc2: 3, dc3: 1 })
+  const [first, dead] = [nth(hostsIn('dc1'), 0), nth(hostsIn('dc3'), 0)]
+  const tieBreaker = world.add('tie', { dc: 'dc3', tieBreaker: true })
+  world.start(tieBreaker, world.seedsOf(tieBreaker))
+  waitForRingRecord(world, world.hosts, ({ members }) => members.length === 6)
+  world.run(DETECTION_MS)
+  for (const host of hostsIn('dc2')) world.crash(host)
+  world.run(DETECTION_MS)
+  world.crash(dead)
+  const lost = hostsIn('dc2').map(({ hostId }) => hostId)
+  world.tell(first, { kind: 'recover', lost, datacenters: ['dc2'] })
+  world.run(DETECTION_MS)
+  expect(getRingView(first).recovery?.waitingFor).toEqual([dead.hostId])
+
+  const request = { datacenters: ['dc2'], alsoRemove: ['n5'], acceptDataLoss: true, dry: false }
+  const sources = createVirtualAgentSources(world, first)
+  expect(serveDatacenterRemoval(request, sources).status).toBe(202)
+  waitForRingRecord(world, [first, tieBreaker], ({ keyspaces }) =>
+    keyspaces.every(({ replication }) => formatReplicationOption(replication) === 'dc1=1'),
+  )
+  expect(listRingMembers(getRingRecord(first))).toEqual(['n1', 'tie'])
 })

@@ -16,6 +16,7 @@ import { createCommandStep } from '../plan/step.js'
 import { FEATURE_LEVELS, hasFeature } from '../record/features.js'
 import {
   getRingVoters,
+  isTieBreaker,
   listNodeNames,
   majority,
   type RecordMember,
@@ -144,7 +145,8 @@ export function listKeyspaceAlterations(
 /**
  * Returns a replication without the datacenters: the same object if it names none of them, and
  * undefined if no replica would be left. A changed replication also omits other datacenters that
- * have none of the `members`, because the planner would reject it otherwise.
+ * have no owner among the `members`, because the planner would reject it otherwise. No replica is
+ * lost by that, and the dry run shows it.
  */
 export function omitDatacenters(
   replication: Replication,
@@ -154,7 +156,8 @@ export function omitDatacenters(
   const all = listReplicationFactors(replication)
   if (replication.kind === 'simple' || !all.some(([dc]) => datacenters.includes(dc)))
     return replication
-  const kept = all.filter(([dc]) => !datacenters.includes(dc) && members.some((it) => it.dc === dc))
+  const withOwners = new Set(members.flatMap((member) => (isTieBreaker(member) ? [] : member.dc)))
+  const kept = all.filter(([dc]) => !datacenters.includes(dc) && withOwners.has(dc))
   const hasReplicas = kept.some(([, factor]) => factor.all > 0)
   return hasReplicas ? { kind: 'network', factors: new Map(kept) } : undefined
 }
