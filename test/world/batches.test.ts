@@ -1,4 +1,4 @@
-/** Tests batches of joins in a simulated cluster. The test itself finishes each stream. */
+/** Tests batches in a simulated cluster. The test itself finishes each stream. */
 import { expect, test } from '@jest/globals'
 import { withDefaults } from '../../src/base/settings.js'
 import { Node } from '../../src/cluster/node.js'
@@ -10,6 +10,7 @@ import {
   createShopKeyspace,
   getRingRecord,
   getRingView,
+  healPartition,
   listRingMembers,
   startJoiningHost,
   submitChange,
@@ -78,4 +79,65 @@ test('a dead joiner is withdrawn after the timeout, and the others stream only a
   finishStreams([n5])
   waitForRingRecord(world, world.live, () => true)
   expect(listRingMembers(getRingRecord(n1))).toEqual(['n1', 'n2', 'n3', 'n4', 'n5'])
+})
+
+test('two joiners that die once they are read block the batch until the advice is followed', () => {
+  const { world, n1, joiners, finishStreams } = startBatch()
+  const [n4, ...dead] = [nth(joiners, 0), nth(joiners, 1), nth(joiners, 2)]
+  finishStreams(dead)
+  for (const host of dead) world.crash(host)
+  finishStreams([n4])
+  world.run(40_000)
+  expect(getRingRecord(n1).moves).toMatchObject([{ stage: 'back' }])
+  // The barrier may leave out only one joiner of a range by itself.
+  const { hostId, name } = nth(dead, 1)
+  expect(getRingView(n1).blockedChanges.flatMap(({ steps = [] }) => steps)).toContainEqual(
+    expect.objectContaining({ argv: ['murmur', 'remove', name, '--accept-data-loss'] }),
+  )
+
+  submitChange(world, n1, { kind: 'remove', hostIds: [hostId], loseData: true })
+  world.run(5000)
+  finishStreams([n4])
+  finishStreams([n4])
+  waitForRingRecord(world, world.live, () => true)
+  expect(listRingMembers(getRingRecord(n1))).toEqual(['n1', 'n2', 'n3', 'n4'])
+})
+
+test('a majority of the voters that leaves together stays until the others have the record', () => {
+  const { world, hosts } = bootstrapCluster(5, { seed: 1, keepsData: true })
+  const [staying, leaving] = [hosts.slice(0, 2), hosts.slice(2)]
+  const n1 = nth(hosts, 0)
+  createShopKeyspace(world, hosts, 2)
+  for (const { hostId } of leaving) submitChange(world, n1, { kind: 'leave', hostId, force: false })
+  world.run(5000)
+  for (const host of staying)
+    for (const { move } of getRingView(host).copies) world.tell(host, { kind: 'copied', move })
+  // The others still acknowledge the last stage, but do not learn that the batch has completed.
+  world.network.passes = (_, to) =>
+    !staying.includes(to) || getRingRecord(to).moves[0]?.stage !== 'read-new'
+  waitForRingRecord(world, leaving, ({ members }) => members.length === 2)
+  world.run(2000)
+  expect(staying.map((host) => getRingRecord(host).members.length)).toEqual([5, 5])
+  expect(findEvents(world, 'ring.decommissioned')).toEqual([])
+
+  healPartition(world)
+  waitForRingRecord(world, hosts, ({ members }) => members.length === 2, 60_000)
+  world.run(5000)
+  const stopped = findEvents(world, 'ring.decommissioned').map(({ by }) => by)
+  expect(stopped.sort()).toEqual(['n3', 'n4', 'n5'])
+})
+
+test('a member that dies during a batch is removed once the batch has completed', () => {
+  const { world, n1, joiners, finishStreams } = startBatch()
+  const dead = nth(world.live, 2)
+  world.crash(dead)
+  world.run(15_000)
+  submitChange(world, n1, { kind: 'remove', hostIds: [dead.hostId], loseData: false })
+  world.run(5000)
+  expect(getRingRecord(n1).moves).toMatchObject([{ kind: 'join' }])
+  finishStreams(joiners)
+  world.run(5000)
+  finishStreams(world.live)
+  waitForRingRecord(world, world.live, () => true)
+  expect(listRingMembers(getRingRecord(n1))).toEqual(['n1', 'n2', 'n4', 'n5', 'n6'])
 })

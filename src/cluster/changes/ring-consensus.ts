@@ -13,6 +13,7 @@ import { NEVER, type Address, type Millis, type Ticket } from '../../base/machin
 import type { Random } from '../../base/random.js'
 import type { HostId } from '../../gossip/identity.js'
 import { ChunkedMessages } from './chunked-messages.js'
+import { mayStopAfterLeaving } from './departure.js'
 import { compressPaxosMessage, createDeltasAfter, expandPaxosMessage } from './delta-messages.js'
 import {
   encodeRingMessage,
@@ -125,6 +126,8 @@ export class RingConsensus {
    * Set if this node was the first to learn that the next record is chosen, and must broadcast it.
    */
   private mustBroadcast = false
+  /** The epoch at which this node left the ring, until `ring.decommissioned` has been emitted. */
+  private unreportedLeaveEpoch: number | undefined
   /** Whether any state has changed since `tick` last ran. */
   private dirty = true
   private seenRevision = -1
@@ -649,13 +652,14 @@ export class RingConsensus {
     this.streaming.applyRecord(last.record)
     this.outbox.publish(BOOTSTRAP_METADATA_KEY, null)
     this.applyBans(records, last.record)
+    this.reportDecommission(last.record)
     this.pushRecord(last, previous)
     this.sendAcks()
     this.replayDeferredMessages(now)
   }
 
   /**
-   * Passes the record's bans to gossip, and emits an event if this node was just decommissioned.
+   * Passes the record's bans to gossip, and notes if this node was just decommissioned.
    * @param newRecords the records that were just applied
    */
   private applyBans(newRecords: readonly EncodedRecord[], { banned }: RingRecord): void {
@@ -663,7 +667,15 @@ export class RingConsensus {
       if (as !== 'left') this.outbox.ban(hostId, as === 'replaced' ? as : 'removed')
     const left = banned.find(({ hostId }) => hostId === this.self)
     if (left?.as === 'left' && newRecords.some(({ record }) => record.epoch === left.epoch))
-      this.outbox.emit({ kind: 'ring.decommissioned', epoch: left.epoch })
+      this.unreportedLeaveEpoch = left.epoch
+  }
+
+  /** Emits the event on which the agent of a decommissioned node stops, once that is safe. */
+  private reportDecommission(record: RingRecord): void {
+    const epoch = this.unreportedLeaveEpoch
+    if (epoch === undefined || !mayStopAfterLeaving(record, epoch, this.peers)) return
+    this.unreportedLeaveEpoch = undefined
+    this.outbox.emit({ kind: 'ring.decommissioned', epoch })
   }
 
   /** Pushes a record that was just applied, if this node saw it chosen or is a relay. */
@@ -734,6 +746,7 @@ export class RingConsensus {
     const { record } = current
     const { learner, log, peers, proposals, acceptor } = this
     this.progress.readSummaries(record)
+    this.reportDecommission(record)
     // Fetch missing records, and check that the local disk is not stale.
     for (const { hostId, ring } of peers.takeChangedPeers())
       if (ring?.clusterId === log.clusterId) learner.observeEpoch(ring.epoch, hostId, now)
