@@ -2,15 +2,19 @@
  * Tests the notifications that a node and an external store receive about ranges to stream and
  * ranges to delete after a range movement.
  */
-import { expect, test } from '@jest/globals'
+import { expect, jest, test } from '@jest/globals'
+import { at } from '../../src/base/assert.js'
 import { RangeStreaming, MoveNotifier } from '../../src/cluster/changes/stream-tasks.js'
 import { ringKeys } from '../../src/cluster/durable-ring.js'
 import type { RingChange } from '../../src/cluster/change-request.js'
+import type { RingPeer } from '../../src/cluster/peers.js'
+import { getLastStreamId, listMoveParts } from '../../src/cluster/record/batch.js'
 import { RingOutbox } from '../../src/cluster/ring-outbox.js'
 import {
   applyChanges,
   createAllAcks,
   finishMoves,
+  bootstrapBatchingRing,
   bootstrapRing,
   hostIdFor,
   createJoiningNode,
@@ -90,4 +94,28 @@ test('the deletion grace period continues across records that change no range, a
   }
   expect(dropsAfter({ kind: 'configure', name: 'autoReplace', value: 'true' })).toBe(true)
   expect(dropsAfter({ kind: 'drop', name: 'shop' })).toBe(false)
+})
+
+test('acknowledgements do not accumulate while nodes are withdrawn from a batch', () => {
+  const joins = ['n2', 'n3', 'n4', 'n5', 'n6', 'n7'].map(
+    (name) => ({ kind: 'join', who: createJoiningNode(name, 8, 5) }) as const,
+  )
+  let current = applyChanges(withKeyspace(bootstrapBatchingRing('n1')), joins)
+  const peers = createPeers()
+  const upToDate = { ring: { clusterId: '' }, appliedEpoch: Infinity } as RingPeer
+  jest.spyOn(peers, 'get').mockReturnValue(upToDate)
+  jest.spyOn(peers, 'getStoreKind').mockReturnValue('')
+  const restored = { streamedMoves: [], storeEpoch: null }
+  const options = { self: hostIdFor('n7'), hasNoStore: true, grace: 0, restored }
+  const streaming = new RangeStreaming(options, new RingOutbox(), peers)
+  const getAcks = () => streaming.getLocalAcks({ clusterId: '', epoch: current.record.epoch })
+  const lastIds = Array.from({ length: 4 }, () => {
+    const { id } = at(listMoveParts(current.record), 0)
+    current = applyChanges(current, [{ kind: 'cancel', move: id }])
+    streaming.applyRecord(current.record)
+    streaming.requestStreams(current.record, getAcks())
+    return getLastStreamId(at(current.record.moves, 0))
+  })
+  streaming.handlePersisted(ringKeys.streamedMoves)
+  expect(getAcks().streamedMoves).toEqual(lastIds.slice(-2))
 })

@@ -209,9 +209,9 @@ export class RangeStreaming {
       const stream = this.planStreams(record, move).find(
         ({ move: id, tasks }) => unfinished.includes(id) && tasks.length > 0,
       )
+      this.forgetEarlierStreams(move, unfinished.length)
       if (stream === undefined) this.acknowledge(getLastStreamId(move))
       else {
-        this.forgetEarlierStreams(move, unfinished.length)
         this.requestedStreams.set(stream.move, stream)
         this.outbox.emit({ kind: 'ring.copy', ...stream })
       }
