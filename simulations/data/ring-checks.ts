@@ -15,7 +15,12 @@ import type { NodeEvent } from '../../src/cluster/node.js'
 import { expandPaxosMessage } from '../../src/cluster/changes/delta-messages.js'
 import { isRingMessage, decodeRingMessage } from '../../src/cluster/changes/message.js'
 import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
-import { getKeyspaceLabel, type Move, type RingRecord } from '../../src/cluster/record/record.js'
+import {
+  findBannedNode,
+  getKeyspaceLabel,
+  type Move,
+  type RingRecord,
+} from '../../src/cluster/record/record.js'
 import { createRequestCancellation } from '../../src/cluster/changes/cancel-requests.js'
 import { getRemovedHosts } from '../../src/cluster/change-request.js'
 import type { HostId } from '../../src/gossip/identity.js'
@@ -184,6 +189,10 @@ export class RingChecks implements ClientObserver, ReplicaStates {
     if (event.kind === 'ring.refused') this.requestChecks.recordRejection(host)
     if (event.kind === 'ring.refused') this.policies.noteRejection(host)
     if (event.kind === 'ring.decommissioned') this.decommissioned.add(host.hostId)
+    // A node that restarts after it has left is told so by a finding instead.
+    const restored = event.kind === 'gossip.started' ? host.node?.record?.record : undefined
+    if (restored !== undefined && findBannedNode(restored, host.hostId)?.as === 'left')
+      this.decommissioned.add(host.hostId)
     if (event.kind === 'ring.intended') this.onRequestSubmitted(host, event.id)
     if (event.kind === 'ring.lost' && event.reason.includes('still answers'))
       this.counts['heard while given up']++

@@ -499,8 +499,8 @@ export class AutomaticRules {
   /**
    * Rolls back movements that cannot complete: those that wait for a node that is being removed,
    * and those whose joining node is dead while another change, or the rest of its batch, waits.
-   * If the movement is already
-   * rolling back, its dead joining node is removed, so that the barrier skips it.
+   * If the movement is already rolling back, its dead joining node is removed, so that the barrier
+   * skips it.
    */
   private planMoveRollbacks(context: RuleContext): readonly ChangeRequest[] {
     const { record, localAcks, blocked, now } = context
