@@ -80,9 +80,10 @@ export class LinkedDatacenters {
     return assertDefined(this.nodes.get(hostIdFor(name)), name)
   }
 
+  /** Starts the row services of the members that have none yet. */
   async start(settings: Partial<RangeStreamerSettings> = {}): Promise<this> {
     for (const { hostId } of this.current.record.members)
-      this.nodes.set(hostId, await this.createNode(hostId, settings))
+      if (!this.nodes.has(hostId)) this.nodes.set(hostId, await this.createNode(hostId, settings))
     return this
   }
 
@@ -110,6 +111,16 @@ export class LinkedDatacenters {
   alter(replication: Factors): void {
     const change = { name: 'shop', replication: networkTopologyStrategy(replication) }
     this.records.push(applyChanges(this.current, [{ kind: 'alter', ...change }]))
+  }
+
+  /** Starts a movement in which all these nodes join. Each is given as in `n7@dc1/rack1`. */
+  async join(specs: readonly string[]): Promise<void> {
+    const { features } = this.current.record
+    const joins = specs.map((spec) => {
+      return { kind: 'join', who: createJoiningNode(spec, TOKENS_PER_NODE, features) } as const
+    })
+    this.records.push(applyChanges(this.current, joins))
+    await this.start()
   }
 
   /** Streams the current movement to the given nodes. Returns whether all of them finished. */

@@ -53,6 +53,28 @@ test.each([3, 4])(
   },
 )
 
+test.each([
+  { sizes: { dc1: 6 }, replication: { dc1: 3 } },
+  { sizes: { dc1: 3, dc2: 3 }, replication: { dc1: 3, dc2: 3 } },
+])(
+  'doubling $sizes in one movement streams at most 1.1 times the minimum',
+  async ({ sizes, replication }) => {
+    const ring = await new LinkedDatacenters(sizes, replication).start()
+    const rows = createRows(400, 1000, 20, ring.keyspace)
+    await ring.write([...DC1, ...DC2], rows)
+    const datacenters = Object.keys(sizes)
+    const joiners = Array.from({ length: 6 }, (_, i) => `n${i + 7}`)
+    await ring.join(joiners.map((name, i) => `${name}@${datacenters.at(-(i % 2))}/rack1`))
+    expect(ring.current.record.moves).toHaveLength(1)
+    expect(await ring.stream(joiners)).toBe(true)
+    await expectRows(ring, joiners, rows)
+    // The new nodes end up with half of all replicas.
+    const minimum = (3 * datacenters.length * countEntryBytes(rows)) / 2
+    expect(ring.bytes.total / minimum).toBeLessThan(1.1)
+    expect(ring.bytes.link).toBe(0)
+  },
+)
+
 test('new replicas get each version that a majority has, and fetch only the rows that differ', async () => {
   const { ring, rows, size } = await startWithRows()
   const updates = Array.from({ length: 6 }, (_, i) =>
