@@ -1,9 +1,8 @@
 /**
  * The built-in transport of the data plane: frames over TCP, on the agent's port. Requests to a
  * peer share one connection per lane. Each stream has a connection to itself, so that requests do
- * not queue behind bulk data; the next stream may reuse it.
- * If a connection breaks, its requests fail, while a stream resumes on a
- * new connection.
+ * not queue behind bulk data; the next stream may reuse it. If a connection breaks, its requests
+ * fail, while a stream resumes on a new connection.
  */
 import type { Socket } from 'node:net'
 import type { Address, Millis } from '../../base/machine.js'
