@@ -1,6 +1,9 @@
 /** Tests the delivery of hints in batches, over a link with a round trip of 100 ms. */
 import { expect, test } from '@jest/globals'
 import { countEntryBytes, type Entry } from '../../src/base/storage.js'
+import { ALL_ROWS } from '../../src/features/kv/core/row.js'
+import { raiseWatermarksTo } from '../../src/features/kv/core/store/repair-watermarks.js'
+import { decodeRowVersion } from '../../src/features/kv/core/version.js'
 import { createRow, createRows } from '../agent/data/streaming-fixtures.js'
 import { hostIdFor } from '../cluster/fixture.js'
 import { LinkedDatacenters } from './linked-datacenters.js'
@@ -51,6 +54,18 @@ test('the hinted replica gets the newest version, whichever replicas have which'
   expect(ring.time.now).toBeLessThan(1000)
   for (const { key, value } of rows)
     expect(await ring.getNode('n4').storage.get(key)).toEqual(value)
+})
+
+test('a hint does not spread a deleted row from a stale disk to a replica without watermarks', async () => {
+  const ring = await startRing()
+  const repaired = raiseWatermarksTo({ writeBarrier: 25, purgeWatermark: 25 })
+  for (const name of ['n1', 'n3', 'n5', 'n6'])
+    await ring.getNode(name).store.updateWatermarks([ALL_ROWS], repaired)
+  const deleted = createRow('deleted', 5, 'value', ring.keyspace)
+  await ring.write(['n2'], [deleted])
+  expect(await replayHints(ring, [deleted])).toBe(true)
+  const stored = await ring.getNode('n4').storage.get(deleted.key)
+  expect((stored && decodeRowVersion(stored)?.value) ?? null).toBeNull()
 })
 
 test('hints are kept while no quorum of the replicas is up', async () => {

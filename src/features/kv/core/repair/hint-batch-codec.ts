@@ -45,7 +45,8 @@ export function decodeHintedRowsRequest(bytes: Uint8Array): HintedRowsRequest | 
 const HintedRowState = union({
   /** The epoch fence rejects the read, or the row cannot be read. */
   rejected: {},
-  absent: {},
+  /** The replica lacks the row. Versions up to its purge watermark count as deleted there. */
+  absent: { purgeWatermark: varint },
   /** See `RowSummary`. */
   summary: { rank: blob(MAX_RANK_BYTES), hash: raw(ROW_HASH_BYTES) },
   version: { value: blob(MAX_STORAGE_VALUE_BYTES) },

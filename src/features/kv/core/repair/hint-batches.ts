@@ -7,7 +7,8 @@
  * 3. The versions are handed over to the hinted replica.
  *
  * This covers the common case only. The caller retries the remaining rows one by one, through the
- * coordinator, which also deals with corrupt rows and outdated ring records.
+ * coordinator, which also deals with corrupt rows, deleted rows that a stale disk has brought back,
+ * and outdated ring records.
  */
 import { compareBytes } from '../../../../base/byte-order.js'
 import { groupBy } from '../../../../base/group-by.js'
@@ -21,6 +22,8 @@ import type { ClusterView } from '../cluster-view.js'
 import type { AdaptiveRateLimiter } from '../rate-limiter.js'
 import { checkEpochFence } from '../requests/epoch-fence.js'
 import { decodeRowLocation } from '../row.js'
+import type { VersionedStore } from '../store/versioned-store.js'
+import { getWatermarkTime } from '../store/write-rules.js'
 import {
   encodeAddressedRequest,
   encodeHandover,
@@ -53,6 +56,7 @@ export interface HintBatchesDeps {
     'self' | 'record' | 'history' | 'trusted' | 'isPresent' | 'isInOtherDatacenter' | 'addressOf'
   >
   readonly storage: Pick<Storage, 'get'>
+  readonly store: Pick<VersionedStore, 'readWatermarks'>
   readonly rpc: Pick<Rpc, 'ask'>
   readonly rateLimiter: Pick<AdaptiveRateLimiter, 'acquire'>
 }
@@ -142,8 +146,10 @@ export class HintBatches implements Pick<Service, 'answer'> {
     const { cluster, rateLimiter } = this.deps
     const copied: Uint8Array[] = []
     for await (const page of this.readRows(from, rows, epoch, true)) {
-      const entries = page.flatMap(([{ key }, state]): Entry[] =>
-        state.kind === 'version' ? [{ key, value: state.value }] : [],
+      const entries = page.flatMap(([row, state]): Entry[] =>
+        state.kind === 'version' && !isReportedDeleted(row, state.value)
+          ? [{ key: row.key, value: state.value }]
+          : [],
       )
       await rateLimiter.acquire(countEntryBytes(entries))
       const handover = encodeHandover({ epoch, by: cluster.self, rows: encodeRowBatch(entries) })
@@ -213,19 +219,33 @@ export class HintBatches implements Pick<Service, 'answer'> {
     { epoch, by, to, withValues }: HintedRowsRequest,
     key: Uint8Array,
   ): Promise<{ readonly state: HintedRowState; readonly bytes: number }> {
-    const { cluster, storage } = this.deps
+    const { cluster, storage, store } = this.deps
     const rejected = { state: { kind: 'rejected' }, bytes: 0 } as const
     const read = { epoch, by, to, ask: { kind: 'read', key } } as const
     if (!cluster.trusted || checkEpochFence(read, cluster.self, cluster.history).kind !== 'serve')
       return rejected
     const value = await storage.get(key).catch(() => null)
     if (value === null) return rejected
-    if (value === undefined) return { state: { kind: 'absent' }, bytes: 0 }
+    if (value === undefined) {
+      const { purgeWatermark } = (await store.readWatermarks()).at(key)
+      return { state: { kind: 'absent', purgeWatermark }, bytes: 0 }
+    }
     const bytes = key.length + value.length
     if (withValues) return { state: { kind: 'version', value }, bytes }
     const summary = summarizeRow({ key, value }, ALL_VERSIONS)
     return summary === undefined ? rejected : { state: { kind: 'summary', ...summary }, bytes }
   }
+}
+
+/**
+ * Whether a replica has purged a later tombstone of this version. The hinted replica cannot be
+ * relied on to reject it, because a new replica has no purge watermark yet.
+ */
+function isReportedDeleted({ states }: HintedRow, version: Uint8Array): boolean {
+  const millis = getWatermarkTime(version)
+  return [...states.values()].some(
+    (state) => state.kind === 'absent' && millis > 0 && millis <= state.purgeWatermark,
+  )
 }
 
 /**
