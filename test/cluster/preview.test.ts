@@ -21,7 +21,7 @@ import {
 const NAMES = ['n1', 'n2', 'n3', 'n4'] as const
 const ringWithKeyspace = withKeyspace(bootstrapRing(...NAMES))
 /** Twelve stored bytes at RF 3 are four bytes of distinct rows. */
-const loads = new Map(NAMES.map((name) => [hostIdFor(name), 3]))
+const loads = new Map(NAMES.map((name) => [hostIdFor(name), { bytes: 3 }]))
 
 function previewOf(change: RingChange, nodeLoads = loads): ChangePreview {
   return createChangePreview(

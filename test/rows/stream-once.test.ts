@@ -46,7 +46,7 @@ test.each([3, 4])(
     expect(ring.bytes.link / size).toBeLessThan(1.1)
     expect(ring.bytes.total / (3 * size)).toBeLessThan(1.1)
 
-    const loads = new Map(DC1.map((name) => [hostIdFor(name), size]))
+    const loads = new Map(DC1.map((name) => [hostIdFor(name), { bytes: size }]))
     const { bytes, interDcBytes } = createChangePreview(before, ring.current.record, loads)
     expect(bytes).toBe(3 * size)
     expect(interDcBytes).toBe(size)

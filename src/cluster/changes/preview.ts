@@ -4,6 +4,7 @@
  * to be streamed.
  */
 import { createAdvice, type Advice, type AdvisedStep } from '../../base/advice.js'
+import { groupBy } from '../../base/group-by.js'
 import type { HostId } from '../../gossip/identity.js'
 import { getOwnership } from '../../ring/ownership.js'
 import { getPlacement, type Placement } from '../../ring/placement.js'
@@ -51,6 +52,7 @@ import {
 import { listRecoverySteps } from '../recovery-advice.js'
 import type { PlanReason } from '../record/reason.js'
 import { describeWait } from '../plan/wait-reasons.js'
+import { hashKeyspace, type MemberLoad } from './load-metadata.js'
 
 type HostPredicate = (hostId: HostId) => boolean
 
@@ -364,12 +366,12 @@ type UnsizedFlow = Omit<StreamFlow, 'bytes'>
 
 /**
  * Computes the ownership and streaming figures for a dry run.
- * @param loads the data size in bytes that each node publishes
+ * @param loads the data sizes that the nodes publish
  */
 export function createChangePreview(
   before: RingRecord,
   after: RingRecord,
-  loads: ReadonlyMap<HostId, number>,
+  loads: ReadonlyMap<HostId, MemberLoad>,
 ): ChangePreview {
   const newMoves = after.moves.filter(({ id }) => before.moves.every((move) => move.id !== id))
   const ring = applyMovesToRing(after, newMoves)
@@ -388,24 +390,30 @@ export function createChangePreview(
     return { keyspace, old, flows }
   })
   const keyspaceBytes = estimateKeyspaceBytes(plans, loads)
-  const estimateBytes = (share: number): number | null =>
-    keyspaceBytes && Math.round(share * keyspaceBytes)
+  const toBytes = (keyspace: RecordKeyspace, share: number): number =>
+    share * (keyspaceBytes?.get(keyspace) ?? 0)
+  const estimateTotal = (isCounted: (flow: Flow) => boolean): number | null =>
+    keyspaceBytes &&
+    Math.round(
+      plans.reduce(
+        (sum, { keyspace, flows }) => sum + toBytes(keyspace, sumShares(flows.filter(isCounted))),
+        0,
+      ),
+    )
   const copies = plans.map(({ keyspace, flows: transferFlows }) => {
     const flows = [
       ...transferFlows.map((flow) => ({
         ...toNamedFlow(flow, getName),
-        bytes: estimateBytes(flow.share),
+        bytes: keyspaceBytes && Math.round(toBytes(keyspace, flow.share)),
       })),
       ...computeRefillFlows(after, newMoves, keyspace, getName).map((flow) => ({
         ...flow,
-        bytes: estimateBytes(0),
+        bytes: keyspaceBytes && 0,
       })),
     ]
     const moved = sumShares(flows)
     return { keyspace: keyspace.name, moved, flows }
   })
-  const allFlows = plans.flatMap(({ flows }) => flows)
-  const interDcFlows = allFlows.filter(({ from, to }) => from !== undefined && from.dc !== to.dc)
   return {
     epoch: after.epoch,
     commits: newMoves.length > 0 ? 3 : 1,
@@ -416,8 +424,8 @@ export function createChangePreview(
       after: next?.primary ?? null,
     })),
     copies,
-    bytes: estimateBytes(sumShares(allFlows)),
-    interDcBytes: estimateBytes(sumShares(interDcFlows)),
+    bytes: estimateTotal(() => true),
+    interDcBytes: estimateTotal(({ from, to }) => from !== undefined && from.dc !== to.dc),
   }
 }
 
@@ -472,27 +480,39 @@ function computeRefillFlows(
 }
 
 /**
- * Estimates the bytes in one full replica of a keyspace. Assumes that all keyspaces have the same
- * size, since nodes publish only a total load. Null if no node owns data, or an owner publishes no
- * load.
+ * Estimates the bytes in one full replica of each keyspace. Where a node publishes no size for some
+ * keyspaces, they are assumed to be equally large. Null if no node owns data, or an owner publishes
+ * no load.
  */
 function estimateKeyspaceBytes(
-  plans: readonly { readonly old: Placement }[],
-  loads: ReadonlyMap<HostId, number>,
-): number | null {
-  const ownership = new Map<HostId, number>()
-  for (const { old } of plans) {
+  plans: readonly { readonly keyspace: RecordKeyspace; readonly old: Placement }[],
+  loads: ReadonlyMap<HostId, MemberLoad>,
+): Map<RecordKeyspace, number> | null {
+  const holdings = plans.flatMap(({ keyspace, old }) => {
     const { effective } = getOwnership(old)
-    old.ring.members.forEach(({ id }, i) => {
-      ownership.set(id, (ownership.get(id) ?? 0) + (effective[i] ?? 0))
-    })
-  }
-  let [totalOwnership, bytes] = [0, 0]
-  for (const [hostId, share] of ownership) {
+    const hash = hashKeyspace(keyspace)
+    return old.ring.members
+      .map(({ id }, i) => ({
+        hostId: id,
+        keyspace,
+        hash,
+        replicas: old.width,
+        share: effective[i] ?? 0,
+      }))
+      .filter(({ share }) => share > 0)
+  })
+  if (holdings.length === 0) return null
+  const estimates = new Map<RecordKeyspace, number>()
+  for (const [hostId, held] of groupBy(holdings, (holding) => holding.hostId)) {
     const load = loads.get(hostId)
-    if (share > 0 && load === undefined) return null
-    totalOwnership += share
-    bytes += load ?? 0
+    if (load === undefined) return null
+    const listedBytes = [...(load.keyspaces?.values() ?? [])].reduce((sum, size) => sum + size, 0)
+    const unlistedShare = sumShares(held.filter(({ hash }) => load.keyspaces?.has(hash) !== true))
+    for (const { keyspace, hash, replicas, share } of held) {
+      const bytes =
+        load.keyspaces?.get(hash) ?? ((load.bytes - listedBytes) * share) / unlistedShare
+      estimates.set(keyspace, (estimates.get(keyspace) ?? 0) + bytes / replicas)
+    }
   }
-  return totalOwnership === 0 ? null : bytes / totalOwnership
+  return estimates
 }

@@ -4,7 +4,7 @@ import { readdir, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 // oxlint-disable-next-line murmur/scoped -- public class; its caller awaits the pause
 import { setTimeout as sleep } from 'node:timers/promises'
-import { MAX_SCAN_BATCH_BYTES, successorKey } from '../../../base/storage.js'
+import { MAX_SCAN_BATCH_BYTES, successorKey, type Span } from '../../../base/storage.js'
 import { DOWNGRADE_BLOCKER_FILE } from '../../../agent/disk/log-check.js'
 import { PRIVATE_FILE_MODE } from '../../../agent/disk/private-files.js'
 import { replaceFile, syncDirectory } from '../../../agent/disk/atomic-file.js'
@@ -109,8 +109,14 @@ export class LevelStorage extends ChecksummedStorage {
   /**
    * Returns the total size of the database files. Files that LevelDB deletes concurrently count as
    * 0.
+   *
+   * @param span limits the result to the table files' share of these keys, without the write buffer
    */
-  async size(): Promise<number | undefined> {
+  async size(span?: Span): Promise<number | undefined> {
+    if (span !== undefined)
+      return this.file
+        .read((level) => level.approximateSize(span.from, span.to ?? Uint8Array.of(0xff)))
+        .catch(() => undefined)
     const { directory } = this.file
     const names = await readdir(directory).catch(() => undefined)
     if (names === undefined) return undefined

@@ -7,18 +7,27 @@ import {
   REPAIR_METADATA_KEY,
   STREAMING_METADATA_KEY,
 } from '../../../base/metadata-keys.js'
+import type { Span } from '../../../base/storage.js'
 import {
   encodeStreamProgress,
   type StreamProgress,
 } from '../../../cluster/changes/streaming-metadata.js'
-import { shouldPublishLoad, encodeLoad } from '../../../cluster/changes/load-metadata.js'
+import {
+  divideLoad,
+  encodeLoad,
+  hashKeyspace,
+  shouldPublishLoad,
+  type KeyspaceSizes,
+} from '../../../cluster/changes/load-metadata.js'
 import type { NodeCommand } from '../../../cluster/node.js'
+import { getKeyspaceLabel, type RecordKeyspace } from '../../../cluster/record/record.js'
 import {
   encodeRepairMetadata,
   type RepairMetadata,
 } from '../../../cluster/reports/repair-metadata.js'
 import { monotonic } from '../../../agent/system/clock.js'
 import type { Scope } from '../../../agent/system/scope.js'
+import { getKeyspaceSpan } from '../core/row.js'
 
 type SendCommand = (sendCommand: NodeCommand) => void
 
@@ -74,31 +83,63 @@ const MIN_SIZE_POLL_INTERVAL_MS = 10_000
  */
 const MAX_POLL_TIME_FRACTION = 0.01
 
+interface LoadSources {
+  /** Returns the bytes stored in a span, or in the whole store; undefined if the store fails. */
+  readonly measureSize: (span?: Span) => Promise<number | undefined>
+  readonly listKeyspaces: () => readonly RecordKeyspace[]
+}
+
 /** Periodically measures and publishes how many bytes of rows this node stores. */
 export class LoadReporter {
   publishedBytes: number | undefined
-  private readonly size: () => Promise<number | undefined>
+  private publishedKeyspaces: KeyspaceSizes = new Map()
+  private readonly sources: LoadSources
   private readonly sendCommand: SendCommand
   private readonly scope: Scope
 
-  constructor(scope: Scope, size: () => Promise<number | undefined>, sendCommand: SendCommand) {
+  constructor(scope: Scope, sources: LoadSources, sendCommand: SendCommand) {
     this.scope = scope
-    this.size = size
+    this.sources = sources
     this.sendCommand = sendCommand
     scope.spawn(() => this.pollSize())
   }
 
   private async pollSize(): Promise<void> {
     const startedAt = monotonic()
-    const bytes = await this.size()
+    const bytes = await this.sources.measureSize()
+    const measured = await this.measureKeyspaces()
     if (this.scope.isClosed) return
     const wait = Math.max(
       MIN_SIZE_POLL_INTERVAL_MS,
       (monotonic() - startedAt) / MAX_POLL_TIME_FRACTION,
     )
     this.scope.after(wait, () => this.pollSize())
-    if (bytes === undefined || !shouldPublishLoad(this.publishedBytes, bytes)) return
+    if (bytes !== undefined) this.publishIfChanged(bytes, divideLoad(bytes, measured))
+  }
+
+  /** Returns no sizes if there is only one keyspace, or if a measurement fails. */
+  private async measureKeyspaces(): Promise<KeyspaceSizes> {
+    const keyspaces = this.sources.listKeyspaces()
+    const sizes = new Map<number, number>()
+    if (keyspaces.length < 2) return sizes
+    for (const keyspace of keyspaces) {
+      const span = getKeyspaceSpan(getKeyspaceLabel(keyspace))
+      const size = this.scope.isClosed ? undefined : await this.sources.measureSize(span)
+      if (size === undefined) return new Map()
+      sizes.set(hashKeyspace(keyspace), size)
+    }
+    return sizes
+  }
+
+  private publishIfChanged(bytes: number, keyspaces: KeyspaceSizes): void {
+    const { publishedBytes, publishedKeyspaces } = this
+    const hasChanged =
+      shouldPublishLoad(publishedBytes, bytes) ||
+      [...keyspaces].some(([hash, size]) => shouldPublishLoad(publishedKeyspaces.get(hash), size))
+    if (!hasChanged) return
     this.publishedBytes = bytes
-    this.sendCommand({ kind: 'publish', key: LOAD_METADATA_KEY, value: encodeLoad(bytes) })
+    this.publishedKeyspaces = keyspaces
+    const value = encodeLoad(bytes, keyspaces)
+    this.sendCommand({ kind: 'publish', key: LOAD_METADATA_KEY, value })
   }
 }

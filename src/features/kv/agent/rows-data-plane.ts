@@ -153,7 +153,14 @@ export async function openEmbeddedDataPlane(host: Host): Promise<AgentDataPlane>
       health.start(scope, ownFindings, () => rawStorage.probe())
       missedLog.connect(nodeCommand)
       keyValue.corruptRows.reportFinding = (finding) => ownFindings.report(finding)
-      load = new LoadReporter(scope, () => rawStorage.size(), nodeCommand)
+      load = new LoadReporter(
+        scope,
+        {
+          measureSize: (span) => rawStorage.size(span),
+          listKeyspaces: () => clusterView.record?.keyspaces ?? [],
+        },
+        nodeCommand,
+      )
       const onWait = (move: string, reason: string): void =>
         say('warn', `Streaming for range movement ${move} is waiting for ${reason}`)
       startStreamingReports(scope, () => streamer.progress(), nodeCommand, onWait)

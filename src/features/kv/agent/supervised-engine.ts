@@ -389,11 +389,11 @@ export class EngineStorage extends ChecksummedStorage {
     return this.supervised.probe()
   }
 
-  /** Adds up all keys and values, so that engines need not report their size. */
-  async size(): Promise<number | undefined> {
+  /** Adds up the keys and values of a span, so that engines need not report their size. */
+  async size(span: Span = ALL_KEYS): Promise<number | undefined> {
     let bytes = 0
     try {
-      for await (const batch of this.supervised.scan(ALL_KEYS))
+      for await (const batch of this.supervised.scan(span))
         for (const { key, value } of batch) bytes += key.length + value.length
       return bytes
     } catch {
