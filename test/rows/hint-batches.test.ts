@@ -1,5 +1,5 @@
 /** Tests the delivery of hints in batches, over a link with a round trip of 100 ms. */
-import { expect, test } from '@jest/globals'
+import { expect, jest, test } from '@jest/globals'
 import { countEntryBytes, type Entry } from '../../src/base/storage.js'
 import { ALL_ROWS } from '../../src/features/kv/core/row.js'
 import { raiseWatermarksTo } from '../../src/features/kv/core/store/repair-watermarks.js'
@@ -36,6 +36,17 @@ test.each([
     expect(ring.bytes.link / countEntryBytes(rows)).toBeLessThan(maxOverhead)
   },
 )
+
+test('storing and replaying hints reads the store in large batches', async () => {
+  const ring = await startRing()
+  const rows = createRows(300, 10, 20, ring.keyspace)
+  await ring.write(DC1, rows)
+  const { mock } = jest.spyOn(ring.getNode('n1').storage, 'getEach')
+  expect(await replayHints(ring, rows)).toBe(true)
+  // One lookup each for the hint, the summary and the value.
+  expect(mock.calls.flatMap(([keys]) => keys)).toHaveLength(3 * rows.length)
+  expect(mock.calls.length).toBeLessThan(rows.length / 16)
+})
 
 test('the hinted replica gets the newest version, whichever replicas have which', async () => {
   const ring = await startRing()

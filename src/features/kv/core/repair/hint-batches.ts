@@ -10,6 +10,7 @@
  * coordinator, which also deals with corrupt rows, deleted rows that a stale disk has brought back,
  * and outdated ring records.
  */
+import { at } from '../../../../base/assert.js'
 import { compareBytes } from '../../../../base/byte-order.js'
 import { groupBy } from '../../../../base/group-by.js'
 import { unknownMethodError, type Rpc, type Service } from '../../../../base/rpc.js'
@@ -22,6 +23,7 @@ import type { ClusterView } from '../cluster-view.js'
 import type { AdaptiveRateLimiter } from '../rate-limiter.js'
 import { checkEpochFence } from '../requests/epoch-fence.js'
 import { decodeRowLocation } from '../row.js'
+import type { WatermarkMap } from '../store/repair-watermarks.js'
 import type { VersionedStore } from '../store/versioned-store.js'
 import { getWatermarkTime } from '../store/write-rules.js'
 import {
@@ -38,6 +40,7 @@ import {
   type HintedRowsRequest,
   type HintedRowState,
 } from './hint-batch-codec.js'
+import { readEach, type LookupResult } from './read-each.js'
 import { summarizeRow } from './sketch.js'
 
 const READ_HINTED_ROWS_METHOD = 'hinted/read'
@@ -47,7 +50,11 @@ const MAX_RETURNED_BYTES = 768 * 1024
 /** Limits the rows that one response summarizes, so that it does not take too long. */
 const MAX_SUMMARIZED_BYTES = 16 * 1024 * 1024
 /** Bounds memory, because each row may be large. */
-const MAX_CONCURRENT_LOOKUPS = 32
+const MIN_ROWS_PER_LOOKUP = 16
+/** The rows per lookup double up to this limit, while a lookup returns few bytes. */
+const MAX_ROWS_PER_LOOKUP = 256
+const SMALL_LOOKUP_BYTES = 256 * 1024
+const REJECTED: HintedRowState = { kind: 'rejected' }
 const ALL_VERSIONS = { upTo: Infinity, purgeWatermark: 0 }
 
 export interface HintBatchesDeps {
@@ -55,7 +62,7 @@ export interface HintBatchesDeps {
     ClusterView,
     'self' | 'record' | 'history' | 'trusted' | 'isPresent' | 'isInOtherDatacenter' | 'addressOf'
   >
-  readonly storage: Pick<Storage, 'get'>
+  readonly storage: Pick<Storage, 'get' | 'getEach'>
   readonly store: Pick<VersionedStore, 'readWatermarks'>
   readonly rpc: Pick<Rpc, 'ask'>
   readonly rateLimiter: Pick<AdaptiveRateLimiter, 'acquire'>
@@ -196,45 +203,53 @@ export class HintBatches implements Pick<Service, 'answer'> {
 
   /** Reads the requested rows in order, until their size reaches the limit of one response. */
   private async readLocalRows(request: HintedRowsRequest): Promise<HintedRowState[]> {
-    const { cluster } = this.deps
+    const { cluster, storage, store } = this.deps
     const { record } = cluster
     const { keys, withValues } = request
     const states: HintedRowState[] = []
     let bytesLeft = withValues ? MAX_RETURNED_BYTES : MAX_SUMMARIZED_BYTES
-    for (let from = 0; from < keys.length && bytesLeft >= 0; from += MAX_CONCURRENT_LOOKUPS) {
-      const lookups = keys
-        .slice(from, from + MAX_CONCURRENT_LOOKUPS)
-        .map((key) => this.readLocalRow(request, key))
-      for (const { state, bytes } of await Promise.all(lookups)) {
-        bytesLeft -= bytes
-        if (bytesLeft >= 0 || states.length === 0) states.push(state)
+    for (let count = MIN_ROWS_PER_LOOKUP; states.length < keys.length && bytesLeft >= 0;) {
+      const chunk = keys.slice(states.length, states.length + count)
+      const bytesLeftBefore = bytesLeft
+      const results = await readEach(storage, chunk)
+      const watermarks = await store.readWatermarks()
+      for (const [i, key] of chunk.entries()) {
+        const result = at(results, i)
+        if (result.status === 'fulfilled' && result.value !== undefined)
+          bytesLeft -= key.length + result.value.length
+        if (bytesLeft < 0 && states.length > 0) break
+        states.push(
+          this.mayServe(request, key) ? toRowState(key, result, watermarks, withValues) : REJECTED,
+        )
       }
+      const isSmall = bytesLeftBefore - bytesLeft <= SMALL_LOOKUP_BYTES
+      count = isSmall ? Math.min(2 * count, MAX_ROWS_PER_LOOKUP) : MIN_ROWS_PER_LOOKUP
     }
-    // The rows may have moved away, and been deleted here, after they passed the epoch fence.
+    // The epoch fence holds only for rows that were read under the record that it checked.
     if (cluster.record !== record) throw new Error('the ring has changed')
     return states
   }
 
-  private async readLocalRow(
-    { epoch, by, to, withValues }: HintedRowsRequest,
-    key: Uint8Array,
-  ): Promise<{ readonly state: HintedRowState; readonly bytes: number }> {
-    const { cluster, storage, store } = this.deps
-    const rejected = { state: { kind: 'rejected' }, bytes: 0 } as const
+  private mayServe({ epoch, by, to }: HintedRowsRequest, key: Uint8Array): boolean {
+    const { cluster } = this.deps
     const read = { epoch, by, to, ask: { kind: 'read', key } } as const
-    if (!cluster.trusted || checkEpochFence(read, cluster.self, cluster.history).kind !== 'serve')
-      return rejected
-    const value = await storage.get(key).catch(() => null)
-    if (value === null) return rejected
-    if (value === undefined) {
-      const { purgeWatermark } = (await store.readWatermarks()).at(key)
-      return { state: { kind: 'absent', purgeWatermark }, bytes: 0 }
-    }
-    const bytes = key.length + value.length
-    if (withValues) return { state: { kind: 'version', value }, bytes }
-    const summary = summarizeRow({ key, value }, ALL_VERSIONS)
-    return summary === undefined ? rejected : { state: { kind: 'summary', ...summary }, bytes }
+    return cluster.trusted && checkEpochFence(read, cluster.self, cluster.history).kind === 'serve'
   }
+}
+
+function toRowState(
+  key: Uint8Array,
+  result: LookupResult,
+  watermarks: WatermarkMap,
+  withValue: boolean,
+): HintedRowState {
+  if (result.status === 'rejected') return REJECTED
+  const { value } = result
+  if (value === undefined)
+    return { kind: 'absent', purgeWatermark: watermarks.at(key).purgeWatermark }
+  if (withValue) return { kind: 'version', value }
+  const summary = summarizeRow({ key, value }, ALL_VERSIONS)
+  return summary === undefined ? REJECTED : { kind: 'summary', ...summary }
 }
 
 /**

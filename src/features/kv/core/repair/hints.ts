@@ -30,12 +30,13 @@ import {
   decodeHintedRowKey,
 } from './hint-codec.js'
 import type { HintTotals } from './hint-codec.js'
+import { readEach } from './read-each.js'
 
 /** Counts the bytes of the row keys. */
 export const MAX_HINT_BYTES_PER_REPLICA = 64 * 1024 * 1024
 /** Limits the bytes of row keys waiting to be flushed, across all replicas. */
 const MAX_BUFFERED_BYTES = 4 * 1024 * 1024
-const MAX_CONCURRENT_LOOKUPS = 16
+const MAX_HINTS_PER_LOOKUP = 1024
 /** A batch takes two or three round trips, so it must be large to use a link between datacenters. */
 export const MAX_BATCH_HINTS = 2048
 /** Limits the row keys of a batch, which must fit into one message. */
@@ -378,29 +379,23 @@ export class Hints {
     this.onWritten()
   }
 
-  /** Returns the hints that are not in the store yet. */
+  /**
+   * Returns the hints that are not in the store yet. A corrupt hint counts as present; any other
+   * read error is recorded as an unhinted miss.
+   */
   private async filterNew(hints: readonly Hint[]): Promise<Hint[]> {
     const newHints: Hint[] = []
-    for (let from = 0; from < hints.length; from += MAX_CONCURRENT_LOOKUPS) {
-      const batch = hints.slice(from, from + MAX_CONCURRENT_LOOKUPS)
-      const isNew = await Promise.all(batch.map((hint) => this.checkIsNewOrMarkLost(hint)))
-      newHints.push(...batch.filter((_, i) => isNew[i]))
+    for (let from = 0; from < hints.length; from += MAX_HINTS_PER_LOOKUP) {
+      const batch = hints.slice(from, from + MAX_HINTS_PER_LOOKUP)
+      const keys = batch.map((hint) => this.toEntry(hint).key)
+      for (const [i, result] of (await readEach(this.storage, keys)).entries()) {
+        const hint = at(batch, i)
+        if (result.status === 'fulfilled' && result.value === undefined) newHints.push(hint)
+        else if (result.status === 'rejected' && !(result.reason instanceof DamagedRow))
+          this.overflows.add(hint.hostId)
+      }
     }
     return newHints
-  }
-
-  /**
-   * Whether the store lacks a hint. A corrupt hint counts as present; any other read error is
-   * recorded as an unhinted miss.
-   */
-  private checkIsNewOrMarkLost(hint: Hint): Promise<boolean> {
-    return this.storage.get(this.toEntry(hint).key).then(
-      (existing) => existing === undefined,
-      (error: unknown) => {
-        if (!(error instanceof DamagedRow)) this.overflows.add(hint.hostId)
-        return false
-      },
-    )
   }
 
   private async commit(
