@@ -62,7 +62,7 @@ test('a dry run is within 20 % for a large and a small keyspace in LevelDB', asy
     await storage.compact(ALL_ROWS.from, ALL_ROWS.from)
     const sources = { measureSize: storage.size.bind(storage), listKeyspaces: () => keyspaces }
     const load = await new Promise<Uint8Array>((resolve) => {
-      void new LoadReporter(scope, sources, (command) => {
+      new LoadReporter(scope, sources, (command) => {
         if (command.kind === 'publish' && command.value !== null) resolve(command.value)
       })
     })
