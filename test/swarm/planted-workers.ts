@@ -9,6 +9,7 @@ import {
   fillsDisk,
   fillsDiskWhileStreaming,
   hasLongKeys,
+  losesHints,
   scansSlowly,
 } from './scenario-filters.js'
 
@@ -56,9 +57,18 @@ export const storageWorkerBugs: readonly PlantedBug[] = [
   },
   {
     bug: 'the streaming journal does not distinguish between sources',
+    scenarioFilter: losesHints,
     file: 'features/kv/core/streaming/streaming-journal.ts',
     right: `return \`\${move} \${spanId} \${source}\``,
     wrong: `return \`\${move} \${spanId} \${source.slice(0, 0)}\``,
+  },
+  {
+    bug: 'a comparison by digests sends the equal buckets instead of the differing ones',
+    seed: 1061,
+    scenarioFilter: losesHints,
+    file: 'features/kv/core/streaming/streaming-source.ts',
+    right: `buckets.has(hashes.findBucket(key)))`,
+    wrong: `!buckets.has(hashes.findBucket(key)))`,
   },
   {
     bug: 'rows are deleted on the basis of an outdated record',

@@ -50,6 +50,10 @@ export const movesAfterMisses: ScenarioFilter = (scenario) =>
   hasThreeReplicasWithoutRepair(scenario) &&
   occursWithin(scenario, causesMissedWrites, movesRanges, -500, 3000)
 
+/** A coordinator dies with hints for rows that no client accesses again before they move. */
+export const losesHints: ScenarioFilter = ({ load, steps }) =>
+  load.keys >= 300 && ['cut', 'crash'].every((kind) => steps.some(({ act }) => act.kind === kind))
+
 /** A replica has missed writes when the replication factor is lowered. */
 export const lowersReplicationAfterMisses: ScenarioFilter = (scenario) =>
   hasThreeReplicasWithoutRepair(scenario) &&
