@@ -57,6 +57,7 @@ export const storageWorkerBugs: readonly PlantedBug[] = [
   },
   {
     bug: 'the streaming journal does not distinguish between sources',
+    seed: 1061,
     scenarioFilter: losesHints,
     file: 'features/kv/core/streaming/streaming-journal.ts',
     right: `return \`\${move} \${spanId} \${source}\``,
