@@ -6,6 +6,7 @@
 import { applyDelta, computeDelta, type RecordDelta } from '../record/delta.js'
 import type { RecordDigest } from '../record/digest.js'
 import { hasFeature } from '../record/features.js'
+import { MAX_RECORD_BYTES } from '../record/fields.js'
 import { decodeRecord, findDecodedRecord, type EncodedRecord } from '../record/record-codec.js'
 import type { RecordLog } from './log.js'
 import { MAX_MESSAGE_RECORDS, type RingMessageBody } from './message.js'
@@ -63,6 +64,9 @@ export function expandPaxosMessage(
 /**
  * Returns the records that follow `base` as deltas. Undefined if there are none, if the log no
  * longer has `base`, or if the feature level is too low.
+ *
+ * The records total at most `MAX_RECORD_BYTES`, because the receiver queues them all for its disk
+ * at once. That also keeps their deltas within the size limit of a chunked message.
  */
 export function createDeltasAfter(log: RecordLog, base: RecordDigest): RingMessageBody | undefined {
   const { history } = log
@@ -70,7 +74,10 @@ export function createDeltasAfter(log: RecordLog, base: RecordDigest): RingMessa
   let parent = history[index]
   if (parent === undefined || !hasFeature(parent.record.features, 'recordDeltas')) return undefined
   const deltas: RecordDelta[] = []
+  let expandedBytes = 0
   for (const encoded of history.slice(index + 1, index + 1 + MAX_MESSAGE_RECORDS)) {
+    expandedBytes += encoded.bytes.length
+    if (expandedBytes > MAX_RECORD_BYTES) break
     deltas.push(getDelta(parent, encoded.bytes))
     parent = encoded
   }
