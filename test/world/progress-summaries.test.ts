@@ -10,7 +10,7 @@ import { assertDefined } from '../../src/base/assert.js'
 import { CLEANED_METADATA_KEY } from '../../src/base/metadata-keys.js'
 import { Random } from '../../src/base/random.js'
 import { SUMMARY_TIMEOUT_MS } from '../../src/cluster/changes/progress-reporter.js'
-import { ringKeys } from '../../src/cluster/durable-ring.js'
+import { restoreRing, ringKeys } from '../../src/cluster/durable-ring.js'
 import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import { isVoter } from '../../src/cluster/record/record.js'
 import { decodeEpoch, encodeEpoch } from '../../src/cluster/ring-metadata.js'
@@ -166,6 +166,32 @@ if (soaking)
       world.start(restored, world.seedsOf(restored))
       world.run(10_000)
       expect(getRingView(restored).votes).toBe(false)
+    })
+
+    test('a member that missed a record and cannot reach the collector fetches it elsewhere', () => {
+      const ring = new RingWithStores(1)
+      const { world } = ring
+      const [collector, member] = [
+        nth(ring.listMembers('voter'), 0),
+        nth(ring.listMembers('non-voter'), 5),
+      ]
+      partitionHosts(world, [member])
+      ring.change(collector)
+      const others = world.hosts.filter((host) => host !== member)
+      waitForRingRecord(world, others, (record) => record.epoch === 2)
+      world.network.passes = (from, to) =>
+        ![collector, member].every((it) => it === from || it === to)
+      world.run(15_000)
+      expect(getRingEpoch(member)).toBe(2)
+    })
+
+    test('a non-voter persists the summarized epochs of the voters for stale-disk checks', () => {
+      const ring = new RingWithStores(1)
+      const voters = ring.listMembers('voter')
+      ring.change(nth(voters, 0))
+      ring.world.run(10_000)
+      const result = restoreRing(nth(ring.listMembers('non-voter'), 5).disk)
+      expect(result).toMatchObject({ ring: { highWaterMarks: voters.map(() => ({ epoch: 2 })) } })
     })
 
     test('when the collector restarts, the members report again instead of gossiping', () => {

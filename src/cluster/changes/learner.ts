@@ -51,6 +51,8 @@ import type { RingAcceptor } from './ring-acceptor.js'
 
 /** Requests without progress after which this node doubts that any peer has the later epoch. */
 const MAX_CATCH_UP_ATTEMPTS = 6
+/** Requests without progress after which this node also tries peers that report no later epoch. */
+const MIN_ATTEMPTS_BEFORE_ANY_PEER = 3
 /**
  * Requests for an earlier record before this node assumes that no member still has it. While no
  * member is up, the delay doubles each time, to about two minutes in total.
@@ -374,10 +376,26 @@ export class Learner {
       if ((ring?.epoch ?? 0) > log.epoch && peers.isPresent(hostId)) ahead.push(hostId)
     // No peer that is up reports the later epoch any more.
     if (ahead.length === 0 && !this.isCatchingUp) this.targetEpoch = log.epoch
+    const sources = madeProgress ? ahead : this.listRetrySources(ahead)
     const next =
-      pickOtherPeer(ahead, catchUpFetch.lastPeer, this.catchUpRandom) ?? catchUpFetch.lastPeer
+      pickOtherPeer(sources, catchUpFetch.lastPeer, this.catchUpRandom) ?? catchUpFetch.lastPeer
     if (next === undefined) this.scheduleCatchUpRetry(now)
     else this.requestNewerRecords(next, now)
+  }
+
+  /**
+   * In a large ring, the collector may be the only peer that gossips the later epoch, and this node
+   * may be unable to reach it. Its own record need not show that the ring is large by now. So once
+   * requests have failed, every second one goes to a peer that does not report the epoch.
+   *
+   * @param ahead the peers that are up and report a later epoch
+   */
+  private listRetrySources(ahead: readonly HostId[]): readonly HostId[] {
+    const { attempts, lastPeer = '' } = this.catchUpFetch
+    const reporting = new Set(ahead)
+    if (attempts < MIN_ATTEMPTS_BEFORE_ANY_PEER || !reporting.has(lastPeer)) return ahead
+    const others = this.listPresentRingPeers().filter((hostId) => !reporting.has(hostId))
+    return others.length > 0 ? others : ahead
   }
 
   /** Requests the records before the oldest local one, while the history limits allow. */

@@ -127,8 +127,11 @@ export class ProgressReporter {
   readSummaries(record: RingRecord): void {
     const { peers, log } = this.deps
     if (!usesMemberGroups(record)) return
-    const published = getRingVoters(record).flatMap(({ hostId }) => peers.getSummary(hostId) ?? [])
+    const voters = getRingVoters(record)
+    const published = voters.flatMap(({ hostId }) => peers.getSummary(hostId) ?? [])
     peers.summaries.update(published, (digest) => log.findByDigest(digest))
+    // The voters' high-water marks are persisted, because this node may restart together with them.
+    for (const { hostId } of voters) peers.rememberSummarizedEpoch(hostId)
   }
 
   /** @param acknowledgedEpoch the latest epoch that both this node and its store have applied */
