@@ -36,9 +36,12 @@ async function bundleEntry(entry: string, outfile: string, plugins: Plugin[]): P
 }
 
 export function createBugPlugin(planted: PlantedBug): Plugin {
-  const changes = listSourceChanges(planted)
+  return createSourceChangePlugin(planted.bug, listSourceChanges(planted))
+}
+
+export function createSourceChangePlugin(name: string, changes: readonly SourceChange[]): Plugin {
   return {
-    name: planted.bug,
+    name,
     setup: (bundle) => {
       for (const file of new Set(changes.map((change) => getSourcePath(change))))
         bundle.onLoad({ filter: new RegExp(`src/${file}$`) }, ({ path }) => {
