@@ -1,10 +1,10 @@
 /**
  * Makes the start of an agent with all features fail at each step, and checks that it leaves no
- * timer, socket or file watcher open, whether or not the handle would keep the process alive.
+ * timer, socket, file or file watcher open, whether or not the handle would keep the process alive.
  */
 import { afterAll, expect, test } from '@jest/globals'
 import { createHook } from 'node:async_hooks'
-import { mkdtempSync, rmSync } from 'node:fs'
+import { existsSync, mkdtempSync, readdirSync, readlinkSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { configurationOf } from '../../src/agent/configuration/configuration.js'
@@ -44,6 +44,15 @@ async function trackHandles(action: () => Promise<unknown>) {
   return { open, [Symbol.dispose]: () => void closing.disable() }
 }
 
+/** Returns the paths of this process's open files. Only Linux shows them. */
+function listOpenFiles(): string[] {
+  const descriptors = existsSync('/proc/self/fd') ? readdirSync('/proc/self/fd') : []
+  return descriptors.flatMap((descriptor) => {
+    const link = `/proc/self/fd/${descriptor}`
+    return existsSync(link) ? readlinkSync(link) : []
+  })
+}
+
 test.each(
   Object.entries(FAILING_FEATURES).flatMap(([step, feature]) =>
     [0, FEATURES.length / 2, FEATURES.length].map((position) => ({ step, feature, position })),
@@ -68,6 +77,7 @@ test.each(
     )
     await until(() => handles.open.size === 0, 'all handles to close')
     expect(handles.open).toEqual(new Map())
+    expect(listOpenFiles().filter((path) => path.startsWith(directory))).toEqual([])
   },
 )
 
