@@ -7,6 +7,7 @@ import { setImmediate as nextTick, setTimeout as sleep } from 'node:timers/promi
 import { isAgentLocalError } from './agent-pool.js'
 import type { AgentRequests } from './agent-requests.js'
 import { ClientError, toClientError } from './client-error.js'
+import { DEFAULT_ROW_TIMEOUT_MS } from './request-schemas.js'
 import { validatePathParams } from './request-validation.js'
 import type { RouteInput, RouteResponse } from './route-types.js'
 import { onAbort } from './when-aborted.js'
@@ -30,6 +31,8 @@ const BUSY_DELAY_MS = 1
 const UNSUPPORTED_STATUSES: readonly number[] = [403, 404, 405, 413]
 /** How long to send writes one by one after that. The agent may be upgraded in the meantime. */
 const UNSUPPORTED_PAUSE_MS = 60_000
+/** The time that an agent may need to respond after a write has timed out there. */
+const RESPONSE_MARGIN_MS = 1000
 
 type WriteResponse = RouteResponse<typeof PUT_ROUTE>
 type WireWrite = RouteInput<typeof MERGED_ROUTE>['body']['writes'][number]
@@ -50,32 +53,43 @@ interface Call {
 }
 
 export class WriteBatcher {
-  private readonly requests: Pick<AgentRequests, 'callAny'>
+  private readonly requests: Pick<AgentRequests, 'callAny' | 'timeout'>
   /** The calls that are not sent yet, by their query; bounded by the waiting callers. */
   private readonly queues = new Map<string, Call[]>()
   private requestsInFlight = 0
   private pausedUntil = -Infinity
 
-  constructor(requests: Pick<AgentRequests, 'callAny'>) {
+  constructor(requests: Pick<AgentRequests, 'callAny' | 'timeout'>) {
     this.requests = requests
   }
 
   /** Writes or deletes a row. Rejects with the signal's reason as soon as it aborts. */
   async write(write: RowWrite): Promise<WriteResponse> {
-    const { query, key, signal } = write
+    const { query, key, value, signal } = write
     signal?.throwIfAborted()
-    if (!isMergeable(write) || performance.now() < this.pausedUntil) return this.sendAlone(write)
+    if (!this.canMerge(write)) return this.sendAlone(write)
     validatePathParams(PUT_ROUTE, { keyspace: query.keyspace, key })
+    // The caller may reuse its buffer before the request is sent.
+    const queued = value instanceof Uint8Array ? { ...write, value: new Uint8Array(value) } : write
     let unsubscribe: (() => void) | undefined
     try {
       return await new Promise((resolve, reject) => {
-        const call: Call = { write, resolve, reject }
+        const call: Call = { write: queued, resolve, reject }
         unsubscribe = signal && onAbort(signal, () => call.reject(signal.reason))
         this.enqueue(call)
       })
     } finally {
       unsubscribe?.()
     }
+  }
+
+  private canMerge(write: RowWrite): boolean {
+    // The response waits for the slowest write. If the client gave up before the agent does, one
+    // slow write would fail all others.
+    const { timeout: clientTimeoutMs = Infinity } = this.requests
+    const agentTimeoutMs = Number(write.query.timeout ?? DEFAULT_ROW_TIMEOUT_MS)
+    if (clientTimeoutMs < agentTimeoutMs + RESPONSE_MARGIN_MS) return false
+    return isSmall(write) && performance.now() >= this.pausedUntil
   }
 
   private enqueue(call: Call): void {
@@ -153,7 +167,7 @@ export class WriteBatcher {
 }
 
 /** JavaScript callers may pass keys of other types. Those are converted when sent alone. */
-function isMergeable({ key, value }: RowWrite): boolean {
+function isSmall({ key, value }: RowWrite): boolean {
   const isShortKey = typeof key === 'string' && key.length <= MAX_MERGED_KEY_CHARS
   return isShortKey && (value?.length ?? 0) <= MAX_MERGED_VALUE_LENGTH
 }

@@ -17,14 +17,20 @@ class StubAgents {
   /** Called for each row request. It may throw, as a broken connection does. */
   onRequest: (port: string) => Promise<void> | void = () => undefined
 
-  readonly client = new Client({
-    agents: ['127.0.0.1:1', '127.0.0.1:2'],
-    token: 'test',
-    fetch: async (input, init = {}) => {
-      const { status, body } = await this.respond(new Request(input, init))
-      return new Response(JSON.stringify(body), { status })
-    },
-  })
+  readonly client: Client
+
+  /** @param timeout the client's `timeout` option */
+  constructor(timeout?: number) {
+    this.client = new Client({
+      agents: ['127.0.0.1:1', '127.0.0.1:2'],
+      token: 'test',
+      timeout,
+      fetch: async (input, init = {}) => {
+        const { status, body } = await this.respond(new Request(input, init))
+        return new Response(JSON.stringify(body), { status })
+      },
+    })
+  }
 
   private async respond(request: Request): Promise<HttpResponse> {
     const url = new URL(request.url)
@@ -93,6 +99,37 @@ test('concurrent writes share a request, in call order and with the latest times
   expect(requests).toEqual(['PUT /v1/kv/shop/a', 'POST /v1/kv/shop/writes?seen=7.0'])
   expect(executed.slice(1)).toEqual(['shop b 42 QUORUM null', 'shop b null QUORUM null'])
 })
+
+test.each([
+  { writes: 1, knowsMergedWrites: true },
+  { writes: 3, knowsMergedWrites: true },
+  { writes: 3, knowsMergedWrites: false },
+])('a write keeps its bytes if the caller reuses the buffer: %j', async (scenario) => {
+  const agents = new StubAgents()
+  agents.knowsMergedWrites = scenario.knowsMergedWrites
+  const buffer = Buffer.alloc(1)
+  const calls = Array.from({ length: scenario.writes }, (_, i) =>
+    agents.client.put('shop', `k${i}`, buffer.fill(i)),
+  )
+  buffer.fill(255)
+  await Promise.all(calls)
+  expect(agents.executed.sort()).toEqual(calls.map((_, i) => `shop k${i} 0${i} QUORUM null`))
+})
+
+test.each([
+  { clientTimeout: 2000, timeout: undefined, requests: 2 },
+  { clientTimeout: 5000, timeout: 8000, requests: 2 },
+  { clientTimeout: 5000, timeout: undefined, requests: 1 },
+  { clientTimeout: 2000, timeout: 500, requests: 1 },
+  { clientTimeout: undefined, timeout: 30_000, requests: 1 },
+])(
+  'writes are merged only if a slow one cannot make the request time out: %j',
+  async ({ clientTimeout, timeout, requests }) => {
+    const agents = new StubAgents(clientTimeout)
+    await Promise.all(['a', 'b'].map((key) => agents.client.put('shop', key, '', { timeout })))
+    expect(agents.requests).toHaveLength(requests)
+  },
+)
 
 test('the client stops merging writes for an agent that lacks the route', async () => {
   const agents = new StubAgents()

@@ -15,7 +15,11 @@ import { command, msg, setting } from '../../../base/message.js'
 import { shellQuote } from '../../../base/shell-quote.js'
 import { encodeUtf8, utf8Length } from '../../../base/utf8.js'
 import type { Route } from '../../../client/routes.js'
-import { MAX_API_BATCH_ROWS, requestSchemas } from '../../../client/request-schemas.js'
+import {
+  DEFAULT_ROW_TIMEOUT_MS,
+  MAX_API_BATCH_ROWS,
+  requestSchemas,
+} from '../../../client/request-schemas.js'
 import type { RowOperationFailure, RowOperationOutcome } from '../core/requests/coordinator.js'
 import { isWritten, levelWithFence } from '../core/store/row-fence.js'
 import { nextHlcTime, MIN_HLC_TIME, type HlcTime } from '../core/hybrid-clock.js'
@@ -63,7 +67,6 @@ export interface RowQuery {
   readonly again?: RowTimestamp
 }
 
-const DEFAULT_TIMEOUT_MS = 2000
 const MAX_TIMEOUT_MS = 30_000
 
 /** Maximum concurrent row reads per batch. */
@@ -224,7 +227,7 @@ export function parseRowQuery(
       `Use one of: ${CONSISTENCY_LEVELS.join(', ')}.`,
     )
   }
-  const timeoutMs = Number(query['timeout'] ?? DEFAULT_TIMEOUT_MS)
+  const timeoutMs = Number(query['timeout'] ?? DEFAULT_ROW_TIMEOUT_MS)
   if (!(timeoutMs >= 1 && timeoutMs <= MAX_TIMEOUT_MS)) {
     return rejectMalformed(
       '`timeout` is not a number in the allowed range',
