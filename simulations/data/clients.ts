@@ -55,6 +55,11 @@ export interface Workload {
   /** Whether concurrent writes are merged into batches, as those of HTTP clients are. */
   readonly merged?: boolean
   /**
+   * Whether some writes come with others at the same coordinator and level. Independent clients
+   * almost never share a batch.
+   */
+  readonly bursts?: boolean
+  /**
    * Whether half of the keys are protected by a lock, whose fencing token most of their reads and
    * writes carry.
    */
@@ -90,6 +95,8 @@ const CLIENT_TIMEOUT_MS: Millis = 3000
  * retried.
  */
 const RETRY_DELAY_MS: Millis = 500
+const MAX_BURST_WRITES = 6
+const BURST_DURATION_MS: Millis = 20
 /** The consistency levels to draw from: mostly quorums, because the others guarantee little. */
 const WEIGHTED_LEVELS: readonly ConsistencyLevel[] = [
   'QUORUM',
@@ -236,7 +243,24 @@ export class SimulatedClients {
     const isRead = random.int(2) === 0
     const fence = this.drawFence(key)
     if (isRead) this.read(session, key, level, host, { fence })
-    else this.write(session, key, level, host, fence)
+    else {
+      this.write(session, key, level, host, fence)
+      if (this.load.bursts === true && random.int(4) === 0) this.writeBurst(level, host)
+    }
+  }
+
+  /** Starts writes of further clients, at once or while the first write is in flight. */
+  private writeBurst(level: ConsistencyLevel, host: VirtualHost | undefined): void {
+    const { random, load, world } = this
+    for (let left = 1 + random.int(MAX_BURST_WRITES); left > 0; left--) {
+      const key = `k${random.int(load.keys)}`
+      const write = (): void => {
+        if (!this.stopped && host !== undefined && world.live.includes(host) && hasRingRecord(host))
+          this.write(newSession(), key, level, host, this.drawFence(key))
+      }
+      if (random.int(2) === 0) write()
+      else world.after(random.between(0, BURST_DURATION_MS), write)
+    }
   }
 
   /**

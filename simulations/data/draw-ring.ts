@@ -133,7 +133,9 @@ export function drawRingScenario(seed: number): RingScenario {
   const isBatched = random.fork('batched writes').int(6) === 0
   const isMerged = random.fork('merged writes').int(3) === 0
   const batching = isBatched ? { batches: true } : isMerged && { merged: true }
-  const batched = { ...remote, load: { ...remote.load, ...batching } }
+  const bursts = (isBatched || isMerged) &&
+    random.fork('write bursts').int(3) === 0 && { bursts: true }
+  const batched = { ...remote, load: { ...remote.load, ...batching, ...bursts } }
   const past = withLongDeadNode(
     withClockSkew(batched, random.fork('clocks')),
     random.fork('an hour ago'),
