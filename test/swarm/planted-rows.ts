@@ -29,6 +29,12 @@ export const rowRequestBugs: readonly PlantedBug[] = [
     wrong: `await Promise.resolve()`,
   },
   {
+    bug: 'every row of a batch gets the result of the first',
+    file: 'features/kv/core/requests/batch-writes.ts',
+    right: `return (await batch.attempts)[index]`,
+    wrong: `return (await batch.attempts)[Math.min(index, 0)]`,
+  },
+  {
     bug: 'a batch is acknowledged without a quorum',
     seed: 4,
     file: 'features/kv/core/requests/batch-sender.ts',
