@@ -10,7 +10,7 @@
  * coordinator, which also deals with corrupt rows, deleted rows that a stale disk has brought back,
  * and outdated ring records.
  */
-import { at } from '../../../../base/assert.js'
+import { assertDefined, at } from '../../../../base/assert.js'
 import { compareBytes } from '../../../../base/byte-order.js'
 import { groupBy } from '../../../../base/group-by.js'
 import { unknownMethodError, type Rpc, type Service } from '../../../../base/rpc.js'
@@ -212,7 +212,8 @@ export class HintBatches implements Pick<Service, 'answer'> {
       const chunk = keys.slice(states.length, states.length + count)
       const bytesLeftBefore = bytesLeft
       const results = await readEach(storage, chunk)
-      const watermarks = await store.readWatermarks()
+      // Only if needed: while the disk rejects writes, the store reloads them on every call.
+      const watermarks = results.some(isAbsent) ? await store.readWatermarks() : undefined
       for (const [i, key] of chunk.entries()) {
         const result = at(results, i)
         if (result.status === 'fulfilled' && result.value !== undefined)
@@ -237,16 +238,23 @@ export class HintBatches implements Pick<Service, 'answer'> {
   }
 }
 
+function isAbsent(result: LookupResult): boolean {
+  return result.status === 'fulfilled' && result.value === undefined
+}
+
 function toRowState(
   key: Uint8Array,
   result: LookupResult,
-  watermarks: WatermarkMap,
+  watermarks: WatermarkMap | undefined,
   withValue: boolean,
 ): HintedRowState {
   if (result.status === 'rejected') return REJECTED
   const { value } = result
   if (value === undefined)
-    return { kind: 'absent', purgeWatermark: watermarks.at(key).purgeWatermark }
+    return {
+      kind: 'absent',
+      purgeWatermark: assertDefined(watermarks, 'watermarks').at(key).purgeWatermark,
+    }
   if (withValue) return { kind: 'version', value }
   const summary = summarizeRow({ key, value }, ALL_VERSIONS)
   return summary === undefined ? REJECTED : { kind: 'summary', ...summary }
