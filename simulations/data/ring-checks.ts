@@ -461,16 +461,23 @@ export class RingChecks implements ClientObserver, ReplicaStates {
    * exit.
    */
   checkDecommissionsNotified(): void {
+    for (const host of this.unnotifiedDecommissions)
+      this.reportViolation(
+        'liveness',
+        host,
+        'has left the ring, but its agent is never asked to stop',
+      )
+  }
+
+  /** The running hosts that have left the ring, but have not emitted `ring.decommissioned`. */
+  get unnotifiedDecommissions(): readonly VirtualHost[] {
     const left = new Set(
       this.newest?.banned.flatMap(({ hostId, as }) => (as === 'left' ? hostId : [])),
     )
-    for (const host of this.hosts())
-      if (host.node !== undefined && left.has(host.hostId) && !this.decommissioned.has(host.hostId))
-        this.reportViolation(
-          'liveness',
-          host,
-          'has left the ring, but its agent is never asked to stop',
-        )
+    return [...this.hosts()].filter(
+      ({ node, hostId }) =>
+        node !== undefined && left.has(hostId) && !this.decommissioned.has(hostId),
+    )
   }
 
   private checkKeyOverlap(key: string): void {

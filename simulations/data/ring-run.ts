@@ -446,6 +446,10 @@ export class RingRun {
       checks.count('majorities lost')
       return null
     }
+    // Nodes that left together stop only when gossip tells them that the others have the record.
+    const areAllNotified = (): boolean => checks.unnotifiedDecommissions.length === 0
+    if (agreed && !areAllNotified())
+      await world.flowUntil(areAllNotified, OPERATOR_INTERVAL_MS, 250)
     if (agreed) checks.checkDecommissionsNotified()
     if (agreed) checks.checkRequestOutcomes()
     if (!agreed)
