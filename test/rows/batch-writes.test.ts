@@ -42,6 +42,30 @@ test('concurrent writes need no more requests than one write', async () => {
   expect(await countRequests(KEYS)).toBe(await countRequests(['apple']))
 })
 
+test('clients that start at different times end up sharing their batches', async () => {
+  const writesPerClient = 10
+  const cluster = await DatacenterCluster.start([3])
+  const writeRepeatedly = async (key: string): Promise<void> => {
+    for (let i = 0; i < writesPerClient; i++) {
+      expect(await putMerged(cluster, key)).toMatchObject({ outcome: { kind: 'written' } })
+      await new Promise<void>((resolve) => void cluster.time.after(0.5, resolve))
+    }
+  }
+  const first = writeRepeatedly('apple')
+  await cluster.advance(1)
+  const second = writeRepeatedly('pear')
+  await cluster.advance(3 * writesPerClient * WRITE_MS)
+  await Promise.all([first, second])
+  // Each client writes once alone. A batch takes a timestamp query and two write requests.
+  expect(cluster.calls).toHaveLength(3 * (writesPerClient + 1))
+})
+
+test('a lone client never waits for more rows', async () => {
+  const cluster = await DatacenterCluster.start([3])
+  const writeTwice = putMerged(cluster, 'apple').then(() => putMerged(cluster, 'pear'))
+  expect(await cluster.run(writeTwice)).toEqual({ outcome: 'written', millis: 2 * WRITE_MS })
+})
+
 test.each([3, 4, 5])(
   'at feature level %i, a write supersedes one from a fast clock at whatever stage the previous batch is',
   async (features) => {

@@ -30,6 +30,8 @@ import { MAX_ROWS_PER_BATCH } from './request-codec.js'
 const MAX_BATCH_BYTES = 512 * 1024
 /** The longest time for which a batch collects rows while it waits for the previous batch. */
 const MAX_COLLECT_MS: Millis = 10
+/** The longest time for which a written batch waits for its clients to write again. */
+const MAX_LINGER_MS: Millis = 2
 
 export interface BatchWritesDeps {
   readonly cluster: Pick<ClusterView, 'record' | 'dc' | 'isPresent'>
@@ -61,13 +63,15 @@ interface Batch {
   readonly attempts: Promise<BatchAttempts>
   /** Stops collecting rows, and writes them. Only the first call has an effect. */
   readonly close: () => void
+  /** While the batch lingers: how many rows the next batch waits for. */
+  expectedRows: number | undefined
 }
 
 export class BatchWrites {
   private readonly deps: BatchWritesDeps
   /** The batch that is collecting rows, by group; bounded by the waiting callers. */
   private readonly collecting = new InFlightMap<string, Batch>()
-  /** The latest batch that is being written, by group; bounded by the waiting callers. */
+  /** The latest batch that is being written or lingers, by group; bounded by recent callers. */
   private readonly writing = new InFlightMap<string, Batch>()
 
   constructor(deps: BatchWritesDeps) {
@@ -83,7 +87,7 @@ export class BatchWrites {
     timeoutMs: Millis,
     waitsFor: BatchTarget['waitsFor'],
   ): Promise<BatchWriteAttempt | undefined> {
-    const { plane, cluster } = this.deps
+    const { plane, cluster, time } = this.deps
     const { record } = cluster
     if (record === undefined || !this.canBatch(put, record)) return undefined
     const key = plane.getStorageKey(put)
@@ -103,6 +107,7 @@ export class BatchWrites {
     }
     batch.bytes += bytes
     const index = batch.rows.push({ put, key }) - 1
+    if (batch.rows.length === this.writing.get(group)?.expectedRows) time.after(0, batch.close)
     return (await batch.attempts)[index]
   }
 
@@ -116,8 +121,8 @@ export class BatchWrites {
 
   /**
    * Opens a batch. It collects rows until the end of this event-loop tick, or while the previous
-   * batch of its group is being written. Batches thus grow with the load, and a lone write does
-   * not wait.
+   * batch of its group is being written or lingers. Batches thus grow with the load, and a lone
+   * write does not wait.
    */
   private openBatch(group: string, target: BatchTarget, timeoutMs: Millis): Batch {
     const { time } = this.deps
@@ -130,7 +135,7 @@ export class BatchWrites {
       cancelTimer()
       resolve(this.writeBatch(group, batch, deadline))
     }
-    const batch: Batch = { target, rows: [], bytes: 0, attempts, close }
+    const batch: Batch = { target, rows: [], bytes: 0, attempts, close, expectedRows: undefined }
     const cancelTimer = time.after(
       this.writing.get(group) === undefined ? 0 : MAX_COLLECT_MS,
       close,
@@ -142,6 +147,7 @@ export class BatchWrites {
   private async writeBatch(group: string, batch: Batch, deadline: Millis): Promise<BatchAttempts> {
     const { plane, time, sender } = this.deps
     this.writing.set(group, batch)
+    const startedAt = time.now()
     try {
       if (plane.canQueryTimestamps && !(await this.advanceClock(batch, deadline))) return []
       const now = time.now()
@@ -155,11 +161,26 @@ export class BatchWrites {
       let sent = 0
       return timestamped.map((entry) => entry && attempts[sent++])
     } finally {
-      if (this.writing.get(group) === batch) {
-        this.writing.delete(group)
-        this.collecting.get(group)?.close()
-      }
+      // Lingering costs less than the batch that it saves, and leaves time for short timeouts.
+      this.linger(group, batch, Math.min(MAX_LINGER_MS, (time.now() - startedAt) / 2))
     }
+  }
+
+  /**
+   * Holds back the next batch briefly, until the clients of a finished one have written again.
+   * Otherwise busy clients would split into two sets that take turns, which doubles the requests
+   * and disk syncs per row. A lone write and an import do not linger.
+   */
+  private linger(group: string, batch: Batch, delayMs: Millis): void {
+    const startNextBatch = (): void => {
+      if (this.writing.get(group) !== batch) return
+      this.writing.delete(group)
+      this.collecting.get(group)?.close()
+    }
+    const concurrentRows = batch.rows.length + (this.collecting.get(group)?.rows.length ?? 0)
+    if (concurrentRows === 1 || batch.target.waitsFor === 'all') return startNextBatch()
+    batch.expectedRows = concurrentRows
+    this.deps.time.after(delayMs, startNextBatch)
   }
 
   /**
