@@ -597,6 +597,7 @@
     dc;
     /** Comes from the settings, so it may change with a restart. */
     rack;
+    isTieBreaker;
     clock = new HostClock();
     hostId;
     /** The source address of the host's packets. */
@@ -658,6 +659,7 @@
       this.index = index;
       this.dc = location.dc;
       this.rack = location.rack;
+      this.isTieBreaker = location.tieBreaker ?? false;
       this.hostId = hostId;
       this.address = address;
     }
