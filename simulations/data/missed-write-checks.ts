@@ -73,11 +73,12 @@ export class MissedWriteChecks {
 
   /**
    * Describes the replicas that still miss writes although a majority of the row's replicas is
-   * alive.
+   * alive. Hints deliver these writes, unless their coordinator crashed before it flushed them.
    */
   findOverdueMisses(record: RingRecord, disks: RunningDisks): string[] {
     const { live } = disks
-    return this.findMisses(record, disks, (id, replicas) => {
+    return this.findMisses(record, disks, (id, replicas, coordinator) => {
+      if (disks.getRowStore(coordinator).missedWrites.hasLostHints(id)) return false
       const liveReplicas = replicas.filter((replica) => live.includes(replica))
       return liveReplicas.includes(id) && liveReplicas.length >= majority(replicas.length)
     })
@@ -87,7 +88,7 @@ export class MissedWriteChecks {
   private findMisses(
     record: RingRecord,
     disks: RunningDisks,
-    isRequired: (id: HostId, replicas: readonly HostId[]) => boolean,
+    isRequired: (id: HostId, replicas: readonly HostId[], coordinator: HostId) => boolean,
   ): string[] {
     const keyspace = record.keyspaces.find(({ name }) => name === KEYSPACE)
     if (keyspace === undefined) return []
@@ -116,7 +117,12 @@ export class MissedWriteChecks {
           recordAtWrite.epoch >= store.streamedAtEpoch && !store.hasDropped(key)
         const wasSentWrite =
           keptRangeSinceWrite && writeSets.some((replicaSet) => includesReplica(replicaSet, id))
-        if (!wasSentWrite || unrecorded.has(id) || !isRequired(id, ids) || store.isCorrupt(key))
+        if (
+          !wasSentWrite ||
+          unrecorded.has(id) ||
+          !isRequired(id, ids, coordinator) ||
+          store.isCorrupt(key)
+        )
           continue
         if (!store.hasSeenVersion(key, version))
           found.add(`${id} lacks a write of ${name} that ${coordinator} acknowledged`)

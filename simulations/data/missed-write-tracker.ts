@@ -16,6 +16,7 @@ import {
   decodeReplicaRequest,
   decodeWriteBatch,
 } from '../../src/features/kv/core/requests/request-codec.js'
+import type { Hints } from '../../src/features/kv/core/repair/hints.js'
 import type { Rpc } from '../../src/base/rpc.js'
 import type { NodeCommand } from '../../src/cluster/node.js'
 import type { HostId } from '../../src/gossip/identity.js'
@@ -44,6 +45,11 @@ export class SimulatedMissedWriteTracker {
   isRolledBack = false
   /** The number of writes in flight to each replica; bounded by the hosts. */
   private readonly pendingWrites = new Map<HostId, number>()
+
+  /** The hints of the running process. */
+  hints: Hints | undefined
+  /** The hints of each earlier process, as they were when it ended; bounded by the restarts. */
+  private readonly earlierHints: Hints[] = []
 
   private lastProcess: Pick<TrackedHost, 'plane' | 'cluster'> | undefined
 
@@ -80,6 +86,16 @@ export class SimulatedMissedWriteTracker {
     for (const hostId of this.reportedReplicas) if (!stored.has(hostId)) this.unrecorded.add(hostId)
     this.pendingWrites.clear()
     this.gossiped = null
+    if (this.hints !== undefined) this.earlierHints.push(this.hints)
+    this.hints = undefined
+  }
+
+  /** Whether a process ended with unflushed hints for a replica, which then needs repair. */
+  hasLostHints(hostId: HostId): boolean {
+    return this.earlierHints.some((hints) => {
+      const flushed = hints.all.find((totals) => totals.hostId === hostId)?.count ?? 0
+      return hints.getPending(hostId).count > flushed
+    })
   }
 
   /** The replicas that the node reports as possibly missing rows. */

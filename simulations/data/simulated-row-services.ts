@@ -150,6 +150,7 @@ export class SimulatedRowServices {
       time: wall,
     })
     this.opening = Promise.all([journal, hints]).then((opened) => {
+      rows.missedWrites.hints = opened[1]
       this.services = new RowServices({
         cluster,
         rawStorage,

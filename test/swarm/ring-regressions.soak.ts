@@ -315,3 +315,32 @@ test('the final snapshot of a run waits for nodes that have all just restarted',
   expect(violations).toEqual([])
   expect(counts.snapshots).toBe(1)
 })
+
+test('a write whose hint is lost in a crash of its coordinator may wait for repair', async () => {
+  const scenario: RingScenario = {
+    name: 'crash before the hints are flushed',
+    founders: 3,
+    tokens: 1,
+    copies: 2,
+    disk: 4,
+    nodes: listNodeNames(3).map(createNodeSpec),
+    writes: 0,
+    trouble: 11_872,
+    load: { clients: 4, keys: 120, pause: 50, guards: false, atOne: true },
+    links: [{ link: { delay: { kind: 'uniform', from: 0.2, to: 0.8 }, loss: 0 } }],
+    steps: [
+      { at: 2789, act: { kind: 'crash', nodes: ['n1'] } },
+      { at: 2814, act: { kind: 'crash', nodes: ['n2'] } },
+      { at: 3436, act: { kind: 'start', nodes: ['n3'] } },
+      { at: 10_872, act: { kind: 'start', nodes: ['n2'] } },
+    ],
+    absent: { node: 'n1', within: 154_349 },
+    past: { death: { node: 'n3', ago: 3_598_559 } },
+    advised: true,
+  }
+  const run = new RingRun(scenario, 12_929)
+  const { violations } = await run.run(true)
+  expect(violations).toEqual([])
+  const { missedWrites } = run.checks.getRowStore(run.world.host('n2').hostId)
+  expect(missedWrites.hasLostHints(run.world.host('n3').hostId)).toBe(true)
+})
