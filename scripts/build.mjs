@@ -25,6 +25,7 @@ const BUILD_INPUTS = [
   'tsconfig.json',
   'tsconfig.build.json',
 ]
+const LOCK_WATCHER = 'src/features/locks/cli/watcher.ts'
 const HOUR_MS = 3_600_000
 
 /**
@@ -61,7 +62,8 @@ async function buildBundle() {
   console.error('Building the command ...')
   const esbuild = await import('esbuild')
   const threads = {
-    'lock-watcher': 'src/features/locks/cli/watcher.ts',
+    // The locks feature may have been deleted.
+    ...(existsSync(join(root, LOCK_WATCHER)) && { 'lock-watcher': LOCK_WATCHER }),
     'swarm-worker': 'simulations/laboratory/swarm/worker.ts',
     'simulation-worker': 'simulations/laboratory/runner/worker.ts',
   }

@@ -2,6 +2,7 @@
  * The esbuild options for the CLI: split into chunks, with dynamic imports that behave as they do
  * in Node.
  */
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { readCommit } from './commit.mjs'
 import { manifest } from './node-version.mjs'
@@ -56,6 +57,7 @@ export function bundleOptions(entry, threads = {}) {
       { name: 'wrap dynamic imports', setup: (build) => wrapDynamicImports(build) },
       { name: 'native level', setup: locateLevelBinding },
       { name: 'inline PDF assets', setup: inlinePdfAssets },
+      { name: 'static feature commands', setup: importFeatureCommandsStatically },
     ],
   }
 }
@@ -167,6 +169,29 @@ function wrapDynamicImports(build, startupModule) {
     contents: `${first}export * from '${path}'`,
     resolveDir,
   }))
+}
+
+/**
+ * Replaces src/features/commands.ts with static imports of the same modules. Each dynamic import
+ * would be a chunk of its own, and every command would need a tenth more CPU time to start.
+ *
+ * @param {import('esbuild').PluginBuild} build
+ */
+function importFeatureCommandsStatically(build) {
+  build.onLoad({ filter: /src[\\/]features[\\/]commands\.ts$/ }, async ({ path }) => {
+    const list = readFileSync(join(path, '../list.ts'), 'utf8')
+    const { code } = await build.esbuild.transform(list, { loader: 'ts' })
+    /** @type {typeof import('../src/features/list.js')} */
+    const { FEATURES } = await import(`data:text/javascript,${encodeURIComponent(code)}`)
+    const features = FEATURES.filter(({ hasCommands }) => hasCommands)
+    const lines = [
+      ...features.map(
+        ({ name }, i) => `import { commands as c${i} } from './${name}/cli/index.js'`,
+      ),
+      `export const featureCommands = [${features.map((_, i) => `c${i}`).join(', ')}]`,
+    ]
+    return { contents: lines.join('\n') }
+  })
 }
 
 /**

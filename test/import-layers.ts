@@ -54,7 +54,7 @@ const allowedImportsByLayer: Readonly<Record<string, readonly string[]>> = {
   'src/client': ['src/base'],
   'src/agent': [...CORE_LAYERS, 'src/client'],
   'src/membership': [...CORE_LAYERS, 'src/agent'],
-  // The CLI starts the composed agent, and asks one list for the commands of all features.
+  // The CLI starts the composed agent, and asks one module for the commands of all features.
   'src/cli': [...AGENT_LAYERS, 'simulations', 'src/compose', 'src/features/commands.ts'],
   'src/features': [...AGENT_LAYERS, 'src/membership', 'src/features', 'src/cli', 'simulations'],
   'src/features/kv/core': [

@@ -190,11 +190,14 @@ export interface AgentSources extends ApiSources {
 export interface FeatureEntry {
   /** The feature's folder in `src/features`. */
   readonly name: string
-  /** The features that it imports. They must come earlier in the list, and be always on. */
+  /** The features that it imports. If it has `load`, they must come earlier and be always on. */
   readonly requires?: readonly string[]
   /** The feature is on if one of these settings is in use. By default it is always on. */
   readonly enabledBy?: readonly (keyof Configuration)[]
-  load(): Promise<{ readonly feature: Feature }>
+  /** Imports its `index.ts`. Absent if the feature has only commands. */
+  readonly load?: () => Promise<{ readonly feature: Feature }>
+  /** Whether its `cli/index.ts` exports `commands`, which the CLI then imports. */
+  readonly hasCommands?: true
 }
 
 /** The features of one agent. */

@@ -31,7 +31,8 @@ export class LoadedFeatures implements FeatureSet {
   ): Promise<LoadedFeatures> {
     const isInUse = (name: SettingName): boolean =>
       name === 'api' ? configuration.api !== 'off' : Boolean(configuration[name])
-    const enabled = entries.filter(({ enabledBy }) => enabledBy?.some(isInUse) ?? true)
+    const loadable = entries.filter(({ load }) => load !== undefined)
+    const enabled = loadable.filter(({ enabledBy }) => enabledBy?.some(isInUse) ?? true)
     for (const name of FEATURE_SETTINGS.filter(isInUse))
       if (!enabled.some(({ enabledBy }) => enabledBy?.includes(name)))
         throw new OperatorError(
@@ -45,7 +46,7 @@ export class LoadedFeatures implements FeatureSet {
         assert(earlier.has(required), `${name} must be listed after the feature ${required}`)
       earlier.add(name)
     }
-    const disabled = entries.filter((entry) => !enabled.includes(entry))
+    const disabled = loadable.filter((entry) => !enabled.includes(entry))
     return new LoadedFeatures(await importFeatures(enabled), disabled)
   }
 
@@ -71,6 +72,7 @@ export class LoadedFeatures implements FeatureSet {
   }
 }
 
-function importFeatures(entries: readonly FeatureEntry[]): Promise<readonly Feature[]> {
-  return Promise.all(entries.map(async (entry) => (await entry.load()).feature))
+async function importFeatures(entries: readonly FeatureEntry[]): Promise<readonly Feature[]> {
+  const modules = await Promise.all(entries.flatMap(({ load }) => load?.() ?? []))
+  return modules.map(({ feature }) => feature)
 }

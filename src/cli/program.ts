@@ -49,7 +49,9 @@ export function buildProgram(context: CommandContext): Command {
       'A leaderless cluster manager: membership, failure detection, a token ring and locks.',
     )
     .addHelpText('after', EXAMPLES)
-  const contributors = [KERNEL_COMMANDS, ...featureCommands.map(({ groups = {} }) => groups)]
+  // Later features are closer to the user, so each heading lists their commands first.
+  const featureGroups = featureCommands.map(({ groups = {} }) => groups).reverse()
+  const contributors = [KERNEL_COMMANDS, ...featureGroups]
   for (const heading of HELP_GROUPS) {
     program.commandsGroup(`${heading}:`)
     for (const addCommands of contributors.flatMap((groups) => groups[heading] ?? []))

@@ -62,14 +62,13 @@ async function query(...args: readonly string[]): Promise<unknown> {
   return JSON.parse(await runNode('dist/murmur.js', ...args, '--json', '--api', apiAddress))
 }
 
-/** Deletes a feature's folder, its lines in the lists and facades, and its dependents. */
+/** Deletes a feature's folder, its line in the list, its part of the facades, and its dependents. */
 function deleteFeature(name: string): void {
   for (const dependent of FEATURES.filter(({ requires }) => requires?.includes(name)))
     deleteFeature(dependent.name)
   rmSync(join(copy, 'src/features', name), { recursive: true, force: true })
-  const lines = new RegExp(`^(.*/${name}/.*|  ${name},)\n`, 'gm')
-  for (const path of ['src/features/list.ts', 'src/features/commands.ts', 'scripts/build.mjs'])
-    edit(path, (text) => text.replace(lines, ''))
+  const line = new RegExp(`^  { name: '${name}',.*\n`, 'm')
+  edit('src/features/list.ts', (text) => text.replace(line, ''))
   const statements = new RegExp(
     `^(import|export)( type)? {[^}]*} from '.*/features/${name}/.*\n`,
     'gm',
@@ -81,7 +80,13 @@ function deleteFeature(name: string): void {
 
 /** Builds the copy, and starts its agent as the second member of a ring. */
 async function buildAndJoinRing(): Promise<void> {
-  const entries = ['src/index.ts', 'src/cli/main.ts', 'src/entry', 'simulations/**/*.d.ts']
+  const entries = [
+    'src/index.ts',
+    'src/cli/main.ts',
+    'src/features/*/cli/index.ts',
+    'src/entry',
+    'simulations/**/*.d.ts',
+  ]
   const config = { extends: './tsconfig.json', include: entries }
   writeFileSync(join(copy, 'tsconfig.check.json'), JSON.stringify(config))
   await runNode('node_modules/typescript-native/bin/tsc', '-p', 'tsconfig.check.json')
@@ -123,12 +128,16 @@ test.each([
 
 test('the example in CONTRIBUTING.md needs one new folder and one line', async () => {
   const section = readFileSync('CONTRIBUTING.md', 'utf8').split('## Add a feature')[1] ?? ''
-  const [code = '', line = ''] = [...section.matchAll(/```ts\n(.*?)```/gs)].map((match) => match[1])
-  mkdirSync(join(copy, 'src/features/load'))
+  const [code = '', commands = '', line = ''] = [...section.matchAll(/```ts\n(.*?)```/gs)].map(
+    (match) => match[1],
+  )
+  mkdirSync(join(copy, 'src/features/load/cli'), { recursive: true })
+  writeFileSync(join(copy, 'src/features/load/cli/index.ts'), commands)
   writeFileSync(join(copy, 'src/features/load/index.ts'), code)
   edit('src/features/list.ts', (text) => text.replace(/^]$/m, `${line}]`))
   await buildAndJoinRing()
   expect(await query('explain', 'changed')).toMatchObject({
     evidence: expect.arrayContaining([expect.objectContaining({ kind: 'load', by: 'changed' })]),
   })
+  expect(JSON.parse(await runNode('dist/murmur.js', 'loadavg'))).toHaveLength(3)
 })

@@ -30,13 +30,10 @@ function createEntry(name: string, feature: Feature): FeatureEntry {
 /** Returns the feature list, and the names of the features that have been imported through it. */
 function spyOnImports(): { entries: FeatureEntry[]; imported: Set<string> } {
   const imported = new Set<string>()
-  const entries = FEATURES.map((entry) => ({
-    ...entry,
-    load: () => {
-      imported.add(entry.name)
-      return entry.load()
-    },
-  }))
+  const entries = FEATURES.map((entry) => {
+    const { name, load } = entry
+    return load ? { ...entry, load: () => load().finally(() => imported.add(name)) } : entry
+  })
   return { entries, imported }
 }
 
@@ -51,7 +48,16 @@ test('every feature with an agent side is listed, and declares the features that
     const [importer, target] = [getFeatureName(from), getFeatureName(to)]
     if (importer && target && importer !== target) imported.get(importer)?.add(target)
   }
-  expect(new Map(FEATURES.map(({ name, requires }) => [name, new Set(requires)]))).toEqual(imported)
+  const listed = FEATURES.filter(({ load }) => load !== undefined)
+  expect(new Map(listed.map(({ name, requires }) => [name, new Set(requires)]))).toEqual(imported)
+})
+
+test('exactly the features with a cli/index.ts are listed as having commands', () => {
+  const folders = readdirSync('src/features').filter((name) =>
+    existsSync(`src/features/${name}/cli/index.ts`),
+  )
+  const listed = FEATURES.filter(({ hasCommands }) => hasCommands).map(({ name }) => name)
+  expect(new Set(listed)).toEqual(new Set(folders))
 })
 
 test('every declared route has a handler', async () => {
