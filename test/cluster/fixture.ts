@@ -2,6 +2,7 @@
  * Helpers that build ring records for tests: bootstrap a ring from node names, run the planner on
  * changes, and stub gossip membership.
  */
+import { MemberLifetime } from '../../src/base/member-lifetime.js'
 import { assertDefined } from '../../src/base/assert.js'
 import {
   createChangeRequest,
@@ -141,6 +142,7 @@ export function createPeers(up: readonly string[] = []): Peers {
     member: () => undefined,
     state: (hostId: string) => (up.includes(hostId) ? ('alive' as const) : undefined),
     getMetadata: () => [],
+    untilForgotten: new MemberLifetime<string>(),
     presentMembers: () => [],
   }
   return new Peers(membership, { observe: () => undefined })

@@ -3,6 +3,7 @@
  * which nodes are alive, at which address, and how long they have been down.
  */
 import { describe, expect, test } from '@jest/globals'
+import { MemberLifetime } from '../../src/base/member-lifetime.js'
 import { withDefaults } from '../../src/base/settings.js'
 import { Random } from '../../src/base/random.js'
 import { ChangeRequests } from '../../src/cluster/changes/requests.js'
@@ -69,6 +70,7 @@ function createVoter(
     member: (hostId) => ({ identity: createIdentity(hostId), state: state(hostId), since: 0 }),
     state,
     getMetadata: () => [],
+    untilForgotten: new MemberLifetime<string>(),
     presentMembers: () => [],
   }
   const peers = new Peers(membership, new VoterHighWaterMarks(outbox, []))

@@ -3,6 +3,7 @@
  * with advice.
  */
 import { describe, expect, test } from '@jest/globals'
+import { MemberLifetime } from '../../src/base/member-lifetime.js'
 import { BOOTSTRAP_METADATA_KEY } from '../../src/base/metadata-keys.js'
 import { assertDefined } from '../../src/base/assert.js'
 import { Random } from '../../src/base/random.js'
@@ -65,6 +66,7 @@ function setUpBootstrap(tokens: number) {
         value: encodeBootstrapOffer({ expect: NODE_COUNT, features: 1 }),
       },
     ],
+    untilForgotten: new MemberLifetime<string>(),
     presentMembers: () => identities.values(),
   }
   const outbox = new RingOutbox()

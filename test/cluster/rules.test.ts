@@ -3,6 +3,7 @@
  * persists, unless an operator cancels them.
  */
 import { expect, test } from '@jest/globals'
+import { MemberLifetime } from '../../src/base/member-lifetime.js'
 import { assertDefined } from '../../src/base/assert.js'
 import { createAutoReplaceExemption } from '../../src/cluster/changes/cancel-requests.js'
 import { ChangeRequests } from '../../src/cluster/changes/requests.js'
@@ -52,6 +53,7 @@ function createRules(name: string, replaces = '', others: readonly MemberEntry[]
     member,
     state: (id) => member(id)?.state,
     getMetadata: () => [],
+    untilForgotten: new MemberLifetime<string>(),
     presentMembers: () =>
       all.filter(({ state }) => state === 'alive').map(({ identity }) => identity),
   }

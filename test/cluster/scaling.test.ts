@@ -3,6 +3,7 @@
  * timings.
  */
 import { afterEach, expect, jest, test } from '@jest/globals'
+import { MemberLifetime } from '../../src/base/member-lifetime.js'
 import type { VirtualHost } from '../../simulations/host.js'
 import { createInitialRecord } from '../../simulations/preloaded-ring.js'
 import { World } from '../../simulations/world.js'
@@ -57,7 +58,12 @@ test('a node without a ring does not iterate over all members when one leaves', 
 test('a node never counts itself as unavailable, even if gossip reports all members down', () => {
   const hosts = createWorld().hosts.slice(0, 2)
   const { record } = createInitialRecord(hosts.map(toJoiningNode))
-  const noMembers = { member: () => undefined, getMetadata: () => [], presentMembers: () => [] }
+  const noMembers = {
+    member: () => undefined,
+    getMetadata: () => [],
+    untilForgotten: new MemberLifetime<string>(),
+    presentMembers: () => [],
+  }
   const peers = new Peers({ ...noMembers, state: () => 'down' }, { observe: () => undefined })
   const absent = peers.listAbsentMembers(record, at(hosts, 0).hostId)
   expect(absent.map(({ name }) => name)).toEqual(['n1'])

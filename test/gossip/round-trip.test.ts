@@ -1,6 +1,7 @@
 /** Tests round-trip time estimates and the ack timeout derived from them, per member or pooled. */
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
+import { MemberLifetime } from '../../src/base/member-lifetime.js'
 import { deviationsForPhi, computePhi } from '../../src/gossip/probes/phi.js'
 import { RttEstimator } from '../../src/gossip/probes/round-trip.js'
 
@@ -9,13 +10,13 @@ const roundTripMs = fc.double({ min: 0.01, max: 5000, noNaN: true })
 
 describe('the ack timeout', () => {
   test('equals the prior before any measurement', () => {
-    expect(new RttEstimator(settings).probeTimeout(3)).toBe(200)
+    expect(new RttEstimator(settings, new MemberLifetime()).probeTimeout(3)).toBe(200)
   })
 
   test('lies between floor and cap after any measurements', () => {
     fc.assert(
       fc.property(fc.array(fc.tuple(fc.nat(20), roundTripMs), { minLength: 1 }), (measured) => {
-        const estimator = new RttEstimator(settings)
+        const estimator = new RttEstimator(settings, new MemberLifetime())
         for (const [index, millis] of measured) estimator.addSample(index, millis)
         for (let index = 0; index < 30; index++) {
           expect(estimator.probeTimeout(index)).toBeGreaterThanOrEqual(150)
@@ -26,7 +27,10 @@ describe('the ack timeout', () => {
   })
 
   test('is the delay at which phi reaches the threshold', () => {
-    const estimator = new RttEstimator({ ...settings, ackFloor: 0, ackCap: 60000 })
+    const estimator = new RttEstimator(
+      { ...settings, ackFloor: 0, ackCap: 60000 },
+      new MemberLifetime(),
+    )
     for (let i = 0; i < 200; i++) estimator.addSample(1, 100)
     expect(estimator.probeTimeout(1)).toBeCloseTo(100 + deviationsForPhi(8) * 10, 3)
     expect(estimator.phi(1, estimator.probeTimeout(1))).toBeCloseTo(8, 3)
@@ -34,7 +38,10 @@ describe('the ack timeout', () => {
   })
 
   test('of an unmeasured member is derived from the pooled measurements', () => {
-    const estimator = new RttEstimator({ ...settings, ackFloor: 0, ackCap: 60000 })
+    const estimator = new RttEstimator(
+      { ...settings, ackFloor: 0, ackCap: 60000 },
+      new MemberLifetime(),
+    )
     for (let index = 1; index < 50; index++) estimator.addSample(index, 40)
     expect(estimator.probeTimeout(99)).toBeGreaterThan(40)
     expect(estimator.probeTimeout(99)).toBeLessThan(150)
@@ -43,14 +50,14 @@ describe('the ack timeout', () => {
 
 describe('the lag of a member', () => {
   test('is 0 while its acks arrive within the timeout cap', () => {
-    const estimator = new RttEstimator(settings)
+    const estimator = new RttEstimator(settings, new MemberLifetime())
     expect(estimator.slowMemberAllowance(1)).toBe(0)
     for (let i = 0; i < 20; i++) estimator.addSample(1, 400)
     expect(estimator.slowMemberAllowance(1)).toBe(0)
   })
 
   test('tracks late acks up to the lag cap, and returns to 0 when acks are timely again', () => {
-    const estimator = new RttEstimator(settings)
+    const estimator = new RttEstimator(settings, new MemberLifetime())
     for (let i = 0; i < 50; i++) estimator.addSample(1, 5000)
     expect(estimator.slowMemberAllowance(1)).toBeCloseTo(4520, 0)
     for (let i = 0; i < 50; i++) estimator.addSample(1, 60_000)
@@ -62,7 +69,7 @@ describe('the lag of a member', () => {
 
 describe('the smoothed round-trip time', () => {
   test('starts at the first sample and moves an eighth of the way to each later one', () => {
-    const estimator = new RttEstimator(settings)
+    const estimator = new RttEstimator(settings, new MemberLifetime())
     expect(estimator.getMean(1)).toBeNull()
     estimator.addSample(1, 80)
     expect(estimator.getMean(1)).toBe(80)
@@ -74,7 +81,7 @@ describe('the smoothed round-trip time', () => {
   test('stays within the range of the samples', () => {
     fc.assert(
       fc.property(fc.array(roundTripMs, { minLength: 1 }), (measured) => {
-        const estimator = new RttEstimator(settings)
+        const estimator = new RttEstimator(settings, new MemberLifetime())
         for (const millis of measured) estimator.addSample(1, millis)
         const mean = estimator.getMean(1) ?? NaN
         expect(mean).toBeGreaterThanOrEqual(Math.min(...measured) * 0.999)
@@ -83,10 +90,11 @@ describe('the smoothed round-trip time', () => {
     )
   })
 
-  test('of a forgotten member is cleared, but the pooled estimate remains', () => {
-    const estimator = new RttEstimator(settings)
+  test('of a restarted member is cleared, but the pooled estimate remains', () => {
+    const untilRestart = new MemberLifetime<number>()
+    const estimator = new RttEstimator(settings, untilRestart)
     estimator.addSample(40, 300)
-    estimator.forget(40)
+    untilRestart.end(40)
     expect(estimator.getMean(40)).toBeNull()
     expect(estimator.probeTimeout(40)).toBe(500)
   })

@@ -3,6 +3,7 @@
  * node can reach, so it also covers collections that are added later.
  */
 import { expect, test } from '@jest/globals'
+import { MemberLifetime } from '../../src/base/member-lifetime.js'
 import type { VirtualHost } from '../../simulations/host.js'
 import type { World } from '../../simulations/world.js'
 import { assertDefined } from '../../src/base/assert.js'
@@ -44,7 +45,8 @@ function measureCollections(root: object): Map<string, number> {
   const visit = (value: unknown, location: string): void => {
     if (typeof value !== 'object' || value === null || visited.has(value)) return
     visited.add(value)
-    if (value instanceof BoundedMap) return
+    // The collections of a lifetime are counted where their components hold them.
+    if (value instanceof BoundedMap || value instanceof MemberLifetime) return
     if (ArrayBuffer.isView(value)) return
     if (value instanceof Map || value instanceof Set || Array.isArray(value)) {
       const items: unknown[] = [...value.values()]

@@ -81,19 +81,10 @@ export class AntiEntropy {
   private readonly rumorWriter: RumorWriter
   private readonly messageSender: MessageSender
   private readonly counters: Counters
-  /**
-   * Members that reported a different table hash, with the local revision at that time; bounded by
-   * the members.
-   */
-  private readonly differing = new Map<MemberIndex, number>()
-  /**
-   * For each member, a hash of the two table hashes last compared, and when; bounded by the
-   * members.
-   */
-  private readonly lastCompared = new Map<
-    MemberIndex,
-    { readonly digestPairHash: number; readonly at: Millis }
-  >()
+  /** Members that reported a different table hash, with the local revision at that time. */
+  private readonly differing: Map<MemberIndex, number>
+  /** For each member, a hash of the two table hashes last compared, and when. */
+  private readonly lastCompared: Map<MemberIndex, { digestPairHash: number; at: Millis }>
   private lastRunAt: Millis = -Infinity
   private notBefore: Millis = -Infinity
   /** Since when every table hash received has differed from the local one. */
@@ -113,6 +104,8 @@ export class AntiEntropy {
     this.rumorWriter = deps.rumorWriter
     this.messageSender = deps.messageSender
     this.counters = deps.counters
+    this.differing = deps.members.untilIndexFreed.createMap()
+    this.lastCompared = deps.members.untilIndexFreed.createMap()
   }
 
   // ANCHOR: noticed

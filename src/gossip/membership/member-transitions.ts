@@ -261,23 +261,14 @@ export class MemberTransitions {
     this.deps.rumors.spread(index, RUMOR_CONTENT.state)
   }
 
-  /**
-   * Adds or replaces the member's table entry, and discards the round-trip times of any previous
-   * instance at that index.
-   */
+  /** Adds the member's table entry, or replaces that of its previous instance. */
   private storeInstance(member: KnownMember, now: Millis): MemberIndex {
     this.changedAt = now
-    const index = this.upsert(member, now)
+    let index = this.members.indexOfIdentity(member.identity)
+    if (index === NO_MEMBER) index = this.add(member, now)
+    else this.members.replaceGeneration(index, member, now)
     if (index === NO_MEMBER) this.deps.counters.add('members.refused')
-    else this.deps.rtt.forget(index)
     return index
-  }
-
-  private upsert(member: KnownMember, now: Millis): MemberIndex {
-    const current = this.members.indexOfIdentity(member.identity)
-    if (current === NO_MEMBER) return this.add(member, now)
-    this.members.replaceGeneration(current, member, now)
-    return current
   }
 
   private add(member: KnownMember, now: Millis): MemberIndex {

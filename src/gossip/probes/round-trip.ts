@@ -3,6 +3,7 @@
  * out when the phi of its delay, given these estimates, reaches the threshold. The timeout is
  * clamped between a minimum and a maximum.
  */
+import type { MemberLifetime } from '../../base/member-lifetime.js'
 import type { Millis } from '../../base/machine.js'
 import { deviationsForPhi, computePhi } from './phi.js'
 import type { MemberIndex } from '../table/members.js'
@@ -48,13 +49,16 @@ export class RttEstimator {
   /** The number of deviations at which phi reaches the threshold. */
   private readonly deviations: number
   /** In order of first measurement; bounded by `MAX_TRACKED_MEMBERS`. */
-  private readonly estimates = new Map<MemberIndex, RttEstimate>()
+  private readonly estimates: Map<MemberIndex, RttEstimate>
   /** Recovery times of members that have not been measured since; bounded by the members. */
-  private readonly recoveredAt = new Map<MemberIndex, Millis>()
+  private readonly recoveredAt: Map<MemberIndex, Millis>
   private pooledMean = 0
   private pooledDeviation = 0
 
-  constructor(settings: RoundTripSettings) {
+  /** @param untilRestart a restarted member may run on another host, so it is measured again */
+  constructor(settings: RoundTripSettings, untilRestart: MemberLifetime<MemberIndex>) {
+    this.estimates = untilRestart.createMap()
+    this.recoveredAt = untilRestart.createMap()
     this.settings = settings
     this.deviations = deviationsForPhi(settings.phiThreshold)
   }
@@ -83,14 +87,6 @@ export class RttEstimator {
       estimate.deviation = smoothDeviation(estimate.deviation, estimate.mean, sample)
       estimate.mean = smoothMean(estimate.mean, sample)
     }
-  }
-
-  /**
-   * Discards the estimate when another instance, possibly on another host, takes over the index.
-   */
-  forget(index: MemberIndex): void {
-    this.estimates.delete(index)
-    this.recoveredAt.delete(index)
   }
 
   /** Resets the estimate of a member that was down and is up again. */

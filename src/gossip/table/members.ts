@@ -5,6 +5,7 @@
  * An entry holds one instance of a host: a host ID in one generation. A tombstone is the entry of a
  * member that left or was banned. It is "retired" once it no longer counts towards the hash.
  */
+import { MemberLifetime } from '../../base/member-lifetime.js'
 import { type Random, scramble } from '../../base/random.js'
 import { assert, at, assertDefined } from '../../base/assert.js'
 import type { Address, Millis } from '../../base/machine.js'
@@ -103,6 +104,13 @@ export class MemberTable {
    * never. Only needed while there are `left` tombstones to acknowledge.
    */
   private agreements: IntegerColumn | null = null
+
+  /** For state by host ID that is deleted when the member's entry is dropped. */
+  readonly untilForgotten = new MemberLifetime<HostId>()
+  /** The same for state by index, which the next member at that index must not inherit. */
+  readonly untilIndexFreed = new MemberLifetime<MemberIndex>()
+  /** For state by index that is also deleted when the member starts a new generation. */
+  readonly untilRestart = this.untilIndexFreed.createNested()
 
   /** One past the highest index ever used. Lower indexes may be free, so check `has`. */
   get end(): MemberIndex {
@@ -304,6 +312,7 @@ export class MemberTable {
     const before = this.snapshotIfTracking(index)
     const hash = this.hash(index)
     this.agreements?.set(index, 0)
+    this.untilRestart.end(index)
     this.byInstance.delete(this.instanceId(index))
     this.columns.setIdentity(index, member.identity)
     this.byInstance.add(index)
@@ -355,6 +364,8 @@ export class MemberTable {
   drop(index: MemberIndex): void {
     assert(isGone(this.state(index)), 'only tombstones are dropped')
     const before = this.snapshotIfTracking(index)
+    this.untilForgotten.end(this.identity(index).hostId)
+    this.untilIndexFreed.end(index)
     this.addToDigest(index, -this.hash(index))
     this.adjustCount(this.state(index), -1)
     this.byInstance.delete(this.instanceId(index))

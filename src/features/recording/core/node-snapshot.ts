@@ -4,6 +4,7 @@
  */
 import { BoundedMap } from '../../../base/bounded-map.js'
 import { LinkedQueue } from '../../../base/linked-queue.js'
+import { MemberLifetime } from '../../../base/member-lifetime.js'
 import { Random } from '../../../base/random.js'
 import { readSnapshot } from '../../../base/snapshot-reader.js'
 import { writeSnapshot, type SnapshotClasses } from '../../../base/snapshot.js'
@@ -130,6 +131,7 @@ export const nodeClasses: SnapshotClasses = {
   LockRegisters,
   Locks,
   MemberColumns,
+  MemberLifetime,
   MemberPage,
   MemberStore,
   MemberTable,

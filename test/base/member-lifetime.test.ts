@@ -1,0 +1,44 @@
+import { expect, test } from '@jest/globals'
+import { MemberLifetime } from '../../src/base/member-lifetime.js'
+import { readSnapshot } from '../../src/base/snapshot-reader.js'
+import { writeSnapshot } from '../../src/base/snapshot.js'
+
+function createState() {
+  const outer = new MemberLifetime<string>()
+  const inner = outer.createNested()
+  const [map, set] = [outer.createMap<number>(), inner.createSet()]
+  for (const member of ['a', 'b']) {
+    map.set(member, 1)
+    set.add(member)
+  }
+  return { outer, inner, map, set }
+}
+
+test("ending a lifetime deletes only that member's entries, also in nested lifetimes", () => {
+  const { outer, map, set } = createState()
+  outer.end('a')
+  expect([[...map.keys()], [...set]]).toEqual([['b'], ['b']])
+})
+
+test('ending a nested lifetime keeps the entries of the enclosing one', () => {
+  const { inner, map, set } = createState()
+  inner.end('a')
+  expect([[...map.keys()], [...set]]).toEqual([['a', 'b'], ['b']])
+})
+
+test('endWhere also finds members that have an entry only in a nested lifetime', () => {
+  const { outer, map, set } = createState()
+  set.add('c')
+  outer.endWhere((member) => member !== 'b')
+  expect([[...map.keys()], [...set]]).toEqual([['b'], ['b']])
+})
+
+test('a lifetime restored from a snapshot still cleans up its collections', () => {
+  const { outer, map } = createState()
+  const classes = { MemberLifetime }
+  const result = readSnapshot(writeSnapshot([outer, map], classes), classes)
+  const [lifetime, restoredMap]: unknown[] =
+    result.kind === 'decoded' && Array.isArray(result.root) ? result.root : []
+  if (lifetime instanceof MemberLifetime) lifetime.end('a')
+  expect(restoredMap).toEqual(new Map([['b', 1]]))
+})
