@@ -3,53 +3,47 @@
  * implementations are imported lazily from this directory.
  */
 import { InvalidArgumentError, Option, type Command } from 'commander'
-import { createLazyAction, apiOption, jsonOption, type CommandHandler } from '../query-command.js'
+import { apiOption, jsonOption, type QueryOptions } from '../query-command.js'
+import type { ChangeBody } from '../../client/request-schemas.js'
 import type { CommandContext } from '../command-context.js'
 import { addDeprecatedCommands, addRenamedOption } from '../deprecated-names.js'
 import type { SettingOptions } from './agent-settings.js'
-import type * as Changes from './changes.js'
+import type { ChangeOptions } from './changes.js'
 import type { DatacenterRemovalOptions } from './datacenter-removal.js'
 import type { RecoverOptions } from './recover.js'
 
+type RemovalOptions = ChangeOptions & { readonly acceptDataLoss?: true }
+
+const loadChanges = () => import('./changes.js')
+
+async function changeRing(change: ChangeBody, options: ChangeOptions, context: CommandContext) {
+  await (await loadChanges()).changeRing(change, options, context)
+}
+
 /** Adds a command that calls an agent, with the --api and --json flags. */
-function addApiCommand<Options extends object>(
-  parent: Command,
-  name: string,
-  description: string,
-  handler: CommandHandler<typeof Changes, Options>,
-): Command {
+function addApiCommand(parent: Command, name: string, description: string): Command {
   return parent
     .command(name)
     .description(description)
     .addOption(apiOption())
     .addOption(jsonOption())
-    .action(createLazyAction(() => import('./changes.js'), handler))
 }
 
 /** Adds a command that changes the ring, with the --dry-run and --wait flags. */
-function addChangeCommand<Options extends object>(
-  ...args: Parameters<typeof addApiCommand<Changes.ChangeOptions & Options>>
-): Command {
-  return addApiCommand<Changes.ChangeOptions & Options>(...args)
+function addChangeCommand(parent: Command, name: string, description: string): Command {
+  const wait = new Option('--wait', 'wait until the change is complete, showing progress')
+  return addApiCommand(parent, name, description)
     .option('--dry-run', 'show the effect without changing anything')
-    .addOption(
-      new Option('--wait', 'wait until the change is complete, showing progress').conflicts(
-        'dryRun',
-      ),
-    )
+    .addOption(wait.conflicts('dryRun'))
 }
 
 /** Adds the commands that change the ring, its keyspaces and its settings. */
 export function addChangeCommands(program: Command, context: CommandContext): void {
   const cluster = program.command('cluster').description('bootstrap, extend or recover the cluster')
-  addApiCommand<Pick<Changes.ChangeOptions, 'wait'>>(
-    cluster,
-    'bootstrap',
-    'create the ring from the agents that are up',
-    (changes, options) => changes.bootstrapRing(options, context),
-  )
+  addApiCommand(cluster, 'bootstrap', 'create the ring from the agents that are up')
     .option('--wait', 'wait until the ring exists')
     .addHelpText('after', BOOTSTRAP_NOTES)
+    .action(async (options: ChangeOptions) => (await loadChanges()).bootstrapRing(options, context))
   cluster
     .command('recover')
     .description('recover offline after a permanent loss of quorum')
@@ -64,14 +58,12 @@ export function addChangeCommands(program: Command, context: CommandContext): vo
       await recover(options, context)
     })
   addDeprecatedCommands(cluster, { bootstrap: 'found' })
-  addApiCommand(
-    program,
-    'join',
-    'make the agent contact seeds, and join their ring if it has none',
-    (changes, options, seeds) => changes.joinSeeds(seeds, options, context),
-  )
+  addApiCommand(program, 'join', 'make the agent contact seeds, and join their ring if it has none')
     .argument('<seeds...>', 'gossip addresses (HOST:PORT) of other agents')
     .addHelpText('after', JOIN_NOTES)
+    .action(async (seeds: string[], options: QueryOptions) =>
+      (await loadChanges()).joinSeeds(seeds, options, context),
+    )
   addMemberCommands(program, context)
   addDatacenterCommands(program, context)
   addMovementCommands(program, context)
@@ -81,119 +73,97 @@ export function addChangeCommands(program: Command, context: CommandContext): vo
 
 /** Adds the commands that report changes in progress and the agreed ring metadata. */
 export function addReportCommands(program: Command, context: CommandContext): void {
-  addApiCommand(
-    program,
-    'moves',
-    'list range movements and pending ring changes',
-    (changes, options) => changes.printMoves(options, context),
+  addApiCommand(program, 'moves', 'list range movements and pending ring changes').action(
+    async (options: QueryOptions) => (await loadChanges()).printMoves(options, context),
   )
   addApiCommand(
     program,
     'describecluster',
     'show the ring metadata and whether all nodes agree on it',
-    (changes, options) => changes.describeCluster(options, context),
-  )
-  addApiCommand<{ from?: string }>(
-    program,
-    'watch',
-    'stream ring changes, one line per epoch',
-    (changes, options) => changes.watchRing(options, context),
-  )
+  ).action(async (options: QueryOptions) => (await loadChanges()).describeCluster(options, context))
+  addApiCommand(program, 'watch', 'stream ring changes, one line per epoch')
     .option('--from <EPOCH>', 'first epoch to print (default: the current one)')
     .addHelpText('after', WATCH_NOTES)
+    .action(async (options: QueryOptions & { from?: string }) =>
+      (await loadChanges()).watchRing(options, context),
+    )
 }
 
 /** Adds `decommission`, `remove`, `replace`, `forget` and `cleanup`. */
 function addMemberCommands(program: Command, context: CommandContext): void {
-  addChangeCommand<{ force?: true }>(
+  addChangeCommand(
     program,
     'decommission',
     "stream a live node's data to others, then remove and stop it",
-    (changes, options, nodes) => {
-      // Agents of released versions know only `node`.
-      const who = nodes.length > 1 ? { nodes: [...nodes] } : { node: nodes[0] }
-      const force = options.force === true
-      return changes.changeRing({ kind: 'leave', ...who, force }, options, context)
-    },
   )
     .argument('[nodes...]', 'names or host IDs (default: the contacted agent)')
     .option('--force', 'proceed even if fewer nodes or racks than replicas remain')
     .addHelpText('after', DECOMMISSION_NOTES)
-  addChangeCommand<{ acceptDataLoss?: true }>(
-    program,
-    'remove',
-    'remove dead nodes and re-replicate their data',
-    (changes, options, nodes) =>
-      changes.changeRing(
-        { kind: 'remove', nodes: [...nodes], acceptDataLoss: options.acceptDataLoss === true },
-        options,
-        context,
-      ),
-  )
+    .action((nodes: string[], options: ChangeOptions & { force?: true }) => {
+      // Agents of released versions know only `node`.
+      const who = nodes.length > 1 ? { nodes } : { node: nodes[0] }
+      const force = options.force === true
+      return changeRing({ kind: 'leave', ...who, force }, options, context)
+    })
+  addChangeCommand(program, 'remove', 'remove dead nodes and re-replicate their data')
     .argument('<nodes...>', 'names or host IDs of the dead nodes')
     .option('--accept-data-loss', 'proceed even if a range has lost a quorum of its replicas')
     .addHelpText('after', REMOVE_NOTES)
-  addChangeCommand<{ by: string; acceptDataLoss?: true }>(
-    program,
-    'replace',
-    'replace a dead node with a new, running one',
-    (changes, options, [node = '']) =>
-      changes.changeRing(
-        {
-          kind: 'replace',
-          node,
-          by: options.by,
-          acceptDataLoss: options.acceptDataLoss === true,
-        },
-        options,
-        context,
-      ),
-  )
+    .action((nodes: string[], options: RemovalOptions) => {
+      const acceptDataLoss = options.acceptDataLoss === true
+      return changeRing({ kind: 'remove', nodes, acceptDataLoss }, options, context)
+    })
+  addChangeCommand(program, 'replace', 'replace a dead node with a new, running one')
     .argument('<node>', 'name or host ID of the dead node')
     .requiredOption('--by <NODE>', 'name or host ID of a running node that has not joined the ring')
     .option('--accept-data-loss', 'proceed even if a range has lost a quorum of its replicas')
     .addHelpText('after', REPLACE_NOTES)
-  addApiCommand(
-    program,
-    'forget',
-    'remove a dead node that is not a ring member from gossip',
-    (changes, options, [node = '']) => changes.forgetNode(node, options, context),
-  )
+    .action((node: string, options: RemovalOptions & { by: string }) => {
+      const acceptDataLoss = options.acceptDataLoss === true
+      return changeRing({ kind: 'replace', node, by: options.by, acceptDataLoss }, options, context)
+    })
+  addApiCommand(program, 'forget', 'remove a dead node that is not a ring member from gossip')
     .argument('<node>', 'name, host ID or address')
     .addHelpText('after', FORGET_NOTES)
+    .action(async (node: string, options: QueryOptions) =>
+      (await loadChanges()).forgetNode(node, options, context),
+    )
   addApiCommand(
     program,
     'cleanup',
     'show the status of the automatic cleanup after range movements',
-    (changes, options) => changes.printCleanupStatus(options, context),
-  ).addHelpText('after', CLEANUP_NOTES)
+  )
+    .addHelpText('after', CLEANUP_NOTES)
+    .action(async (options: QueryOptions) =>
+      (await loadChanges()).printCleanupStatus(options, context),
+    )
 }
 
 function addDatacenterCommands(program: Command, context: CommandContext): void {
   const datacenter = program.command('datacenter').description('remove a lost datacenter')
-  addChangeCommand<DatacenterRemovalOptions>(
+  addChangeCommand(
     datacenter,
     'remove',
     'remove a permanently lost datacenter from the ring and from all keyspaces',
-    async (_, options, names) => {
-      const { removeDatacenters } = await import('./datacenter-removal.js')
-      await removeDatacenters(names, options, context)
-    },
   )
     .argument('<names...>', 'the lost datacenters')
     .option('--accept-data-loss', 'confirm the loss of writes that reached only those nodes')
     .option('--also-remove <NODES>', 'comma-separated nodes elsewhere that are lost too')
     .addHelpText('after', DATACENTER_REMOVE_NOTES)
+    .action(async (names: string[], options: DatacenterRemovalOptions) => {
+      const { removeDatacenters } = await import('./datacenter-removal.js')
+      await removeDatacenters(names, options, context)
+    })
 }
 
 function addMovementCommands(program: Command, context: CommandContext): void {
   // `bar` is the former name of --max-imbalance. Both Commander and the API use it for the value.
-  const rebalance = addChangeCommand<{ bar?: number }>(
+  const rebalance = addChangeCommand(
     program,
     'rebalance',
     'balance the ring by moving tokens',
-    (changes, { bar = 1.05, ...options }) =>
-      changes.changeRing({ kind: 'rebalance', bar }, options, context),
+  ).action(({ bar = 1.05, ...options }: ChangeOptions & { bar?: number }) =>
+    changeRing({ kind: 'rebalance', bar }, options, context),
   )
   addRenamedOption(
     rebalance,
@@ -202,12 +172,11 @@ function addMovementCommands(program: Command, context: CommandContext): void {
       "highest ratio of a node's ownership to its rack's mean (default 1.05)",
     ).argParser(parseMaxImbalance),
   )
-  addChangeCommand(
-    program,
-    'cancel',
-    'roll back a range movement, or cancel a pending change',
-    (changes, options, [id = '']) => changes.changeRing({ kind: 'cancel', id }, options, context),
-  ).argument('<id>', 'ID of the movement or request, as listed by murmur moves')
+  addChangeCommand(program, 'cancel', 'roll back a range movement, or cancel a pending change')
+    .argument('<id>', 'ID of the movement or request, as listed by murmur moves')
+    .action((id: string, options: ChangeOptions) =>
+      changeRing({ kind: 'cancel', id }, options, context),
+    )
 }
 
 function parseMaxImbalance(text: string): number {
@@ -218,43 +187,31 @@ function parseMaxImbalance(text: string): number {
 
 function addKeyspaceCommands(program: Command, context: CommandContext): void {
   const keyspace = program.command('keyspace').description('manage keyspaces and their replication')
-  addChangeCommand<{ replication: string }>(
-    keyspace,
-    'create',
-    'create a keyspace',
-    (changes, options, [keyspace = '']) => {
-      const replication = changes.parseReplicationFlag(options.replication)
-      return changes.changeRing({ kind: 'create', keyspace, replication }, options, context)
-    },
+  const addReplicationCommand = (kind: 'create' | 'alter', description: string): Command =>
+    addChangeCommand(keyspace, kind, description)
+      .requiredOption(
+        '--replication <FACTORS>',
+        'replication factor per datacenter (dc1=3,dc2=2), or simple:3',
+      )
+      .action(async (name: string, options: ChangeOptions & { replication: string }) => {
+        const replication = (await loadChanges()).parseReplicationFlag(options.replication)
+        await changeRing({ kind, keyspace: name, replication }, options, context)
+      })
+  addReplicationCommand('create', 'create a keyspace').argument(
+    '<name>',
+    'up to 48 letters, digits and underscores',
   )
-    .argument('<name>', 'up to 48 letters, digits and underscores')
-    .requiredOption(
-      '--replication <FACTORS>',
-      'replication factor per datacenter (dc1=3,dc2=2), or simple:3',
-    )
-  addChangeCommand<{ replication: string }>(
-    keyspace,
+  addReplicationCommand(
     'alter',
     'change the replication factor, streaming data to new replicas',
-    (changes, options, [keyspace = '']) => {
-      const replication = changes.parseReplicationFlag(options.replication)
-      return changes.changeRing({ kind: 'alter', keyspace, replication }, options, context)
-    },
-  )
-    .argument('<name>', 'keyspace name')
-    .requiredOption(
-      '--replication <FACTORS>',
-      'replication factor per datacenter (dc1=3,dc2=2), or simple:3',
-    )
-  addChangeCommand(
-    keyspace,
-    'drop',
-    'drop a keyspace and delete its data',
-    (changes, options, [name = '']) =>
-      changes.changeRing({ kind: 'drop', keyspace: name }, options, context),
   ).argument('<name>', 'keyspace name')
-  addApiCommand(keyspace, 'list', 'list the keyspaces', (changes, options) =>
-    changes.printKeyspaces(options, context),
+  addChangeCommand(keyspace, 'drop', 'drop a keyspace and delete its data')
+    .argument('<name>', 'keyspace name')
+    .action((name: string, options: ChangeOptions) =>
+      changeRing({ kind: 'drop', keyspace: name }, options, context),
+    )
+  addApiCommand(keyspace, 'list', 'list the keyspaces').action(async (options: QueryOptions) =>
+    (await loadChanges()).printKeyspaces(options, context),
   )
 }
 
@@ -266,46 +223,36 @@ function addConfigCommands(program: Command, context: CommandContext): void {
   const config = program
     .command('config')
     .description('view and change cluster-wide and runtime settings')
-  addApiCommand<SettingOptions>(
-    config,
-    'get',
-    'show one setting, or all',
-    async (changes, options, [name]) => {
-      const { rejectAgentSetting, printAgentSettings } = await import('./agent-settings.js')
-      if (options.node === undefined) {
-        rejectAgentSetting(name ?? '')
-        return changes.printClusterSettings(name, options, context)
-      }
-      return printAgentSettings(name, options, context)
-    },
-  )
+  addApiCommand(config, 'get', 'show one setting, or all')
     .argument('[name]', 'setting name (default: all)')
     .addOption(nodeOption())
-  addChangeCommand<SettingOptions>(
-    config,
-    'set',
-    'change a setting cluster-wide, or on one agent',
-    (changes, options, [name = '', value = '']) =>
-      changeSetting(changes, name, value, options, context),
-  )
+    .action(async (name: string | undefined, options: SettingOptions) => {
+      const { rejectAgentSetting, printAgentSettings } = await import('./agent-settings.js')
+      if (options.node !== undefined) return printAgentSettings(name, options, context)
+      rejectAgentSetting(name ?? '')
+      return (await loadChanges()).printClusterSettings(name, options, context)
+    })
+  addChangeCommand(config, 'set', 'change a setting cluster-wide, or on one agent')
     .argument('<name>', 'setting name')
     .argument('<value>', "new value; an app. setting takes any text, and '' unsets it")
     .addOption(nodeOption())
     .addHelpText('after', CONFIG_NOTES)
-  addChangeCommand<SettingOptions>(
-    config,
-    'reset',
-    'reset a setting to its default',
-    (changes, options, [name = '']) => changeSetting(changes, name, undefined, options, context),
-  )
+    .action((name: string, value: string, options: SettingOptions) =>
+      changeSetting(name, value, options, context),
+    )
+  addChangeCommand(config, 'reset', 'reset a setting to its default')
     .argument('<name>', 'setting name')
     .addOption(nodeOption())
+    .action((name: string, options: SettingOptions) =>
+      changeSetting(name, undefined, options, context),
+    )
   addChangeCommand(
     config,
     'upgrade',
     'raise the feature level to the highest that all members support',
-    (changes, options) => changes.changeRing({ kind: 'upgrade' }, options, context),
-  ).addHelpText('after', UPGRADE_NOTES)
+  )
+    .addHelpText('after', UPGRADE_NOTES)
+    .action((options: ChangeOptions) => changeRing({ kind: 'upgrade' }, options, context))
 }
 
 function nodeOption(): Option {
@@ -320,16 +267,15 @@ function nodeOption(): Option {
  * @param value undefined resets the setting
  */
 async function changeSetting(
-  changes: typeof Changes,
   name: string,
   value: string | undefined,
-  options: Changes.ChangeOptions & SettingOptions,
+  options: ChangeOptions & SettingOptions,
   context: CommandContext,
 ): Promise<void> {
   const { rejectAgentSetting, setAgentSetting } = await import('./agent-settings.js')
   if (options.node !== undefined) return setAgentSetting(name, value, options, context)
   rejectAgentSetting(name)
-  return changes.changeRing({ kind: 'configure', name, value: value ?? '' }, options, context)
+  return changeRing({ kind: 'configure', name, value: value ?? '' }, options, context)
 }
 
 const CONFIG_NOTES = `

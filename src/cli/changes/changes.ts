@@ -37,7 +37,7 @@ export interface ChangeOptions extends QueryOptions {
 
 /** Bootstraps the ring from all agents that are up. */
 export async function bootstrapRing(
-  options: QueryOptions & Pick<ChangeOptions, 'wait'>,
+  options: ChangeOptions,
   context: CommandContext,
 ): Promise<void> {
   const input = { body: { kind: 'found' } } as const

@@ -3,7 +3,7 @@ import { InvalidArgumentError, Option, type Command } from 'commander'
 import type { CommandContext } from '../command-context.js'
 import { usageError } from '../failure.js'
 import { buildApiAddress } from '../foreign-commands.js'
-import { defineQueryCommand } from './query.js'
+import { defineQueryCommand, type QueryOptions } from '../query-command.js'
 import { KEYSPACE_HELP } from './ring-commands.js'
 
 const STATUS_NOTES = `
@@ -24,22 +24,18 @@ export function addNodetoolCommand(program: Command, context: CommandContext): v
     .option('-h, --host <HOST>', 'the host of the agent')
     .addOption(new Option('-p, --port <PORT>', "the port of the agent's API").argParser(parsePort))
     .option('--print-port', 'show addresses with their ports')
-  defineQueryCommand<{ resolveIp?: true }>(
-    nodetool,
-    'status',
-    'list the nodes as nodetool status does',
-    (queries, options, [keyspace]) => {
+  defineQueryCommand(nodetool, 'status', 'list the nodes as nodetool status does')
+    .argument('[keyspace]', KEYSPACE_HELP)
+    .option('-r, --resolve-ip', 'show node names instead of addresses')
+    .addHelpText('after', STATUS_NOTES)
+    .action(async (keyspace: string | undefined, options: QueryOptions & { resolveIp?: true }) => {
       const { host, port, printPort } = nodetool.opts<NodetoolOptions>()
       const api = buildApiAddress(host, port)
       if (api !== undefined && options.api !== undefined)
         throw usageError('--api cannot be combined with --host or --port.')
       const merged = { ...options, ...(api !== undefined && { api }), ports: printPort === true }
-      return queries.printNodetoolStatus(keyspace, merged, context)
-    },
-  )
-    .argument('[keyspace]', KEYSPACE_HELP)
-    .option('-r, --resolve-ip', 'show node names instead of addresses')
-    .addHelpText('after', STATUS_NOTES)
+      return (await import('./queries.js')).printNodetoolStatus(keyspace, merged, context)
+    })
 }
 
 interface NodetoolOptions {

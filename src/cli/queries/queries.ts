@@ -30,15 +30,16 @@ interface ReplicationOptions extends QueryOptions {
   readonly replication?: string
 }
 
-type EventOptions = QueryOptions & { since?: string; all?: true }
-type StatusOptions = ReplicationOptions &
+export type EventOptions = QueryOptions & { since?: string; all?: true }
+export type StatusCommandOptions = ReplicationOptions &
   NodeSelection & { resolveIp?: true; watch?: true; versions?: true }
-type RingOptions = ReplicationOptions & { resolveIp?: true; draw?: true }
-type EndpointOptions = ReplicationOptions & { hex?: true }
+export type RangeOptions = ReplicationOptions & { resolveIp?: true }
+export type RingOptions = RangeOptions & { draw?: true }
+export type EndpointOptions = ReplicationOptions & { hex?: true }
 
 export async function printStatus(
   keyspace: string | undefined,
-  options: StatusOptions,
+  options: StatusCommandOptions,
   context: CommandContext,
 ): Promise<void> {
   if (options.watch && keyspace !== undefined)
@@ -109,7 +110,8 @@ export async function printRing(
 }
 
 export async function printEndpoints(
-  [keyspace = '', key = '']: readonly string[],
+  keyspace: string,
+  key: string,
   options: EndpointOptions,
   context: CommandContext,
 ): Promise<void> {
@@ -123,7 +125,7 @@ export async function printEndpoints(
 
 export async function printRanges(
   keyspace: string,
-  options: ReplicationOptions & { resolveIp?: true },
+  options: RangeOptions,
   context: CommandContext,
 ): Promise<void> {
   const input = { keyspace, replication: options.replication }
@@ -134,7 +136,8 @@ export async function printRanges(
 
 /** Implements `murmur explain NODE` and `murmur explain KIND [NAME]`. */
 export async function explain(
-  [first = '', name]: readonly string[],
+  first: string,
+  name: string | undefined,
   subjects: readonly ExplainSubject[],
   options: QueryOptions,
   context: CommandContext,

@@ -3,12 +3,16 @@
  */
 import { Option, type Command } from 'commander'
 import { addNodetoolCommand } from './nodetool-command.js'
-import { defineQueryCommand } from './query.js'
+import type { EventOptions, StatusCommandOptions } from './queries.js'
 import { KEYSPACE_HELP, replicationOption, addRingCommands } from './ring-commands.js'
-import { stateOption, tagOption, type NodeSelection } from './selection.js'
+import { stateOption, tagOption } from './selection.js'
+import type { StopOptions } from './stopping.js'
 import type { CommandContext } from '../command-context.js'
 import type { ExplainSubject } from '../feature-commands.js'
 import { secondsParser } from '../numbers.js'
+import { defineQueryCommand, type QueryOptions } from '../query-command.js'
+
+const loadQueries = () => import('./queries.js')
 
 export function addQueryCommands(
   program: Command,
@@ -27,14 +31,7 @@ export function addQueryCommands(
 }
 
 function defineStatusCommand(program: Command, context: CommandContext): void {
-  defineQueryCommand<
-    NodeSelection & { resolveIp?: true; watch?: true; versions?: true; replication?: string }
-  >(
-    program,
-    'status',
-    'list the nodes with their state, load and ownership',
-    (queries, options, [keyspace]) => queries.printStatus(keyspace, options, context),
-  )
+  defineQueryCommand(program, 'status', 'list the nodes with their state, load and ownership')
     .argument('[keyspace]', KEYSPACE_HELP)
     .addOption(replicationOption())
     .option('-r, --resolve-ip', 'show node names instead of addresses')
@@ -43,6 +40,9 @@ function defineStatusCommand(program: Command, context: CommandContext): void {
     .addOption(stateOption())
     .option('-w, --watch', 'update the table continuously, until Ctrl-C')
     .addHelpText('after', STATUS_NOTES)
+    .action(async (keyspace: string | undefined, options: StatusCommandOptions) =>
+      (await loadQueries()).printStatus(keyspace, options, context),
+    )
 }
 
 const STATUS_NOTES = `
@@ -70,23 +70,24 @@ function defineTagCommands(program: Command, context: CommandContext): void {
     .command('tag')
     .description('manage node tags, such as role=db')
     .addHelpText('after', TAG_NOTES)
-  defineQueryCommand<object>(tag, 'set', 'set tags on the agent', async (_, options, pairs) => {
-    const { setTags } = await import('./tags.js')
-    await setTags(pairs, options, context)
-  }).argument('<key=value...>', 'the tags to set, such as role=db')
-  defineQueryCommand<object>(tag, 'list', 'list the tags of all nodes', async (_, options) => {
-    const { listTags } = await import('./tags.js')
-    await listTags(options, context)
-  })
-  defineQueryCommand<object>(
-    tag,
-    'delete',
-    'delete tags from the agent',
-    async (_, options, keys) => {
+  defineQueryCommand(tag, 'set', 'set tags on the agent')
+    .argument('<key=value...>', 'the tags to set, such as role=db')
+    .action(async (pairs: string[], options: QueryOptions) => {
+      const { setTags } = await import('./tags.js')
+      await setTags(pairs, options, context)
+    })
+  defineQueryCommand(tag, 'list', 'list the tags of all nodes').action(
+    async (options: QueryOptions) => {
+      const { listTags } = await import('./tags.js')
+      await listTags(options, context)
+    },
+  )
+  defineQueryCommand(tag, 'delete', 'delete tags from the agent')
+    .argument('<key...>', 'the keys to delete, such as role')
+    .action(async (keys: string[], options: QueryOptions) => {
       const { deleteTags } = await import('./tags.js')
       await deleteTags(keys, options, context)
-    },
-  ).argument('<key...>', 'the keys to delete, such as role')
+    })
 }
 
 const TAG_NOTES = `
@@ -104,11 +105,10 @@ function defineExplainCommand(
   context: CommandContext,
   subjects: readonly ExplainSubject[],
 ): void {
-  defineQueryCommand<object>(
+  defineQueryCommand(
     program,
     'explain',
     'explain the state of a node, a lock or a Patroni database',
-    (queries, options, args) => queries.explain(args, subjects, options, context),
   )
     .argument('<node>', 'a node name, host ID or address, or the word lock or database')
     .argument('[name]', 'the name of the lock or database')
@@ -123,32 +123,35 @@ Examples:
   murmur explain database shop               the current primary and past failovers
 `,
     )
+    .action(async (node: string, name: string | undefined, options: QueryOptions) =>
+      (await loadQueries()).explain(node, name, subjects, options, context),
+    )
 }
 
 function defineInfoCommands(program: Command, context: CommandContext): void {
-  defineQueryCommand<{ tokens?: true }>(
-    program,
-    'info',
-    'show details of one agent',
-    (queries, options) => queries.printInfo(options, context),
-  )
+  defineQueryCommand(program, 'info', 'show details of one agent')
     .option('-T, --tokens', 'list all its ring tokens')
     .addHelpText('after', '\nExamples:\n  murmur info\n  murmur info -T --api n2\n')
-  defineQueryCommand<object>(
-    program,
-    'gossipinfo',
-    'show the gossip state of every node',
-    (queries, options) => queries.printGossipInfo(options, context),
-  ).addHelpText(
-    'after',
-    "\nExamples:\n  murmur gossipinfo\n  murmur gossipinfo --json | jq '.members[].facts'\n",
-  )
-  defineQueryCommand<object>(
+    .action(async (options: QueryOptions & { tokens?: true }) =>
+      (await loadQueries()).printInfo(options, context),
+    )
+  defineQueryCommand(program, 'gossipinfo', 'show the gossip state of every node')
+    .addHelpText(
+      'after',
+      "\nExamples:\n  murmur gossipinfo\n  murmur gossipinfo --json | jq '.members[].facts'\n",
+    )
+    .action(async (options: QueryOptions) =>
+      (await loadQueries()).printGossipInfo(options, context),
+    )
+  defineQueryCommand(
     program,
     'failuredetector',
     'show the suspicion level (phi) of each monitored node',
-    (queries, options) => queries.printFailureDetector(options, context),
-  ).addHelpText('after', PHI_NOTES)
+  )
+    .addHelpText('after', PHI_NOTES)
+    .action(async (options: QueryOptions) =>
+      (await loadQueries()).printFailureDetector(options, context),
+    )
 }
 
 const PHI_NOTES = `
@@ -162,17 +165,13 @@ Examples:
 `
 
 function defineHealthCommand(program: Command, context: CommandContext): void {
-  defineQueryCommand<{ all?: true }>(
-    program,
-    'health',
-    'check whether agents are ready (exit status 0 or 1)',
-    async (_, options) => {
-      const { checkHealth } = await import('./health.js')
-      await checkHealth(options, context)
-    },
-  )
+  defineQueryCommand(program, 'health', 'check whether agents are ready (exit status 0 or 1)')
     .option('--all', 'check every agent in the cluster')
     .addHelpText('after', HEALTH_NOTES)
+    .action(async (options: QueryOptions & { all?: true }) => {
+      const { checkHealth } = await import('./health.js')
+      await checkHealth(options, context)
+    })
 }
 
 const HEALTH_NOTES = `
@@ -186,12 +185,7 @@ Examples:
 `
 
 function defineEventsCommand(program: Command, context: CommandContext): void {
-  defineQueryCommand<{ since?: string; all?: true }>(
-    program,
-    'events',
-    'stream the events of an agent, one per line',
-    (queries, options) => queries.streamEvents(options, context),
-  )
+  defineQueryCommand(program, 'events', 'stream the events of an agent, one per line')
     .option('--all', 'include debug events; --json always includes them')
     .option('--since <ID>', 'start after this event (the id field of --json)')
     .addHelpText(
@@ -204,32 +198,24 @@ Examples:
   murmur events --json | jq -c 'select(.event == "member.down")'
 `,
     )
+    .action(async (options: EventOptions) => (await loadQueries()).streamEvents(options, context))
 }
 
 function defineStopCommands(program: Command, context: CommandContext): void {
-  defineQueryCommand<{ ifSafe?: true; wait?: number }>(
+  defineQueryCommand(
     program,
     'leave',
     'stop an agent and remove it from gossip (it keeps its ranges)',
-    async (_, options, [node]) => {
-      const { stopNode } = await import('./stopping.js')
-      await stopNode('leave', node, options, context)
-    },
   )
     .argument('[node]', NODE_ARGUMENT_HELP)
     .option('--if-safe', IF_SAFE_HELP)
     .addOption(waitOption('with --if-safe'))
     .addHelpText('after', LEAVE_NOTES)
-  defineQueryCommand<{ ifSafe?: true; check?: true; wait?: number }>(
-    program,
-    'drain',
-    'stop an agent gracefully for a restart',
-    async (_, options, [node]) => {
-      const { printStopSafety, stopNode } = await import('./stopping.js')
-      if (options.check === true) await printStopSafety(node, options, context)
-      else await stopNode('drain', node, options, context)
-    },
-  )
+    .action(async (node: string | undefined, options: StopOptions) => {
+      const { stopNode } = await import('./stopping.js')
+      await stopNode('leave', node, options, context)
+    })
+  defineQueryCommand(program, 'drain', 'stop an agent gracefully for a restart')
     .argument('[node]', NODE_ARGUMENT_HELP)
     .option('--if-safe', IF_SAFE_HELP)
     .addOption(
@@ -240,6 +226,11 @@ function defineStopCommands(program: Command, context: CommandContext): void {
     )
     .addOption(waitOption('with --check or --if-safe'))
     .addHelpText('after', DRAIN_NOTES)
+    .action(async (node: string | undefined, options: StopOptions & { check?: true }) => {
+      const { printStopSafety, stopNode } = await import('./stopping.js')
+      if (options.check === true) await printStopSafety(node, options, context)
+      else await stopNode('drain', node, options, context)
+    })
 }
 
 function waitOption(condition: string): Option {

@@ -3,8 +3,11 @@
  * it.
  */
 import { Option, type Command } from 'commander'
-import { defineQueryCommand } from './query.js'
 import type { CommandContext } from '../command-context.js'
+import { defineQueryCommand } from '../query-command.js'
+import type { EndpointOptions, RangeOptions, RingOptions } from './queries.js'
+
+const loadQueries = () => import('./queries.js')
 
 export const KEYSPACE_HELP = 'show effective ownership in this keyspace, counting all replicas'
 
@@ -20,38 +23,36 @@ every datacenter, the default), dc1=3,dc2=2 (NetworkTopologyStrategy) or simple:
 `
 
 export function addRingCommands(program: Command, context: CommandContext): void {
-  defineQueryCommand<{ resolveIp?: true; draw?: true; replication?: string }>(
-    program,
-    'ring',
-    'list the ring tokens and their owners',
-    (queries, options, [keyspace]) => queries.printRing(keyspace, options, context),
-  )
+  defineQueryCommand(program, 'ring', 'list the ring tokens and their owners')
     .argument('[keyspace]', KEYSPACE_HELP)
     .addOption(replicationOption())
     .option('-r, --resolve-ip', 'show node names instead of addresses')
     .option('-d, --draw', 'draw the token ranges, one row per node')
     .addHelpText('after', RING_NOTES)
-  defineQueryCommand<{ hex?: true; replication?: string }>(
-    program,
-    'endpoints',
-    'list the replicas of a key, primary first',
-    (queries, options, args) => queries.printEndpoints(args, options, context),
-  )
+    .action(async (keyspace: string | undefined, options: RingOptions) =>
+      (await loadQueries()).printRing(keyspace, options, context),
+    )
+  defineQueryCommand(program, 'endpoints', 'list the replicas of a key, primary first')
     .argument('<keyspace>', 'the keyspace of the key')
     .argument('<key>', 'the key, as text or with --hex as bytes')
     .addOption(replicationOption())
     .option('--hex', 'read the key as hexadecimal bytes')
     .addHelpText('after', ENDPOINTS_NOTES)
-  defineQueryCommand<{ resolveIp?: true; replication?: string }>(
+    .action(async (keyspace: string, key: string, options: EndpointOptions) =>
+      (await loadQueries()).printEndpoints(keyspace, key, options, context),
+    )
+  defineQueryCommand(
     program,
     'describering',
     'list the token ranges of a keyspace and their replicas',
-    (queries, options, [keyspace = '']) => queries.printRanges(keyspace, options, context),
   )
     .argument('<keyspace>', 'the keyspace to describe')
     .addOption(replicationOption())
     .option('-r, --resolve-ip', 'show node names instead of addresses')
     .addHelpText('after', RANGES_NOTES)
+    .action(async (keyspace: string, options: RangeOptions) =>
+      (await loadQueries()).printRanges(keyspace, options, context),
+    )
 }
 
 const RANGES_NOTES = `

@@ -21,7 +21,7 @@ import type { QueryOptions } from '../query-command.js'
 
 const POLL_INTERVAL_MS = 500
 
-type StopOptions = QueryOptions & { ifSafe?: true; wait?: number }
+export type StopOptions = QueryOptions & { ifSafe?: true; wait?: number }
 
 /** @param node the node to stop; defaults to the contacted agent */
 export async function stopNode(

@@ -2,22 +2,18 @@
 import type { Command } from 'commander'
 import type { CommandContext } from '../../../cli/command-context.js'
 import type { FeatureCommands } from '../../../cli/feature-commands.js'
-import { defineQueryCommand } from '../../../cli/queries/query.js'
+import { defineQueryCommand, type QueryOptions } from '../../../cli/query-command.js'
 
 export const commands: FeatureCommands = { groups: { 'Inspect and operate': [addDoctorCommand] } }
 
 function addDoctorCommand(program: Command, context: CommandContext): void {
-  defineQueryCommand<{ exitCode?: true }>(
-    program,
-    'doctor',
-    'diagnose cluster problems and suggest fixes',
-    async (_, options) => {
-      const { runDoctor } = await import('./run-doctor.js')
-      await runDoctor(options, context)
-    },
-  )
+  defineQueryCommand(program, 'doctor', 'diagnose cluster problems and suggest fixes')
     .option('--exit-code', 'exit with 1 if there is a critical finding')
     .addHelpText('after', DOCTOR_NOTES)
+    .action(async (options: QueryOptions & { exitCode?: true }) => {
+      const { runDoctor } = await import('./run-doctor.js')
+      await runDoctor(options, context)
+    })
 }
 
 const DOCTOR_NOTES = `

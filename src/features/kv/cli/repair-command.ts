@@ -1,7 +1,7 @@
 /** Declares `murmur repair status` and `murmur repair now`. */
 import type { Command } from 'commander'
 import type { CommandContext } from '../../../cli/command-context.js'
-import { defineQueryCommand } from '../../../cli/queries/query.js'
+import { defineQueryCommand, type QueryOptions } from '../../../cli/query-command.js'
 
 export function addRepairCommands(program: Command, context: CommandContext): void {
   const repair = program.command('repair').description('inspect or trigger anti-entropy repair')
@@ -9,22 +9,19 @@ export function addRepairCommands(program: Command, context: CommandContext): vo
     repair,
     'status',
     'show when each keyspace was last repaired, and which nodes missed writes',
-    async (_, options) => {
+  )
+    .addHelpText('after', REPAIR_NOTES)
+    .action(async (options: QueryOptions) => {
       const { printRepairStatus } = await import('./repair.js')
       await printRepairStatus(options, context)
-    },
-  ).addHelpText('after', REPAIR_NOTES)
-  defineQueryCommand(
-    repair,
-    'now',
-    'start a repair ahead of schedule',
-    async (_, options, [keyspace]) => {
-      const { repairNow } = await import('./repair.js')
-      await repairNow(keyspace, options, context)
-    },
-  )
+    })
+  defineQueryCommand(repair, 'now', 'start a repair ahead of schedule')
     .argument('[keyspace]', 'the keyspace to repair (default: all)')
     .addHelpText('after', REPAIR_NOW_NOTES)
+    .action(async (keyspace: string | undefined, options: QueryOptions) => {
+      const { repairNow } = await import('./repair.js')
+      await repairNow(keyspace, options, context)
+    })
 }
 
 const REPAIR_NOW_NOTES = `

@@ -2,20 +2,17 @@
 import type { Command } from 'commander'
 import type { CommandContext } from '../../../cli/command-context.js'
 import type { FeatureCommands } from '../../../cli/feature-commands.js'
-import { defineQueryCommand } from '../../../cli/queries/query.js'
+import { defineQueryCommand, type QueryOptions } from '../../../cli/query-command.js'
 
 export const commands: FeatureCommands = { groups: { 'Inspect and operate': [addTopCommand] } }
 
 function addTopCommand(program: Command, context: CommandContext): void {
-  defineQueryCommand<object>(
-    program,
-    'top',
-    'show a live view of problems, nodes, ring changes and locks',
-    async (_, options) => {
+  defineQueryCommand(program, 'top', 'show a live view of problems, nodes, ring changes and locks')
+    .addHelpText('after', TOP_NOTES)
+    .action(async (options: QueryOptions) => {
       const { showTop } = await import('./top.js')
       await showTop(options, context)
-    },
-  ).addHelpText('after', TOP_NOTES)
+    })
 }
 
 const TOP_NOTES = `

@@ -2,7 +2,7 @@
 import type { Command } from 'commander'
 import type { CommandContext } from '../../../cli/command-context.js'
 import { jsonOption } from '../../../cli/query-command.js'
-import { defineQueryCommand } from '../../../cli/queries/query.js'
+import { defineQueryCommand, type QueryOptions } from '../../../cli/query-command.js'
 
 const NOTES = `
 All agents of a cluster use the same keyring file: murmur agent --keyring FILE. Its first key
@@ -50,15 +50,12 @@ export function addKeyCommand(program: Command, context: CommandContext): void {
       return checkKeyring(file, json)
     },
   )
-  defineQueryCommand<object>(
-    key,
-    'status',
-    "show each agent's keys and the next rotation step",
-    async (_, options) => {
+  defineQueryCommand(key, 'status', "show each agent's keys and the next rotation step")
+    .addHelpText('after', STATUS_NOTES)
+    .action(async (options: QueryOptions) => {
       const { printKeyStatus } = await import('./key-status.js')
       await printKeyStatus(options, context)
-    },
-  ).addHelpText('after', STATUS_NOTES)
+    })
 }
 
 /**

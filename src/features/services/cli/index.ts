@@ -2,49 +2,46 @@
 import type { Command } from 'commander'
 import type { CommandContext } from '../../../cli/command-context.js'
 import type { FeatureCommands } from '../../../cli/feature-commands.js'
-import { defineQueryCommand } from '../../../cli/queries/query.js'
+import { defineQueryCommand, type QueryOptions } from '../../../cli/query-command.js'
 
 const INSTANCE_ID_HELP = 'the instance ID: NAME:PORT, unless another was set at registration'
 
 export const commands: FeatureCommands = { groups: { 'Inspect and operate': [addServiceCommands] } }
 
 function addServiceCommands(program: Command, context: CommandContext): void {
-  defineQueryCommand<{ tag?: string; watch?: true }>(
-    program,
-    'services',
-    'list service instances and their health',
-    async (_, options, [name]) => {
-      const { listServices } = await import('./services.js')
-      await listServices(name, options, context)
-    },
-  )
+  defineQueryCommand(program, 'services', 'list service instances and their health')
     .argument('[name]', 'show only instances of this service')
     .option('--tag <TAG>', 'show only instances with this tag')
     .option('-w, --watch', 'stream changes, one per line, until Ctrl-C')
     .addHelpText('after', SERVICES_NOTES)
+    .action(
+      async (name: string | undefined, options: QueryOptions & { tag?: string; watch?: true }) => {
+        const { listServices } = await import('./services.js')
+        await listServices(name, options, context)
+      },
+    )
   const service = program
     .command('service')
     .description('register, drain or deregister a service instance')
     .addHelpText('after', SERVICE_NOTES)
-  defineQueryCommand<object>(
-    service,
-    'add',
-    'register a service instance with the agent',
-    async (_, options, args) => {
+  defineQueryCommand(service, 'add', 'register a service instance with the agent')
+    .argument('<service...>', "NAME:PORT, followed by checks and tags as for the agent's --service")
+    .action(async (args: string[], options: QueryOptions) => {
       const { addService } = await import('./services.js')
       await addService(args, options, context)
-    },
-  ).argument('<service...>', "NAME:PORT, followed by checks and tags as for the agent's --service")
+    })
   const actions = {
     drain: 'stop sending new requests to an instance, and wait for load balancers to notice',
     resume: 'return a drained instance to service',
     remove: 'deregister a service instance',
   } as const
   for (const action of ['drain', 'resume', 'remove'] as const)
-    defineQueryCommand<object>(service, action, actions[action], async (_, options, [id = '']) => {
-      const { applyServiceAction } = await import('./services.js')
-      await applyServiceAction(action, id, options, context)
-    }).argument('<id>', INSTANCE_ID_HELP)
+    defineQueryCommand(service, action, actions[action])
+      .argument('<id>', INSTANCE_ID_HELP)
+      .action(async (id: string, options: QueryOptions) => {
+        const { applyServiceAction } = await import('./services.js')
+        await applyServiceAction(action, id, options, context)
+      })
 }
 
 const SERVICES_NOTES = `
