@@ -11,6 +11,7 @@ import { mkdtemp, readFile, rm } from 'node:fs/promises'
 import { connect, createServer } from 'node:net'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
+import { MemberLifetime } from '../src/base/member-lifetime.js'
 import { machineClock } from '../src/agent/system/clock.js'
 import { BufferedHash } from '../src/features/kv/agent/buffered-hash.js'
 import { StreamingSource } from '../src/features/kv/core/streaming/streaming-source.js'
@@ -65,6 +66,7 @@ const clusterView = {
   isInOtherDatacenter: () => false,
   addressOf: () => undefined,
   findHandoverRejection: () => undefined,
+  untilLeavesRing: new MemberLifetime<string>(),
   nameOf: () => 'source',
 }
 

@@ -37,8 +37,8 @@ test('a lifetime restored from a snapshot still cleans up its collections', () =
   const { outer, map } = createState()
   const classes = { MemberLifetime }
   const result = readSnapshot(writeSnapshot([outer, map], classes), classes)
-  const [lifetime, restoredMap]: unknown[] =
-    result.kind === 'decoded' && Array.isArray(result.root) ? result.root : []
+  const root: unknown[] = result.kind === 'decoded' && Array.isArray(result.root) ? result.root : []
+  const [lifetime, restoredMap] = root
   if (lifetime instanceof MemberLifetime) lifetime.end('a')
   expect(restoredMap).toEqual(new Map([['b', 1]]))
 })

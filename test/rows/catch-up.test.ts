@@ -3,6 +3,7 @@
  * publishes that it is up to date.
  */
 import { afterEach, expect, jest, test } from '@jest/globals'
+import { MemberLifetime } from '../../src/base/member-lifetime.js'
 import { CAUGHT_UP_METADATA_KEY, REPAIR_METADATA_KEY } from '../../src/base/metadata-keys.js'
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
 import { machineClock } from '../../src/agent/system/clock.js'
@@ -57,6 +58,7 @@ async function createFixture(
   const down = new Set<string>()
   const metadata = new Map<string, Uint8Array>()
   const cluster = {
+    untilLeavesRing: new MemberLifetime<string>(),
     self: hostIdFor('n1'),
     record,
     trusted: true,

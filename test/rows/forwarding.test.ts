@@ -1,5 +1,6 @@
 /** Writes that cross the link between datacenters once, and requests around a broken link. */
 import { describe, expect, test } from '@jest/globals'
+import { MemberLifetime } from '../../src/base/member-lifetime.js'
 import {
   Forwarder,
   MAX_FORWARDED_BYTES_PER_REPLICA,
@@ -159,6 +160,7 @@ test('a forwarder limits the bytes in flight to a silent replica, and still serv
   const acknowledgement = Uint8Array.of(1)
   let silentBytes = 0
   const forwarder = new Forwarder({
+    untilLeavesRing: new MemberLifetime<string>(),
     isPresent: () => true,
     after: time.after.bind(time),
     call: (to, _method, body) => {

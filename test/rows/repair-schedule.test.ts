@@ -3,19 +3,26 @@
  * that detects a mismatch.
  */
 import { expect, test } from '@jest/globals'
+import { MemberLifetime } from '../../src/base/member-lifetime.js'
 import { assertDefined } from '../../src/base/assert.js'
 import { REPAIR_INTERVAL_MS, RepairSchedule } from '../../src/features/kv/core/repair/schedule.js'
 import { rangeFraction } from '../../src/ring/range.js'
 import { nextToken } from '../../src/ring/token.js'
 import { bootstrapRing, hostIdFor, withKeyspace } from '../cluster/fixture.js'
 
+const untilLeavesRing = new MemberLifetime<string>()
 const { record } = withKeyspace(bootstrapRing('n1', 'n2', 'n3'), 3)
 const MINUTE_MS = 60_000
 const CLEAN_RESULT = { allParticipated: true, isEqual: true, awaitsCleanup: false }
 
 test('a replica that detects a mismatch leads rounds until the replicas are equal', () => {
   const self = hostIdFor('n2')
-  const schedule = new RepairSchedule({ self, isPresent: () => true, getPurgeWatermark: () => 0 })
+  const schedule = new RepairSchedule({
+    untilLeavesRing,
+    self,
+    isPresent: () => true,
+    getPurgeWatermark: () => 0,
+  })
   schedule.updateRing(record, 1, 0)
   const ledSegments: (readonly string[])[] = []
   for (let segment = schedule.takeNext(0); segment !== undefined; segment = schedule.takeNext(0)) {
@@ -39,7 +46,12 @@ test('a replica that detects a mismatch leads rounds until the replicas are equa
 
 test("a segment blocked by a former owner's rows is repaired again after their cleanup", () => {
   const self = hostIdFor('n1')
-  const schedule = new RepairSchedule({ self, isPresent: () => true, getPurgeWatermark: () => 0 })
+  const schedule = new RepairSchedule({
+    untilLeavesRing,
+    self,
+    isPresent: () => true,
+    getPurgeWatermark: () => 0,
+  })
   schedule.updateRing(record, 1, 0)
   const first = assertDefined(schedule.takeNext(0), 'a segment')
   for (let segment = schedule.takeNext(0); segment !== undefined; segment = schedule.takeNext(0))
@@ -51,6 +63,7 @@ test("a segment blocked by a former owner's rows is repaired again after their c
 
 test('a segment is repaired again if a replica returns during its round', () => {
   const schedule = new RepairSchedule({
+    untilLeavesRing,
     self: hostIdFor('n1'),
     isPresent: () => true,
     getPurgeWatermark: () => 0,
@@ -68,6 +81,7 @@ test('rounds are not postponed after a clock that was a year ahead is corrected'
   const YEAR = 365 * 24 * 60 * MINUTE_MS
   let purgeWatermark = 0
   const schedule = new RepairSchedule({
+    untilLeavesRing,
     self: hostIdFor('n1'),
     isPresent: () => true,
     getPurgeWatermark: () => purgeWatermark,
@@ -98,6 +112,7 @@ test("a node with a slow clock does not repeat another node's rounds", () => {
   const now = 10 * REPAIR_INTERVAL_MS
   let purgeWatermark = 0
   const schedule = new RepairSchedule({
+    untilLeavesRing,
     self: hostIdFor('n2'),
     isPresent: () => true,
     getPurgeWatermark: () => purgeWatermark,
@@ -115,6 +130,7 @@ test.each([
   { size: 16, splits: 12 },
 ])('at store size $size, a failing segment is split $splits times', ({ size, splits }) => {
   const schedule = new RepairSchedule({
+    untilLeavesRing,
     self: hostIdFor('n1'),
     isPresent: () => true,
     getPurgeWatermark: () => 0,
@@ -133,6 +149,7 @@ test('splitting a range between adjacent tokens does not wrap around the ring', 
   const tokens = [nextToken(assertDefined(first?.tokens[0], 'a token'))]
   const members = [first, second && { ...second, tokens }, third].flatMap((each) => each ?? [])
   const schedule = new RepairSchedule({
+    untilLeavesRing,
     self: hostIdFor('n1'),
     isPresent: () => true,
     getPurgeWatermark: () => 0,

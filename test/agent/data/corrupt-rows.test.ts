@@ -4,6 +4,7 @@
  */
 import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals'
 import { syncBuiltinESMExports } from 'node:module'
+import { MemberLifetime } from '../../../src/base/member-lifetime.js'
 import { STREAMING_METADATA_KEY } from '../../../src/base/metadata-keys.js'
 import { HttpResponse } from '../../../src/agent/api/http-response.js'
 import { getRow, putRow, parseRowQuery } from '../../../src/features/kv/agent/kv-handlers.js'
@@ -405,6 +406,7 @@ describe('streaming that is blocked by a corrupt row', () => {
     featureLevel: 1,
     isInOtherDatacenter: () => false,
     findHandoverRejection: () => undefined,
+    untilLeavesRing: new MemberLifetime<string>(),
     isDown: (hostId: string) => NAMES.some((name) => hostIdFor(name) === hostId && down.has(name)),
     canServeRows: (hostId: string) =>
       NAMES.some((name) => hostIdFor(name) === hostId && !down.has(name)),

@@ -3,6 +3,7 @@
  * return when two sources are merged.
  */
 import { expect, test } from '@jest/globals'
+import { MemberLifetime } from '../../../src/base/member-lifetime.js'
 import { openResumableStream } from '../../../src/base/resumable-stream.js'
 import { STREAM_WINDOW_BYTES, RpcError, type StreamChunk, type Rpc } from '../../../src/base/rpc.js'
 import { StreamingSource } from '../../../src/features/kv/core/streaming/streaming-source.js'
@@ -95,6 +96,7 @@ function createClusterView(self: string): StreamingView {
     addressOf: () => 'there',
     nameOf: (hostId: string) => hostId,
     findHandoverRejection: () => undefined,
+    untilLeavesRing: new MemberLifetime<string>(),
   }
 }
 

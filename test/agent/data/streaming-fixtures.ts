@@ -4,6 +4,7 @@
  */
 import { connect, createServer, type Server, type Socket } from 'node:net'
 import { once } from 'node:events'
+import { MemberLifetime } from '../../../src/base/member-lifetime.js'
 import { machineClock } from '../../../src/agent/system/clock.js'
 import { assertDefined } from '../../../src/base/assert.js'
 import {
@@ -52,6 +53,7 @@ export class StreamingTestCluster {
 }
 
 export class DataNode implements StreamingView {
+  readonly untilLeavesRing = new MemberLifetime<string>()
   readonly completedMoves: string[] = []
   /** The epoch of each handover that this node received. */
   readonly handoverEpochs: number[] = []

@@ -2,6 +2,7 @@
  * The data plane's read-only view of its node: the ring records, member liveness, and whether this
  * node may stream rows out or accept rows that are handed over.
  */
+import { MemberLifetime } from '../../../base/member-lifetime.js'
 import type { Address, Millis } from '../../../base/machine.js'
 import type { HostId } from '../../../gossip/identity.js'
 import type { Node } from '../../../cluster/node.js'
@@ -35,6 +36,7 @@ export type StreamingView = Pick<
   | 'addressOf'
   | 'nameOf'
   | 'findHandoverRejection'
+  | 'untilLeavesRing'
 >
 
 /**
@@ -49,6 +51,8 @@ export type HandoverOrigin = Pick<HandoverRequest, 'epoch' | 'by'>
 /** A data plane's read-only view of the cluster, backed by a node. */
 export class ClusterView implements RingAccess, RingReader {
   readonly self: HostId
+  /** For state that is deleted when its member is no longer in the ring record. */
+  readonly untilLeavesRing = new MemberLifetime<HostId>()
   /** The datacenter from the node's settings, used until the node appears in a ring record. */
   private readonly configuredDc: string
   private readonly node: Pick<Node, 'records' | 'trusted' | 'isPresent' | 'addressOf' | 'time'> &
@@ -101,6 +105,12 @@ export class ClusterView implements RingAccess, RingReader {
 
   get record(): RingRecord | undefined {
     return this.node.records.at(-1)?.record
+  }
+
+  /** Must be called after the ring record has changed. */
+  forgetFormerMembers(): void {
+    const { record } = this
+    if (record) this.untilLeavesRing.endWhere((hostId) => !findRingMember(record, hostId))
   }
 
   /** The epoch of the node's current ring record; 0 if it has none. */

@@ -206,6 +206,7 @@ export class RowServices {
 
   handleEvent(event: NodeEvent): void {
     const { missedLog, cluster } = this.deps
+    if (event.kind === 'ring.changed') cluster.forgetFormerMembers()
     missedLog.handleEvent(event, cluster.record)
     if (event.kind === 'member.up' || event.kind === 'ring.changed') this.hintReplayer.retryNow()
     this.catchUp.handleEvent(event)

@@ -53,6 +53,7 @@ export interface CatchUpDeps {
     | 'isPresent'
     | 'addressOf'
     | 'storesRows'
+    | 'untilLeavesRing'
     | 'time'
     | 'getMetadata'
   >
@@ -74,10 +75,9 @@ export class CatchUp implements Pick<Service, 'answer'> {
   private readonly shutdown = new StopSignal()
   /**
    * The polled members, and whether each has confirmed that it has no hints. An event that may
-   * create hints removes the member, so that a response from before the event is ignored. Bounded
-   * by the ring's members.
+   * create hints removes the member, so that a response from before the event is ignored.
    */
-  private readonly confirmedNoHints = new Map<HostId, boolean>()
+  private readonly confirmedNoHints: Map<HostId, boolean>
   private generation = 0
   /** Lifeguard's local health score; higher is worse. */
   private localHealthScore = 0
@@ -93,6 +93,7 @@ export class CatchUp implements Pick<Service, 'answer'> {
 
   constructor(deps: CatchUpDeps) {
     this.deps = deps
+    this.confirmedNoHints = deps.cluster.untilLeavesRing.createMap()
     this.time = deps.time
     this.startedAt = this.time.now()
     this.staleRepairTarget = deps.staleRepairTarget

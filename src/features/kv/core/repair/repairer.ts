@@ -113,6 +113,7 @@ export class Repairer implements RepairControl {
       self: cluster.self,
       isPresent: (hostId) => cluster.isPresent(hostId),
       getPurgeWatermark: (segment) => this.getPurgeWatermark(segment),
+      untilLeavesRing: cluster.untilLeavesRing,
     })
   }
 

@@ -3,6 +3,7 @@
  * the first live replica does; the others step in only if the segment is overdue by a quarter of
  * the interval. Overlapping rounds are harmless, so the replicas need not agree on a leader.
  */
+import type { MemberLifetime } from '../../../../base/member-lifetime.js'
 import type { Millis } from '../../../../base/machine.js'
 import type { HostId } from '../../../../gossip/identity.js'
 import { rangeContains, rangesOverlap, type Range } from '../../../../ring/range.js'
@@ -76,6 +77,7 @@ export interface RoundOutcome {
 /** The node state that scheduling depends on. */
 export interface ScheduleInput {
   readonly self: HostId
+  readonly untilLeavesRing: MemberLifetime<HostId>
   isPresent(hostId: HostId): boolean
   /** Returns a segment's purge watermark, in epoch milliseconds. */
   getPurgeWatermark(segment: RepairSegment): Millis
@@ -93,14 +95,12 @@ export class RepairSchedule {
   private readonly sizes = { atLastSplit: 1, latest: 1 }
   /** Bounded by the node's repair segments. */
   private states: readonly SegmentState[] = []
-  /**
-   * When each replica last took part in a complete round; bounded by all past and present ring
-   * members.
-   */
-  private readonly lastCompletedAt = new Map<HostId, Millis>()
+  /** When each replica last took part in a complete round. */
+  private readonly lastCompletedAt: Map<HostId, Millis>
 
   constructor(input: ScheduleInput) {
     this.input = input
+    this.lastCompletedAt = input.untilLeavesRing.createMap()
   }
 
   get segments(): readonly RepairSegment[] {

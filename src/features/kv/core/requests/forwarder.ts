@@ -3,6 +3,7 @@
  * forwarder decides nothing and stores no hints: each replica checks the coordinator's epoch
  * itself, and the coordinator handles each reply, or its absence, as if it had called directly.
  */
+import type { MemberLifetime } from '../../../../base/member-lifetime.js'
 import { ByteSemaphore } from '../../../../base/byte-semaphore.js'
 import type { Millis } from '../../../../base/machine.js'
 import { withTimeout, type ScheduleTimer } from '../../../../base/timers.js'
@@ -27,15 +28,17 @@ export interface ForwarderDeps {
     timeout: Millis,
   ) => Promise<Uint8Array | undefined>
   readonly after: ScheduleTimer
+  readonly untilLeavesRing: MemberLifetime<HostId>
 }
 
 export class Forwarder {
   private readonly deps: ForwarderDeps
-  /** Limits the bytes in flight per replica; bounded by the members. */
-  private readonly semaphores = new Map<HostId, ByteSemaphore>()
+  /** Limits the bytes in flight per replica. */
+  private readonly semaphores: Map<HostId, ByteSemaphore>
 
   constructor(deps: ForwarderDeps) {
     this.deps = deps
+    this.semaphores = deps.untilLeavesRing.createMap()
   }
 
   /** Responds once all targets have, or `graceMs` after the first, so that none stalls the rest. */

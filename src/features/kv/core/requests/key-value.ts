@@ -176,8 +176,8 @@ export class KeyValue implements Pick<Service, 'answer'> {
    */
   private readonly backpressure = new InFlightMap<Serial, WriteBackpressure>()
   private readonly timestampQueries: RequestCoalescer
-  /** Limits the in-flight write bytes per replica; bounded by the members that were written to. */
-  private readonly writeSemaphores = new Map<HostId, ByteSemaphore>()
+  /** Limits the in-flight write bytes per replica. */
+  private readonly writeSemaphores: Map<HostId, ByteSemaphore>
   /** The number of acknowledged writes that replicas have missed, counted once per replica. */
   missedWrites = 0
   private lastRequestAt: Millis = -BUSY_WINDOW_MS
@@ -193,11 +193,13 @@ export class KeyValue implements Pick<Service, 'answer'> {
     const { store, cluster, warn = () => undefined, time } = deps
     this.time = time
     this.startedAt = time.now()
+    this.writeSemaphores = cluster.untilLeavesRing.createMap()
     this.plane = deps.plane ?? new DataPlane(cluster, { at: (now) => cluster.time(now) })
     this.transport = new ReplicaTransport({ ...deps, answer: (...call) => this.answer(...call) })
     this.timestampQueries = new RequestCoalescer(
       (request) => this.transport.send(request, REPLICA_TIMEOUT_MS),
       time.after,
+      cluster.untilLeavesRing,
     )
     const batchDeps = { ...deps, plane: this.plane }
     this.batchReplica = new BatchReplica(batchDeps)

@@ -26,7 +26,7 @@ import type { BatchReply, ReplicaReply, ReplicaRowRequest, WriteBatchRequest } f
 export interface ReplicaTransportDeps {
   readonly cluster: Pick<
     ClusterView,
-    'self' | 'dc' | 'record' | 'isPresent' | 'addressOf' | 'findRelays'
+    'self' | 'dc' | 'record' | 'isPresent' | 'addressOf' | 'findRelays' | 'untilLeavesRing'
   >
   readonly rpc: Pick<Rpc, 'ask'>
   readonly time: Pick<ServiceClock, 'now' | 'after'>
@@ -58,6 +58,7 @@ export class ReplicaTransport {
       isPresent: (id) => cluster.isPresent(id),
       call,
       after: time.after,
+      untilLeavesRing: cluster.untilLeavesRing,
     })
     this.digestReads = new DigestReads(deps.hash)
   }

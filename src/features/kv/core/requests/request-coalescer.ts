@@ -3,6 +3,7 @@
  * clients. Callers that arrive while a request is in flight share the next one, because a response
  * is valid for a caller only if the request was sent after that caller arrived.
  */
+import type { MemberLifetime } from '../../../../base/member-lifetime.js'
 import type { Millis } from '../../../../base/machine.js'
 import { withTimeout, type ScheduleTimer } from '../../../../base/timers.js'
 import type { HostId } from '../../../../gossip/identity.js'
@@ -20,13 +21,14 @@ interface ReplicaQueue {
 export class RequestCoalescer {
   private readonly send: (request: ReplicaRowRequest) => Promise<ReplicaReply | undefined>
   private readonly after: ScheduleTimer
-  /** Bounded by the members contacted. */
-  private readonly queues = new Map<HostId, ReplicaQueue>()
+  private readonly queues: Map<HostId, ReplicaQueue>
 
   constructor(
     send: (request: ReplicaRowRequest) => Promise<ReplicaReply | undefined>,
     after: ScheduleTimer,
+    untilLeavesRing: MemberLifetime<HostId>,
   ) {
+    this.queues = untilLeavesRing.createMap()
     this.send = send
     this.after = after
   }

@@ -88,8 +88,8 @@ export class RangeStreamer implements Pick<Service, 'answer'> {
   private readonly time: WorkerClock
   private readonly rateLimiter: AdaptiveRateLimiter
   private readonly interDcLimiter: AdaptiveRateLimiter
-  /** The rate limiter of each source; bounded by the members. */
-  private readonly linkLimiters = new Map<HostId, AdaptiveRateLimiter>()
+  /** The rate limiter of each source. */
+  private readonly linkLimiters: Map<HostId, AdaptiveRateLimiter>
   /** Active movements by ID; bounded by the movements in the ring record. */
   private readonly jobs = new Map<string, MoveJob>()
   private readonly slots: Readonly<Record<SlotPool, TransferSlots>>
@@ -102,6 +102,7 @@ export class RangeStreamer implements Pick<Service, 'answer'> {
     this.time = deps.time
     const { rate, interDcRate = 0, parallel } = deps.settings
     this.rateLimiter = this.createLimiter(rate)
+    this.linkLimiters = deps.cluster.untilLeavesRing.createMap()
     this.interDcLimiter = this.createLimiter(interDcRate)
     this.slots = { default: new TransferSlots(parallel), interDc: new TransferSlots(parallel) }
   }
