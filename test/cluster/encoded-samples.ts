@@ -175,7 +175,8 @@ export const encodedSamples: Readonly<Record<string, Uint8Array | null | undefin
   }),
   addressed: copies.encodeAddressedRequest({ recipient: hostB, body: value }),
   handed: copies.encodeHandover({ epoch, by: hostA, rows: value }),
-  span: copies.encodeDigestRequest({ from: key, to: value }),
+  // The size limit in the last byte was appended after that release.
+  span: copies.encodeDigestRequest({ from: key, to: value, maxBytes: 0 }).subarray(0, -1),
   digest: copies.encodeSpanDigest({ entries: 300, bytes: 70_000, hash: 'c0ffee' }),
   bounds: copies.encodeWatermarkSpans([
     { ...span, watermarks: { writeBarrier: time, purgeWatermark: 0 } },

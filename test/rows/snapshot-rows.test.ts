@@ -11,10 +11,6 @@ import type { Rpc } from '../../src/base/rpc.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
 import { getKeyspaceLabel } from '../../src/cluster/record/record.js'
 import { MIN_TOKEN } from '../../src/ring/token.js'
-import {
-  encodeAddressedRequest,
-  decodeRowBatch,
-} from '../../src/features/kv/core/streaming/streaming-codec.js'
 import { RangeCleaner } from '../../src/features/kv/core/streaming/range-cleaner.js'
 import { Snapshots } from '../../src/features/kv/core/streaming/snapshots.js'
 import { MemoryStorage } from '../../src/features/kv/core/memory-storage.js'
@@ -62,14 +58,8 @@ class CorruptibleStorage extends MemoryStorage {
   }
 }
 
-/**
- * Creates the snapshot service of the first of three live nodes.
- * @param usesLegacyFormat whether requests use the format of a released build
- */
-function createSnapshotService(
-  stores: readonly CorruptibleStorage[],
-  usesLegacyFormat = false,
-): Snapshots {
+/** Creates the snapshot service of the first of three live nodes. */
+function createSnapshotService(stores: readonly CorruptibleStorage[]): Snapshots {
   const createNode = (self: string, rpc: Rpc): Snapshots => {
     const node = {
       records: [ring],
@@ -91,20 +81,11 @@ function createSnapshotService(
   const rpc: Rpc = {
     serve: () => undefined,
     ask: () => Promise.reject(new Error('unexpected request')),
-    open: (to, method, body) =>
-      createNode(to, rpc).stream(
-        method,
-        usesLegacyFormat ? createLegacyRequest(to) : body,
-        new Uint8Array(),
-      ),
+    open: (to, method, body) => createNode(to, rpc).stream(method, body, new Uint8Array()),
     close: () => Promise.resolve(),
   }
   return createNode(assertDefined(ids[0], 'a node'), rpc)
 }
-
-/** Encodes a snapshot request as a released build sends it. */
-const createLegacyRequest = (recipient: string): Uint8Array =>
-  encodeAddressedRequest({ recipient, body: new Uint8Array() })
 
 /** Returns the snapshot's sorted row keys, concatenated, and its trailer lines. */
 async function takeSnapshot(
@@ -189,24 +170,6 @@ test('rows that two nodes drop during the scan are not treated as deleted', asyn
     }
   }
   expect(await takeSnapshot(stores)).toEqual(['abcdefgh', '{"rows":8}'])
-})
-
-test('snapshots work in both directions with agents of a released build', async () => {
-  const stores = await createThreeStores('ab')
-  const request = createLegacyRequest(assertDefined(ids[0], 'a node'))
-  const found: string[] = []
-  for await (const { bytes } of createSnapshotService(stores).stream(
-    'snapshot/rows',
-    request,
-    new Uint8Array(),
-  ))
-    found.push(...(decodeRowBatch(bytes) ?? []).map(({ key }) => key.join()))
-  expect(found.sort()).toEqual([createRow('a').key.join(), createRow('b').key.join()].sort())
-  await stores[2].write([createRow('c')])
-  expect(await takeSnapshot(stores, false, createSnapshotService(stores, true))).toEqual([
-    'abc',
-    '{"rows":3}',
-  ])
 })
 
 test('cleanup of moved rows waits for a running snapshot', async () => {

@@ -88,7 +88,7 @@ export const storageWorkerBugs: readonly PlantedBug[] = [
       {
         file: 'features/kv/core/streaming/range-cleaner.ts',
         right: `encodeDigestRequest({ ...span, maxBytes })`,
-        wrong: `encodeDigestRequest(span)`,
+        wrong: `encodeDigestRequest({ ...span, maxBytes: 2 ** 40 })`,
       },
     ],
   },
@@ -124,9 +124,7 @@ export const storageWorkerBugs: readonly PlantedBug[] = [
     bug: 'rows are deleted although an owner rejected their handover',
     seed: 152,
     file: 'features/kv/core/streaming/range-cleaner.ts',
-    right: `if (!isUnknownMethodError(error)) throw error
-        return call(LEGACY_HANDOVER_METHOD, rows)`,
-    wrong: `      if (!isUnknownMethodError(error)) return new Uint8Array()
-      return call(LEGACY_HANDOVER_METHOD, rows)`,
+    right: `await call(HANDOVER_METHOD, encodeHandover({ epoch, by: self, rows }))`,
+    wrong: `await call(HANDOVER_METHOD, encodeHandover({ epoch, by: self, rows })).catch(() => 0)`,
   },
 ]

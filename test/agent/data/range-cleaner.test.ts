@@ -193,16 +193,6 @@ test('a handover carries its epoch, and rows stay if the owner is at a later epo
   expect((await formerOwner.readAllRows()).size).toBe(100)
 })
 
-test('rows can be handed over to an owner that runs a released build', async () => {
-  const formerOwner = await cluster.add('c')
-  const owner = await cluster.add('a')
-  owner.isOldVersion = true
-  await formerOwner.writeRows(createRows(100))
-  formerOwner.cleaner.enqueue(createDropEffect([{ ...obsoleteRange, owners: ['a'] }]))
-  await until(() => formerOwner.cleaner.counts.dropped > 0, 'rows to be dropped')
-  expect((await owner.readAllRows()).size).toBe(formerOwner.cleaner.counts.dropped)
-})
-
 test('nothing is deleted while an owner is down or after the epoch has changed', async () => {
   const formerOwner = await cluster.add('c')
   await cluster.add('a')

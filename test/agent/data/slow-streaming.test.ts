@@ -105,7 +105,7 @@ function createClusterView(self: string): StreamingView {
  * its event loop lags.
  */
 async function runThrottledStream(
-  isOldSource: boolean,
+  dropsKeepalives: boolean,
   boundaryQuarters = [-2n, -1n, 0n, 1n, -2n],
 ) {
   const time = new VirtualTime()
@@ -123,7 +123,7 @@ async function runThrottledStream(
     open: (_, method, body, { timeout }) => {
       const open = (from: Uint8Array): AsyncIterable<StreamChunk> => {
         const chunks = source.stream(method, body, from)
-        return withFlowControl(time, isOldSource ? withoutKeepalives(chunks) : chunks, timeout)
+        return withFlowControl(time, dropsKeepalives ? withoutKeepalives(chunks) : chunks, timeout)
       }
       return openResumableStream(open, timeout, time.clock())
     },
@@ -175,7 +175,7 @@ test('streaming from a throttled source does not time out', async () => {
   expect(received).toBeLessThan(9)
 })
 
-test('streaming from a released build without keepalives resumes after timeouts', async () => {
+test('streaming from a source that sends no keepalives resumes after timeouts', async () => {
   const { isDone, received } = await runThrottledStream(true)
   expect(isDone).toBe(true)
   expect(received).toBeLessThan(16)

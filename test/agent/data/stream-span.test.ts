@@ -3,6 +3,7 @@ import { expect, test } from '@jest/globals'
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
 import { STREAM_ROWS_METHOD } from '../../../src/features/kv/core/streaming/streaming-source.js'
 import {
+  encodeKeepaliveRequest,
   encodeSpanDigest,
   encodeRowBatch,
 } from '../../../src/features/kv/core/streaming/streaming-codec.js'
@@ -170,4 +171,9 @@ test('throttled rows are not stored if the move is cancelled while they wait', a
   const streaming = streamSpan('c', request, { move: 'm1', spanId: 'all', source: 'c' }, deps)
   await expect(streaming).rejects.toThrow('movement has ended')
   expect((await storage.digest(ALL_ROWS)).entries).toBe(0)
+})
+
+test('a request that opens a stream ends with the keepalive flag that c9db32be reads', () => {
+  const request = { source: 'c', move: 'm', epoch: 5, from: Uint8Array.of(7), to: null }
+  expect([...encodeKeepaliveRequest(request)]).toEqual([1, 99, 1, 109, 5, 1, 7, 0, 1])
 })

@@ -7,10 +7,7 @@ import { once } from 'node:events'
 import { MemberLifetime } from '../../../src/base/member-lifetime.js'
 import { machineClock } from '../../../src/agent/system/clock.js'
 import { assertDefined } from '../../../src/base/assert.js'
-import {
-  StreamingSource,
-  HANDOVER_METHOD,
-} from '../../../src/features/kv/core/streaming/streaming-source.js'
+import { StreamingSource } from '../../../src/features/kv/core/streaming/streaming-source.js'
 import { StreamingJournal } from '../../../src/features/kv/core/streaming/streaming-journal.js'
 import type { StreamingView, HandoverOrigin } from '../../../src/features/kv/core/cluster-view.js'
 import { RangeCleaner } from '../../../src/features/kv/core/streaming/range-cleaner.js'
@@ -59,8 +56,6 @@ export class DataNode implements StreamingView {
   readonly handoverEpochs: number[] = []
   /** Handovers from an earlier epoch are rejected. */
   minHandoverEpoch = 0
-  /** Simulates a released build, which rejects the newer handover RPC with a known error text. */
-  isOldVersion = false
   readonly sockets = new Set<Socket>()
   readonly store: VersionedStore
   readonly rpc: TcpRpc
@@ -103,10 +98,7 @@ export class DataNode implements StreamingView {
     const services = new ServiceRouter()
     const source = new StreamingSource(common)
     services.add('copy', {
-      answer: (method, body) =>
-        this.isOldVersion && method === HANDOVER_METHOD
-          ? Promise.reject(new Error(`there is no question ${method}`))
-          : source.answer(method, body),
+      answer: (method, body) => source.answer(method, body),
       stream: (method, body, from) => this.trackStream(source.stream(method, body, from)),
     })
     this.rpc.serve(services)

@@ -59,8 +59,9 @@ export class AdaptiveRateLimiter {
   }
 
   /** Resolves when these bytes may be sent or read. */
-  acquire(bytes: number): Promise<void> {
-    return drainIterator(this.acquireWithKeepalives(bytes, undefined))
+  async acquire(bytes: number): Promise<void> {
+    const keepalives = this.acquireWithKeepalives(bytes, undefined)
+    while ((await keepalives.next()).done !== true);
   }
 
   /**
@@ -110,9 +111,4 @@ export class AdaptiveRateLimiter {
       this.rateFraction = Math.max(this.rateFraction / 2, MIN_RATE_FRACTION)
     else this.rateFraction = Math.min(this.rateFraction * RATE_RECOVERY_FACTOR, 1)
   }
-}
-
-/** Runs an iterator to its end, discarding its values. */
-export async function drainIterator(iterator: AsyncIterator<unknown>): Promise<void> {
-  while ((await iterator.next()).done !== true);
 }

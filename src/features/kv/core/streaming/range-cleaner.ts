@@ -22,8 +22,6 @@ import type { HostId } from '../../../../gossip/identity.js'
 import {
   SPAN_DIGEST_METHOD,
   HANDOVER_METHOD,
-  isUnknownMethodError,
-  LEGACY_HANDOVER_METHOD,
   type StreamingSourceDeps,
 } from './streaming-source.js'
 import {
@@ -211,13 +209,7 @@ export class RangeCleaner {
     const { epoch, self } = this.deps.cluster
     // The ring record, and so the owners, may have changed while the digests were compared.
     if (!mayContinue()) return
-    await call(HANDOVER_METHOD, encodeHandover({ epoch, by: self, rows })).catch(
-      (error: unknown) => {
-        // Older agents support only the handover method without an epoch.
-        if (!isUnknownMethodError(error)) throw error
-        return call(LEGACY_HANDOVER_METHOD, rows)
-      },
-    )
+    await call(HANDOVER_METHOD, encodeHandover({ epoch, by: self, rows }))
     this.counts.handedOver += batch.length
   }
 

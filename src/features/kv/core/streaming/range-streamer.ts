@@ -497,7 +497,7 @@ class RangeTransfer {
       return true
     } catch (error) {
       this.waitReason = this.toWaitReason(error, source)
-      // Older sources send no keepalives while rate-limited, so allow more time on the next
+      // A source sends no keepalives while it waits for its disk, so allow more time on the next
       // attempt.
       if (error instanceof RpcError && error.trouble === 'timeout')
         this.timeoutMs = Math.min(2 * this.timeoutMs, MAX_SOURCE_TIMEOUT_MS)

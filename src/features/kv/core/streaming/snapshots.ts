@@ -31,7 +31,6 @@ import { forEachUnderReplicatedRange, getPlacement } from '../../../../ring/plac
 import { errorMessage } from '../../../../base/error-details.js'
 import {
   encodeAddressedRequest,
-  encodeRowBatch,
   encodeSnapshotChunk,
   decodeAddressedRequest,
   decodeSnapshotChunk,
@@ -44,10 +43,7 @@ import type { AdaptiveRateLimiter } from '../rate-limiter.js'
 const METHOD = 'snapshot/rows'
 /** How long a node may be silent, since it may be waiting for its disk or its rate limiter. */
 const STREAM_OPTIONS = { timeout: 30_000 }
-/**
- * Requests chunks that include purge watermarks and continue past corrupt rows. Older agents ignore
- * the flag.
- */
+/** The body of a request. Without it, an agent of an earlier release sends bare row batches. */
 const CHUNKED_FORMAT_FLAG = Uint8Array.of(1)
 
 export interface SnapshotsDeps {
@@ -105,13 +101,10 @@ export class Snapshots implements Pick<Service, 'stream'> {
     if (from.length > 0)
       throw new Error('the connection was lost, and a snapshot cannot be resumed')
     if (!cluster.trusted) throw new Error(DISK_UNCONFIRMED_MESSAGE)
-    const isChunkedFormat = decodeAddressedRequest(body)?.body[0] === CHUNKED_FORMAT_FLAG[0]
     let position: Uint8Array = ALL_ROWS.from
     for await (const chunk of this.readLocal()) {
       position = chunk.corruptKeys[0] ?? chunk.rows.at(-1)?.key ?? successorKey(position)
-      if (isChunkedFormat) yield { position, bytes: encodeSnapshotChunk(chunk) }
-      else if (chunk.corruptKeys.length > 0) throw new Error('a row on this node is corrupt')
-      else if (chunk.rows.length > 0) yield { position, bytes: encodeRowBatch(chunk.rows) }
+      yield { position, bytes: encodeSnapshotChunk(chunk) }
     }
   }
 

@@ -29,7 +29,6 @@ import {
   WATERMARKS_METHOD,
   STREAM_DIFFERENCES_METHOD,
   STREAM_DIGESTS_METHOD,
-  isUnknownMethodError,
   STREAM_ROWS_METHOD,
 } from './streaming-source.js'
 import {
@@ -40,6 +39,7 @@ import {
   decodeRowBatch,
   decodeRowDifferences,
   encodeDifferencesRequest,
+  encodeKeepaliveRequest,
   type RowDifferences,
   type StreamingRequest,
 } from './streaming-codec.js'
@@ -143,8 +143,7 @@ function fetchFromCheckpoint(
 
 /**
  * Fetches the source's repair watermarks for the span: the write barrier, up to which it accepts no
- * new writes, and the purge watermark, up to which a missing row was deleted. Agents at feature
- * level 1 have no watermarks and do not know the method.
+ * new writes, and the purge watermark, up to which a missing row was deleted.
  */
 export async function fetchWatermarks(
   from: Address,
@@ -155,12 +154,7 @@ export async function fetchWatermarks(
     recipient: request.source,
     body: encodeStreamingRequest(request),
   })
-  const bytes = await rpc
-    .ask(from, WATERMARKS_METHOD, body, { timeout: SOURCE_TIMEOUT_MS })
-    .catch((error: unknown) => {
-      if (isUnknownMethodError(error)) return new Uint8Array()
-      throw error
-    })
+  const bytes = await rpc.ask(from, WATERMARKS_METHOD, body, { timeout: SOURCE_TIMEOUT_MS })
   const watermarks = decodeWatermarkSpans(bytes)
   if (watermarks === undefined) throw new Error('the source sent malformed repair watermarks')
   return watermarks
@@ -235,7 +229,7 @@ async function* readChunks(
   { rpc, timeoutMs: timeout = SOURCE_TIMEOUT_MS }: SpanTransferDeps,
 ): AsyncGenerator<StreamChunk, void> {
   const { bucketHashes, ...fields } = request
-  const encoded = encodeStreamingRequest({ ...fields, acceptsKeepalives: true })
+  const encoded = encodeKeepaliveRequest(fields)
   const body = bucketHashes ? encodeDifferencesRequest({ bucketHashes, request: encoded }) : encoded
   for await (const chunk of rpc.open(from, method, body, { timeout }))
     if (chunk.bytes.length > 0) yield chunk

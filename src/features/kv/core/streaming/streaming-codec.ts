@@ -1,4 +1,5 @@
 /** Wire formats for range streaming, row handover and snapshots. */
+import { concatBytes } from '@noble/hashes/utils.js'
 import { compareBytes } from '../../../../base/byte-order.js'
 import { Reader, Writer } from '../../../../base/bytes.js'
 import {
@@ -32,28 +33,21 @@ const host = text(MAX_HOST_ID_BYTES)
 const key = blob(MAX_STORAGE_KEY_BYTES)
 const span = { from: key, to: nullable(key) }
 
-const request = { source: host, move: text(128), epoch: varint, ...span }
-const Request = struct(request)
-/** Older sources ignore the trailing flag. */
-const RequestWithKeepalive = struct({ ...request, acceptsKeepalives: flag })
-
 /** Requests a span from a source, on behalf of a range movement. */
-export interface StreamingRequest extends Infer<typeof Request> {
-  /** Whether the requester accepts empty chunks as keepalives. Defaults to false. */
-  readonly acceptsKeepalives?: boolean
-}
+const StreamingRequest = struct({ source: host, move: text(128), epoch: varint, ...span })
+export type StreamingRequest = Infer<typeof StreamingRequest>
 
-export function encodeStreamingRequest({
-  acceptsKeepalives,
-  ...fields
-}: StreamingRequest): Uint8Array {
-  const size = MAX_HEADER_BYTES + countSpanBytes(fields)
-  if (acceptsKeepalives === undefined) return encodeToBytes(Request, fields, size)
-  return encodeToBytes(RequestWithKeepalive, { ...fields, acceptsKeepalives }, size)
+export function encodeStreamingRequest(request: StreamingRequest): Uint8Array {
+  return encodeToBytes(StreamingRequest, request, MAX_HEADER_BYTES + countSpanBytes(request))
 }
 
 export function decodeStreamingRequest(bytes: Uint8Array): StreamingRequest | undefined {
-  return decodePrefix(RequestWithKeepalive, bytes) ?? decodePrefix(Request, bytes)
+  return decodePrefix(StreamingRequest, bytes)
+}
+
+/** Appends the flag without which a source of an earlier release sends no keepalives. */
+export function encodeKeepaliveRequest(request: StreamingRequest): Uint8Array {
+  return concatBytes(encodeStreamingRequest(request), Uint8Array.of(1))
 }
 
 /** Requests the rows of a span that are in buckets whose hashes differ from the requester's. */
@@ -144,27 +138,19 @@ export function decodeHandover(bytes: Uint8Array): HandoverRequest | undefined {
   return decodePrefix(HandoverRequest, bytes)
 }
 
-const SpanCodec = struct(span)
-/** Older agents ignore the trailing limit. */
-const LimitedSpanCodec = struct({ ...span, maxBytes: varint })
+/**
+ * Requests the digest of a span. The responder may stop after `maxBytes` of keys and values, since
+ * its digest must then differ.
+ */
+const DigestRequest = struct({ ...span, maxBytes: varint })
+type DigestRequest = Infer<typeof DigestRequest>
 
-export interface DigestRequest extends Span {
-  /**
-   * The responder may stop after this many bytes of keys and values, since its digest must then
-   * differ. If absent, it reads the whole span.
-   */
-  readonly maxBytes?: number
-}
-
-export function encodeDigestRequest({ maxBytes, ...span }: DigestRequest): Uint8Array {
-  const size = MAX_HEADER_BYTES + countSpanBytes(span)
-  return maxBytes === undefined
-    ? encodeToBytes(SpanCodec, span, size)
-    : encodeToBytes(LimitedSpanCodec, { ...span, maxBytes }, size)
+export function encodeDigestRequest(request: DigestRequest): Uint8Array {
+  return encodeToBytes(DigestRequest, request, MAX_HEADER_BYTES + countSpanBytes(request))
 }
 
 export function decodeDigestRequest(bytes: Uint8Array): DigestRequest | undefined {
-  return decodePrefix(LimitedSpanCodec, bytes) ?? decodePrefix(SpanCodec, bytes)
+  return decodePrefix(DigestRequest, bytes)
 }
 
 const DigestCodec = struct({ entries: varint, bytes: varint, hash: text(64) })
@@ -193,10 +179,7 @@ export function decodeWatermarkSpans(bytes: Uint8Array): readonly WatermarkSpan[
   return from.failed ? undefined : all
 }
 
-/**
- * One chunk of a snapshot stream. Its encoding starts with 0. Older agents send only rows, so their
- * chunks start with a key length, which is never 0.
- */
+/** One chunk of a snapshot stream. */
 export interface SnapshotChunk {
   /**
    * The sender's purge watermarks for the keys since the previous chunk. A row that the sender
@@ -245,10 +228,7 @@ export function encodeSnapshotChunk({ purgedSpans, corruptKeys, rows }: Snapshot
 }
 
 export function decodeSnapshotChunk(bytes: Uint8Array): SnapshotChunk | undefined {
-  const chunk =
-    bytes[0] === 0
-      ? decodePrefix(SnapshotChunkCodec, bytes)
-      : { purgedSpans: [], corruptKeys: [], rows: bytes }
+  const chunk = decodePrefix(SnapshotChunkCodec, bytes)
   const rows = chunk && decodeRowBatch(chunk.rows)
   return chunk && rows && { ...chunk, rows }
 }

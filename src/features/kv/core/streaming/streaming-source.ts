@@ -7,8 +7,6 @@
 import { Digester, digestEntries, type Hash } from '../digester.js'
 import type { VersionedStore } from '../store/versioned-store.js'
 import {
-  RpcError,
-  UNKNOWN_METHOD_CODE,
   unknownMethodError,
   unknownStreamError,
   type StreamChunk,
@@ -41,7 +39,7 @@ import {
   type StreamingRequest,
 } from './streaming-codec.js'
 import { BUCKET_HASH_BYTES, BucketHashes } from './bucket-hashes.js'
-import { drainIterator, type AdaptiveRateLimiter } from '../rate-limiter.js'
+import type { AdaptiveRateLimiter } from '../rate-limiter.js'
 
 /**
  * RPC method names. `STREAM_ROWS_METHOD` streams a span's rows, `STREAM_DIGESTS_METHOD` streams one
@@ -55,10 +53,6 @@ export const STREAM_DIFFERENCES_METHOD = 'copy/differences'
 export const HANDOVER_METHOD = 'copy/hand'
 /** Returns the repair watermarks of a span that is being streamed. */
 export const WATERMARKS_METHOD = 'copy/bounds'
-/**
- * Handover from older agents, which send no epoch. The receiver's own ring record is used instead.
- */
-export const LEGACY_HANDOVER_METHOD = 'copy/take'
 
 /** An empty chunk, which shows that the source is alive while it waits for its rate limiter. */
 const KEEPALIVE = new Uint8Array()
@@ -101,7 +95,6 @@ export class StreamingSource implements Service {
     if (method === SPAN_DIGEST_METHOD) return this.handleDigest(body).catch(toMismatchDigest)
     if (method === HANDOVER_METHOD) return this.handleHandover(body)
     if (method === WATERMARKS_METHOD) return this.handleWatermarks(body)
-    if (method === LEGACY_HANDOVER_METHOD) return this.mergeHandedRows(body)
     return Promise.reject(unknownMethodError(method))
   }
 
@@ -120,12 +113,10 @@ export class StreamingSource implements Service {
       if (last === undefined) continue
       const bytes = encodeBatch(batch)
       // Charge the size of the rows even when sending digests, because the disk has to read them.
-      const waiting = rateLimiter.acquireWithKeepalives(countEntryBytes(batch), {
+      yield* rateLimiter.acquireWithKeepalives(countEntryBytes(batch), {
         position,
         bytes: KEEPALIVE,
       })
-      if (span.acceptsKeepalives === true) yield* waiting
-      else await drainIterator(waiting)
       this.validateRequest(body)
       position = last.key
       yield { position, bytes }
@@ -176,7 +167,6 @@ export class StreamingSource implements Service {
     const request = decodeDigestRequest(body)
     if (request === undefined) throw new Error('malformed key range')
     const { storage, hash } = this.deps
-    if (request.maxBytes === undefined) return encodeSpanDigest(await storage.digest(request))
     const digester = new Digester(hash?.())
     let bytes = 0
     for await (const batch of storage.scan(request)) {
@@ -194,22 +184,17 @@ export class StreamingSource implements Service {
 
   private async handleHandover(body: Uint8Array): Promise<Uint8Array> {
     const handover = decodeHandover(body)
-    if (handover === undefined) throw new Error('malformed rows')
-    return this.mergeHandedRows(handover.rows, handover)
-  }
-
-  private async mergeHandedRows(body: Uint8Array, origin?: HandoverOrigin): Promise<Uint8Array> {
-    const entries = decodeRowBatch(body)
-    if (entries === undefined) throw new Error('malformed rows')
-    this.checkHandoverFence(entries, origin)
+    const entries = handover && decodeRowBatch(handover.rows)
+    if (handover === undefined || entries === undefined) throw new Error('malformed rows')
+    this.checkHandoverFence(entries, handover)
     await this.deps.store.mergeSorted(entries, true)
     // If the range moved during the write, its new replica may lack these rows. Failing makes the
     // sender resend them.
-    this.checkHandoverFence(entries, origin)
+    this.checkHandoverFence(entries, handover)
     return new Uint8Array()
   }
 
-  private checkHandoverFence(entries: readonly Entry[], origin?: HandoverOrigin): void {
+  private checkHandoverFence(entries: readonly Entry[], origin: HandoverOrigin): void {
     const rejection = this.deps.cluster.findHandoverRejection(entries, origin)
     if (rejection !== undefined) throw new Error(rejection)
   }
@@ -251,9 +236,4 @@ export function findStreamingRejection(
   return node.isMoveInProgress(move)
     ? undefined
     : `range movement ${move} is not in progress on this node`
-}
-
-/** Whether the peer rejected a request because its version does not have that method. */
-export function isUnknownMethodError(error: unknown): boolean {
-  return error instanceof RpcError && error.code === UNKNOWN_METHOD_CODE
 }
