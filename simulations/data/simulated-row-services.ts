@@ -8,7 +8,7 @@ import {
   STREAM_DIGESTS_METHOD,
   STREAM_ROWS_METHOD,
 } from '../../src/features/kv/core/streaming/streaming-source.js'
-import { decodeStreamingRequest } from '../../src/features/kv/core/streaming/streaming-codec.js'
+import { StreamingRequest } from '../../src/features/kv/core/streaming/streaming-codec.js'
 import { StreamingJournal } from '../../src/features/kv/core/streaming/streaming-journal.js'
 import type { KeyValue } from '../../src/features/kv/core/requests/key-value.js'
 import { HINT_FLUSH_DELAY_MS, RowServices } from '../../src/features/kv/core/row-services.js'
@@ -135,7 +135,9 @@ export class SimulatedRowServices {
     this.versions = new ObservedStore(rawStorage, rows.missedWrites, cluster.self)
     process.rpc.onChunk = (method, body, { position, bytes }) => {
       const request =
-        method === STREAM_ROWS_METHOD && bytes.length > 0 ? decodeStreamingRequest(body) : undefined
+        method === STREAM_ROWS_METHOD && bytes.length > 0
+          ? StreamingRequest.decode(body)
+          : undefined
       if (request !== undefined)
         deps.onChunkStreamed(`${request.move} ${request.source} ${position.join()}`)
     }
@@ -281,7 +283,7 @@ export class SimulatedRowServices {
       ask: (...args) => rows.missedWrites.call(rpc, ...args),
       close: () => rpc.close(),
       open: (to, method, body, options) => {
-        const request = method === STREAM_DIGESTS_METHOD ? decodeStreamingRequest(body) : undefined
+        const request = method === STREAM_DIGESTS_METHOD ? StreamingRequest.decode(body) : undefined
         if (request !== undefined) {
           const subranges = sources.get(request.move) ?? new Map<string, Set<string>>()
           const subrange = request.to?.join() ?? ''

@@ -167,17 +167,17 @@ export const encodedSamples: Readonly<Record<string, Uint8Array | null | undefin
   'guarded version': encodeRowVersion({ stamp, value, guard, bid }),
   'freed version': encodeRowVersion({ stamp, value: null, guard: { ...guard, free: true } }),
   hints: encodeHintTotals({ hostId: hostA, count: 5, bytes: 900, lastUnhintedMissAt: time }).value,
-  'copy request': copies.encodeStreamingRequest({
+  'copy request': copies.StreamingRequest.encode({
     source: hostB,
     move: '5f1c09a7b2e4d863',
     epoch,
     ...span,
   }),
-  addressed: copies.encodeAddressedRequest({ recipient: hostB, body: value }),
-  handed: copies.encodeHandover({ epoch, by: hostA, rows: value }),
+  addressed: copies.AddressedRequest.encode({ recipient: hostB, body: value }),
+  handed: copies.HandoverRequest.encode({ epoch, by: hostA, rows: value }),
   // The size limit in the last byte was appended after that release.
-  span: copies.encodeDigestRequest({ from: key, to: value, maxBytes: 0 }).subarray(0, -1),
-  digest: copies.encodeSpanDigest({ entries: 300, bytes: 70_000, hash: 'c0ffee' }),
+  span: copies.DigestRequest.encode({ from: key, to: value, maxBytes: 0 }).subarray(0, -1),
+  digest: copies.SpanDigest.encode({ entries: 300, bytes: 70_000, hash: 'c0ffee' }),
   bounds: copies.encodeWatermarkSpans([
     { ...span, watermarks: { writeBarrier: time, purgeWatermark: 0 } },
   ]),

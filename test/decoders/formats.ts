@@ -394,11 +394,11 @@ const rows: readonly Format[] = [
   format(
     'what is asked of a source',
     fc.record({ source: hostId, move: word, epoch: count, from: shortBytes, to: shortBytes }),
-    { write: streaming.encodeStreamingRequest, read: streaming.decodeStreamingRequest },
+    { write: streaming.StreamingRequest.encode, read: streaming.StreamingRequest.decode },
   ),
   format('the sum of a span', fc.record({ entries: count, bytes: count, hash: word }), {
-    write: streaming.encodeSpanDigest,
-    read: streaming.decodeSpanDigest,
+    write: streaming.SpanDigest.encode,
+    read: streaming.SpanDigest.decode,
   }),
   format(
     'a note of a copy',

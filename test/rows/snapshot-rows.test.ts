@@ -91,8 +91,8 @@ function createSnapshotService(stores: readonly CorruptibleStorage[]): Snapshots
 async function takeSnapshot(
   stores: readonly CorruptibleStorage[],
   partial = false,
-  snapshots = createSnapshotService(stores),
 ): Promise<[string, string]> {
+  const snapshots = createSnapshotService(stores)
   const sources = { snapshots, record: () => ring, view: () => ({ cluster: 'blue' }) }
   const response = serveSnapshot(sources as unknown as KvSources, partial, true)
   let text = ''

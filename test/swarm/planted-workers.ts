@@ -87,8 +87,8 @@ export const storageWorkerBugs: readonly PlantedBug[] = [
     also: [
       {
         file: 'features/kv/core/streaming/range-cleaner.ts',
-        right: `encodeDigestRequest({ ...span, maxBytes })`,
-        wrong: `encodeDigestRequest({ ...span, maxBytes: 2 ** 40 })`,
+        right: `DigestRequest.encode({ ...span, maxBytes })`,
+        wrong: `DigestRequest.encode({ ...span, maxBytes: 2 ** 40 })`,
       },
     ],
   },
@@ -124,7 +124,7 @@ export const storageWorkerBugs: readonly PlantedBug[] = [
     bug: 'rows are deleted although an owner rejected their handover',
     seed: 152,
     file: 'features/kv/core/streaming/range-cleaner.ts',
-    right: `await call(HANDOVER_METHOD, encodeHandover({ epoch, by: self, rows }))`,
-    wrong: `await call(HANDOVER_METHOD, encodeHandover({ epoch, by: self, rows })).catch(() => 0)`,
+    right: `await call(HANDOVER_METHOD, HandoverRequest.encode({ epoch, by: self, rows }))`,
+    wrong: `await call(HANDOVER_METHOD, HandoverRequest.encode({ epoch, by: self, rows })).catch(() => 0)`,
   },
 ]

@@ -4,7 +4,7 @@ import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
 import { STREAM_ROWS_METHOD } from '../../../src/features/kv/core/streaming/streaming-source.js'
 import {
   encodeKeepaliveRequest,
-  encodeSpanDigest,
+  SpanDigest,
   encodeRowBatch,
 } from '../../../src/features/kv/core/streaming/streaming-codec.js'
 import { StreamingJournal } from '../../../src/features/kv/core/streaming/streaming-journal.js'
@@ -70,7 +70,7 @@ test("old local rows below the source's purge watermark are deleted", async () =
   const deleted = Array.from({ length: 9 }, (_, i) => createRow(`deleted ${i}`, 5, 'long ago'))
   const digester = new Digester()
   digester.add(kept)
-  const digest = encodeSpanDigest(digester.digest())
+  const digest = SpanDigest.encode(digester.digest())
   const singleRowSource: Rpc = {
     ...idleSource,
     async *open(_, method): AsyncIterable<StreamChunk> {
@@ -117,7 +117,7 @@ test('rows that are fetched again are throttled too', async () => {
     ...idleSource,
     async *open(_, method): AsyncIterable<StreamChunk> {
       await yieldToEventLoop()
-      const otherDigest = encodeSpanDigest(new Digester().digest())
+      const otherDigest = SpanDigest.encode(new Digester().digest())
       yield { position: large.key, bytes: method === STREAM_ROWS_METHOD ? bytes : otherDigest }
     },
   }

@@ -11,7 +11,7 @@
  * without it no quorum read could succeed while one more replica is down.
  */
 import { CAUGHT_UP_METADATA_KEY, REPAIR_METADATA_KEY } from '../../../../base/metadata-keys.js'
-import { decodePrefix, encodeToBytes, struct, varint, type Infer } from '../../../../base/codec.js'
+import { struct, varint } from '../../../../base/codec.js'
 import type { Millis } from '../../../../base/machine.js'
 import type { ClusterView } from '../cluster-view.js'
 import {
@@ -30,6 +30,7 @@ import type { RepairControl } from '../../../../cluster/reports/repair-progress.
 import type { NodeCommand, NodeEvent } from '../../../../cluster/node.js'
 import type { HostId } from '../../../../gossip/identity.js'
 import { StopSignal, type WorkerClock } from '../../../../base/timers.js'
+import { defineWireFormat } from '../wire-format.js'
 
 const PENDING_HINTS_METHOD = 'hints/left'
 const POLL_INTERVAL_MS = 1000
@@ -40,6 +41,12 @@ const CALL_OPTIONS = { timeout: 5000 }
  */
 const REPAIR_LAG_MS: Millis = 120_000
 const MAX_CONCURRENT_POLLS = 16
+
+/** Identifies the node that polls for its hints, and the time up to which it has been repaired. */
+export const CatchUpRequest = defineWireFormat(
+  'catch-up request',
+  struct({ hostId: hostIdCodec, repairedUpTo: varint }),
+)
 
 export interface CatchUpDeps {
   readonly rpc: Pick<Rpc, 'ask'>
@@ -163,9 +170,8 @@ export class CatchUp implements Pick<Service, 'answer'> {
   /** Responds with whether this node has hints for the requester. */
   async answer(method: string, body: Uint8Array): Promise<Uint8Array> {
     if (method !== PENDING_HINTS_METHOD) throw unknownMethodError(method)
-    const request = decodeCatchUpRequest(body)
-    if (request === undefined) throw new Error('malformed catch-up request')
-    return Uint8Array.of((await this.checkPendingHints(request)) ? 1 : 0)
+    const { hostId, repairedUpTo } = CatchUpRequest.decodeOrThrow(body)
+    return Uint8Array.of((await this.checkPendingHints(hostId, repairedUpTo)) ? 1 : 0)
   }
 
   /** Starts polling if this node has hints for itself. */
@@ -174,10 +180,7 @@ export class CatchUp implements Pick<Service, 'answer'> {
       void this.pollUntilCaughtUp()
   }
 
-  private async checkPendingHints({
-    hostId,
-    repairedUpTo,
-  }: Infer<typeof CatchUpRequest>): Promise<boolean> {
+  private async checkPendingHints(hostId: HostId, repairedUpTo: Millis): Promise<boolean> {
     const { hints, startHintReplay, onCaughtUp } = this.deps
     await hints.markRepaired(hostId, repairedUpTo)
     startHintReplay()
@@ -259,20 +262,17 @@ export class CatchUp implements Pick<Service, 'answer'> {
   /** Returns whether a member has hints for this node, or undefined if it does not respond. */
   private async pollMember(hostId: HostId): Promise<boolean | undefined> {
     const { rpc, cluster } = this.deps
-    if (hostId === cluster.self)
-      return this.checkPendingHints({ hostId, repairedUpTo: this.repairedUpTo })
+    if (hostId === cluster.self) return this.checkPendingHints(hostId, this.repairedUpTo)
     const address = cluster.addressOf(hostId)
     if (address === undefined) return undefined
     this.confirmedNoHints.set(hostId, false)
-    const request = { hostId: cluster.self, repairedUpTo: this.repairedUpTo }
-    return rpc
-      .ask(address, PENDING_HINTS_METHOD, encodeToBytes(CatchUpRequest, request, 32), CALL_OPTIONS)
-      .then(
-        ([hasHints]) => hasHints !== 0,
-        // Agents without the hints service have no hints.
-        (error: unknown) =>
-          error instanceof RpcError && error.code === UNKNOWN_SERVICE_CODE ? false : undefined,
-      )
+    const request = CatchUpRequest.encode({ hostId: cluster.self, repairedUpTo: this.repairedUpTo })
+    return rpc.ask(address, PENDING_HINTS_METHOD, request, CALL_OPTIONS).then(
+      ([hasHints]) => hasHints !== 0,
+      // Agents without the hints service have no hints.
+      (error: unknown) =>
+        error instanceof RpcError && error.code === UNKNOWN_SERVICE_CODE ? false : undefined,
+    )
   }
 
   /** Whether the disk is stale or has lost rows, and has not been fully repaired yet. */
@@ -302,12 +302,4 @@ export class CatchUp implements Pick<Service, 'answer'> {
     const value = isCaughtUp ? encodeCaughtUpGeneration(this.generation) : null
     this.deps.sendCommand({ kind: 'publish', key: CAUGHT_UP_METADATA_KEY, value })
   }
-}
-
-/** Identifies the node that polls for its hints, and the time up to which it has been repaired. */
-const CatchUpRequest = struct({ hostId: hostIdCodec, repairedUpTo: varint })
-
-/** Returns undefined if the request is malformed. */
-export function decodeCatchUpRequest(body: Uint8Array): Infer<typeof CatchUpRequest> | undefined {
-  return decodePrefix(CatchUpRequest, body)
 }

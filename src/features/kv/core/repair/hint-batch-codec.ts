@@ -1,46 +1,28 @@
 /** Wire formats for reading many hinted rows from a replica at once. */
-import {
-  blob,
-  decodePrefix,
-  encodeToBytes,
-  flag,
-  list,
-  raw,
-  struct,
-  union,
-  varint,
-  type Infer,
-} from '../../../../base/codec.js'
+import { blob, flag, list, raw, struct, union, varint, type Infer } from '../../../../base/codec.js'
 import { MAX_STORAGE_KEY_BYTES, MAX_STORAGE_VALUE_BYTES } from '../../../../base/storage.js'
 import { hostId } from '../../../../cluster/record/fields.js'
+import { defineWireFormat, type MessageOf } from '../wire-format.js'
 import { MAX_BATCH_HINTS } from './hints.js'
 
 const MAX_RANK_BYTES = 32
 const ROW_HASH_BYTES = 8
-/** An upper bound on a message header, or on one list item without its key or value. */
+/** An upper bound on one list item without its key or value. */
 const MAX_OVERHEAD_BYTES = 64
 
-const HintedRowsRequest = struct({
-  epoch: varint,
-  by: hostId,
-  to: hostId,
-  /** Whether to return the versions themselves instead of their summaries. */
-  withValues: flag,
-  keys: list(blob(MAX_STORAGE_KEY_BYTES), MAX_BATCH_HINTS),
-})
-export type HintedRowsRequest = Infer<typeof HintedRowsRequest>
-
-export function encodeHintedRowsRequest(request: HintedRowsRequest): Uint8Array {
-  const size = request.keys.reduce(
-    (sum, { length }) => sum + length + MAX_OVERHEAD_BYTES,
-    MAX_OVERHEAD_BYTES,
-  )
-  return encodeToBytes(HintedRowsRequest, request, size)
-}
-
-export function decodeHintedRowsRequest(bytes: Uint8Array): HintedRowsRequest | undefined {
-  return decodePrefix(HintedRowsRequest, bytes)
-}
+export const HintedRowsRequest = defineWireFormat(
+  'request for hinted rows',
+  struct({
+    epoch: varint,
+    by: hostId,
+    to: hostId,
+    /** Whether to return the versions themselves instead of their summaries. */
+    withValues: flag,
+    keys: list(blob(MAX_STORAGE_KEY_BYTES), MAX_BATCH_HINTS),
+  }),
+  ({ keys }) => keys.reduce((sum, { length }) => sum + length + MAX_OVERHEAD_BYTES, 0),
+)
+export type HintedRowsRequest = MessageOf<typeof HintedRowsRequest>
 
 const HintedRowState = union({
   /** The epoch fence rejects the read, or the row cannot be read. */
@@ -54,16 +36,12 @@ const HintedRowState = union({
 export type HintedRowState = Infer<typeof HintedRowState>
 
 /** The states of the first requested rows, in order: as many as the replica chose to read. */
-const HintedRowStates = list(HintedRowState, MAX_BATCH_HINTS)
+export const HintedRowStates = defineWireFormat(
+  'hinted rows',
+  list(HintedRowState, MAX_BATCH_HINTS),
+  (states) => states.reduce((sum, state) => sum + countStateBytes(state), 0),
+)
 
-export function encodeHintedRowStates(states: readonly HintedRowState[]): Uint8Array {
-  const size = states.reduce(
-    (sum, state) => sum + MAX_OVERHEAD_BYTES + (state.kind === 'version' ? state.value.length : 0),
-    MAX_OVERHEAD_BYTES,
-  )
-  return encodeToBytes(HintedRowStates, states, size)
-}
-
-export function decodeHintedRowStates(bytes: Uint8Array): readonly HintedRowState[] | undefined {
-  return decodePrefix(HintedRowStates, bytes)
+function countStateBytes(state: HintedRowState): number {
+  return MAX_OVERHEAD_BYTES + (state.kind === 'version' ? state.value.length : 0)
 }

@@ -26,20 +26,9 @@ import { decodeRowLocation } from '../row.js'
 import type { WatermarkMap } from '../store/repair-watermarks.js'
 import type { VersionedStore } from '../store/versioned-store.js'
 import { getWatermarkTime } from '../store/write-rules.js'
-import {
-  encodeAddressedRequest,
-  encodeHandover,
-  encodeRowBatch,
-} from '../streaming/streaming-codec.js'
+import { AddressedRequest, HandoverRequest, encodeRowBatch } from '../streaming/streaming-codec.js'
 import { HANDOVER_METHOD } from '../streaming/streaming-source.js'
-import {
-  decodeHintedRowsRequest,
-  decodeHintedRowStates,
-  encodeHintedRowsRequest,
-  encodeHintedRowStates,
-  type HintedRowsRequest,
-  type HintedRowState,
-} from './hint-batch-codec.js'
+import { HintedRowsRequest, HintedRowStates, type HintedRowState } from './hint-batch-codec.js'
 import { readEach, type LookupResult } from './read-each.js'
 import { summarizeRow } from './sketch.js'
 
@@ -116,9 +105,8 @@ export class HintBatches implements Pick<Service, 'answer'> {
 
   async answer(method: string, body: Uint8Array): Promise<Uint8Array> {
     if (method !== READ_HINTED_ROWS_METHOD) throw unknownMethodError(method)
-    const request = decodeHintedRowsRequest(body)
-    if (request === undefined) throw new Error('malformed request for hinted rows')
-    return encodeHintedRowStates(await this.readLocalRows(request))
+    const request = HintedRowsRequest.decodeOrThrow(body)
+    return HintedRowStates.encode(await this.readLocalRows(request))
   }
 
   /** Returns undefined if the target is no replica of the row, or no quorum of them is up. */
@@ -159,8 +147,12 @@ export class HintBatches implements Pick<Service, 'answer'> {
           : [],
       )
       await rateLimiter.acquire(countEntryBytes(entries))
-      const handover = encodeHandover({ epoch, by: cluster.self, rows: encodeRowBatch(entries) })
-      const body = encodeAddressedRequest({ recipient: to, body: handover })
+      const handover = HandoverRequest.encode({
+        epoch,
+        by: cluster.self,
+        rows: encodeRowBatch(entries),
+      })
+      const body = AddressedRequest.encode({ recipient: to, body: handover })
       if ((await this.call(to, HANDOVER_METHOD, body)) === undefined) break
       copied.push(...entries.map(({ key }) => key))
     }
@@ -180,8 +172,8 @@ export class HintBatches implements Pick<Service, 'answer'> {
       const states =
         to === self
           ? await this.readLocalRows(request).catch(() => undefined)
-          : await this.call(to, READ_HINTED_ROWS_METHOD, encodeHintedRowsRequest(request)).then(
-              (response) => response && decodeHintedRowStates(response),
+          : await this.call(to, READ_HINTED_ROWS_METHOD, HintedRowsRequest.encode(request)).then(
+              (response) => response && HintedRowStates.decode(response),
             )
       if (states === undefined || states.length === 0) return
       yield rest.flatMap((row, i): RowResponse[] => (states[i] ? [[row, states[i]]] : []))

@@ -12,7 +12,7 @@ import type { Rpc } from '../../../../base/rpc.js'
 import type { WorkerClock } from '../../../../base/timers.js'
 import type { HostId } from '../../../../gossip/identity.js'
 import type { StreamingView } from '../cluster-view.js'
-import { decodePrefillStatus, encodePrefillQuery, type PrefillQuery } from './streaming-codec.js'
+import { PrefillStatus, PrefillQuery } from './streaming-codec.js'
 
 export const PREFILL_STATUS_METHOD = 'prefill/status'
 /** After a peer has reported that it lacks a span, it is not asked about any span for this long. */
@@ -74,8 +74,8 @@ export class PrefillPeers {
     const address = cluster.addressOf(peer)
     if (address === undefined) return false
     const status = await rpc
-      .ask(address, PREFILL_STATUS_METHOD, encodePrefillQuery(query), CALL_OPTIONS)
-      .then(decodePrefillStatus, () => undefined)
+      .ask(address, PREFILL_STATUS_METHOD, PrefillQuery.encode(query), CALL_OPTIONS)
+      .then(PrefillStatus.decode, () => undefined)
     if (status !== undefined && status.receivedChunks !== progress.receivedChunks) {
       progress.receivedChunks = status.receivedChunks
       progress.changedAt = time.now()

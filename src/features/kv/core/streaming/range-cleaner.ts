@@ -25,11 +25,11 @@ import {
   type StreamingSourceDeps,
 } from './streaming-source.js'
 import {
-  encodeAddressedRequest,
-  encodeDigestRequest,
-  encodeHandover,
+  AddressedRequest,
+  DigestRequest,
+  HandoverRequest,
   encodeRowBatch,
-  decodeSpanDigest,
+  SpanDigest,
 } from './streaming-codec.js'
 import { StopSignal, type WorkerClock } from '../../../../base/timers.js'
 
@@ -193,11 +193,11 @@ export class RangeCleaner {
     if (address === undefined) throw new Error('the address of a new replica is unknown')
     const { rpc } = this.deps
     const call = (method: string, body: Uint8Array): Promise<Uint8Array> =>
-      rpc.ask(address, method, encodeAddressedRequest({ recipient: owner, body }), CALL_OPTIONS)
+      rpc.ask(address, method, AddressedRequest.encode({ recipient: owner, body }), CALL_OPTIONS)
     const maxBytes = countEntryBytes(batch)
     if (maxBytes > MAX_UNCOMPARED_BYTES) {
-      const ownerDigest = decodeSpanDigest(
-        await call(SPAN_DIGEST_METHOD, encodeDigestRequest({ ...span, maxBytes })),
+      const ownerDigest = SpanDigest.decode(
+        await call(SPAN_DIGEST_METHOD, DigestRequest.encode({ ...span, maxBytes })),
       )
       if (
         ownerDigest !== undefined &&
@@ -209,7 +209,7 @@ export class RangeCleaner {
     const { epoch, self } = this.deps.cluster
     // The ring record, and so the owners, may have changed while the digests were compared.
     if (!mayContinue()) return
-    await call(HANDOVER_METHOD, encodeHandover({ epoch, by: self, rows }))
+    await call(HANDOVER_METHOD, HandoverRequest.encode({ epoch, by: self, rows }))
     this.counts.handedOver += batch.length
   }
 

@@ -41,7 +41,7 @@ import {
   type SpanTransferDeps,
   type TransferDeps,
 } from './span-transfer.js'
-import { decodePrefillQuery, encodePrefillStatus } from './streaming-codec.js'
+import { PrefillQuery, PrefillStatus } from './streaming-codec.js'
 import type { SpanTransfer } from './streaming-journal.js'
 
 // ---- A movement ----
@@ -136,11 +136,11 @@ export class RangeStreamer implements Pick<Service, 'answer'> {
   /** Tells another new replica whether this node has its first copy of a span. */
   answer(method: string, body: Uint8Array): Promise<Uint8Array> {
     if (method !== PREFILL_STATUS_METHOD) return Promise.reject(unknownMethodError(method))
-    const query = decodePrefillQuery(body)
+    const query = PrefillQuery.decode(body)
     if (query === undefined) return Promise.reject(new Error('malformed prefill query'))
     const progress = this.deps.journal.getProgress({ ...query, source: ANY_PREFILL_SOURCE })
     const hasSpan = progress?.kind === 'complete'
-    return Promise.resolve(encodePrefillStatus({ hasSpan, receivedChunks: this.receivedChunks }))
+    return Promise.resolve(PrefillStatus.encode({ hasSpan, receivedChunks: this.receivedChunks }))
   }
 
   private narrowJob(job: MoveJob, tasks: readonly RangeStreamTask[]): void {

@@ -30,9 +30,8 @@ import type { HostId } from '../../../../gossip/identity.js'
 import { forEachUnderReplicatedRange, getPlacement } from '../../../../ring/placement.js'
 import { errorMessage } from '../../../../base/error-details.js'
 import {
-  encodeAddressedRequest,
+  AddressedRequest,
   encodeSnapshotChunk,
-  decodeAddressedRequest,
   decodeSnapshotChunk,
   type PurgedSpan,
   type SnapshotChunk,
@@ -96,7 +95,7 @@ export class Snapshots implements Pick<Service, 'stream'> {
   ): AsyncGenerator<StreamChunk, void> {
     const { cluster } = this.deps
     if (method !== METHOD) throw unknownStreamError(method)
-    if (decodeAddressedRequest(body)?.recipient !== cluster.self)
+    if (AddressedRequest.decode(body)?.recipient !== cluster.self)
       throw new Error('the request is addressed to another node')
     if (from.length > 0)
       throw new Error('the connection was lost, and a snapshot cannot be resumed')
@@ -279,7 +278,7 @@ export class Snapshots implements Pick<Service, 'stream'> {
     const address = cluster.addressOf(hostId)
     const name = cluster.nameOf(hostId)
     if (address === undefined) throw new Error(`the address of ${name} is unknown`)
-    const body = encodeAddressedRequest({ recipient: hostId, body: CHUNKED_FORMAT_FLAG })
+    const body = AddressedRequest.encode({ recipient: hostId, body: CHUNKED_FORMAT_FLAG })
     try {
       for await (const { bytes } of rpc.open(address, METHOD, body, STREAM_OPTIONS)) {
         const chunk = decodeSnapshotChunk(bytes)

@@ -32,16 +32,14 @@ import {
   STREAM_ROWS_METHOD,
 } from './streaming-source.js'
 import {
-  encodeAddressedRequest,
+  AddressedRequest,
   decodeWatermarkSpans,
-  decodeSpanDigest,
-  encodeStreamingRequest,
-  decodeRowBatch,
-  decodeRowDifferences,
-  encodeDifferencesRequest,
+  SpanDigest,
+  StreamingRequest,
+  decodeRowBatchOrThrow,
+  RowDifferences,
+  DifferencesRequest,
   encodeKeepaliveRequest,
-  type RowDifferences,
-  type StreamingRequest,
 } from './streaming-codec.js'
 import { BucketHashes, MAX_BUCKETS } from './bucket-hashes.js'
 import type { StreamingJournal, SpanTransfer } from './streaming-journal.js'
@@ -150,9 +148,9 @@ export async function fetchWatermarks(
   request: StreamingRequest,
   rpc: Rpc,
 ): Promise<readonly WatermarkSpan[]> {
-  const body = encodeAddressedRequest({
+  const body = AddressedRequest.encode({
     recipient: request.source,
-    body: encodeStreamingRequest(request),
+    body: StreamingRequest.encode(request),
   })
   const bytes = await rpc.ask(from, WATERMARKS_METHOD, body, { timeout: SOURCE_TIMEOUT_MS })
   const watermarks = decodeWatermarkSpans(bytes)
@@ -201,7 +199,7 @@ async function fetchAll(
   try {
     for await (const { bytes, position } of readChunks(from, STREAM_ROWS_METHOD, request, deps)) {
       await throttle(bytes, deps)
-      const done = store.mergeSorted(decodeRowsOrThrow(bytes))
+      const done = store.mergeSorted(decodeRowBatchOrThrow(bytes))
       // The error is thrown when the write is awaited later. Until then it must not count as
       // unhandled.
       done.catch(() => undefined)
@@ -230,7 +228,9 @@ async function* readChunks(
 ): AsyncGenerator<StreamChunk, void> {
   const { bucketHashes, ...fields } = request
   const encoded = encodeKeepaliveRequest(fields)
-  const body = bucketHashes ? encodeDifferencesRequest({ bucketHashes, request: encoded }) : encoded
+  const body = bucketHashes
+    ? DifferencesRequest.encode({ bucketHashes, request: encoded })
+    : encoded
   for await (const chunk of rpc.open(from, method, body, { timeout }))
     if (chunk.bytes.length > 0) yield chunk
 }
@@ -258,7 +258,7 @@ async function verifyDigests(
   for await (const { bytes, position } of readChunks(from, STREAM_DIGESTS_METHOD, request, deps)) {
     const { from: next } = spanAfter(request, position)
     const batch = { ...request, from: rest.from, to: next }
-    const fetchedBytes = await reconcileBatch(from, batch, decodeSpanDigest(bytes), deps)
+    const fetchedBytes = await reconcileBatch(from, batch, SpanDigest.decode(bytes), deps)
     deps.onCompared?.(fetchedBytes, position)
     rest = { from: next, to: request.to }
   }
@@ -305,7 +305,7 @@ async function fetchDifferences(
   const request = { ...batch, bucketHashes: hashes.bytes }
   let differences: RowDifferences | undefined
   for await (const { bytes } of readChunks(from, STREAM_DIFFERENCES_METHOD, request, deps))
-    differences = decodeRowDifferences(bytes)
+    differences = RowDifferences.decode(bytes)
   if (differences === undefined) throw new Error('the source sent malformed rows')
   if (differences.kind === 'tooLarge') return refetchBatch(from, batch, deps)
   const sourceKeys = new Set(await mergeAndCheck(differences.rows, deps))
@@ -343,7 +343,7 @@ async function refetchBatch(
 async function mergeAndCheck(bytes: Uint8Array, deps: SpanTransferDeps): Promise<string[]> {
   const { store } = deps
   await throttle(bytes, deps)
-  const rows = decodeRowsOrThrow(bytes)
+  const rows = decodeRowBatchOrThrow(bytes)
   await store.mergeSorted(rows)
   if (rows.length > 0 && !(await store.containsAll(rows)))
     throw new StorageError(
@@ -366,12 +366,6 @@ async function removePurgedRows(
     const purged = findPurgedRows(extra, watermarks)
     if (purged.length > 0) await store.remove(purged, () => true)
   }
-}
-
-function decodeRowsOrThrow(bytes: Uint8Array): Entry[] {
-  const entries = decodeRowBatch(bytes)
-  if (entries === undefined) throw new Error('the source sent malformed rows')
-  return entries
 }
 
 // ---- Repair watermarks on a new replica ----

@@ -3,10 +3,8 @@ import { concatBytes } from '@noble/hashes/utils.js'
 import { compareBytes } from '../../../../base/byte-order.js'
 import { Reader, Writer } from '../../../../base/bytes.js'
 import {
-  decodePrefix,
   blob,
   checked,
-  encodeToBytes,
   flag,
   withHeader,
   list,
@@ -17,151 +15,104 @@ import {
   u48,
   union,
   varint,
-  type Infer,
 } from '../../../../base/codec.js'
 import { RepairWatermarks, type WatermarkSpan } from '../store/repair-watermarks.js'
 import { BUCKET_HASH_BYTES, MAX_BUCKETS } from './bucket-hashes.js'
 import { isRowSized } from '../row.js'
 import { MAX_STORAGE_KEY_BYTES, MAX_STORAGE_VALUE_BYTES } from '../../../../base/storage.js'
-import type { Digest, Entry, Span } from '../../../../base/storage.js'
+import type { Entry, Span } from '../../../../base/storage.js'
+import { defineWireFormat, type MessageOf } from '../wire-format.js'
 
 const MAX_HOST_ID_BYTES = 64
-/** An upper bound on the size of all fields other than keys and rows. */
-const MAX_HEADER_BYTES = 256
 
 const host = text(MAX_HOST_ID_BYTES)
 const key = blob(MAX_STORAGE_KEY_BYTES)
 const span = { from: key, to: nullable(key) }
 
 /** Requests a span from a source, on behalf of a range movement. */
-const StreamingRequest = struct({ source: host, move: text(128), epoch: varint, ...span })
-export type StreamingRequest = Infer<typeof StreamingRequest>
-
-export function encodeStreamingRequest(request: StreamingRequest): Uint8Array {
-  return encodeToBytes(StreamingRequest, request, MAX_HEADER_BYTES + countSpanBytes(request))
-}
-
-export function decodeStreamingRequest(bytes: Uint8Array): StreamingRequest | undefined {
-  return decodePrefix(StreamingRequest, bytes)
-}
+export const StreamingRequest = defineWireFormat(
+  'streaming request',
+  struct({ source: host, move: text(128), epoch: varint, ...span }),
+  countSpanBytes,
+)
+export type StreamingRequest = MessageOf<typeof StreamingRequest>
 
 /** Appends the flag without which a source of an earlier release sends no keepalives. */
 export function encodeKeepaliveRequest(request: StreamingRequest): Uint8Array {
-  return concatBytes(encodeStreamingRequest(request), Uint8Array.of(1))
+  return concatBytes(StreamingRequest.encode(request), Uint8Array.of(1))
 }
 
 /** Requests the rows of a span that are in buckets whose hashes differ from the requester's. */
-const DifferencesRequest = struct({
-  bucketHashes: checked(
-    blob(MAX_BUCKETS * BUCKET_HASH_BYTES),
-    ({ length }) => length > 0 && length % BUCKET_HASH_BYTES === 0,
-  ),
-  /** An encoded `StreamingRequest`. */
-  request: remainingBytes,
-})
-type DifferencesRequest = Infer<typeof DifferencesRequest>
+export const DifferencesRequest = defineWireFormat(
+  'request for row differences',
+  struct({
+    bucketHashes: checked(
+      blob(MAX_BUCKETS * BUCKET_HASH_BYTES),
+      ({ length }) => length > 0 && length % BUCKET_HASH_BYTES === 0,
+    ),
+    /** An encoded `StreamingRequest`. */
+    request: remainingBytes,
+  }),
+  ({ bucketHashes, request }) => bucketHashes.length + request.length,
+)
 
-export function encodeDifferencesRequest(fields: DifferencesRequest): Uint8Array {
-  const size = MAX_HEADER_BYTES + fields.bucketHashes.length + fields.request.length
-  return encodeToBytes(DifferencesRequest, fields, size)
-}
-
-export function decodeDifferencesRequest(bytes: Uint8Array): DifferencesRequest | undefined {
-  return decodePrefix(DifferencesRequest, bytes)
-}
-
-const RowDifferences = union({
-  /** The buckets that differ, and all of the source's rows in them as an encoded row batch. */
-  found: { buckets: list(varint, MAX_BUCKETS), rows: remainingBytes },
-  /** The span does not fit into one message, and must be streamed. */
-  tooLarge: {},
-})
-export type RowDifferences = Infer<typeof RowDifferences>
-
-export function encodeRowDifferences(differences: RowDifferences): Uint8Array {
-  const rowBytes = differences.kind === 'found' ? differences.rows.length : 0
-  return encodeToBytes(RowDifferences, differences, MAX_HEADER_BYTES + 2 * MAX_BUCKETS + rowBytes)
-}
-
-export function decodeRowDifferences(bytes: Uint8Array): RowDifferences | undefined {
-  return decodePrefix(RowDifferences, bytes)
-}
+export const RowDifferences = defineWireFormat(
+  'row differences',
+  union({
+    /** The buckets that differ, and all of the source's rows in them as an encoded row batch. */
+    found: { buckets: list(varint, MAX_BUCKETS), rows: remainingBytes },
+    /** The span does not fit into one message, and must be streamed. */
+    tooLarge: {},
+  }),
+  (differences) => (differences.kind === 'found' ? 2 * MAX_BUCKETS + differences.rows.length : 0),
+)
+export type RowDifferences = MessageOf<typeof RowDifferences>
 
 /** Asks another new replica whether it has its first copy of a span. */
-const PrefillQuery = struct({ move: text(128), spanId: text(256) })
-export type PrefillQuery = Infer<typeof PrefillQuery>
-
-export function encodePrefillQuery(query: PrefillQuery): Uint8Array {
-  return encodeToBytes(PrefillQuery, query, 2 * MAX_HEADER_BYTES)
-}
-
-export function decodePrefillQuery(bytes: Uint8Array): PrefillQuery | undefined {
-  return decodePrefix(PrefillQuery, bytes)
-}
+export const PrefillQuery = defineWireFormat(
+  'prefill query',
+  struct({ move: text(128), spanId: text(256) }),
+)
+export type PrefillQuery = MessageOf<typeof PrefillQuery>
 
 /** `receivedChunks` changes for as long as the node makes progress with any range. */
-const PrefillStatus = struct({ hasSpan: flag, receivedChunks: varint })
-type PrefillStatus = Infer<typeof PrefillStatus>
-
-export function encodePrefillStatus(status: PrefillStatus): Uint8Array {
-  return encodeToBytes(PrefillStatus, status, MAX_HEADER_BYTES)
-}
-
-export function decodePrefillStatus(bytes: Uint8Array): PrefillStatus | undefined {
-  return decodePrefix(PrefillStatus, bytes)
-}
+export const PrefillStatus = defineWireFormat(
+  'prefill status',
+  struct({ hasSpan: flag, receivedChunks: varint }),
+)
 
 /**
  * Wraps a request with the host ID of the intended node, because another node may have taken over
  * its address.
  */
-const AddressedRequest = struct({ recipient: host, body: remainingBytes })
-export type AddressedRequest = Infer<typeof AddressedRequest>
-
-export function encodeAddressedRequest(addressed: AddressedRequest): Uint8Array {
-  return encodeToBytes(AddressedRequest, addressed, MAX_HEADER_BYTES + addressed.body.length)
-}
-
-export function decodeAddressedRequest(bytes: Uint8Array): AddressedRequest | undefined {
-  return decodePrefix(AddressedRequest, bytes)
-}
+export const AddressedRequest = defineWireFormat(
+  'request',
+  struct({ recipient: host, body: remainingBytes }),
+  ({ body }) => body.length,
+)
 
 /** Rows handed over before cleanup, with the sender's epoch. */
-const HandoverRequest = struct({ epoch: varint, by: host, rows: remainingBytes })
-export type HandoverRequest = Infer<typeof HandoverRequest>
-
-export function encodeHandover(handover: HandoverRequest): Uint8Array {
-  return encodeToBytes(HandoverRequest, handover, MAX_HEADER_BYTES + handover.rows.length)
-}
-
-export function decodeHandover(bytes: Uint8Array): HandoverRequest | undefined {
-  return decodePrefix(HandoverRequest, bytes)
-}
+export const HandoverRequest = defineWireFormat(
+  'handover request',
+  struct({ epoch: varint, by: host, rows: remainingBytes }),
+  ({ rows }) => rows.length,
+)
+export type HandoverRequest = MessageOf<typeof HandoverRequest>
 
 /**
  * Requests the digest of a span. The responder may stop after `maxBytes` of keys and values, since
  * its digest must then differ.
  */
-const DigestRequest = struct({ ...span, maxBytes: varint })
-type DigestRequest = Infer<typeof DigestRequest>
+export const DigestRequest = defineWireFormat(
+  'digest request',
+  struct({ ...span, maxBytes: varint }),
+  countSpanBytes,
+)
 
-export function encodeDigestRequest(request: DigestRequest): Uint8Array {
-  return encodeToBytes(DigestRequest, request, MAX_HEADER_BYTES + countSpanBytes(request))
-}
-
-export function decodeDigestRequest(bytes: Uint8Array): DigestRequest | undefined {
-  return decodePrefix(DigestRequest, bytes)
-}
-
-const DigestCodec = struct({ entries: varint, bytes: varint, hash: text(64) })
-
-export function encodeSpanDigest(digest: Digest): Uint8Array {
-  return encodeToBytes(DigestCodec, digest, MAX_HEADER_BYTES)
-}
-
-export function decodeSpanDigest(bytes: Uint8Array): Digest | undefined {
-  return decodePrefix(DigestCodec, bytes)
-}
+export const SpanDigest = defineWireFormat(
+  'digest',
+  struct({ entries: varint, bytes: varint, hash: text(64) }),
+)
 
 const WatermarkSpanCodec = struct({ ...span, watermarks: RepairWatermarks })
 
@@ -202,13 +153,17 @@ export interface PurgedSpan extends Span {
  */
 const MAX_PURGED_SPANS_BYTES = 128 * 1024
 const MAX_PURGED_SPANS = 10_000
-const SnapshotChunkCodec = withHeader(
-  [0],
-  struct({
-    purgedSpans: list(struct({ ...span, purgeWatermark: u48 }), MAX_PURGED_SPANS),
-    corruptKeys: list(key, 1),
-    rows: remainingBytes,
-  }),
+const SnapshotChunkFormat = defineWireFormat(
+  'snapshot chunk',
+  withHeader(
+    [0],
+    struct({
+      purgedSpans: list(struct({ ...span, purgeWatermark: u48 }), MAX_PURGED_SPANS),
+      corruptKeys: list(key, 1),
+      rows: remainingBytes,
+    }),
+  ),
+  ({ corruptKeys, rows }) => MAX_PURGED_SPANS_BYTES + (corruptKeys[0]?.length ?? 0) + rows.length,
 )
 
 export function encodeSnapshotChunk({ purgedSpans, corruptKeys, rows }: SnapshotChunk): Uint8Array {
@@ -217,18 +172,15 @@ export function encodeSnapshotChunk({ purgedSpans, corruptKeys, rows }: Snapshot
   const included = purgedSpans
     .slice(0, MAX_PURGED_SPANS)
     .filter((_, i) => (bytesLeft -= sizes[i] ?? 0) >= 0)
-  const bytes = encodeRowBatch(rows)
-  const keys = corruptKeys.reduce((sum, { length }) => sum + length, 0)
-  const maxBytes = MAX_HEADER_BYTES + MAX_PURGED_SPANS_BYTES + keys + bytes.length
-  return encodeToBytes(
-    SnapshotChunkCodec,
-    { purgedSpans: included, corruptKeys, rows: bytes },
-    maxBytes,
-  )
+  return SnapshotChunkFormat.encode({
+    purgedSpans: included,
+    corruptKeys,
+    rows: encodeRowBatch(rows),
+  })
 }
 
 export function decodeSnapshotChunk(bytes: Uint8Array): SnapshotChunk | undefined {
-  const chunk = decodePrefix(SnapshotChunkCodec, bytes)
+  const chunk = SnapshotChunkFormat.decode(bytes)
   const rows = chunk && decodeRowBatch(chunk.rows)
   return chunk && rows && { ...chunk, rows }
 }
@@ -267,5 +219,11 @@ export function decodeRowBatch(bytes: Uint8Array): Entry[] | undefined {
     entries.push(entry)
     last = entry.key
   }
+  return entries
+}
+
+export function decodeRowBatchOrThrow(bytes: Uint8Array): Entry[] {
+  const entries = decodeRowBatch(bytes)
+  if (entries === undefined) throw new Error('malformed rows')
   return entries
 }

@@ -26,17 +26,15 @@ import {
 } from '../cluster-view.js'
 import {
   encodeWatermarkSpans,
-  encodeSpanDigest,
+  SpanDigest,
   encodeRowBatch,
-  decodeAddressedRequest,
-  encodeRowDifferences,
-  decodeDifferencesRequest,
-  decodeDigestRequest,
-  type RowDifferences,
-  decodeHandover,
-  decodeStreamingRequest,
-  decodeRowBatch,
-  type StreamingRequest,
+  AddressedRequest,
+  RowDifferences,
+  DifferencesRequest,
+  DigestRequest,
+  HandoverRequest,
+  StreamingRequest,
+  decodeRowBatchOrThrow,
 } from './streaming-codec.js'
 import { BUCKET_HASH_BYTES, BucketHashes } from './bucket-hashes.js'
 import type { AdaptiveRateLimiter } from '../rate-limiter.js'
@@ -82,20 +80,20 @@ export class StreamingSource implements Service {
     if (method === STREAM_DIFFERENCES_METHOD) return this.streamDifferences(body, from)
     const { hash } = this.deps
     if (method === STREAM_DIGESTS_METHOD)
-      return this.streamBatches(body, from, (batch) => encodeSpanDigest(digestEntries(batch, hash)))
+      return this.streamBatches(body, from, (batch) =>
+        SpanDigest.encode(digestEntries(batch, hash)),
+      )
     throw unknownStreamError(method)
   }
 
-  answer(method: string, bytes: Uint8Array): Promise<Uint8Array> {
-    const request = decodeAddressedRequest(bytes)
-    if (request === undefined) return Promise.reject(new Error('malformed request'))
-    const { recipient, body } = request
+  async answer(method: string, bytes: Uint8Array): Promise<Uint8Array> {
+    const { recipient, body } = AddressedRequest.decodeOrThrow(bytes)
     if (recipient !== this.deps.cluster.self)
-      return Promise.reject(new Error(`the request is addressed to another node (${recipient})`))
+      throw new Error(`the request is addressed to another node (${recipient})`)
     if (method === SPAN_DIGEST_METHOD) return this.handleDigest(body).catch(toMismatchDigest)
     if (method === HANDOVER_METHOD) return this.handleHandover(body)
     if (method === WATERMARKS_METHOD) return this.handleWatermarks(body)
-    return Promise.reject(unknownMethodError(method))
+    throw unknownMethodError(method)
   }
 
   /** Scans the requested span, and yields one chunk per batch, encoded by `encodeBatch`. */
@@ -132,8 +130,7 @@ export class StreamingSource implements Service {
     from: Uint8Array,
   ): AsyncGenerator<StreamChunk, void, undefined> {
     if (from.length > 0) return
-    const decoded = decodeDifferencesRequest(body)
-    if (decoded === undefined) throw new Error('malformed streaming request')
+    const decoded = DifferencesRequest.decodeOrThrow(body)
     const { storage, rateLimiter } = this.deps
     const entries: Entry[] = []
     let bytes = 0
@@ -148,7 +145,7 @@ export class StreamingSource implements Service {
       bytes > MAX_COMPARED_BYTES
         ? { kind: 'tooLarge' }
         : findDifferences(entries, decoded.bucketHashes)
-    yield { position: DIFFERENCES_SENT, bytes: encodeRowDifferences(differences) }
+    yield { position: DIFFERENCES_SENT, bytes: RowDifferences.encode(differences) }
   }
 
   /**
@@ -156,25 +153,23 @@ export class StreamingSource implements Service {
    * @throws {Error} if this node may not serve it at present
    */
   private validateRequest(body: Uint8Array): StreamingRequest {
-    const request = decodeStreamingRequest(body)
-    if (request === undefined) throw new Error('malformed streaming request')
+    const request = StreamingRequest.decodeOrThrow(body)
     const rejection = findStreamingRejection(request, this.deps.cluster)
     if (rejection !== undefined) throw new Error(rejection)
     return request
   }
 
   private async handleDigest(body: Uint8Array): Promise<Uint8Array> {
-    const request = decodeDigestRequest(body)
-    if (request === undefined) throw new Error('malformed key range')
+    const request = DigestRequest.decodeOrThrow(body)
     const { storage, hash } = this.deps
     const digester = new Digester(hash?.())
     let bytes = 0
     for await (const batch of storage.scan(request)) {
       bytes += countEntryBytes(batch)
-      if (bytes > request.maxBytes) return encodeSpanDigest({ entries: 0, bytes, hash: '' })
+      if (bytes > request.maxBytes) return SpanDigest.encode({ entries: 0, bytes, hash: '' })
       for (const entry of batch) digester.add(entry)
     }
-    return encodeSpanDigest(digester.digest())
+    return SpanDigest.encode(digester.digest())
   }
 
   private async handleWatermarks(body: Uint8Array): Promise<Uint8Array> {
@@ -183,9 +178,8 @@ export class StreamingSource implements Service {
   }
 
   private async handleHandover(body: Uint8Array): Promise<Uint8Array> {
-    const handover = decodeHandover(body)
-    const entries = handover && decodeRowBatch(handover.rows)
-    if (handover === undefined || entries === undefined) throw new Error('malformed rows')
+    const handover = HandoverRequest.decodeOrThrow(body)
+    const entries = decodeRowBatchOrThrow(handover.rows)
     this.checkHandoverFence(entries, handover)
     await this.deps.store.mergeSorted(entries, true)
     // If the range moved during the write, its new replica may lack these rows. Failing makes the
@@ -214,7 +208,7 @@ function findDifferences(entries: readonly Entry[], requesterHashes: Uint8Array)
  */
 function toMismatchDigest(error: unknown): Uint8Array {
   if (!(error instanceof DamagedRow)) throw error
-  return encodeSpanDigest({ entries: 0, bytes: 0, hash: '' })
+  return SpanDigest.encode({ entries: 0, bytes: 0, hash: '' })
 }
 
 /**
