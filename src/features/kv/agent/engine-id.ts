@@ -16,6 +16,7 @@ import * as v from 'valibot'
 import { ALL_KEYS, DamagedRow, StorageError, type Storage } from '../../../base/storage.js'
 import { readJsonFile, replaceFile } from '../../../agent/disk/atomic-file.js'
 import { OperatorError } from '../../../agent/failure.js'
+import { findFirstKey } from '../core/corrupt-row-scan.js'
 import { writeDowngradeBlocker } from './level-storage.js'
 import { stripValueChecksum } from './checksummed-storage.js'
 import type { Sentinel } from './supervised-engine.js'
@@ -73,7 +74,8 @@ export async function verifyEngineId(
     return idFile.id
   }
   const pendingIdFile = await readIdFile(directory, PENDING_ENGINE_ID_FILE)
-  if (id !== undefined ? id !== pendingIdFile?.id : await hasAnyEntry(storage))
+  // Without an ID the engine must be empty. An entry that was not written by an agent looks corrupt.
+  if (id !== undefined ? id !== pendingIdFile?.id : await findFirstKey(storage, ALL_KEYS))
     throw createForeignEngineError(name)
   const newId = pendingIdFile?.id ?? randomUUID()
   await replaceFile(
@@ -118,17 +120,6 @@ async function readStoredId(storage: Storage): Promise<string | undefined> {
     return storedId && Buffer.from(storedId).toString()
   } catch (error) {
     if (error instanceof DamagedRow) return CORRUPT_ID
-    throw error
-  }
-}
-
-async function hasAnyEntry(storage: Storage): Promise<boolean> {
-  try {
-    for await (const batch of storage.scan(ALL_KEYS)) return batch.length > 0
-    return false
-  } catch (error) {
-    // An entry without a checksum was not written by an agent.
-    if (error instanceof DamagedRow) return true
     throw error
   }
 }

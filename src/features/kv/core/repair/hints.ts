@@ -10,6 +10,7 @@
 import { at } from '../../../../base/assert.js'
 import type { Millis } from '../../../../base/machine.js'
 import type { HostId } from '../../../../gossip/identity.js'
+import { scanPastCorruptRows } from '../corrupt-row-scan.js'
 import { isTooFarAhead } from '../hybrid-clock.js'
 import {
   DamagedRow,
@@ -28,8 +29,8 @@ import {
   decodeHintTotalsHost,
   decodeHintTotals,
   decodeHintedRowKey,
+  type HintTotals,
 } from './hint-codec.js'
-import type { HintTotals } from './hint-codec.js'
 import { readEach } from './read-each.js'
 
 /** Counts the bytes of the row keys. */
@@ -94,29 +95,15 @@ export class Hints {
 
   static async open(storage: Storage, options: HintOptions): Promise<Hints> {
     const hints = new Hints(storage, options)
-    for (let rest: Span | undefined = HINT_TOTALS_SPAN; rest !== undefined;)
-      rest = await hints.loadTotals(rest)
-    return hints
-  }
-
-  /**
-   * Loads the totals in a span.
-   * @returns the rest of the span, if a corrupt entry interrupted the scan
-   */
-  private async loadTotals(span: Span): Promise<Span | undefined> {
-    try {
-      for await (const batch of this.storage.scan(span))
-        for (const entry of batch) {
-          const totals = decodeHintTotals(entry)
-          if (totals !== undefined) this.totals.set(totals.hostId, totals)
-        }
-      return undefined
-    } catch (error) {
-      if (!(error instanceof DamagedRow)) throw error
-      const hostId = decodeHintTotalsHost(error.key)
-      if (hostId !== undefined) this.totals.set(hostId, await this.countStoredHints(hostId))
-      return spanAfter(span, error.key)
+    for await (const found of scanPastCorruptRows(storage, HINT_TOTALS_SPAN)) {
+      if (found instanceof DamagedRow) {
+        const hostId = decodeHintTotalsHost(found.key)
+        if (hostId !== undefined) hints.totals.set(hostId, await hints.countStoredHints(hostId))
+      } else
+        for (const totals of found.flatMap((entry) => decodeHintTotals(entry) ?? []))
+          hints.totals.set(totals.hostId, totals)
     }
+    return hints
   }
 
   /**
@@ -125,17 +112,15 @@ export class Hints {
    */
   private async countStoredHints(hostId: HostId): Promise<HintTotals> {
     let [count, bytes] = [0, 0]
-    let rest = getHintSpan(hostId)
-    for (
-      let keys = await this.readFirstHints(rest);
-      keys.length > 0;
-      keys = await this.readFirstHints(rest)
-    ) {
-      count += keys.length
-      bytes += countKeyBytes(keys.map((hint) => decodeHintedRowKey(hint) ?? EMPTY))
-      rest = spanAfter(rest, at(keys, keys.length - 1).key)
+    for (let rest = getHintSpan(hostId); ;) {
+      const stored = await this.readFirstHints(rest)
+      const last = stored.at(-1)
+      if (last === undefined)
+        return { hostId, count, bytes, lastUnhintedMissAt: this.options.time() }
+      count += stored.length
+      bytes += countKeyBytes(stored.flatMap((hint) => decodeHintedRowKey(hint) ?? []))
+      rest = spanAfter(rest, last.key)
     }
-    return { hostId, count, bytes, lastUnhintedMissAt: this.options.time() }
   }
 
   /** The totals of the flushed hints, sorted by host ID. */
@@ -332,18 +317,15 @@ export class Hints {
   ): Promise<readonly (Pick<Entry, 'key'> & Partial<Entry>)[]> {
     const hints: Entry[] = []
     let bytes = 0
-    try {
-      for await (const batch of this.storage.scan(span))
-        for (const hint of batch) {
-          hints.push(hint)
-          bytes += hint.key.length + hint.value.length
-          if (hints.length === MAX_BATCH_HINTS || bytes >= MAX_BATCH_KEY_BYTES) return hints
-        }
-      return hints
-    } catch (error) {
-      if (error instanceof DamagedRow) return hints.length > 0 ? hints : [{ key: error.key }]
-      throw error
+    for await (const found of scanPastCorruptRows(this.storage, span)) {
+      if (found instanceof DamagedRow) return hints.length > 0 ? hints : [{ key: found.key }]
+      for (const hint of found) {
+        hints.push(hint)
+        bytes += hint.key.length + hint.value.length
+        if (hints.length === MAX_BATCH_HINTS || bytes >= MAX_BATCH_KEY_BYTES) return hints
+      }
     }
+    return hints
   }
 
   private toEntry({ hostId, key }: Hint): Entry {
@@ -425,7 +407,6 @@ export class Hints {
   }
 }
 
-const EMPTY = new Uint8Array()
 const ignoreError = (): void => undefined
 const ZERO_TOTALS = { count: 0, bytes: 0, lastUnhintedMissAt: 0 }
 

@@ -5,18 +5,13 @@
  * a write acknowledged at ONE. Cleanup stops as soon as the epoch changes, because the range may be
  * moving back.
  */
+import { findFirstKey } from '../corrupt-row-scan.js'
 import { digestEntries, isSameDigest } from '../digester.js'
 import { NO_WATERMARKS } from '../store/repair-watermarks.js'
 import type { VersionedStore } from '../store/versioned-store.js'
 import { ALL_ROWS, decodeRowKeyspace, getKeyspaceSpan, getRangeSpans } from '../row.js'
 import type { Rpc } from '../../../../base/rpc.js'
-import {
-  spanAfter,
-  DamagedRow,
-  countEntryBytes,
-  type Entry,
-  type Span,
-} from '../../../../base/storage.js'
+import { spanAfter, countEntryBytes, type Entry, type Span } from '../../../../base/storage.js'
 import type { RingEvent, ObsoleteRange } from '../../../../cluster/ring-event.js'
 import type { HostId } from '../../../../gossip/identity.js'
 import {
@@ -229,7 +224,7 @@ export class RangeCleaner {
         if (!knownKeyspaces.has(keyspace))
           await this.clearSpan(getKeyspaceSpan(keyspace), [], mayContinue)
       for (let rest: Span | undefined = ALL_ROWS; rest !== undefined && mayContinue();) {
-        const key = await this.findFirstKey(rest)
+        const key = await findFirstKey(this.deps.storage, rest)
         const keyspace = key && decodeRowKeyspace(key)
         if (keyspace === undefined) return true
         const span = getKeyspaceSpan(keyspace)
@@ -239,17 +234,6 @@ export class RangeCleaner {
       return true
     } catch {
       return false
-    }
-  }
-
-  private async findFirstKey(span: Span): Promise<Uint8Array | undefined> {
-    try {
-      for await (const [first] of this.deps.storage.scan(span)) return first?.key
-      return undefined
-    } catch (error) {
-      // The key of a corrupt row still identifies its keyspace.
-      if (error instanceof DamagedRow) return error.key
-      throw error
     }
   }
 }

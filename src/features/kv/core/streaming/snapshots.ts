@@ -4,6 +4,7 @@
  * replicas must have the affected rows. Rows that a QUORUM read would treat as deleted are omitted.
  */
 import { majority, type RingRecord } from '../../../../cluster/record/record.js'
+import { scanPastCorruptRows } from '../corrupt-row-scan.js'
 import { mergeScans } from '../store/merge-scans.js'
 import { DISK_UNCONFIRMED_MESSAGE, type ClusterView } from '../cluster-view.js'
 import { ALL_ROWS, decodeRowKeyspace, decodeRowLocation } from '../row.js'
@@ -17,11 +18,9 @@ import {
 } from '../../../../base/rpc.js'
 import {
   DamagedRow,
-  spanAfter,
   countEntryBytes,
   successorKey,
   type Entry,
-  type Span,
   type Storage,
 } from '../../../../base/storage.js'
 import { getTokenRing } from '../../../../cluster/plan/layout.js'
@@ -246,29 +245,17 @@ export class Snapshots implements Pick<Service, 'stream'> {
         purgeWatermark: chunk.watermarks.purgeWatermark,
       }))
     }
-    for (let rest: Span | undefined = ALL_ROWS; rest !== undefined;) {
-      const span: Span = rest
-      rest = undefined
-      try {
-        for await (const batch of storage.scan(span)) {
-          const last = batch.at(-1)
-          if (last === undefined) continue
-          yield* rateLimiter.acquireWithKeepalives(countEntryBytes(batch), KEEPALIVE)
-          yield {
-            purgedSpans: await readWatermarksUpTo(successorKey(last.key)),
-            corruptKeys: [],
-            rows: batch,
-          }
-        }
-      } catch (error) {
-        if (!(error instanceof DamagedRow)) throw error
-        rest = spanAfter(ALL_ROWS, error.key)
-        yield {
-          purgedSpans: await readWatermarksUpTo(rest.from),
-          corruptKeys: [error.key],
-          rows: [],
-        }
+    for await (const found of scanPastCorruptRows(storage, ALL_ROWS)) {
+      if (found instanceof DamagedRow) {
+        const purgedSpans = await readWatermarksUpTo(successorKey(found.key))
+        yield { purgedSpans, corruptKeys: [found.key], rows: [] }
+        continue
       }
+      const last = found.at(-1)
+      if (last === undefined) continue
+      yield* rateLimiter.acquireWithKeepalives(countEntryBytes(found), KEEPALIVE)
+      const purgedSpans = await readWatermarksUpTo(successorKey(last.key))
+      yield { purgedSpans, corruptKeys: [], rows: found }
     }
     yield { purgedSpans: await readWatermarksUpTo(null), corruptKeys: [], rows: [] }
   }
