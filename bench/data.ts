@@ -19,7 +19,7 @@ import { StreamingJournal } from '../src/features/kv/core/streaming/streaming-jo
 import { LevelStorage } from '../src/features/kv/agent/level-storage.js'
 import { LevelWal } from '../src/features/kv/agent/level-wal.js'
 import { AdaptiveRateLimiter } from '../src/features/kv/core/rate-limiter.js'
-import { streamSpan } from '../src/features/kv/core/streaming/span-transfer.js'
+import { SpanReceiver } from '../src/features/kv/core/streaming/span-transfer.js'
 import { ServiceRouter } from '../src/base/service-router.js'
 import { TcpRpc } from '../src/agent/rpc/tcp-rpc.js'
 import { compareBytes } from '../src/base/byte-order.js'
@@ -245,11 +245,9 @@ async function measureStreaming(directory: string, to: string) {
     },
   }
   const leg = { move: MOVE_ID, spanId: 'all', source: 'source' }
-  await streamSpan(
-    to,
+  await new SpanReceiver(to, deps).stream(
     { source: 'source', move: MOVE_ID, epoch: 1, ...getKeyspaceSpan('bench') },
     leg,
-    deps,
   )
   const whole = bytesPerSecond(bytes, startedAt)
   const copy = Math.round((bytes / (copied - startedAt)) * 1000)

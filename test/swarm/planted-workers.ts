@@ -97,10 +97,8 @@ export const storageWorkerBugs: readonly PlantedBug[] = [
     seed: 385,
     scenarioFilter: hasManyRows,
     file: 'features/kv/core/streaming/span-transfer.ts',
-    right: `  await verifyDigests(from, request, deps)
-  await`,
-    wrong: `  while (deps.isMoveActive()) await verifyDigests(from, request, deps)
-  await`,
+    right: `await this.verifyDigests(request)`,
+    wrong: `while (this.deps.isMoveActive()) await this.verifyDigests(request)`,
   },
   {
     bug: 'one row that the engine rejects fails its whole batch',

@@ -9,7 +9,7 @@ import {
 } from '../../../src/features/kv/core/streaming/streaming-codec.js'
 import { StreamingJournal } from '../../../src/features/kv/core/streaming/streaming-journal.js'
 import { AdaptiveRateLimiter } from '../../../src/features/kv/core/rate-limiter.js'
-import { streamSpan } from '../../../src/features/kv/core/streaming/span-transfer.js'
+import { SpanReceiver } from '../../../src/features/kv/core/streaming/span-transfer.js'
 import { Digester } from '../../../src/features/kv/core/digester.js'
 import { MemoryStorage } from '../../../src/features/kv/core/memory-storage.js'
 import { withPresentedToken } from '../../../src/features/kv/core/store/row-fence.js'
@@ -56,7 +56,11 @@ test('a write that fails while the source is idle fails the stream without an un
   }
   const span = { from: new Uint8Array(), to: null }
   const request = { source: 'c', move: 'm1', epoch: 5, ...span }
-  const streaming = streamSpan('c', request, { move: 'm1', spanId: 'all', source: 'c' }, deps)
+  const streaming = new SpanReceiver('c', deps).stream(request, {
+    move: 'm1',
+    spanId: 'all',
+    source: 'c',
+  })
   await expect(streaming).rejects.toMatchObject({ trouble: 'full' })
   expect(unhandled).toEqual([])
   process.off('unhandledRejection', onUnhandled)
@@ -102,7 +106,7 @@ test("old local rows below the source's purge watermark are deleted", async () =
     isMoveActive: () => true,
   }
   const request = { source: 'c', move: 'm1', epoch: 5, ...span }
-  await streamSpan('c', request, { move: 'm1', spanId: 'all', source: 'c' }, deps)
+  await new SpanReceiver('c', deps).stream(request, { move: 'm1', spanId: 'all', source: 'c' })
   expect(await store.containsAll([kept])).toBe(true)
   expect((await storage.digest(ALL_ROWS)).entries).toBe(3)
   expect(await storage.get(written.key)).toEqual(written.value)
@@ -138,7 +142,7 @@ test('rows that are fetched again are throttled too', async () => {
     isMoveActive: () => true,
   }
   const request = { source: 'c', move: 'm1', epoch: 5, from: ALL_ROWS.from, to: null }
-  await streamSpan('c', request, { move: 'm1', spanId: 'all', source: 'c' }, deps)
+  await new SpanReceiver('c', deps).stream(request, { move: 'm1', spanId: 'all', source: 'c' })
   // The digest differs, so the rows are fetched again. The second fetch waits until the rate limit
   // has allowed the first one's bytes.
   expect(now).toBeGreaterThanOrEqual(bytes.length)
@@ -168,7 +172,11 @@ test('throttled rows are not stored if the move is cancelled while they wait', a
     isMoveActive: () => isMoveActive,
   }
   const request = { source: 'c', move: 'm1', epoch: 5, from: ALL_ROWS.from, to: null }
-  const streaming = streamSpan('c', request, { move: 'm1', spanId: 'all', source: 'c' }, deps)
+  const streaming = new SpanReceiver('c', deps).stream(request, {
+    move: 'm1',
+    spanId: 'all',
+    source: 'c',
+  })
   await expect(streaming).rejects.toThrow('movement has ended')
   expect((await storage.digest(ALL_ROWS)).entries).toBe(0)
 })

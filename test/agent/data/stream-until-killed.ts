@@ -9,7 +9,7 @@ import { StreamingJournal } from '../../../src/features/kv/core/streaming/stream
 import { LevelStorage } from '../../../src/features/kv/agent/level-storage.js'
 import { LevelWal } from '../../../src/features/kv/agent/level-wal.js'
 import { AdaptiveRateLimiter } from '../../../src/features/kv/core/rate-limiter.js'
-import { streamSpan } from '../../../src/features/kv/core/streaming/span-transfer.js'
+import { SpanReceiver } from '../../../src/features/kv/core/streaming/span-transfer.js'
 import { TcpRpc } from '../../../src/agent/rpc/tcp-rpc.js'
 import { VersionedStore } from '../../../src/features/kv/core/store/versioned-store.js'
 import { getKeyspaceSpan } from '../../../src/features/kv/core/row.js'
@@ -41,11 +41,9 @@ export async function streamUntilKilled(
     },
   }
   const transfer = { move, spanId: 'all', source: 'c' }
-  await streamSpan(
-    source,
+  await new SpanReceiver(source, deps).stream(
     { source: 'c', move, epoch: 5, ...getKeyspaceSpan('shop') },
     transfer,
-    deps,
   )
   await rpc.close()
   await storage.close()

@@ -30,14 +30,13 @@ import type { StreamingView } from '../cluster-view.js'
 import { AdaptiveRateLimiter } from '../rate-limiter.js'
 import { getRangeSpans, decodeRowToken } from '../row.js'
 import { DamagedRow, StorageError, type Span } from '../../../../base/storage.js'
-import type { WatermarkSpan, RepairWatermarks } from '../store/repair-watermarks.js'
+import type { WatermarkSpan } from '../store/repair-watermarks.js'
 import { PREFILL_POLL_INTERVAL_MS, PREFILL_STATUS_METHOD, PrefillPeers } from './prefill-peers.js'
 import {
   createWatermarkAdoption,
   fetchWatermarks,
-  prefillSpan,
   SOURCE_TIMEOUT_MS,
-  streamSpan,
+  SpanReceiver,
   type SpanTransferDeps,
   type TransferDeps,
 } from './span-transfer.js'
@@ -85,7 +84,6 @@ interface MoveJob {
 
 export class RangeStreamer implements Pick<Service, 'answer'> {
   private readonly deps: RangeStreamerDeps
-  private readonly time: WorkerClock
   private readonly rateLimiter: AdaptiveRateLimiter
   private readonly interDcLimiter: AdaptiveRateLimiter
   /** The rate limiter of each source. */
@@ -99,7 +97,6 @@ export class RangeStreamer implements Pick<Service, 'answer'> {
 
   constructor(deps: RangeStreamerDeps) {
     this.deps = deps
-    this.time = deps.time
     const { rate, interDcRate = 0, parallel } = deps.settings
     this.rateLimiter = this.createLimiter(rate)
     this.linkLimiters = deps.cluster.untilLeavesRing.createMap()
@@ -115,7 +112,12 @@ export class RangeStreamer implements Pick<Service, 'answer'> {
     const peers = new PrefillPeers(this.deps)
     const transfers = tasks.map((task) => this.createTransfer(move, epoch, task, peers))
     const fraction = computeDoneFraction(transfers)
-    this.jobs.set(move, { move, transfers, startedAt: this.time.now(), initialFraction: fraction })
+    this.jobs.set(move, {
+      move,
+      transfers,
+      startedAt: this.deps.time.now(),
+      initialFraction: fraction,
+    })
     void this.runMove(move, transfers)
   }
 
@@ -124,7 +126,7 @@ export class RangeStreamer implements Pick<Service, 'answer'> {
   }
 
   progress(): readonly StreamProgress[] {
-    const now = this.time.now()
+    const now = this.deps.time.now()
     return [...this.jobs.values()].map((job) => computeProgress(job, now))
   }
 
@@ -173,7 +175,7 @@ export class RangeStreamer implements Pick<Service, 'answer'> {
       if (typeof next === 'boolean') return next || transfer.isDropped
       // Wait outside the slot, so that other ranges proceed: this range's source may be down for
       // days.
-      await this.time.sleep(next, this.shutdown)
+      await this.deps.time.sleep(next, this.shutdown)
     }
   }
 
@@ -209,7 +211,7 @@ export class RangeStreamer implements Pick<Service, 'answer'> {
   }
 
   private createLimiter(rate: number): AdaptiveRateLimiter {
-    return new AdaptiveRateLimiter(rate, this.time, this.deps.isBusy)
+    return new AdaptiveRateLimiter(rate, this.deps.time, this.deps.isBusy)
   }
 }
 
@@ -443,7 +445,7 @@ class RangeTransfer {
     const request = this.createRequest(prefill.span, source)
     return this.tryWithSource(source, async (address) => {
       try {
-        await prefillSpan(address, request, prefill.id, this.createSpanDeps(source))
+        await new SpanReceiver(address, this.createSpanDeps(source)).prefill(request, prefill.id)
         this.pendingPrefills.delete(prefill)
       } catch (error) {
         // A failure of the local disk is no reason to fetch the rows over the link instead.
@@ -463,7 +465,7 @@ class RangeTransfer {
         const request = this.createRequest(span, source)
         const watermarks = await fetchWatermarks(address, request, this.deps.rpc)
         await this.adoptWatermarks(watermarks, false)
-        await streamSpan(address, request, this.identifyTransfer(i, source), {
+        const receiver = new SpanReceiver(address, {
           ...this.createSpanDeps(source),
           hasCopy,
           // A refill streams a range that this node already owns. It must not delete local rows,
@@ -471,6 +473,7 @@ class RangeTransfer {
           watermarks: task.refills === true ? [] : watermarks,
           onComplete: () => this.adoptWatermarks(watermarks, true),
         })
+        await receiver.stream(request, this.identifyTransfer(i, source))
       }
       sources.markCompleted(source)
       this.comparedFraction = 0
@@ -514,16 +517,15 @@ class RangeTransfer {
     watermarks: readonly WatermarkSpan[],
     isComplete: boolean,
   ): Promise<void> {
-    for (const each of watermarks) {
-      const change = (current: RepairWatermarks): RepairWatermarks =>
-        createWatermarkAdoption(
+    const { store, hasLostRows } = this.deps
+    for (const each of watermarks)
+      await store.updateWatermarks([each], (current) => {
+        const adopt = createWatermarkAdoption(
           each.watermarks,
-          isComplete && this.deps.hasLostRows?.() !== true,
-        )(current)
-      await this.deps.store.updateWatermarks([each], (current) =>
-        this.isMoveActive() ? change(current) : current,
-      )
-    }
+          isComplete && hasLostRows?.() !== true,
+        )
+        return this.isMoveActive() ? adopt(current) : current
+      })
   }
 
   private readonly isMoveActive = (): boolean =>

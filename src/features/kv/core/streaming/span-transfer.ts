@@ -4,6 +4,7 @@
  * digests batch by batch, and fetches the rows that differ. The second pass alone guarantees that
  * this node has all of the source's rows; the first only makes it fast.
  */
+import { at } from '../../../../base/assert.js'
 import { compareBytes } from '../../../../base/byte-order.js'
 import type { Address, Millis } from '../../../../base/machine.js'
 import type { StreamChunk, Rpc } from '../../../../base/rpc.js'
@@ -98,48 +99,6 @@ export interface SpanTransferDeps extends TransferDeps {
 }
 
 /**
- * Streams a span from one source. Resolves when all of the source's rows, or newer versions of
- * them, are durable here.
- */
-export async function streamSpan(
-  from: Address,
-  request: StreamingRequest,
-  transferId: SpanTransfer,
-  deps: SpanTransferDeps,
-): Promise<void> {
-  if (deps.journal.getProgress(transferId)?.kind === 'complete') return
-  if (deps.hasCopy !== true) await fetchFromCheckpoint(from, request, transferId, deps)
-  await verifyDigests(from, request, deps)
-  await deps.onComplete?.()
-  await deps.journal.recordProgress(transferId, { kind: 'complete' })
-}
-
-/** Fetches a first copy of a span, without verifying it. It may be resumed from another source. */
-export async function prefillSpan(
-  from: Address,
-  request: StreamingRequest,
-  transferId: SpanTransfer,
-  deps: SpanTransferDeps,
-): Promise<void> {
-  await fetchFromCheckpoint(from, request, transferId, deps)
-  await deps.journal.recordProgress(transferId, { kind: 'complete' })
-}
-
-function fetchFromCheckpoint(
-  from: Address,
-  request: StreamingRequest,
-  transferId: SpanTransfer,
-  deps: SpanTransferDeps,
-): Promise<void> {
-  const reached = deps.journal.getProgress(transferId)
-  const rest =
-    reached?.kind === 'checkpoint' ? { ...request, ...spanAfter(request, reached.key) } : request
-  return fetchAll(from, rest, deps, (key) =>
-    deps.journal.recordProgress(transferId, { kind: 'checkpoint', key }),
-  )
-}
-
-/**
  * Fetches the source's repair watermarks for the span: the write barrier, up to which it accepts no
  * new writes, and the purge watermark, up to which a missing row was deleted.
  */
@@ -164,207 +123,203 @@ interface PendingWrite {
   readonly key: Uint8Array
 }
 
-/**
- * The first pass: streams and stores all rows.
- * @param checkpoint called with a key up to which all rows are stored
- */
-async function fetchAll(
-  from: Address,
-  request: StreamingRequest,
-  deps: SpanTransferDeps,
-  checkpoint: (key: Uint8Array) => Promise<void>,
-): Promise<void> {
-  const { store, onRows } = deps
-  /** In key order. A failed write stays at the head, so that no checkpoint passes it. */
-  const pendingWrites: PendingWrite[] = []
-  let bytesSinceCheckpoint = 0
-  let last: Uint8Array | undefined
-  const writeCheckpoint = async (): Promise<void> => {
-    if (last !== undefined && bytesSinceCheckpoint > 0) await checkpoint(last)
-    bytesSinceCheckpoint = 0
+/** Receives spans from the source at one address. */
+export class SpanReceiver {
+  private readonly address: Address
+  private readonly deps: SpanTransferDeps
+
+  constructor(address: Address, deps: SpanTransferDeps) {
+    this.address = address
+    this.deps = deps
   }
-  const awaitWrites = async (maxPending: number): Promise<void> => {
-    for (
-      let [oldest] = pendingWrites;
-      oldest !== undefined && pendingWrites.length > maxPending;
-      [oldest] = pendingWrites
-    ) {
-      await oldest.done
-      pendingWrites.shift()
-      bytesSinceCheckpoint += oldest.bytes
-      last = oldest.key
-      if (bytesSinceCheckpoint >= CHECKPOINT_INTERVAL_BYTES) await writeCheckpoint()
+
+  /** Resolves when all of the source's rows in a span, or newer versions, are durable here. */
+  async stream(request: StreamingRequest, id: SpanTransfer): Promise<void> {
+    const { journal, hasCopy, onComplete } = this.deps
+    if (journal.getProgress(id)?.kind === 'complete') return
+    if (hasCopy !== true) await this.fetchAll(request, id)
+    await this.verifyDigests(request)
+    await onComplete?.()
+    await journal.recordProgress(id, { kind: 'complete' })
+  }
+
+  /** Fetches a first copy of a span, without verifying it. Another source may resume it. */
+  async prefill(request: StreamingRequest, id: SpanTransfer): Promise<void> {
+    await this.fetchAll(request, id)
+    await this.deps.journal.recordProgress(id, { kind: 'complete' })
+  }
+
+  /** The first pass: streams and stores all rows after the last checkpoint. */
+  private async fetchAll(request: StreamingRequest, id: SpanTransfer): Promise<void> {
+    const { store, journal, onRows } = this.deps
+    const reached = journal.getProgress(id)
+    const rest =
+      reached?.kind === 'checkpoint' ? { ...request, ...spanAfter(request, reached.key) } : request
+    /** In key order. A failed write stays at the head, so that no checkpoint passes it. */
+    const pendingWrites: PendingWrite[] = []
+    let bytesSinceCheckpoint = 0
+    let last: Uint8Array | undefined
+    const writeCheckpoint = async (): Promise<void> => {
+      if (last !== undefined && bytesSinceCheckpoint > 0)
+        await journal.recordProgress(id, { kind: 'checkpoint', key: last })
+      bytesSinceCheckpoint = 0
+    }
+    const awaitWrites = async (maxPending: number): Promise<void> => {
+      while (pendingWrites.length > maxPending) {
+        const oldest = at(pendingWrites, 0)
+        await oldest.done
+        pendingWrites.shift()
+        bytesSinceCheckpoint += oldest.bytes
+        last = oldest.key
+        if (bytesSinceCheckpoint >= CHECKPOINT_INTERVAL_BYTES) await writeCheckpoint()
+      }
+    }
+    try {
+      for await (const { bytes, position } of this.readChunks(STREAM_ROWS_METHOD, rest)) {
+        await this.throttle(bytes)
+        const done = store.mergeSorted(decodeRowBatchOrThrow(bytes))
+        // The error is thrown when the write is awaited later. Until then it must not count as
+        // unhandled.
+        done.catch(() => undefined)
+        pendingWrites.push({ done, bytes: bytes.length, key: position })
+        onRows(bytes.length, position)
+        await awaitWrites(MAX_PENDING_WRITES)
+      }
+      await awaitWrites(0)
+    } catch (error) {
+      // Checkpoint for the next attempt. Otherwise a transfer from a slow source might never
+      // finish.
+      await awaitWrites(0).catch(() => undefined)
+      await writeCheckpoint().catch(() => undefined)
+      throw error
+    } finally {
+      // After an error, await the other writes too, so that none outlives this method.
+      await Promise.allSettled(pendingWrites.map(({ done }) => done))
     }
   }
-  try {
-    for await (const { bytes, position } of readChunks(from, STREAM_ROWS_METHOD, request, deps)) {
-      await throttle(bytes, deps)
-      const done = store.mergeSorted(decodeRowBatchOrThrow(bytes))
-      // The error is thrown when the write is awaited later. Until then it must not count as
-      // unhandled.
-      done.catch(() => undefined)
-      pendingWrites.push({ done, bytes: bytes.length, key: position })
-      onRows(bytes.length, position)
-      await awaitWrites(MAX_PENDING_WRITES)
+
+  /** Yields the chunks that the source sends for a span, skipping keepalives. */
+  private async *readChunks(
+    method: string,
+    span: StreamingRequest,
+    bucketHashes?: Uint8Array,
+  ): AsyncGenerator<StreamChunk, void> {
+    const { rpc, timeoutMs: timeout = SOURCE_TIMEOUT_MS } = this.deps
+    const request = encodeKeepaliveRequest(span)
+    const body = bucketHashes ? DifferencesRequest.encode({ bucketHashes, request }) : request
+    for await (const chunk of rpc.open(this.address, method, body, { timeout }))
+      if (chunk.bytes.length > 0) yield chunk
+  }
+
+  /**
+   * Waits for the rate limiters before rows are stored.
+   * @throws {Error} if the movement has ended meanwhile, since the rows would then never be cleaned
+   *   up
+   */
+  private async throttle(bytes: Uint8Array): Promise<void> {
+    for (const rateLimiter of this.deps.rateLimiters) await rateLimiter.acquire(bytes.length)
+    if (!this.deps.isMoveActive()) throw new Error('the range movement has ended')
+  }
+
+  /** The second pass. */
+  private async verifyDigests(request: StreamingRequest): Promise<void> {
+    let rest: Span = request
+    for await (const { bytes, position } of this.readChunks(STREAM_DIGESTS_METHOD, request)) {
+      const { from: next } = spanAfter(request, position)
+      const batch = { ...request, from: rest.from, to: next }
+      const fetchedBytes = await this.reconcileBatch(batch, SpanDigest.decode(bytes))
+      this.deps.onCompared?.(fetchedBytes, position)
+      rest = { from: next, to: request.to }
     }
-    await awaitWrites(0)
-  } catch (error) {
-    // Checkpoint for the next attempt. Otherwise a transfer from a slow source might never finish.
-    await awaitWrites(0).catch(() => undefined)
-    await writeCheckpoint().catch(() => undefined)
-    throw error
-  } finally {
-    // After an error, await the other writes too, so that none outlives this function.
-    await Promise.allSettled(pendingWrites.map(({ done }) => done))
+    await this.removePurgedRows(rest, () => true)
+    // A digest may have included a client's write that is visible but not durable yet.
+    await this.deps.store.flush()
   }
-}
 
-/** Yields the chunks that a source sends for a span, skipping keepalives. */
-async function* readChunks(
-  from: Address,
-  method: string,
-  request: StreamingRequest & { readonly bucketHashes?: Uint8Array },
-  { rpc, timeoutMs: timeout = SOURCE_TIMEOUT_MS }: SpanTransferDeps,
-): AsyncGenerator<StreamChunk, void> {
-  const { bucketHashes, ...fields } = request
-  const encoded = encodeKeepaliveRequest(fields)
-  const body = bucketHashes
-    ? DifferencesRequest.encode({ bucketHashes, request: encoded })
-    : encoded
-  for await (const chunk of rpc.open(from, method, body, { timeout }))
-    if (chunk.bytes.length > 0) yield chunk
-}
-
-/**
- * Waits for the rate limiters before rows are stored.
- * @throws {Error} if the movement has ended meanwhile, since the rows would then never be cleaned
- *   up
- */
-async function throttle(
-  bytes: Uint8Array,
-  { rateLimiters, isMoveActive }: SpanTransferDeps,
-): Promise<void> {
-  for (const rateLimiter of rateLimiters) await rateLimiter.acquire(bytes.length)
-  if (!isMoveActive()) throw new Error('the range movement has ended')
-}
-
-/** The second pass. */
-async function verifyDigests(
-  from: Address,
-  request: StreamingRequest,
-  deps: SpanTransferDeps,
-): Promise<void> {
-  let rest: Span = request
-  for await (const { bytes, position } of readChunks(from, STREAM_DIGESTS_METHOD, request, deps)) {
-    const { from: next } = spanAfter(request, position)
-    const batch = { ...request, from: rest.from, to: next }
-    const fetchedBytes = await reconcileBatch(from, batch, SpanDigest.decode(bytes), deps)
-    deps.onCompared?.(fetchedBytes, position)
-    rest = { from: next, to: request.to }
+  /**
+   * Compares a batch with the source's digest, and fetches what differs.
+   * @returns the size of the rows fetched
+   */
+  private async reconcileBatch(batch: StreamingRequest, sourceDigest?: Digest): Promise<number> {
+    const { storage, canFetchDifferences = false } = this.deps
+    const localDigest = await storage.digest(batch).catch(async (error: unknown) => {
+      if (!(error instanceof DamagedRow)) throw error
+      // The source's version replaces a local row that is corrupt and cannot be restored.
+      await this.refetchBatch(batch)
+      return storage.digest(batch)
+    })
+    if (sourceDigest !== undefined && isSameDigest(sourceDigest, localDigest)) return 0
+    if (!canFetchDifferences || localDigest.entries === 0) return this.refetchBatch(batch)
+    const bucketCount = Math.min(BUCKETS_PER_ROW * localDigest.entries, MAX_BUCKETS)
+    return this.fetchDifferences(batch, new BucketHashes(bucketCount))
   }
-  await removePurgedRows(rest, () => true, deps)
-  // A digest may have included a client's write that is visible but not durable yet.
-  await deps.store.flush()
-}
 
-/**
- * Compares a batch with the source's digest, and fetches what differs.
- * @returns the size of the rows fetched
- */
-async function reconcileBatch(
-  from: Address,
-  batch: StreamingRequest,
-  sourceDigest: Digest | undefined,
-  deps: SpanTransferDeps,
-): Promise<number> {
-  const { storage, canFetchDifferences = false } = deps
-  const localDigest = await storage.digest(batch).catch(async (error: unknown) => {
-    if (!(error instanceof DamagedRow)) throw error
-    // The source's version replaces a local row that is corrupt and cannot be restored.
-    await refetchBatch(from, batch, deps)
-    return storage.digest(batch)
-  })
-  if (sourceDigest !== undefined && isSameDigest(sourceDigest, localDigest)) return 0
-  if (!canFetchDifferences || localDigest.entries === 0) return refetchBatch(from, batch, deps)
-  const bucketCount = Math.min(BUCKETS_PER_ROW * localDigest.entries, MAX_BUCKETS)
-  return fetchDifferences(from, batch, new BucketHashes(bucketCount), deps)
-}
-
-/**
- * Fetches the rows of those buckets of a batch that differ.
- * @returns the size of the rows fetched
- */
-async function fetchDifferences(
-  from: Address,
-  batch: StreamingRequest,
-  hashes: BucketHashes,
-  deps: SpanTransferDeps,
-): Promise<number> {
-  for await (const entries of deps.storage.scan(batch))
-    for (const entry of entries) hashes.add(entry)
-  const request = { ...batch, bucketHashes: hashes.bytes }
-  let differences: RowDifferences | undefined
-  for await (const { bytes } of readChunks(from, STREAM_DIFFERENCES_METHOD, request, deps))
-    differences = RowDifferences.decode(bytes)
-  if (differences === undefined) throw new Error('the source sent malformed rows')
-  if (differences.kind === 'tooLarge') return refetchBatch(from, batch, deps)
-  const sourceKeys = new Set(await mergeAndCheck(differences.rows, deps))
-  const buckets = new Set(differences.buckets)
-  const isMissingAtSource = (key: Uint8Array): boolean =>
-    buckets.has(hashes.findBucket(key)) && !sourceKeys.has(key.join())
-  await removePurgedRows(batch, isMissingAtSource, deps)
-  return differences.rows.length
-}
-
-/**
- * Fetches all rows of a batch.
- * @returns their size
- */
-async function refetchBatch(
-  from: Address,
-  batch: StreamingRequest,
-  deps: SpanTransferDeps,
-): Promise<number> {
-  /** Bounded by one batch. */
-  const sourceKeys = new Set<string>()
-  let fetchedBytes = 0
-  for await (const { bytes } of readChunks(from, STREAM_ROWS_METHOD, batch, deps)) {
-    for (const key of await mergeAndCheck(bytes, deps)) sourceKeys.add(key)
-    fetchedBytes += bytes.length
+  /**
+   * Fetches the rows of those buckets of a batch that differ.
+   * @returns the size of the rows fetched
+   */
+  private async fetchDifferences(batch: StreamingRequest, hashes: BucketHashes): Promise<number> {
+    for await (const entries of this.deps.storage.scan(batch))
+      for (const entry of entries) hashes.add(entry)
+    let differences: RowDifferences | undefined
+    for await (const { bytes } of this.readChunks(STREAM_DIFFERENCES_METHOD, batch, hashes.bytes))
+      differences = RowDifferences.decode(bytes)
+    if (differences === undefined) throw new Error('the source sent malformed rows')
+    if (differences.kind === 'tooLarge') return this.refetchBatch(batch)
+    const sourceKeys = new Set(await this.mergeAndCheck(differences.rows))
+    const buckets = new Set(differences.buckets)
+    const isMissingAtSource = (key: Uint8Array): boolean =>
+      buckets.has(hashes.findBucket(key)) && !sourceKeys.has(key.join())
+    await this.removePurgedRows(batch, isMissingAtSource)
+    return differences.rows.length
   }
-  await removePurgedRows(batch, (key) => !sourceKeys.has(key.join()), deps)
-  return fetchedBytes
-}
 
-/**
- * Merges encoded rows, and checks that the store then has them or newer versions.
- * @returns their keys, excluding entries that hold only a fencing token
- */
-async function mergeAndCheck(bytes: Uint8Array, deps: SpanTransferDeps): Promise<string[]> {
-  const { store } = deps
-  await throttle(bytes, deps)
-  const rows = decodeRowBatchOrThrow(bytes)
-  await store.mergeSorted(rows)
-  if (rows.length > 0 && !(await store.containsAll(rows)))
-    throw new StorageError(
-      'damaged',
-      'The store is missing rows that it reported as written.',
-      'Check its disk. The range movement is waiting for this node.',
-    )
-  return rows.filter(({ value }) => getWatermarkTime(value) > 0).map(({ key }) => key.join())
-}
+  /**
+   * Fetches all rows of a batch.
+   * @returns their size
+   */
+  private async refetchBatch(batch: StreamingRequest): Promise<number> {
+    /** Bounded by one batch. */
+    const sourceKeys = new Set<string>()
+    let fetchedBytes = 0
+    for await (const { bytes } of this.readChunks(STREAM_ROWS_METHOD, batch)) {
+      for (const key of await this.mergeAndCheck(bytes)) sourceKeys.add(key)
+      fetchedBytes += bytes.length
+    }
+    await this.removePurgedRows(batch, (key) => !sourceKeys.has(key.join()))
+    return fetchedBytes
+  }
 
-/** Deletes local rows that were deleted elsewhere while this node did not own the range. */
-async function removePurgedRows(
-  span: Span,
-  isMissingAtSource: (key: Uint8Array) => boolean,
-  { storage, store, watermarks = [] }: SpanTransferDeps,
-): Promise<void> {
-  if (watermarks.every((each) => each.watermarks.purgeWatermark === 0)) return
-  for await (const batch of storage.scan(span)) {
-    const extra = batch.filter(({ key }) => isMissingAtSource(key))
-    const purged = findPurgedRows(extra, watermarks)
-    if (purged.length > 0) await store.remove(purged, () => true)
+  /**
+   * Merges encoded rows, and checks that the store then has them or newer versions.
+   * @returns their keys, excluding entries that hold only a fencing token
+   */
+  private async mergeAndCheck(bytes: Uint8Array): Promise<string[]> {
+    const { store } = this.deps
+    await this.throttle(bytes)
+    const rows = decodeRowBatchOrThrow(bytes)
+    await store.mergeSorted(rows)
+    if (rows.length > 0 && !(await store.containsAll(rows)))
+      throw new StorageError(
+        'damaged',
+        'The store is missing rows that it reported as written.',
+        'Check its disk. The range movement is waiting for this node.',
+      )
+    return rows.filter(({ value }) => getWatermarkTime(value) > 0).map(({ key }) => key.join())
+  }
+
+  /** Deletes local rows that were deleted elsewhere while this node did not own the range. */
+  private async removePurgedRows(
+    span: Span,
+    isMissingAtSource: (key: Uint8Array) => boolean,
+  ): Promise<void> {
+    const { storage, store, watermarks = [] } = this.deps
+    if (watermarks.every((each) => each.watermarks.purgeWatermark === 0)) return
+    for await (const batch of storage.scan(span)) {
+      const extra = batch.filter(({ key }) => isMissingAtSource(key))
+      const purged = findPurgedRows(extra, watermarks)
+      if (purged.length > 0) await store.remove(purged, () => true)
+    }
   }
 }
 
