@@ -88,13 +88,17 @@ export async function expectClosed(
   }
 }
 
-/** Defines a case that runs on a fresh subject and always disposes of it. */
-export function defineCase<Subject>(
+type CaseBody<Subject> = (subject: Subject, fixture: ContractFixture<Subject>) => Promise<void>
+
+/**
+ * Defines cases that each run on a fresh subject and always dispose of it.
+ * @param bodies by the name of the case
+ */
+export function defineCases<Subject>(
   createFixture: ContractFixtureFactory<Subject>,
-  name: string,
-  body: (subject: Subject, fixture: ContractFixture<Subject>) => Promise<void>,
-): ContractCase {
-  return {
+  bodies: Readonly<Record<string, CaseBody<Subject>>>,
+): ContractCase[] {
+  return Object.entries(bodies).map(([name, body]) => ({
     name,
     run: async () => {
       const fixture = await createFixture()
@@ -104,5 +108,5 @@ export function defineCase<Subject>(
         await fixture.end()
       }
     },
-  }
+  }))
 }

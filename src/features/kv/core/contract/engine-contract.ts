@@ -19,10 +19,11 @@ import {
   type Span,
 } from '../../../../base/storage.js'
 import {
-  defineCase,
+  defineCases,
   expectSame,
   expectThat,
   type ContractCase,
+  type ContractFixture,
   type ContractFixtureFactory,
 } from './case.js'
 
@@ -45,39 +46,30 @@ export function engineContract(
   seed = 1,
   keyBytes = MAX_STORAGE_KEY_BYTES,
 ): readonly ContractCase[] {
-  const define = (name: string, body: Parameters<typeof defineCase<Engine>>[2]): ContractCase =>
-    defineCase(createFixture, name, body)
-  return [
-    define('returns what was written, and nothing else', testReadAfterWrite),
-    define('preserves arbitrary bytes in keys and values', (engine) =>
+  const keySize = keyBytes === MAX_STORAGE_KEY_BYTES ? '64 KiB' : `${keyBytes} bytes`
+  return defineCases(createFixture, {
+    'returns what was written, and nothing else': testReadAfterWrite,
+    'preserves arbitrary bytes in keys and values': (engine) =>
       testArbitraryBytes(engine, keyBytes),
-    ),
-    define('applies the last of several changes to one key', testLastChangeWins),
-    define('accepts an empty value and a value of 1 MiB', testValueSizes),
-    define(
-      `accepts a key of ${keyBytes === MAX_STORAGE_KEY_BYTES ? '64 KiB' : `${keyBytes} bytes`}`,
-      (engine) => testLongestKey(engine, keyBytes),
-    ),
-    define('either stores a longer key intact or rejects its whole batch', (engine) =>
+    'applies the last of several changes to one key': testLastChangeWins,
+    'accepts an empty value and a value of 1 MiB': testValueSizes,
+    [`accepts a key of ${keySize}`]: (engine) => testLongestKey(engine, keyBytes),
+    'either stores a longer key intact or rejects its whole batch': (engine) =>
       testOversizedKeys(engine, keyBytes),
-    ),
-    define('accepts 4 MiB in one write', testLargeWrite),
-    define('accepts 10,000 changes in one write', testManyChanges),
-    define('orders keys bytewise', testKeyOrder),
-    define('scans and drops key ranges of thousands of rows', testManyRows),
-    define('scans adjacent rows of 1 MiB', testLargeRows),
-    define('copies the buffers that it is given', testCopiesBuffers),
-    define('scans each key exactly once during concurrent writes', testScanDuringWrites),
-    define('allows a scan to be abandoned early', testAbandonedScan),
-    define('serves gets and scans during a write', testReadsDuringWrite),
-    define('drops a key range and nothing outside it', testDropRange),
-    define('keeps all data when it is reopened', async (engine, { reopen }) => {
-      if (reopen !== undefined) await testReopen(engine, reopen)
-    }),
-    define(`behaves like a sorted array (seed ${seed})`, (engine) =>
+    'accepts 4 MiB in one write': testLargeWrite,
+    'accepts 10,000 changes in one write': testManyChanges,
+    'orders keys bytewise': testKeyOrder,
+    'scans and drops key ranges of thousands of rows': testManyRows,
+    'scans adjacent rows of 1 MiB': testLargeRows,
+    'copies the buffers that it is given': testCopiesBuffers,
+    'scans each key exactly once during concurrent writes': testScanDuringWrites,
+    'allows a scan to be abandoned early': testAbandonedScan,
+    'serves gets and scans during a write': testReadsDuringWrite,
+    'drops a key range and nothing outside it': testDropRange,
+    'keeps all data when it is reopened': testReopen,
+    [`behaves like a sorted array (seed ${seed})`]: (engine) =>
       testAgainstOracle(engine, Random.from(seed)),
-    ),
-  ]
+  })
 }
 
 async function testReadAfterWrite(engine: Engine): Promise<void> {
@@ -310,7 +302,8 @@ async function testDropRange(engine: Engine): Promise<void> {
   expectSame(await readKeys(engine, ALL_KEYS), fewer, 'the remaining rows after a second drop')
 }
 
-async function testReopen(engine: Engine, reopen: () => Promise<Engine>): Promise<void> {
+async function testReopen(engine: Engine, { reopen }: ContractFixture<Engine>): Promise<void> {
+  if (reopen === undefined) return
   await engine.write(numberedKeys(50).map((key) => put(key, `value ${key}`)))
   await engine.drop({ from: toBytes('20'), to: toBytes('30') })
   await engine.write([
@@ -328,14 +321,11 @@ async function testReopen(engine: Engine, reopen: () => Promise<Engine>): Promis
 
 async function testAgainstOracle(engine: Engine, random: Random): Promise<void> {
   const oracle = new MemoryStorage()
+  const expectSameRows = async (span: Span, what: string): Promise<void> =>
+    expectSame(await dumpEntries(engine, span), await dumpEntries(oracle, span), what)
   for (let round = 0; round < 60; round++) {
     await applyRandomStep(engine, oracle, random)
-    const span = randomSpan(random)
-    expectSame(
-      await dumpEntries(engine, span),
-      await dumpEntries(oracle, span),
-      `round ${round}, a scan`,
-    )
+    await expectSameRows(randomSpan(random), `round ${round}, a scan`)
     const { key } = randomChange(random)
     expectSame(
       toText(await engine.get(key)),
@@ -343,11 +333,7 @@ async function testAgainstOracle(engine: Engine, random: Random): Promise<void> 
       `round ${round}, a get`,
     )
   }
-  expectSame(
-    await dumpEntries(engine, ALL_KEYS),
-    await dumpEntries(oracle, ALL_KEYS),
-    'all remaining rows',
-  )
+  await expectSameRows(ALL_KEYS, 'all remaining rows')
 }
 
 /** Applies the same random write, and sometimes a drop, to both the subject and the oracle. */

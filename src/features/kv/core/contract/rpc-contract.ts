@@ -3,15 +3,17 @@
  * streams with backpressure, resumption after a lost connection, and descriptive errors.
  */
 import { compareBytes } from '../../../../base/byte-order.js'
+import { readUint32 } from '../../../../base/bytes.js'
 import type { Address } from '../../../../base/machine.js'
 import { STREAM_WINDOW_BYTES, MAX_RPC_PAYLOAD_BYTES, RpcError } from '../../../../base/rpc.js'
 import type { StreamChunk, Rpc, RpcErrorKind, Service } from '../../../../base/rpc.js'
 import {
-  defineCase,
+  defineCases,
   expectSame,
   expectThat,
   expectRejection,
   type ContractCase,
+  type ContractFixture,
   type ContractFixtureFactory,
 } from './case.js'
 
@@ -36,86 +38,57 @@ const EMPTY = new Uint8Array()
 export function rpcContract(
   createFixture: ContractFixtureFactory<RpcPair>,
 ): readonly ContractCase[] {
-  return [
-    defineCase(
-      createFixture,
-      'matches each of many concurrent requests with its response',
-      testConcurrentRequests,
-    ),
-    defineCase(
-      createFixture,
-      'carries the largest and the smallest request and response intact',
-      testMessageSizes,
-    ),
-    defineCase(createFixture, 'rejects with the error message of the server', testServerError),
-    defineCase(
-      createFixture,
-      'reports an unreachable server and a timeout',
-      testUnreachableAndTimeout,
-    ),
-    defineCase(
-      createFixture,
-      'streams chunks in order, concurrently with requests',
-      testConcurrentStreams,
-    ),
-    defineCase(createFixture, 'applies backpressure to the producer of a stream', testBackpressure),
-    defineCase(
-      createFixture,
-      'notifies the producer when the client abandons a stream',
-      testAbandonedStream,
-    ),
-    defineCase(
-      createFixture,
-      'fails a stream with the error message of its producer',
-      testProducerError,
-    ),
-    defineCase(
-      createFixture,
-      'resumes a stream after its last chunk when the connection is lost',
-      testStreamResumption,
-    ),
-    defineCase(createFixture, 'reconnects after a lost connection', testReconnect),
-    defineCase(createFixture, 'fails pending calls when it is closed', testClose),
-  ]
+  const createPeers = async (): Promise<ContractFixture<Peers>> => {
+    const fixture = await createFixture()
+    return { subject: toPeers(fixture.subject), end: () => fixture.end() }
+  }
+  return defineCases(createPeers, {
+    'matches each of many concurrent requests with its response': testConcurrentRequests,
+    'carries the largest and the smallest request and response intact': testMessageSizes,
+    'rejects with the error message of the server': testServerError,
+    'reports an unreachable server and a timeout': testUnreachableAndTimeout,
+    'streams chunks in order, concurrently with requests': testConcurrentStreams,
+    'applies backpressure to the producer of a stream': testBackpressure,
+    'notifies the producer when the client abandons a stream': testAbandonedStream,
+    'fails a stream with the error message of its producer': testProducerError,
+    'resumes a stream after its last chunk when the connection is lost': testStreamResumption,
+    'reconnects after a lost connection': testReconnect,
+    'fails pending calls when it is closed': testClose,
+  })
 }
 
-async function testConcurrentRequests({
-  asker: client,
-  answerer: server,
-  there: serverAddress,
-}: RpcPair): Promise<void> {
+/** Binds the client's calls to the server's address and to the long timeout. */
+function toPeers({ asker: client, answerer: server, there, nowhere, cut }: RpcPair) {
+  const ask = (
+    method: string,
+    body: Uint8Array = EMPTY,
+    options = LONG_TIMEOUT,
+  ): Promise<Uint8Array> => client.ask(there, method, body, options)
+  const open = (): AsyncIterable<StreamChunk> => client.open(there, 'count', EMPTY, LONG_TIMEOUT)
+  return { client, server, nowhere, cut, ask, open }
+}
+type Peers = ReturnType<typeof toPeers>
+
+async function testConcurrentRequests({ server, ask }: Peers): Promise<void> {
   server.serve(createFakeService({ answer: (method, body) => [...body, method.length] }))
   const numbers = Array.from({ length: 50 }, (_, i) => i)
-  const responses = await Promise.all(
-    numbers.map((i) => client.ask(serverAddress, 'four', Uint8Array.of(i), LONG_TIMEOUT)),
-  )
+  const responses = await Promise.all(numbers.map((i) => ask('four', Uint8Array.of(i))))
   const [found, expected] = [responses.map((response) => [...response]), numbers.map((i) => [i, 4])]
   expectSame(found, expected, 'the responses')
 }
 
-async function testMessageSizes({
-  asker: client,
-  answerer: server,
-  there: serverAddress,
-}: RpcPair): Promise<void> {
+async function testMessageSizes({ server, ask }: Peers): Promise<void> {
   server.serve(createFakeService({ answer: (_, body) => body }))
   for (const size of [0, 1, 65_535, 65_536, MAX_RPC_PAYLOAD_BYTES]) {
     const body = Uint8Array.from({ length: size }, (_, i) => (i * 31) % 251)
-    const response = await client.ask(serverAddress, 'echo', body.slice(), LONG_TIMEOUT)
+    const response = await ask('echo', body.slice())
     expectThat(response.length === size, `a response of ${size} bytes`)
     expectThat(compareBytes(response, body) === 0, 'the same bytes')
   }
 }
 
-async function testServerError({
-  asker: client,
-  answerer: server,
-  there: serverAddress,
-}: RpcPair): Promise<void> {
-  const early = await expectRpcError(
-    client.ask(serverAddress, 'any', EMPTY, LONG_TIMEOUT),
-    'refused',
-  )
+async function testServerError({ server, ask }: Peers): Promise<void> {
+  const early = await expectRpcError(ask('any'), 'refused')
   expectThat(early.message !== '', 'an error message before a service is registered')
   server.serve(
     createFakeService({
@@ -124,22 +97,14 @@ async function testServerError({
       },
     }),
   )
-  const late = await expectRpcError(
-    client.ask(serverAddress, 'any', EMPTY, LONG_TIMEOUT),
-    'refused',
-  )
+  const late = await expectRpcError(ask('any'), 'refused')
   expectThat(late.message.includes('there is no such thing'), 'the error message of the server')
 }
 
-async function testUnreachableAndTimeout({
-  asker: client,
-  answerer: server,
-  there: serverAddress,
-  nowhere,
-}: RpcPair): Promise<void> {
+async function testUnreachableAndTimeout({ client, server, nowhere, ask }: Peers): Promise<void> {
   await expectRpcError(client.ask(nowhere, 'any', EMPTY, LONG_TIMEOUT), 'unreachable')
   server.serve({ ...createFakeService({}), answer: () => new Promise(() => undefined) })
-  await expectRpcError(client.ask(serverAddress, 'any', EMPTY, SHORT_TIMEOUT), 'timeout')
+  await expectRpcError(ask('any', EMPTY, SHORT_TIMEOUT), 'timeout')
   await expectRpcError(
     collectChunkNumbers(client.open(nowhere, 'any', EMPTY, SHORT_TIMEOUT)),
     'unreachable',
@@ -147,18 +112,14 @@ async function testUnreachableAndTimeout({
   )
 }
 
-async function testConcurrentStreams({
-  asker: client,
-  answerer: server,
-  there: serverAddress,
-}: RpcPair): Promise<void> {
+async function testConcurrentStreams({ server, ask, open }: Peers): Promise<void> {
   server.serve(
     createFakeService({ answer: (_, body) => body, chunks: createNumberedChunks(200, 1000) }),
   )
   const [chunks, other, response] = await Promise.all([
-    collectChunkNumbers(client.open(serverAddress, 'count', EMPTY, LONG_TIMEOUT)),
-    collectChunkNumbers(client.open(serverAddress, 'count', EMPTY, LONG_TIMEOUT)),
-    client.ask(serverAddress, 'echo', Uint8Array.of(7), LONG_TIMEOUT),
+    collectChunkNumbers(open()),
+    collectChunkNumbers(open()),
+    ask('echo', Uint8Array.of(7)),
   ])
   const expected = Array.from({ length: 200 }, (_, i) => i)
   expectSame(chunks, expected, 'the chunks')
@@ -166,49 +127,37 @@ async function testConcurrentStreams({
   expectSame([...response], [7], 'a response during the stream')
 }
 
-async function testBackpressure({
-  asker: client,
-  answerer: server,
-  there: serverAddress,
-}: RpcPair): Promise<void> {
+async function testBackpressure({ server, ask, open }: Peers): Promise<void> {
   const size = STREAM_WINDOW_BYTES / 16
   let produced = 0
   server.serve(createFakeService({ chunks: createNumberedChunks(200, size, () => produced++) }))
   let consumed = 0
-  for await (const { bytes } of client.open(serverAddress, 'count', EMPTY, LONG_TIMEOUT)) {
+  for await (const { bytes } of open()) {
     expectThat(bytes.length === size, 'an intact chunk')
     consumed++
     // A round trip gives the producer time to run as far ahead as it is allowed to.
-    await client.ask(serverAddress, 'echo', EMPTY, LONG_TIMEOUT)
+    await ask('echo')
     const ahead = produced - consumed
     expectThat(ahead <= 18, `at most 18 chunks ahead of the client, but found ${ahead}`)
   }
   expectSame([consumed, produced], [200, 200], 'the numbers of chunks consumed and produced')
 }
 
-async function testAbandonedStream({
-  asker: client,
-  answerer: server,
-  there: serverAddress,
-}: RpcPair): Promise<void> {
+async function testAbandonedStream({ server, ask, open }: Peers): Promise<void> {
   let onAbandoned: () => void = () => undefined
   const notified = new Promise<boolean>((resolve) => (onAbandoned = () => resolve(true)))
   const chunks = createNumberedChunks(1e9, 1000, undefined, () => onAbandoned())
   server.serve({ ...createFakeService({ chunks }), answer: () => new Promise(() => undefined) })
-  for await (const chunk of client.open(serverAddress, 'count', EMPTY, LONG_TIMEOUT)) {
+  for await (const chunk of open()) {
     if (readChunkNumber(chunk) === 3) break
   }
   // The contract has no timer of its own, so a request that never gets a response serves as the
   // timeout.
-  const late = client.ask(serverAddress, 'hang', EMPTY, LONG_TIMEOUT).catch(() => undefined)
+  const late = ask('hang').catch(() => undefined)
   expectThat((await Promise.race([notified, late])) === true, 'the producer to be notified')
 }
 
-async function testProducerError({
-  asker: client,
-  answerer: server,
-  there: serverAddress,
-}: RpcPair): Promise<void> {
+async function testProducerError({ server, open }: Peers): Promise<void> {
   server.serve(
     createFakeService({
       chunks: async function* (from) {
@@ -219,20 +168,14 @@ async function testProducerError({
   )
   const seen: number[] = []
   const attempt = async (): Promise<void> => {
-    for await (const chunk of client.open(serverAddress, 'count', EMPTY, LONG_TIMEOUT))
-      seen.push(readChunkNumber(chunk))
+    for await (const chunk of open()) seen.push(readChunkNumber(chunk))
   }
   const error = await expectRpcError(attempt(), 'refused')
   expectThat(error.message.includes('the rest is lost'), 'the error message of the producer')
   expectSame(seen, [0, 1, 2], 'the chunks before the error')
 }
 
-async function testStreamResumption({
-  asker: client,
-  answerer: server,
-  there: serverAddress,
-  cut,
-}: RpcPair): Promise<void> {
+async function testStreamResumption({ server, open, cut }: Peers): Promise<void> {
   const startPositions: number[] = []
   // The stream must exceed what the server and the socket buffers (10 MB on Linux) can hold, so
   // that each break loses data.
@@ -247,7 +190,7 @@ async function testStreamResumption({
     }),
   )
   const seen: number[] = []
-  for await (const chunk of client.open(serverAddress, 'count', EMPTY, LONG_TIMEOUT)) {
+  for await (const chunk of open()) {
     seen.push(readChunkNumber(chunk))
     if (seen.length === 1 || seen.length === 20 || seen.length === 100) cut()
   }
@@ -256,42 +199,30 @@ async function testStreamResumption({
   expectThat(startPositions.length >= 3, 'the stream to be reopened')
 }
 
-async function testReconnect({
-  asker: client,
-  answerer: server,
-  there: serverAddress,
-  cut,
-}: RpcPair): Promise<void> {
+async function testReconnect({ server, ask, cut }: Peers): Promise<void> {
   server.serve({
     ...createFakeService({}),
     answer: (method, body) =>
       method === 'hang' ? new Promise(() => undefined) : Promise.resolve(body),
   })
-  const hanging = expectRpcError(client.ask(serverAddress, 'hang', EMPTY, LONG_TIMEOUT), 'broken')
-  await client.ask(serverAddress, 'echo', EMPTY, LONG_TIMEOUT)
+  const hanging = expectRpcError(ask('hang'), 'broken')
+  await ask('echo')
   cut()
   await hanging
-  const response = await client.ask(serverAddress, 'echo', Uint8Array.of(1), LONG_TIMEOUT)
+  const response = await ask('echo', Uint8Array.of(1))
   expectSame([...response], [1], 'the response after a lost connection')
 }
 
-async function testClose({
-  asker: client,
-  answerer: server,
-  there: serverAddress,
-}: RpcPair): Promise<void> {
+async function testClose({ client, server, ask, open }: Peers): Promise<void> {
   server.serve({
     ...createFakeService({ chunks: createNumberedChunks(5, 10) }),
     answer: () => new Promise(() => 0),
   })
-  const hanging = expectRpcError(client.ask(serverAddress, 'any', EMPTY, LONG_TIMEOUT), 'closed')
+  const hanging = expectRpcError(ask('any'), 'closed')
   await client.close()
   await hanging
-  await expectRpcError(client.ask(serverAddress, 'any', EMPTY, LONG_TIMEOUT), 'closed')
-  await expectRpcError(
-    collectChunkNumbers(client.open(serverAddress, 'count', EMPTY, LONG_TIMEOUT)),
-    'closed',
-  )
+  await expectRpcError(ask('any'), 'closed')
+  await expectRpcError(collectChunkNumbers(open()), 'closed')
 }
 
 async function expectRpcError(
@@ -310,14 +241,12 @@ interface FakeHandlers {
   readonly chunks?: (from: number) => AsyncIterable<StreamChunk>
 }
 
-function createFakeService({ answer, chunks }: FakeHandlers): Service {
+function createFakeService({ answer, chunks = createNumberedChunks(0, 0) }: FakeHandlers): Service {
   return {
     answer: async (method, body) =>
       Uint8Array.from(await Promise.resolve(answer?.(method, body) ?? [])),
-    stream: (_method, _body, from) => {
-      const start = from.length === 0 ? 0 : decodeUint32(from)
-      return chunks?.(start) ?? createNumberedChunks(0, 0)(0)
-    },
+    // The empty position at the start of a stream reads as 0.
+    stream: (_method, _body, from) => chunks(readUint32(from, 0)),
   }
 }
 
@@ -349,13 +278,9 @@ async function collectChunkNumbers(chunks: AsyncIterable<StreamChunk>): Promise<
 }
 
 function readChunkNumber({ bytes }: StreamChunk): number {
-  return decodeUint32(bytes.subarray(0, 4))
+  return readUint32(bytes, 0)
 }
 
 function encodeUint32(number: number): Uint8Array {
   return Uint8Array.of(number >>> 24, number >>> 16, number >>> 8, number)
-}
-
-function decodeUint32(bytes: Uint8Array): number {
-  return bytes.reduce((sum, byte) => sum * 256 + byte, 0)
 }

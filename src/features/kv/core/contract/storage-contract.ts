@@ -4,9 +4,14 @@
  */
 import { Random } from '../../../../base/random.js'
 import { MemoryStorage } from '../memory-storage.js'
-import { MAX_SCAN_BATCH_BYTES, ALL_KEYS, type Storage } from '../../../../base/storage.js'
 import {
-  defineCase,
+  MAX_SCAN_BATCH_BYTES,
+  ALL_KEYS,
+  countEntryBytes,
+  type Storage,
+} from '../../../../base/storage.js'
+import {
+  defineCases,
   expectClosed,
   expectSame,
   expectThat,
@@ -25,19 +30,15 @@ export function storageContract(
 ): readonly ContractCase[] {
   return [
     ...engineContract(createFixture, seed),
-    defineCase(
-      createFixture,
-      `computes the same digests as a sorted array (seed ${seed})`,
-      (storage) => testDigests(storage, Random.from(seed)),
-    ),
-    defineCase(
-      createFixture,
-      'returns many values in one call, if it implements `getEach`',
-      (storage) => testGetEach(storage, Random.from(seed)),
-    ),
-    defineCase(createFixture, 'accepts an empty key', testEmptyKey),
-    defineCase(createFixture, 'scans in bounded batches, none of them empty', testBoundedBatches),
-    defineCase(createFixture, 'rejects calls after it is closed', testRejectsAfterClose),
+    ...defineCases(createFixture, {
+      [`computes the same digests as a sorted array (seed ${seed})`]: (storage) =>
+        testDigests(storage, Random.from(seed)),
+      'returns many values in one call, if it implements `getEach`': (storage) =>
+        testGetEach(storage, Random.from(seed)),
+      'accepts an empty key': testEmptyKey,
+      'scans in bounded batches, none of them empty': testBoundedBatches,
+      'rejects calls after it is closed': testRejectsAfterClose,
+    }),
   ]
 }
 
@@ -65,10 +66,9 @@ async function testBoundedBatches(storage: Storage): Promise<void> {
   for (const change of changes) await storage.write([change])
   const found: number[] = []
   for await (const batch of storage.scan(ALL_KEYS)) {
-    const size = batch.reduce((sum, { key, value }) => sum + key.length + value.length, 0)
     expectThat(batch.length > 0, 'no empty batch')
     expectThat(
-      batch.length === 1 || size <= MAX_SCAN_BATCH_BYTES,
+      batch.length === 1 || countEntryBytes(batch) <= MAX_SCAN_BATCH_BYTES,
       `a batch of at most ${MAX_SCAN_BATCH_BYTES} bytes`,
     )
     found.push(...batch.map(({ value }) => value.length))

@@ -5,11 +5,12 @@
 import { Random } from '../../../../base/random.js'
 import { MAX_WAL_RECORD_BYTES, type Logged, type Position, type Wal } from '../wal.js'
 import {
-  defineCase,
+  defineCases,
   expectClosed,
   expectSame,
   expectThat,
   type ContractCase,
+  type ContractFixture,
   type ContractFixtureFactory,
 } from './case.js'
 
@@ -21,32 +22,17 @@ export function walContract(
   createFixture: ContractFixtureFactory<Wal>,
   seed = 1,
 ): readonly ContractCase[] {
-  return [
-    defineCase(createFixture, 'numbers records from 0 and returns them in order', testPositions),
-    defineCase(createFixture, 'applies appends in call order', testAppendOrder),
-    defineCase(
-      createFixture,
-      'accepts an empty record, the largest record and an empty append',
-      testRecordSizes,
-    ),
-    defineCase(createFixture, 'discards trimmed records, and never trims past its end', testTrim),
-    defineCase(
-      createFixture,
-      'reads only the records that were durable when the read started',
-      testReadDuringAppend,
-    ),
-    defineCase(createFixture, 'rejects calls after it is closed', testRejectsAfterClose),
-    defineCase(
-      createFixture,
-      'never reuses a position after it is reopened',
-      async (wal, { reopen }) => {
-        if (reopen !== undefined) await testReopen(wal, reopen)
-      },
-    ),
-    defineCase(createFixture, `behaves like an array (seed ${seed})`, (wal, { reopen }) =>
+  return defineCases(createFixture, {
+    'numbers records from 0 and returns them in order': testPositions,
+    'applies appends in call order': testAppendOrder,
+    'accepts an empty record, the largest record and an empty append': testRecordSizes,
+    'discards trimmed records, and never trims past its end': testTrim,
+    'reads only the records that were durable when the read started': testReadDuringAppend,
+    'rejects calls after it is closed': testRejectsAfterClose,
+    'never reuses a position after it is reopened': testReopen,
+    [`behaves like an array (seed ${seed})`]: (wal, { reopen }) =>
       testAgainstOracle(wal, reopen, Random.from(seed)),
-    ),
-  ]
+  })
 }
 
 async function testPositions(wal: Wal): Promise<void> {
@@ -115,7 +101,8 @@ async function testRejectsAfterClose(wal: Wal): Promise<void> {
   })
 }
 
-async function testReopen(wal: Wal, reopen: () => Promise<Wal>): Promise<void> {
+async function testReopen(wal: Wal, { reopen }: ContractFixture<Wal>): Promise<void> {
+  if (reopen === undefined) return
   await wal.append([0, 1, 2].map(oneByteRecord))
   await wal.trim(1)
   const second = await reopen()
