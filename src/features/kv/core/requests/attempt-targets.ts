@@ -20,9 +20,11 @@ const MAX_RETRY_DELAY_MS: Millis = 1000
 
 export interface AttemptContext {
   readonly ring: {
+    readonly self: HostId
     readonly dc: string
     readonly record: RingRecord | undefined
     isPresent(hostId: HostId): boolean
+    isBehind?(hostId: HostId): boolean
   }
   /** The time at which the operation fails. */
   readonly deadline: Millis

@@ -52,6 +52,7 @@ import { createWriteAttempt, QueryAttempt, RestoreAttempt } from './attempts.js'
 import type { AttemptRequest, AttemptSuccess, ReplicaAttempt } from './attempts.js'
 import { AttemptTargets, HEDGE_DELAY_MS } from './attempt-targets.js'
 import type { ReplicaLatencies } from './replica-latencies.js'
+import { orderForRead, preferLocalDc, rankByLatency } from './replica-order.js'
 import { ReadAttempt } from './read-attempt.js'
 
 /** A command for the replicas of a row, with its consistency level. */
@@ -348,7 +349,7 @@ export class Coordinator {
       new AttemptTargets(order, this, now)
     if (command.kind === 'moment' || (command.kind === 'read' && isPreWrite)) {
       const order = this.latencies
-        ? preferLocalDc(this.rank(reads.members, now), dc)
+        ? preferLocalDc(rankByLatency(reads.members, this, now), dc)
         : reads.members
       return new QueryAttempt(command, getRequirements(reads), createTargets(order), isPreWrite)
     }
@@ -376,24 +377,8 @@ export class Coordinator {
     const movingSet = requireHintTarget(hintedReplica, others)
     for (const replicaSet of others)
       movingSet.push(...getPendingSetRequirements(level, replicaSet, dc))
-    // A replica that keeps the range counts towards both the old and the new set. Reading those
-    // first means that the read rarely has to push its version to other replicas.
-    const stayingFirst = moveToFront(this.rank(reads.members, now), ({ id }) =>
-      others.every((replicaSet) => includesReplica(replicaSet, id)),
-    )
-    const localFirst = preferLocalDc(stayingFirst, dc)
-    const isBehind = ({ id }: Member): boolean => this.ring.isBehind?.(id) ?? false
-    const order = moveToFront(localFirst, (member) => !isBehind(member))
-    return new ReadAttempt(command, { readSet, movingSet }, createTargets(order))
-  }
-
-  /** Orders replicas by measured latency. Among equals this node is first, as it needs no RPC. */
-  private rank(members: readonly Member[], now: Millis): readonly Member[] {
-    const { latencies, ring } = this
-    if (latencies === undefined) return members
-    const index = members.findIndex(({ id }) => id === ring.self)
-    const selfFirst = index > 0 ? [...members.slice(index), ...members.slice(0, index)] : members
-    return latencies.rank(selfFirst, now)
+    const targets = createTargets(orderForRead(replicaPlan, this, now))
+    return new ReadAttempt(command, { readSet, movingSet }, targets)
   }
 
   /**
@@ -526,17 +511,4 @@ function unionMembers(sets: readonly ReplicaSet[]): readonly Member[] {
   for (const replicaSet of sets)
     for (const member of replicaSet.members) members.set(member.id, member)
   return [...members.values()]
-}
-
-/** Members in the coordinator's datacenter first, otherwise in the order given. */
-function preferLocalDc(members: readonly Member[], dc: string): readonly Member[] {
-  return moveToFront(members, (member) => member.dc === dc)
-}
-
-function moveToFront(
-  members: readonly Member[],
-  isFirst: (member: Member) => boolean,
-): readonly Member[] {
-  if (members.every(isFirst)) return members
-  return [...members.filter(isFirst), ...members.filter((member) => !isFirst(member))]
 }

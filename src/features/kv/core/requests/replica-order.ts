@@ -1,0 +1,48 @@
+/** The order in which a coordinator prefers the replicas of a row. */
+import type { Millis } from '../../../../base/machine.js'
+import { includesReplica, type ReplicaPlan } from '../../../../cluster/plan/replica-plan.js'
+import type { Member } from '../../../../ring/member.js'
+import type { AttemptContext } from './attempt-targets.js'
+
+/**
+ * Orders the replicas that a read may contact. The criteria, most important first: the replica is
+ * up to date, is in the local datacenter, keeps the range after a movement, and is fast.
+ */
+export function orderForRead(
+  { reads, writes }: ReplicaPlan,
+  context: AttemptContext,
+  now: Millis,
+): readonly Member[] {
+  const { ring } = context
+  // A replica that keeps the range counts towards both the old and the new set. Reading those
+  // first means that the read rarely has to push its version to other replicas.
+  const stayingFirst = moveToFront(rankByLatency(reads.members, context, now), ({ id }) =>
+    writes.every((replicaSet) => includesReplica(replicaSet, id)),
+  )
+  return moveToFront(preferLocalDc(stayingFirst, ring.dc), ({ id }) => ring.isBehind?.(id) !== true)
+}
+
+/** Orders replicas by measured latency. Among equals this node is first, as it needs no RPC. */
+export function rankByLatency(
+  members: readonly Member[],
+  { latencies, ring }: AttemptContext,
+  now: Millis,
+): readonly Member[] {
+  if (latencies === undefined) return members
+  const index = members.findIndex(({ id }) => id === ring.self)
+  const selfFirst = index > 0 ? [...members.slice(index), ...members.slice(0, index)] : members
+  return latencies.rank(selfFirst, now)
+}
+
+/** Members in the coordinator's datacenter first, otherwise in the order given. */
+export function preferLocalDc(members: readonly Member[], dc: string): readonly Member[] {
+  return moveToFront(members, (member) => member.dc === dc)
+}
+
+function moveToFront(
+  members: readonly Member[],
+  isFirst: (member: Member) => boolean,
+): readonly Member[] {
+  if (members.every(isFirst)) return members
+  return [...members.filter(isFirst), ...members.filter((member) => !isFirst(member))]
+}
