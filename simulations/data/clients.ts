@@ -54,8 +54,10 @@ export interface Workload {
   readonly batches?: boolean
   /** Whether concurrent writes are merged into batches, as those of HTTP clients are. */
   readonly merged?: boolean
+  /** Whether concurrent reads are merged likewise. */
+  readonly mergedReads?: boolean
   /**
-   * Whether some writes come with others at the same coordinator and level. Independent clients
+   * Whether some writes and merged reads come with others at the same coordinator and level. Independent clients
    * almost never share a batch.
    */
   readonly bursts?: boolean
@@ -95,7 +97,7 @@ const CLIENT_TIMEOUT_MS: Millis = 3000
  * retried.
  */
 const RETRY_DELAY_MS: Millis = 500
-const MAX_BURST_WRITES = 6
+const MAX_BURST_OPERATIONS = 6
 const BURST_DURATION_MS: Millis = 20
 /** The consistency levels to draw from: mostly quorums, because the others guarantee little. */
 const WEIGHTED_LEVELS: readonly ConsistencyLevel[] = [
@@ -243,23 +245,29 @@ export class SimulatedClients {
     const isRead = random.int(2) === 0
     const fence = this.drawFence(key)
     if (isRead) this.read(session, key, level, host, { fence })
-    else {
-      this.write(session, key, level, host, fence)
-      if (this.load.bursts === true && random.int(4) === 0) this.writeBurst(level, host)
-    }
+    else this.write(session, key, level, host, fence)
+    const mayBurst = this.load.bursts === true && (!isRead || this.load.mergedReads === true)
+    if (mayBurst && random.int(4) === 0) this.startBurst(isRead, level, host)
   }
 
-  /** Starts writes of further clients, at once or while the first write is in flight. */
-  private writeBurst(level: ConsistencyLevel, host: VirtualHost | undefined): void {
+  /** Starts operations of further clients, at once or while the first one is in flight. */
+  private startBurst(
+    isRead: boolean,
+    level: ConsistencyLevel,
+    host: VirtualHost | undefined,
+  ): void {
     const { random, load, world } = this
-    for (let left = 1 + random.int(MAX_BURST_WRITES); left > 0; left--) {
+    for (let left = 1 + random.int(MAX_BURST_OPERATIONS); left > 0; left--) {
       const key = `k${random.int(load.keys)}`
-      const write = (): void => {
-        if (!this.stopped && host !== undefined && world.live.includes(host) && hasRingRecord(host))
-          this.write(newSession(), key, level, host, this.drawFence(key))
+      const start = (): void => {
+        if (this.stopped || host === undefined) return
+        if (!world.live.includes(host) || !hasRingRecord(host)) return
+        const fence = this.drawFence(key)
+        if (isRead) this.read(newSession(), key, level, host, { fence })
+        else this.write(newSession(), key, level, host, fence)
       }
-      if (random.int(2) === 0) write()
-      else world.after(random.between(0, BURST_DURATION_MS), write)
+      if (random.int(2) === 0) start()
+      else world.after(random.between(0, BURST_DURATION_MS), start)
     }
   }
 
@@ -446,7 +454,9 @@ export class SimulatedClients {
     const resultsBefore = FENCE_CONSISTENT_LEVELS.has(level) ? this.tokenOrder.countResults(key) : 0
     this.runOperation(host, node, session, async (keyValue) => {
       const row = { keyspace: KEYSPACE, key: encodeUtf8(key), level, ...(fence && { fence }) }
-      const result = await keyValue.get(row, OPERATION_TIMEOUT_MS)
+      const result = await (this.load.mergedReads === true
+        ? keyValue.getMerged(row, OPERATION_TIMEOUT_MS)
+        : keyValue.get(row, OPERATION_TIMEOUT_MS))
       if (result.kind !== 'ended') return undefined
       const { outcome } = result
       this.checkAvailability(host, key, level, outcome, startedAt)

@@ -132,7 +132,7 @@ export function drawRingScenario(seed: number): RingScenario {
   const remote = withRemoteStreaming(interrupted, random.fork('remote streaming'))
   const isBatched = random.fork('batched writes').int(6) === 0
   const isMerged = random.fork('merged writes').int(3) === 0
-  const batching = isBatched ? { batches: true } : isMerged && { merged: true }
+  const batching = isBatched ? { batches: true } : isMerged && { merged: true, mergedReads: true }
   const bursts = (isBatched || isMerged) &&
     random.fork('write bursts').int(3) === 0 && { bursts: true }
   const batched = { ...remote, load: { ...remote.load, ...batching, ...bursts } }

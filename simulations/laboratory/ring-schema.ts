@@ -110,6 +110,7 @@ export const ringScenarioSchema = v.strictObject({
     atOne: v.exactOptional(v.boolean()),
     batches: v.exactOptional(v.boolean()),
     merged: v.exactOptional(v.boolean()),
+    mergedReads: v.exactOptional(v.boolean()),
     bursts: v.exactOptional(v.boolean()),
     longKeys: v.exactOptional(v.boolean()),
     isServed: v.exactOptional(v.boolean()),

@@ -109,6 +109,8 @@ export const FEATURE_LEVELS = {
   onlineRecovery: 5,
   /** The members of a large ring report their epochs to a collector instead of gossiping them. */
   progressSummaries: 5,
+  /** Replicas return many rows in one request. */
+  batchReads: 5,
 } satisfies Record<string, number>
 // ANCHOR_END: features
 

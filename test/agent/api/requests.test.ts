@@ -72,7 +72,7 @@ beforeEach(async () => {
         recordAction('put')
         return Promise.all(rows.map(() => busyResult))
       },
-      get: () => (recordAction('get'), busyResult),
+      getMerged: () => (recordAction('get'), busyResult),
       clockTime: { millis: 1, counter: 0 },
     },
   }

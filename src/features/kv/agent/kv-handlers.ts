@@ -377,7 +377,7 @@ export async function getRow(kv: KeyValue, rowQuery: RowQuery, key: string): Pro
   const { keyspace, level, patience: timeoutMs, fence } = rowQuery
   const get = { keyspace, key: encodeUtf8(key), level }
   if (get.key.length > MAX_ROW_KEY_BYTES) return ROW_TOO_LONG
-  const read = await kv.get(fence === undefined ? get : { ...get, fence }, timeoutMs)
+  const read = await kv.getMerged(fence === undefined ? get : { ...get, fence }, timeoutMs)
   if (read.kind === 'busy') return BUSY
   const { outcome } = read
   if (outcome.kind !== 'row') return toFailureResponse(outcome, rowQuery, key, kv)

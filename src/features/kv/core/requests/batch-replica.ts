@@ -1,5 +1,8 @@
-/** The replica side of batched writes: stores the rows of one request in one group commit. */
-import { DamagedRow, type Entry } from '../../../../base/storage.js'
+/**
+ * The replica side of batches: stores the rows of one request in one group commit, or reads them.
+ * Unlike `Replica`, it holds no request back: the coordinator retries what it cannot serve at once.
+ */
+import { DamagedRow, type Entry, type Storage } from '../../../../base/storage.js'
 import type { ServiceClock } from '../../../../base/timers.js'
 import { hasFeature } from '../../../../cluster/record/features.js'
 import type { ClusterView } from '../cluster-view.js'
@@ -7,8 +10,16 @@ import type { VersionedStore } from '../store/versioned-store.js'
 import type { WriteResult } from '../store/write-rules.js'
 import { decodeVersionTime, hasGuardOrToken } from '../version.js'
 import type { DataPlane } from './data-plane.js'
-import { BATCH_WRITE_METHOD, decodeWriteBatch, encodeBatchReply } from './request-codec.js'
-import type { WriteBatchRequest } from './request.js'
+import { MAX_STORE_REQUESTS } from './replica.js'
+import {
+  BATCH_READ_METHOD,
+  BATCH_WRITE_METHOD,
+  decodeReadBatch,
+  decodeWriteBatch,
+  encodeBatchReply,
+  encodeReadBatchReply,
+} from './request-codec.js'
+import type { ReadBatchReply, ReadBatchRequest, WriteBatchRequest } from './request.js'
 
 /**
  * The indexes of the rows that a replica rejected, or undefined if the outcome is unknown. In that
@@ -18,6 +29,7 @@ export type BatchResponse = ReadonlySet<number> | undefined
 
 export interface BatchReplicaDeps {
   readonly cluster: Pick<ClusterView, 'record'>
+  readonly storage: Pick<Storage, 'get' | 'recent'>
   readonly store: Pick<VersionedStore, 'putAll'>
   readonly time: Pick<ServiceClock, 'now'>
   readonly plane: Pick<DataPlane<never>, 'canServe' | 'observeTimestamp' | 'latestTime'>
@@ -25,13 +37,49 @@ export interface BatchReplicaDeps {
 
 export class BatchReplica {
   private readonly deps: BatchReplicaDeps
+  /** The reads in flight in the store; at most `MAX_STORE_REQUESTS`, even if the disk hangs. */
+  private pendingReadCount = 0
 
   constructor(deps: BatchReplicaDeps) {
     this.deps = deps
   }
 
-  /** Handles a batch from a coordinator on another node. */
-  async handleRequest(body: Uint8Array): Promise<Uint8Array> {
+  /** Handles a batch of reads from a coordinator on another node. */
+  async handleReadRequest(body: Uint8Array): Promise<Uint8Array> {
+    const batch = decodeReadBatch(body)
+    if (batch === undefined) throw new Error(`malformed ${BATCH_READ_METHOD} request`)
+    return encodeReadBatchReply(await this.readBatch(batch))
+  }
+
+  /** Reads a batch. Like `applyBatch`, it checks the epoch fence before and after using the disk. */
+  async readBatch({ epoch, by, to, keys }: ReadBatchRequest): Promise<ReadBatchReply> {
+    const { storage, plane } = this.deps
+    const passesFence = (key: Uint8Array): boolean =>
+      plane.canServe({ epoch, by, to, ask: { kind: 'read', key } })
+    if (!keys.every(passesFence)) return { clockTime: plane.latestTime, versions: [] }
+    const cached = keys.map((key) => storage.recent?.(key))
+    if (!cached.includes(undefined)) return { clockTime: plane.latestTime, versions: cached }
+    const versions = await Promise.all(
+      keys.map(async (key, i) => (cached[i] === undefined ? this.readFromDisk(key) : cached[i])),
+    )
+    return { clockTime: plane.latestTime, versions: keys.every(passesFence) ? versions : [] }
+  }
+
+  /** Returns undefined on failure. The single read then reports it, or restores a corrupt row. */
+  private async readFromDisk(key: Uint8Array): Promise<Uint8Array | null | undefined> {
+    if (this.pendingReadCount >= MAX_STORE_REQUESTS) return undefined
+    this.pendingReadCount++
+    try {
+      return (await this.deps.storage.get(key)) ?? null
+    } catch {
+      return undefined
+    } finally {
+      this.pendingReadCount--
+    }
+  }
+
+  /** Handles a batch of writes from a coordinator on another node. */
+  async handleWriteRequest(body: Uint8Array): Promise<Uint8Array> {
     const batch = decodeWriteBatch(body)
     if (batch === undefined) throw new Error(`malformed ${BATCH_WRITE_METHOD} request`)
     const rejected = await this.applyBatch(batch)

@@ -114,6 +114,9 @@ export interface PutRequest {
   readonly again?: RowTimestamp
 }
 
+/** A client's request to read a row. */
+export type GetRequest = Pick<PutRequest, 'keyspace' | 'key' | 'level' | 'fence'>
+
 /**
  * A started operation and its initial effects. It ends with a `done` effect that has the same ID.
  */
@@ -322,11 +325,7 @@ export abstract class DataPlaneBase<Caller, Effect> {
     )
   }
 
-  get(
-    row: Pick<PutRequest, 'keyspace' | 'key' | 'level' | 'fence'>,
-    deadline: Millis,
-    now: Millis,
-  ): StartedRequest<Effect> {
+  get(row: GetRequest, deadline: Millis, now: Millis): StartedRequest<Effect> {
     const { level, fence = null } = row
     const target = createTarget(this.ring, level, this.getStorageKey(row), fence)
     const steps = readRowSteps(target, { next: () => this.nextTimestamp() })
@@ -624,7 +623,7 @@ export abstract class DataPlaneBase<Caller, Effect> {
 
 /** The data plane of an agent, whose host supports all effects. */
 export class DataPlane<Caller> extends DataPlaneBase<Caller, PlaneEffect<Caller>> {
-  private readonly readLatencies = new ReplicaLatencies()
+  readonly readLatencies = new ReplicaLatencies()
   /** Separate, because a replica whose disk hangs still answers timestamp queries quickly. */
   private readonly timestampLatencies = new ReplicaLatencies()
 

@@ -7,12 +7,13 @@ import { InFlightMap } from '../../../../base/in-flight-map.js'
 import type { Millis, Ticket } from '../../../../base/machine.js'
 import type { ReplicaOperation, RowOperationOutcome } from './coordinator.js'
 import { DataPlane, toClientOutcome } from './data-plane.js'
-import type { PlaneEffect, PutRequest, Serial, StartedRequest } from './data-plane.js'
+import type { GetRequest, PlaneEffect, PutRequest, Serial, StartedRequest } from './data-plane.js'
 import { isTooFarAhead, MAX_HLC_TIME, type HlcTime } from '../hybrid-clock.js'
 import type { VersionedStore } from '../store/versioned-store.js'
 import { isWriteAccepted } from './missed-write-tracker.js'
 import type { ClusterView } from '../cluster-view.js'
 import {
+  BATCH_READ_METHOD,
   BATCH_WRITE_METHOD,
   decodeReplicaRequest,
   encodeReplicaReply,
@@ -36,6 +37,7 @@ import type { WriteResult } from '../store/write-rules.js'
 import { getKeyspaceLabel, type RingRecord } from '../../../../cluster/record/record.js'
 import type { HostId } from '../../../../gossip/identity.js'
 import { ByteSemaphore } from '../../../../base/byte-semaphore.js'
+import { BatchReads } from './batch-reads.js'
 import { BatchReplica } from './batch-replica.js'
 import { BatchSender, type BatchTarget } from './batch-sender.js'
 import { BatchWrites } from './batch-writes.js'
@@ -165,7 +167,8 @@ export class KeyValue implements Pick<Service, 'answer'> {
   private readonly deps: KeyValueDeps
   private readonly plane: DataPlane<ReplyCallback>
   private readonly transport: ReplicaTransport
-  private readonly batches: BatchWrites
+  private readonly batchReads: BatchReads
+  private readonly batchWrites: BatchWrites
   private readonly batchSender: BatchSender
   private readonly batchReplica: BatchReplica
   private readonly time: ServiceClock
@@ -201,18 +204,22 @@ export class KeyValue implements Pick<Service, 'answer'> {
       time.after,
       cluster.untilLeavesRing,
     )
-    const batchDeps = { ...deps, plane: this.plane }
-    this.batchReplica = new BatchReplica(batchDeps)
-    this.batchSender = new BatchSender({
-      ...batchDeps,
+    this.batchReplica = new BatchReplica({ ...deps, plane: this.plane })
+    const batchDeps = {
+      ...deps,
+      plane: this.plane,
       transport: this.transport,
       localReplica: this.batchReplica,
       replicaTimeoutMs: REPLICA_TIMEOUT_MS,
+    }
+    this.batchReads = new BatchReads(batchDeps)
+    this.batchSender = new BatchSender({
+      ...batchDeps,
       getWriteSemaphore: (hostId) => this.getWriteSemaphore(hostId),
       onReplicaAccepted: (hostId) => deps.missedLog.onWriteAccepted(hostId),
       onWriteMissed: (hostId, key) => this.recordMissedWrite(hostId, key),
     })
-    this.batches = new BatchWrites({
+    this.batchWrites = new BatchWrites({
       ...batchDeps,
       sender: this.batchSender,
       readLatestTimestamp: (...request) => this.readLatestTimestamp(...request),
@@ -309,7 +316,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
     if (this.closed) return { kind: 'busy' }
     const deadline = (this.lastRequestAt = this.time.now()) + timeoutMs
     const batchTimeoutMs = Math.min(BATCH_TIMEOUT_MS, timeoutMs / 2)
-    const attempt = await this.batches.write(request, batchTimeoutMs, waitsFor)
+    const attempt = await this.batchWrites.write(request, batchTimeoutMs, waitsFor)
     if (attempt?.isWritten !== true)
       return this.put(request, deadline - this.time.now(), attempt?.entry)
     const { entry, missed, epoch } = attempt
@@ -352,10 +359,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
     return outcome.kind === 'moment' ? outcome.latest : undefined
   }
 
-  async get(
-    request: Pick<PutRequest, 'keyspace' | 'key' | 'level' | 'fence'>,
-    timeoutMs: Millis,
-  ): Promise<GetResult> {
+  async get(request: GetRequest, timeoutMs: Millis): Promise<GetResult> {
     if (this.isFull) return { kind: 'busy' }
     const now = (this.lastRequestAt = this.time.now())
     const { outcome } = await this.runOperation(this.plane.get(request, now + timeoutMs, now))
@@ -363,6 +367,15 @@ export class KeyValue implements Pick<Service, 'answer'> {
       await this.time.sleep(POLL_INTERVAL_MS)
       return this.get(request, now + timeoutMs - this.time.now())
     }
+    return { kind: 'ended', outcome }
+  }
+
+  /** Like `get`, but merges the read into a batch with concurrent ones if possible. */
+  async getMerged(request: GetRequest, timeoutMs: Millis): Promise<GetResult> {
+    if (this.isFull) return { kind: 'busy' }
+    const deadline = (this.lastRequestAt = this.time.now()) + timeoutMs
+    const outcome = await this.batchReads.read(request, timeoutMs)
+    if (outcome === undefined) return this.get(request, deadline - this.time.now())
     return { kind: 'ended', outcome }
   }
 
@@ -413,9 +426,11 @@ export class KeyValue implements Pick<Service, 'answer'> {
 
   /** Handles a replica request from a coordinator on this or another node. */
   answer(method: string, body: Uint8Array): Promise<Uint8Array> {
-    if (method === BATCH_WRITE_METHOD) {
+    if (method === BATCH_READ_METHOD || method === BATCH_WRITE_METHOD) {
       this.lastRequestAt = this.time.now()
-      return this.batchReplica.handleRequest(body)
+      return method === BATCH_READ_METHOD
+        ? this.batchReplica.handleReadRequest(body)
+        : this.batchReplica.handleWriteRequest(body)
     }
     const request = method === REPLICA_REQUEST_METHOD ? decodeReplicaRequest(body) : undefined
     if (request === undefined)

@@ -13,15 +13,25 @@ import { Forwarder } from './forwarder.js'
 import { FORWARD_METHOD } from './forwarding-codec.js'
 import { ReplicaRouter } from './replica-router.js'
 import {
+  BATCH_READ_METHOD,
   BATCH_WRITE_METHOD,
   decodeBatchReply,
+  decodeReadBatchReply,
   decodeReplicaReply,
   DIGEST_READ_METHOD,
+  encodeReadBatch,
   encodeReplicaRequest,
   encodeWriteBatch,
   REPLICA_REQUEST_METHOD,
 } from './request-codec.js'
-import type { BatchReply, ReplicaReply, ReplicaRowRequest, WriteBatchRequest } from './request.js'
+import type {
+  BatchReply,
+  ReadBatchReply,
+  ReadBatchRequest,
+  ReplicaReply,
+  ReplicaRowRequest,
+  WriteBatchRequest,
+} from './request.js'
 
 export interface ReplicaTransportDeps {
   readonly cluster: Pick<
@@ -103,6 +113,19 @@ export class ReplicaTransport {
     const reply = routed && decodeBatchReply(routed.bytes)
     // A row that the replica rejected the second time may have been stored the first time.
     return routed?.isRepeated === true && reply?.rejected.size !== 0 ? undefined : reply
+  }
+
+  /** Whether a request to this replica may need a forwarder. */
+  mayForward(to: HostId): boolean {
+    return this.router.mayForward(to)
+  }
+
+  /** Sends a batch of reads directly to a replica. Resolves to undefined without a reply. */
+  sendReadBatch(batch: ReadBatchRequest, timeout: Millis): Promise<ReadBatchReply | undefined> {
+    return this.ask(batch.to, BATCH_READ_METHOD, encodeReadBatch(batch), timeout).then(
+      decodeReadBatchReply,
+      ignoreFailure,
+    )
   }
 
   /** Handles a forwarded request or a digest read. Returns undefined for any other method. */

@@ -92,7 +92,7 @@ export type ReplicaEffect<Caller> =
  */
 const MAX_HELD_REQUESTS = 4096
 /** Limits the requests in flight in the store. Further ones are rejected, to bound memory. */
-const MAX_STORE_REQUESTS = 16_384
+export const MAX_STORE_REQUESTS = 16_384
 /** How long a request may be held. Fetching a ring record from its coordinator takes far less. */
 const HOLD_TIMEOUT_MS: Millis = 2000
 

@@ -10,6 +10,7 @@ import {
   encodeToBytes,
   withHeader,
   list,
+  nullable,
   decodeBytes,
   remainingBytes,
   struct,
@@ -18,6 +19,7 @@ import {
   union,
   varint,
 } from '../../../../base/codec.js'
+import { MAX_RPC_PAYLOAD_BYTES } from '../../../../base/rpc.js'
 import type { HostId } from '../../../../gossip/identity.js'
 import { hostId } from '../../../../cluster/record/fields.js'
 import type {
@@ -25,6 +27,8 @@ import type {
   ReplicaCommand,
   WriteBatchRequest,
   BatchReply,
+  ReadBatchReply,
+  ReadBatchRequest,
   ReplicaReply,
   ReplicaRowRequest,
 } from './request.js'
@@ -37,6 +41,7 @@ import { FenceToken, RowGuard } from '../version.js'
 
 export const REPLICA_REQUEST_METHOD = 'kv/ask'
 export const BATCH_WRITE_METHOD = 'kv/batch'
+export const BATCH_READ_METHOD = 'kv/batch-read'
 export const DIGEST_READ_METHOD = 'kv/digest-read'
 
 /** The first byte of every request and reply. */
@@ -53,6 +58,7 @@ const ESTIMATED_FENCE_TOKEN_BYTES = 512
 
 const key = blob(MAX_STORAGE_KEY_BYTES)
 const NO_KEY = new Uint8Array()
+const hlcTime = struct({ millis: u48, counter: u16 })
 export const entryCodec = struct({ key, value: blob(MAX_STORAGE_VALUE_BYTES) })
 
 /**
@@ -105,7 +111,7 @@ const wireResponse = union(
     late: { upTo: u48 },
     gone: {},
     open: {},
-    moment: { latest: struct({ millis: u48, counter: u16 }) },
+    moment: { latest: hlcTime },
   },
   1,
 )
@@ -119,10 +125,7 @@ const responseCodec = mapCodec(
   },
   (decoded): ReplicaResponse => (decoded.kind === 'none' ? { kind: 'row', value: null } : decoded),
 )
-const ReplyCodec = withHeader(
-  [VERSION],
-  struct({ moment: struct({ millis: u48, counter: u16 }), answer: responseCodec }),
-)
+const ReplyCodec = withHeader([VERSION], struct({ moment: hlcTime, answer: responseCodec }))
 
 export const MAX_ROWS_PER_BATCH = 4096
 /** The two length prefixes of a key and a value together. */
@@ -146,13 +149,40 @@ const BatchCodec = withHeader(
 const BatchReplyCodec = withHeader(
   [VERSION],
   struct({
-    clockTime: struct({ millis: u48, counter: u16 }),
+    clockTime: hlcTime,
     rejected: mapCodec(
       list(varint, MAX_ROWS_PER_BATCH),
       (indexes: ReadonlySet<number>) => [...indexes],
       (decoded) => new Set(decoded),
     ),
   }),
+)
+
+export const MAX_KEYS_PER_READ_BATCH = 256
+/** The versions that fit in the reply to a read batch. */
+const MAX_READ_REPLY_VERSION_BYTES =
+  MAX_RPC_PAYLOAD_BYTES - ESTIMATED_HEADER_BYTES - MAX_KEYS_PER_READ_BATCH * MAX_LENGTH_PREFIX_BYTES
+/** Stands for a row that does not exist. No real version is empty. */
+const NO_VERSION = new Uint8Array()
+
+const ReadBatchCodec = withHeader(
+  [VERSION],
+  struct({
+    epoch: varint,
+    by: hostId,
+    to: hostId,
+    keys: list(blobView(MAX_STORAGE_KEY_BYTES), MAX_KEYS_PER_READ_BATCH),
+  }),
+)
+const batchVersionCodec = mapCodec(
+  nullable(blobView(MAX_STORAGE_VALUE_BYTES)),
+  (version: Uint8Array | null | undefined) =>
+    version === undefined ? null : (version ?? NO_VERSION),
+  (decoded) => (decoded?.length === 0 ? null : (decoded ?? undefined)),
+)
+const ReadBatchReplyCodec = withHeader(
+  [VERSION],
+  struct({ clockTime: hlcTime, versions: list(batchVersionCodec, MAX_KEYS_PER_READ_BATCH) }),
 )
 
 /** The fields with which the request of every method begins. */
@@ -212,6 +242,35 @@ export function encodeBatchReply(reply: BatchReply): Uint8Array {
 
 export function decodeBatchReply(bytes: Uint8Array): BatchReply | undefined {
   return decodeBytes(BatchReplyCodec, bytes)
+}
+
+export function encodeReadBatch(batch: ReadBatchRequest): Uint8Array {
+  const keyBytes = batch.keys.reduce((sum, { length }) => sum + length + MAX_LENGTH_PREFIX_BYTES, 0)
+  return encodeToBytes(ReadBatchCodec, batch, ESTIMATED_HEADER_BYTES + keyBytes)
+}
+
+export function decodeReadBatch(bytes: Uint8Array): ReadBatchRequest | undefined {
+  return decodeBytes(ReadBatchCodec, bytes)
+}
+
+/** Encodes a reply. Versions that do not fit in the RPC message are left to single reads. */
+export function encodeReadBatchReply({ clockTime, versions }: ReadBatchReply): Uint8Array {
+  let versionBytes = 0
+  const fitting = versions.map((version) => {
+    const bytes = version?.length ?? 0
+    if (versionBytes + bytes > MAX_READ_REPLY_VERSION_BYTES) return undefined
+    versionBytes += bytes
+    return version
+  })
+  return encodeToBytes(
+    ReadBatchReplyCodec,
+    { clockTime, versions: fitting },
+    ESTIMATED_HEADER_BYTES + versionBytes + versions.length * MAX_LENGTH_PREFIX_BYTES,
+  )
+}
+
+export function decodeReadBatchReply(bytes: Uint8Array): ReadBatchReply | undefined {
+  return decodeBytes(ReadBatchReplyCodec, bytes)
 }
 
 function estimateCommandBytes(command: ReplicaCommand): number {

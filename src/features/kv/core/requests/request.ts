@@ -68,6 +68,22 @@ export interface BatchReply {
   readonly rejected: ReadonlySet<number>
 }
 
+/** Many rows for one replica to read. The other fields are as in `ReplicaRowRequest`. */
+export interface ReadBatchRequest extends Omit<ReplicaRowRequest, 'ask'> {
+  /** Storage keys. */
+  readonly keys: readonly Uint8Array[]
+}
+
+/**
+ * The stored version of each row of a batch: null if there is none, and undefined if the row needs
+ * a single read.
+ */
+export type BatchVersions = readonly (Uint8Array | null | undefined)[]
+
+export interface ReadBatchReply extends Pick<BatchReply, 'clockTime'> {
+  readonly versions: BatchVersions
+}
+
 /** A replica's response to a command. */
 export type ReplicaResponse =
   /**

@@ -1,0 +1,154 @@
+/**
+ * Merges concurrent reads into batches. The rows of a batch share one request to each replica that
+ * the consistency level needs.
+ *
+ * A batch handles only the common case: the range is not moving, and nearby replicas promptly
+ * return the same version. In any other, the caller retries the row as a single read, which turns
+ * to other replicas, repairs outdated ones, and follows ring changes.
+ */
+import type { Millis } from '../../../../base/machine.js'
+import { hasFeature } from '../../../../cluster/record/features.js'
+import type { HostId } from '../../../../gossip/identity.js'
+import { compareVersions } from '../version.js'
+import { AttemptTargets } from './attempt-targets.js'
+import type { BatchReplica } from './batch-replica.js'
+import { Batcher, type Batch, type BatcherDeps, type BatchLimits } from './batcher.js'
+import { AckTally, getAckRequirements } from './consistency.js'
+import type { RowOperationOutcome } from './coordinator.js'
+import type { DataPlane, GetRequest } from './data-plane.js'
+import { orderForRead } from './replica-order.js'
+import type { ReplicaTransport } from './replica-transport.js'
+import { MAX_KEYS_PER_READ_BATCH } from './request-codec.js'
+import type { BatchVersions, ReadBatchRequest } from './request.js'
+
+/** Reads do not linger, because another batch costs no disk sync. */
+const READ_LIMITS: BatchLimits = {
+  maxRows: MAX_KEYS_PER_READ_BATCH,
+  maxCollectMs: 5,
+  maxLingerMs: 0,
+}
+
+export interface BatchReadsDeps extends BatcherDeps {
+  readonly plane: Pick<
+    DataPlane<never>,
+    'getStorageKey' | 'observeTimestamp' | 'canQueryTimestamps' | 'readLatencies'
+  >
+  readonly transport: Pick<ReplicaTransport, 'mayForward' | 'sendReadBatch'>
+  readonly localReplica: Pick<BatchReplica, 'readBatch'>
+  /** How long to wait for a replica, including after the batch has given up on it. */
+  readonly replicaTimeoutMs: Millis
+}
+
+/** Replicas that together meet the consistency level, and when to stop waiting for them. */
+interface ReadTargets {
+  readonly replicas: readonly HostId[]
+  readonly retryAt: Millis
+}
+
+export class BatchReads {
+  private readonly deps: BatchReadsDeps
+  private readonly batcher: Batcher<GetRequest, RowOperationOutcome>
+
+  constructor(deps: BatchReadsDeps) {
+    this.deps = deps
+    this.batcher = new Batcher(deps, READ_LIMITS, (batch) => this.readBatch(batch))
+  }
+
+  /**
+   * Reads a row as part of a batch, if it qualifies.
+   * @returns undefined if the row needs a single read
+   */
+  read(get: GetRequest, timeoutMs: Millis): Promise<RowOperationOutcome | undefined> {
+    return this.canBatch(get) ? this.batcher.add(get, timeoutMs) : Promise.resolve(undefined)
+  }
+
+  private canBatch({ fence }: GetRequest): boolean {
+    const { cluster, plane } = this.deps
+    // Replicas that do not report their latest timestamp are external stores, which lack batches.
+    if (fence !== undefined || !plane.canQueryTimestamps) return false
+    return hasFeature(cluster.record?.features ?? 0, 'batchReads')
+  }
+
+  private async readBatch(batch: Batch<GetRequest>): Promise<(RowOperationOutcome | undefined)[]> {
+    const targets = this.selectTargets(batch)
+    if (targets === undefined) return []
+    const versions = await this.readAgreedVersions(batch, targets)
+    // Under another ring record, these replicas may no longer be a quorum.
+    if (this.deps.cluster.record !== batch.record) return []
+    const { epoch } = batch.record
+    return versions.map((value) =>
+      value === undefined ? undefined : { kind: 'row', value, repaired: [], epoch, attempts: 1 },
+    )
+  }
+
+  /**
+   * Chooses the replicas that a single read would contact first. Returns undefined if too few are
+   * up, or if one is in another datacenter or behind a broken link.
+   */
+  private selectTargets({ plan, level, deadline }: Batch<GetRequest>): ReadTargets | undefined {
+    const { cluster, plane, time, transport } = this.deps
+    const now = time.now()
+    const context = { ring: cluster, deadline, latencies: plane.readLatencies }
+    const targets = new AttemptTargets(orderForRead(plan, context, now), context, now)
+    const requirements = getAckRequirements(level, plan.reads, cluster.dc)
+    const replicas = targets.selectFirst(requirements)
+    const tally = new AckTally(requirements)
+    for (const id of replicas) tally.accept(id)
+    if (!tally.isMet || replicas.some((id) => transport.mayForward(id))) return undefined
+    return { replicas, retryAt: targets.getRetryTime(replicas, now) }
+  }
+
+  /** Returns the version of each row on which all the replicas agree; none if one is overdue. */
+  private readAgreedVersions(
+    { record: { epoch }, rows }: Batch<GetRequest>,
+    { replicas, retryAt }: ReadTargets,
+  ): Promise<BatchVersions> {
+    const { cluster, plane, time } = this.deps
+    const keys = rows.map(({ key }) => key)
+    const sentAt = time.now()
+    const pending = new Set(replicas)
+    let agreed: BatchVersions | undefined
+    return new Promise((resolve, reject) => {
+      const cancelTimer = time.after(Math.max(0, retryAt - sentAt), () => {
+        // Makes the single reads prefer other replicas.
+        const now = time.now()
+        for (const id of pending) plane.readLatencies.recordLowerBound(id, now - sentAt, now)
+        resolve([])
+      })
+      for (const to of replicas)
+        this.sendRequest({ epoch, by: cluster.self, to, keys }).then((versions) => {
+          pending.delete(to)
+          agreed = agreed === undefined ? versions : keepEqualVersions(agreed, versions)
+          if (pending.size > 0 && hasAnyVersion(agreed)) return
+          cancelTimer()
+          resolve(agreed)
+        }, reject)
+    })
+  }
+
+  /** Reads the rows from one replica, and records its latency. */
+  private async sendRequest(request: ReadBatchRequest): Promise<BatchVersions> {
+    const { cluster, transport, plane, time, localReplica, replicaTimeoutMs } = this.deps
+    const sentAt = time.now()
+    const reply = await (request.to === cluster.self
+      ? localReplica.readBatch(request)
+      : transport.sendReadBatch(request, replicaTimeoutMs))
+    if (reply === undefined) return []
+    const now = time.now()
+    plane.observeTimestamp(reply.clockTime, now)
+    if (hasAnyVersion(reply.versions)) plane.readLatencies.record(request.to, now - sentAt, now)
+    return reply.versions
+  }
+}
+
+function hasAnyVersion(versions: BatchVersions): boolean {
+  return versions.some((version) => version !== undefined)
+}
+
+function keepEqualVersions(first: BatchVersions, second: BatchVersions): BatchVersions {
+  return first.map((version, index) => {
+    const other = second[index]
+    if (version === undefined || other === undefined) return undefined
+    return compareVersions(version, other) === 0 ? version : undefined
+  })
+}
