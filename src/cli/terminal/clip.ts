@@ -3,7 +3,9 @@
  * Asian characters and emoji take two.
  */
 
-const COLOUR_SEQUENCE = /\u001b\[[0-9;]*m/y
+const COLOUR_SEQUENCES = /\u001b\[[0-9;]*m/g
+/** Splits a line into colour sequences and characters. */
+const LINE_TOKENS = new RegExp(`${COLOUR_SEQUENCES.source}|.`, 'gsu')
 const RESET = '\u001b[0m'
 
 /**
@@ -20,33 +22,23 @@ export function clip(line: string, width: number): string {
   if (visibleLength(line) <= width) return line
   let kept = ''
   let usedColumns = 0
-  let coloured = false
-  for (let i = 0; i < line.length && usedColumns < width - 1;) {
-    const sequence = sequenceAt(line, i)
-    const piece = sequence ?? characterAt(line, i)
-    if (sequence === undefined) usedColumns += characterWidth(piece)
-    else coloured = true
-    if (usedColumns >= width) break
-    kept += piece
-    i += piece.length
+  for (const [token] of line.matchAll(LINE_TOKENS)) {
+    // The last column is for the ellipsis.
+    if (usedColumns >= width - 1 || usedColumns + visibleLength(token) >= width) break
+    kept += token
+    usedColumns += visibleLength(token)
   }
-  return `${kept}${width > 0 ? '…' : ''}${coloured ? RESET : ''}`
+  return `${kept}${width > 0 ? '…' : ''}${kept.match(COLOUR_SEQUENCES) ? RESET : ''}`
 }
 
 /** Wraps a line at spaces to `width` columns. A longer word is clipped. */
 export function wrap(line: string, width: number): string[] {
-  const lines: string[] = []
-  for (const word of line.split(' ')) {
-    const longer = `${lines.at(-1) ?? ''} ${word}`
-    if (lines.length > 0 && visibleLength(longer) <= width) lines[lines.length - 1] = longer
-    else lines.push(word)
-  }
   // Each line is drawn separately, so a colour that is still active is repeated at the start of the
   // next line.
   let colour = ''
-  return lines.map((each) => {
+  return fillLines(line.split(' '), width).map((each) => {
     const text = colour + each
-    const last = text.match(/\u001b\[[0-9;]*m/g)?.at(-1) ?? ''
+    const last = text.match(COLOUR_SEQUENCES)?.at(-1) ?? ''
     colour = /\[(0|22|39)?m$/.test(last) ? '' : last
     return clip(colour === '' ? text : text + RESET, width)
   })
@@ -60,27 +52,27 @@ export function wrap(line: string, width: number): string[] {
  */
 export function wrapParagraph(text: string, width: number, prefix = ''): string[] {
   const indent = visibleLength(prefix)
-  const lines: string[] = []
-  for (const word of text.match(/(?:`[^`]*`|[^ ])+/g) ?? []) {
-    const longer = `${lines.at(-1) ?? ''} ${word}`
-    if (lines.length > 0 && indent + visibleLength(longer) <= width)
-      lines[lines.length - 1] = longer
-    else lines.push(word)
-  }
+  const lines = fillLines(text.match(/(?:`[^`]*`|[^ ])+/g) ?? [], width - indent)
   if (lines.length === 0 && prefix !== '') return [prefix.trimEnd()]
   return lines.map((line, index) => (index === 0 ? prefix : ' '.repeat(indent)) + line)
+}
+
+/** Joins words into lines of at most `width` columns. A longer word gets a line of its own. */
+function fillLines(words: readonly string[], width: number): string[] {
+  const lines: string[] = []
+  for (const word of words) {
+    const longer = `${lines.at(-1) ?? ''} ${word}`
+    if (lines.length > 0 && visibleLength(longer) <= width) lines[lines.length - 1] = longer
+    else lines.push(word)
+  }
+  return lines
 }
 
 /** Returns the width of a line in terminal columns. */
 export function visibleLength(line: string): number {
   if (PRINTABLE_ASCII.test(line)) return line.length
   let length = 0
-  for (let i = 0; i < line.length;) {
-    const sequence = sequenceAt(line, i)
-    const piece = sequence ?? characterAt(line, i)
-    i += piece.length
-    if (sequence === undefined) length += characterWidth(piece)
-  }
+  for (const character of line.replace(COLOUR_SEQUENCES, '')) length += characterWidth(character)
   return length
 }
 
@@ -89,16 +81,6 @@ export function padToWidth(text: string, width: number): string {
   return text + ' '.repeat(Math.max(0, width - visibleLength(text)))
 }
 
-function characterAt(line: string, index: number): string {
-  return String.fromCodePoint(line.codePointAt(index) ?? 0)
-}
-
 function characterWidth(character: string): number {
   return COMBINING_MARK.test(character) ? 0 : WIDE_CHARACTER.test(character) ? 2 : 1
-}
-
-function sequenceAt(line: string, index: number): string | undefined {
-  if (line.charCodeAt(index) !== 27) return undefined
-  COLOUR_SEQUENCE.lastIndex = index
-  return COLOUR_SEQUENCE.exec(line)?.[0]
 }
