@@ -7,7 +7,7 @@ import { getAdviceMessage } from '../../client/received-advice.js'
 import { abortableSleep } from '../../client/when-aborted.js'
 import { callAgent, callAgentWithBody } from '../client/api.js'
 import { resolveTargetUrl } from '../client/target.js'
-import { printLine, type CommandContext } from '../command-context.js'
+import { printLine, runAbortable, type CommandContext } from '../command-context.js'
 import { CommandFailure } from '../failure.js'
 import { formatPaddedTable } from '../layout/table.js'
 import type { ChangeOptions } from './changes.js'
@@ -44,7 +44,7 @@ export async function removeDatacenters(
   if (plan.next !== null) print(getAdviceMessage(plan))
   if (dry) print('This was a dry run: nothing was changed.')
   else if (options.wait === true) {
-    if (plan.recovery) await waitForRecovery(url, context)
+    if (plan.recovery) await runAbortable(context, (stop) => waitForRecovery(url, stop, context))
     const { epoch } = await waitForRing(url, undefined, context)
     await checkRemoved(url, datacenters)
     print(`Done at epoch ${epoch}.`)
@@ -84,25 +84,17 @@ const RECOVERY_NOTE =
   'Lock state is reset, and no locks are granted for one minute.'
 
 /** Waits until the agent has the recovered ring record. */
-async function waitForRecovery(url: string, context: CommandContext): Promise<void> {
-  const stop = new AbortController()
-  const removeStopHandler = context.onStop(() => stop.abort())
+async function waitForRecovery(url: string, stop: AbortSignal, context: CommandContext) {
   let lastProgress = ''
-  try {
-    while (!stop.signal.aborted) {
-      await abortableSleep(POLL_INTERVAL_MS, stop.signal)
-      const { recoveryWaitsFor } = escapeDeep(await callAgent(url, 'GET /v1/moves', {}))
-      if (recoveryWaitsFor === undefined) return
-      const progress = `Recovery: waiting for ${formatList(recoveryWaitsFor) || 'the local disk'}`
-      if (progress !== lastProgress) printLine(context.err, progress)
-      lastProgress = progress
-    }
-    throw new CommandFailure(
-      msg`Stopped waiting. The recovery continues; see ${command('doctor')}.`,
-    )
-  } finally {
-    removeStopHandler()
+  while (!stop.aborted) {
+    await abortableSleep(POLL_INTERVAL_MS, stop)
+    const { recoveryWaitsFor } = escapeDeep(await callAgent(url, 'GET /v1/moves', {}))
+    if (recoveryWaitsFor === undefined) return
+    const progress = `Recovery: waiting for ${formatList(recoveryWaitsFor) || 'the local disk'}`
+    if (progress !== lastProgress) printLine(context.err, progress)
+    lastProgress = progress
   }
+  throw new CommandFailure(msg`Stopped waiting. The recovery continues; see ${command('doctor')}.`)
 }
 
 /** A stable ring is no proof of success, because a request may have been cancelled or rejected. */

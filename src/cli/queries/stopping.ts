@@ -13,7 +13,7 @@ import {
   MAX_FAILED_POLLS,
 } from '../client/api.js'
 import { abortableSleep } from '../../client/when-aborted.js'
-import type { CommandContext } from '../command-context.js'
+import { runAbortable, type CommandContext } from '../command-context.js'
 import { CommandFailure, usageError } from '../failure.js'
 import { resolveTargetUrl } from '../client/target.js'
 import { resolveNodeUrl } from './url-of-node.js'
@@ -106,50 +106,35 @@ function checkSafe(response: StopSafetyResponse): void {
  *
  * @throws {CommandFailure} on Ctrl-C, even if the node has become safe to stop
  */
-async function waitUntilSafe(
+function waitUntilSafe(
   url: string,
   seconds: number,
   context: CommandContext,
 ): Promise<StopSafetyResponse> {
-  const stop = new AbortController()
-  const wait = { isInterrupted: false }
-  const removeStopHandler = context.onStop(() => {
-    wait.isInterrupted = true
-    stop.abort()
-  })
-  const timer = setTimeout(() => stop.abort(), seconds * 1000)
-  let lastReasons = ''
-  let failedPolls = 0
-  try {
+  const deadline = performance.now() + seconds * 1000
+  return runAbortable(context, async (interrupt) => {
+    let lastReasons = ''
+    let failedPolls = 0
     for (;;) {
-      const isLast = seconds === 0 || stop.signal.aborted
+      const isLast = interrupt.aborted || performance.now() >= deadline
       const response = await fetchStopSafety(url).catch((error: unknown) => {
-        if (
-          isLast ||
-          lastReasons === '' ||
-          !isAgentUnavailable(error) ||
-          ++failedPolls === MAX_FAILED_POLLS
-        )
-          throw error
+        const mayRetry = !isLast && lastReasons !== '' && isAgentUnavailable(error)
+        if (!mayRetry || ++failedPolls === MAX_FAILED_POLLS) throw error
       })
-      if (response === undefined) {
-        await abortableSleep(POLL_INTERVAL_MS, stop.signal)
-        continue
+      if (response !== undefined) {
+        failedPolls = 0
+        // Ctrl-C must not count as consent, since the caller would stop the node next.
+        if (response.safe && interrupt.aborted)
+          throw new CommandFailure('Interrupted. The node was not stopped.')
+        if (response.safe || isLast) return response
+        const why = formatReasons(response)
+        if (why !== lastReasons) context.err.write(`Not safe yet: ${why}.\n`)
+        lastReasons = why
       }
-      failedPolls = 0
-      // Ctrl-C must not count as consent, since the caller would stop the node next.
-      if (response.safe && wait.isInterrupted)
-        throw new CommandFailure('Interrupted. The node was not stopped.')
-      if (response.safe || isLast) return response
-      const why = formatReasons(response)
-      if (why !== lastReasons) context.err.write(`Not safe yet: ${why}.\n`)
-      lastReasons = why
-      await abortableSleep(POLL_INTERVAL_MS, stop.signal)
+      const remainingMs = Math.max(0, deadline - performance.now())
+      await abortableSleep(Math.min(POLL_INTERVAL_MS, remainingMs), interrupt)
     }
-  } finally {
-    clearTimeout(timer)
-    removeStopHandler()
-  }
+  })
 }
 
 function formatReasons(response: StopSafetyResponse): string {
