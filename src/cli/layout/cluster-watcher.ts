@@ -7,7 +7,7 @@ import { errorMessage } from '../../base/error-details.js'
 import { escapeDeep } from '../../base/escape-text.js'
 import type { ClusterStatus } from '../../cluster/reports/status.js'
 import { callAgent, isAgentUnavailable, shortUrl } from '../client/api.js'
-import { followAgent } from '../client/follow.js'
+import { followAgent, type FollowAgentOptions } from '../client/follow.js'
 import { abortableSleep } from '../../client/when-aborted.js'
 import { parseDisplayEvent, type DisplayEvent } from './event-text.js'
 
@@ -84,14 +84,8 @@ class ClusterWatcher {
   private async listenTo(url: string): Promise<void> {
     const { stop, onEvent } = this.options
     try {
-      const last = await this.findStartEventId(url)
-      for await (const streamed of followAgent({
-        url,
-        path: '/v1/events',
-        stop,
-        lastEventId: last,
-        noReconnect: true,
-      })) {
+      const lastEventId = await this.findStartEventId(url)
+      for await (const streamed of this.followEvents(url, { lastEventId })) {
         const event = parseDisplayEvent(streamed.data)
         if (event === undefined || event.level === 'debug') continue
         onEvent?.(event)
@@ -105,19 +99,18 @@ class ClusterWatcher {
     }
   }
 
+  private followEvents(url: string, options: Partial<FollowAgentOptions>) {
+    const { stop } = this.options
+    return followAgent({ url, path: '/v1/events', stop, noReconnect: true, ...options })
+  }
+
   /**
    * Returns the event ID to resume from, so that the first agent's recent events are shown. IDs
    * have the form RUN-NUMBER.
    */
   private async findStartEventId(url: string): Promise<string | undefined> {
     if (this.options.includeRecent !== true || this.state.events.length > 0) return undefined
-    for await (const { id } of followAgent({
-      url,
-      path: '/v1/events',
-      stop: this.options.stop,
-      noReconnect: true,
-      includeEmptyEvents: true,
-    })) {
+    for await (const { id } of this.followEvents(url, { includeEmptyEvents: true })) {
       const [run = '', number = ''] = id.split('-')
       return `${run}-${Math.max(0, Number(number) - INITIAL_EVENTS)}`
     }

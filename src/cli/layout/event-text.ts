@@ -1,6 +1,7 @@
 /** Formats an agent's events as text, for the terminal and the dashboard. */
 import * as v from 'valibot'
 import { escapeDeep } from '../../base/escape-text.js'
+import { tryParseJson } from '../../base/json.js'
 import { isHostId } from '../../gossip/identity.js'
 import { describeSuspicion } from './phi.js'
 
@@ -19,12 +20,8 @@ export type DisplayEvent = v.InferOutput<typeof eventSchema>
  * Parses an event and escapes it for display. Returns undefined if the data is not an agent event.
  */
 export function parseDisplayEvent(data: string): DisplayEvent | undefined {
-  try {
-    const read = v.safeParse(eventSchema, JSON.parse(data))
-    return read.success ? escapeDeep(read.output) : undefined
-  } catch {
-    return undefined
-  }
+  const parsed = v.safeParse(eventSchema, tryParseJson(data))
+  return parsed.success ? escapeDeep(parsed.output) : undefined
 }
 
 /**

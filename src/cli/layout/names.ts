@@ -2,6 +2,7 @@
  * Formats lists of node names and the nodes that the cluster is waiting for. Also used in the
  * browser.
  */
+import { groupBy } from '../../base/group-by.js'
 import { findAwaited } from '../../base/legacy-text.js'
 import { compareNatural } from '../../base/natural-order.js'
 import type { ClusterStatus } from '../../cluster/reports/status.js'
@@ -19,10 +20,9 @@ export function formatNameList(names: readonly string[]): string {
 
 /** Groups the awaited nodes by reason, as in `n2, n3 (the same view)`. */
 export function formatWaitReasons(waitingFor: ClusterStatus['waitingFor']): string[] {
-  const reasons = [...new Set(waitingFor.map((wait) => wait.for))]
-  return reasons.map((reason) => {
+  return [...groupBy(waitingFor, (wait) => wait.for)].map(([reason, waits]) => {
+    const names = waits.map((wait) => wait.name)
     // The reason for a blocked ring change is a sentence that already names its nodes.
-    const names = waitingFor.filter((wait) => wait.for === reason).map((wait) => wait.name)
     return findAwaited(reason) ?? `${formatNameList(names)} (${reason})`
   })
 }

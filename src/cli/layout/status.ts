@@ -75,11 +75,8 @@ function formatDatacenterTables(status: ClusterStatus, options: StatusOptions): 
   const datacenters = [...new Set(nodes.map((node) => node.dc))].sort(compareNatural)
   const inOrder = datacenters.map((dc) => nodes.filter((node) => node.dc === dc))
   const [head = '', ...body] = formatNodeTable(inOrder.flat(), options)
-  let next = 0
   return datacenters.flatMap((dc, i) => {
-    const count = inOrder[i]?.length ?? 0
-    const lines = body.slice(next, next + count)
-    next += count
+    const lines = body.splice(0, inOrder[i]?.length ?? 0)
     const title = `Datacenter: ${dc}`
     return [...(i === 0 ? [] : ['']), title, '='.repeat(title.length), ...LEGEND, head, ...lines]
   })
@@ -93,48 +90,42 @@ export function selectNodes({ nodes }: ClusterStatus, options: StatusOptions): N
     .sort((a, b) => compareNatural(key(a), key(b)) || compareNatural(a.hostId, b.hostId))
 }
 
+interface StatusColumn {
+  readonly heading: string
+  readonly cell: (node: NodeStatus) => string
+  /** Defaults to true. */
+  readonly isShown?: boolean
+}
+
 /** Returns the heading line and one line per node. */
 export function formatNodeTable(nodes: readonly NodeStatus[], options: StatusOptions): string[] {
+  const { showNames, shortHostIds, hiddenColumns = [], colours = NO_COLOURS } = options
+  const { showDatacenters = false, showVersions = false, showTags = false } = options
   const hasServices = nodes.some(({ services }) => services !== undefined)
-  const heads = [...headerCells(options), ...(hasServices ? ['Services'] : [])]
-  const isVisible = heads.map((head) => options.hiddenColumns?.includes(head) !== true)
-  const rows = [
-    heads,
-    ...nodes.map((node) => [
-      ...formatNodeCells(node, options),
-      ...(hasServices ? [formatServices(node)] : []),
-    ]),
+  const allColumns: readonly StatusColumn[] = [
+    { heading: '--', cell: formatStateLetters },
+    { heading: 'Address', cell: ({ name, address }) => (showNames === true ? name : address) },
+    { heading: 'Load', cell: ({ load }) => formatLoad(load) },
+    { heading: 'Tokens', cell: ({ tokens }) => String(tokens) },
+    {
+      heading: options.isEffectiveOwnership === true ? 'Owns (effective)' : 'Owns',
+      cell: ({ owns }) => (owns === null ? '?' : `${(owns * 100).toFixed(1)}%`),
+    },
+    { heading: 'Host ID', cell: ({ hostId }) => (shortHostIds ? hostId.slice(0, 8) : hostId) },
+    { heading: 'Datacenter', cell: ({ dc }) => dc, isShown: showDatacenters },
+    { heading: 'Rack', cell: ({ rack }) => rack },
+    { heading: 'Version', cell: formatVersion, isShown: showVersions },
+    { heading: 'Tags', cell: ({ tags = {} }) => formatTags(tags), isShown: showTags },
+    { heading: 'Services', cell: formatServices, isShown: hasServices },
   ]
-  const [head = '', ...lines] = formatPaddedTable(
-    rows.map((row) => row.filter((_, i) => isVisible[i])),
+  const columns = allColumns.filter(
+    ({ heading, isShown = true }) => isShown && !hiddenColumns.includes(heading),
   )
-  return [head, ...lines.map((row) => colourStateLetters(row, options.colours ?? NO_COLOURS))]
-}
-
-function headerCells(options: StatusOptions): string[] {
-  const owns = options.isEffectiveOwnership === true ? 'Owns (effective)' : 'Owns'
-  return [
-    ...['--', 'Address', 'Load', 'Tokens', owns, 'Host ID'],
-    ...(options.showDatacenters === true ? ['Datacenter'] : []),
-    'Rack',
-    ...(options.showVersions === true ? ['Version'] : []),
-    ...(options.showTags === true ? ['Tags'] : []),
-  ]
-}
-
-function formatNodeCells(node: NodeStatus, options: StatusOptions): string[] {
-  return [
-    formatStateLetters(node),
-    options.showNames === true ? node.name : node.address,
-    formatLoad(node.load),
-    String(node.tokens),
-    node.owns === null ? '?' : `${(node.owns * 100).toFixed(1)}%`,
-    options.shortHostIds === true ? node.hostId.slice(0, 8) : node.hostId,
-    ...(options.showDatacenters === true ? [node.dc] : []),
-    node.rack,
-    ...(options.showVersions === true ? [formatVersion(node)] : []),
-    ...(options.showTags === true ? [formatTags(node.tags ?? {})] : []),
-  ]
+  const [head = '', ...lines] = formatPaddedTable([
+    columns.map(({ heading }) => heading),
+    ...nodes.map((node) => columns.map(({ cell }) => cell(node))),
+  ])
+  return [head, ...lines.map((row) => colourStateLetters(row, colours))]
 }
 
 /** `0.2.0+3f9a1c2d`; `?` for an agent that gossips no version, such as one of version 0.1.0. */
@@ -192,16 +183,10 @@ export function formatStatusSummary(
   { colours = NO_COLOURS, api }: StatusOptions = {},
 ): string {
   const counts = [
-    `${countByLiveness(status, 'up')} up`,
-    ...formatNodeGroup(
-      status.nodes.filter((node) => node.liveness === 'suspect'),
-      'suspect',
-    ),
-    ...formatNodeGroup(status.nodes.filter(isDown), 'down'),
-    ...formatNodeGroup(
-      status.nodes.filter((node) => node.state === 'left' && node.liveness !== 'down'),
-      'left',
-    ),
+    `${status.nodes.filter(isUp).length} up`,
+    ...formatNodeGroup(status, 'suspect', (node) => node.liveness === 'suspect'),
+    ...formatNodeGroup(status, 'down', isDown),
+    ...formatNodeGroup(status, 'left', (node) => node.state === 'left' && node.liveness !== 'down'),
   ]
   const hasProblem = (status.grave ?? 0) > 0 || status.nodes.some(isDown)
   const seeDoctor = renderMessage(msg`run ${command('doctor')}`, createCommandStyle(api))
@@ -219,15 +204,19 @@ function formatWaiting({ waitingFor }: ClusterStatus): string {
   return waits.length === 0 ? 'not settled yet' : `waiting for ${waits.join(', ')}`
 }
 
-function countByLiveness(status: ClusterStatus, liveness: NodeStatus['liveness']): number {
-  return status.nodes.filter((node) => node.liveness === liveness && node.state !== 'left').length
+function isUp(node: NodeStatus): boolean {
+  return node.liveness === 'up' && node.state !== 'left'
 }
 
 function isDown(node: NodeStatus): boolean {
   return node.liveness === 'down' && node.state !== 'left'
 }
 
-function formatNodeGroup(nodes: readonly NodeStatus[], label: string): string[] {
-  if (nodes.length === 0) return []
-  return [`${nodes.length} ${label} (${formatNameList(nodes.map((node) => node.name))})`]
+function formatNodeGroup(
+  { nodes }: ClusterStatus,
+  label: string,
+  isInGroup: typeof isUp,
+): string[] {
+  const names = nodes.filter(isInGroup).map(({ name }) => name)
+  return names.length === 0 ? [] : [`${names.length} ${label} (${formatNameList(names)})`]
 }

@@ -1,9 +1,10 @@
 /** Formats times and durations for display. */
 
+const padTwo = (value: number): string => String(value).padStart(2, '0')
+
 /** `08:33:12.123`, local time. */
 export function formatClockTime(epochMillis: number): string {
   const date = new Date(epochMillis)
-  const padTwo = (value: number): string => String(value).padStart(2, '0')
   const millis = String(date.getMilliseconds()).padStart(3, '0')
   return `${padTwo(date.getHours())}:${padTwo(date.getMinutes())}:${padTwo(date.getSeconds())}.${millis}`
 }
@@ -11,7 +12,6 @@ export function formatClockTime(epochMillis: number): string {
 /** `2026-03-01 08:33:12.123`, local time. */
 export function formatDateTime(epochMillis: number): string {
   const date = new Date(epochMillis)
-  const padTwo = (value: number): string => String(value).padStart(2, '0')
   const day = `${date.getFullYear()}-${padTwo(date.getMonth() + 1)}-${padTwo(date.getDate())}`
   return `${day} ${formatClockTime(epochMillis)}`
 }
@@ -21,10 +21,11 @@ export function formatElapsed(millis: number): string {
   const seconds = Math.max(0, millis) / 1000
   if (seconds < 10) return `${seconds.toFixed(2)} s`
   if (seconds < 60) return `${seconds.toFixed(1)} s`
-  const wholeSeconds = Math.floor(seconds)
-  if (wholeSeconds < 3600) return formatTwoUnits(wholeSeconds, 60, 'min', 1, 's')
-  if (wholeSeconds < 86400) return formatTwoUnits(wholeSeconds, 3600, 'h', 60, 'min')
-  return formatTwoUnits(wholeSeconds, 86400, 'd', 3600, 'h')
+  const minutes = Math.floor(seconds / 60)
+  if (minutes < 60) return formatTwoUnits(minutes, 'min', Math.floor(seconds) % 60, 's')
+  const hours = Math.floor(minutes / 60)
+  if (hours < 24) return formatTwoUnits(hours, 'h', minutes % 60, 'min')
+  return formatTwoUnits(Math.floor(hours / 24), 'd', hours % 24, 'h')
 }
 
 /**
@@ -35,13 +36,6 @@ export function formatAge(epochMillis: number, now: number): string {
   return now - epochMillis < 10 ? 'now' : `${formatElapsed(now - epochMillis)} ago`
 }
 
-function formatTwoUnits(
-  seconds: number,
-  large: number,
-  largeName: string,
-  small: number,
-  smallName: string,
-): string {
-  const rest = Math.floor((seconds % large) / small)
-  return `${Math.floor(seconds / large)} ${largeName}${rest === 0 ? '' : ` ${rest} ${smallName}`}`
+function formatTwoUnits(count: number, unit: string, rest: number, restUnit: string): string {
+  return rest === 0 ? `${count} ${unit}` : `${count} ${unit} ${rest} ${restUnit}`
 }
