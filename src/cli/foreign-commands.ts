@@ -123,21 +123,16 @@ function commandLine(words: readonly string[]): MessageText {
 }
 
 function suggestEquivalent(args: readonly string[]): MessageText {
-  const { name, equivalent, words } = findEquivalent(args) ?? {
-    name: args[0] ?? '',
-    equivalent: NO_EQUIVALENT,
-    words: '',
-  }
+  const { name = args[0] ?? '', note, words = '' } = findEquivalent(args) ?? {}
   if (words === '')
     return msg`murmur has no equivalent of \`${name}\`. See ${commandPart('--help')} for all
       commands.`
-  const note = equivalent.note === undefined ? '' : msg` (${equivalent.note})`
-  return msg`Instead of \`${name}\`, use ${commandPart(words)}${note}.`
+  const suffix = note === undefined ? '' : msg` (${note})`
+  return msg`Instead of \`${name}\`, use ${commandPart(words)}${suffix}.`
 }
 
-interface EquivalentMatch {
+interface EquivalentMatch extends Equivalent {
   readonly name: string
-  readonly equivalent: Equivalent
   /** What to type after `murmur`. Empty if there is no equivalent. */
   readonly words: string
 }
@@ -151,7 +146,7 @@ function findEquivalent(args: readonly string[]): EquivalentMatch | undefined {
     const name = args.slice(0, length).join(' ')
     const equivalent = FOREIGN_COMMANDS.get(name)
     if (equivalent !== undefined)
-      return { name, equivalent, words: fillNodePlaceholder(equivalent, args.slice(length)) }
+      return { ...equivalent, name, words: fillNodePlaceholder(equivalent, args.slice(length)) }
   }
   return undefined
 }

@@ -8,6 +8,7 @@ import type { CommandContext } from '../command-context.js'
 import { usageError } from '../failure.js'
 import { formatSettings } from '../layout/changes.js'
 import { resolveTargetUrl } from '../client/target.js'
+import { printResult } from '../queries/print-response.js'
 import { resolveNodeUrl } from '../queries/url-of-node.js'
 import type { QueryOptions } from '../query-command.js'
 
@@ -26,12 +27,9 @@ export async function printAgentSettings(
   context: CommandContext,
 ): Promise<void> {
   const found = await fetchSettings(await resolveAgentUrl(options, ['get', name], context), name)
-  const text = options.json
-    ? JSON.stringify(name === undefined ? { settings: found } : found[0], null, 2)
-    : formatSettings(
-        escapeDeep(found.map((each) => ({ ...each, name: toDisplayName(each.name) }))),
-      ).join('\n')
-  context.out.write(`${text}\n`)
+  const displayed = escapeDeep(found.map((each) => ({ ...each, name: toDisplayName(each.name) })))
+  const json = name === undefined ? { settings: found } : found[0]
+  printResult(json, formatSettings(displayed), options, context)
 }
 
 /**
@@ -55,7 +53,7 @@ export async function setAgentSetting(
   const [current] = await fetchSettings(url, name)
   const duration = value === undefined ? 'again, its value at startup' : 'until the agent restarts'
   const text = `${toDisplayName(name)} on ${escapeText(options.node ?? '')} is ${String(current?.value)} ${duration}.`
-  context.out.write(`${options.json ? JSON.stringify(current, null, 2) : text}\n`)
+  printResult(current, [text], options, context)
 }
 
 /**

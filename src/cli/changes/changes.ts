@@ -25,8 +25,8 @@ import type { ChangeBody } from '../../client/request-schemas.js'
 import { waitForRing, type StableRing } from './ring-wait.js'
 import { printLine, type CommandContext } from '../command-context.js'
 import { resolveTargetUrl } from '../client/target.js'
-import { fetchAndPrint } from '../queries/print-response.js'
-import { command, joinMessages, msg, renderMessage, type MessageText } from '../../base/message.js'
+import { fetchAndPrint, printResult } from '../queries/print-response.js'
+import { command, joinMessages, msg, renderMessage } from '../../base/message.js'
 
 export interface ChangeOptions extends QueryOptions {
   /** Print what would happen, and change nothing. */
@@ -54,7 +54,7 @@ export async function bootstrapRing(
   const url = resolveTargetUrl(options.api, context)
   const { next } = escapeDeep(await callAgent(url, 'POST /v1/changes', input))
   if (typeof next === 'string') printLine(context.err, getAdviceMessage({ next }))
-  print(formatCompletion(await waitForRing(url, undefined, context), options), context)
+  printCompletion(await waitForRing(url, undefined, context), options, context)
 }
 
 /** Removes a dead node that is not a ring member from gossip on all agents. */
@@ -63,15 +63,10 @@ export async function forgetNode(
   options: QueryOptions,
   context: CommandContext,
 ): Promise<void> {
-  await fetchAndPrint(
-    'POST /v1/changes',
-    { body: { kind: 'forget', node } },
-    options,
-    context,
-    () => [
-      `${escapeText(node)} was removed from gossip on all agents. It reappears if it starts again.`,
-    ],
-  )
+  const body = { kind: 'forget', node } as const
+  await fetchAndPrint('POST /v1/changes', { body }, options, context, () => [
+    `${escapeText(node)} was removed from gossip on all agents. It reappears if it starts again.`,
+  ])
 }
 
 /** Requests a ring change or, with --dry-run, previews its effect. */
@@ -97,19 +92,18 @@ export async function changeRing(
     // Advice for unblocking the change is printed before waiting, since it is useless afterwards.
     const isBlocked = waitsFor !== undefined && next !== undefined
     if (isBlocked) printLine(context.err, msg`The change is blocked: ${waitsFor}. ${advice}`)
-    const done = formatCompletion(await waitForRing(url, changes, context), options)
-    print(done, context)
-    if (!options.json && !isBlocked && next !== undefined) print(advice, context)
+    printCompletion(await waitForRing(url, changes, context), options, context)
+    if (!options.json && !isBlocked && next !== undefined) printLine(context.out, advice)
     return
   }
   if (options.json) {
-    print(JSON.stringify(body, null, 2), context)
+    printLine(context.out, JSON.stringify(body, null, 2))
     return
   }
   if (!dry) {
     const status = waitsFor === undefined ? 'Accepted' : `Accepted, but blocked: ${waitsFor}`
     const line = msg`${status}. Follow its progress with ${command('moves')}.`
-    print(joinMessages([line, advice], '\n'), context)
+    printLine(context.out, joinMessages([line, advice], '\n'))
     return
   }
   const preview = escapeDeep(data)
@@ -121,13 +115,17 @@ export async function changeRing(
       ]),
     )
   const rendered = renderMessage(getAdviceMessage(preview), context.out.style)
-  print(formatDryRun({ ...preview, next: rendered || null }).join('\n'), context)
+  printLine(context.out, formatDryRun({ ...preview, next: rendered || null }).join('\n'))
 }
 
-/** Formats the final output of `--wait`. */
-function formatCompletion({ epoch, why }: StableRing, { json }: QueryOptions): string {
-  if (json) return JSON.stringify({ epoch, why }, null, 2)
-  return `Done at epoch ${epoch}: ${escapeText(why.join('; '))}.`
+/** Prints the final output of `--wait`. */
+function printCompletion(
+  { epoch, why }: StableRing,
+  options: QueryOptions,
+  context: CommandContext,
+) {
+  const text = `Done at epoch ${epoch}: ${escapeText(why.join('; '))}.`
+  printResult({ epoch, why }, [text], options, context)
 }
 
 /** Makes the agent contact the given seeds. */
@@ -158,7 +156,7 @@ export async function printCleanupStatus(
   const { agreed, unreachable } = await callAgent(url, 'GET /v1/cluster', {})
   if (options.json) {
     const summary = { epoch, frozen, moves: moves.length, agreed, unreachable, cleaned }
-    print(JSON.stringify(summary), context)
+    printLine(context.out, JSON.stringify(summary))
     return
   }
   const [move] = moves
@@ -181,7 +179,7 @@ export async function printCleanupStatus(
     cleaned === epoch && epoch !== null
       ? `this node holds no data that it does not own at epoch ${epoch}`
       : 'data that a node no longer owns is deleted automatically after cleanupDelay'
-  print(`Nothing to do: ${done}${retentionNote}.`, context)
+  printLine(context.out, `Nothing to do: ${done}${retentionNote}.`)
 }
 
 /** @param name the setting to print; all settings if undefined */
@@ -193,10 +191,8 @@ export async function printClusterSettings(
   const response = await callAgent(resolveTargetUrl(options.api, context), 'GET /v1/config', {})
   const settings = response.settings.filter((each) => name === undefined || each.name === name)
   if (settings.length === 0) throw unknownSettingError(name ?? '', response)
-  const text = options.json
-    ? JSON.stringify(name === undefined ? response : settings[0], null, 2)
-    : formatClusterSettings(escapeDeep({ ...response, settings })).join('\n')
-  context.out.write(`${text}\n`)
+  const lines = formatClusterSettings(escapeDeep({ ...response, settings }))
+  printResult(name === undefined ? response : settings[0], lines, options, context)
 }
 
 export async function printKeyspaces(
@@ -207,8 +203,7 @@ export async function printKeyspaces(
   const lines = response.keyspaces.map(({ name, replication }) =>
     escapeText(`${name}  ${replication}`),
   )
-  if (options.json) print(JSON.stringify(response.keyspaces, null, 2), context)
-  else print(lines.length === 0 ? 'No keyspaces.' : lines.join('\n'), context)
+  printResult(response.keyspaces, lines.length === 0 ? ['No keyspaces.'] : lines, options, context)
 }
 
 /**
@@ -234,7 +229,7 @@ export async function watchRing(
       url,
       path,
     )
-    print(options.json ? data : formatWatchLine(escapeDeep(response)), context)
+    printLine(context.out, options.json ? data : formatWatchLine(escapeDeep(response)))
   }
 }
 
@@ -249,10 +244,6 @@ export async function describeCluster(
   context: CommandContext,
 ): Promise<void> {
   await fetchAndPrint('GET /v1/cluster', {}, options, context, formatClusterDescription)
-}
-
-function print(text: MessageText, { out }: CommandContext): void {
-  printLine(out, text)
 }
 
 function unknownSettingError(name: string, { settings }: ConfigResponse): CommandFailure {

@@ -12,6 +12,16 @@ export function getTextFormat({ terminal, columns, style }: Output): TextFormat 
   return { columns: terminal ? columns : Infinity, style }
 }
 
+/** Prints `value` with --json, and otherwise the lines. */
+export function printResult(
+  value: unknown,
+  lines: readonly string[],
+  { json }: QueryOptions,
+  { out }: CommandContext,
+): void {
+  out.write(`${json ? JSON.stringify(value, null, 2) : lines.join('\n')}\n`)
+}
+
 /**
  * Calls a route and prints the response: unchanged with --json, otherwise formatted by `layout`.
  * @returns the response
@@ -29,9 +39,7 @@ export async function fetchAndPrint<R extends Route>(
 ): Promise<ValidatedResponse<R>['data']> {
   const url = resolveTargetUrl(options.api, context)
   const { body, data } = await callAgentWithBody(url, route, input)
-  const text = options.json
-    ? JSON.stringify(body, null, 2)
-    : layout(escapeDeep(data), url, getTextFormat(context.out)).join('\n')
-  context.out.write(`${text}\n`)
+  const lines = options.json ? [] : layout(escapeDeep(data), url, getTextFormat(context.out))
+  printResult(body, lines, options, context)
   return data
 }

@@ -20,7 +20,7 @@ import {
 import { formatStatusForOutput } from '../layout/fitted-status.js'
 import { formatNodetoolStatus } from '../layout/status.js'
 import { formatExplanation } from '../layout/explanation.js'
-import { createColours, type CommandContext } from '../command-context.js'
+import { createColours, printLine, type CommandContext } from '../command-context.js'
 import { fetchAndPrint } from './print-response.js'
 import { createNodeFilter, type NodeSelection } from './selection.js'
 import { createTargetChooser, resolveTargetUrl } from '../client/target.js'
@@ -45,40 +45,31 @@ export async function printStatus(
   if (options.watch && keyspace !== undefined)
     throw usageError('--watch cannot be combined with KEYSPACE.')
   const { api, replication } = options
-  const showNames = options.resolveIp === true
   // Text output filters a response with invisible characters escaped, so the filter is escaped the
   // same way.
   const filter = createNodeFilter(options.json ? options : escapeDeep(options))
-  const tags = options.tag !== undefined
-  const versions = options.versions === true
+  const layout = {
+    api,
+    filter,
+    showNames: options.resolveIp === true,
+    showTags: options.tag !== undefined,
+    showVersions: options.versions === true,
+    isEffectiveOwnership: keyspace !== undefined,
+    colours: createColours(context),
+  }
   if (options.watch && !options.json && context.out.terminal) {
     const { watchStatus } = await import('./status-watch.js')
-    return watchStatus(
-      createTargetChooser(api, context),
-      { showNames, api, selection: { filter, showTags: tags, showVersions: versions } },
-      context,
-    )
+    const view = { showNames: layout.showNames, api, selection: layout }
+    return watchStatus(createTargetChooser(api, context), view, context)
   }
   const url = resolveTargetUrl(api, context)
   const { body, data } = await callAgentWithBody(url, 'GET /v1/status', { keyspace, replication })
   if (options.json) {
     const chosen = filter === undefined ? body : { ...data, nodes: data.nodes.filter(filter) }
-    print(JSON.stringify(chosen, null, 2), context)
+    printLine(context.out, JSON.stringify(chosen, null, 2))
     return
   }
-  const effective = keyspace !== undefined
-  const statusOptions = {
-    showNames,
-    filter,
-    showTags: tags,
-    showVersions: versions,
-    api,
-    isEffectiveOwnership: effective,
-    colours: createColours(context),
-  }
-  context.out.write(
-    `${formatStatusForOutput(context.out, escapeDeep(data), statusOptions).join('\n')}\n`,
-  )
+  printLine(context.out, formatStatusForOutput(context.out, escapeDeep(data), layout).join('\n'))
 }
 
 export async function printNodetoolStatus(
@@ -199,13 +190,12 @@ export async function streamEvents(options: EventOptions, context: CommandContex
   const stream = { url, path: '/v1/events', lastEventId: options.since }
   for await (const { data } of followUntilStopped(context, stream)) {
     const event = parseDisplayEvent(data)
-    if (options.json) print(data, context)
+    if (options.json) printLine(context.out, data)
     else if (event === undefined) context.err.write(MISSED_EVENTS_WARNING)
     else if (event.level !== 'debug' || options.all === true)
-      print(formatEventLine(renderEventAdvice(event, options.api), createColours(context)), context)
+      printLine(
+        context.out,
+        formatEventLine(renderEventAdvice(event, options.api), createColours(context)),
+      )
   }
-}
-
-function print(text: string, { out }: CommandContext): void {
-  out.write(`${text}\n`)
 }
