@@ -3,6 +3,7 @@
  * several if they are large. Batches are synced in the thread pool, one at a time. Results are
  * reported by ticket, in order, so protocol code never blocks on the disk.
  */
+import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
 import { countItemsThatFit } from '../../base/batch-size.js'
 import type { Ticket } from '../../base/machine.js'
 
@@ -52,10 +53,8 @@ export class StateStore {
    */
   private readonly queue: QueuedWrite[] = []
   private queuedBytes = 0
-  private isWriting = false
-  private isScheduled = false
-  /** Bounded by the pending calls to `flush`. */
-  private flushWaiters: (() => void)[] = []
+  /** Set while there are queued writes, and resolves when all their results are reported. */
+  private draining: Promise<void> | undefined
 
   /**
    * @param onStall called once for each batch that takes longer than `stallTimeoutMs`; the batch's
@@ -80,13 +79,12 @@ export class StateStore {
       isRejected ? { ticket, key, bytes: null, size: 0 } : { ticket, key, bytes, size },
     )
     if (!isRejected) this.queuedBytes += size
-    this.schedule()
+    this.draining ??= this.drainQueue()
   }
 
   /** Resolves when the results of all queued writes have been reported. */
   flush(): Promise<void> {
-    if (!this.isWriting && this.queue.length === 0) return Promise.resolve()
-    return new Promise((resolve) => this.flushWaiters.push(resolve))
+    return this.draining ?? Promise.resolve()
   }
 
   async close(): Promise<void> {
@@ -94,14 +92,15 @@ export class StateStore {
     await this.database.close()
   }
 
-  private schedule(): void {
-    if (this.isWriting || this.isScheduled) return
-    this.isScheduled = true
-    // oxlint-disable-next-line murmur/scoped -- writes are still flushed after the scopes close
-    setImmediate(() => {
-      this.isScheduled = false
-      void this.writeNextBatch()
-    })
+  private async drainQueue(): Promise<void> {
+    try {
+      while (this.queue.length > 0) {
+        await yieldToEventLoop()
+        await this.writeNextBatch()
+      }
+    } finally {
+      this.draining = undefined
+    }
   }
 
   private async writeNextBatch(): Promise<void> {
@@ -110,12 +109,8 @@ export class StateStore {
       countItemsThatFit(this.queue, MAX_STATE_BATCH_BYTES, ({ size }) => size),
     )
     this.queuedBytes -= batch.reduce((sum, { size }) => sum + size, 0)
-    this.isWriting = true
     const ok = await this.write(batch.filter(({ size }) => size > 0))
-    this.isWriting = false
     for (const { ticket, size } of batch) this.onResult(ticket, ok && size > 0)
-    if (this.queue.length > 0) this.schedule()
-    else for (const resolve of this.flushWaiters.splice(0)) resolve()
   }
 
   private async write(entries: readonly StateEntry[]): Promise<boolean> {

@@ -21,7 +21,6 @@ export class DatagramTransport {
   private socket: Socket
   private readonly onDatagram: (from: Address, bytes: Uint8Array) => void
   private readonly endpoints: EndpointParser
-  private isClosed = false
 
   constructor(
     socket: Socket,
@@ -86,7 +85,7 @@ export class DatagramTransport {
 
   private sendEncoded(to: Address, sealed: Uint8Array): void {
     const endpoint = this.endpoints.getEndpoint(to)
-    if (endpoint === null || this.isClosed) {
+    if (endpoint === null) {
       this.sendFailures++
       return
     }
@@ -95,7 +94,7 @@ export class DatagramTransport {
       this.sent++
       this.sentBytes += sealed.length
     } catch {
-      // The operating system closed the socket. The listener watchdog will reopen it.
+      // The socket is closed. If the operating system did that, the listener watchdog reopens it.
       this.sendFailures++
     }
   }
@@ -113,8 +112,6 @@ export class DatagramTransport {
   }
 
   close(): void {
-    if (this.isClosed) return
-    this.isClosed = true
     try {
       this.socket.close()
     } catch {

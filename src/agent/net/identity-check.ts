@@ -4,7 +4,6 @@
  * one that works. The later one therefore exits before it gossips under that identity.
  */
 import { randomInt } from 'node:crypto'
-import { createSocket } from 'node:dgram'
 import { Writer } from '../../base/bytes.js'
 import type { Address, Millis } from '../../base/machine.js'
 import { MAX_DATAGRAM_BYTES } from '../../gossip/dissemination/message-sender.js'
@@ -24,8 +23,9 @@ import {
   SECTION,
   writeHeaderAndBody,
 } from '../../gossip/wire/codec.js'
-import { EndpointParser, lookupNumeric, getIpVersion } from './endpoints.js'
+import { EndpointParser, getIpVersion } from './endpoints.js'
 import { connectUdp } from './advertised-address.js'
+import { bindUdp } from './sockets.js'
 import type { TransportCipher } from './transport-cipher.js'
 import type { AgentTransport } from './transport.js'
 import { deferred, within } from '../system/deferred.js'
@@ -100,17 +100,7 @@ function encodeOutdatedUpdate(cluster: string, { hostId, name, address }: Querie
     ...location,
   })
   const out = new Writer(MAX_DATAGRAM_BYTES)
-  const sender = {
-    clusterFingerprint: computeClusterFingerprint(cluster),
-    sender: identity.tag,
-    incarnation: 0,
-    digest: 0,
-  }
-  writeHeaderAndBody(
-    out,
-    { ...sender, requestsIntroduction: false, acknowledgesTombstones: false },
-    { kind: 'gossip' },
-  )
+  writeHeaderAndBody(out, createHeader(cluster, identity.tag), { kind: 'gossip' })
   const sectionStart = openSection(out, SECTION.rumors)
   writeRumor(out, {
     kind: 'introduction',
@@ -130,46 +120,39 @@ function encodeOutdatedUpdate(cluster: string, { hostId, name, address }: Querie
  * @param onForeign called if an agent of another cluster replies
  * @returns the identity of the node at that address, if any
  */
-export function identifyNodeAt(
+export async function identifyNodeAt(
   address: Address,
   cluster: string,
   localHost: string,
   cipher: TransportCipher,
   onForeign: () => void = () => undefined,
 ): Promise<Identity | undefined> {
-  const version = getIpVersion(localHost)
-  const to = new EndpointParser(version).getEndpoint(address)
-  if (to === null) return Promise.resolve(undefined)
-  const socket = createSocket({ type: version === 4 ? 'udp4' : 'udp6', lookup: lookupNumeric })
-  return new Promise((resolve) => {
-    let tries = 0
-    const finish = (identity?: Identity): void => {
-      clearInterval(timer)
-      socket.removeAllListeners().close()
-      resolve(identity)
-    }
-    const sendPing = (): void => {
-      if (tries === PING_ATTEMPTS) finish()
-      else socket.send(cipher.seal(encodeIdentityPing(cluster, ++tries)))
-    }
-    // oxlint-disable-next-line murmur/scoped -- startup waits until `finish` has cleared it
-    const timer = setInterval(sendPing, PING_TIMEOUT_MS)
-    socket.on('message', (bytes) => {
-      const content = cipher.open(bytes, address)
-      const identity = content && decodeSenderIdentity(content)
-      if (identity !== undefined) finish(identity)
-      else if (content && isForeignClusterReply(content)) {
-        onForeign()
-        finish()
-      }
-    })
-    // A connected UDP socket reports ECONNREFUSED immediately if nothing listens.
-    socket.on('error', () => finish())
-    socket.bind(
-      { address: localHost, exclusive: true },
-      () => void connectUdp(socket, to).then(sendPing, () => undefined),
-    )
+  const to = new EndpointParser(getIpVersion(localHost)).getEndpoint(address)
+  if (to === null) return undefined
+  const socket = await bindUdp(localHost, 0).catch(() => undefined)
+  if (socket === undefined) return undefined
+  const reply = deferred<Identity | 'foreign'>()
+  socket.on('message', (bytes) => {
+    const content = cipher.open(bytes, address)
+    const sender = content && decodeSender(content)
+    if (sender !== undefined) reply.resolve(sender)
   })
+  socket.on('error', (error) => reply.reject(error))
+  try {
+    await connectUdp(socket, to)
+    let sender: Identity | 'foreign' | undefined
+    for (let seq = 1; seq <= PING_ATTEMPTS && sender === undefined; seq++) {
+      socket.send(cipher.seal(encodeIdentityPing(cluster, seq)))
+      sender = await within(reply.promise, PING_TIMEOUT_MS)
+    }
+    if (sender !== 'foreign') return sender
+    onForeign()
+  } catch {
+    // There is no route, or nothing listens: a connected UDP socket reports ECONNREFUSED at once.
+  } finally {
+    socket.close()
+  }
+  return undefined
 }
 
 /** Whether a non-local address is routed to this agent, like its public address behind NAT. */
@@ -178,15 +161,10 @@ export async function routesToSelf(
   cluster: string,
   transport: AgentTransport,
 ): Promise<boolean> {
-  for (let tries = 0; tries < PING_ATTEMPTS; tries++)
-    if (
-      await transport.datagrams.sendAndAwaitEcho(
-        address,
-        encodeIdentityPing(cluster, randomInt(2 ** 32)),
-        PING_TIMEOUT_MS,
-      )
-    )
-      return true
+  for (let tries = 0; tries < PING_ATTEMPTS; tries++) {
+    const ping = encodeIdentityPing(cluster, randomInt(2 ** 32))
+    if (await transport.datagrams.sendAndAwaitEcho(address, ping, PING_TIMEOUT_MS)) return true
+  }
   return false
 }
 
@@ -196,13 +174,7 @@ export async function routesToSelf(
  */
 function encodeIdentityPing(cluster: string, seq: number): Uint8Array {
   const out = new Writer(MAX_DATAGRAM_BYTES)
-  const sender = {
-    clusterFingerprint: computeClusterFingerprint(cluster),
-    sender: NON_MEMBER_INSTANCE_ID,
-    incarnation: 0,
-    digest: 0,
-  }
-  const head = { ...sender, requestsIntroduction: true, acknowledgesTombstones: false }
+  const head = { ...createHeader(cluster, NON_MEMBER_INSTANCE_ID), requestsIntroduction: true }
   writeHeaderAndBody(out, head, { kind: 'ping', seq, target: NO_INSTANCE })
   const sectionStart = openSection(out, SECTION.cluster)
   out.text(cluster, MAX_NAME_BYTES)
@@ -210,17 +182,25 @@ function encodeIdentityPing(cluster: string, seq: number): Uint8Array {
   return out.take()
 }
 
-function isForeignClusterReply(bytes: Uint8Array): boolean {
-  const message = decodeGossipMessage(bytes, MAX_DATAGRAM_BYTES)
-  return !('kind' in message) && message.body.kind === 'foreign'
+/** The message header of a sender that has no gossip state. */
+function createHeader(cluster: string, sender: number) {
+  return {
+    clusterFingerprint: computeClusterFingerprint(cluster),
+    sender,
+    incarnation: 0,
+    digest: 0,
+    requestsIntroduction: false,
+    acknowledgesTombstones: false,
+  }
 }
 
-/** Returns undefined if the reply does not include its sender's identity. */
-function decodeSenderIdentity(bytes: Uint8Array): Identity | undefined {
+/** Returns undefined if the reply has neither its sender's identity nor a foreign cluster. */
+function decodeSender(bytes: Uint8Array): Identity | 'foreign' | undefined {
   const message = decodeGossipMessage(bytes, MAX_DATAGRAM_BYTES)
   if ('kind' in message) return undefined
   const senderUpdate = message.rumors.find(
     (rumor) => rumor.kind === 'introduction' && rumor.identity.tag === message.sender,
   )
-  return senderUpdate?.kind === 'introduction' ? senderUpdate.identity : undefined
+  if (senderUpdate?.kind === 'introduction') return senderUpdate.identity
+  return message.body.kind === 'foreign' ? 'foreign' : undefined
 }
