@@ -3,9 +3,8 @@
  * their quotes included. If the data directory or the ring stores such a name, the node keeps it,
  * because other nodes know no other. A warning shows the operator how to write it.
  */
-import type { HostId } from '../../gossip/identity.js'
 import type { MessageText } from '../../base/message.js'
-import { findRingMember, type RingRecord } from '../../cluster/record/record.js'
+import { findRingMember } from '../../cluster/record/record.js'
 import type { Configuration } from '../configuration/configuration.js'
 import {
   openDataDirectory,
@@ -44,14 +43,8 @@ export async function openWithLegacyNames(
     const isForeign = error instanceof OperatorError && error.code === 'data.foreign'
     if (!isForeign || cluster === undefined) throw error
     const opened = await openDataDirectory(dataDir, cluster, warn, configured)
-    warn(
-      formatLegacyNameWarning(
-        'cluster',
-        configured.cluster,
-        cluster,
-        `the data directory ${dataDir}`,
-      ),
-    )
+    const source = `the data directory ${dataDir}`
+    warn(formatLegacyNameWarning('cluster', configured.cluster, cluster, source))
     const configuration = Object.freeze({ ...configured, cluster })
     return { configuration: applyLegacyNames(configuration, legacyValues, opened, warn), opened }
   }
@@ -68,7 +61,7 @@ function applyLegacyNames(
   warn: Warn,
 ): Configuration {
   const record = restoredRing.record?.record
-  const stored = record && restored && getMemberNames(record, restored.hostId)
+  const stored = record && restored && findRingMember(record, restored.hostId)
   if (!stored) return configured
   const names = { name: configured.name, dc: configured.dc, rack: configured.rack }
   for (const key of ['name', 'dc', 'rack'] as const) {
@@ -77,11 +70,6 @@ function applyLegacyNames(
     names[key] = stored[key]
   }
   return Object.freeze({ ...configured, ...names })
-}
-
-function getMemberNames(record: RingRecord, hostId: HostId) {
-  const member = findRingMember(record, hostId)
-  return member && { name: member.name, dc: member.dc, rack: member.rack }
 }
 
 function formatLegacyNameWarning(

@@ -90,16 +90,17 @@ export function findZeroedTail(log: Buffer): ZeroedTail | undefined {
 /** Returns the offset of the first record that is not intact, or the length of the log. */
 function findIntactEnd(log: Buffer): number {
   let offset = 0
-  for (
-    let fragment = readLogFragment(log, 0);
-    fragment !== undefined;
-    fragment = readLogFragment(log, offset)
-  ) {
-    offset += LOG_HEADER_BYTES + fragment.payload.length
-    const bytesLeftInBlock = LOG_BLOCK_BYTES - (offset % LOG_BLOCK_BYTES)
-    if (bytesLeftInBlock < LOG_HEADER_BYTES) offset += bytesLeftInBlock
+  for (;;) {
+    const fragment = readLogFragment(log, offset)
+    if (fragment === undefined) return offset
+    offset = skipBlockPadding(offset + LOG_HEADER_BYTES + fragment.payload.length)
   }
-  return offset
+}
+
+/** Returns the start of the next block if the rest of this one is too short for a header. */
+export function skipBlockPadding(offset: number): number {
+  const bytesLeftInBlock = LOG_BLOCK_BYTES - (offset % LOG_BLOCK_BYTES)
+  return bytesLeftInBlock < LOG_HEADER_BYTES ? offset + bytesLeftInBlock : offset
 }
 
 /**
@@ -128,13 +129,8 @@ async function findFirstLog(
 /** Whether every record is intact. The last record may be truncated. */
 export function isIntactLog(log: Buffer): boolean {
   let offset = 0
-  while (offset < log.length) {
+  while (offset + LOG_HEADER_BYTES <= log.length) {
     const bytesLeftInBlock = LOG_BLOCK_BYTES - (offset % LOG_BLOCK_BYTES)
-    if (bytesLeftInBlock < LOG_HEADER_BYTES) {
-      offset += bytesLeftInBlock
-      continue
-    }
-    if (offset + LOG_HEADER_BYTES > log.length) return true
     const size = log.readUInt16LE(offset + 4)
     const type = log.readUInt8(offset + 6)
     if (type === 0 && size === 0) {
@@ -146,7 +142,7 @@ export function isIntactLog(log: Buffer): boolean {
     if (offset + LOG_HEADER_BYTES + size > log.length) return !hasCorruptLength(log, offset)
     const record = log.subarray(offset + 6, offset + LOG_HEADER_BYTES + size)
     if (computeLogChecksum(record) !== log.readUInt32LE(offset)) return false
-    offset += LOG_HEADER_BYTES + size
+    offset = skipBlockPadding(offset + LOG_HEADER_BYTES + size)
   }
   return true
 }
@@ -176,9 +172,7 @@ function findFirstZeroHeader(log: Buffer): number {
   for (let offset = 0; offset + LOG_HEADER_BYTES <= log.length;) {
     const size = log.readUInt16LE(offset + 4)
     if (size === 0 && log.readUInt8(offset + 6) === 0) return offset
-    offset += LOG_HEADER_BYTES + size
-    const bytesLeftInBlock = LOG_BLOCK_BYTES - (offset % LOG_BLOCK_BYTES)
-    if (bytesLeftInBlock < LOG_HEADER_BYTES) offset += bytesLeftInBlock
+    offset = skipBlockPadding(offset + LOG_HEADER_BYTES + size)
   }
   return log.length
 }

@@ -8,7 +8,6 @@ import type { HostId } from '../../gossip/identity.js'
 import { openDataDirectory } from './data-directory.js'
 import { describeDiskError, describeDiskRemedy } from './disk-fault.js'
 import { OperatorError } from '../failure.js'
-import { StateStore } from './state-store.js'
 import { readNodeManifest } from './node-manifest.js'
 
 export interface StoppedNode {
@@ -35,21 +34,21 @@ export async function openStoppedNode(directory: string): Promise<StoppedNode> {
     await opened.database.close()
     throw createNoRecordError(directory)
   }
-  let failed = false
-  const store = new StateStore(opened.database, (_, ok) => void (failed ||= !ok))
   return {
     hostId: opened.restored.hostId,
     record,
-    close: () => store.close(),
+    close: () => opened.database.close(),
     replace: async (next) => {
-      store.persist(1, ringKeys.record, next.bytes)
       // Also clear the non-voting flag: a stale disk lacks only promises made in the old ring, so
       // the node may vote in the new one.
       const { requests, streamedMoves, bootstrapVote, highWaterMarks, staleDiskReason } = ringKeys
-      for (const key of [requests, streamedMoves, bootstrapVote, highWaterMarks, staleDiskReason])
-        store.persist(2, key, null)
-      await store.flush()
-      if (failed) throw createWriteError(directory, store.lastFailure)
+      const clearedKeys = [requests, streamedMoves, bootstrapVote, highWaterMarks, staleDiskReason]
+      const entries = clearedKeys.map((key) => ({ key, bytes: null }))
+      await opened.database
+        .write([{ key: ringKeys.record, bytes: next.bytes }, ...entries])
+        .catch((error: unknown) => {
+          throw createWriteError(directory, error)
+        })
     },
   }
 }

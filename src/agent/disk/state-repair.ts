@@ -20,6 +20,7 @@ import {
   FRAGMENT_LAST,
   FRAGMENT_MIDDLE,
   readLogFragment,
+  skipBlockPadding,
   type LogFragment,
 } from './log-check.js'
 
@@ -153,11 +154,8 @@ function encodeLog(records: readonly Buffer[]): Buffer {
     let rest = record
     let isFirst = true
     do {
-      let left = LOG_BLOCK_BYTES - (offset % LOG_BLOCK_BYTES)
-      if (left < LOG_HEADER_BYTES) {
-        add(Buffer.alloc(left))
-        left = LOG_BLOCK_BYTES
-      }
+      add(Buffer.alloc(skipBlockPadding(offset) - offset))
+      const left = LOG_BLOCK_BYTES - (offset % LOG_BLOCK_BYTES)
       const payload = rest.subarray(0, left - LOG_HEADER_BYTES)
       rest = rest.subarray(payload.length)
       add(encodeFragment(getFragmentType(isFirst, rest.length === 0), payload))

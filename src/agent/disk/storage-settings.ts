@@ -37,11 +37,7 @@ export function checkStorageSettings(
     configuration,
     getPreviousMembership(restoredRing.record?.record, hostId),
   )
-  checkRowsDirectory(dataDir, {
-    kv,
-    hadRows: manifest?.keepsRows === true,
-    rebuildSteps,
-  })
+  checkRowsDirectory(dataDir, { kv, hadRows: manifest?.keepsRows === true, rebuildSteps })
   if (kv && ownData)
     throw new OperatorError(
       'data.twice',
