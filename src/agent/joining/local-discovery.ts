@@ -4,7 +4,7 @@
  * user's home directory. Agents of other hosts or users are never contacted.
  */
 import { realpathSync } from 'node:fs'
-import { mkdir, readdir, readFile, rm } from 'node:fs/promises'
+import { mkdir, readdir, rm } from 'node:fs/promises'
 import { homedir, hostname } from 'node:os'
 import { join } from 'node:path'
 import * as v from 'valibot'
@@ -12,7 +12,7 @@ import { isLoopback, splitAddress } from '../../base/address.js'
 import type { Address, Millis } from '../../base/machine.js'
 import type { Configuration } from '../configuration/configuration.js'
 import { PRIVATE_DIRECTORY_MODE } from '../disk/private-files.js'
-import { replaceFile } from '../disk/atomic-file.js'
+import { readJsonFile, replaceFile } from '../disk/atomic-file.js'
 import { OperatorError } from '../failure.js'
 import { probeTcpPort } from '../net/tcp-probe.js'
 import { isExplicitlySet } from '../configuration/origins.js'
@@ -151,9 +151,8 @@ function isOlder(a: Registration, b: Registration): boolean {
  */
 async function readRegistration(folder: string, name: string): Promise<Registration | undefined> {
   const path = join(folder, name)
-  const text = await readFile(path, 'utf8').catch(() => '')
-  const parsed = v.safeParse(v.pipe(v.string(), v.parseJson(), RegistrationSchema), text)
-  if (parsed.success && (await isAlive(parsed.output))) return parsed.output
+  const registration = await readJsonFile(path, RegistrationSchema)
+  if (registration !== undefined && (await isAlive(registration))) return registration
   await rm(path, { force: true })
   return undefined
 }

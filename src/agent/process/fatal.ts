@@ -25,7 +25,7 @@ export function createFatalError(
     case 'self.banned':
       return new OperatorError(
         'self.banned',
-        'This node ' + `was ${event.as} ` + 'and cannot rejoin with the same host ID.',
+        `This node was ${event.as} and cannot rejoin with the same host ID.`,
         adviseFreshStart(
           configuration,
           previous.peerAddresses && { peerAddresses: previous.peerAddresses },

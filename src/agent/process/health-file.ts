@@ -22,10 +22,14 @@ export function maintainHealthFile(
   const update = async (): Promise<void> => {
     const { reasons } = sources.readiness()
     const text = reasons.map(({ message }) => `${message}\n`).join('')
-    const failure = await writeAtomically(path, text === '' ? 'ready\n' : text)
-    if (failure !== undefined && lastWriteSucceeded)
-      warn(`Cannot update the health file ${path}: ${failure}.`)
-    lastWriteSucceeded = failure === undefined
+    try {
+      await writeFile(`${path}.new`, text === '' ? 'ready\n' : text)
+      await rename(`${path}.new`, path)
+      lastWriteSucceeded = true
+    } catch (error) {
+      if (lastWriteSucceeded) warn(`Cannot update the health file ${path}: ${errorMessage(error)}.`)
+      lastWriteSucceeded = false
+    }
     // This write may have recreated the file after it was deleted.
     if (scope.isClosed) removeQuietly(path)
   }
@@ -38,16 +42,5 @@ function removeQuietly(path: string): void {
     unlinkSync(path)
   } catch {
     // Already deleted, or never written.
-  }
-}
-
-/** @returns the error message, or undefined on success */
-async function writeAtomically(path: string, text: string): Promise<string | undefined> {
-  try {
-    await writeFile(`${path}.new`, text)
-    await rename(`${path}.new`, path)
-    return undefined
-  } catch (error) {
-    return errorMessage(error)
   }
 }

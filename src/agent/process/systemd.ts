@@ -41,27 +41,19 @@ export async function notifySystemd(
   let message = '--ready'
   let lastSucceeded = true
   for (;;) {
-    const failure = await runNotifyCommand(message, env)
-    if (failure === undefined) {
+    try {
+      await execFileAsync('systemd-notify', [message], { env, timeout: NOTIFY_TIMEOUT_MS })
       if (watchdogIntervalMs === undefined) return
       message = 'WATCHDOG=1'
-    } else if (lastSucceeded && !scope.isClosed) {
-      log('warn', `Cannot notify systemd of the agent's state, retrying: ${failure}.`)
+      lastSucceeded = true
+    } catch (error) {
+      const failure = errorMessage(error).trim()
+      if (lastSucceeded && !scope.isClosed)
+        log('warn', `Cannot notify systemd of the agent's state, retrying: ${failure}.`)
+      lastSucceeded = false
     }
-    lastSucceeded = failure === undefined
     const limitMs = lastSucceeded ? Infinity : RETRY_DELAY_MS
     if (!(await scope.sleep(Math.min(limitMs, watchdogIntervalMs ?? limitMs)))) return
-  }
-}
-
-/** @returns the error message, or undefined on success */
-async function runNotifyCommand(message: string, env: Environment): Promise<string | undefined> {
-  try {
-    // Node throws synchronously if there is no memory to spawn a process.
-    await execFileAsync('systemd-notify', [message], { env, timeout: NOTIFY_TIMEOUT_MS })
-    return undefined
-  } catch (error) {
-    return errorMessage(error).trim()
   }
 }
 
