@@ -6,7 +6,7 @@
 import { isIP } from 'node:net'
 import { command } from '../../base/message.js'
 import { splitAddress } from '../../base/address.js'
-import type { SettingDeclarations, Setting } from '../../base/settings.js'
+import type { SettingDeclarations } from '../../base/settings.js'
 import { utf8Length } from '../../base/utf8.js'
 import { ringSettings } from '../../cluster/ring-settings.js'
 import { DEFAULT_CLUSTER_NAME, DEFAULT_LOCATION } from '../../gossip/identity.js'
@@ -16,6 +16,16 @@ import { parseServiceSetting } from './service-setting.js'
 import { splitServiceList } from './service-syntax.js'
 import { isJoinToken, decodeJoinToken } from '../keys/join-token.js'
 import { validateAddress, validateHostAddress, validateName, validateSeed } from './validators.js'
+
+const OPTIONAL_FILE = { kind: 'text', path: true, shape: 'FILE', default: '' } as const
+
+const OPTIONAL_ADDRESS = {
+  kind: 'text',
+  single: true,
+  shape: 'HOST:PORT',
+  default: '',
+  problem: (value: string) => (value === '' ? undefined : validateAddress(value)),
+} as const
 
 /** The agent's settings, excluding gossip and ring protocol parameters. */
 export const coreAgentSettings = {
@@ -40,20 +50,13 @@ export const coreAgentSettings = {
       'port.',
   },
   advertise: {
-    kind: 'text',
-    single: true,
-    shape: 'HOST:PORT',
-    default: '',
-    problem: (value) => (value === '' ? undefined : validateAddress(value)),
+    ...OPTIONAL_ADDRESS,
     why:
       'Address at which other agents reach this one, if it differs from the bind address, as ' +
       'behind NAT or in some containers.',
   },
   advertiseInternal: {
-    kind: 'text',
-    single: true,
-    shape: 'HOST:PORT',
-    default: '',
+    ...OPTIONAL_ADDRESS,
     problem: (value) => (value === '' ? undefined : validateHostAddress(value)),
     why:
       'Address at which agents of the same datacenter reach this one. Other datacenters use the ' +
@@ -199,28 +202,19 @@ export const coreAgentSettings = {
       'to disable it. A new node serves other hosts only with --tokens-file or --api-open.',
   },
   tokensFile: {
-    kind: 'text',
-    path: true,
-    shape: 'FILE',
-    default: '',
+    ...OPTIONAL_FILE,
     why:
       `File of API tokens, written by ${command('access new').text} and reloaded on change. Without it ` +
       'the API has no authentication. Unrelated to the ring tokens of --tokens.',
   },
   apiCert: {
-    kind: 'text',
-    path: true,
-    shape: 'FILE',
-    default: '',
+    ...OPTIONAL_FILE,
     why:
       'TLS certificate (PEM) that makes the API serve HTTPS; reloaded on change. Without TLS, ' +
       'API tokens cross the network in clear text.',
   },
   apiKey: {
-    kind: 'text',
-    path: true,
-    shape: 'FILE',
-    default: '',
+    ...OPTIONAL_FILE,
     why: 'Private key (PEM) of --api-cert.',
   },
   apiOpen: {
@@ -252,21 +246,13 @@ export const coreAgentSettings = {
       'KiB is buffered for each slow client.',
   },
   consul: {
-    kind: 'text',
-    single: true,
-    shape: 'HOST:PORT',
-    default: '',
-    problem: (value) => (value === '' ? undefined : validateAddress(value)),
+    ...OPTIONAL_ADDRESS,
     why:
       'Address for the Consul-compatible API, as used by Patroni; disabled by default. Other ' +
       'hosts are served only with --tokens-file or --api-open.',
   },
   dns: {
-    kind: 'text',
-    single: true,
-    shape: 'HOST:PORT',
-    default: '',
-    problem: (value) => (value === '' ? undefined : validateAddress(value)),
+    ...OPTIONAL_ADDRESS,
     why:
       'Address for the DNS server (UDP and TCP); disabled by default. web.murmur.internal ' +
       'resolves to the healthy instances of the service web.',
@@ -283,10 +269,7 @@ export const coreAgentSettings = {
     why: 'Domain that the DNS server serves. Queries for other domains are refused.',
   },
   keyring: {
-    kind: 'text',
-    path: true,
-    shape: 'FILE',
-    default: '',
+    ...OPTIONAL_FILE,
     why:
       `File of keys that encrypt traffic between agents, created by ${command('key new').text} and ` +
       'reloaded on change. All agents need the same keys. Without it, anyone who can reach the ' +
@@ -301,39 +284,27 @@ export const coreAgentSettings = {
       'encrypted only. auto: the mode in the keyring file, otherwise require.',
   },
   config: {
-    kind: 'text',
-    path: true,
+    ...OPTIONAL_FILE,
     single: true,
-    shape: 'FILE',
-    default: '',
     why: 'YAML or JSON file of settings. Environment variables and flags override it.',
   },
   program: {
-    kind: 'text',
-    path: true,
-    shape: 'FILE',
-    default: '',
+    ...OPTIONAL_FILE,
     why:
       `JavaScript module to run inside ${command('agent').text}. Its default export is called with the ` +
       'running agent.',
   },
   healthFile: {
-    kind: 'text',
-    path: true,
+    ...OPTIONAL_FILE,
     single: true,
-    shape: 'FILE',
-    default: '',
     rare: true,
     why:
       'File that the agent rewrites every 2 s with `ready` or the reason why it is not, for ' +
       'container health checks. If it is older than 30 s, the agent is hung.',
   },
   record: {
-    kind: 'text',
-    path: true,
+    ...OPTIONAL_FILE,
     single: true,
-    shape: 'FILE',
-    default: '',
     why:
       `Records all inputs of this node for ${command('replay').text}; full segments become FILE.1, FILE.2 ` +
       'and so on. A recording contains packet contents, so protect it.',
@@ -475,11 +446,8 @@ export const coreAgentSettings = {
     why: 'Minimum severity to log.',
   },
   logFile: {
-    kind: 'text',
-    path: true,
+    ...OPTIONAL_FILE,
     single: true,
-    shape: 'FILE',
-    default: '',
     why:
       'Logs to FILE; errors also go to standard error. Rotated files are named FILE.1, FILE.2 ' +
       'and so on. logrotate works too.',
@@ -567,20 +535,9 @@ function validateJoinToken(value: string): string | undefined {
 
 /** Returns a copy of the table with every setting marked rare, which hides it from `--help`. */
 function markAsRare<D extends SettingDeclarations>(table: D): D {
-  const entries = Object.entries(table).map(([key, setting]): [string, Setting] => [
-    key,
-    { ...setting, rare: true },
-  ])
-  const marked = Object.fromEntries<Setting>(entries)
-  if (!hasSameKinds(table, marked)) throw new TypeError('a marked table differs from its own')
-  return marked
-}
-
-function hasSameKinds<D extends SettingDeclarations>(
-  table: D,
-  marked: Readonly<Record<string, Setting>>,
-): marked is D {
-  return Object.entries(table).every(([key, setting]) => marked[key]?.kind === setting.kind)
+  const entries = Object.entries(table).map(([key, setting]) => [key, { ...setting, rare: true }])
+  // oxlint-disable-next-line typescript/consistent-type-assertions -- the keys and kinds are the same
+  return Object.fromEntries(entries) as D
 }
 
 function validateNetwork(value: string): string | undefined {
