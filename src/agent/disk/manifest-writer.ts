@@ -5,7 +5,7 @@ import type { Node } from '../../cluster/node.js'
 import type { Identity } from '../../gossip/identity.js'
 import type { Configuration } from '../configuration/configuration.js'
 import type { Log } from '../events/log.js'
-import type { Scope } from '../system/scope.js'
+import type { Scope, Timer } from '../system/scope.js'
 import { writeLeftMarker, writeNodeManifest } from './node-manifest.js'
 
 /** The number of peer addresses stored in the manifest. */
@@ -33,10 +33,12 @@ export class ManifestWriter {
   /** Set once this node has left the ring for good. */
   private leftReason: string | undefined
   /** Set from a failed write until a retry succeeds. */
-  private cancelRetry: (() => void) | undefined
+  private isFailing = false
+  private readonly retryTimer: Timer
 
   constructor(deps: ManifestWriterDeps) {
     this.deps = deps
+    this.retryTimer = deps.scope.timer(() => this.retry())
     deps.scope.deferTask(() => this.lastWrite)
   }
 
@@ -68,22 +70,21 @@ export class ManifestWriter {
   }
 
   private enqueue(write: () => Promise<void>): void {
-    const { configuration, log, scope } = this.deps
+    const { configuration, log } = this.deps
     if (configuration.ephemeral) return
     this.lastWrite = this.lastWrite.then(write).catch((error: unknown) => {
-      if (this.cancelRetry === undefined)
+      if (!this.isFailing)
         log.say('warn', `Cannot update witness.json in the data directory: ${errorMessage(error)}`)
-      this.cancelRetry?.()
-      this.cancelRetry = scope.after(RETRY_DELAY_MS, () => this.retry())
+      this.isFailing = true
+      this.retryTimer.restart(RETRY_DELAY_MS)
     })
   }
 
   private async retry(): Promise<void> {
-    const attempt = this.cancelRetry
     this.writtenJson = ''
     this.update()
     if (this.leftReason !== undefined) this.markLeft(this.leftReason)
     await this.lastWrite
-    if (this.cancelRetry === attempt) this.cancelRetry = undefined
+    this.isFailing = this.retryTimer.isPending
   }
 }
