@@ -145,8 +145,6 @@ export interface DiagnosisContext {
 
 /** Provided by the feature that stores this node's rows. */
 export interface DataPlaneHooks extends DataPlaneStatus {
-  /** The last epoch at which obsolete ranges were deleted, or 0. */
-  readonly cleanedEpoch: number
   readonly counters: readonly Counter[]
   /** Applies the setting `copyRate`. */
   setStreamingRate(mibPerSecond: number): void

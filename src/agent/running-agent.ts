@@ -52,7 +52,7 @@ import type { Configuration } from './configuration/configuration.js'
 import { LiveSettings } from './configuration/live-settings.js'
 import { getManagedKeyringPath } from './configuration/managed-keyring.js'
 import { renderForOrigins } from './configuration/origins.js'
-import { getPreviousMembership, type PreviousMembership } from './configuration/rejoin-advice.js'
+import { getPreviousMembership } from './configuration/rejoin-advice.js'
 import type { OpenedDataDirectory } from './disk/data-directory.js'
 import { describeDiskError, describeDiskRemedy } from './disk/disk-fault.js'
 import { openKeyring } from './disk/keyring-file.js'
@@ -97,7 +97,7 @@ import {
   READY_WITH_DISK_UNCONFIRMED,
   type Readiness,
 } from './health/readiness.js'
-import { createOpenApiFinding, isUnauthenticatedApi } from './health/unauthenticated-api.js'
+import { isUnauthenticatedApi } from './health/unauthenticated-api.js'
 import { watchWallClock } from './health/wall-clock-watch.js'
 import { reportRejection } from './joining/rejection.js'
 import { KeyOwners, type ProgramNode } from './key-owners.js'
@@ -303,8 +303,8 @@ export class RunningAgent implements AgentCore, Host {
       explainNoRing: () => this.explainNoRing(),
       log: (text) => this.logAdvice(text),
     })
-    this.seeds = this.createSeedLookup(deps)
-    this.sources = this.createApiSources(deps)
+    this.seeds = this.createSeedLookup()
+    this.sources = this.createApiSources()
     scopes.node.defer(() => this.driver.stop())
   }
 
@@ -329,8 +329,9 @@ export class RunningAgent implements AgentCore, Host {
     if (apiAddress !== null) this.publish(API_METADATA_KEY, apiAddress)
     this.publish(BUILD_METADATA_KEY, encodeBuild(getLocalBuild()))
     for (const state of this.deps.features.states) state.start?.()
+    // Older versions allowed an open API without `apiOpen`.
     if (isUnauthenticatedApi(this.api, configuration) && !configuration.apiOpen)
-      this.findings.report(createOpenApiFinding(this.api))
+      this.findings.report(createFinding('api.open', { address: this.api }))
     if (this.deps.bootstrapObstacle !== undefined) this.findings.report(this.deps.bootstrapObstacle)
     if (this.deps.opened.hasLostWrites) this.findings.report(STATE_LOST)
     else if (this.deps.opened.hasZeroedTail) this.findings.report(STATE_LOG_ZEROED)
@@ -617,10 +618,10 @@ export class RunningAgent implements AgentCore, Host {
         void this.stop('leave')
         break
       case 'identity.conflict':
-      case 'self.banned':
-        return this.stopWithError(
-          createFatalError(event, this.configuration, this.previousMembership),
-        )
+      case 'self.banned': {
+        const previous = getPreviousMembership(this.node.namedRecord?.record, this.hostId)
+        return this.stopWithError(createFatalError(event, this.configuration, previous))
+      }
       default:
     }
   }
@@ -638,10 +639,6 @@ export class RunningAgent implements AgentCore, Host {
   private adaptFindingSteps(finding: Finding): Finding {
     const steps = this.adaptSteps(finding.steps)
     return steps === finding.steps ? finding : { ...finding, ...createAdvice(...steps) }
-  }
-
-  private get previousMembership(): PreviousMembership {
-    return getPreviousMembership(this.node.namedRecord?.record, this.hostId)
   }
 
   /** Returns the range movements that the new ring record starts, advances or ends. */
@@ -765,14 +762,8 @@ export class RunningAgent implements AgentCore, Host {
     return computeReadiness({ stopping, view, seeds: this.seeds.list(), joined, banned })
   }
 
-  private createSeedLookup({
-    configuration,
-    resolver,
-    log,
-    address,
-    internalAddress,
-    transport,
-  }: RunningAgentDeps): SeedLookup {
+  private createSeedLookup(): SeedLookup {
+    const { configuration, resolver, log, address, internalAddress, transport } = this.deps
     return new SeedLookup(this.background, {
       seeds: configuration.seeds,
       isSelf: (seed, isNamed) =>
@@ -793,12 +784,8 @@ export class RunningAgent implements AgentCore, Host {
     })
   }
 
-  private createApiSources({
-    configuration,
-    transport,
-    features,
-    log,
-  }: RunningAgentDeps): AgentSources {
+  private createApiSources(): AgentSources {
+    const { configuration, transport, features, log } = this.deps
     const initialSettings = { ...configuration, logLevel: log.level ?? configuration.logLevel }
     return {
       scope: this.scope,
@@ -826,7 +813,6 @@ export class RunningAgent implements AgentCore, Host {
       }),
       streams: configuration.apiStreams,
       dataPlane: () => this.dataPlane,
-      cleanedEpoch: () => this.dataPlane?.cleanedEpoch ?? null,
       traffic: () => [
         ...collectTrafficCounters(transport.datagrams, transport.streams, this.store, this.log),
         ...(this.dataPlane?.counters ?? []),

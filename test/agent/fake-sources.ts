@@ -2,6 +2,7 @@
 import type { ApiSources } from '../../src/agent/api/sources.js'
 import type { AgentSources } from '../../src/agent/feature.js'
 import { LoadedFeatures } from '../../src/agent/loaded-features.js'
+import { checkNotJoined } from '../../src/cluster/reports/no-ring.js'
 import { feature as dashboard } from '../../src/features/dashboard/index.js'
 import { feature as doctor } from '../../src/features/doctor/index.js'
 import type { RowStores } from '../../src/features/kv/agent/kv-sources.js'
@@ -17,7 +18,8 @@ import { createTestScope } from './test-scope.js'
 
 /** The kernel's state, and the components of the features. */
 export interface FakeSources
-  extends Omit<ApiSources, 'scope' | 'dataPlane' | 'heldLocks'>, RowStores {
+  extends Omit<ApiSources, 'scope' | 'dataPlane' | 'heldLocks' | 'notInRingFinding'>, RowStores {
+  readonly cleanedEpoch?: number
   readonly locks: AgentLocks
   readonly services: ServiceSources
 }
@@ -35,11 +37,13 @@ export function withFeatures(fake: FakeSources): AgentSources {
     ...fake,
     scope: createTestScope(),
     features,
+    notInRingFinding: () => checkNotJoined(fake.view(), fake.ring()),
     heldLocks: () => ({ count: fake.locks.size, names: fake.locks.listHeldNames(10) }),
     dataPlane: () =>
       (fake.kv ?? fake.externalStore ?? fake.triggerRepair) && {
         isExternal: fake.externalStore !== undefined,
         isSnapshotRunning: false,
+        cleanedEpoch: fake.cleanedEpoch ?? 0,
       },
   }
 }

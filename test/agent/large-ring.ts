@@ -116,7 +116,6 @@ export function createApiSources(view: GossipView, ring: RingView, journal: Jour
     ),
     locks: new AgentLocks(new FakeVoters()),
     streams: 1,
-    cleanedEpoch: () => null,
     traffic: () => [],
     command: () => ({ reason: 'this ring does not change' }),
     addSeeds: () => undefined,

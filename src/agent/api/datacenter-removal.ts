@@ -20,7 +20,7 @@ import { findNonVotingMembers } from '../../cluster/reports/quorum-loss.js'
 import type { HostId } from '../../gossip/identity.js'
 import { isLiveMember } from '../../gossip/member-status.js'
 import { formatReplicationOption } from '../../ring/replication.js'
-import { findReasonNotInRing, resolveRingMember } from './changes.js'
+import { resolveRingMember } from './changes.js'
 import { errorResponse, noRingResponse } from './error-response.js'
 import { HttpResponse } from './http-response.js'
 import type { ApiSources } from './sources.js'
@@ -30,7 +30,7 @@ type RemovalBody = v.InferOutput<typeof requestSchemas.datacenterRemoval>
 export function serveDatacenterRemoval(body: RemovalBody, sources: ApiSources): HttpResponse {
   const record = sources.record()?.record
   if (record === undefined)
-    return noRingResponse('it cannot remove a datacenter', findReasonNotInRing(sources)?.steps)
+    return noRingResponse('it cannot remove a datacenter', sources.notInRingFinding()?.steps)
   const resolved = body.alsoRemove.map((node) => resolveRingMember(node, sources, record))
   const failure = resolved.find((each) => each instanceof HttpResponse)
   if (failure !== undefined) return failure

@@ -12,7 +12,7 @@ import type { AccessControl } from './api-security.js'
 import { HttpResponse, ALREADY_SENT } from './http-response.js'
 import type { RouteRequest, Handlers } from './route-handler.js'
 import { MAX_BODY_BYTES, readBody } from './body.js'
-import { findReasonNotInRing, serveChange } from './changes.js'
+import { serveChange } from './changes.js'
 import { EventStream } from './event-stream.js'
 import { serveExplanation } from './explain.js'
 import { createGossipTable } from './gossip-table.js'
@@ -215,7 +215,7 @@ function watchRing(
     return errorResponse(400, 'watch.malformed', message, 'Set ?from= to a non-negative integer.')
   }
   if (sources.ring().history.length === 0)
-    return noRingResponse('it has no ring history to watch', findReasonNotInRing(sources)?.next)
+    return noRingResponse('it has no ring history to watch', sources.notInRingFinding()?.next)
   const oldest = records.serve(routeRequest.response, after)
   if (oldest === undefined) return ALREADY_SENT
   const message = `This agent's ring history has been trimmed and now starts at epoch ${oldest}.`

@@ -4,30 +4,21 @@ import { findMatchingNodes, type NodeIdentifiers } from '../../gossip/member-sta
 import type { HttpResponse } from './http-response.js'
 import { errorResponse } from './error-response.js'
 
-/** The candidate nodes, such as the members of a `GossipView`. */
-interface NodeList<N extends NodeIdentifiers> {
-  readonly members: readonly N[]
-}
-
 /** Returns the single matching node, or an error response if none or several match. */
 export function resolveNode<N extends NodeIdentifiers>(
-  view: NodeList<N>,
+  { members }: { readonly members: readonly N[] },
   reference: string,
 ): N | HttpResponse {
-  const matches = findMatchingNodes(view.members, reference)
+  const matches = findMatchingNodes(members, reference)
   const [first] = matches
-  if (first === undefined) {
-    const message = `Unknown node ${reference}.`
-    return errorResponse(
-      404,
-      'node.unknown',
-      message,
-      msg`List the nodes with ${command('status')} or
-      GET /v1/status.`,
-    )
-  }
+  if (first === undefined) return rejectUnknownNode(`Unknown node ${reference}.`)
   if (matches.length === 1) return first
   const ids = matches.map(({ hostId }) => hostId).join(', ')
   const message = `${matches.length} nodes are named ${reference}: ${ids}.`
   return errorResponse(409, 'node.ambiguous', message, 'Use the host ID instead of the name.')
+}
+
+export function rejectUnknownNode(message: string): HttpResponse {
+  const next = msg`List the nodes with ${command('status')} or GET /v1/status.`
+  return errorResponse(404, 'node.unknown', message, next)
 }

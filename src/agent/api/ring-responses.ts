@@ -92,11 +92,7 @@ function withRequiredKeyspace<T>(
 ): T | HttpResponse {
   return withOptionalKeyspace(query, sources, (keyspace, encoded) =>
     keyspace === undefined
-      ? badRequest(
-          'keyspace.refused',
-          'The parameter `keyspace` is required.',
-          'Add ?keyspace=NAME.',
-        )
+      ? rejectKeyspace('The parameter `keyspace` is required.', 'Add ?keyspace=NAME.')
       : respond(keyspace, encoded),
   )
 }
@@ -111,11 +107,7 @@ function withOptionalKeyspace<T>(
   const { keyspace: name, replication } = query
   if (name === undefined) {
     if (replication === undefined) return respond(undefined, encoded)
-    return badRequest(
-      'keyspace.refused',
-      'The parameter `replication` requires a keyspace.',
-      'Add ?keyspace=NAME.',
-    )
+    return rejectKeyspace('The parameter `replication` requires a keyspace.', 'Add ?keyspace=NAME.')
   }
   const existing = encoded && findKeyspace(encoded.record, name)
   if (existing !== undefined && replication === undefined) return respond(existing, encoded)
@@ -124,7 +116,7 @@ function withOptionalKeyspace<T>(
   const parsed = parseKeyspace(resolveKnownRing(sources.view(), encoded).ring, name, replication)
   return parsed.kind === 'keyspace'
     ? respond(parsed.keyspace, encoded)
-    : badRequest('keyspace.refused', toSentence(parsed.says), '')
+    : rejectKeyspace(toSentence(parsed.says), '')
 }
 
 /**
@@ -141,13 +133,8 @@ function getRecordAtEpoch(
   if (found !== undefined) return found
   const [oldest, newest] = [history[0]?.record.epoch, history.at(-1)?.record.epoch]
   const message = `Epoch ${JSON.stringify(epoch)} is not in this agent's ring history.`
-  const available = `Epochs ${oldest} to ${newest} are available.`
-  return errorResponse(
-    410,
-    'history.trimmed',
-    message,
-    newest ? available : 'There is no ring yet.',
-  )
+  const next = newest ? `Epochs ${oldest} to ${newest} are available.` : 'There is no ring yet.'
+  return errorResponse(410, 'history.trimmed', message, next)
 }
 
 /** Fails instead of assuming a replication factor, because a guess would look authoritative. */
@@ -155,7 +142,7 @@ function rejectUnknownKeyspace(name: string, names: readonly string[]): HttpResp
   const closest = findClosestName(name, names)
   const next =
     closest === undefined ? `Existing keyspaces: ${names.join(', ')}.` : `Did you mean ${closest}?`
-  return badRequest('keyspace.refused', `Unknown keyspace ${JSON.stringify(name)}.`, next)
+  return rejectKeyspace(`Unknown keyspace ${JSON.stringify(name)}.`, next)
 }
 
 /** Returns `key` encoded as UTF-8, or `hex` decoded. */
@@ -164,9 +151,9 @@ function parseKey({ key, hex }: EndpointsQuery): Uint8Array | HttpResponse {
   if (hex !== undefined && key === undefined && /^([0-9a-f]{2})*$/i.test(hex))
     return Uint8Array.from(Buffer.from(hex, 'hex'))
   const next = 'Pass either ?key=TEXT, or ?hex= with an even number of hexadecimal digits.'
-  return badRequest('key.refused', 'The key is missing or invalid.', next)
+  return errorResponse(400, 'key.refused', 'The key is missing or invalid.', next)
 }
 
-function badRequest(code: string, message: string, next: string): HttpResponse {
-  return errorResponse(400, code, message, next)
+function rejectKeyspace(message: string, next: string): HttpResponse {
+  return errorResponse(400, 'keyspace.refused', message, next)
 }

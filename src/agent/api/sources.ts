@@ -37,6 +37,8 @@ export interface DataPlaneStatus {
   /** Whether the rows are in an external store instead of the built-in one. */
   readonly isExternal: boolean
   readonly isSnapshotRunning: boolean
+  /** The last epoch at which obsolete ranges were deleted, or 0. */
+  readonly cleanedEpoch: number
 }
 
 export interface ApiSources {
@@ -47,11 +49,8 @@ export interface ApiSources {
   record(): EncodedRecord | undefined
   /** The node's full ring state, including past records. */
   ring(): RingView
-  /**
-   * Why this agent has not joined the existing ring, for reasons that the node's state does not
-   * show.
-   */
-  readonly notInRingFinding?: () => Finding | undefined
+  /** Why this agent has not joined an existing ring, if that is so. */
+  notInRingFinding(): Finding | undefined
   evidence(hostId: HostId): readonly Evidence[]
   /** The result of the last connection attempt to a member's advertised address. */
   getConnectResult(hostId: HostId): ConnectTestResult | undefined
@@ -67,10 +66,6 @@ export interface ApiSources {
   readonly streams: number
   /** Undefined if the agent stores no rows. */
   dataPlane(): DataPlaneStatus | undefined
-  /**
-   * The epoch up to which obsolete ranges have been deleted, or null if the agent stores no rows.
-   */
-  cleanedEpoch(): number | null
   /** Socket, stream and disk counters since startup. */
   traffic(): readonly Counter[]
   /**

@@ -5,7 +5,6 @@
  */
 import { isLoopback, splitAddress } from '../../base/address.js'
 import type { Address } from '../../base/machine.js'
-import { createFinding, type Finding } from '../../cluster/reports/finding.js'
 import { SECURE_API_ADVICE } from '../../cluster/reports/findings/security-findings.js'
 import type { Configuration } from '../configuration/configuration.js'
 import type { OpenedDataDirectory } from '../disk/data-directory.js'
@@ -42,9 +41,4 @@ export function checkApiExposure(
     `The API at ${api} has no authentication: anyone who can reach it could stop the node in ${dataDir} and change the ring.`,
     SECURE_API_ADVICE,
   )
-}
-
-/** The finding for an API that is open without --api-open, as older versions allowed. */
-export function createOpenApiFinding(api: Address): Finding {
-  return createFinding('api.open', { address: api })
 }

@@ -16,7 +16,6 @@ import {
   computeKeyspaceLosses,
   findAdoptionObstacle,
   recoverRing,
-  type KeyspaceLoss,
 } from '../../cluster/changes/recovery.js'
 import { decodeRecord, type EncodedRecord } from '../../cluster/record/record-codec.js'
 import { getClusterId, getNodeName, formatNodeNames } from '../../cluster/record/record.js'
@@ -152,10 +151,8 @@ function describeResult(encoded: EncodedRecord): string {
 
 function formatRecoveryPlan({ record, digest }: EncodedRecord, lost: readonly string[]): string[] {
   const names = formatNodeNames(record, lost)
-  const rows = computeKeyspaceLosses(record, lost).map(
-    ({ keyspace, ranges, withoutReplica, withoutQuorum }: KeyspaceLoss) => [
-      ...[keyspace, String(ranges), String(withoutReplica), String(withoutQuorum)],
-    ],
+  const rows = computeKeyspaceLosses(record, lost).map((loss) =>
+    [loss.keyspace, loss.ranges, loss.withoutReplica, loss.withoutQuorum].map(String),
   )
   const head = ['Keyspace', 'Ranges', 'All replicas lost', 'Quorum lost']
   return [

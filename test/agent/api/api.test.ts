@@ -143,6 +143,7 @@ beforeEach(async () => {
   record = undefined
   voters = new FakeVoters()
   triggerRepair = undefined
+  externalStore = undefined
   sources = {
     view: () => currentView,
     record: () => record,
@@ -167,7 +168,7 @@ beforeEach(async () => {
     ),
     locks: new AgentLocks(voters),
     streams: 2,
-    cleanedEpoch: () => 3,
+    cleanedEpoch: 3,
     get externalStore() {
       return externalStore
     },
@@ -787,6 +788,7 @@ describe('API for an external data plane', () => {
   })
 
   test('/v1/moves lists the ranges to stream to this node, with their sources', async () => {
+    externalStore = createStoreReplica([])
     ring = { ...noRing, copies: [pending] }
     expect((await sendRequest('/v1/moves')).body).toMatchObject({
       moves: [],

@@ -72,7 +72,7 @@ function streamStoreTasks(
   const sendUpdates = (): void => {
     for (const update of moves.takeNotifications(
       sources.ring(),
-      sources.cleanedEpoch() ?? 0,
+      sources.dataPlane()?.cleanedEpoch ?? 0,
       monotonic(),
     )) {
       if (update.kind === 'copy') send('copy', toStreamingResponse(update.copy, sources))

@@ -1,5 +1,4 @@
 /** The routes for rows, snapshots, repair and external stores. */
-import { findReasonNotInRing } from '../../../agent/api/changes.js'
 import { errorResponse, noRingResponse } from '../../../agent/api/error-response.js'
 import { HttpResponse } from '../../../agent/api/http-response.js'
 import type { Handlers } from '../../../agent/api/route-handler.js'
@@ -36,7 +35,7 @@ async function triggerRepair(name: string | undefined, sources: KvSources): Prom
   }
   const record = sources.record()?.record
   if (record === undefined)
-    return noRingResponse('there is nothing to repair', findReasonNotInRing(sources)?.steps)
+    return noRingResponse('there is nothing to repair', sources.notInRingFinding()?.steps)
   const keyspace = record.keyspaces.find((each) => each.name === name)
   if (name !== undefined && keyspace === undefined) {
     const message = `Unknown keyspace ${JSON.stringify(name)}.`
