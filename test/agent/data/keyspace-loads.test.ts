@@ -62,9 +62,7 @@ test('a dry run is within 20 % for a large and a small keyspace in LevelDB', asy
     await storage.compact(ALL_ROWS.from, ALL_ROWS.from)
     const sources = { measureSize: storage.size.bind(storage), listKeyspaces: () => keyspaces }
     const load = await new Promise<Uint8Array>((resolve) => {
-      new LoadReporter(scope, sources, (command) => {
-        if (command.kind === 'publish' && command.value !== null) resolve(command.value)
-      })
+      new LoadReporter(scope, sources, (_, value) => resolve(value))
     })
     for (const [i, { name }] of keyspaces.entries()) {
       const ratio = estimateSecondReplica(ring, name, load) / (2 * countEntryBytes(at(rows, i)))

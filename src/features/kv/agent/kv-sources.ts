@@ -1,5 +1,6 @@
 /** What the routes for rows read. */
 import type { ApiSources } from '../../../agent/api/sources.js'
+import type { FeatureState } from '../../../agent/feature.js'
 import type { RepairNow } from '../core/repair/repair-now.js'
 import type { StoreReplica } from '../core/repair/store-replica.js'
 import type { KeyValue } from '../core/requests/key-value.js'
@@ -14,6 +15,10 @@ export interface RowStores {
   readonly externalStore?: StoreReplica | undefined
   /** Starts repair ahead of schedule. Absent if the agent stores no rows. */
   readonly triggerRepair?: RepairNow['triggerRepair'] | undefined
+}
+
+export interface KvState extends FeatureState {
+  readonly stores: RowStores
 }
 
 export type KvSources = ApiSources & RowStores

@@ -5,6 +5,7 @@
 import {
   LOAD_METADATA_KEY,
   REPAIR_METADATA_KEY,
+  STORE_KIND_METADATA_KEY,
   STREAMING_METADATA_KEY,
 } from '../../../base/metadata-keys.js'
 import type { Span } from '../../../base/storage.js'
@@ -19,61 +20,53 @@ import {
   shouldPublishLoad,
   type KeyspaceSizes,
 } from '../../../cluster/changes/load-metadata.js'
-import type { NodeCommand } from '../../../cluster/node.js'
 import { getKeyspaceLabel, type RecordKeyspace } from '../../../cluster/record/record.js'
 import {
   encodeRepairMetadata,
   type RepairMetadata,
 } from '../../../cluster/reports/repair-metadata.js'
+import type { Host } from '../../../agent/feature.js'
 import { monotonic } from '../../../agent/system/clock.js'
 import type { Scope } from '../../../agent/system/scope.js'
 import { getKeyspaceSpan } from '../core/row.js'
 
-type SendCommand = (sendCommand: NodeCommand) => void
+type Publish = (key: string, value: Uint8Array) => void
+type ReportingHost = Pick<Host, 'storageScope' | 'publish' | 'log'>
 
 const STREAMING_REPORT_INTERVAL_MS = 2000
 const REPAIR_REPORT_INTERVAL_MS = 5000
 
-/**
- * Periodically publishes this node's streaming progress.
- *
- * @param onWait called when a range movement becomes blocked, or is blocked for a new reason
- */
+/** Periodically publishes this node's streaming progress, and logs why a movement is blocked. */
 export function startStreamingReports(
-  scope: Scope,
+  host: ReportingHost,
   progress: () => readonly StreamProgress[],
-  sendCommand: SendCommand,
-  onWait: (move: string, reason: string) => void,
 ): void {
   /** The last reason reported for each range movement. Bounded by the movements in progress. */
   const waitReasons = new Map<string, string>()
-  scope.every(STREAMING_REPORT_INTERVAL_MS, () => {
+  host.storageScope.every(STREAMING_REPORT_INTERVAL_MS, () => {
     const all = progress()
     for (const { move, waitsFor } of all) {
       const reason = waitsFor.join('; ')
       // The same reason is not reported again, even if streaming made progress in between.
       if (reason === '' || reason === waitReasons.get(move)) continue
       waitReasons.set(move, reason)
-      onWait(move, reason)
+      host.log.say('warn', `Streaming for range movement ${move} is waiting for ${reason}`)
     }
     if (all.length === 0) waitReasons.clear()
-    sendCommand({ kind: 'publish', key: STREAMING_METADATA_KEY, value: encodeStreamProgress(all) })
+    host.publish(STREAMING_METADATA_KEY, encodeStreamProgress(all))
   })
 }
 
 /** Periodically publishes this node's repair progress. */
-export function startRepairReports(
-  scope: Scope,
-  repair: () => RepairMetadata,
-  sendCommand: SendCommand,
-): void {
-  scope.every(REPAIR_REPORT_INTERVAL_MS, () =>
-    sendCommand({
-      kind: 'publish',
-      key: REPAIR_METADATA_KEY,
-      value: encodeRepairMetadata(repair()),
-    }),
-  )
+export function startRepairReports(host: ReportingHost, repair: () => RepairMetadata): void {
+  host.storageScope.every(REPAIR_REPORT_INTERVAL_MS, () => {
+    host.publish(REPAIR_METADATA_KEY, encodeRepairMetadata(repair()))
+  })
+}
+
+/** Call before gossip starts, so that a peer that sees this node's ring record also sees this. */
+export function publishStoreKind(host: ReportingHost, kind: 'kv' | 'own'): void {
+  host.publish(STORE_KIND_METADATA_KEY, Buffer.from(kind))
 }
 
 const MIN_SIZE_POLL_INTERVAL_MS = 10_000
@@ -94,13 +87,13 @@ export class LoadReporter {
   publishedBytes: number | undefined
   private publishedKeyspaces: KeyspaceSizes = new Map()
   private readonly sources: LoadSources
-  private readonly sendCommand: SendCommand
+  private readonly publish: Publish
   private readonly scope: Scope
 
-  constructor(scope: Scope, sources: LoadSources, sendCommand: SendCommand) {
+  constructor(scope: Scope, sources: LoadSources, publish: Publish) {
     this.scope = scope
     this.sources = sources
-    this.sendCommand = sendCommand
+    this.publish = publish
     scope.spawn(() => this.pollSize())
   }
 
@@ -139,7 +132,6 @@ export class LoadReporter {
     if (!hasChanged) return
     this.publishedBytes = bytes
     this.publishedKeyspaces = keyspaces
-    const value = encodeLoad(bytes, keyspaces)
-    this.sendCommand({ kind: 'publish', key: LOAD_METADATA_KEY, value })
+    this.publish(LOAD_METADATA_KEY, encodeLoad(bytes, keyspaces))
   }
 }

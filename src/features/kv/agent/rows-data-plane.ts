@@ -10,25 +10,21 @@ import { join } from 'node:path'
 // oxlint-disable-next-line murmur/scoped -- hints are still flushed after the scope closes
 import { setTimeout as sleep } from 'node:timers/promises'
 import { VersionedStore } from '../core/store/versioned-store.js'
-import { StorageError } from '../../../base/storage.js'
-import type { HintTotals } from '../core/repair/hint-codec.js'
-import type { RepairMetadata } from '../../../cluster/reports/repair-metadata.js'
+import { StorageError, type Span } from '../../../base/storage.js'
 import { Hints } from '../core/repair/hints.js'
-import type { NodeCommand } from '../../../cluster/node.js'
+import { isLockEvent } from '../../../cluster/locks/lock-event.js'
 import {
   getPreviousMembership,
   adviseStopAndFreshStart,
   adviseFreshStart,
 } from '../../../agent/configuration/rejoin-advice.js'
-import type { Configuration } from '../../../agent/configuration/configuration.js'
 import { loadEngine } from './load-engine.js'
 import { createNodeRpc } from '../../../agent/rpc/node-rpc.js'
 import type { Counter } from '../../../agent/system/counter.js'
-import type { AgentDataPlane } from './agent-data-plane.js'
+import type { KvState } from './kv-sources.js'
 import { machineClock, monotonic, wallTime } from '../../../agent/system/clock.js'
 import { OperatorError } from '../../../agent/failure.js'
 import type { Log } from '../../../agent/events/log.js'
-import type { LocalFindings } from '../../../agent/health/local-findings.js'
 import {
   readStaleDiskMarker,
   withRowsLostCondition,
@@ -38,17 +34,19 @@ import {
 import { BufferedHash } from './buffered-hash.js'
 import { openStreamingLog } from './streaming-log.js'
 import { ClusterView } from '../core/cluster-view.js'
-import { LoadReporter, startStreamingReports, startRepairReports } from './metadata-reports.js'
+import {
+  LoadReporter,
+  publishStoreKind,
+  startStreamingReports,
+  startRepairReports,
+} from './metadata-reports.js'
 import { LostRowsTracker } from './lost-rows.js'
 import { openMissedLog } from './missed-file.js'
 import { openStorage } from './open-storage.js'
-import type { OpenEngine } from '../../../base/storage.js'
 import { HINT_FLUSH_DELAY_MS, RowServices } from '../core/row-services.js'
 import { StorageHealth } from './storage-health.js'
 import type { Traffic } from '../../../agent/rpc/rpc-socket.js'
 import type { Host } from '../../../agent/feature.js'
-
-type HintReport = RepairMetadata['hints'][number]
 
 const MIB = 1024 * 1024
 
@@ -57,7 +55,7 @@ const MIB = 1024 * 1024
  * @throws {OperatorError} rows.locked, rows.damaged, rows.full, rows.failed, rows.missing,
  *   rows.other-engine
  */
-export async function openEmbeddedDataPlane(host: Host): Promise<AgentDataPlane> {
+export async function openEmbeddedDataPlane(host: Host): Promise<KvState> {
   const { configuration, node, transport, address, log, storageScope: scope } = host
   const hostId = node.self
   const { cluster, dc, dataDir, copyRate, copyLinkRate, copyParallel } = configuration
@@ -65,32 +63,20 @@ export async function openEmbeddedDataPlane(host: Host): Promise<AgentDataPlane>
   const diskReplacementSteps = (): AdvisedStep[] =>
     adviseStopAndFreshStart(configuration, node.record?.record, hostId)
   const health = new StorageHealth(say, diskReplacementSteps)
-  const rebuildSteps = adviseFreshStart(
-    configuration,
-    getPreviousMembership(node.record?.record, hostId),
-  )
   const clusterView = new ClusterView(node, hostId, dc)
   const time = (): number => clusterView.time(monotonic())
   const lostRows = new LostRowsTracker(dataDir, say)
-  const onDisk = await openPersistentState(
-    configuration,
-    host.options.storage,
-    health,
-    lostRows,
-    rebuildSteps,
-    time,
-    say,
-  )
+  const onDisk = await openPersistentState(host, health, lostRows, time)
   const { rawStorage, wal, missedLog, hints, staleRepairTarget } = onDisk
   const rpc = createNodeRpc(node, transport, cluster, address)
   transport.streams.setInterceptor((socket, first) => rpc.claim(socket, first))
-  let sendCommand: (sendCommand: NodeCommand) => void = () => undefined
-  let findings: LocalFindings | undefined
+  /** Set by `connect`. Until then the node is not running, and takes no commands or findings. */
+  let runningHost: Host | undefined
   let load: LoadReporter | undefined
 
   const reportStaleDisk = (): Advice => {
     const finding = createFinding('rows.old-disk', {}, diskReplacementSteps())
-    findings?.report(finding)
+    runningHost?.findings.report(finding)
     return finding
   }
   const services = new RowServices({
@@ -110,8 +96,8 @@ export async function openEmbeddedDataPlane(host: Host): Promise<AgentDataPlane>
     hash: () => new BufferedHash(),
     sessionId: wallTime(),
     getStoredBytes: () => load?.publishedBytes ?? 0,
-    sendCommand: (nodeCommand) => sendCommand(nodeCommand),
-    reportFinding: (finding) => findings?.report(finding),
+    sendCommand: (command) => runningHost?.command(command),
+    reportFinding: (finding) => runningHost?.findings.report(finding),
     onStaleDisk: (repairTarget) => {
       const { next, steps } = reportStaleDisk()
       say(
@@ -131,55 +117,53 @@ export async function openEmbeddedDataPlane(host: Host): Promise<AgentDataPlane>
   // Adds checksums to legacy rows in the background. If the disk is full or corrupt, the next start
   // resumes the migration.
   const checksumMigration = rawStorage.addChecksums(scope.signal).catch(() => undefined)
+  scope.deferTask(async () => {
+    await services.close()
+    await checksumMigration
+    try {
+      await rawStorage.close()
+    } finally {
+      await wal.close()
+      await missedLog.close(hints.isFlushed)
+    }
+  })
 
+  const connect = (): void => {
+    runningHost = host
+    if (staleRepairTarget !== undefined) reportStaleDisk()
+    lostRows.start(host.findings, () => services.recoverLostRows())
+    health.start(scope, host.findings, () => rawStorage.probe())
+    missedLog.connect((command) => host.command(command))
+    keyValue.corruptRows.reportFinding = (finding) => host.findings.report(finding)
+    const loadSources = {
+      measureSize: (span?: Span) => rawStorage.size(span),
+      listKeyspaces: () => clusterView.record?.keyspaces ?? [],
+    }
+    load = new LoadReporter(scope, loadSources, (key, value) => host.publish(key, value))
+    startStreamingReports(host, () => streamer.progress())
+    startRepairReports(host, () => ({ keyspaces: repairer.progress, hints: hints.all }))
+    repairer.start()
+    publishStoreKind(host, 'kv')
+  }
   return {
-    keyValue,
-    snapshots,
-    repairNow,
-    setStreamingRate: (rate) => services.setStreamingRate(rate),
-    get cleanedEpoch() {
-      return cleaner.cleanedEpoch
+    stores: { kv: keyValue, snapshots, triggerRepair: (name) => repairNow.triggerRepair(name) },
+    onEvent: (event) => {
+      if (!isLockEvent(event)) services.handleEvent(event)
     },
-    get counters() {
-      return collectCounters(services, health, rpc.traffic)
-    },
-    serve: (prefix, service) => services.serve(prefix, service),
-    handleEvent: (event) => services.handleEvent(event),
-    connect: (nodeCommand, ownFindings) => {
-      sendCommand = nodeCommand
-      findings = ownFindings
-      if (staleRepairTarget !== undefined) reportStaleDisk()
-      lostRows.start(ownFindings, () => services.recoverLostRows())
-      health.start(scope, ownFindings, () => rawStorage.probe())
-      missedLog.connect(nodeCommand)
-      keyValue.corruptRows.reportFinding = (finding) => ownFindings.report(finding)
-      load = new LoadReporter(
-        scope,
-        {
-          measureSize: (span) => rawStorage.size(span),
-          listKeyspaces: () => clusterView.record?.keyspaces ?? [],
-        },
-        nodeCommand,
-      )
-      const onWait = (move: string, reason: string): void =>
-        say('warn', `Streaming for range movement ${move} is waiting for ${reason}`)
-      startStreamingReports(scope, () => streamer.progress(), nodeCommand, onWait)
-      startRepairReports(
-        scope,
-        () => ({ keyspaces: repairer.progress, hints: hints.all.map(toHintReport) }),
-        nodeCommand,
-      )
-      repairer.start()
-    },
-    close: async () => {
-      await services.close()
-      await checksumMigration
-      try {
-        await rawStorage.close()
-      } finally {
-        await wal.close()
-        await missedLog.close(hints.isFlushed)
-      }
+    dataPlane: {
+      isExternal: false,
+      get isSnapshotRunning() {
+        return snapshots.isBeingRead
+      },
+      get cleanedEpoch() {
+        return cleaner.cleanedEpoch
+      },
+      get counters() {
+        return collectCounters(services, health, rpc.traffic)
+      },
+      setStreamingRate: (mibPerSecond) => services.setStreamingRate(mibPerSecond * MIB),
+      serve: (prefix, service) => services.serve(prefix, service),
+      connect,
     },
   }
 }
@@ -190,40 +174,31 @@ export async function openEmbeddedDataPlane(host: Host): Promise<AgentDataPlane>
  * @param time returns the cluster time
  */
 async function openPersistentState(
-  { dataDir, dataReserve, storage: name }: Configuration,
-  open: OpenEngine | undefined,
+  { configuration, node, log, options }: Host,
   { onWriteResult, onTruncatedRange }: StorageHealth,
   { onLogCorrupt: onLoss, onEngineRestored }: LostRowsTracker,
-  rebuildSteps: readonly AdvisedStep[],
   time: () => number,
-  say: Log['say'],
 ) {
+  const { dataDir, dataReserve, storage: name } = configuration
+  const membership = getPreviousMembership(node.record?.record, node.self)
+  const rebuildSteps = adviseFreshStart(configuration, membership)
   const reserve = dataReserve * MIB
   const opened: { close(): Promise<void> }[] = []
   try {
+    const { storage: open } = options
     const suppliedEngine = open && { name: name || '(supplied by the application)', open }
     const engine = suppliedEngine ?? (name === '' ? undefined : await loadEngine(name))
     const callbacks = { heard: onWriteResult, onTruncatedRange, onLoss, onEngineRestored }
-    const storageOptions = {
-      directory: getRowsDirectory(dataDir),
-      reserve,
-      rebuildSteps,
-      ...callbacks,
-    }
-    const rawStorage = await openStorage(storageOptions, engine)
+    const directory = getRowsDirectory(dataDir)
+    const rawStorage = await openStorage({ directory, reserve, rebuildSteps, ...callbacks }, engine)
     opened.push(rawStorage)
-    const warn = (text: string): void => say('warn', text)
-    const log = await openStreamingLog(join(dataDir, 'copies'), reserve, warn)
-    opened.push(log.wal)
+    const warn = (text: string): void => log.say('warn', text)
+    const { wal, journal } = await openStreamingLog(join(dataDir, 'copies'), reserve, warn)
+    opened.push(wal)
     const hints = await Hints.open(rawStorage, { pause: () => sleep(HINT_FLUSH_DELAY_MS), time })
     const missedLog = await openMissedLog(dataDir)
-    return {
-      rawStorage,
-      ...log,
-      hints,
-      missedLog,
-      staleRepairTarget: await readStaleDiskMarker(dataDir),
-    }
+    const staleRepairTarget = await readStaleDiskMarker(dataDir)
+    return { rawStorage, wal, journal, hints, missedLog, staleRepairTarget }
   } catch (error) {
     for (const each of opened) await each.close()
     if (!(error instanceof StorageError)) throw error
@@ -231,10 +206,6 @@ async function openPersistentState(
     const steps = trouble === 'damaged' ? withRowsLostCondition(rebuildSteps) : next
     throw new OperatorError(`rows.${trouble}`, message, steps, error)
   }
-}
-
-function toHintReport({ hostId, count, lastUnhintedMissAt }: HintTotals): HintReport {
-  return { hostId, count, lastUnhintedMissAt }
 }
 
 function collectCounters(
