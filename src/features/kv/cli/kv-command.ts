@@ -1,5 +1,5 @@
 /** Defines the subcommands and flags of `murmur kv`. Their implementations are imported lazily. */
-import { Argument, Option, type Command } from 'commander'
+import { Option, type Command } from 'commander'
 import { CONSISTENCY_LEVELS } from '../../../base/consistency-level.js'
 import { apiOption, jsonOption } from '../../../cli/query-command.js'
 import { addRenamedOption } from '../../../cli/deprecated-names.js'
@@ -35,63 +35,49 @@ export function addKvCommand(program: Command, context: CommandContext): void {
     .command('kv')
     .description('use the built-in key-value store')
     .addHelpText('after', NOTES)
-  const keyspace = new Argument('<keyspace>', 'the keyspace')
-  withFencingToken(addKvSubcommand(kv, 'put', 'write a row'))
-    .addArgument(keyspace)
-    .argument('<key>', "the row's key")
+  addRowSubcommand(kv, 'put', 'write a row')
     .argument('<value>', 'the value to write')
     .addOption(createSeenOption())
-    .action(async (keyspaceName: string, key: string, value: string, options: KvOptions) => {
+    .action(async (keyspace: string, key: string, value: string, options: KvOptions) => {
       const { putRow } = await import('./rows/rows.js')
-      await putRow(keyspaceName, key, value, options, context)
+      await putRow({ keyspace, key }, value, options, context)
     })
-  withFencingToken(addKvSubcommand(kv, 'get', 'read a row'))
-    .addArgument(keyspace)
-    .argument('<key>', "the row's key")
-    .action(async (keyspaceName: string, key: string, options: KvOptions) => {
+  addRowSubcommand(kv, 'get', 'read a row').action(
+    async (keyspace: string, key: string, options: KvOptions) => {
       const { getRow } = await import('./rows/rows.js')
-      await getRow(keyspaceName, key, options, context)
-    })
-  withFencingToken(addKvSubcommand(kv, 'delete', 'delete a row'))
-    .addArgument(keyspace)
-    .argument('<key>', "the row's key")
+      await getRow({ keyspace, key }, options, context)
+    },
+  )
+  addRowSubcommand(kv, 'delete', 'delete a row')
     .addOption(createSeenOption())
-    .action(async (keyspaceName: string, key: string, options: KvOptions) => {
+    .action(async (keyspace: string, key: string, options: KvOptions) => {
       const { deleteRow } = await import('./rows/rows.js')
-      await deleteRow(keyspaceName, key, options, context)
+      await deleteRow({ keyspace, key }, options, context)
     })
   kv.command('replicas')
     .description("show each replica's version of a row")
     .addOption(apiOption())
     .addOption(jsonOption())
-    .addArgument(keyspace)
+    .argument('<keyspace>', 'the keyspace')
     .argument('<key>', "the row's key")
-    .action(async (keyspaceName: string, key: string, options: KvOptions) => {
+    .action(async (keyspace: string, key: string, options: KvOptions) => {
       const { printReplicas } = await import('./rows/rows.js')
-      await printReplicas(keyspaceName, key, options, context)
+      await printReplicas({ keyspace, key }, options, context)
     })
-  withFileFormatOptions(addKvSubcommand(kv, 'import', 'write all rows of a file'))
-    .addArgument(keyspace)
+  const createFileAction =
+    (name: 'import' | 'verify') =>
+    async (keyspace: string, file: string, options: KvOptions & FileOptions) => {
+      const { importFile, verifyFile } = await import('./rows/load.js')
+      const { closeSource } = await import('./rows/source.js')
+      const run = name === 'import' ? importFile : verifyFile
+      await run(keyspace, file, options, context).finally(() => closeSource(file, context))
+    }
+  addFileSubcommand(kv, 'import', 'write all rows of a file')
     .argument('<file>', 'a CSV or TSV file or a list of keys; - for standard input')
-    .addHelpText('after', FILE_NOTES)
-    .action(async (keyspaceName: string, file: string, options: KvOptions & FileOptions) => {
-      const { importFile } = await import('./rows/load.js')
-      const { closeSource } = await import('./rows/source.js')
-      await importFile(keyspaceName, file, options, context).finally(() =>
-        closeSource(file, context),
-      )
-    })
-  withFileFormatOptions(addKvSubcommand(kv, 'verify', 'check that all rows of a file are stored'))
-    .addArgument(keyspace)
+    .action(createFileAction('import'))
+  addFileSubcommand(kv, 'verify', 'check that all rows of a file are stored')
     .argument('<file>', 'the imported file; pass the same format flags as for the import')
-    .addHelpText('after', FILE_NOTES)
-    .action(async (keyspaceName: string, file: string, options: KvOptions & FileOptions) => {
-      const { verifyFile } = await import('./rows/load.js')
-      const { closeSource } = await import('./rows/source.js')
-      await verifyFile(keyspaceName, file, options, context).finally(() =>
-        closeSource(file, context),
-      )
-    })
+    .action(createFileAction('verify'))
 }
 
 function createSeenOption(): Option {
@@ -101,13 +87,18 @@ function createSeenOption(): Option {
   )
 }
 
-function withFencingToken(command: Command): Command {
-  const description = 'act as the holder of this lock; the row then rejects lower fencing tokens'
-  return addRenamedOption(command, new Option('--fencing-token <LOCK:TOKEN>', description))
+function addRowSubcommand(kv: Command, name: string, description: string): Command {
+  const fencingToken = new Option(
+    '--fencing-token <LOCK:TOKEN>',
+    'act as the holder of this lock; the row then rejects lower fencing tokens',
+  )
+  const command = addRenamedOption(addKvSubcommand(kv, name, description), fencingToken)
+  return command.argument('<key>', "the row's key")
 }
 
-function withFileFormatOptions(command: Command): Command {
-  return command
+function addFileSubcommand(kv: Command, name: string, description: string): Command {
+  return addKvSubcommand(kv, name, description)
+    .addHelpText('after', FILE_NOTES)
     .option('--header', 'the first line holds column names')
     .option('--no-header', 'the first line holds data')
     .option('--columns <KEY,VALUE>', 'key and value columns, by name or by number from 1')
@@ -123,4 +114,5 @@ function addKvSubcommand(kv: Command, name: string, description: string): Comman
   return addRenamedOption(command, level.choices(CONSISTENCY_LEVELS).default('QUORUM'))
     .addOption(apiOption())
     .addOption(jsonOption())
+    .argument('<keyspace>', 'the keyspace')
 }

@@ -66,15 +66,8 @@ export function detectFormat(
   const first =
     options.header === true ? (likelyHeader?.number ?? linesBeforeTable) : linesBeforeTable
   const titles = rows.filter(({ number }) => number < first).length
-  if (options.columns === undefined)
-    return {
-      delimiter,
-      hasEscapes,
-      skippedLines: first,
-      titleRows: titles,
-      isHeaderKnown,
-      columns: undefined,
-    }
+  const format = { delimiter, hasEscapes, skippedLines: first, titleRows: titles, isHeaderKnown }
+  if (options.columns === undefined) return { ...format, columns: undefined }
   if (delimiter === undefined)
     throw usageError('--columns cannot be combined with --delimiter none.')
   const requested = options.columns.split(',').map((each) => each.trim())
@@ -92,15 +85,11 @@ export function detectFormat(
   const [key = 0, value] = requested.map((each) =>
     header ? resolveColumn(each, header.names, width, name) : 0,
   )
-  const skippedLines = named.length > 0 ? (header?.number ?? linesBeforeTable) : first
-  return {
-    delimiter,
-    hasEscapes,
-    skippedLines,
-    titleRows: named.length > 0 ? 0 : titles,
-    isHeaderKnown: isHeaderKnown || named.length > 0,
-    columns: [key, value],
-  }
+  const columns = [key, value] as const
+  if (named.length === 0) return { ...format, columns }
+  // A column name identifies the header, so nothing above it is guessed to be a title.
+  const skippedLines = header?.number ?? linesBeforeTable
+  return { ...format, columns, skippedLines, titleRows: 0, isHeaderKnown: true }
 }
 
 /** Parses a few lines into records, dropping blank ones. */

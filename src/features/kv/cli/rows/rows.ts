@@ -13,80 +13,60 @@ import type { KvOptions } from './options.js'
  */
 const KV_CALL_OPTIONS: AgentCallOptions = { timeoutMs: 10_000 }
 
+interface RowName {
+  readonly keyspace: string
+  readonly key: string
+}
+
 export async function putRow(
-  keyspace: string,
-  key: string,
+  row: RowName,
   value: string,
   options: KvOptions,
   context: CommandContext,
 ): Promise<void> {
-  const input = { keyspace, key, ...buildRowOptions(options, context), body: value }
-  const response = await callAgent(
-    resolveTargetUrl(options.api, context),
-    'PUT /v1/kv/:keyspace/:key',
-    input,
-    KV_CALL_OPTIONS,
-  )
-  print(
-    response,
-    `Written at ${response.level}${formatMissedReplicas(response.missed)}.`,
-    options,
-    context,
-  )
+  const input = { ...row, ...buildRowOptions(options, context), body: value }
+  const url = resolveTargetUrl(options.api, context)
+  const response = await callAgent(url, 'PUT /v1/kv/:keyspace/:key', input, KV_CALL_OPTIONS)
+  print(response, `Written ${formatWriteOutcome(response)}.`, options, context)
 }
 
 /** @throws {CommandFailure} when there is no such row */
 export async function getRow(
-  keyspace: string,
-  key: string,
+  row: RowName,
   options: KvOptions,
   context: CommandContext,
 ): Promise<void> {
-  const input = { keyspace, key, ...buildRowOptions(options, context) }
-  const response = await callAgent(
-    resolveTargetUrl(options.api, context),
-    'GET /v1/kv/:keyspace/:key',
-    input,
-    KV_CALL_OPTIONS,
-  )
+  const input = { ...row, ...buildRowOptions(options, context) }
+  const url = resolveTargetUrl(options.api, context)
+  const response = await callAgent(url, 'GET /v1/kv/:keyspace/:key', input, KV_CALL_OPTIONS)
   if (!response.found && !options.json)
-    throw new CommandFailure(`Row ${JSON.stringify(key)} not found in keyspace ${keyspace}.`)
+    throw new CommandFailure(
+      `Row ${JSON.stringify(row.key)} not found in keyspace ${row.keyspace}.`,
+    )
   if (response.encoding === 'base64' && !options.json)
     context.err.write('The value is not valid UTF-8, so it is printed as base64.\n')
   print(response, response.value ?? '', options, context)
 }
 
 export async function deleteRow(
-  keyspace: string,
-  key: string,
+  row: RowName,
   options: KvOptions,
   context: CommandContext,
 ): Promise<void> {
-  const input = { keyspace, key, ...buildRowOptions(options, context) }
+  const input = { ...row, ...buildRowOptions(options, context) }
   const url = resolveTargetUrl(options.api, context)
   const response = await callAgent(url, 'DELETE /v1/kv/:keyspace/:key', input, KV_CALL_OPTIONS)
-  print(
-    response,
-    `Deleted at ${response.level}${formatMissedReplicas(response.missed)}.`,
-    options,
-    context,
-  )
+  print(response, `Deleted ${formatWriteOutcome(response)}.`, options, context)
 }
 
 /** Prints which version of a row each replica has. */
 export async function printReplicas(
-  keyspace: string,
-  key: string,
+  row: RowName,
   options: KvOptions,
   context: CommandContext,
 ): Promise<void> {
   const url = resolveTargetUrl(options.api, context)
-  const response = await callAgent(
-    url,
-    'GET /v1/kv/:keyspace/:key/replicas',
-    { keyspace, key },
-    KV_CALL_OPTIONS,
-  )
+  const response = await callAgent(url, 'GET /v1/kv/:keyspace/:key/replicas', row, KV_CALL_OPTIONS)
   print(response, formatReplicas(response).join('\n'), options, context)
 }
 
@@ -104,6 +84,6 @@ function print(
   out.write(`${json ? JSON.stringify(response, null, 2) : text}\n`)
 }
 
-function formatMissedReplicas(missed: readonly string[]): string {
-  return missed.length === 0 ? '' : ` (missed by ${escapeText(missed.join(', '))})`
+function formatWriteOutcome({ level, missed }: { level: string; missed: string[] }): string {
+  return `at ${level}${missed.length === 0 ? '' : ` (missed by ${escapeText(missed.join(', '))})`}`
 }

@@ -82,7 +82,7 @@ async function* withReadErrors(
   }
 }
 
-function toReadFailure(path: string, error: unknown): CommandFailure {
+export function toReadFailure(path: string, error: unknown): CommandFailure {
   if (error instanceof CommandFailure) return error
   const [code] = errorCodes(error)
   if (code === 'ENOENT') return usageError(`File not found: ${path}.`)

@@ -14,6 +14,7 @@ import { snapshotLines } from '../../../../client/snapshot-lines.js'
 import type { CommandContext } from '../../../../cli/command-context.js'
 import { CommandFailure, usageError } from '../../../../cli/failure.js'
 import { splitLines } from '../rows/lines.js'
+import { toReadFailure } from '../rows/source.js'
 
 export type SnapshotHeader = v.InferOutput<typeof snapshotLines.header>
 
@@ -84,7 +85,7 @@ export async function verifyChecksum(file: string, { cwd }: CommandContext): Pro
     if (statSync(path).isFile())
       await pipeline(createReadStream(path), createLenientGunzip().resume())
   } catch (error) {
-    throw toReadFailure(file, error)
+    throw toSnapshotFailure(file, error)
   }
 }
 
@@ -140,20 +141,14 @@ async function* readLines(file: string, path: string): AsyncGenerator<string, vo
     for await (const lines of splitLines(file, text))
       for (const line of lines) if (line.text !== '') yield line.text
   } catch (error) {
-    throw toReadFailure(file, error)
+    throw toSnapshotFailure(file, error)
   } finally {
     bytes.destroy()
   }
 }
 
-function toReadFailure(file: string, error: unknown): CommandFailure {
-  if (error instanceof CommandFailure) return error
-  const [code] = errorCodes(error)
-  if (code === 'ENOENT') return usageError(`File not found: ${file}.`)
-  if (code === 'EISDIR') return usageError(`${file} is a directory, not a file.`)
-  if (code?.startsWith('Z_') === true)
-    return usageError(`${file} is not a snapshot, or is corrupt.`)
-  return new CommandFailure(
-    `Cannot read ${file} (${code ?? 'unknown error'}). Check its permissions.`,
-  )
+function toSnapshotFailure(file: string, error: unknown): CommandFailure {
+  const isZlibError = errorCodes(error)[0]?.startsWith('Z_') === true
+  if (isZlibError) return usageError(`${file} is not a snapshot, or is corrupt.`)
+  return toReadFailure(file, error)
 }
