@@ -27,6 +27,10 @@ const clusterFields = {
   ...ringVersionFields,
 }
 
+const nodeServices = v.optional(
+  v.pipe(v.array(v.object({ name: v.string(), state: serviceState })), v.readonly()),
+)
+
 const node = v.looseObject({
   ...locatedNodeFields,
   liveness,
@@ -38,9 +42,7 @@ const node = v.looseObject({
   owns: v.nullable(v.number()),
   // Absent from older agents.
   tags: v.optional(dictionary(v.string(), v.string())),
-  services: v.optional(
-    v.pipe(v.array(v.object({ name: v.string(), state: serviceState })), v.readonly()),
-  ),
+  services: nodeServices,
   build: v.nullish(build),
   since: v.nullish(v.string()),
   api: v.nullish(v.string()),
@@ -73,16 +75,7 @@ const ring = v.looseObject({
   clashes: v.array(v.looseObject({ token: v.string(), winner: v.string(), loser: v.string() })),
 })
 
-const endpoint = v.pick(node, [
-  'hostId',
-  'name',
-  'address',
-  'dc',
-  'rack',
-  'liveness',
-  'state',
-  'services',
-])
+const endpoint = v.looseObject({ ...locatedNodeFields, liveness, state, services: nodeServices })
 
 const keyspaceResponse = v.looseObject({
   keyspace: v.string(),

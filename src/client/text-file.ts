@@ -4,8 +4,8 @@
  * `>>` does in Windows PowerShell. Other encodings cannot be distinguished reliably, and a wrong
  * guess would garble names, so they are rejected with a hint at the likely one.
  */
+import { isUtf8 } from 'node:buffer'
 import { createReadStream } from 'node:fs'
-import { StringDecoder } from 'node:string_decoder'
 
 export type Encoding = 'utf-8' | 'utf-16le' | 'utf-16be'
 
@@ -130,12 +130,7 @@ function startsWithUtf8Lines(bytes: Uint8Array): boolean {
   const end = bytes.findIndex((_, at) => isNonUtf8At(bytes, at))
   const lines = end < 0 ? bytes : bytes.subarray(0, end)
   if (lines.length === 0 || (end >= 0 && lines.at(-1) !== NEW_LINE)) return false
-  try {
-    const text = new TextDecoder('utf-8', { fatal: true }).decode(lines)
-    return !/[^\P{Cc}\t\r\n]/u.test(text)
-  } catch {
-    return false
-  }
+  return isUtf8(lines) && !/[^\P{Cc}\t\r\n]/u.test(Buffer.from(lines).toString())
 }
 
 /**
@@ -168,12 +163,8 @@ function guessLegacyEncoding(bytes: Uint8Array): string {
   return isWindows ? 'Windows-1252' : 'ISO 8859-1'
 }
 
-/** Returns the number of the first line that does not survive a round trip through UTF-8. */
+/** Returns the number of the first line that is not valid UTF-8. */
 function findFirstInvalidLine(bytes: Uint8Array): number {
   const lines = Buffer.from(bytes).toString('latin1').split(LINE_END)
-  const isValidUtf8 = (line: string): boolean => {
-    const raw = Buffer.from(line, 'latin1')
-    return Buffer.from(new StringDecoder('utf8').end(raw)).equals(raw)
-  }
-  return lines.findIndex((line) => !isValidUtf8(line)) + 1
+  return lines.findIndex((line) => !isUtf8(Buffer.from(line, 'latin1'))) + 1
 }

@@ -6,7 +6,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { command, msg } from '../base/message.js'
-import { errorMessage } from '../base/error-details.js'
+import { errorCodes, errorMessage } from '../base/error-details.js'
 import { ClientError } from './client-error.js'
 import { decodeTextFile } from './text-file.js'
 
@@ -44,11 +44,10 @@ export function readUserToken(env: Environment): string | undefined {
 
 /**
  * Whether the file is missing or its directory is inaccessible, like the home directory that
- * `sudo -u` leaves in the environment. Avoids `instanceof Error`, which fails for Node's errors in
- * a `vm` context such as Jest's.
+ * `sudo -u` leaves in the environment.
  */
 function isMissingFile(error: unknown, path: string): boolean {
-  const code = typeof error === 'object' && error !== null && 'code' in error ? error.code : ''
+  const [code] = errorCodes(error)
   // A file that exists but is unreadable must be reported.
   return code === 'ENOENT' || code === 'ENOTDIR' || (code === 'EACCES' && !existsSync(path))
 }
