@@ -74,8 +74,8 @@ export const storageWorkerBugs: readonly PlantedBug[] = [
   {
     bug: 'rows are deleted on the basis of an outdated record',
     file: 'features/kv/core/streaming/range-cleaner.ts',
-    right: `cluster.epoch === epoch && !this.shutdown.isStopped`,
-    wrong: `cluster.epoch >= epoch && !this.shutdown.isStopped`,
+    right: `cluster.epoch === this.epoch && !this.shutdown.isStopped`,
+    wrong: `cluster.epoch >= this.epoch && !this.shutdown.isStopped`,
   },
   {
     bug: 'a handover of a few rows makes their owner scan the whole span',

@@ -72,6 +72,8 @@ export class RangeCleaner {
   private readonly shutdown = new StopSignal()
   /** Tail of the queue of cleanups, which run one at a time. */
   private work: Promise<void> = Promise.resolve()
+  /** The epoch of the cleanup that is running. */
+  private epoch = 0
 
   constructor(deps: RangeCleanerDeps) {
     this.deps = deps
@@ -86,23 +88,24 @@ export class RangeCleaner {
     await this.work
   }
 
+  private readonly mayContinue = (): boolean =>
+    this.deps.cluster.epoch === this.epoch && !this.shutdown.isStopped
+
   private async clean({ epoch, spares, keyspaces }: DropEvent): Promise<void> {
-    const { cluster, time } = this.deps
-    const mayContinue = (): boolean => cluster.epoch === epoch && !this.shutdown.isStopped
+    this.epoch = epoch
     // A write that this node accepted as a replica may not have reached the disk yet. Without a
     // flush it would escape the cleanup.
     if (spares.length > 0) await this.deps.store.flush()
     let remaining: readonly ObsoleteRange[] = spares
-    for (let isClean = false; !isClean && mayContinue();) {
+    for (let isClean = false; !isClean && this.mayContinue();) {
       const failed: ObsoleteRange[] = []
       for (const obsoleteRange of remaining)
-        if (!(await this.clearRange(obsoleteRange, mayContinue))) failed.push(obsoleteRange)
+        if (!(await this.clearRange(obsoleteRange))) failed.push(obsoleteRange)
       remaining = failed
-      isClean =
-        remaining.length === 0 && (await this.dropUnknownKeyspaces(new Set(keyspaces), mayContinue))
-      if (!isClean) await time.sleep(RETRY_DELAY_MS, this.shutdown)
+      isClean = remaining.length === 0 && (await this.dropUnknownKeyspaces(new Set(keyspaces)))
+      if (!isClean) await this.deps.time.sleep(RETRY_DELAY_MS, this.shutdown)
     }
-    if (!mayContinue()) return
+    if (!this.mayContinue()) return
     this.cleanedEpoch = epoch
     this.deps.onCleaned?.(epoch)
   }
@@ -111,13 +114,9 @@ export class RangeCleaner {
    * Hands over and deletes the rows of one range.
    * @returns false if this failed and must be retried
    */
-  private async clearRange(
-    { keyspace, range, owners }: ObsoleteRange,
-    mayContinue: () => boolean,
-  ): Promise<boolean> {
+  private async clearRange({ keyspace, range, owners }: ObsoleteRange): Promise<boolean> {
     try {
-      for (const span of getRangeSpans(keyspace, range))
-        await this.clearSpan(span, owners, mayContinue)
+      for (const span of getRangeSpans(keyspace, range)) await this.clearSpan(span, owners)
       return true
     } catch {
       // An owner is down, a disk is full, or a snapshot is in progress. The caller retries the
@@ -126,19 +125,15 @@ export class RangeCleaner {
     }
   }
 
-  private async clearSpan(
-    span: Span,
-    owners: readonly HostId[],
-    mayContinue: () => boolean,
-  ): Promise<void> {
-    if (!mayContinue()) return
+  private async clearSpan(span: Span, owners: readonly HostId[]): Promise<void> {
+    if (!this.mayContinue()) return
     // Clear the repair watermarks first. A purge watermark left without its rows would imply that
     // they had all been deleted.
     await this.deps.store.updateWatermarks([span], (current) =>
-      mayContinue() ? NO_WATERMARKS : current,
+      this.mayContinue() ? NO_WATERMARKS : current,
     )
     for (let rest: Span | undefined = span; rest !== undefined;)
-      rest = await this.clearChunk(rest, owners, mayContinue)
+      rest = await this.clearChunk(rest, owners)
   }
 
   /**
@@ -146,24 +141,20 @@ export class RangeCleaner {
    * cannot reclaim data that an open scan sees.
    * @returns the rest of the span, if any
    */
-  private async clearChunk(
-    span: Span,
-    owners: readonly HostId[],
-    mayContinue: () => boolean,
-  ): Promise<Span | undefined> {
+  private async clearChunk(span: Span, owners: readonly HostId[]): Promise<Span | undefined> {
     let { from } = span
     let bytes = 0
     try {
       for await (const batch of this.deps.storage.scan(span)) {
         const last = batch[batch.length - 1]
-        if (last === undefined || !mayContinue()) return undefined
+        if (last === undefined || !this.mayContinue()) return undefined
         if (this.deps.isSnapshotActive?.() === true)
           throw new Error('a snapshot is still reading these rows')
         await this.deps.rateLimiter.acquire(countEntryBytes(batch))
         const next = spanAfter(span, last.key).from
-        for (const owner of owners)
-          await this.handOver({ from, to: next }, batch, owner, mayContinue)
-        if (await this.deps.store.remove(batch, mayContinue)) this.counts.dropped += batch.length
+        for (const owner of owners) await this.handOver({ from, to: next }, batch, owner)
+        if (await this.deps.store.remove(batch, this.mayContinue))
+          this.counts.dropped += batch.length
         from = next
         bytes += countEntryBytes(batch)
         if (bytes >= COMPACTION_CHUNK_BYTES) break
@@ -178,12 +169,7 @@ export class RangeCleaner {
   }
 
   /** Sends a batch to an owner. A large batch is skipped if the owner's digest matches. */
-  private async handOver(
-    span: Span,
-    batch: readonly Entry[],
-    owner: HostId,
-    mayContinue: () => boolean,
-  ): Promise<void> {
+  private async handOver(span: Span, batch: readonly Entry[], owner: HostId): Promise<void> {
     const address = this.deps.cluster.addressOf(owner)
     if (address === undefined) throw new Error('the address of a new replica is unknown')
     const { rpc } = this.deps
@@ -203,7 +189,7 @@ export class RangeCleaner {
     const rows = encodeRowBatch(batch)
     const { epoch, self } = this.deps.cluster
     // The ring record, and so the owners, may have changed while the digests were compared.
-    if (!mayContinue()) return
+    if (!this.mayContinue()) return
     await call(HANDOVER_METHOD, HandoverRequest.encode({ epoch, by: self, rows }))
     this.counts.handedOver += batch.length
   }
@@ -213,22 +199,18 @@ export class RangeCleaner {
    *
    * @returns false if the store failed or a snapshot is in progress, so that the caller must retry
    */
-  private async dropUnknownKeyspaces(
-    knownKeyspaces: ReadonlySet<string>,
-    mayContinue: () => boolean,
-  ): Promise<boolean> {
+  private async dropUnknownKeyspaces(knownKeyspaces: ReadonlySet<string>): Promise<boolean> {
     try {
       // A keyspace may have watermarks but no rows.
       const spans = (await this.deps.store.readWatermarks()).splitSpan(ALL_ROWS)
       for (const keyspace of new Set(spans.flatMap(({ from }) => decodeRowKeyspace(from) ?? [])))
-        if (!knownKeyspaces.has(keyspace))
-          await this.clearSpan(getKeyspaceSpan(keyspace), [], mayContinue)
-      for (let rest: Span | undefined = ALL_ROWS; rest !== undefined && mayContinue();) {
+        if (!knownKeyspaces.has(keyspace)) await this.clearSpan(getKeyspaceSpan(keyspace), [])
+      for (let rest: Span | undefined = ALL_ROWS; rest !== undefined && this.mayContinue();) {
         const key = await findFirstKey(this.deps.storage, rest)
         const keyspace = key && decodeRowKeyspace(key)
         if (keyspace === undefined) return true
         const span = getKeyspaceSpan(keyspace)
-        if (!knownKeyspaces.has(keyspace)) await this.clearSpan(span, [], mayContinue)
+        if (!knownKeyspaces.has(keyspace)) await this.clearSpan(span, [])
         rest = span.to === null ? undefined : { from: span.to, to: null }
       }
       return true
