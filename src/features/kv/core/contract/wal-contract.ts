@@ -36,10 +36,10 @@ export function walContract(
 }
 
 async function testPositions(wal: Wal): Promise<void> {
-  expectSame([wal.first, wal.next], [0, 0], 'the first and next positions of an empty log')
+  expectBounds(wal, [0, 0], 'of an empty log')
   expectSame(await wal.append([oneByteRecord(1), oneByteRecord(2)]), 0, 'the first position')
   expectSame(await wal.append([oneByteRecord(3)]), 2, 'the next position')
-  expectSame([wal.first, wal.next], [0, 3], 'the first and next positions')
+  expectBounds(wal, [0, 3], 'after two appends')
   expectSame(await dumpRecords(wal, 0), ['0:1', '1:2', '2:3'], 'all records')
   expectSame(await dumpRecords(wal, 2), ['2:3'], 'the last records')
   expectSame(await dumpRecords(wal, 3), [], 'the records past the end')
@@ -71,10 +71,10 @@ async function testTrim(wal: Wal): Promise<void> {
   await wal.append([0, 1, 2, 3, 4].map(oneByteRecord))
   await wal.trim(2)
   await wal.trim(1)
-  expectSame([wal.first, wal.next], [2, 5], 'the first and next positions after a trim')
+  expectBounds(wal, [2, 5], 'after a trim')
   expectSame(await dumpRecords(wal, 0), ['2:2', '3:3', '4:4'], 'the remaining records')
   await wal.trim(99)
-  expectSame([wal.first, wal.next], [5, 5], 'the first and next positions of a fully trimmed log')
+  expectBounds(wal, [5, 5], 'of a fully trimmed log')
   expectSame(await wal.append([oneByteRecord(5)]), 5, 'the position after that')
   expectSame(await dumpRecords(wal, 0), ['5:5'], 'the records after that')
 }
@@ -106,15 +106,11 @@ async function testReopen(wal: Wal, { reopen }: ContractFixture<Wal>): Promise<v
   await wal.append([0, 1, 2].map(oneByteRecord))
   await wal.trim(1)
   const second = await reopen()
-  expectSame([second.first, second.next], [1, 3], 'the first and next positions after reopening')
+  expectBounds(second, [1, 3], 'after reopening')
   expectSame(await dumpRecords(second, 0), ['1:1', '2:2'], 'the records after reopening')
   await second.trim(3)
   const third = await reopen()
-  expectSame(
-    [third.first, third.next],
-    [3, 3],
-    'the first and next positions of an empty log after reopening',
-  )
+  expectBounds(third, [3, 3], 'of an empty log after reopening')
   expectSame(await third.append([oneByteRecord(3)]), 3, 'the position after that')
 }
 
@@ -145,12 +141,12 @@ async function testAgainstOracle(
     const start = Math.max(trimmed, from)
     const expected = all.slice(start).map((each, i) => `${start + i}:${each}`)
     expectSame(await dumpRecords(wal, from), expected, `round ${round}, from ${from}`)
-    expectSame(
-      [wal.first, wal.next],
-      [trimmed, all.length],
-      `round ${round}, the first and next positions`,
-    )
+    expectBounds(wal, [trimmed, all.length], `in round ${round}`)
   }
+}
+
+function expectBounds(wal: Wal, expected: readonly Position[], when: string): void {
+  expectSame([wal.first, wal.next], expected, `the first and next positions ${when}`)
 }
 
 async function readRecords(wal: Wal, from: Position): Promise<Logged[]> {
