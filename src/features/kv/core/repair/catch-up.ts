@@ -90,7 +90,6 @@ export class CatchUp implements Pick<Service, 'answer'> {
   private localHealthScore = 0
   private isCaughtUp = false
   private isPolling = false
-  private readonly time: WorkerClock
   private readonly startedAt: Millis
   /**
    * Set if the disk was found to be stale: the time that repair must reach, in epoch milliseconds.
@@ -101,8 +100,7 @@ export class CatchUp implements Pick<Service, 'answer'> {
   constructor(deps: CatchUpDeps) {
     this.deps = deps
     this.confirmedNoHints = deps.cluster.untilLeavesRing.createMap()
-    this.time = deps.time
-    this.startedAt = this.time.now()
+    this.startedAt = deps.time.now()
     this.staleRepairTarget = deps.staleRepairTarget
   }
 
@@ -196,30 +194,25 @@ export class CatchUp implements Pick<Service, 'answer'> {
 
   private async pollUntilCaughtUp(): Promise<void> {
     this.isPolling = true
-    for (
-      let unconfirmed = this.unconfirmedMembers;
-      !this.shutdown.isStopped;
-      unconfirmed = this.unconfirmedMembers
-    ) {
-      const { cluster } = this.deps
+    const { cluster, time } = this.deps
+    while (!this.shutdown.isStopped) {
+      const unconfirmed = this.unconfirmedMembers
       // This node becomes `trusted` only after it has heard from a quorum of voters. Before that,
       // it does not know which members are up.
       const isKnown = cluster.record !== undefined && cluster.trusted
       if (isKnown && unconfirmed.length === 0 && !this.needsFullRepair) break
       const hasHints: (boolean | undefined)[] = []
-      for (let from = 0; from < unconfirmed.length; from += MAX_CONCURRENT_POLLS)
-        hasHints.push(
-          ...(await Promise.all(
-            unconfirmed.slice(from, from + MAX_CONCURRENT_POLLS).map((to) => this.pollMember(to)),
-          )),
-        )
+      for (let from = 0; from < unconfirmed.length; from += MAX_CONCURRENT_POLLS) {
+        const polled = unconfirmed.slice(from, from + MAX_CONCURRENT_POLLS)
+        hasHints.push(...(await Promise.all(polled.map((to) => this.pollMember(to)))))
+      }
       unconfirmed.forEach((hostId, i) => {
         if (hasHints[i] === false && this.confirmedNoHints.has(hostId))
           this.confirmedNoHints.set(hostId, true)
       })
       if (hasHints.includes(true)) this.publishCaughtUp(false)
       if (!isKnown || this.unconfirmedMembers.length > 0 || this.needsFullRepair)
-        await this.time.sleep(POLL_INTERVAL_MS, this.shutdown)
+        await time.sleep(POLL_INTERVAL_MS, this.shutdown)
     }
     this.isPolling = false
     if (!this.shutdown.isStopped) this.publishCaughtUp(true)

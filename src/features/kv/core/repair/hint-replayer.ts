@@ -142,12 +142,8 @@ export class HintReplayer {
   private async deliverRows(hostId: HostId, keys: readonly Uint8Array[]): Promise<Uint8Array[]> {
     const { rateLimiter, deliverRow, cluster } = this.deps
     const delivered: Uint8Array[] = []
-    for (
-      let from = 0;
-      from < keys.length && cluster.isPresent(hostId);
-      from += MAX_CONCURRENT_ROWS
-    ) {
-      if (this.shutdown.isStopped) break
+    for (let from = 0; from < keys.length; from += MAX_CONCURRENT_ROWS) {
+      if (!cluster.isPresent(hostId) || this.shutdown.isStopped) break
       const batch = keys.slice(from, from + MAX_CONCURRENT_ROWS)
       await rateLimiter.acquire(
         batch.reduce((sum, key) => sum + key.length + ESTIMATED_VALUE_BYTES, 0),

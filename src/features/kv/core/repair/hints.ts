@@ -208,12 +208,9 @@ export class Hints {
   private dropCorruptHint(hostId: HostId, key: Uint8Array): Promise<void> {
     return this.enqueue(() => {
       const totals = this.getTotals(hostId)
-      const updated = {
-        ...totals,
-        count: Math.max(0, totals.count - 1),
-        lastUnhintedMissAt: this.options.time(),
-      }
-      return this.commit([updated], [{ key, value: null }])
+      const count = Math.max(0, totals.count - 1)
+      const lastUnhintedMissAt = this.options.time()
+      return this.commit([{ ...totals, count, lastUnhintedMissAt }], [{ key, value: null }])
     })
   }
 
@@ -234,12 +231,10 @@ export class Hints {
       const existing = this.getTotals(hostId)
       if (existing.count < deliveredKeys.length || existing.bytes < countKeyBytes(deliveredKeys))
         await this.correctTotals(hostId)
-      const { count, bytes, lastUnhintedMissAt } = this.getTotals(hostId)
-      const updated = {
-        count: count - deliveredKeys.length,
-        bytes: bytes - countKeyBytes(deliveredKeys),
-      }
-      await this.commit([{ hostId, lastUnhintedMissAt, ...updated }], changes)
+      const totals = this.getTotals(hostId)
+      const count = totals.count - deliveredKeys.length
+      const bytes = totals.bytes - countKeyBytes(deliveredKeys)
+      await this.commit([{ ...totals, count, bytes }], changes)
     })
   }
 

@@ -4,7 +4,7 @@
  * `RepairLeader` runs the round.
  */
 import { CLEANED_METADATA_KEY } from '../../../../base/metadata-keys.js'
-import type { Address, Millis } from '../../../../base/machine.js'
+import type { Millis } from '../../../../base/machine.js'
 import type { VersionedStore } from '../store/versioned-store.js'
 import { decodeRowLocation, getRangeSpans } from '../row.js'
 import type { ClusterView } from '../cluster-view.js'
@@ -193,14 +193,10 @@ export class Repairer implements RepairControl {
     this.shutdown.stop()
   }
 
-  private get closed(): boolean {
-    return this.shutdown.isStopped
-  }
-
   private async runPollLoop(): Promise<void> {
     for (;;) {
       await this.time.sleep(this.times.pollInterval, this.shutdown)
-      if (this.closed) return
+      if (this.shutdown.isStopped) return
       this.checkLaggingReplicas()
       void this.refreshWatermarks()
       void this.repairDueSegments()
@@ -257,11 +253,9 @@ export class Repairer implements RepairControl {
     this.idleUntil = this.time.now() + IDLE_PAUSE_MS
     this.idlePauseMs = IDLE_PAUSE_MS
     try {
-      for (
-        let segment = await this.selectNextSegment();
-        segment !== undefined;
-        segment = await this.selectNextSegment()
-      ) {
+      for (;;) {
+        const segment = await this.selectNextSegment()
+        if (segment === undefined) break
         await this.leadRound(segment)
         if (this.deps.isBusy()) await this.time.sleep(this.times.pause, this.shutdown)
       }
@@ -288,7 +282,7 @@ export class Repairer implements RepairControl {
     const { cluster, store, getStoredBytes } = this.deps
     const { record } = cluster
     if (this.time.now() < this.graceUntil) this.idleUntil = 0
-    if (this.closed || this.idleUntil === 0 || !cluster.trusted) return undefined
+    if (this.shutdown.isStopped || this.idleUntil === 0 || !cluster.trusted) return undefined
     if (record === undefined || !hasFeature(record.features, 'repair')) return undefined
     const now = cluster.time(this.time.now())
     this.schedule.updateRing(record, getStoredBytes() / TARGET_SEGMENT_BYTES, now)
@@ -340,9 +334,9 @@ export class Repairer implements RepairControl {
 
   private async sendRequest(request: RepairRoundRequest): Promise<RepairResponse | undefined> {
     const { cluster, responder, rpc } = this.deps
-    if (this.closed) return undefined
+    if (this.shutdown.isStopped) return undefined
     if (request.to === cluster.self) return responder.handleRequest(request).catch(() => undefined)
-    const address: Address | undefined = cluster.addressOf(request.to)
+    const address = cluster.addressOf(request.to)
     const body = encodeRepairRequest(request)
     if (address === undefined || body === undefined || !cluster.isPresent(request.to))
       return undefined

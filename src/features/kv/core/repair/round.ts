@@ -29,10 +29,13 @@ import type {
 } from './repair-messages.js'
 import type { RowSummary, BucketSketch } from './sketch.js'
 
-/** A complete round. A response is undefined if the replica is down or not taking part. */
-export type RepairRoundSteps = Generator<
+/**
+ * A step of a round, which yields requests and returns a result. A response is undefined if the
+ * replica is down or not taking part.
+ */
+type RoundStep<T> = Generator<
   readonly RepairRoundRequest[],
-  RepairRoundResult,
+  T,
   readonly (RepairResponse | undefined)[]
 >
 
@@ -86,7 +89,7 @@ interface DeletionReport {
   readonly key: Uint8Array
 }
 
-/** A row that the `holders` have, but that the replicas in `by` know to be deleted. */
+/** A row that the `holders` have, but that the replicas in `deletedOn` know to be deleted. */
 interface DisputedRow {
   readonly entry: Entry
   readonly deletedOn: readonly HostId[]
@@ -127,10 +130,8 @@ export class RepairLeader {
    * @param mayRaise whether the purge watermark may advance; false while a former owner may still
    *   hold rows of the segment (see `cleanup-metadata.ts`)
    */
-  *run(mayRaise: () => boolean): RepairRoundSteps {
-    const { range } = this.round
-    const responses = yield* this.requestSketches()
-    const different = findDifferingBuckets(range, responses)
+  *run(mayRaise: () => boolean): RoundStep<RepairRoundResult> {
+    const different = findDifferingBuckets(this.round.range, yield* this.requestSketches())
     for (const differences of groupIntoBatches(yield* this.narrowDifferences(different)))
       yield* this.syncRanges(differences)
     const isEqual = this.disputedRows === 0
@@ -369,12 +370,6 @@ export class RepairLeader {
 }
 
 type FromReplica<T> = readonly [HostId, T]
-/** A step of a round, which yields requests and returns a result. */
-type RoundStep<T> = Generator<
-  readonly RepairRoundRequest[],
-  T,
-  readonly (RepairResponse | undefined)[]
->
 
 const EMPTY = new Uint8Array()
 
@@ -402,11 +397,11 @@ function findDifferingBuckets(
  */
 function isBucketEqual(
   responses: readonly FromReplica<readonly BucketSketch[]>[],
-  difference: number,
+  bucket: number,
 ): boolean {
   let first: BucketSketch | undefined
   for (const [, sketches] of responses) {
-    const sketch = sketches[difference]
+    const sketch = sketches[bucket]
     first ??= sketch
     if (sketch === undefined || first === undefined || sketch === first) continue
     if (sketch.entries !== first.entries || !sameToken(sketch.hash, first.hash)) return false

@@ -235,15 +235,11 @@ export class Snapshots implements Pick<Service, 'stream'> {
       // Take the minimum, because a range given away during the scan has lost both its rows and its
       // watermark.
       watermarks = watermarks.minWith(await store.readWatermarks())
-      const spans = watermarks
-        .splitSpan({ from, to })
-        .filter(({ watermarks }) => watermarks.purgeWatermark > 0)
+      const spans = watermarks.splitSpan({ from, to })
       from = to ?? from
-      return spans.map((chunk) => ({
-        from: chunk.from,
-        to: chunk.to,
-        purgeWatermark: chunk.watermarks.purgeWatermark,
-      }))
+      return spans.flatMap(({ watermarks: { purgeWatermark }, ...span }) =>
+        purgeWatermark > 0 ? [{ ...span, purgeWatermark }] : [],
+      )
     }
     for await (const found of scanPastCorruptRows(storage, ALL_ROWS)) {
       if (found instanceof DamagedRow) {
