@@ -4,6 +4,7 @@
  * detected as corruption.
  */
 import { crc32 } from 'node:zlib'
+import { decodeBytes, encodeToBytes, struct, u48, type Infer } from '../../../base/codec.js'
 import type { Change } from '../../../base/storage.js'
 import type { Logged, Position, Wal } from '../core/wal.js'
 import {
@@ -19,24 +20,21 @@ const CHECKSUM_BYTES = 4
 const BOUNDS_KEY = Uint8Array.of(255)
 const READ_BATCH_RECORDS = 256
 
-interface LogBounds {
-  readonly first: Position
-  readonly next: Position
-}
+const LogBounds = struct({ first: u48, next: u48 })
+type LogBounds = Infer<typeof LogBounds>
+const BOUNDS_BYTES = 12
 
 /** A `Wal` backed by a LevelDB directory. */
 export class LevelWal implements Wal {
   private readonly file: LevelFile
-  private readonly directory: string
   private bounds: LogBounds
   /**
    * Tail of the operation queue. Each append or trim starts after the previous one has finished.
    */
   private lastOperation: Promise<unknown> = Promise.resolve()
 
-  private constructor(file: LevelFile, directory: string, bounds: LogBounds) {
+  private constructor(file: LevelFile, bounds: LogBounds) {
     this.file = file
-    this.directory = directory
     this.bounds = bounds
   }
 
@@ -48,7 +46,7 @@ export class LevelWal implements Wal {
     const file = await LevelFile.open(directory, options)
     try {
       const bounds = await file.read((level) => loadBounds(level, directory))
-      return new LevelWal(file, directory, bounds)
+      return new LevelWal(file, bounds)
     } catch (error) {
       await file.close()
       throw error
@@ -89,6 +87,7 @@ export class LevelWal implements Wal {
   // ANCHOR_END: append
 
   async *read(from: Position): AsyncIterable<Logged> {
+    const { directory } = this.file
     const { first, next } = this.bounds
     let position = Math.max(from, first)
     do {
@@ -99,7 +98,7 @@ export class LevelWal implements Wal {
           position = Math.min(this.bounds.first, decodePosition(key))
         const record = verifyRecord(value)
         if (decodePosition(key) !== position || record === undefined)
-          throw createCorruptStoreError(this.directory, `record ${position} is missing or corrupt`)
+          throw createCorruptStoreError(directory, `record ${position} is missing or corrupt`)
         yield { position, record }
         position++
       }
@@ -107,7 +106,7 @@ export class LevelWal implements Wal {
     } while (position < next)
     // Records trimmed during the read do not count as missing.
     if (Math.max(position, this.bounds.first) < next)
-      throw createCorruptStoreError(this.directory, `the records from ${position} on are missing`)
+      throw createCorruptStoreError(directory, `the records from ${position} on are missing`)
   }
 
   trim(before: Position): Promise<void> {
@@ -205,16 +204,11 @@ function verifyRecord(bytes: Uint8Array): Uint8Array | undefined {
   return crc32(record) === Buffer.from(bytes).readUInt32BE(0) ? record : undefined
 }
 
-function encodeBounds({ first, next }: LogBounds): Uint8Array {
-  const bytes = Buffer.alloc(12)
-  bytes.writeUIntBE(first, 0, 6)
-  bytes.writeUIntBE(next, 6, 6)
-  return addChecksum(bytes)
+function encodeBounds(bounds: LogBounds): Uint8Array {
+  return addChecksum(encodeToBytes(LogBounds, bounds, BOUNDS_BYTES))
 }
 
 function decodeBounds(bytes: Uint8Array): LogBounds | undefined {
-  const bounds = verifyRecord(bytes)
-  if (bounds?.length !== 12) return undefined
-  const from = Buffer.from(bounds)
-  return { first: from.readUIntBE(0, 6), next: from.readUIntBE(6, 6) }
+  const record = verifyRecord(bytes)
+  return record && decodeBytes(LogBounds, record)
 }

@@ -74,26 +74,19 @@ export async function openStorage(
 }
 
 async function openEngineStorage(
-  { directory, reserve, heard, onTruncatedRange, onEngineRestored }: StorageOptions,
-  { name, open }: NamedEngine,
+  options: StorageOptions,
+  engine: NamedEngine,
 ): Promise<EngineStorage> {
+  const { directory, reserve, heard: onWriteResult } = options
   const engineDirectory = join(directory, 'engine')
   await mkdir(engineDirectory, { recursive: true, mode: PRIVATE_DIRECTORY_MODE }).catch(
     (error: unknown) => {
       throw toStorageError(directory, error)
     },
   )
-  const engineOptions = {
-    name,
-    onWriteResult: heard,
-    diskReserve: new DiskReserve(directory, reserve),
-    onTruncatedRange,
-    onEngineRestored,
-  }
-  return new EngineStorage(
-    await openValidatedEngine({ name, open }, engineDirectory),
-    engineOptions,
-  )
+  const diskReserve = new DiskReserve(directory, reserve)
+  const opened = await openValidatedEngine(engine, engineDirectory)
+  return new EngineStorage(opened, { ...options, name: engine.name, diskReserve, onWriteResult })
 }
 
 /**

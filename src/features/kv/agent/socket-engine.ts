@@ -159,14 +159,9 @@ class Connection {
       return this.abort(`its response exceeds ${MAX_RESPONSE_BYTES} bytes`)
     for (const frame of frames) {
       const fields = decodeEngineMessage(frame)
-      const first = this.pendingCalls.shift()
-      if (fields === undefined || first === undefined) {
-        if (first !== undefined) this.pendingCalls.unshift(first)
-        return this.abort(
-          first ? 'its response is malformed' : 'it sent a response without a request',
-        )
-      }
-      first.resolve(fields)
+      if (this.pendingCalls.length === 0) return this.abort('it sent a response without a request')
+      if (fields === undefined) return this.abort('its response is malformed')
+      this.pendingCalls.shift()?.resolve(fields)
     }
   }
 

@@ -8,6 +8,7 @@ import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
 import * as v from 'valibot'
 import {
   ALL_KEYS,
+  countEntryBytes,
   splitIntoScanBatches,
   spanAfter,
   MAX_CONSECUTIVE_EMPTY_BATCHES,
@@ -393,8 +394,7 @@ export class EngineStorage extends ChecksummedStorage {
   async size(span: Span = ALL_KEYS): Promise<number | undefined> {
     let bytes = 0
     try {
-      for await (const batch of this.supervised.scan(span))
-        for (const { key, value } of batch) bytes += key.length + value.length
+      for await (const batch of this.supervised.scan(span)) bytes += countEntryBytes(batch)
       return bytes
     } catch {
       return undefined
