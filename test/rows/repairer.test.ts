@@ -1,6 +1,7 @@
 /** Tests how the repairer reacts to a failing replica, and when it splits repair segments. */
 import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
+import { MemberLifetime } from '../../src/base/member-lifetime.js'
 import type { Rpc } from '../../src/base/rpc.js'
 import type { ClusterView } from '../../src/features/kv/core/cluster-view.js'
 import {
@@ -66,6 +67,7 @@ async function countSegmentsAfter(
     isPresent: (hostId) => hostId !== downReplica,
     addressOf: (hostId) => hostId,
     getMetadata: () => new Map(),
+    untilLeavesRing: new MemberLifetime<string>(),
   }
   const ask = async (to: string, _: string, body: Uint8Array): Promise<Uint8Array> => {
     const request = assertDefined(decodeRepairRequest(body), 'a request')
