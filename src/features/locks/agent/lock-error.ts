@@ -93,7 +93,10 @@ export interface LockRingView {
   explainGracePeriod?(): Pick<Finding, 'what' | 'next'> | undefined
 }
 
-type LockEventByKind<Kind extends LockEvent['kind']> = Extract<LockEvent, { readonly kind: Kind }>
+export type LockEventByKind<Kind extends LockEvent['kind']> = Extract<
+  LockEvent,
+  { readonly kind: Kind }
+>
 
 /** Creates the error that explains why a lock has not been granted yet. */
 export function createWaitingError(

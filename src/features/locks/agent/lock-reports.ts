@@ -57,6 +57,7 @@ function respondOk(body: object): HttpResponse {
 // ---- Listing ----
 
 type HeldLock = DeepReadonly<KnownFields<HeldLockEntry>>
+type HeldLockPage = DeepReadonly<KnownFields<LockPage>>
 
 interface LockFilter {
   readonly prefix: string
@@ -75,7 +76,7 @@ async function listLockPage(
   locks: AgentLocks,
   { prefix, holder }: LockFilter,
   startAfter: string,
-): Promise<DeepReadonly<KnownFields<LockPage>>> {
+): Promise<HeldLockPage> {
   const entries: HeldLock[] = []
   let after = startAfter
   for (;;) {
@@ -95,7 +96,7 @@ async function listLockPage(
   }
 }
 
-function toHeldLock(lock: ListedLock, record: ReturnType<AgentLocks['host']['record']>): HeldLock {
+function toHeldLock(lock: ListedLock, record: RingRecord | undefined): HeldLock {
   const { hostId, name, since, note } = describeHolder(lock.holder, record)
   const { token, waiting } = lock
   const holder = { hostId, name }
@@ -140,17 +141,9 @@ class LockWatch extends StreamSet {
     const scope = this.scope.child(NO_WAIT)
     this.openStream(response, NDJSON_FORMAT.heartbeat, () => void scope.close())
     const send = (message: object): void => this.write(response, formatJsonLine(message))
-    scope.spawn(() => this.pollAndSend(filter, scope, send))
-  }
-
-  private async pollAndSend(
-    filter: LockFilter,
-    scope: Scope,
-    send: (message: object) => void,
-  ): Promise<void> {
     let lastSent: ReadonlyMap<string, HeldLock> | undefined // bounded: twice `MAX_WATCHED_LOCKS`
     let lastErrorCode = ''
-    while (!scope.isClosed) {
+    const poll = async (): Promise<void> => {
       const current = await this.listHeldLocks(filter)
       if (current instanceof LockError) {
         if (current.code !== lastErrorCode) send({ event: 'unanswered', why: current.message })
@@ -171,8 +164,8 @@ class LockWatch extends StreamSet {
         const unlisted = [...before].filter(([name]) => !isListed(name)).slice(0, MAX_WATCHED_LOCKS)
         lastSent = new Map([...current.entries, ...unlisted])
       }
-      await scope.sleep(POLL_INTERVAL_MS)
     }
+    scope.every(POLL_INTERVAL_MS, poll, 0)
   }
 
   private async listHeldLocks(filter: LockFilter): Promise<LockListing | LockError> {
@@ -180,11 +173,7 @@ class LockWatch extends StreamSet {
     try {
       let end: string | null = ''
       while (end !== null && entries.size < MAX_WATCHED_LOCKS) {
-        const page: Awaited<ReturnType<typeof listLockPage>> = await listLockPage(
-          this.locks,
-          filter,
-          end,
-        )
+        const page: HeldLockPage = await listLockPage(this.locks, filter, end)
         for (const entry of page.locks) entries.set(entry.name, entry)
         end = page.next
       }

@@ -18,6 +18,7 @@ import {
   createLostLockError,
   createWaitingError,
   type LockRingView,
+  type LockEventByKind,
 } from './lock-error.js'
 import type { Scope, Timer } from '../../../agent/system/scope.js'
 
@@ -108,10 +109,13 @@ const RING_TIMEOUT_MS: Millis = 10_000
 
 /** Maximum time to wait for the voters to acknowledge a release. */
 const RELEASE_TIMEOUT_MS: Millis = 2000
-type LockEventByKind<Kind extends LockEvent['kind']> = Extract<LockEvent, { readonly kind: Kind }>
+
 type RequestEvent = Extract<LockEvent, { readonly claim: number }>
 type QueryEvent = Extract<LockEvent, { readonly query: number }>
-type Query = Extract<LockCommand, { readonly query: number }>
+/** A query command that has no ID yet. */
+type Query<Command = LockCommand> = Command extends { readonly query: number }
+  ? Omit<Command, 'query'>
+  : never
 export type QueryFailure = LockEventByKind<'lock.unanswered'>
 export type ValueResponse = LockEventByKind<'lock.text'>
 type QueryResponse<Kind extends LockEvent['kind']> = Promise<LockEventByKind<Kind> | QueryFailure>
@@ -332,18 +336,12 @@ export class AgentLocks {
 
   /** Lists the held locks of the cluster, sorted by name. */
   list(after: string, prefix: string, limit: number): QueryResponse<'lock.listed'> {
-    return this.sendQuery('lock.listed', {
-      kind: 'lock.list',
-      query: ++this.lastQueryId,
-      after,
-      prefix,
-      most: limit,
-    })
+    return this.sendQuery('lock.listed', { kind: 'lock.list', after, prefix, most: limit })
   }
 
   /** Returns each voter's state of one lock. */
   inspect(name: string): QueryResponse<'lock.seen'> {
-    return this.sendQuery('lock.seen', { kind: 'lock.look', query: ++this.lastQueryId, name })
+    return this.sendQuery('lock.seen', { kind: 'lock.look', name })
   }
 
   // ---- Value registers, which the lock voters also store ----
@@ -353,37 +351,27 @@ export class AgentLocks {
    * @param seen the token of the version that the caller already has
    */
   read(name: string, seen: number, waitForChange: boolean): QueryResponse<'lock.text'> {
-    return this.sendQuery('lock.text', {
-      kind: 'lock.read',
-      query: ++this.lastQueryId,
-      name,
-      seen,
-      waits: waitForChange,
-    })
+    return this.sendQuery('lock.text', { kind: 'lock.read', name, seen, waits: waitForChange })
   }
 
   /** Compare-and-set: replaces the value if its current token is `after`. */
   write(name: string, after: number, text: string): QueryResponse<'lock.text'> {
-    return this.sendQuery('lock.text', {
-      kind: 'lock.write',
-      query: ++this.lastQueryId,
-      name,
-      after,
-      text,
-    })
+    return this.sendQuery('lock.text', { kind: 'lock.write', name, after, text })
   }
 
   private sendQuery<Kind extends QueryEvent['kind']>(
     kind: Kind,
-    query: Query,
+    command: Query,
   ): QueryResponse<Kind> {
+    const query = ++this.lastQueryId
     const isExpected = (response: LockEvent): response is LockEventByKind<Kind> | QueryFailure =>
       response.kind === kind || response.kind === 'lock.unanswered'
     return new Promise((resolve) => {
-      this.pendingQueries.set(query.query, (response) =>
-        resolve(isExpected(response) ? response : createQueryFailure(query.query)),
+      this.pendingQueries.set(query, (response) =>
+        resolve(isExpected(response) ? response : createQueryFailure(query)),
       )
-      if (this.host.command(query) !== undefined) this.handleEvent(createQueryFailure(query.query))
+      const rejection = this.host.command({ ...command, query })
+      if (rejection !== undefined) this.handleEvent(createQueryFailure(query))
     })
   }
 

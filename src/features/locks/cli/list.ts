@@ -5,31 +5,26 @@ import { escapeDeep } from '../../../base/escape-text.js'
 import { ClientError } from '../../../client/client-error.js'
 import { streamLines } from '../../../client/response-stream.js'
 import { buildHttpRequest } from '../../../client/route-types.js'
-import {
-  callAgent,
-  callAgentWithBody,
-  toCommandFailure,
-  sendAgentRequest,
-  shortUrl,
-} from '../../../cli/client/api.js'
+import { callAgent, toCommandFailure, sendAgentRequest, shortUrl } from '../../../cli/client/api.js'
 import { lockSchemas, type HeldLockEntry, type LockPage } from '../../../client/lock-schemas.js'
-import { createColours, type CommandContext } from '../../../cli/command-context.js'
+import { createColours, type CommandContext, runAbortable } from '../../../cli/command-context.js'
 import { CommandFailure } from '../../../cli/failure.js'
 import { formatLockChange, formatLockTable, formatLockReport } from './locks-layout.js'
 import { resolveTargetUrl } from '../../../cli/client/target.js'
 import { validateLockName } from './lock.js'
+import type { QueryOptions } from '../../../cli/query-command.js'
+import { fetchAndPrint } from '../../../cli/queries/print-response.js'
 
-export interface LockListOptions {
-  readonly api?: string
+export interface LockListOptions extends QueryOptions {
   readonly holder?: string
   readonly prefix?: string
   readonly watch?: true
-  readonly json?: true
 }
 
 /** Prints the locks that are held, or with --watch also follows them. */
 export async function listLocks(options: LockListOptions, context: CommandContext): Promise<void> {
-  if (options.watch === true) return watchLocks(options, context)
+  if (options.watch === true)
+    return runAbortable(context, (stop) => watchLocks(options, context, stop))
   const url = resolveTargetUrl(options.api, context)
   const { holder, prefix } = options
   const found: HeldLockEntry[] = []
@@ -51,15 +46,10 @@ export async function explainLock(
   options: LockListOptions,
   context: CommandContext,
 ): Promise<void> {
-  const url = resolveTargetUrl(options.api, context)
-  const { body, data } = await callAgentWithBody(url, 'GET /v1/locks/:name', {
-    name: validateLockName(name),
-  })
-  const report = escapeDeep(data)
-  const text = options.json
-    ? JSON.stringify(body, null, 2)
-    : formatLockReport(report, context.wallTime(), createColours(context)).join('\n')
-  context.out.write(`${text}\n`)
+  const input = { name: validateLockName(name) }
+  await fetchAndPrint('GET /v1/locks/:name', input, options, context, (report) =>
+    formatLockReport(report, context.wallTime(), createColours(context)),
+  )
 }
 
 /**
@@ -69,24 +59,22 @@ export async function explainLock(
 const IDLE_TIMEOUT_MS = 40_000
 
 /** Prints the locks that are held, then each change, until Ctrl-C. */
-async function watchLocks(options: LockListOptions, context: CommandContext): Promise<void> {
+async function watchLocks(
+  options: LockListOptions,
+  context: CommandContext,
+  stop: AbortSignal,
+): Promise<void> {
   const { holder, prefix } = options
   const url = resolveTargetUrl(options.api, context)
   const { path } = buildHttpRequest('GET /v1/locks', { watch: true, holder, prefix })
-  const stop = new AbortController()
-  const removeStopHandler = context.onStop(() => stop.abort())
   try {
-    const response = await sendAgentRequest(url, path, { signal: stop.signal })
+    const response = await sendAgentRequest(url, path, { signal: stop })
     for await (const line of streamLines(response, IDLE_TIMEOUT_MS))
       printLockChange(line, options, context)
   } catch (error) {
-    if (!stop.signal.aborted)
-      throw error instanceof ClientError ? toCommandFailure(url, error) : error
-  } finally {
-    removeStopHandler()
+    if (!stop.aborted) throw error instanceof ClientError ? toCommandFailure(url, error) : error
   }
-  if (!stop.signal.aborted)
-    throw new CommandFailure(`${shortUrl(url)} closed the stream of lock changes.`)
+  if (!stop.aborted) throw new CommandFailure(`${shortUrl(url)} closed the stream of lock changes.`)
 }
 
 function printLockChange(line: string, { json }: LockListOptions, context: CommandContext): void {

@@ -43,6 +43,7 @@ export interface LockFlags {
  * agent itself takes seconds to be sure.
  */
 const QUORUM_HINT_DELAY_MS = 1000
+const NO_QUORUM: LockWaitReason = { event: 'waiting', why: 'majority', holder: null }
 /** The delay between attempts while the agent restarts. */
 const RETRY_DELAY_MS = 1000
 /**
@@ -185,11 +186,7 @@ export async function acquireAgentLock(request: LockCommandRequest): Promise<Age
   const hooks: LockRequestHooks = {
     onAccepted: () => {
       requestState.wasAccepted = true
-      quorumHintTimer = setTimeout(reportObstacle, QUORUM_HINT_DELAY_MS, {
-        event: 'waiting',
-        why: 'majority',
-        holder: null,
-      })
+      quorumHintTimer = setTimeout(reportObstacle, QUORUM_HINT_DELAY_MS, NO_QUORUM)
     },
     onWaiting: reportObstacle,
   }

@@ -8,7 +8,7 @@ import type {
   LockWaitReason,
   LockReportResponse,
 } from '../../../client/lock-schemas.js'
-import { NO_COLOURS, type Colours } from '../../../cli/command-context.js'
+import type { Colours } from '../../../cli/command-context.js'
 import { formatNameList } from '../../../cli/layout/names.js'
 import { formatTable } from '../../../cli/layout/table.js'
 import {
@@ -21,24 +21,14 @@ import {
 export function formatLockTable(locks: readonly HeldLockEntry[], now: number): string[] {
   if (locks.length === 0) return ['No locks are held.']
   const rows = locks.map(({ name, holder, token, since, waiting, note }) => {
-    return [
-      name,
-      holder.name,
-      String(token),
-      formatAge(Date.parse(since), now),
-      String(waiting),
-      note,
-    ]
+    const age = formatAge(Date.parse(since), now)
+    return [name, holder.name, String(token), age, String(waiting), note]
   })
   return formatTable([['Lock', 'Holder', 'Token', 'Since', 'Waiting', 'Note'], ...rows])
 }
 
 /** Formats one change for `locks --watch`. */
-export function formatLockChange(
-  change: LockChange,
-  now: number,
-  colours: Colours = NO_COLOURS,
-): string[] {
+export function formatLockChange(change: LockChange, now: number, colours: Colours): string[] {
   const when = colours.dim(formatClockTime(now))
   if (change.event === 'unanswered') return [`${when}  ${change.why}`]
   const held = change.held.map(({ name, holder, token, waiting, note }) => {
@@ -59,7 +49,7 @@ export function formatLockWait(name: string, { why, holder }: LockWaitReason): s
 export function formatLockReport(
   report: LockReportResponse,
   now: number,
-  colours: Colours = NO_COLOURS,
+  colours: Colours,
 ): string[] {
   const rows = report.voters.map((voter) => {
     if (!voter.answers) return [voter.name, 'no response']

@@ -11,7 +11,7 @@ import { escapeText } from '../../../base/escape-text.js'
 import type { StreamedEvent } from '../../../client/event-parser.js'
 import { followUntilStopped, MISSED_EVENTS_WARNING } from '../../../cli/client/follow.js'
 import { abortableSleep } from '../../../client/when-aborted.js'
-import type { CommandContext } from '../../../cli/command-context.js'
+import { type CommandContext, printLine } from '../../../cli/command-context.js'
 import { CommandFailure } from '../../../cli/failure.js'
 import {
   formatEventSummary,
@@ -69,7 +69,7 @@ export async function runOnEvents(
   }
   const url = resolveTargetUrl(options.api, context)
   const runner =
-    options.once === true ? new OncePerClusterRunner(url, context) : new EveryEventRunner(context)
+    options.once === true ? new OncePerClusterRunner(url, context) : createEveryEventRunner(context)
   const path = `/v1/events?types=${encodeURIComponent(events)}`
   try {
     // Events that arrive while the command runs are buffered by the agent, which holds thousands.
@@ -83,28 +83,21 @@ export async function runOnEvents(
   }
 }
 
+interface EventRunner {
+  handle(task: EventTask): Promise<void>
+  close(): Promise<void> | void
+}
+
 /** Runs the command for every event, one at a time. */
-class EveryEventRunner {
-  private readonly context: CommandContext
-  private readonly removeStopHandler: () => void
-  private child: JobProcess | undefined
-
-  constructor(context: CommandContext) {
-    this.context = context
-    this.removeStopHandler = context.onStop((signal) => this.child?.signal(signal))
-  }
-
-  async handle(task: EventTask): Promise<void> {
-    const run = (): Promise<number> => {
-      this.child = new JobProcess(task.job, this.context)
-      return this.child.exitStatus
-    }
-    await runAndReport(task, run, this.context)
-    this.child = undefined
-  }
-
-  close(): void {
-    this.removeStopHandler()
+function createEveryEventRunner(context: CommandContext): EventRunner {
+  let child: JobProcess | undefined
+  return {
+    async handle(task) {
+      const run = () => (child = new JobProcess(task.job, context)).exitStatus
+      await runAndReport(task, run, context)
+      child = undefined
+    },
+    close: context.onStop((signal) => child?.signal(signal)),
   }
 }
 
@@ -115,7 +108,7 @@ interface LockDeps {
 }
 
 /** Runs the command only for the events whose lock this process acquires. */
-export class OncePerClusterRunner {
+export class OncePerClusterRunner implements EventRunner {
   private readonly locking: LockDeps
   private readonly url: string
   private readonly context: CommandContext
@@ -158,7 +151,8 @@ export class OncePerClusterRunner {
   async close(): Promise<void> {
     this.stopping.abort()
     if (this.inFlight.size > 0)
-      this.printNotice(
+      printLine(
+        this.context.err,
         'Waiting up to 30 s so that no other agent repeats the command. Press Ctrl-C to skip.',
       )
     await Promise.all(this.inFlight)
@@ -207,11 +201,12 @@ export class OncePerClusterRunner {
     } catch (error) {
       if (!(error instanceof CommandFailure)) throw error
       if (error.code === 'lock.held') {
-        this.printNotice(`${summary}: handled by another agent.`)
+        printLine(this.context.err, `${summary}: handled by another agent.`)
         return 'held'
       }
       if (!this.stopping.signal.aborted)
-        this.printNotice(
+        printLine(
+          this.context.err,
           `${summary}: not run here. ${renderMessage(error.unrendered, this.context.err.style)}`,
         )
       return undefined
@@ -229,10 +224,6 @@ export class OncePerClusterRunner {
     // A command that failed on its own would fail elsewhere too, whereas an interrupted one might
     // succeed.
     return status === 0 || (status !== null && !stopping.signal.aborted)
-  }
-
-  private printNotice(text: string): void {
-    this.context.err.write(`${text}\n`)
   }
 }
 

@@ -26,13 +26,12 @@ const handleLockLost = (): void => {
   void terminateProcessTree(target).then(() => process.exit())
 }
 const connection = new Socket({ fd: LOCK_CONNECTION_FD, readable: true, writable: false })
-let heartbeatTimer = setTimeout(handleLockLost, CLIENT_HEARTBEAT_TIMEOUT_MS)
+const heartbeatTimer = setTimeout(handleLockLost, CLIENT_HEARTBEAT_TIMEOUT_MS)
 connection.on('data', (chunk) => {
   if (hasCommandExited()) process.exit()
   // An agent that is shutting down sends `lost`, then waits for the command to exit.
   if (chunk.includes('"event":"lost"')) return handleLockLost()
-  clearTimeout(heartbeatTimer)
-  heartbeatTimer = setTimeout(handleLockLost, CLIENT_HEARTBEAT_TIMEOUT_MS)
+  heartbeatTimer.refresh()
 })
 connection.on('end', handleLockLost)
 connection.on('error', handleLockLost)
