@@ -71,11 +71,7 @@ export const feature: Feature<ServicesState> = {
 
 function openServices(host: Host): ServicesState {
   const { configuration, findings, scope } = host
-  const catalogue = new Catalogue({
-    scope,
-    node: () => host.node,
-    emit: (event, { node: name, hostId }, details) => host.emit(event, details, { name, hostId }),
-  })
+  const catalogue = new Catalogue(host)
   host.subscribe((event) => catalogue.handleMemberEvent(event))
   const local = new LocalServices({
     scope,

@@ -34,9 +34,9 @@ function createFixture() {
   const events: string[] = []
   const catalogue = new Catalogue({
     scope: createTestScope(),
-    node: () => node,
-    emit: (event, about, details) =>
-      events.push(`${about.node} ${'state' in details ? String(details.state) : event}`),
+    node,
+    emit: (event, details, about) =>
+      events.push(`${about?.name} ${'state' in details ? String(details.state) : event}`),
   })
   world.onTold = ({ by, event }) => {
     if (by === 'n1' && !isLockEvent(event)) catalogue.handleMemberEvent(toEventPayload(event))

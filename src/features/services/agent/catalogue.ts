@@ -9,7 +9,7 @@ import {
 } from '../../../base/metadata-keys.js'
 import { joinAddress, splitAddress } from '../../../base/address.js'
 import { groupBy } from '../../../base/group-by.js'
-import type { Address, Millis } from '../../../base/machine.js'
+import type { Millis } from '../../../base/machine.js'
 import {
   getMemberHealth,
   listClusterServices,
@@ -18,41 +18,28 @@ import {
   type ServiceInstance,
 } from '../../../cluster/reports/service-metadata.js'
 import { anySignal } from '../../../client/any-signal.js'
-import type { Node } from '../../../cluster/node.js'
-import type { HostId } from '../../../gossip/identity.js'
 import type { MemberState } from '../../../gossip/precedence.js'
 import { buildHostView } from '../../../gossip/build-view.js'
 import type { MemberView } from '../../../gossip/view.js'
 import { NO_METADATA, type MetadataSet } from '../../../gossip/wire/metadata-set.js'
 import { CatalogueIndexes, type IndexScope } from './catalogue-indexes.js'
-import type { EventDetails } from '../../../agent/events/events.js'
 import type { EventPayload } from '../../../agent/events/event-types.js'
 import { monotonic, wallTime } from '../../../agent/system/clock.js'
-import type { Scope, Timer } from '../../../agent/system/scope.js'
+import type { Timer } from '../../../agent/system/scope.js'
+import type { Host } from '../../../agent/feature.js'
 
 /** Time after startup for gossip to deliver the peers' services. */
 const WARM_UP_MS: Millis = 1000
 /** The events that change the list of nodes, or which of them are down. */
 const LIVENESS_EVENTS = ['member.up', 'member.down', 'member.left', 'member.removed']
 
-interface CatalogueDeps {
-  readonly scope: Scope
-  node(): Pick<Node, 'table' | 'view'>
-  emit<Name extends 'service.up' | 'service.down'>(
-    event: Name,
-    about: ServiceInstance,
-    details: EventDetails[Name],
-  ): void
-}
+type CatalogueHost = Pick<Host, 'scope' | 'node' | 'emit'>
 
 /** A member that has not left or been removed. */
-export interface CatalogueNode {
-  readonly name: string
-  readonly hostId: HostId
-  /** The gossip address. */
-  readonly address: Address
-  readonly dc: string
-  readonly rack: string
+export interface CatalogueNode extends Pick<
+  MemberView,
+  'name' | 'hostId' | 'address' | 'dc' | 'rack'
+> {
   readonly isDown: boolean
   readonly isSelf: boolean
   /** The reason, if the node is in maintenance mode. */
@@ -73,7 +60,7 @@ interface CatalogueSnapshot {
 }
 
 export class Catalogue {
-  private readonly deps: CatalogueDeps
+  private readonly host: CatalogueHost
   /** Cached until the member table changes, because lookups are frequent. */
   private snapshot: CatalogueSnapshot | undefined
   /**
@@ -97,10 +84,10 @@ export class Catalogue {
    */
   readonly warmedUp: Promise<unknown>
 
-  constructor(deps: CatalogueDeps) {
-    this.deps = deps
-    this.emitTimer = deps.scope.timer(() => this.emitChanges())
-    this.warmedUp = deps.scope.sleep(WARM_UP_MS)
+  constructor(host: CatalogueHost) {
+    this.host = host
+    this.emitTimer = host.scope.timer(() => this.emitChanges())
+    this.warmedUp = host.scope.sleep(WARM_UP_MS)
   }
 
   /** Returns a number that grows whenever something in the scope changes. */
@@ -121,7 +108,7 @@ export class Catalogue {
   /** Resolves on the next change in the scope, on timeout or close, or when the signal aborts. */
   async waitForChange(scope: IndexScope, timeoutMs: Millis, signal: AbortSignal): Promise<void> {
     const index = this.getIndex(scope)
-    const wait = this.deps.scope.child()
+    const wait = this.host.scope.child()
     wait.after(timeoutMs, () => void wait.close())
     const ended = anySignal([signal, wait.signal])
     while (this.getIndex(scope) === index && !ended.aborted)
@@ -170,7 +157,7 @@ export class Catalogue {
   }
 
   private getSnapshot(): CatalogueSnapshot {
-    const node = this.deps.node()
+    const { node } = this.host
     const { digest } = node.table
     if (this.snapshot?.digest === digest) return this.snapshot
     const view = node.view(monotonic())
@@ -195,7 +182,7 @@ export class Catalogue {
   }
 
   private emitChanges(): void {
-    const { table } = this.deps.node()
+    const { table } = this.host.node
     const before: ServiceInstance[] = []
     const after: ServiceInstance[] = []
     // Decode only the members that changed. Decoding a thousand would take milliseconds.
@@ -218,11 +205,15 @@ export class Catalogue {
     const [oldInstances, newInstances] = [indexByInstance(before), indexByInstance(after)]
     for (const [key, instance] of newInstances)
       if (instance.state === 'up' && oldInstances.get(key)?.state !== 'up')
-        this.deps.emit('service.up', instance, toServiceDetails(instance))
+        this.host.emit('service.up', toServiceDetails(instance), toNodeRef(instance))
     for (const [key, instance] of oldInstances) {
       const { state = 'gone', words = '' } = newInstances.get(key) ?? {}
       if (instance.state === 'up' && state !== 'up')
-        this.deps.emit('service.down', instance, { ...toServiceDetails(instance), state, words })
+        this.host.emit(
+          'service.down',
+          { ...toServiceDetails(instance), state, words },
+          toNodeRef(instance),
+        )
     }
   }
 }
@@ -251,4 +242,8 @@ function indexByInstance(
 
 function toServiceDetails({ name: service, id, host, port }: ServiceInstance) {
   return { service, serviceId: id, address: joinAddress(host, port) }
+}
+
+function toNodeRef({ node: name, hostId }: ServiceInstance) {
+  return { name, hostId }
 }

@@ -2,11 +2,16 @@
 import type { Millis } from '../../../base/machine.js'
 import type { CheckStatus } from '../../../cluster/reports/service-metadata.js'
 import type { CheckPolicy } from './registration.js'
+import { errorMessage } from '../../../base/error-details.js'
 
 export interface CheckResult {
   readonly status: CheckStatus
   /** The start of the check's output, on one line. */
   readonly output: string
+}
+
+export function toFailedResult(error: unknown): CheckResult {
+  return { status: 'critical', output: errorMessage(error) }
 }
 
 export class CheckState {

@@ -1,7 +1,6 @@
 /** Schedules one health check: polls its probe, or expires its TTL. */
 import { monotonic } from '../../../agent/system/clock.js'
-import { errorMessage } from '../../../base/error-details.js'
-import { CheckState, type CheckResult } from './check-state.js'
+import { CheckState, type CheckResult, toFailedResult } from './check-state.js'
 import type { CheckTargets } from './check-targets.js'
 import type { CheckDefinition } from './registration.js'
 import { NO_WAIT, type Scope } from '../../../agent/system/scope.js'
@@ -74,12 +73,7 @@ export class HealthCheck {
     const { intervalMs, retryMs = intervalMs } = this.definition
     // A check that cannot start, for example without free file descriptors, counts as failed and
     // must not crash the agent.
-    const result = await this.runProbe(probe, scope.signal).catch(
-      (error: unknown): CheckResult => ({
-        status: 'critical',
-        output: errorMessage(error),
-      }),
-    )
+    const result = await this.runProbe(probe, scope.signal).catch(toFailedResult)
     if (scope.isClosed) return
     scope.after(result.status === 'critical' ? retryMs : intervalMs, () => this.poll(probe, scope))
     this.record(result)

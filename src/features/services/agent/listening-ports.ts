@@ -116,13 +116,8 @@ class SocketTable {
 
   private readSocketCount(): string | undefined {
     this.sockstatFd ??= openSync(this.sockstatPath, 'r')
-    return IN_USE_PATTERN.exec(
-      READ_BUFFER.toString(
-        'latin1',
-        0,
-        readSync(this.sockstatFd, READ_BUFFER, 0, READ_BUFFER.length, 0),
-      ),
-    )?.[1]
+    const bytesRead = readSync(this.sockstatFd, READ_BUFFER, 0, READ_BUFFER.length, 0)
+    return IN_USE_PATTERN.exec(READ_BUFFER.toString('latin1', 0, bytesRead))?.[1]
   }
 
   private readTablePrefix(): string {
@@ -136,14 +131,9 @@ class SocketTable {
       ) {
         const bytesRead = readSync(fd, READ_BUFFER, 0, length, null)
         text += READ_BUFFER.toString('latin1', 0, bytesRead)
-        const lastState = [
-          ...text.slice(-bytesRead - MAX_LINE_BYTES).matchAll(SOCKET_LINE_PATTERN),
-        ].at(-1)?.[3]
-        if (
-          bytesRead === 0 ||
-          (lastState !== undefined && lastState !== STATE_LISTEN && lastState !== STATE_SYN_RECV)
-        )
-          return text
+        const newLines = text.slice(-bytesRead - MAX_LINE_BYTES).matchAll(SOCKET_LINE_PATTERN)
+        const lastState = [...newLines].at(-1)?.[3] ?? STATE_LISTEN
+        if (bytesRead === 0 || ![STATE_LISTEN, STATE_SYN_RECV].includes(lastState)) return text
       }
     } finally {
       closeSync(fd)
@@ -204,16 +194,10 @@ export function findListeningSockets(
  * little-endian.
  */
 function parseProcAddress(words: string): string {
-  const bytes = (words.match(/.{8}/g) ?? []).flatMap((word) =>
-    (word.match(/../g) ?? []).map((byte) => Number.parseInt(byte, 16)).reverse(),
-  )
+  const bytes = Buffer.from(words, 'hex').swap32()
   if (bytes.length === 4) return bytes.join('.')
   if (bytes.every((byte) => byte === 0)) return '::'
-  if (bytes.slice(0, 10).every((byte) => byte === 0) && bytes[10] === 255)
-    return bytes.slice(12).join('.')
-  const groups = Array.from(
-    { length: 8 },
-    (_, i) => ((bytes[2 * i] ?? 0) << 8) | (bytes[2 * i + 1] ?? 0),
-  )
-  return formatIpv6(groups)
+  const isIpv4Mapped = bytes.subarray(0, 10).every((byte) => byte === 0) && bytes[10] === 255
+  if (isIpv4Mapped) return bytes.subarray(12).join('.')
+  return formatIpv6(Array.from({ length: 8 }, (_, i) => bytes.readUInt16BE(2 * i)))
 }

@@ -96,10 +96,6 @@ export class PortMonitor {
     this.evaluate()
   }
 
-  close(): void {
-    this.disconnect()
-  }
-
   private get isConnected(): boolean {
     return this.lastAttempt !== undefined && this.lastAttempt.failure === undefined
   }
@@ -158,7 +154,7 @@ export class PortMonitor {
     })
   }
 
-  private disconnect(): void {
+  disconnect(): void {
     this.connection?.close()
     this.connection = undefined
     this.lastAttempt = undefined

@@ -1,5 +1,4 @@
 /** Runs one HTTP, TCP or command health check, with limits on time and output. */
-// oxlint-disable murmur/scoped -- each timer and controller ends with its probe
 import { spawn } from 'node:child_process'
 import type { LookupAddress } from 'node:dns'
 import { once } from 'node:events'
@@ -8,11 +7,13 @@ import { request as requestHttps, type RequestOptions } from 'node:https'
 import { connect } from 'node:net'
 import { joinAddress } from '../../../base/address.js'
 import type { Millis } from '../../../base/machine.js'
-import { errorMessage } from '../../../base/error-details.js'
-import type { CheckResult } from './check-state.js'
+import { type CheckResult, toFailedResult } from './check-state.js'
 import type { CheckTargets } from './check-targets.js'
 import { isSelfConnection } from './connection-monitor.js'
 import type { HttpProbe, TcpProbe } from './registration.js'
+import { onAbort } from '../../../client/when-aborted.js'
+import { within } from '../../../agent/system/deferred.js'
+import { machineClock } from '../../../agent/system/clock.js'
 
 export interface ProbeOptions {
   readonly timeoutMs: Millis
@@ -147,94 +148,69 @@ export function checkTcp({ host, port }: TcpProbe, options: ProbeOptions): Promi
  * Runs a network check, and converts errors and timeouts to a critical result.
  * @param label the prefix of the output
  */
-function runWithTimeout(
+async function runWithTimeout(
   label: string,
   { timeoutMs, signal }: ProbeOptions,
   check: (signal: AbortSignal) => Promise<CheckResult>,
 ): Promise<CheckResult> {
-  return new Promise((resolve) => {
-    const controller = new AbortController()
-    const finish = ({ status, output }: CheckResult): void =>
-      resolve({ status, output: `${label}: ${output}`.trim() })
-    const cancelTimeout = onTimeoutOrAbort(signal, timeoutMs, () => {
-      finish({ status: 'critical', output: `timed out after ${timeoutMs / 1000} s` })
-      controller.abort()
-    })
-    check(controller.signal)
-      .finally(cancelTimeout)
-      .then(finish, (error: unknown) => finish({ status: 'critical', output: errorMessage(error) }))
-  })
+  // oxlint-disable-next-line murmur/scoped -- it ends with its probe
+  const probe = new AbortController()
+  if (signal.aborted) probe.abort()
+  const unsubscribe = onAbort(signal, () => probe.abort())
+  const result = await within(check(probe.signal).catch(toFailedResult), timeoutMs)
+  unsubscribe()
+  if (result === undefined) probe.abort()
+  const { status, output } = result ?? { status: 'critical', output: describeTimeout(timeoutMs) }
+  return { status, output: `${label}: ${output}`.trim() }
+}
+
+function describeTimeout(timeoutMs: Millis): string {
+  return `timed out after ${timeoutMs / 1000} s`
 }
 
 /** As in Nagios: 0 is OK, and 1 is a warning with which the service still works. */
 const PASSING_EXIT_CODES: readonly (number | null)[] = [0, 1]
 
 /** Runs a shell command, and kills any processes that it leaves behind. */
-export function checkCommand(
+export async function checkCommand(
   command: string,
   { timeoutMs, signal }: ProbeOptions,
 ): Promise<CheckResult> {
-  return new Promise((resolve) => {
-    // A separate process group, so that its descendants can be killed too.
-    const child = spawn('/bin/sh', ['-c', command], {
-      detached: true,
-      stdio: ['ignore', 'pipe', 'pipe'],
-    })
-    child.on('error', (error) => resolve({ status: 'critical', output: errorMessage(error) }))
-    // Spawning failed, and the `error` event follows.
-    if (child.pid === undefined) return
-    const group = -child.pid
-    const collector = createOutputCollector()
-    child.stdout.on('data', collector.add)
-    child.stderr.on('data', collector.add)
-    let hasTimedOut = false
-    const killGroup = (): void => {
-      try {
-        process.kill(group, 'SIGKILL')
-      } catch {
-        // The whole group has already exited.
-      }
-    }
-    const cancelTimeout = onTimeoutOrAbort(signal, timeoutMs, (isTimeout) => {
-      hasTimedOut = isTimeout
-      killGroup()
-    })
-    child.on('exit', (code, killed) => {
-      cancelTimeout()
-      killGroup()
-      const why = hasTimedOut
-        ? `timed out after ${timeoutMs / 1000} s`
-        : (killed ?? `exit code ${code}`)
-      // Let the last output be read first.
-      setImmediate(() => {
-        // A descendant in another process group could keep the pipes open forever.
-        child.stdout.destroy()
-        child.stderr.destroy()
-        resolve({
-          status: !hasTimedOut && PASSING_EXIT_CODES.includes(code) ? 'passing' : 'critical',
-          output: `${why} ${collector.toLine()}`.trim(),
-        })
-      })
-    })
+  // A separate process group, so that its descendants can be killed too.
+  const child = spawn('/bin/sh', ['-c', command], {
+    detached: true,
+    stdio: ['ignore', 'pipe', 'pipe'],
   })
-}
-
-/**
- * Calls `onEnd` on timeout or abort.
- * @returns a function that cancels both
- */
-function onTimeoutOrAbort(
-  signal: AbortSignal,
-  timeoutMs: Millis,
-  onEnd: (hasTimedOut: boolean) => void,
-): () => void {
-  const timer = setTimeout(() => onEnd(true), timeoutMs)
-  const abort = (): void => onEnd(false)
-  if (signal.aborted) abort()
-  signal.addEventListener('abort', abort, { once: true })
-  return () => {
-    clearTimeout(timer)
-    signal.removeEventListener('abort', abort)
+  // Spawning failed, and the `error` event follows.
+  if (child.pid === undefined) return toFailedResult((await once(child, 'error'))[0])
+  const group = -child.pid
+  const collector = createOutputCollector()
+  child.stdout.on('data', collector.add)
+  child.stderr.on('data', collector.add)
+  const killGroup = (): void => {
+    try {
+      process.kill(group, 'SIGKILL')
+    } catch {
+      // The whole group has already exited.
+    }
+  }
+  if (signal.aborted) killGroup()
+  const unsubscribe = onAbort(signal, killGroup)
+  const exited = once(child, 'exit')
+  const hasTimedOut = (await within(exited, timeoutMs)) === undefined
+  unsubscribe()
+  killGroup()
+  await exited
+  // Let the last output be read first.
+  await machineClock.sleep(0)
+  // A descendant in another process group could keep the pipes open forever.
+  child.stdout.destroy()
+  child.stderr.destroy()
+  const { exitCode, signalCode } = child
+  const why = hasTimedOut ? describeTimeout(timeoutMs) : (signalCode ?? `exit code ${exitCode}`)
+  return {
+    status: !hasTimedOut && PASSING_EXIT_CODES.includes(exitCode) ? 'passing' : 'critical',
+    output: `${why} ${collector.toLine()}`.trim(),
   }
 }
 

@@ -15,21 +15,15 @@ export function createServiceHandlers(services: ServiceSources): Pick<Handlers, 
   const respondIfFound = (isFound: boolean, id: string): HttpResponse => {
     if (isFound) return new HttpResponse(204)
     const { catalogue } = services
-    const candidates = catalogue.getInstances(id).filter(({ node }) => node === catalogue.self.node)
+    const local = catalogue.getInstances(id).filter(({ node }) => node === catalogue.self.node)
+    const candidates = local.map((each) => each.id)
     const next =
       candidates.length === 0
         ? msg`Find the service's ID and node with ${command('services --json')}, then send the
           request to that node's agent.`
-        : `Did you mean ${formatList(
-            candidates.map((each) => each.id),
-            'or',
-          )}?`
-    return errorResponse(
-      404,
-      'service.unknown',
-      `Service ${id} is not registered with this agent.`,
-      next,
-    )
+        : `Did you mean ${formatList(candidates, 'or')}?`
+    const message = `Service ${id} is not registered with this agent.`
+    return errorResponse(404, 'service.unknown', message, next)
   }
   return {
     'GET /v1/services': ({ query: { name, tag } }) => {
@@ -38,9 +32,7 @@ export function createServiceHandlers(services: ServiceSources): Pick<Handlers, 
           (name === undefined || each.name.toLowerCase() === name.toLowerCase()) &&
           (tag === undefined || each.tags.includes(tag)),
       )
-      return {
-        services: found.map(toServiceEntry),
-      }
+      return { services: found.map(toServiceEntry) }
     },
     'PUT /v1/services/:id': async ({ params: { id }, body }) => {
       try {
@@ -49,12 +41,8 @@ export function createServiceHandlers(services: ServiceSources): Pick<Handlers, 
         return new HttpResponse(204)
       } catch (error) {
         if (!(error instanceof OperatorError)) throw error
-        return errorResponse(
-          error.code === 'services.full' ? 413 : 400,
-          error.code,
-          error.message,
-          error.next,
-        )
+        const { code, message, next } = error
+        return errorResponse(code === 'services.full' ? 413 : 400, code, message, next)
       }
     },
     'DELETE /v1/services/:id': ({ params: { id } }) =>

@@ -148,7 +148,7 @@ export class WatchedService {
   }
 
   close(): void {
-    this.port.close()
+    this.port.disconnect()
     for (const check of this.checks) check.stop()
   }
 

@@ -11,7 +11,12 @@ import { SERVICE_DRAIN_DELAY_MS } from '../../../cluster/reports/service-metadat
 import type { QueryOptions } from '../../../cli/query-command.js'
 import { callAgent, shortUrl } from '../../../cli/client/api.js'
 import { followUntilStopped, MISSED_EVENTS_WARNING } from '../../../cli/client/follow.js'
-import { createColours, type Colours, type CommandContext } from '../../../cli/command-context.js'
+import {
+  createColours,
+  type Colours,
+  type CommandContext,
+  printLine,
+} from '../../../cli/command-context.js'
 import { usageError } from '../../../cli/failure.js'
 import { formatEventLine } from '../../../cli/layout/event.js'
 import { parseDisplayEvent } from '../../../cli/layout/event-text.js'
@@ -39,23 +44,20 @@ export async function listServices(
     ? msg`No service matches. ${command('services')} lists all.`
     : msg`No services are registered. Add one with ${command('service add web:8080')}.`
   const emptyMessage = renderMessage(hint, context.out.style)
-  const print = (text: string): void => {
-    context.out.write(`${text}\n`)
-  }
   const list = async (): Promise<void> => {
     const { services } = await callAgent(url, 'GET /v1/services', { name, tag: options.tag })
     if (options.json !== true)
-      print(formatServiceTable(services, emptyMessage, createColours(context)).join('\n'))
-    else if (options.watch !== true) print(JSON.stringify({ services }, null, 2))
+      printLine(
+        context.out,
+        formatServiceTable(services, emptyMessage, createColours(context)).join('\n'),
+      )
+    else if (options.watch !== true) printLine(context.out, JSON.stringify({ services }, null, 2))
   }
   if (options.watch !== true) return list()
   const path = '/v1/events?types=service.*'
   let isListed = false
-  for await (const { data } of followUntilStopped(context, {
-    url,
-    path,
-    includeEmptyEvents: true,
-  })) {
+  const events = followUntilStopped(context, { url, path, includeEmptyEvents: true })
+  for await (const { data } of events) {
     // List only once the stream is open, so that no change falls between the listing and the
     // stream.
     if (!isListed) await list()
@@ -64,7 +66,7 @@ export async function listServices(
     const event = parseDisplayEvent(data)
     if (event === undefined) context.err.write(MISSED_EVENTS_WARNING)
     else if (name === undefined || String(event['service']).toLowerCase() === name.toLowerCase())
-      print(options.json ? data : formatEventLine(event, createColours(context)))
+      printLine(context.out, options.json ? data : formatEventLine(event, createColours(context)))
   }
 }
 
