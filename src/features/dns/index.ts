@@ -17,8 +17,6 @@ export const feature: Feature = {
     })
     const [host, port] = splitValidAddress(configuration.dns)
     const { openDns } = await import('./agent/server.js')
-    const server = await openDns({ host, port }, zoneData)
-    scope.defer(() => server.close())
-    return { listeners: server.listeners }
+    return openDns(scope, { host, port }, zoneData)
   },
 }

@@ -10,6 +10,7 @@ import { openDns, type DnsServer } from '../../../src/features/dns/agent/server.
 import { deferred } from '../../../src/agent/system/deferred.js'
 import { splitAddress } from '../../../src/base/address.js'
 import { until } from '../../until.js'
+import { createTestScope } from '../test-scope.js'
 
 let server: DnsServer
 let port = 0
@@ -22,13 +23,15 @@ const zoneData: DnsZoneData = {
   getNodeHost: (name) => (name === 'n1' ? '10.0.0.1' : undefined),
 }
 
+const scope = createTestScope()
+
 beforeAll(async () => {
-  server = await openDns({ host: '127.0.0.1', port: 0 }, Promise.resolve(zoneData))
+  server = await openDns(scope, { host: '127.0.0.1', port: 0 }, Promise.resolve(zoneData))
   port = splitAddress(server.address)?.port ?? 0
   resolver.setServers([server.address])
 })
 
-afterAll(() => server.close())
+afterAll(() => scope.close())
 
 function encodeQuery(name: string): Buffer {
   return encode({ type: 'query', id: 1, questions: [{ name, type: 'A' }] })
@@ -36,7 +39,7 @@ function encodeQuery(name: string): Buffer {
 
 test('a TCP client that half-closes after its query gets the response, even during startup', async () => {
   const zoneReady = deferred<DnsZoneData>()
-  const starting = await openDns({ host: '127.0.0.1', port: 0 }, zoneReady.promise)
+  const starting = await openDns(scope, { host: '127.0.0.1', port: 0 }, zoneReady.promise)
   const socket = connect(splitAddress(starting.address)?.port ?? 0, '127.0.0.1')
   const closed = once(socket, 'close')
   const query = encodeQuery('n1.node.murmur.internal')
@@ -45,13 +48,12 @@ test('a TCP client that half-closes after its query gets the response, even duri
   await resolver.resolve4('n1.node.murmur.internal')
   zoneReady.resolve(zoneData)
   await closed
-  starting.close()
   expect(socket.bytesRead).toBeGreaterThan(query.length)
 })
 
 test('a query during startup waits until the names are known', async () => {
   const zoneReady = deferred<DnsZoneData>()
-  const starting = await openDns({ host: '127.0.0.1', port: 0 }, zoneReady.promise)
+  const starting = await openDns(scope, { host: '127.0.0.1', port: 0 }, zoneReady.promise)
   const client = createSocket('udp4')
   const firstResponse = new Promise<Buffer>((resolve) => client.once('message', resolve))
   client.send(
@@ -64,7 +66,6 @@ test('a query during startup waits until the names are known', async () => {
   zoneReady.resolve(zoneData)
   expect(decode(await firstResponse).answers).toMatchObject([{ data: '10.0.0.1' }])
   client.close()
-  starting.close()
 })
 
 test('malformed queries are ignored and do not affect valid ones', async () => {
@@ -102,7 +103,7 @@ test('malformed queries are ignored and do not affect valid ones', async () => {
 const testOnLinux = process.platform === 'linux' ? test : test.skip
 
 testOnLinux('a wildcard listener responds from the address that was queried', async () => {
-  const wildcard = await openDns({ host: '0.0.0.0', port: 0 }, Promise.resolve(zoneData))
+  const wildcard = await openDns(scope, { host: '0.0.0.0', port: 0 }, Promise.resolve(zoneData))
   const client = createSocket('udp4')
   const sources: string[] = []
   for (const address of ['127.0.0.1', '127.0.0.2']) {
@@ -112,12 +113,16 @@ testOnLinux('a wildcard listener responds from the address that was queried', as
     sources.push(from.address)
   }
   client.close()
-  wildcard.close()
   expect(sources).toEqual(['127.0.0.1', '127.0.0.2'])
 })
 
 test('TCP queries may be fragmented and pipelined, and close ends the connection', async () => {
-  const closing = await openDns({ host: '127.0.0.1', port: 0 }, Promise.resolve(zoneData))
+  const serverScope = scope.child()
+  const closing = await openDns(
+    serverScope,
+    { host: '127.0.0.1', port: 0 },
+    Promise.resolve(zoneData),
+  )
   const socket = connect(splitAddress(closing.address)?.port ?? 0, '127.0.0.1')
   const query = encodeQuery('n1.node.murmur.internal')
   const size = Buffer.alloc(2)
@@ -131,6 +136,6 @@ test('TCP queries may be fragmented and pipelined, and close ends the connection
   // Each response has a length prefix, the query, and one A record with a compressed name.
   const expected = 2 * (2 + query.length + 2 + 10 + 4)
   await until(() => receivedBytes === expected)
-  closing.close()
+  await serverScope.close()
   await once(socket, 'close')
 })

@@ -73,20 +73,12 @@ export async function buildDnsResponse(
   const response = createResponse(AUTHORITATIVE_ANSWER | code)
   if (records === undefined || records.answers.length === 0)
     return encodeResponse({ ...response, authorities: [createSoaRecord(apex)] })
-  return encodeRecords(response, records, getSizeLimit(transport, edns), source.random)
+  return encodeRecords(response, records, transport, edns, source.random)
 }
 
-interface SizeLimit {
-  readonly maxBytes: number
-  /** Set in a response that omits answers. Over TCP a retry would not help, so there is none. */
-  readonly truncationFlag: number
-}
-
-function getSizeLimit(transport: DnsTransport, edns: OptAnswer | undefined): SizeLimit {
-  if (transport === 'tcp') return { maxBytes: MAX_RESPONSE_BYTES.tcp, truncationFlag: 0 }
-  const requested = Math.max(MAX_PLAIN_UDP_BYTES, edns?.udpPayloadSize ?? 0)
-  const maxBytes = Math.min(requested, MAX_RESPONSE_BYTES.udp)
-  return { maxBytes, truncationFlag: TRUNCATED_RESPONSE }
+function getSizeLimit(transport: DnsTransport, edns: OptAnswer | undefined): number {
+  if (transport === 'tcp') return MAX_RESPONSE_BYTES.tcp
+  return Math.min(Math.max(MAX_PLAIN_UDP_BYTES, edns?.udpPayloadSize ?? 0), MAX_RESPONSE_BYTES.udp)
 }
 
 /**
@@ -96,9 +88,13 @@ function getSizeLimit(transport: DnsTransport, edns: OptAnswer | undefined): Siz
 function encodeRecords(
   empty: DnsResponse,
   records: RecordSet,
-  { maxBytes, truncationFlag }: SizeLimit,
+  transport: DnsTransport,
+  edns: OptAnswer | undefined,
   random: Random,
 ): Buffer {
+  const maxBytes = getSizeLimit(transport, edns)
+  // Over TCP a retry would not help, so the response is not marked as truncated.
+  const truncationFlag = transport === 'udp' ? TRUNCATED_RESPONSE : 0
   const answers = takeAnswersThatFit(records.answers, maxBytes - encodeResponse(empty).length)
   // Clients tend to use the first answer.
   random.shuffle(answers)

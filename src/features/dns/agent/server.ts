@@ -14,6 +14,7 @@ import { HEADER_BYTES } from './message.js'
 import type { DnsZoneData } from './names.js'
 import { buildDnsResponse, MAX_QUERY_BYTES, type DnsTransport } from './responder.js'
 import { UdpListener } from './udp-listener.js'
+import type { Scope } from '../../../agent/system/scope.js'
 
 const IDLE_TIMEOUT_MS: Millis = 10_000
 const MAX_TCP_CONNECTIONS = 128
@@ -24,18 +25,20 @@ const SETTING = 'dns'
 export interface DnsServer {
   readonly address: Address
   readonly listeners: readonly ListeningAddress[]
-  close(): void
 }
 
 /** @returns undefined for a malformed query */
 type QueryHandler = (query: Buffer, transport: DnsTransport) => Promise<Buffer | undefined>
 
 /**
+ * Serves DNS until the scope closes.
+ *
  * @param zoneReady resolves when the agent has learned its peers' services. Queries wait for it
  *   instead of failing, because nginx treats any failure as final.
  * @throws {OperatorError} if the address cannot be bound
  */
 export async function openDns(
+  scope: Scope,
   address: { readonly host: string; readonly port: number },
   zoneReady: Promise<DnsZoneData>,
 ): Promise<DnsServer> {
@@ -49,24 +52,20 @@ export async function openDns(
     socket.on('close', () => connections.delete(socket))
     serveConnection(socket, handleQuery)
   })
+  scope.defer(() => {
+    tcp.close()
+    for (const socket of connections) socket.destroy()
+  })
 
   let pendingQueries = 0
-  const udp = new UdpListener(host, port, async (query) => {
+  const udp = new UdpListener(scope, host, port, async (query) => {
     if (pendingQueries >= MAX_PENDING_QUERIES) return undefined
     pendingQueries++
     return handleQuery(query, 'udp').finally(() => pendingQueries--)
   })
-  const close = (): void => {
-    udp.close()
-    tcp.close()
-    for (const socket of connections) socket.destroy()
-  }
   // The exclusive socket has shown that the port is free. The listener may need a shared one.
   await once(reserved.close(), 'close')
-  await udp.listen().catch((error: unknown) => {
-    close()
-    throw error
-  })
+  await udp.listen()
 
   const bound = joinAddress(host, port)
   const listeners: ListeningAddress[] = [
@@ -81,7 +80,7 @@ export async function openDns(
       reopen: () => listenTcp(tcp.close(), host, port, SETTING),
     },
   ]
-  return { address: bound, listeners, close }
+  return { address: bound, listeners }
 }
 
 function createQueryHandler(zoneReady: Promise<DnsZoneData>): QueryHandler {

@@ -10,6 +10,7 @@ import { isBoundTo } from '../../../agent/net/listening-address.js'
 import { bindUdp } from '../../../agent/net/sockets.js'
 import { monotonic } from '../../../agent/system/clock.js'
 import type { Millis } from '../../../base/machine.js'
+import type { Scope } from '../../../agent/system/scope.js'
 
 /** @returns the response, or undefined to send none */
 export type DatagramHandler = (query: Buffer) => Promise<Buffer | undefined>
@@ -23,6 +24,7 @@ const UNLISTED_LOOPBACK_ADDRESSES =
   process.platform === 'linux' ? Array.from({ length: 8 }, (_, i) => `127.0.0.${i + 2}`) : []
 
 export class UdpListener {
+  private readonly scope: Scope
   private readonly host: string
   private readonly port: number
   private readonly handler: DatagramHandler
@@ -30,13 +32,16 @@ export class UdpListener {
   /** By local address. Undefined while binding, or if that failed. Bounded by the addresses. */
   private readonly addressSockets = new Map<string, Socket | undefined>()
   private scannedAt: Millis = -Infinity
-  private closed = false
 
   /** @param host an IP address */
-  constructor(host: string, port: number, handler: DatagramHandler) {
+  constructor(scope: Scope, host: string, port: number, handler: DatagramHandler) {
+    this.scope = scope
     this.host = host
     this.port = port
     this.handler = handler
+    scope.defer(() => {
+      for (const socket of [this.socket, ...this.addressSockets.values()]) this.closeSocket(socket)
+    })
   }
 
   get isListening(): boolean {
@@ -51,11 +56,6 @@ export class UdpListener {
       if (monotonic() - this.scannedAt >= MIN_SCAN_INTERVAL_MS) void this.scanAddresses()
     })
     await this.scanAddresses()
-  }
-
-  close(): void {
-    this.closed = true
-    for (const socket of [this.socket, ...this.addressSockets.values()]) this.closeSocket(socket)
   }
 
   private get isWildcard(): boolean {
@@ -86,7 +86,7 @@ export class UdpListener {
   /** @returns undefined if the listener was closed meanwhile */
   private async bind(address: string): Promise<Socket | undefined> {
     const socket = await bindUdp(address, this.port, { reuseAddr: this.isWildcard })
-    if (this.closed) return void socket.close()
+    if (this.scope.isClosed) return void socket.close()
     const respond = async (query: Buffer, client: RemoteInfo): Promise<void> => {
       const response = await this.handler(query)
       if (response !== undefined) socket.send(response, client.port, client.address)
