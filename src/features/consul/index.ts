@@ -1,7 +1,7 @@
 /** The Consul-compatible API, and the history of the databases that Patroni manages with it. */
 import { OperatorError } from '../../agent/failure.js'
 import type { Handlers } from '../../agent/api/route-handler.js'
-import type { Feature, FeatureState, Host } from '../../agent/feature.js'
+import type { Feature, Host } from '../../agent/feature.js'
 import { isBeyondLoopback, isUnauthenticatedApi } from '../../agent/health/unauthenticated-api.js'
 import { splitValidAddress } from '../../agent/net/advertised-address.js'
 import { msg, setting } from '../../base/message.js'
@@ -11,22 +11,17 @@ import { readPrimaryTerms } from './agent/consul-store.js'
 import { serveDatabaseHistories, serveDatabaseHistory } from './agent/database-history.js'
 import type { ConsulListener, ConsulSources } from './agent/listener.js'
 
-interface ConsulState extends FeatureState {
-  readonly listener: ConsulListener
-}
-
 /** End of the warning logged if other hosts can reach the API, which does not support HTTPS. */
 const PLAIN_HTTP_WARNING =
   'accepts API tokens over plain HTTP, so they can be read on the network. ' +
   'Bind it to 127.0.0.1 and point each Patroni at its local agent.'
 
-export const feature: Feature<ConsulState> = {
+export const feature: Feature<ConsulListener> = {
   async listen({ configuration, log, scope, access, host: started }) {
     const [host, port] = splitValidAddress(configuration.consul)
     const { openConsul } = await import('./agent/listener.js')
     const sources = started.then(createConsulSources)
     const listener = await openConsul(scope, { host, port }, sources, access)
-    scope.deferTask(() => listener.close())
     const { address } = listener
     if (access !== undefined && isBeyondLoopback(address))
       log.say('warn', `The Consul-compatible API at ${address} ${PLAIN_HTTP_WARNING}`)
@@ -38,7 +33,7 @@ export const feature: Feature<ConsulState> = {
         msg`Bind it to 127.0.0.1 and point each Patroni at its local agent, or set
           ${setting('tokensFile')}.`,
       )
-    return { listener, listeners: listener.listeners }
+    return listener
   },
 
   // The history is stored by the lock voters, so an agent can serve it without the listener.
@@ -54,18 +49,12 @@ export const feature: Feature<ConsulState> = {
 
   findings({ features }, { found }) {
     const outage = found.find(({ code }) => code === 'locks.frozen' || code === 'locks.resting')
-    return features.get(feature).listener.findUnwritableDatabases(outage)
+    return features.get(feature).findUnwritableDatabases(outage)
   },
 }
 
 function createConsulSources(host: Host): ConsulSources {
-  const { sources, findings } = host
-  return {
-    ...sources,
-    locks: sources.features.get(locksFeature).locks,
-    services: sources.features.get(servicesFeature).services,
-    reportNewPrimary: (details) => host.emit('database.primary', details),
-    reportPatroniStoreFull: (finding) =>
-      finding === undefined ? findings.clear('databases.full') : findings.report(finding),
-  }
+  const { features } = host.sources
+  const { locks } = features.get(locksFeature)
+  return { host, locks, services: features.get(servicesFeature).services }
 }

@@ -15,6 +15,8 @@ import { MAX_REGISTER_VALUE_BYTES } from '../../../src/cluster/locks/lock.js'
 import { noServices } from '../services/no-services.js'
 import { FakeValueRegister } from './fake-value-register.js'
 import { createTestScope } from '../test-scope.js'
+import type { Host } from '../../../src/agent/feature.js'
+import type { Scope } from '../../../src/agent/system/scope.js'
 
 const SESSION_REQUEST = {
   name: 'shop-pg1',
@@ -29,33 +31,32 @@ let store: FakeValueRegister
 /** Two agents that share one store. */
 let listeners: ConsulListener[] = []
 
+/** The scope of each of `listeners`. */
+let scopes: Scope[] = []
+
 function openListener(access?: AccessControl): Promise<ConsulListener> {
   const log = { say: () => undefined }
   const journal = { localNode: { name: 'h1', hostId: 'h1' } }
-  const agent = {
+  const host = {
     log,
-    journal,
-    record: () => undefined,
-    reportNewPrimary: () => undefined,
-    reportPatroniStoreFull: () => undefined,
-    services: noServices,
-  }
-  const sources = { ...agent, locks: store }
-  return openConsul(
-    createTestScope(),
-    { host: '127.0.0.1', port: 0 },
-    Promise.resolve(sources),
-    access,
-  )
+    sources: { journal, record: () => undefined },
+    findings: { report: () => undefined, clear: () => undefined },
+    emit: () => undefined,
+  } as unknown as Host
+  const sources = { host, locks: store, services: noServices }
+  const scope = createTestScope().child()
+  scopes.push(scope)
+  return openConsul(scope, { host: '127.0.0.1', port: 0 }, Promise.resolve(sources), access)
 }
 
 beforeEach(async () => {
   store = new FakeValueRegister()
+  scopes = []
   listeners = [await openListener(), await openListener()]
 })
 
 afterEach(async () => {
-  await Promise.all(listeners.map((listener) => listener.close()))
+  await Promise.all(scopes.map((scope) => scope.close()))
   // Wakes the agents that watch the store, so that they notice the close.
   store.notifyWatchers()
 })
@@ -171,7 +172,7 @@ test('a blocking query returns at once when the agent stops', async () => {
   const startedAt = performance.now()
   const blockingQuery = sendRequest('GET', `${LEADER_PATH}?index=1&wait=4s`, undefined, 1)
   await sendRequest('GET', LEADER_PATH, undefined, 1)
-  await listeners[1]?.close()
+  await scopes[1]?.close()
   expect(await blockingQuery).toMatchObject({ status: 200, index: 1 })
   expect(performance.now() - startedAt).toBeLessThan(2000)
 })
@@ -198,7 +199,7 @@ test('a request during shutdown is dropped without a response', async () => {
   const late = connect({ host, port: Number(port) })
   await once(late, 'connect')
   received = ''
-  const closed = listeners[0]?.close()
+  const closed = scopes[0]?.close()
   for (const each of [socket, late]) each.on('error', () => undefined).write(request)
   late.setEncoding('utf8').on('data', (text: string) => (received += text))
   await Promise.all([once(socket, 'close'), once(late, 'close'), closed])

@@ -3,12 +3,12 @@
  */
 import { expect, test } from '@jest/globals'
 import { serveDatabaseHistory } from '../../../src/features/consul/agent/database-history.js'
-import type { PrimaryTerm } from '../../../src/features/consul/agent/terms.js'
+import type { Term } from '../../../src/features/consul/agent/document.js'
 
 const view = { members: [] } as unknown as ReturnType<HistorySources['view']>
 type HistorySources = Parameters<typeof serveDatabaseHistory>[1]
 
-function createTerm(namespace: string | undefined, database: string, primary: string): PrimaryTerm {
+function createTerm(namespace: string | undefined, database: string, primary: string): Term {
   return { namespace, database, primary, host: 'h', since: 0, until: null, heard: null }
 }
 

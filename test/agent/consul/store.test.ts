@@ -23,12 +23,13 @@ const SESSION_OPTIONS = { name: 'shop-pg1', ttl: 50, behavior: 'delete' } as con
 
 let register: FakeValueRegister
 let stores: ConsulStore[] = []
+let scope = createTestScope()
 let expiredSessions: string[] = []
 let primaries: string[] = []
 
 function createStore(wallClock = (): number => Date.now()): ConsulStore {
   const store = new ConsulStore({
-    scope: createTestScope(),
+    scope,
     locks: register,
     clock: machineClock,
     random: () => 0,
@@ -49,12 +50,13 @@ function put(store: ConsulStore, key: string, bytes: number): Promise<boolean | 
 beforeEach(() => {
   register = new FakeValueRegister()
   stores = []
+  scope = createTestScope()
   expiredSessions = []
   primaries = []
 })
 
 afterEach(() => {
-  for (const each of stores) each.close()
+  void scope.close()
   register.notifyWatchers()
 })
 

@@ -31,7 +31,8 @@ const documentWithLeader = (config: object): ConsulDocument =>
   createDocument({ leader: 'pg1', 'members/pg1': '{}', config: JSON.stringify(config) })
 const findUnwritable = (document: ConsulDocument, seconds = 0, outage?: typeof NO_QUORUM_FINDING) =>
   findUnwritableDatabases(
-    { document, msSinceLastResponse: seconds * 1000, requestedFolders: ['service/requested/'] },
+    { latest: document, msSinceLastResponse: seconds * 1000 },
+    ['service/requested/'],
     outage,
   )
 

@@ -84,11 +84,11 @@ export function parseNumberParameter(query: URLSearchParams, name: string): numb
 }
 
 /**
- * Returns the fields of an object or JSON body with lowercase names and without nulls, because
+ * Returns the fields of a JSON body with lowercase names and without nulls, because
  * Consul ignores case and null values.
  */
-export function normalizeFields(input: unknown): Readonly<Record<string, unknown>> {
-  const parsed = input instanceof Uint8Array ? tryParseJson(Buffer.from(input).toString()) : input
+export function normalizeFields(body: Uint8Array): Readonly<Record<string, unknown>> {
+  const parsed = tryParseJson(Buffer.from(body).toString())
   const fields = Object.entries(typeof parsed === 'object' && parsed !== null ? parsed : {})
   const nonNull = fields.filter(([, value]) => value !== null)
   return Object.fromEntries(nonNull.map(([name, value]) => [name.toLowerCase(), value]))

@@ -116,11 +116,8 @@ function blockingQuery(
       await catalogue.waitForChange(scope, Math.min(waitMs, MAX_BLOCKING_WAIT_MS), call.signal)
     }
     catalogue.flushChanges()
-    const entries =
-      dependsOn === 'service'
-        ? selectEntries(request, catalogue.getInstances(argument))
-        : selectEntries(request, catalogue.all)
-    const body = formatJson(call, render(entries, request))
+    const instances = dependsOn === 'service' ? catalogue.getInstances(argument) : catalogue.all
+    const body = formatJson(call, render(selectEntries(request, instances), request))
     return new HttpResponse(200, body, blockingQueryHeaders(catalogue.getIndex(scope)))
   }
   return { parameters: ['index', 'wait', 'tag', 'passing', 'near'], handle }

@@ -5,7 +5,6 @@
  * blocking queries.
  */
 import type { Millis } from '../../../base/machine.js'
-import { StopSignal } from '../../../base/timers.js'
 import { utf8Length } from '../../../base/utf8.js'
 import type { HostId } from '../../../gossip/identity.js'
 import { VALUE_REGISTER_PREFIX } from '../../../cluster/locks/lock.js'
@@ -17,6 +16,7 @@ import type { UpdateResult, ConsulDocument, Term } from './document.js'
 import { trimTermsToFit, fitsInStore, findLargestKey } from './capacity.js'
 import { watchSessions, type ObservedSession, type SessionWatchOptions } from './session-watch.js'
 import { isTermOfDatabase, updateTerms } from './terms.js'
+import { onAbort } from '../../../client/when-aborted.js'
 
 const REGISTER_NAME = `${VALUE_REGISTER_PREFIX}consul`
 
@@ -86,8 +86,8 @@ export class ConsulStore {
   private isBusy = false
   /** When the voters last responded. Initially the time of construction. */
   private lastResponseAt: Millis
-  /** Resolves when the document changes. */
-  private nextChange = deferred<undefined>()
+  /** Called when the document changes. Bounded by the blocking queries. */
+  private readonly changeListeners = new Set<() => void>()
   private readonly sessions: ReturnType<typeof watchSessions>
 
   constructor(options: ConsulStoreOptions) {
@@ -99,12 +99,8 @@ export class ConsulStore {
     options.scope.spawn(() => this.followChanges())
   }
 
-  get now(): Millis {
+  private get now(): Millis {
     return this.options.clock.now()
-  }
-
-  get isClosed(): boolean {
-    return this.options.scope.isClosed
   }
 
   /** The cached document, which may be stale. */
@@ -112,6 +108,7 @@ export class ConsulStore {
     return this.document
   }
 
+  /** The time since the lock voters last responded. */
   get msSinceLastResponse(): Millis {
     return this.now - this.lastResponseAt
   }
@@ -153,19 +150,22 @@ export class ConsulStore {
     return applied.result
   }
 
-  /** Resolves when the document changes, the timeout passes or the signal aborts. */
-  async waitForChange(timeoutMs: Millis, signal: AbortSignal): Promise<void> {
-    const cancel = new StopSignal()
-    const end = (): void => cancel.stop()
-    signal.addEventListener('abort', end)
-    await Promise.race([this.nextChange.promise, this.options.clock.sleep(timeoutMs, cancel)])
-    signal.removeEventListener('abort', end)
-    cancel.stop()
-  }
-
-  close(): void {
-    void this.options.scope.close()
-    this.nextChange.resolve(undefined)
+  /** Waits until the cached document meets a condition, a timeout, an abort or the store's close. */
+  async waitUntil(
+    isMet: (document: ConsulDocument) => boolean,
+    timeoutMs: Millis,
+    signal: AbortSignal,
+  ): Promise<void> {
+    if (isMet(this.document) || signal.aborted) return
+    const wait = this.options.scope.child()
+    const check = (): void => {
+      if (isMet(this.document) || signal.aborted) void wait.close()
+    }
+    this.changeListeners.add(check)
+    wait.defer(() => this.changeListeners.delete(check))
+    wait.defer(onAbort(signal, check))
+    await wait.sleep(timeoutMs)
+    await wait.close()
   }
 
   /**
@@ -248,9 +248,7 @@ export class ConsulStore {
     this.size = utf8Length(text)
     this.options.onChange(document, this.size)
     this.sessions.update(document.sessions)
-    const { nextChange } = this
-    this.nextChange = deferred()
-    nextChange.resolve(undefined)
+    for (const listener of this.changeListeners) listener()
   }
 
   /** Reports the terms that the last document did not have. */
@@ -267,7 +265,7 @@ export class ConsulStore {
 
   private async followChanges(): Promise<void> {
     const { scope } = this.options
-    while (!this.isClosed) {
+    while (!scope.isClosed) {
       try {
         await this.refresh(true)
         // The pause leaves the voters' capacity to writers, and coalesces changes.

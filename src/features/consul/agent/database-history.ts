@@ -14,7 +14,7 @@ import { toLockErrorResponse } from '../../locks/agent/lock-clients.js'
 import { errorResponse } from '../../../agent/api/error-response.js'
 import { collectFindings } from '../../../agent/api/ring-reports.js'
 import type { AgentSources } from '../../../agent/feature.js'
-import type { PrimaryTerm } from './terms.js'
+import type { Term } from './document.js'
 
 interface HistorySources extends Pick<AgentSources, 'view' | 'record'> {
   /**
@@ -22,7 +22,7 @@ interface HistorySources extends Pick<AgentSources, 'view' | 'record'> {
    *
    * @throws {LockError}
    */
-  primaries(): Promise<readonly PrimaryTerm[]>
+  primaries(): Promise<readonly Term[]>
 }
 
 export async function serveDatabaseHistories(sources: HistorySources): Promise<HttpResponse> {
@@ -32,7 +32,7 @@ export async function serveDatabaseHistories(sources: HistorySources): Promise<H
 }
 
 function groupTermsByDatabase(
-  allTerms: readonly PrimaryTerm[],
+  allTerms: readonly Term[],
   sources: HistorySources,
 ): readonly DatabaseHistoryResponse[] {
   const groups = groupBy(allTerms, ({ namespace, database }) =>
@@ -71,18 +71,15 @@ export async function serveDatabaseHistory(
 }
 
 function toTermResponse(
-  { primary, host, since, until, heard }: PrimaryTerm,
+  { primary, host, since, until, heard }: Term,
   sources: HistorySources,
 ): DatabaseHistoryResponse['terms'][number] {
   const member = sources.view().members.find(({ hostId }) => hostId === host)
   const name = member?.name ?? getNodeName(sources.record()?.record, host)
-  const nodeStatus = {
-    liveness: member?.liveness ?? null,
-    seenSince: member ? toIsoString(member.since) : null,
-  }
+  const seenSince = member ? toIsoString(member.since) : null
   return {
     primary,
-    node: { hostId: host, name, ...nodeStatus },
+    node: { hostId: host, name, liveness: member?.liveness ?? null, seenSince },
     since: toIsoString(since),
     until: until === null ? null : toIsoString(until),
     silentSince: heard === null ? null : toIsoString(heard),

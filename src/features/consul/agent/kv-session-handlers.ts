@@ -95,32 +95,21 @@ async function handleGetKeys(
   const afterIndex = parseNumberParameter(query, 'index') ?? 0
   // As in Consul, index 0 does not block. The wait uses the cached document, which may be stale, so
   // a linearizable read follows.
-  if (afterIndex > 0) await waitForIndex(afterIndex, call, key, store)
+  if (afterIndex > 0) {
+    const wait = query.get('wait')
+    const waitMs = Math.min(wait === null ? Infinity : parseGoDuration(wait), MAX_BLOCKING_WAIT_MS)
+    await store.waitUntil(
+      (cached) => getQueryIndex(cached, key, recurse) > afterIndex,
+      waitMs,
+      call.signal,
+    )
+  }
   const document = await store.read()
   const found = selectKeys(document, key, recurse)
   const headers = blockingQueryHeaders(getQueryIndex(document, key, recurse))
   if (found.length === 0) return new HttpResponse(404, '', headers)
   const entries = found.map(([name, entry]) => toConsulEntry(name, entry))
   return new HttpResponse(200, formatJson(call, entries), headers)
-}
-
-/** Implements a blocking query: waits for the timeout, or a cached index above `afterIndex`. */
-async function waitForIndex(
-  afterIndex: number,
-  { query, signal }: ConsulCall,
-  key: string,
-  store: ConsulStore,
-): Promise<void> {
-  const wait = query.get('wait')
-  const deadline =
-    store.now +
-    Math.min(wait === null ? MAX_BLOCKING_WAIT_MS : parseGoDuration(wait), MAX_BLOCKING_WAIT_MS)
-  for (;;) {
-    if (getQueryIndex(store.latest, key, query.has('recurse')) > afterIndex) return
-    const remainingMs = deadline - store.now
-    if (remainingMs <= 0 || signal.aborted || store.isClosed) return
-    await store.waitForChange(remainingMs, signal)
-  }
 }
 
 function toConsulEntry(

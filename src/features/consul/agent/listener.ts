@@ -18,16 +18,12 @@ import { checkHostAndOrigin } from '../../../agent/api/origin-check.js'
 import { API_IDLE_TIMEOUT_MS, ConnectionGate } from '../../../agent/api/connection-gate.js'
 import { closePort, closeServer, createServer } from '../../../agent/api/web-server.js'
 import { machineClock, wallTime } from '../../../agent/system/clock.js'
-import type { EncodedRecord } from '../../../cluster/record/record-codec.js'
 import type { Finding } from '../../../cluster/reports/finding.js'
-import type { EventDetails } from '../../../agent/events/events.js'
-import type { Journal } from '../../../agent/events/journal.js'
-import type { Log } from '../../../agent/events/log.js'
 import { createSystemRandom } from '../../../agent/system/entropy.js'
 import { errorMessage } from '../../../base/error-details.js'
 import type { AgentLocks } from '../../locks/agent/locks.js'
 import type { ServiceSources } from '../../services/agent/services.js'
-import { isBoundTo, type ListeningAddress } from '../../../agent/net/listening-address.js'
+import { isBoundTo } from '../../../agent/net/listening-address.js'
 import { listenTcp, resolveHost } from '../../../agent/net/sockets.js'
 import { handleConsulCall } from './kv-session-handlers.js'
 import { MAX_BLOCKING_WAIT_MS } from './catalogue-routes.js'
@@ -36,33 +32,22 @@ import { ConsulStore } from './consul-store.js'
 import { checkStoreCapacity } from './capacity.js'
 import { findUnwritableDatabases } from './unwritable.js'
 import { NO_WAIT, type Scope } from '../../../agent/system/scope.js'
+import type { Host, FeatureState } from '../../../agent/feature.js'
 
-export interface ConsulListener {
+export interface ConsulListener extends FeatureState {
   readonly address: Address
-  readonly listeners: readonly ListeningAddress[]
   /**
    * Findings about databases that accept no writes. Empty before the first request.
    * @param outage why the store is unavailable
    */
   findUnwritableDatabases(outage: Finding<string> | undefined): Finding[]
-  /** Resolves when the port is free. */
-  close(): Promise<void>
 }
 
 /** What the listener needs of its agent. */
 export interface ConsulSources {
+  readonly host: Pick<Host, 'sources' | 'log' | 'findings' | 'emit'>
   readonly locks: Pick<AgentLocks, 'read' | 'write'>
-  readonly log: Pick<Log, 'say'>
-  readonly journal: Pick<Journal, 'localNode'>
   readonly services: ServiceSources
-  /** Called when a database has a new primary. */
-  reportNewPrimary(succession: EventDetails['database.primary']): void
-  /**
-   * Called after each change: with a finding if the store is nearly full, otherwise with undefined.
-   */
-  reportPatroniStoreFull(finding: Finding | undefined): void
-  /** The current ring record. */
-  record(): EncodedRecord | undefined
 }
 
 const SETTING = 'consul'
@@ -75,6 +60,8 @@ const REGISTRATION_PATTERN = /^PUT \/v1\/agent\/service\/(register$|deregister\/
 const MAX_REQUESTED_FOLDERS = 64
 
 /**
+ * Serves the API until the scope closes.
+ *
  * @param sources resolves when the agent has started; requests wait for it
  * @param access undefined if authentication is disabled
  * @throws {OperatorError} if the address cannot be bound
@@ -130,7 +117,7 @@ export async function openConsul(
     const [, folder] = DATABASE_READ_PATTERN.exec(target) ?? []
     if (folder !== undefined && requestedFolders.size < MAX_REQUESTED_FOLDERS)
       requestedFolders.add(folder)
-    const warn = (message: string): void => agent.log.say('warn', message)
+    const warn = (message: string): void => agent.host.log.say('warn', message)
     if (isIgnored) {
       if (!hasWarned)
         warn(
@@ -152,7 +139,7 @@ export async function openConsul(
       { method, path: url.pathname, query: url.searchParams, body, signal: disconnected.signal },
       store,
       { ...agent.services, warn },
-      () => agent.record()?.record,
+      () => agent.host.sources.record()?.record,
     )
   }
 
@@ -163,6 +150,10 @@ export async function openConsul(
   const server = createServer()
   const gate = new ConnectionGate(server, listener, { closesSilently: true })
   const port = await listenTcp(server, host, bindAddress.port, SETTING)
+  scope.deferTask(() => {
+    gate.close()
+    return closeServer(server)
+  })
   const address = joinAddress(host, port)
   const listeningAddress = {
     address: `HTTP ${address} (Consul API)`,
@@ -173,21 +164,7 @@ export async function openConsul(
     address,
     listeners: [listeningAddress],
     findUnwritableDatabases: (outage) =>
-      store === undefined
-        ? []
-        : findUnwritableDatabases(
-            {
-              document: store.latest,
-              msSinceLastResponse: store.msSinceLastResponse,
-              requestedFolders,
-            },
-            outage,
-          ),
-    close: async () => {
-      gate.close()
-      store?.close()
-      await closeServer(server)
-    },
+      store === undefined ? [] : findUnwritableDatabases(store, requestedFolders, outage),
   }
 }
 
@@ -215,25 +192,28 @@ function getRequiredRole(method: string, path: string): Role {
  */
 function createStore(
   scope: Scope,
-  agent: ConsulSources,
+  { host, locks }: ConsulSources,
   address: Address,
   requiresToken: boolean,
 ): ConsulStore {
-  const { locks, log, journal } = agent
+  const { sources, log, findings } = host
   const generator = createSystemRandom()
   return new ConsulStore({
     scope,
     locks,
     clock: machineClock,
     wall: wallTime,
-    self: journal.localNode.hostId,
+    self: sources.journal.localNode.hostId,
     random: () => generator.between(0, 1),
     onExpired: (name) =>
       log.say('warn', `The Consul session of ${name} expired: it was not renewed within its TTL.`),
-    onChange: (document, size) =>
-      agent.reportPatroniStoreFull(checkStoreCapacity(document, size, address, requiresToken)),
+    onChange: (document, size) => {
+      const finding = checkStoreCapacity(document, size, address, requiresToken)
+      if (finding === undefined) findings.clear('databases.full')
+      else findings.report(finding)
+    },
     onPrimary: ({ namespace = '', database, primary, since }, before) =>
-      agent.reportNewPrimary({
+      host.emit('database.primary', {
         namespace,
         database,
         primary,

@@ -171,12 +171,7 @@ function getDeregisterAfter(get: FieldValues): Millis | undefined {
 }
 
 function listProbeFields(get: FieldValues): string[] {
-  const values = {
-    HTTP: get(CHECK_FIELDS.HTTP),
-    TCP: get(CHECK_FIELDS.TCP),
-    TTL: get(CHECK_FIELDS.TTL),
-  }
-  return Object.entries(values).flatMap(([name, value]) => (value ? name : []))
+  return (['HTTP', 'TCP', 'TTL'] as const).filter((name) => get<unknown>(CHECK_FIELDS[name]))
 }
 
 function parseProbe(get: FieldValues): NamedCheck['probe'] {

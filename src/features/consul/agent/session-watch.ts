@@ -26,7 +26,7 @@ export interface ObservedSession {
 }
 
 export interface SessionWatchOptions {
-  /** Runs on `clock`. The store closes it. */
+  /** Runs on `clock`. The store works until it closes. */
   readonly scope: Scope
   readonly clock: ServiceClock
   /** Returns a number from 0 to 1. */

@@ -123,20 +123,3 @@ function findLeaders({ keys }: ConsulDocument): ReadonlyMap<string, string> {
   }
   return leaders
 }
-
-/**
- * A period in which one PostgreSQL instance was a database's primary. Times are in epoch
- * milliseconds.
- */
-export interface PrimaryTerm {
-  /** The Patroni namespace. Undefined in terms stored by older versions. */
-  readonly namespace?: string | undefined
-  readonly database: string
-  readonly primary: string
-  /** The host ID of the node whose agent the primary's Patroni uses. */
-  readonly host: string
-  readonly since: number
-  readonly until: number | null
-  /** The session's last renewal, if the term ended by its expiry. The stored name is frozen. */
-  readonly heard: number | null
-}

@@ -1,22 +1,11 @@
 /** Finds databases that accept no writes, from this agent's last view of Patroni's store. */
 import * as v from 'valibot'
 import { tryParseJson } from '../../../base/json.js'
-import type { Millis } from '../../../base/machine.js'
 import { command, msg } from '../../../base/message.js'
 import { createFinding, type Finding } from '../../../cluster/reports/finding.js'
-import { selectKeys, type ConsulDocument } from './document.js'
+import { selectKeys } from './document.js'
 import { formatPatronictlCommand } from './patronictl.js'
-
-export interface StoreObservation {
-  readonly document: ConsulDocument
-  /** The time since the lock voters last responded. */
-  readonly msSinceLastResponse: Millis
-  /**
-   * The folders, or key prefixes, that local Patronis have requested, such as `service/shop/`.
-   * Used if a starting agent could not load the document.
-   */
-  readonly requestedFolders: Iterable<string>
-}
+import type { ConsulStore } from './consul-store.js'
 
 /**
  * The relevant part of Patroni's dynamic configuration, with its defaults. Times are in seconds.
@@ -32,11 +21,14 @@ const PatroniConfigSchema = v.object({
 const INITIALIZE_KEY = 'initialize'
 
 /**
+ * @param requestedFolders the key prefixes that local Patronis have requested, such as
+ *   `service/shop/`. Used if a starting agent could not load the document.
  * @param outage the finding that explains why the lock voters, which hold the store, are
  *   unavailable
  */
 export function findUnwritableDatabases(
-  { document, msSinceLastResponse, requestedFolders }: StoreObservation,
+  { latest: document, msSinceLastResponse }: Pick<ConsulStore, 'latest' | 'msSinceLastResponse'>,
+  requestedFolders: Iterable<string>,
   outage: Finding<string> | undefined,
 ): Finding[] {
   const storedFolders = [...document.keys.keys()]
