@@ -12,6 +12,7 @@ import { reloadWatchedFiles } from '../../../src/agent/system/file-watch.js'
 import type { GossipView } from '../../../src/gossip/view.js'
 import { until } from '../../until.js'
 import { createTestScope } from '../test-scope.js'
+import type { Host } from '../../../src/agent/feature.js'
 
 let base = ''
 const activeCodes = new Set<string>()
@@ -69,9 +70,11 @@ const view: GossipView = {
   ...{ cluster: 'c', self: 'n1', started: true, digest: 0, health: 0 },
   ...emptyLists,
 }
-const encryptionDeps = {
-  ...{ findings, publish: noop, subscribe: noop, reportUnknownKey: noop },
-  ...{ view: () => view, ring: () => [] },
+
+function createHost(seeds: readonly string[]): Host {
+  const node = { view: () => ({ ...view, seeds: seeds.map((address) => ({ address })) }) }
+  const sources = { features: { states: [] } }
+  return { node, sources, findings, publish: noop, subscribe: noop, emit: noop } as unknown as Host
 }
 
 test('a peer with an unknown key raises key.unknown until the key is added', async () => {
@@ -84,7 +87,7 @@ test('a peer with an unknown key raises key.unknown until the key is added', asy
   const scope = createTestScope()
   const encryption = await Encryption.open(scope, { ...settings, keyring: path }, noop)
   const peer = await Encryption.open(scope, { ...settings, keyring: peerPath }, noop)
-  encryption.start({ ...encryptionDeps, isPeer: () => true })
+  encryption.start(createHost(['127.0.0.1:1']))
   try {
     // All agents share one SIGCONT listener. With one each, Node.js would warn of a leak.
     expect(process.listenerCount('SIGCONT')).toBe(listenerCount + 1)
@@ -104,7 +107,7 @@ test('a missing keyring raises keyring.refused until it is restored', async () =
   const settings = { keyring: path, encryption: 'require', cluster: 'c' } as const
   const scope = createTestScope()
   const encryption = await Encryption.open(scope, settings, noop)
-  encryption.start({ ...encryptionDeps, isPeer: () => false })
+  encryption.start(createHost([]))
   try {
     await expectFindingWhileBroken('keyring.refused', path, undefined)
   } finally {

@@ -60,7 +60,7 @@ export function hashToken(token: string): Uint8Array {
   return createHash('sha256').update(token).digest()
 }
 
-/** Whether the token has the role. Every token implicitly has `parsed`. */
+/** Whether the token has the role. Every token implicitly has `read`. */
 export function hasRole({ roles }: TokenGrant, role: Role): boolean {
   return role === 'read' || roles.includes(role)
 }

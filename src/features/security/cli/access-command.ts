@@ -1,6 +1,7 @@
 /** Defines `murmur access`, which manages the tokens that authenticate API requests. */
 import type { Command } from 'commander'
 import type { CommandContext } from '../../../cli/command-context.js'
+import type { NewTokenOptions } from './tokens.js'
 
 const NOTES = `
 Start every agent with --tokens-file FILE. Agents reload the file when it changes, so deleting a
@@ -19,12 +20,6 @@ Examples:
   murmur access list /etc/murmur/tokens
 `
 
-interface NewOptions {
-  readonly role: string
-  readonly save?: true
-  readonly json?: true
-}
-
 export function addAccessCommand(program: Command, context: CommandContext): void {
   const access = program
     .command('access')
@@ -38,9 +33,9 @@ export function addAccessCommand(program: Command, context: CommandContext): voi
     .option('--role <role,...>', 'read, rows or operate', 'read')
     .option('--save', "store the token for this user's commands instead of printing it")
     .option('--json', 'print JSON: { file, name, roles, token }')
-    .action(async (file: string, name: string, options: NewOptions) => {
+    .action(async (file: string, name: string, options: NewTokenOptions) => {
       const { addToken } = await import('./tokens.js')
-      await addToken({ file, name, ...options }, context)
+      await addToken(file, name, options, context)
     })
   access
     .command('list')

@@ -1,8 +1,7 @@
 /** Defines `murmur key`, which manages the keys that encrypt traffic between agents. */
 import type { Command } from 'commander'
-import type { CommandContext } from '../../../cli/command-context.js'
-import { jsonOption } from '../../../cli/query-command.js'
-import { defineQueryCommand, type QueryOptions } from '../../../cli/query-command.js'
+import { type CommandContext, printLine } from '../../../cli/command-context.js'
+import { defineQueryCommand, jsonOption, type QueryOptions } from '../../../cli/query-command.js'
 
 const NOTES = `
 All agents of a cluster use the same keyring file: murmur agent --keyring FILE. Its first key
@@ -30,51 +29,26 @@ export function addKeyCommand(program: Command, context: CommandContext): void {
     .command('key')
     .description('manage the keys that encrypt traffic between agents')
     .addHelpText('after', NOTES)
-  addKeyringCommand(
-    key,
-    context,
-    'new',
-    'create a keyring, or add a key to one',
-    async (file, json) => {
-      const { addKey } = await import('./keyring-commands.js')
-      return addKey(file, json)
-    },
-  )
-  addKeyringCommand(
-    key,
-    context,
-    'check',
-    'validate a keyring and list its key fingerprints',
-    async (file, json) => {
-      const { checkKeyring } = await import('./keyring-commands.js')
-      return checkKeyring(file, json)
-    },
-  )
+  const addKeyringCommand = (
+    name: string,
+    description: string,
+    run: 'addKey' | 'checkKeyring',
+  ): Command =>
+    key
+      .command(name)
+      .description(description)
+      .argument('<file>', 'the keyring file')
+      .addOption(jsonOption())
+      .action(async (file: string, options: { json?: true }) => {
+        const keyringCommands = await import('./keyring-commands.js')
+        printLine(context.out, await keyringCommands[run](file, options.json === true))
+      })
+  addKeyringCommand('new', 'create a keyring, or add a key to one', 'addKey')
+  addKeyringCommand('check', 'validate a keyring and list its key fingerprints', 'checkKeyring')
   defineQueryCommand(key, 'status', "show each agent's keys and the next rotation step")
     .addHelpText('after', STATUS_NOTES)
     .action(async (options: QueryOptions) => {
       const { printKeyStatus } = await import('./key-status.js')
       await printKeyStatus(options, context)
-    })
-}
-
-/**
- * Adds a subcommand that works on a keyring file.
- * @param run returns the text to print
- */
-function addKeyringCommand(
-  key: Command,
-  context: CommandContext,
-  name: string,
-  description: string,
-  run: (file: string, json: boolean) => Promise<string>,
-): void {
-  key
-    .command(name)
-    .description(description)
-    .argument('<file>', 'the keyring file')
-    .addOption(jsonOption())
-    .action(async (file: string, options: { json?: true }) => {
-      context.out.write(`${await run(file, options.json === true)}\n`)
     })
 }

@@ -15,9 +15,7 @@ import { CommandFailure, usageError } from '../../../cli/failure.js'
 import { formatTable } from '../../../cli/layout/table.js'
 import { appendLine, readTextFile, errorAsSentence } from '../../../cli/text-files.js'
 
-interface NewTokenOptions {
-  readonly file: string
-  readonly name: string
+export interface NewTokenOptions {
   readonly role: string
   readonly save?: true
   readonly json?: true
@@ -34,8 +32,13 @@ const HASH_PREFIX_DIGITS = 8
  * Creates a token and appends its hash to the tokens file. Prints the token, or with --save stores
  * it for this user.
  */
-export async function addToken(options: NewTokenOptions, context: CommandContext): Promise<void> {
-  const { file, name, role } = options
+export async function addToken(
+  file: string,
+  name: string,
+  options: NewTokenOptions,
+  context: CommandContext,
+): Promise<void> {
+  const { role } = options
   const problem = validateGrant(name, role)
   if (problem !== undefined) throw usageError(`${name} --role ${role}: ${problem}.`)
   const { token, line } = createGrant(name, role)

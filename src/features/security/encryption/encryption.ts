@@ -5,12 +5,7 @@
 import { ENCRYPTION_METADATA_KEY, NEXT_KEY_METADATA_KEY } from '../../../base/metadata-keys.js'
 import { splitAddress } from '../../../base/address.js'
 import type { Address, Millis } from '../../../base/machine.js'
-import {
-  createFinding,
-  describeFinding,
-  type Finding,
-  type FindingCode,
-} from '../../../cluster/reports/finding.js'
+import { createFinding, describeFinding } from '../../../cluster/reports/finding.js'
 import type { KeyMismatch } from '../../../cluster/reports/findings/security-findings.js'
 import {
   areKeyringsIncompatible,
@@ -22,8 +17,7 @@ import type { Counter } from '../../../agent/system/counter.js'
 import { monotonic } from '../../../agent/system/clock.js'
 import type { Configuration } from '../../../agent/configuration/configuration.js'
 import type { HostId } from '../../../gossip/identity.js'
-import type { GossipView, MemberView } from '../../../gossip/view.js'
-import type { Announcement } from '../../../agent/events/event-types.js'
+import type { MemberView } from '../../../gossip/view.js'
 import { errorMessage } from '../../../base/error-details.js'
 import type { OperatorError } from '../../../agent/failure.js'
 import type { Log } from '../../../agent/events/log.js'
@@ -42,31 +36,13 @@ import {
   type PeerRejections,
 } from './traffic-rejections.js'
 import type { Scope } from '../../../agent/system/scope.js'
+import type { Host, TransportEncryption } from '../../../agent/feature.js'
+import type { Node } from '../../../cluster/node.js'
+import { findSoleFounder } from '../../../cluster/record/record.js'
 
 type EncryptionSettings = Pick<Configuration, 'keyring' | 'encryption' | 'cluster'> & {
   /** Whether the agent manages the keyring itself, and so may rewrite it. */
   readonly isManaged?: boolean
-}
-
-/** What encryption needs from the running agent. */
-export interface EncryptionDeps {
-  readonly findings: {
-    report(finding: Finding): void
-    clear(code: FindingCode): void
-  }
-  /** Publishes a metadata entry of this node. */
-  publish(key: string, value: Uint8Array | null): void
-  view(): GossipView
-  /** The ring's members, or undefined if this node knows no ring. */
-  ring(): readonly HostId[] | undefined
-  /** Subscribes to all events for the lifetime of the agent. */
-  subscribe(listener: (event: Announcement) => void): void
-  /**
-   * Whether the address belongs to a member or seed. Bad traffic from other addresses produces no
-   * finding.
-   */
-  isPeer(address: Address): boolean
-  reportUnknownKey(address: Address, key: number): void
 }
 
 /** The kinds of rejected traffic which show that a peer has other keys. */
@@ -87,7 +63,7 @@ const MAX_REJECTION_AGE_MS: Millis = 30_000
 /** Limit on the addresses in one finding. */
 const MAX_REPORTED_PEERS = 3
 
-export class Encryption {
+export class Encryption implements TransportEncryption {
   readonly cipher: KeyringCipher
   private readonly settings: EncryptionSettings
   private readonly log: Log['say']
@@ -101,7 +77,8 @@ export class Encryption {
    * peers.
    */
   private pendingKeyring: Keyring | undefined
-  private deps: EncryptionDeps | undefined
+  /** Undefined until the agent starts. */
+  private host: Host | undefined
   /**
    * Rejections during startup, kept because peers may take long to retry. Bounded by one report.
    */
@@ -144,23 +121,23 @@ export class Encryption {
     return new Encryption(scope, settings, await openKeyring(settings.keyring), log)
   }
 
-  start(deps: EncryptionDeps): void {
-    this.deps = deps
+  start(host: Host): void {
+    this.host = host
     this.publishStatus()
-    if (this.startupRejections.length > 0) this.updateMismatches(this.startupRejections, deps)
-    deps.subscribe(({ event, hostId }) => {
-      if (event === 'member.up') this.clearMismatch(hostId, deps)
+    if (this.startupRejections.length > 0) this.updateMismatches(this.startupRejections, host)
+    if (this.settings.isManaged === true)
+      this.rotation = new KeyRotation(this.scope, {
+        keyring: () => this.keyring,
+        view: () => host.node.view(monotonic()),
+        ring: () => host.node.record?.record.members.map(({ hostId }) => hostId),
+        publish: (key, value) => this.publish(key, value),
+        write: (keys) => this.storeKeys(keys),
+      })
+    host.subscribe(({ event, hostId }) => {
+      if (event === 'member.up') this.clearMismatch(hostId, host)
       if (this.pendingKeyring !== undefined && event.startsWith('member.'))
         this.deferKeyring(this.pendingKeyring)
-    })
-    if (this.settings.isManaged !== true) return
-    const rotation = (this.rotation = new KeyRotation(this.scope, {
-      ...deps,
-      keyring: () => this.keyring,
-      write: (keys) => this.storeKeys(keys),
-    }))
-    deps.subscribe(({ event }) => {
-      if (event.startsWith('member.') || event === 'ring.changed') rotation.scheduleStep()
+      if (event.startsWith('member.') || event === 'ring.changed') this.rotation?.scheduleStep()
     })
   }
 
@@ -238,21 +215,21 @@ export class Encryption {
       facts.some(
         ({ key, value }) => key === NEXT_KEY_METADATA_KEY && Buffer.from(value).toString() === next,
       )
-    const { members = [] } = this.deps?.view() ?? {}
+    const { members = [] } = this.host?.node.view(monotonic()) ?? {}
     if (members.filter(isLivePeer).every(isReady)) return this.applyKeyring(keyring)
     if (this.pendingKeyring === undefined || formatKeyLabel(this.pendingKeyring.keys[0]) !== next)
-      this.deps?.publish(NEXT_KEY_METADATA_KEY, Buffer.from(next))
+      this.publish(NEXT_KEY_METADATA_KEY, Buffer.from(next))
     this.pendingKeyring = keyring
     this.cipher.onFirstUseOfKey(keyring.keys[0], () => this.applyKeyring(keyring))
     const error = `${this.settings.keyring} contains no key that the other nodes have`
-    this.deps?.findings.report(createFinding('keyring.refused', { error }))
+    this.host?.findings.report(createFinding('keyring.refused', { error }))
   }
 
   private applyKeyring(keyring: Keyring): void {
-    this.deps?.findings.clear('keyring.refused')
+    this.host?.findings.clear('keyring.refused')
     const wasPending = this.pendingKeyring !== undefined
     this.pendingKeyring = undefined
-    if (wasPending) this.deps?.publish(NEXT_KEY_METADATA_KEY, null)
+    if (wasPending) this.publish(NEXT_KEY_METADATA_KEY, null)
     const before = this.statusText
     this.keyring = keyring
     this.cipher.setKeyring(keyring, this.getEffectiveMode(keyring))
@@ -270,15 +247,20 @@ export class Encryption {
     const steps = code === 'keyring.missing' ? undefined : [advice]
     const finding = createFinding('keyring.refused', { error: message }, steps)
     this.log('error', describeFinding(finding).text)
-    this.deps?.findings.report(finding)
+    this.host?.findings.report(finding)
   }
 
   private get statusText(): string {
     return formatEncryptionState(this.describeKeyring(this.keyring))
   }
 
+  private publish(key: string, value: Uint8Array | null): void {
+    this.host?.publish(key, value)
+    for (const state of this.host?.sources.features.states ?? []) state.onKeysChanged?.()
+  }
+
   private publishStatus(): void {
-    this.deps?.publish(ENCRYPTION_METADATA_KEY, Buffer.from(this.statusText))
+    this.publish(ENCRYPTION_METADATA_KEY, Buffer.from(this.statusText))
   }
 
   /** Persists a step of the key rotation. A failed step is retried at the next membership event. */
@@ -306,37 +288,33 @@ export class Encryption {
           `from ${from}. Latest reason: ${REJECTION_DESCRIPTIONS[reason]}.`,
       )
     }
-    if (this.deps === undefined) this.startupRejections = rejections
-    else this.updateMismatches(rejections, this.deps)
+    if (this.host === undefined) this.startupRejections = rejections
+    else this.updateMismatches(rejections, this.host)
   }
 
-  private updateMismatches(rejections: readonly PeerRejections[], deps: EncryptionDeps): void {
+  private updateMismatches(rejections: readonly PeerRejections[], host: Host): void {
     const since = monotonic() - MAX_REJECTION_AGE_MS
     this.mismatches.clear()
     for (const { from, reason, keyId, lastAt } of rejections) {
       const problem = MISMATCH_BY_REJECTION[reason]
-      if (problem === undefined || lastAt < since || !deps.isPeer(from)) continue
+      if (problem === undefined || lastAt < since || !isPeer(host.node, from)) continue
       // A rolling change of the encryption mode among members has its own finding.
-      if (reason === 'plain' && deps.ring()?.length !== 1) continue
-      if (keyId !== undefined) deps.reportUnknownKey(from, keyId)
-      this.mismatches.set(from, {
-        address: from,
-        problem,
-        ...(keyId !== undefined && { keyId }),
-      })
+      if (reason === 'plain' && host.node.record?.record.members.length !== 1) continue
+      if (keyId !== undefined) host.emit('key.unknown', { address: from, key: keyId })
+      this.mismatches.set(from, { address: from, problem, ...(keyId !== undefined && { keyId }) })
     }
     this.updateMismatchFinding()
   }
 
   /** A member that is up again must have compatible keys. */
-  private clearMismatch(hostId: HostId, deps: EncryptionDeps): void {
+  private clearMismatch(hostId: HostId, host: Host): void {
     if (this.mismatches.size === 0) return
-    const member = deps.view().members.find((each) => each.hostId === hostId)
+    const member = host.node.view(monotonic()).members.find((each) => each.hostId === hostId)
     if (member !== undefined && this.mismatches.delete(member.address)) this.updateMismatchFinding()
   }
 
   private updateMismatchFinding(): void {
-    const findings = this.deps?.findings
+    const findings = this.host?.findings
     if (this.mismatches.size > 0) {
       const peers = [...this.mismatches.values()].slice(0, MAX_REPORTED_PEERS)
       findings?.report(createFinding('key.unknown', { peers }))
@@ -347,4 +325,15 @@ export class Encryption {
     // minute.
     this.rejections.resetReport()
   }
+}
+
+/** Whether an address belongs to a member or seed. Bad traffic from others produces no finding. */
+function isPeer(node: Node, address: Address): boolean {
+  const { members, seeds } = node.view(monotonic())
+  // After a restart with an outdated key, gossip has no members, so check the ring record too.
+  const record = node.record?.record
+  // For a node that bootstrapped alone, any sender may be from the ring that this host really
+  // belongs to.
+  if (record !== undefined && findSoleFounder(record) !== undefined) return true
+  return [...members, ...seeds, ...(record?.members ?? [])].some((peer) => peer.address === address)
 }

@@ -211,15 +211,13 @@ export async function isPeerEncrypted(
  *   by identity
  */
 function toClusterKeys(
-  { keys }: Keyring,
+  { keys: [primary, ...others] }: Keyring,
   cluster: string,
   previous: readonly ClusterKey[] = [],
 ): Keys {
-  const [firstBytes, ...others] = keys.map(
-    (key) => previous.find((existing) => existing.equals(key)) ?? new ClusterKey(key, cluster),
-  )
-  if (firstBytes === undefined) throw new RangeError('the keyring contains no keys')
-  return [firstBytes, ...others]
+  const convert = (key: Key): ClusterKey =>
+    previous.find((existing) => existing.equals(key)) ?? new ClusterKey(key, cluster)
+  return [convert(primary), ...others.map(convert)]
 }
 
 /**
