@@ -55,7 +55,7 @@ function openOrList(
   context: CommandContext,
 ): Recording {
   try {
-    return Recording.open(bytes, file, getVersion())
+    return new Recording(bytes, file, getVersion())
   } catch (error) {
     if (error instanceof OperatorError && error.code === 'recording.version') {
       const segment = new RecordedSegment(bytes, file, getVersion())

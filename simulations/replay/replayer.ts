@@ -3,7 +3,7 @@
  * at the end, at a time, at an event, or at the first step that differs from the recording.
  */
 import type { Effect, Millis } from '../../src/base/machine.js'
-import type { Node, NodeCommand, NodeEvent } from '../../src/cluster/node.js'
+import type { Node, NodeEvent } from '../../src/cluster/node.js'
 import type { SegmentEnd, Recording } from '../../src/features/recording/agent/recording.js'
 import { formatTraceHash, TraceHash } from '../../src/features/recording/agent/segment.js'
 import {
@@ -24,7 +24,7 @@ export interface ReplayedStep {
   /** Counts from 1 over all segments. */
   readonly number: number
   readonly now: Millis
-  readonly input: Input<NodeCommand>
+  readonly input: Input
   /** Empty if the step threw. */
   readonly effects: readonly Effect<NodeEvent>[]
   readonly outcome: StepOutcome
@@ -52,7 +52,7 @@ export interface ReplayResult {
 export class Replayer {
   readonly node: Node
   private readonly recording: Recording
-  private readonly writer = new TraceWriter<NodeCommand>()
+  private readonly writer = new TraceWriter()
   private readonly hash: TraceHash
   private steps = 0
   private now: Millis
@@ -98,7 +98,7 @@ export class Replayer {
     return reachedEvent ? { kind: 'event' } : undefined
   }
 
-  private executeStep({ now, input }: Trace<NodeCommand>): ReplayedStep {
+  private executeStep({ now, input }: Trace): ReplayedStep {
     const number = this.recording.header.steps + this.steps + 1
     try {
       const effects = this.applyInput(input, now)
@@ -108,7 +108,7 @@ export class Replayer {
     }
   }
 
-  private applyInput(input: Input<NodeCommand>, now: Millis): readonly Effect<NodeEvent>[] {
+  private applyInput(input: Input, now: Millis): readonly Effect<NodeEvent>[] {
     switch (input.kind) {
       case 'receive':
         return this.node.receive(input.from, input.bytes, input.via, now)

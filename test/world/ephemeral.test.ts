@@ -67,7 +67,7 @@ function replayedHostId(node: Node, hostId: string, now: Millis): string {
     now,
     hash,
   }
-  const recording = Recording.open(
+  const recording = new Recording(
     encodeSegmentHeader(head, deflateSync(serializeNode(node))),
     'n3.rec',
     getVersion(),

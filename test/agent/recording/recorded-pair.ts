@@ -7,6 +7,7 @@ import type { RecordingFiles } from '../../../src/features/recording/agent/files
 import { Node, type NodeCommand, type NodeEvent } from '../../../src/cluster/node.js'
 import { hostIdFromWords } from '../../../src/gossip/identity.js'
 import { createGossipSettings } from '../../../src/gossip/settings.js'
+import { createTestScope } from '../test-scope.js'
 
 const WALL_START_MS = Date.UTC(2026, 2, 1, 12)
 const LATENCY_MS = 0.25
@@ -37,7 +38,16 @@ export class RecordedPair {
     const now = (): number => this.now
     const wall = (): number => WALL_START_MS + this.now
     const { node } = this
-    this.recorder = new Recorder({ node, files, ...identity, segmentBytes, wall, now, onStopped })
+    this.recorder = new Recorder({
+      scope: createTestScope(),
+      node,
+      files,
+      ...identity,
+      segmentBytes,
+      wall,
+      now,
+      onStopped,
+    })
     this.machines = [this.recorder, createNode(2)]
     this.command(0, { kind: 'start' })
     this.command(1, { kind: 'start' })

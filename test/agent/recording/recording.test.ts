@@ -30,6 +30,9 @@ import type { NodeCommand } from '../../../src/cluster/node.js'
 import { serializeNode } from '../../../src/features/recording/core/node-snapshot.js'
 import { until } from '../../until.js'
 import { RecordedPair } from './recorded-pair.js'
+import { createTestScope } from '../test-scope.js'
+import type { StartupContext } from '../../../src/agent/feature.js'
+import type { Configuration } from '../../../src/agent/configuration/configuration.js'
 
 const UNTIL_END: StopCondition = { kind: 'end' }
 
@@ -76,7 +79,7 @@ function replayBytes(
   bytes: Uint8Array,
   until = UNTIL_END,
 ): { replay: ReplayResult; replayer: Replayer } {
-  const replayer = new Replayer(Recording.open(bytes, 'n1.rec', getVersion()))
+  const replayer = new Replayer(new Recording(bytes, 'n1.rec', getVersion()))
   return { replayer, replay: replayer.run(until) }
 }
 
@@ -141,7 +144,7 @@ describe('a recording', () => {
     expect(numbers).toHaveLength(2)
     const paths = [...numbers.map((n) => `${path}.${n}`), path]
     const segments = paths.map((segmentPath) => {
-      const recording = Recording.open(readFileSync(segmentPath), segmentPath, getVersion())
+      const recording = new Recording(readFileSync(segmentPath), segmentPath, getVersion())
       const start = serializeNode(recording.node)
       const replay = new Replayer(recording).run(UNTIL_END)
       return { head: recording.header, start, end: serializeNode(recording.node), replay }
@@ -188,7 +191,7 @@ describe('a recording', () => {
     const previousRun = readFileSync(path)
     await (await recordScenario()).recorder.close()
     expect(readFileSync(`${path}.1`)).toEqual(previousRun)
-    expect(Recording.open(readFileSync(path), path, getVersion()).header.number).toBe(2)
+    expect(new Recording(readFileSync(path), path, getVersion()).header.number).toBe(2)
   })
 })
 
@@ -196,7 +199,7 @@ describe('a replay that diverges', () => {
   test('stops at the first differing step, with the expected and actual outcome', async () => {
     const pair = await recordScenario()
     await pair.recorder.close()
-    const recording = Recording.open(readFileSync(path), path, getVersion())
+    const recording = new Recording(readFileSync(path), path, getVersion())
     // Simulates a build that behaves differently, by giving the node an extra command.
     recording.node.command(
       { kind: 'publish', key: 'x', value: new Uint8Array(1) },
@@ -215,7 +218,7 @@ describe('a replay that diverges', () => {
 describe('a file that cannot be replayed', () => {
   const getOpenError = (bytes: Uint8Array, version = getVersion()): string => {
     try {
-      Recording.open(bytes, 'n1.rec', version)
+      new Recording(bytes, 'n1.rec', version)
     } catch (error) {
       return error instanceof Error ? error.message : ''
     }
@@ -250,7 +253,7 @@ describe('a file that cannot be replayed', () => {
   test('is reported as corrupt, not truncated, if a length or the trailer is damaged', async () => {
     await (await recordScenario({ seconds: 1 })).recorder.close()
     const bytes = readFileSync(path)
-    const recording = Recording.open(bytes, 'n1.rec', getVersion())
+    const recording = new Recording(bytes, 'n1.rec', getVersion())
     const first = recording.next()
     if (first.kind !== 'step') throw new Error(first.kind)
     for (const offset of [bytes.indexOf(first.bytes) - 1, bytes.length - 4]) {
@@ -342,19 +345,18 @@ test('every command of a node can be recorded', () => {
   expect(isNodeCommand(undefined)).toBe(false)
 })
 
+function createStartup(record: string, log: Log): StartupContext {
+  const configuration = { record, recordSize: 1, recordKeep: 4 } as Configuration
+  return { configuration, log, scope: createTestScope() }
+}
+
 test('a state too large to record does not prevent startup', async () => {
   const { node } = await recordScenario({ seconds: 1 })
   Object.assign(node, { history: new Uint8Array(MAX_SNAPSHOT_BYTES) })
   const warnings: string[] = []
   const log = { say: (_: string, text: string) => void warnings.push(text) } as unknown as Log
   const self = { node, hostId: 'a', name: 'n1' }
-  const recorder = await openRecorder({
-    path: join(folder, 'x.rec'),
-    segmentBytes: 1e6,
-    maxSegments: 4,
-    self,
-    log,
-  })
+  const recorder = await openRecorder(self, createStartup(join(folder, 'x.rec'), log))
   expect(warnings).toEqual([expect.stringMatching(/^Stopped recording .*16 MiB/)])
   expect(recorder?.wake(1e6)).toEqual(expect.any(Array))
   await recorder?.close()
@@ -383,7 +385,7 @@ describe('a class that snapshots do not support', () => {
     await pair.recorder.close()
     expect(warnings).toEqual([expect.stringContaining('Unknown')])
     expect(
-      new Replayer(Recording.open(readFileSync(path), path, getVersion())).run(UNTIL_END).stop.kind,
+      new Replayer(new Recording(readFileSync(path), path, getVersion())).run(UNTIL_END).stop.kind,
     ).toBe('end')
   })
 
@@ -394,7 +396,7 @@ describe('a class that snapshots do not support', () => {
     const warnings: string[] = []
     const log = { say: (_: string, text: string) => void warnings.push(text) } as unknown as Log
     const self = { node, hostId: 'a', name: 'n1' }
-    await (await openRecorder({ path, segmentBytes: 1e6, maxSegments: 4, self, log }))?.close()
+    await (await openRecorder(self, createStartup(path, log)))?.close()
     expect(warnings).toEqual([expect.stringMatching(/^Stopped recording .*Unknown/)])
   })
 })
@@ -409,7 +411,7 @@ test.each([new TypeError('of no assertion'), new Bug('long '.repeat(300))])(
     jest.spyOn(pair.node, 'stored').mockImplementation(fail)
     expect(() => pair.recorder.stored(9999, true, pair.now)).toThrow(error)
     await pair.recorder.close()
-    const recording = Recording.open(readFileSync(path), path, getVersion())
+    const recording = new Recording(readFileSync(path), path, getVersion())
     const stored = recording.node.stored.bind(recording.node)
     recording.node.stored = (writeId, ...rest) =>
       writeId === 9999 ? fail() : stored(writeId, ...rest)
@@ -463,7 +465,7 @@ test('a pipe or device as recording path is left untouched, with a warning', asy
   const { node, recorder } = new RecordedPair(files, Infinity)
   await recorder.close()
   const self = { node, hostId: 'a', name: 'n1' }
-  expect(await openRecorder({ path, segmentBytes: 1, maxSegments: 1, self, log })).toBeUndefined()
+  expect(await openRecorder(self, createStartup(path, log))).toBeUndefined()
   expect(warnings).toEqual([expect.stringContaining('not a regular file')])
   expect(statSync(path).mode & 0o777).toBe(0o666)
 })

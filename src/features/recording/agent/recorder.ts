@@ -10,7 +10,7 @@ import { errorMessage } from '../../../base/error-details.js'
 import type { Node, NodeCommand, NodeEvent } from '../../../cluster/node.js'
 import { serializeNode } from '../core/node-snapshot.js'
 import { monotonic, wallTime } from '../../../agent/system/clock.js'
-import { logMessage, type Log } from '../../../agent/events/log.js'
+import { logMessage } from '../../../agent/events/log.js'
 import { getVersion } from '../../../agent/system/release.js'
 import { isSpecialFile, RecordingFiles } from './files.js'
 import {
@@ -22,15 +22,15 @@ import {
   type SegmentHeader,
 } from './segment.js'
 import { toStepFailure, toStepOutcome, TraceWriter, type StepFailure, type Input } from './trace.js'
+import type { LocalNode, StartupContext } from '../../../agent/feature.js'
+import type { Scope, Timer } from '../../../agent/system/scope.js'
 
-export interface RecorderOptions {
-  readonly node: Node
+export interface RecorderOptions extends LocalNode {
+  readonly scope: Scope
   readonly files: Pick<
     RecordingFiles,
     'firstSegmentNumber' | 'startSegment' | 'append' | 'close' | 'closeSync'
   >
-  readonly hostId: string
-  readonly name: string
   /** A new segment starts when the current one exceeds this size. */
   readonly segmentBytes: number
   readonly wall: () => number
@@ -47,12 +47,13 @@ const ENCODE_DELAY_MS = 100
  */
 const STEPS_PER_TICK = 32
 const MAX_PENDING_STEPS = 50_000
+const MIB = 1024 * 1024
 
 type Effects = readonly Effect<NodeEvent>[]
 
 interface PendingStep {
   readonly now: Millis
-  readonly input: Input<NodeCommand>
+  readonly input: Input
   readonly result: Effects | StepFailure
 }
 
@@ -61,7 +62,7 @@ export class Recorder implements Machine<NodeCommand, NodeEvent> {
   steps = 0
   private readonly options: RecorderOptions
   private readonly node: Node
-  private writer = new TraceWriter<NodeCommand>()
+  private writer = new TraceWriter()
   private hash = new TraceHash(new Uint8Array(HASH_BYTES))
   private segmentNumber: number
   private segmentSize = 0
@@ -69,12 +70,17 @@ export class Recorder implements Machine<NodeCommand, NodeEvent> {
   private segmentLimit = 0
   /** Bounded by `MAX_PENDING_STEPS`. */
   private pending: PendingStep[] = []
-  private timer: NodeJS.Timeout | undefined
-  private stopped = false
+  /** The backlog that the last batch left. */
+  private backlog = 0
+  /** Closed once recording has stopped. */
+  private readonly scope: Scope
+  private readonly encodeTimer: Timer
 
   constructor(options: RecorderOptions) {
     this.options = options
     this.node = options.node
+    this.scope = options.scope.child()
+    this.encodeTimer = this.scope.timer(() => this.runOrStop(() => this.encodeBatch()))
     this.segmentNumber = options.files.firstSegmentNumber
     this.runOrStop(() => this.beginSegment(new Uint8Array(HASH_BYTES)))
     process.once('exit', this.onProcessExit)
@@ -124,10 +130,9 @@ export class Recorder implements Machine<NodeCommand, NodeEvent> {
 
   /** Stops recording while the agent keeps running. */
   stop(why: string): void {
-    if (this.stopped) return
-    this.stopped = true
+    if (this.scope.isClosed) return
+    void this.scope.close()
     this.pending = []
-    clearTimeout(this.timer)
     this.options.onStopped(why)
   }
 
@@ -142,8 +147,7 @@ export class Recorder implements Machine<NodeCommand, NodeEvent> {
       this.encodeSteps(Infinity)
       this.options.files.append(encodeEndFrame(this.hash.bytes()))
     })
-    this.stopped = true
-    clearTimeout(this.timer)
+    void this.scope.close()
   }
 
   /**
@@ -151,14 +155,14 @@ export class Recorder implements Machine<NodeCommand, NodeEvent> {
    */
   private runOrStop(work: () => void): void {
     try {
-      if (!this.stopped) work()
+      if (!this.scope.isClosed) work()
     } catch (error) {
       this.stop(errorMessage(error))
     }
   }
 
-  private runAndRecord(input: Input<NodeCommand>, now: Millis, step: () => Effects): Effects {
-    if (this.stopped) return step()
+  private runAndRecord(input: Input, now: Millis, step: () => Effects): Effects {
+    if (this.scope.isClosed) return step()
     try {
       const result = step()
       this.enqueueStep({ now, input, result })
@@ -172,25 +176,19 @@ export class Recorder implements Machine<NodeCommand, NodeEvent> {
   private enqueueStep(step: PendingStep): void {
     this.pending.push(step)
     if (this.pending.length > MAX_PENDING_STEPS) return this.stop('the process is too busy')
-    this.timer ??= this.schedule(ENCODE_DELAY_MS, () => this.encodeInBatches(STEPS_PER_TICK))
-  }
-
-  private schedule(delayMs: Millis, work: () => void): NodeJS.Timeout {
-    // oxlint-disable-next-line murmur/scoped -- hot path; `runOrStop` handles the errors
-    return setTimeout(() => this.runOrStop(work), delayMs).unref()
+    this.encodeTimer.start(ENCODE_DELAY_MS)
   }
 
   /**
    * Each tick shrinks the backlog however busy the agent is, because a segment can end only when no
    * step is pending.
    */
-  private encodeInBatches(maxSteps: number): void {
-    this.encodeSteps(maxSteps)
-    const backlog = this.pending.length
-    const encodeNextBatch = (): void =>
-      this.encodeInBatches(STEPS_PER_TICK + 2 * (this.pending.length - backlog))
-    this.timer = backlog > 0 ? this.schedule(0, encodeNextBatch) : undefined
-    if (this.timer === undefined && this.segmentSize >= this.segmentLimit) this.rotateSegment()
+  private encodeBatch(): void {
+    const added = this.backlog === 0 ? 0 : this.pending.length - this.backlog
+    this.encodeSteps(STEPS_PER_TICK + 2 * added)
+    this.backlog = this.pending.length
+    if (this.backlog > 0) this.encodeTimer.start(1)
+    else if (this.segmentSize >= this.segmentLimit) this.rotateSegment()
   }
 
   private encodeSteps(maxSteps: number): void {
@@ -247,22 +245,17 @@ function copyCommandBytes(command: NodeCommand): NodeCommand {
   return { ...command, value: new Uint8Array(command.value) }
 }
 
-export interface OpenRecorderOptions {
-  readonly path: string
-  /** The segment size in bytes and, below, the number of segments to keep. */
-  readonly segmentBytes: number
-  readonly maxSegments: number
-  readonly self: { readonly node: Node; readonly hostId: string; readonly name: string }
-  readonly log: Log
-}
-
 /**
- * Opens a recorder, or returns undefined if the path is a device such as /dev/null.
+ * Opens a recorder, which closes with the scope.
  *
+ * @returns undefined if the path is a device such as /dev/null
  * @throws {OperatorError} if the recording cannot be written
  */
-export async function openRecorder(options: OpenRecorderOptions): Promise<Recorder | undefined> {
-  const { path, segmentBytes, maxSegments, self, log } = options
+export async function openRecorder(
+  self: LocalNode,
+  { configuration, scope, log }: StartupContext,
+): Promise<Recorder | undefined> {
+  const { record: path, recordSize, recordKeep: maxSegments } = configuration
   if (await isSpecialFile(path)) {
     const next = msg`Set ${setting('record')} to another file, or remove it.`
     logMessage(log, 'warn', msg`Recording is disabled: ${path} is not a regular file. ${next}`)
@@ -272,7 +265,9 @@ export async function openRecorder(options: OpenRecorderOptions): Promise<Record
   const onStopped = (why: string): void => {
     log.say('warn', `Stopped recording to ${path}: ${why}. The agent keeps running.`)
   }
+  const segmentBytes = recordSize * MIB
   const timing = { wall: wallTime, now: monotonic }
-  const recorder = new Recorder({ ...self, ...timing, files, segmentBytes, onStopped })
+  const recorder = new Recorder({ ...self, ...timing, scope, files, segmentBytes, onStopped })
+  scope.deferTask(() => recorder.close())
   return recorder
 }

@@ -5,11 +5,10 @@
 import { inflateSync } from 'node:zlib'
 import { Reader } from '../../../base/bytes.js'
 import { command, msg } from '../../../base/message.js'
-import type { Node, NodeCommand } from '../../../cluster/node.js'
+import type { Node } from '../../../cluster/node.js'
 import { deserializeNode } from '../core/node-snapshot.js'
 import { errorCodes } from '../../../base/error-details.js'
 import { OperatorError } from '../../../agent/failure.js'
-import { isNodeCommand } from './node-command.js'
 import {
   FORMAT_VERSION,
   formatTraceHash,
@@ -30,7 +29,7 @@ export type SegmentEnd =
   | { readonly kind: 'damaged' }
 
 export type RecordedStep =
-  | { readonly kind: 'step'; readonly bytes: Uint8Array; readonly trace: Trace<NodeCommand> }
+  | { readonly kind: 'step'; readonly bytes: Uint8Array; readonly trace: Trace }
   | { readonly kind: 'end'; readonly end: SegmentEnd }
 
 /** The header and steps of a segment. Unlike its snapshot, these are readable by later versions. */
@@ -39,7 +38,7 @@ export class RecordedSegment {
   /** The deflated snapshot of the node. */
   readonly deflatedSnapshot: Uint8Array
   private readonly reader: SegmentReader
-  private readonly traces = new TraceReader(isNodeCommand)
+  private readonly traces = new TraceReader()
 
   /**
    * @param name the file name to use in messages
@@ -69,34 +68,22 @@ export class RecordedSegment {
 }
 
 /** A segment with its restored node, which this build can re-execute. */
-export class Recording {
-  readonly header: SegmentHeader
+export class Recording extends RecordedSegment {
   /** The node's state at the start of the segment. */
   readonly node: Node
-  private readonly segment: RecordedSegment
-
-  private constructor(segment: RecordedSegment, node: Node) {
-    this.header = segment.header
-    this.node = node
-    this.segment = segment
-  }
 
   /**
    * @param name the file name to use in messages
    * @param release the running version
    * @throws {OperatorError} if the file cannot be replayed
    */
-  static open(bytes: Uint8Array, name: string, release: string): Recording {
-    const segment = new RecordedSegment(bytes, name, release)
-    const { header, deflatedSnapshot } = segment
+  constructor(bytes: Uint8Array, name: string, release: string) {
+    super(bytes, name, release)
+    const { header, deflatedSnapshot } = this
     if (header.release !== release) throw versionMismatchError(name, header.release, release)
     const node = deserializeNode(inflateSnapshot(deflatedSnapshot, name))
     if (node === undefined) throw versionMismatchError(name, `another build of ${release}`, release)
-    return new Recording(segment, node)
-  }
-
-  next(): RecordedStep {
-    return this.segment.next()
+    this.node = node
   }
 }
 

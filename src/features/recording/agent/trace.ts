@@ -1,5 +1,5 @@
 /**
- * Encodes the steps of a state machine: the input, its time, and a fingerprint of each effect
+ * Encodes the steps of a node: the input, its time, and a fingerprint of each effect
  * (kind, target and checksum). A replay must reproduce each step's bytes exactly.
  */
 import { crc32 } from 'node:zlib'
@@ -15,16 +15,18 @@ import type {
 import { readSnapshot } from '../../../base/snapshot-reader.js'
 import { writeSnapshot } from '../../../base/snapshot.js'
 import { errorMessage } from '../../../base/error-details.js'
+import type { NodeCommand } from '../../../cluster/node.js'
+import { isNodeCommand } from './node-command.js'
 
 /** One input to the state machine. */
-export type Input<Command> =
+export type Input =
   | {
       readonly kind: 'receive'
       readonly from: Address
       readonly bytes: Uint8Array
       readonly via: Channel
     }
-  | { readonly kind: 'command'; readonly command: Command }
+  | { readonly kind: 'command'; readonly command: NodeCommand }
   | { readonly kind: 'stored'; readonly ticket: Ticket; readonly ok: boolean }
   | { readonly kind: 'closed'; readonly peer: Address; readonly why: StreamCloseReason }
   | { readonly kind: 'wake' }
@@ -43,9 +45,9 @@ export type StepFailure = Readonly<{ kind: 'failed'; why: string }>
 export type StepOutcome =
   Readonly<{ kind: 'effects'; fingerprints: readonly EffectFingerprint[] }> | StepFailure
 
-export interface Trace<Command> {
+export interface Trace {
   readonly now: Millis
-  readonly input: Input<Command>
+  readonly input: Input
   readonly outcome: StepOutcome
 }
 
@@ -103,13 +105,13 @@ export function fingerprintEffect(effect: Effect<{ readonly kind: string }>): Ef
  * Encodes the steps of one segment. They must come in order, because strings and times refer to
  * earlier steps.
  */
-export class TraceWriter<Command> {
+export class TraceWriter {
   private readonly out = new Writer(MAX_STEP_BYTES)
   private readonly names = new StringTable()
   private readonly clock = new DeltaClock()
 
   /** Returns undefined if the step exceeds the size limit. */
-  write({ now, input, outcome }: Trace<Command>): Uint8Array | undefined {
+  write({ now, input, outcome }: Trace): Uint8Array | undefined {
     const out = this.out.reset()
     const delta = this.clock.encodeDelta(now)
     out.u8(
@@ -122,7 +124,7 @@ export class TraceWriter<Command> {
     return out.full ? undefined : out.take()
   }
 
-  private writeInput(input: Input<Command>): void {
+  private writeInput(input: Input): void {
     switch (input.kind) {
       case 'receive':
         this.names.write(this.out, input.from)
@@ -154,16 +156,11 @@ export class TraceWriter<Command> {
 }
 
 /** Decodes the steps of one segment in order. `read` returns undefined for a malformed step. */
-export class TraceReader<Command> {
+export class TraceReader {
   private readonly names = new StringTable()
   private readonly clock = new DeltaClock()
-  private readonly isCommand: (value: unknown) => value is Command
 
-  constructor(isCommand: (value: unknown) => value is Command) {
-    this.isCommand = isCommand
-  }
-
-  read(bytes: Uint8Array): Trace<Command> | undefined {
+  read(bytes: Uint8Array): Trace | undefined {
     const reader = new Reader(bytes)
     const first = reader.u8()
     const isAbsoluteTime = (first & ABSOLUTE_TIME_FLAG) !== 0
@@ -177,7 +174,7 @@ export class TraceReader<Command> {
   private readInput(
     reader: Reader,
     code: (typeof INPUT_CODES)[number] | undefined,
-  ): Input<Command> | undefined {
+  ): Input | undefined {
     switch (code) {
       case 'datagram':
       case 'frame': {
@@ -188,7 +185,7 @@ export class TraceReader<Command> {
       case 'command': {
         const decoded = readSnapshot(reader.blob(MAX_STEP_BYTES))
         const command = decoded.kind === 'decoded' ? decoded.root : undefined
-        return this.isCommand(command) ? { kind: 'command', command } : undefined
+        return isNodeCommand(command) ? { kind: 'command', command } : undefined
       }
       case 'stored':
       case 'failed':
@@ -221,7 +218,7 @@ export class TraceReader<Command> {
   }
 }
 
-function getInputCode(input: Input<unknown>): (typeof INPUT_CODES)[number] {
+function getInputCode(input: Input): (typeof INPUT_CODES)[number] {
   switch (input.kind) {
     case 'receive':
       return input.via === 'stream' ? 'frame' : 'datagram'
