@@ -42,7 +42,6 @@ class Network {
       rpc: this.connect(hostId),
       endpoint: () => undefined,
       getGeneration: () => this.senderGeneration,
-      getOwnGeneration: () => this.senderGeneration,
       findRelays: () => this.relays,
       isDirectlyReachable: () => true,
       getMetadata: () => new Map(),

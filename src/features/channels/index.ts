@@ -46,7 +46,6 @@ function openChannels(host: Host): ChannelsState {
     rpc.serve(RELAY_SERVICE_PREFIX, createRelayService(rpc))
     return rpc
   }
-  const getGeneration = (hostId: string): number => node.identityOf(hostId)?.generation ?? 0
   const getChannels = (): Channels =>
     (channels ??= new Channels({
       scope,
@@ -55,8 +54,7 @@ function openChannels(host: Host): ChannelsState {
       },
       rpc: getRpc(),
       endpoint: (hostId) => owners.findNode(hostId),
-      getGeneration,
-      getOwnGeneration: () => getGeneration(node.self),
+      getGeneration: (hostId) => node.identityOf(hostId)?.generation ?? 0,
       findRelays: (to) => findChannelRelays(node, to),
       isDirectlyReachable: (id) => node.isPresent(id) && node.findRelays(id) === undefined,
       getMetadata: (key) => node.said(key),

@@ -25,11 +25,10 @@ export class ApplicationRpc {
   private readonly deps: ApplicationRpcDeps
   /** Each call's recipient, and a deferred that fails the call. Bounded by the callers. */
   private readonly inFlight = new Set<{ readonly to: HostId; readonly failure: Deferred<never> }>()
-  private readonly unsubscribe: () => void
 
   constructor(deps: ApplicationRpcDeps) {
     this.deps = deps
-    this.unsubscribe = deps.subscribe(({ event }) => {
+    deps.subscribe(({ event }) => {
       if (event.startsWith('member.')) this.failCallsToDownHosts()
     })
   }
@@ -64,7 +63,6 @@ export class ApplicationRpc {
   }
 
   close(): Promise<void> {
-    this.unsubscribe()
     return this.deps.rpc.close()
   }
 

@@ -17,13 +17,12 @@ import {
   SEND_METHOD_PREFIX,
   SERVICE_PREFIX,
 } from './channel-codec.js'
+import { MAX_TIMER_MS } from '../../../agent/system/clock.js'
 
 export const RELAY_SERVICE_PREFIX = 'channel-relay'
 const FORWARD_METHOD = `${RELAY_SERVICE_PREFIX}/forward`
 /** The rejection code if the relay forwarded a chunk but got no response. */
 const UNANSWERED_CODE = 'channel.unanswered'
-/** The longest delay that a timer supports. */
-const MAX_TIMEOUT_MS: Millis = 2 ** 31 - 1
 
 /** Creates the service with which an agent forwards the messages of other instances. */
 export function createRelayService(rpc: Pick<ApplicationRpc, 'ask'>): Pick<Service, 'answer'> {
@@ -49,13 +48,14 @@ function toRelayRejection({ trouble: kind, code, message }: RpcError): ServiceRe
 }
 
 export interface ChannelRouterDeps {
+  readonly hostId: HostId
   readonly rpc: Pick<ApplicationRpc, 'ask'>
   /** Returns the usable relays to a member, best first, or undefined if the direct link works. */
   findRelays(to: HostId): readonly HostId[] | undefined
   /** Whether a member is up and reachable without a relay. */
   isDirectlyReachable(hostId: HostId): boolean
-  /** Returns this agent's current generation. */
-  getOwnGeneration(): number
+  /** Returns a member's generation, or 0 if it is unknown. */
+  getGeneration(hostId: HostId): number
 }
 
 interface RelayRoute {
@@ -108,8 +108,8 @@ export class ChannelRouter {
     chunks: readonly Uint8Array[],
     timeout: Millis,
   ): Promise<Uint8Array[]> {
-    const generation = this.deps.getOwnGeneration()
-    const header = { to, generation, timeout: Math.min(Math.ceil(timeout), MAX_TIMEOUT_MS) }
+    const generation = this.deps.getGeneration(this.deps.hostId)
+    const header = { to, generation, timeout: Math.min(Math.ceil(timeout), MAX_TIMER_MS) }
     // With one lane per recipient, a slow one does not hold up messages to the others.
     const options = { timeout, lane: `${RELAY_SERVICE_PREFIX}/${to}` }
     const forward = (chunk: Uint8Array): Promise<Uint8Array> =>

@@ -15,7 +15,6 @@ import {
   ServiceRejection,
   UNKNOWN_SERVICE_CODE,
   unknownMethodError,
-  unknownStreamError,
   type Service,
 } from '../../../base/rpc.js'
 import { errorMessage } from '../../../base/error-details.js'
@@ -38,7 +37,7 @@ import {
   MAX_URL_BYTES,
   type ChannelChunk,
 } from './channel-codec.js'
-import { ChannelError } from './channel-error.js'
+import { ChannelError, type ChannelErrorCode } from './channel-error.js'
 import { ChannelRouter, type ChannelRouterDeps } from './channel-relay.js'
 import { DeliveryOrder } from './delivery-order.js'
 import type { ApplicationRpc } from './application-rpc.js'
@@ -104,11 +103,8 @@ export interface ProgramChannel extends Disposable {
 
 export interface ChannelsDeps extends ChannelRouterDeps {
   readonly scope: Scope
-  readonly hostId: HostId
   readonly rpc: Pick<ApplicationRpc, 'ask' | 'serve'>
   endpoint(hostId: HostId): ProgramNode | undefined
-  /** Returns a member's generation, or 0 if it is unknown. */
-  getGeneration(hostId: HostId): number
   /** Returns the value of a metadata key for every live member, including this agent. */
   getMetadata(key: string): ReadonlyMap<HostId, Uint8Array>
   /** @returns the reason if the entry was rejected */
@@ -146,7 +142,7 @@ interface PartialMessage {
   length: number
 }
 
-export class Channels implements Service {
+export class Channels implements Pick<Service, 'answer'> {
   private readonly deps: ChannelsDeps
   /** By name. Bounded by `MAX_CHANNELS`. */
   private readonly open = new Map<string, OpenChannel>()
@@ -159,7 +155,6 @@ export class Channels implements Service {
   private readonly router: ChannelRouter
   private readonly order = new DeliveryOrder()
   private readonly refreshTimer: Timer
-  private readonly unsubscribe: () => void
   private lastMessageId = 0
   private ownUrl = ''
 
@@ -167,7 +162,7 @@ export class Channels implements Service {
     this.deps = deps
     this.router = new ChannelRouter(deps)
     this.refreshTimer = deps.scope.timer(() => this.refresh())
-    this.unsubscribe = deps.subscribe(({ event }) => {
+    deps.subscribe(({ event }) => {
       if (event.startsWith('member.')) this.scheduleRefresh()
     })
     deps.rpc.serve(SERVICE_PREFIX, this)
@@ -219,7 +214,6 @@ export class Channels implements Service {
 
   /** Closes all channels when the agent stops. */
   close(): void {
-    this.unsubscribe()
     for (const channel of this.open.values()) channel.close()
   }
 
@@ -308,18 +302,9 @@ export class Channels implements Service {
     return bytes === undefined ? EMPTY_RESPONSE : channel.handleMessage(bytes, chunk.from)
   }
 
-  stream(method: string): never {
-    throw unknownStreamError(method)
-  }
-
   /** Returns the message once its last chunk has arrived, and undefined before that. */
-  private reassemble({
-    from,
-    messageId,
-    offset,
-    size,
-    bytes,
-  }: ChannelChunk): Uint8Array | undefined {
+  private reassemble(chunk: ChannelChunk): Uint8Array | undefined {
+    const { from, messageId, offset, size, bytes } = chunk
     if (offset === 0 && bytes.length === size) return bytes
     const partial =
       offset === 0 ? { messageId, chunks: [], length: 0 } : this.partialMessages.get(from)
@@ -370,33 +355,22 @@ function toHandlerError(error: unknown): Error {
 
 function toChannelError(name: string, error: RpcError): ChannelError {
   const { trouble: failureKind, code, message } = error
+  const create = (channelCode: ChannelErrorCode, text: string): ChannelError =>
+    new ChannelError(channelCode, text, error)
   switch (failureKind) {
     case 'closed':
-      return new ChannelError('channel.closed', 'This agent has stopped.', error)
+      return create('channel.closed', 'This agent has stopped.')
     case 'refused':
       return code === ABSENT_CODE || code === UNKNOWN_SERVICE_CODE
-        ? new ChannelError(
-            'channel.absent',
-            `Cannot deliver the message to ${name}: ${message}.`,
-            error,
-          )
-        : new ChannelError(
-            'channel.failed',
-            `${name} failed to handle the message: ${message}`,
-            error,
-          )
+        ? create('channel.absent', `Cannot deliver the message to ${name}: ${message}.`)
+        : create('channel.failed', `${name} failed to handle the message: ${message}`)
     case 'unreachable':
     case 'foreign':
-      return new ChannelError(
-        'channel.absent',
-        `${name} is unreachable or has no open channels.`,
-        error,
-      )
+      return create('channel.absent', `${name} is unreachable or has no open channels.`)
     default:
-      return new ChannelError(
+      return create(
         'channel.unsure',
         `No response from ${name} (${message}). The message may have been delivered.`,
-        error,
       )
   }
 }

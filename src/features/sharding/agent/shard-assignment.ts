@@ -59,11 +59,8 @@ export function assignShards(
   features: number,
   isParticipant: (member: Member) => boolean,
 ): Uint16Array {
-  return (hasFeature(features, 'evenShards') ? assignByRendezvous : assignClockwise)(
-    ring,
-    shardCount,
-    isParticipant,
-  )
+  const assign = hasFeature(features, 'evenShards') ? assignByRendezvous : assignClockwise
+  return assign(ring, shardCount, isParticipant)
 }
 
 interface Quota {
@@ -168,14 +165,14 @@ const GroupMembership = struct({
   since: count,
 })
 export type GroupMembership = Infer<typeof GroupMembership>
-const GroupMemberships = checked(list(GroupMembership, MAX_SHARED_GROUPS), (totalTokens) =>
-  isStrictlyAscending(totalTokens, ({ group }) => group),
+const GroupMemberships = checked(list(GroupMembership, MAX_SHARED_GROUPS), (memberships) =>
+  isStrictlyAscending(memberships, ({ group }) => group),
 )
 
 /** @returns null, which deletes the metadata entry, for an agent without groups */
-export function encodeGroupMemberships(totalTokens: readonly GroupMembership[]): Uint8Array | null {
-  if (totalTokens.length === 0) return null
-  const ordered = [...totalTokens].sort((a, b) => (a.group < b.group ? -1 : 1))
+export function encodeGroupMemberships(memberships: readonly GroupMembership[]): Uint8Array | null {
+  if (memberships.length === 0) return null
+  const ordered = [...memberships].sort((a, b) => (a.group < b.group ? -1 : 1))
   return tryEncode((out) => GroupMemberships.write(out, ordered)) ?? null
 }
 

@@ -48,11 +48,8 @@ export interface ShareHost extends Omit<GroupHost, 'send' | 'refreshOwners'> {
   publish(key: string, value: Uint8Array | null): string | undefined
   /** Epoch milliseconds by the clocks of most members. */
   time(): number
-  /**
-   * Subscribes to all events of the agent.
-   * @returns a function that unsubscribes
-   */
-  subscribe(listener: (event: Announcement) => void): () => void
+  /** Subscribes to all events for the lifetime of the agent. */
+  subscribe(listener: (event: Announcement) => void): void
   readonly rpc: Pick<ApplicationRpc, 'ask' | 'serve'>
 }
 
@@ -73,12 +70,11 @@ export class SharedGroups implements Pick<Service, 'answer'> {
   private readonly leaving = new Set<Promise<void>>()
   /** Coalesces a burst of events into one recomputation. */
   private readonly refreshTimer: Timer
-  private readonly unsubscribe: () => void
 
   constructor(host: ShareHost) {
     this.host = host
     this.refreshTimer = host.scope.timer(() => this.refreshOwners())
-    this.unsubscribe = host.subscribe((event) => {
+    host.subscribe((event) => {
       if (affectsAssignment(event)) this.refreshTimer.start(0)
     })
     host.rpc.serve(RPC_SERVICE_NAME, this)
@@ -132,8 +128,6 @@ export class SharedGroups implements Pick<Service, 'answer'> {
 
   /** Leaves all groups. Resolves once other instances can take over the shards. */
   async close(): Promise<void> {
-    this.unsubscribe()
-    this.refreshTimer.cancel()
     for (const { instance } of this.groups.values()) void instance.close()
     await Promise.all(this.leaving)
   }
