@@ -33,6 +33,14 @@ export interface WatchedCluster {
   readonly error: string | undefined
 }
 
+/** The view until an agent has responded. */
+export const UNKNOWN_CLUSTER: WatchedCluster = {
+  status: undefined,
+  agentAddress: '',
+  events: [],
+  error: undefined,
+}
+
 export interface WatchOptions {
   /** Returns the URL of the agent to query now, or undefined if none is running. */
   readonly chooseAgent: () => string | undefined
@@ -57,12 +65,7 @@ function describeFailure(url: string, error: unknown): string {
 
 class ClusterWatcher {
   private readonly options: WatchOptions
-  private state: WatchedCluster = {
-    status: undefined,
-    agentAddress: '',
-    events: [],
-    error: undefined,
-  }
+  private state = UNKNOWN_CLUSTER
   /** Aborted to cut the current polling delay short. */
   private pollWakeup = new AbortController()
 

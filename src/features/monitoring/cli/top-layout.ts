@@ -29,6 +29,7 @@ import {
 import { formatTable } from '../../../cli/layout/table.js'
 import { formatClockTime } from '../../../cli/layout/time.js'
 import type { WatchedCluster } from '../../../cli/layout/cluster-watcher.js'
+import type { ClusterStatus } from '../../../cluster/reports/status.js'
 
 /** The data that is fetched in addition to the status. */
 export interface TopDetails {
@@ -70,13 +71,15 @@ export function renderTop(
   const { cluster, details } = view
   if (cluster.status === undefined || details === undefined)
     return [cluster.error ?? 'Connecting ...']
-  const up = cluster.status.nodes.filter(({ liveness }) => liveness === 'up').length
-  const size = listPresentNodes(cluster.status).length
+  const { status } = cluster
+  const up = status.nodes.filter(({ liveness }) => liveness === 'up').length
+  const size = listPresentNodes(status).length
   const headlineLines =
     renderStaleNotice(cluster, colours) ??
     renderHeadline(details, { up, size }, colours, createCommandStyle(view.api))
   const state = headlineLines.flatMap((line) => wrap(line, columns))
-  const head = [...state.slice(0, Math.ceil(rows / 3)), renderSummary(view, colours), '']
+  const summary = colours.dim(formatSummary(status, cluster))
+  const head = [...state.slice(0, Math.ceil(rows / 3)), summary, '']
   const isLive = rows !== Infinity
   const foot = isLive ? ['', renderKeyHelp(view, colours)] : []
   const maxLines = isLive ? MAX_SECTION_LINES : Infinity
@@ -87,19 +90,12 @@ export function renderTop(
   const availableRows = Math.max(rows - head.length - foot.length, 3)
   // Three rows hold the heading, one node and the node count.
   const minNodeRows = Math.max(3, Math.ceil(availableRows / 2))
-  const forNodes = Math.min(listPresentNodes(cluster.status).length + 1, minNodeRows)
+  const forNodes = Math.min(size + 1, minNodeRows)
   const rest = sections.slice(0, availableRows - forNodes)
-  const notes = buildNodeNotes(view)
-  const nodes = formatTopNodes(
-    cluster.status,
-    { ...view, notes },
-    availableRows - rest.length,
-    colours,
-  )
+  const notes = buildNodeNotes(status, details, view.now)
+  const nodes = formatTopNodes(status, { ...view, notes }, availableRows - rest.length, colours)
   const middle = [...nodes, ...rest]
-  const blank = isLive
-    ? Array.from({ length: Math.max(0, availableRows - middle.length) }, () => '')
-    : []
+  const blank = new Array<string>(isLive ? Math.max(0, availableRows - middle.length) : 0).fill('')
   return [...head, ...middle, ...blank, ...foot].map((line) => clip(line, columns))
 }
 
@@ -137,19 +133,15 @@ function renderHeadline(
   )
 }
 
-function renderSummary({ cluster }: TopView, colours: Colours): string {
-  const { status, agentAddress, error } = cluster
-  if (status === undefined) return ''
+function formatSummary(status: ClusterStatus, { agentAddress, error }: WatchedCluster): string {
   const nodes = listPresentNodes(status)
-  const counts = (['up', 'suspect', 'down'] as const)
-    .map(
-      (liveness) => [nodes.filter((node) => node.liveness === liveness).length, liveness] as const,
-    )
-    .filter(([count, liveness]) => count > 0 || liveness === 'up')
-    .map(([count, liveness]) => `${count} ${liveness}`)
+  const counts = ['up', 'suspect', 'down'].flatMap((liveness) => {
+    const count = nodes.filter((node) => node.liveness === liveness).length
+    return count > 0 || liveness === 'up' ? `${count} ${liveness}` : []
+  })
   const ring = status.epoch === null ? 'no ring' : `epoch ${status.epoch}`
   const seenBy = error === undefined ? 'as seen by' : 'as last seen by'
-  return colours.dim(`${status.cluster}, ${ring}, ${seenBy} ${agentAddress}: ${counts.join(', ')}`)
+  return `${status.cluster}, ${ring}, ${seenBy} ${agentAddress}: ${counts.join(', ')}`
 }
 
 /** Lists range movements and pending change requests, each followed by what it is waiting for. */
@@ -184,14 +176,8 @@ function renderLocks(
   colours: Colours,
 ): string[] {
   const rows = locks.map(({ name, holder, since, waiting, note }) => {
-    const waits = waiting === 0 ? '' : `${waiting} waiting`
-    return [
-      name,
-      holder.name,
-      `for ${formatSeconds((now - Date.parse(since)) / 1000)}`,
-      waits,
-      note,
-    ]
+    const age = `for ${formatSeconds((now - Date.parse(since)) / 1000)}`
+    return [name, holder.name, age, waiting === 0 ? '' : `${waiting} waiting`, note]
   })
   const count = `${rows.length}${rows.length === LOCKS_PAGE_SIZE ? ' or more' : ''}`
   return renderSection(`Locks: ${count}`, formatTable(rows), maxLines, colours)
@@ -201,17 +187,21 @@ function renderLocks(
  * Returns a note per host ID: how long the node has not been up, its streaming progress, or what is
  * pending on it.
  */
-function buildNodeNotes({ cluster, details, now }: TopView): ReadonlyMap<string, string> {
+function buildNodeNotes(
+  status: ClusterStatus,
+  details: TopDetails,
+  now: number,
+): Map<string, string> {
   const notes = new Map<string, string[]>()
   const add = (hostId: string, note: string): void => {
     notes.set(hostId, [...(notes.get(hostId) ?? []), note])
   }
-  for (const [hostId, since] of details?.notUpSince ?? [])
+  for (const [hostId, since] of details.notUpSince)
     if (since !== null) add(hostId, `for ${formatSeconds((now - since) / 1000)}`)
-  for (const { copies } of details?.moves.moves ?? [])
+  for (const { copies } of details.moves.moves)
     for (const { hostId = '', fraction } of copies)
       add(hostId, `streaming, ${(fraction * 100).toFixed(0)}%`)
-  for (const { hostId, for: reason } of cluster.status?.waitingFor ?? [])
+  for (const { hostId, for: reason } of status.waitingFor)
     if (!notes.has(hostId)) add(hostId, `pending: ${reason}`)
   return new Map([...notes].map(([hostId, all]) => [hostId, all.join(', ')]))
 }

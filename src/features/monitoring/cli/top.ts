@@ -3,13 +3,13 @@
  * sort and scroll.
  */
 import { escapeDeep } from '../../../base/escape-text.js'
-import type { ClusterStatus } from '../../../cluster/reports/status.js'
+import type { ClusterStatus, NodeStatus } from '../../../cluster/reports/status.js'
 import { callAgent, callAgentWithBody, shortUrl } from '../../../cli/client/api.js'
 import { createTargetChooser } from '../../../cli/client/target.js'
-import { createColours, type CommandContext } from '../../../cli/command-context.js'
+import { createColours, type CommandContext, printLine } from '../../../cli/command-context.js'
 import { SORT_ORDERS, listPresentNodes, type SortKey } from './top-nodes.js'
 import { renderTop, type TopDetails, type TopView } from './top-layout.js'
-import { watchCluster } from '../../../cli/layout/cluster-watcher.js'
+import { watchCluster, UNKNOWN_CLUSTER } from '../../../cli/layout/cluster-watcher.js'
 import { Screen } from '../../../cli/terminal/screen.js'
 import type { QueryOptions } from '../../../cli/query-command.js'
 
@@ -37,22 +37,25 @@ export async function showTop(options: QueryOptions, context: CommandContext): P
   const choose = createTargetChooser(api, context)
   const url = choose()
   if (options.json) {
-    context.out.write(`${JSON.stringify(await fetchRawResponses(url), null, 2)}\n`)
+    printLine(context.out, JSON.stringify(await fetchRawResponses(url), null, 2))
     return
   }
   const status = escapeDeep(await callAgent(url, 'GET /v1/status', {}))
-  if (context.out.terminal) return new TopScreen(choose, api, context).run()
-  const cluster = { status, agentAddress: shortUrl(url), events: [], error: undefined }
   const order = { order: 's', isReversed: false, scrollOffset: 0 } as const
   const view = {
     ...order,
     api,
-    cluster,
-    details: await fetchTopDetails(url, status),
+    cluster: UNKNOWN_CLUSTER,
+    details: undefined,
     now: context.wallTime(),
   }
-  const lines = renderTop(view, Infinity, Infinity, createColours(context))
-  context.out.write(`${lines.join('\n')}\n`)
+  if (context.out.terminal) return showLiveView(view, choose, context)
+  const cluster = { ...UNKNOWN_CLUSTER, status, agentAddress: shortUrl(url) }
+  const details = await fetchTopDetails(url, status)
+  const colours = createColours(context)
+  const now = context.wallTime()
+  const lines = renderTop({ ...view, cluster, details, now }, Infinity, Infinity, colours)
+  printLine(context.out, lines.join('\n'))
 }
 
 /**
@@ -79,89 +82,66 @@ async function fetchTopDetails(
 ): Promise<TopDetails> {
   const notUp = listPresentNodes(status).filter(({ liveness }) => liveness !== 'up')
   const callOptions = { signal: stop }
-  const [doctor, moves, locks, since] = await Promise.all([
+  // The view matters most while nodes are down, so a failed request only omits that node's time.
+  const fetchSince = async ({ hostId }: NodeStatus): Promise<[string, number | null]> => {
+    const request = callAgent(url, 'GET /v1/explain/:node', { node: hostId }, callOptions)
+    return [hostId, (await request.catch(() => undefined))?.since ?? null]
+  }
+  const [doctor, moves, { locks }, notUpSince] = await Promise.all([
     callAgent(url, 'GET /v1/doctor', {}, callOptions),
     callAgent(url, 'GET /v1/moves', {}, callOptions),
     // This request fails without a ring, in which case there are no locks, or without a quorum of
     // voters, which the doctor reports.
-    callAgent(url, 'GET /v1/locks', {}, callOptions).then(
-      (page) => page.locks,
-      () => [],
-    ),
-    Promise.all(
-      notUp.slice(0, MAX_EXPLAINED_NODES).map(async ({ hostId }) => {
-        // The view matters most while nodes are down, so a failed request only omits that node's
-        // time.
-        const since = await callAgent(
-          url,
-          'GET /v1/explain/:node',
-          { node: hostId },
-          callOptions,
-        ).then(
-          (explanation) => explanation.since,
-          () => null,
-        )
-        return [hostId, since] as const
-      }),
-    ),
+    callAgent(url, 'GET /v1/locks', {}, callOptions).catch(() => ({ locks: [] })),
+    Promise.all(notUp.slice(0, MAX_EXPLAINED_NODES).map(fetchSince)),
   ])
-  return escapeDeep({ doctor, moves, locks, notUpSince: since })
+  return escapeDeep({ doctor, moves, locks, notUpSince })
 }
 
-class TopScreen {
-  private readonly chooseAgent: () => string
-  private readonly context: CommandContext
-  private readonly stop = new AbortController()
-  private view: TopView
-
-  constructor(choose: () => string, api: string | undefined, context: CommandContext) {
-    this.chooseAgent = choose
-    this.context = context
-    const cluster = { status: undefined, agentAddress: '', events: [], error: undefined }
-    const order = { order: 's', isReversed: false, scrollOffset: 0 } as const
-    this.view = { ...order, api, cluster, details: undefined, now: context.wallTime() }
+/** Redraws the view whenever the cluster changes, until the user quits. */
+async function showLiveView(
+  initial: TopView,
+  chooseAgent: () => string,
+  context: CommandContext,
+): Promise<void> {
+  let view = initial
+  const stop = new AbortController()
+  const screen = new Screen(context)
+  const colours = createColours(context)
+  const paint = (changes: Partial<TopView>): void => {
+    view = { ...view, ...changes, now: context.wallTime() }
+    screen.show((columns, rows) => renderTop(view, columns, rows, colours))
   }
-
-  async run(): Promise<void> {
-    const { chooseAgent, context, stop } = this
-    const screen = new Screen(context)
-    const colours = createColours(context)
-    const paint = (changes: Partial<TopView>): void => {
-      this.view = { ...this.view, ...changes, now: context.wallTime() }
-      screen.show((columns, rows) => renderTop(this.view, columns, rows, colours))
-    }
-    const unsubscribers = [
-      context.onStop(() => stop.abort()),
-      context.onKey((key) => paint(this.handleKey(key))),
-    ]
-    const clock = setInterval(() => paint({}), CLOCK_TICK_MS)
-    try {
-      await watchCluster({
-        chooseAgent,
-        stop: stop.signal,
-        onChange: (cluster) => paint({ cluster }),
-        fetchDetails: async (url, status) =>
-          paint({ details: await fetchTopDetails(url, status, stop.signal) }),
-      })
-    } finally {
-      clearInterval(clock)
-      for (const each of unsubscribers) each()
-      screen.close()
-    }
+  const unsubscribers = [
+    context.onStop(() => stop.abort()),
+    context.onKey((key) => (QUIT_KEYS.has(key) ? stop.abort() : paint(applyKey(view, key)))),
+  ]
+  const clock = setInterval(() => paint({}), CLOCK_TICK_MS)
+  try {
+    await watchCluster({
+      chooseAgent,
+      stop: stop.signal,
+      onChange: (cluster) => paint({ cluster }),
+      fetchDetails: async (url, status) =>
+        paint({ details: await fetchTopDetails(url, status, stop.signal) }),
+    })
+  } finally {
+    clearInterval(clock)
+    for (const each of unsubscribers) each()
+    screen.close()
   }
+}
 
-  /** Handles a key press, and returns the resulting changes to the view. */
-  private handleKey(key: string): Partial<TopView> {
-    const { order, isReversed, scrollOffset, cluster } = this.view
-    const last = (cluster.status === undefined ? 1 : listPresentNodes(cluster.status).length) - 1
-    const step = SCROLL_STEPS[key]
-    if (step !== undefined)
-      return { scrollOffset: Math.min(Math.max(scrollOffset + step, 0), last) }
-    if (isSortKey(key))
-      return { order: key, isReversed: key === order && !isReversed, scrollOffset: 0 }
-    if (QUIT_KEYS.has(key)) this.stop.abort()
-    return {}
-  }
+/** Returns the changes to the view that a key press causes. */
+function applyKey(
+  { order, isReversed, scrollOffset, cluster }: TopView,
+  key: string,
+): Partial<TopView> {
+  const last = (cluster.status === undefined ? 1 : listPresentNodes(cluster.status).length) - 1
+  const step = SCROLL_STEPS[key]
+  if (step !== undefined) return { scrollOffset: Math.min(Math.max(scrollOffset + step, 0), last) }
+  if (!isSortKey(key)) return {}
+  return { order: key, isReversed: key === order && !isReversed, scrollOffset: 0 }
 }
 
 function isSortKey(key: string): key is SortKey {
