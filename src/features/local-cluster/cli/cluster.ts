@@ -248,13 +248,12 @@ interface StopResult {
 export async function stopAgents(
   dir: string,
   agents: readonly LocalAgent[],
-  force: AbortSignal,
-  graceMs = GRACE_MS,
+  force?: AbortSignal,
 ): Promise<StopResult> {
   const signalled = agents.filter((agent) => signalAgent(agent, dir, 'SIGTERM'))
-  const stillRunning = await waitForExit(dir, signalled, force, graceMs)
+  const stillRunning = await waitForExit(dir, signalled, force)
   const killed = stillRunning.filter((agent) => signalAgent(agent, dir, 'SIGKILL'))
-  await waitForExit(dir, killed, new AbortController().signal, graceMs)
+  await waitForExit(dir, killed)
   for (const agent of agents) clearAgentPid(dir, agent)
   const drained = signalled.filter((agent) => !killed.includes(agent))
   return { drained: drained.map((a) => a.name), killed: killed.map((a) => a.name) }
@@ -264,12 +263,11 @@ export async function stopAgents(
 async function waitForExit(
   dir: string,
   agents: readonly LocalAgent[],
-  force: AbortSignal,
-  graceMs: number,
+  force?: AbortSignal,
 ): Promise<LocalAgent[]> {
-  const deadline = performance.now() + graceMs
+  const deadline = performance.now() + GRACE_MS
   let stillRunning = agents.filter((agent) => isRunning(agent, dir))
-  while (stillRunning.length > 0 && !force.aborted && performance.now() < deadline) {
+  while (stillRunning.length > 0 && force?.aborted !== true && performance.now() < deadline) {
     await abortableSleep(POLL_MS, force)
     stillRunning = stillRunning.filter((agent) => isRunning(agent, dir))
   }
@@ -284,6 +282,6 @@ export async function killAgent(dir: string, agent: LocalAgent): Promise<void> {
       ${command('local restart', agent.name, ...getDirArguments(dir))}.`,
     )
   }
-  await waitForExit(dir, [agent], new AbortController().signal, GRACE_MS)
+  await waitForExit(dir, [agent])
   clearAgentPid(dir, agent)
 }

@@ -1,8 +1,8 @@
-/** Implements the `murmur local` commands. */
+/** Implements the `murmur local` commands other than `up`. */
 import { relative, resolve } from 'node:path'
 import { withFileLock } from '../../../cli/file-lock.js'
 import { formatTable } from '../../../cli/layout/table.js'
-import { runAbortable, type CommandContext } from '../../../cli/command-context.js'
+import { runAbortable, type CommandContext, printLine } from '../../../cli/command-context.js'
 import {
   addAgent,
   requireLocalAgent,
@@ -13,7 +13,6 @@ import {
 import { listLocalAgents } from '../../../cli/client/local-agents.js'
 import { listRunningAgents, startAndRecordAgent, requireLocalState, stopAgents } from './cluster.js'
 import { getInvocationName } from './invocation.js'
-import type { UpOptions } from './options.js'
 import type { LocalAgent } from '../../../cli/client/local-cluster-state.js'
 import { fetchLocalEpoch, waitForOwnership } from './join-wait.js'
 import { stopAll } from './stop-all.js'
@@ -21,24 +20,17 @@ import { waitForConvergence } from './convergence.js'
 
 export class LocalCommands {
   private readonly dir: string
-  /** The directory as it is printed: relative to the working directory. */
-  private readonly shownDir: string
   private readonly context: CommandContext
 
   constructor(dir: string, context: CommandContext) {
     this.context = context
     this.dir = resolve(context.cwd, dir)
-    this.shownDir = relative(context.cwd, this.dir) || '.'
-  }
-
-  async up(options: UpOptions, flags: readonly string[]): Promise<void> {
-    const { LocalUp } = await import('./up.js')
-    await new LocalUp(this.dir, this.context).run(options, flags)
   }
 
   async down(): Promise<void> {
     requireLocalState(this.dir)
-    this.print(await runAbortable(this.context, (force) => stopAll(this.dir, this.shownDir, force)))
+    const { dir, context } = this
+    this.print(await runAbortable(context, (force) => stopAll(dir, context.cwd, force)))
   }
 
   async kill(names: readonly string[]): Promise<void> {
@@ -69,7 +61,7 @@ export class LocalCommands {
     // be recorded.
     const started = await withFileLock(this.dir, async () => {
       const present = agents.map(({ name }) => requireLocalAgent(this.dir, name))
-      await stopAgents(this.dir, present, new AbortController().signal)
+      await stopAgents(this.dir, present)
       const state = requireLocalState(this.dir)
       return present.map((agent) => startAndRecordAgent(state, agent, this.dir))
     })
@@ -94,22 +86,16 @@ export class LocalCommands {
       })
       throw error
     })
-    const print = (text: string): void => this.print(text)
     await runAbortable(this.context, (stop) =>
-      waitForOwnership(this.dir, agent, since, { stop, print }),
+      waitForOwnership(this.dir, agent, since, { stop, print: this.print }),
     )
   }
 
   list(json: boolean): void {
     const agents = listLocalAgents(this.dir)
-    if (json) {
-      this.print(JSON.stringify(agents, null, 2))
-      return
-    }
-    if (agents.length === 0) {
-      this.print(`There is no local cluster in ${this.shownDir}.`)
-      return
-    }
+    if (json) return this.print(JSON.stringify(agents, null, 2))
+    const shownDir = relative(this.context.cwd, this.dir) || '.'
+    if (agents.length === 0) return this.print(`There is no local cluster in ${shownDir}.`)
     const rows = agents.map((agent) => [
       agent.name,
       agent.pid === null ? '-' : String(agent.pid),
@@ -136,7 +122,5 @@ export class LocalCommands {
     }
   }
 
-  private print(text: string): void {
-    this.context.out.write(`${text}\n`)
-  }
+  private readonly print = (text: string): void => printLine(this.context.out, text)
 }

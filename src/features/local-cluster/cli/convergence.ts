@@ -57,10 +57,9 @@ export async function waitForConvergence(
   dir: string,
   agents: readonly LocalAgent[],
   stop: AbortSignal,
-  timeoutMs = CONVERGENCE_TIMEOUT_MS + STARTUP_MS_PER_AGENT * agents.length,
 ): Promise<ClusterStatus | undefined> {
   const names = agents.map((agent) => agent.name)
-  const deadline = performance.now() + timeoutMs
+  const deadline = performance.now() + CONVERGENCE_TIMEOUT_MS + STARTUP_MS_PER_AGENT * agents.length
   // The agents that do not see all others yet.
   let pending = agents
   while (!stop.aborted) {
@@ -106,12 +105,8 @@ export async function waitForClusterStart(
     if (!(error instanceof AgentBanned) || agents.length === 1) throw error
     const { agent } = error
     print(`${agent.name} was removed or replaced and has exited. Continuing without it.`)
-    return waitForClusterStart(
-      dir,
-      agents.filter((other) => other !== agent),
-      stop,
-      print,
-    )
+    const others = agents.filter((other) => other !== agent)
+    return waitForClusterStart(dir, others, stop, print)
   }
 }
 

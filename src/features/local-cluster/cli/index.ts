@@ -3,7 +3,7 @@
  * machine. The implementations are imported lazily.
  */
 import type { Command } from 'commander'
-import type { LocalOptions, UpOptions } from './options.js'
+import type { UpOptions } from './up.js'
 import type { LocalCommands } from './commands.js'
 import type { CommandContext } from '../../../cli/command-context.js'
 import type { FeatureCommands } from '../../../cli/feature-commands.js'
@@ -27,6 +27,10 @@ Examples:
   murmur local down
 `
 
+interface LocalOptions {
+  readonly dir: string
+}
+
 export const commands: FeatureCommands = { groups: { Run: [addLocalCommand] } }
 
 function addLocalCommand(program: Command, context: CommandContext): void {
@@ -35,30 +39,33 @@ function addLocalCommand(program: Command, context: CommandContext): void {
     .description('run a development cluster on this machine')
     .addHelpText('after', NOTES)
   defineUpCommand(local, context)
-  withDir(local.command('down'))
-    .description('stop all agents and keep their data')
-    .action(async ({ dir }: LocalOptions) => (await loadLocalCommands(dir, context)).down())
-  defineAgentListCommand(
-    local,
-    context,
-    'kill',
-    'kill agents with SIGKILL to simulate a crash',
-    (commands, names) => commands.kill(names),
+  const load = async ({ dir }: LocalOptions): Promise<LocalCommands> => {
+    const { LocalCommands } = await import('./commands.js')
+    return new LocalCommands(dir, context)
+  }
+  addSubcommand(local, 'down', 'stop all agents and keep their data').action(
+    async (options: LocalOptions) => (await load(options)).down(),
   )
-  defineAgentListCommand(
-    local,
-    context,
-    'restart',
-    'start agents again, stopping them first if necessary',
-    (commands, names) => commands.restart(names),
-  )
-  defineAddCommand(local, context)
-  defineListCommand(local, context)
+  addSubcommand(local, 'kill', 'kill agents with SIGKILL to simulate a crash')
+    .argument('<name...>', 'n1, n2, ...')
+    .action(async (names: string[], options: LocalOptions) => (await load(options)).kill(names))
+  addSubcommand(local, 'restart', 'start agents again, stopping them first if necessary')
+    .argument('<name...>', 'n1, n2, ...')
+    .action(async (names: string[], options: LocalOptions) => (await load(options)).restart(names))
+  addSubcommand(local, 'add', 'start another agent and wait until it has joined the ring')
+    .argument('[flags...]', 'after --: flags for this agent, such as --rack rack2')
+    .usage('[options] [-- AGENT-FLAGS]')
+    .addHelpText('after', ADD_EXAMPLES)
+    .action(async (flags: string[], options: LocalOptions) => (await load(options)).add(flags))
+  addSubcommand(local, 'list', 'list the agents with their state and addresses')
+    .option('--json', 'print JSON: [ { name, pid, running, bind, api, dataDir } ]')
+    .action(async (options: LocalOptions & { json?: true }) =>
+      (await load(options)).list(options.json === true),
+    )
 }
 
 function defineUpCommand(local: Command, context: CommandContext): void {
-  withDir(local.command('up'))
-    .description('start a cluster and run it until Ctrl-C')
+  addSubcommand(local, 'up', 'start a cluster and run it until Ctrl-C')
     .option('-n, --nodes <N>', 'number of agents (default: as last time, or 5)', parseAgentCount)
     .option('--base-port <P>', 'gossip port of n1 (default: as last time, or 7946)', parseBasePort)
     .option('-d, --detach', 'return once the cluster has formed, and leave it running')
@@ -73,9 +80,9 @@ function defineUpCommand(local: Command, context: CommandContext): void {
     .argument('[flags...]', 'after --: flags for every agent, such as --profile calm')
     .usage('[options] [-- AGENT-FLAGS]')
     .addHelpText('after', UP_EXAMPLES)
-    .action(async (flags: string[], options: UpOptions) => {
-      const commands = await loadLocalCommands(options.dir, context)
-      await commands.up(options, flags)
+    .action(async (flags: string[], options: LocalOptions & UpOptions) => {
+      const { LocalUp } = await import('./up.js')
+      await new LocalUp(options.dir, context).run(options, flags)
     })
 }
 
@@ -89,18 +96,6 @@ Examples:
   murmur local up -- --profile calm --log-format json
 `
 
-function defineAddCommand(local: Command, context: CommandContext): void {
-  withDir(local.command('add'))
-    .description('start another agent and wait until it has joined the ring')
-    .argument('[flags...]', 'after --: flags for this agent, such as --rack rack2')
-    .usage('[options] [-- AGENT-FLAGS]')
-    .addHelpText('after', ADD_EXAMPLES)
-    .action(async (flags: string[], options: LocalOptions) => {
-      const commands = await loadLocalCommands(options.dir, context)
-      await commands.add(flags)
-    })
-}
-
 const ADD_EXAMPLES = `
 The agent joins automatically and inherits the agent flags of murmur local up. If there is a ring,
 the command prints each new epoch while it waits. Ctrl-C stops waiting and leaves the agent running.
@@ -111,36 +106,9 @@ Examples:
   murmur local add -- --replace n3        replace the dead node n3
 `
 
-function defineListCommand(local: Command, context: CommandContext): void {
-  withDir(local.command('list'))
-    .description('list the agents with their state and addresses')
-    .option('--json', 'print JSON: [ { name, pid, running, bind, api, dataDir } ]')
-    .action(async (options: LocalOptions & { json?: true }) => {
-      const commands = await loadLocalCommands(options.dir, context)
-      commands.list(options.json === true)
-    })
-}
-
-function defineAgentListCommand(
-  local: Command,
-  context: CommandContext,
-  name: string,
-  description: string,
-  act: (commands: LocalCommands, names: readonly string[]) => Promise<void>,
-): void {
-  withDir(local.command(name))
+function addSubcommand(local: Command, name: string, description: string): Command {
+  return local
+    .command(name)
     .description(description)
-    .argument('<name...>', 'n1, n2, ...')
-    .action(async (names: string[], options: LocalOptions) =>
-      act(await loadLocalCommands(options.dir, context), names),
-    )
-}
-
-function withDir(command: Command): Command {
-  return command.option('--dir <DIR>', 'directory of the local cluster', LOCAL_DIR)
-}
-
-async function loadLocalCommands(dir: string, context: CommandContext): Promise<LocalCommands> {
-  const { LocalCommands } = await import('./commands.js')
-  return new LocalCommands(dir, context)
+    .option('--dir <DIR>', 'directory of the local cluster', LOCAL_DIR)
 }

@@ -88,14 +88,8 @@ export async function fetchLocalEpoch(dir: string): Promise<number> {
  */
 async function waitForRejection(agent: LocalAgent, stop: AbortSignal): Promise<string | undefined> {
   const { path } = buildHttpRequest('GET /v1/events', { types: 'ring.refused' })
-  const ignoreDisconnect = (): void => undefined
-  const events = followAgent({
-    url: parseApiUrl(agent.api),
-    path,
-    stop,
-    lastEventId: '0-0',
-    onDisconnect: ignoreDisconnect,
-  })
+  const url = parseApiUrl(agent.api)
+  const events = followAgent({ url, path, stop, lastEventId: '0-0', onDisconnect: () => undefined })
   for await (const { data } of events) {
     const event = parseDisplayEvent(data)
     if (event !== undefined) return String(event['reason'])

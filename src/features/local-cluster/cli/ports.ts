@@ -3,8 +3,8 @@
  * ports, 7946 for gossip and 7980 for the API, so commands find it without --api; n2 has 7947 and
  * 7981. The two ports are 34 apart, so a new block of 68 ports begins after every 34 agents.
  */
-import { createSocket } from 'node:dgram'
-import { createServer } from 'node:net'
+import { once } from 'node:events'
+import { bindSockets } from '../../../agent/net/sockets.js'
 
 const AGENTS_PER_BLOCK = 34
 const HOST = '127.0.0.1'
@@ -81,21 +81,8 @@ export async function findFreeBasePort(
 
 /** Whether the port can currently be bound on loopback for both UDP and TCP. */
 export async function isPortFree(port: number): Promise<boolean> {
-  return (await isTcpPortFree(port)) && (await isUdpPortFree(port))
-}
-
-function isTcpPortFree(port: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const server = createServer()
-    server.once('error', () => resolve(false))
-    server.listen({ port, host: HOST, exclusive: true }, () => server.close(() => resolve(true)))
-  })
-}
-
-function isUdpPortFree(port: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const socket = createSocket('udp4')
-    socket.once('error', () => resolve(false))
-    socket.bind({ port, address: HOST, exclusive: true }, () => socket.close(() => resolve(true)))
-  })
+  const sockets = await bindSockets(HOST, port).catch(() => undefined)
+  if (sockets === undefined) return false
+  await Promise.all([once(sockets.tcp.close(), 'close'), once(sockets.udp.close(), 'close')])
+  return true
 }

@@ -130,12 +130,12 @@ export function signalAgent(agent: LocalAgent, dir: string, signal: NodeJS.Signa
   }
 }
 
-/** The last lines of an agent's standard error since its last start. */
-export function readStderrTail(dir: string, name: string, lines = 3): string {
+/** The last three lines of an agent's standard error since its last start. */
+export function readStderrTail(dir: string, name: string): string {
   try {
     const text = readFileSync(getAgentPaths(dir, name).err, 'utf8').slice(-4096)
     const latest = text.split('\n\n').at(-1) ?? ''
-    return latest.trimEnd().split('\n').slice(-lines).join(' ')
+    return latest.trimEnd().split('\n').slice(-3).join(' ')
   } catch {
     return ''
   }

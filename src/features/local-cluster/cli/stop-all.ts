@@ -1,3 +1,4 @@
+import { relative } from 'node:path'
 import { withFileLock } from '../../../cli/file-lock.js'
 import { formatNameList } from '../../../cli/layout/names.js'
 import { listRunningAgents, stopAgents } from './cluster.js'
@@ -6,7 +7,8 @@ import { listRunningAgents, stopAgents } from './cluster.js'
  * Stops all running agents, after waiting for concurrent commands to finish starting theirs.
  * @returns a summary for the user
  */
-export async function stopAll(dir: string, shownDir: string, force: AbortSignal): Promise<string> {
+export async function stopAll(dir: string, cwd: string, force: AbortSignal): Promise<string> {
+  const shownDir = relative(cwd, dir) || '.'
   const { drained, killed } = await withFileLock(dir, () =>
     stopAgents(dir, listRunningAgents(dir), force),
   )

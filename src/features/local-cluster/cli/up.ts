@@ -2,7 +2,7 @@
  * Implements `murmur local up`: starts agents and shows them, as a live view or as lines of text,
  * until Ctrl-C or the time limit. It then prints the final status and stops the agents.
  */
-import { relative } from 'node:path'
+import { resolve } from 'node:path'
 import { splitAddress } from '../../../base/address.js'
 import type { ClusterStatus } from '../../../cluster/reports/status.js'
 import { withFileLock } from '../../../cli/file-lock.js'
@@ -13,27 +13,38 @@ import { formatEventLine } from '../../../cli/layout/event.js'
 import { renderLiveView } from '../../../cli/layout/live-view.js'
 import { formatStatusForOutput } from '../../../cli/layout/fitted-status.js'
 import { formatTable } from '../../../cli/layout/table.js'
-import { createColours, type Colours, type CommandContext } from '../../../cli/command-context.js'
+import {
+  createColours,
+  type Colours,
+  type CommandContext,
+  printLine,
+} from '../../../cli/command-context.js'
 import { Screen } from '../../../cli/terminal/screen.js'
 import {
   watchCluster,
   type WatchedCluster,
   type WatchOptions,
+  UNKNOWN_CLUSTER,
 } from '../../../cli/layout/cluster-watcher.js'
 import { formatApiFlag, findRequiredApi, listRunningAgents, startCluster } from './cluster.js'
 import { formatDirFlag, getInvocationName } from './invocation.js'
 import { signalAgent } from './process.js'
-import type { UpOptions } from './options.js'
 import { readLocalState, type LocalAgent } from '../../../cli/client/local-cluster-state.js'
 import { tryFetchStatus, waitForClusterStart, waitForStableCluster } from './convergence.js'
 import { stopAll } from './stop-all.js'
 import { abortableSleep } from '../../../client/when-aborted.js'
 
-const EMPTY_VIEW: WatchedCluster = {
-  status: undefined,
-  agentAddress: '',
-  events: [],
-  error: undefined,
+export interface UpOptions {
+  readonly nodes?: number
+  readonly basePort?: number
+  readonly detach?: true
+  readonly watch?: true
+  /** Whether to encrypt traffic between agents. */
+  readonly secure?: true
+  /** Seconds after which the cluster is stopped. */
+  readonly for?: number
+  /** The number of agents that bootstrap the ring together. */
+  readonly expect?: number
 }
 
 export class LocalUp {
@@ -54,7 +65,7 @@ export class LocalUp {
   }
 
   constructor(dir: string, context: CommandContext) {
-    this.dir = dir
+    this.dir = resolve(context.cwd, dir)
     this.context = context
     this.colours = createColours(context)
   }
@@ -94,22 +105,12 @@ export class LocalUp {
     expectBootstrap: boolean,
   ): Promise<void> {
     this.print(formatStartingMessage(agents))
-    const status = await waitForStableCluster(
-      this.dir,
-      agents,
-      this.stop.signal,
-      expectBootstrap,
-      (line) => this.print(line),
-    )
+    const { dir, stop, print } = this
+    const status = await waitForStableCluster(dir, agents, stop.signal, expectBootstrap, print)
     if (status === undefined) this.print('Stopped waiting; the agents keep running.')
     else this.print(this.renderStatus(status))
-    this.print(
-      [
-        '',
-        ...this.formatSuggestions(),
-        `Stop it with:  ${getInvocationName()} local down${this.dirFlag()}`,
-      ].join('\n'),
-    )
+    const stopHint = `Stop it with:  ${getInvocationName()} local down${this.dirFlag()}`
+    this.print(['', ...this.formatSuggestions(), stopHint].join('\n'))
   }
 
   /** Without --detach: shows the cluster until it is time to stop, then stops it. */
@@ -118,7 +119,7 @@ export class LocalUp {
     if (options.for !== undefined)
       void abortableSleep(options.for * 1000, signal).then(() => this.stop.abort())
     process.once('exit', this.stopAgentsOnExit)
-    let last: WatchedCluster = EMPTY_VIEW
+    let last = UNKNOWN_CLUSTER
     try {
       last =
         options.watch && this.context.out.terminal
@@ -137,14 +138,14 @@ export class LocalUp {
    */
   private async showLiveView(agents: readonly LocalAgent[]): Promise<WatchedCluster> {
     const screen = new Screen(this.context)
-    let last = EMPTY_VIEW
+    let last = UNKNOWN_CLUSTER
     const show = (cluster: WatchedCluster): void => {
       last = cluster
       screen.show((columns, rows) =>
         renderLiveView(this.buildLiveView(cluster, agents), columns, rows, this.colours),
       )
     }
-    show(EMPTY_VIEW)
+    show(UNKNOWN_CLUSTER)
     try {
       await Promise.all([
         this.abortIfStartupFails(agents),
@@ -165,7 +166,7 @@ export class LocalUp {
       placeholder: `Starting ${agents.map((agent) => agent.name).join(', ')} ...`,
       cluster,
       showNames: true,
-      api: findRequiredApi(this.dir, this.context.cwd),
+      api: this.requiredApi,
       footer: [...this.formatSuggestions(), 'Press Ctrl-C to stop all agents.'],
     }
   }
@@ -176,20 +177,13 @@ export class LocalUp {
    */
   private async printLines(agents: readonly LocalAgent[]): Promise<WatchedCluster> {
     this.print(formatStartingMessage(agents))
-    const status = await waitForClusterStart(this.dir, agents, this.stop.signal, (line) =>
-      this.print(line),
-    )
+    const status = await waitForClusterStart(this.dir, agents, this.stop.signal, this.print)
     if (status !== undefined) this.print(this.renderStatus(status))
-    let last = EMPTY_VIEW
+    let last = UNKNOWN_CLUSTER
     await watchCluster({
       ...this.createWatchOptions((cluster) => void (last = cluster)),
       onEvent: (event) =>
-        this.print(
-          formatEventLine(
-            renderEventAdvice(event, findRequiredApi(this.dir, this.context.cwd)),
-            this.colours,
-          ),
-        ),
+        this.print(formatEventLine(renderEventAdvice(event, this.requiredApi), this.colours)),
     })
     return last
   }
@@ -221,36 +215,31 @@ export class LocalUp {
     const status = (first === undefined ? undefined : await tryFetchStatus(first)) ?? last.status
     if (status !== undefined) this.print(this.renderStatus(status))
     process.off('exit', this.stopAgentsOnExit)
-    this.print(
-      await stopAll(this.dir, relative(this.context.cwd, this.dir) || '.', this.force.signal),
-    )
+    this.print(await stopAll(this.dir, this.context.cwd, this.force.signal))
   }
 
   private renderStatus(status: ClusterStatus): string {
-    const statusOptions = {
-      showNames: true,
-      api: findRequiredApi(this.dir, this.context.cwd),
-      colours: this.colours,
-    }
+    const statusOptions = { showNames: true, api: this.requiredApi, colours: this.colours }
     return formatStatusForOutput(this.context.out, status, statusOptions).join('\n')
   }
 
   private formatSuggestions(): string[] {
     const name = getInvocationName()
     const dir = this.dirFlag()
+    const apiFlag = formatApiFlag(this.dir, this.context.cwd)
     const running = listRunningAgents(this.dir)
     const exampleNode = running.slice(0, 3).at(-1)?.name ?? 'n3'
     const crash = [
       [`${name} local kill ${exampleNode}${dir}`, 'crash a node; the others detect it in seconds'],
       [
-        `${name} explain ${exampleNode}${this.apiFlag()}`,
+        `${name} explain ${exampleNode}${apiFlag}`,
         `show why ${exampleNode} is considered up or down`,
       ],
       [`${name} local restart ${exampleNode}${dir}`, 'restart it with the same identity'],
     ]
     const rows = [
       ...(running.length === 1 ? [[`${name} local add${dir}`, 'add a second agent']] : crash),
-      [`${name} status --watch${this.apiFlag()}`, 'show this live view for any cluster'],
+      [`${name} status --watch${apiFlag}`, 'show this live view for any cluster'],
     ]
     const lines = formatTable(rows).map((line) => `  ${line}`)
     const api = running[0]?.api ?? ''
@@ -258,17 +247,15 @@ export class LocalUp {
     return ['Try in another terminal:', ...lines, ...page]
   }
 
+  private get requiredApi(): string | undefined {
+    return findRequiredApi(this.dir, this.context.cwd)
+  }
+
   private dirFlag(): string {
     return formatDirFlag(this.dir, this.context.cwd)
   }
 
-  private apiFlag(): string {
-    return formatApiFlag(this.dir, this.context.cwd)
-  }
-
-  private print(text: string): void {
-    this.context.out.write(`${text}\n`)
-  }
+  private readonly print = (text: string): void => printLine(this.context.out, text)
 }
 
 /**
