@@ -45,8 +45,9 @@ const PROPERTY_LINE = /^((?:\\.|[^\s=:\\])+)\s*[=:\s]\s*([^:]+):([^:]+)$/
 export function parseCassandraText(text: string): ImportedRing | undefined {
   const lines = text.split('\n').map((line) => line.trim())
   if (lines.some((line) => RING_HEADER.test(line))) return parseRingTable(lines)
-  if (lines.some((line) => STATUS_HEADER.test(line))) return parseStatusTable(lines)
-  if (lines.some((line) => SINGLE_TOKEN_HEADER.test(line))) return parseSingleTokenTable(lines)
+  if (lines.some((line) => STATUS_HEADER.test(line))) return parseStatusTable(lines, STATUS_HEADER)
+  if (lines.some((line) => SINGLE_TOKEN_HEADER.test(line)))
+    return parseStatusTable(lines, SINGLE_TOKEN_HEADER)
   const firstEntry = lines.find((line) => !isPropertiesComment(line)) ?? ''
   return /^[\w.\\:-]+\s*=\s*[^:=]+:/.test(firstEntry) ? parseProperties(lines) : undefined
 }
@@ -106,26 +107,17 @@ function parseRingTable(lines: readonly string[]): ImportedRing {
   return { nodes: [...nodes.values()], replication }
 }
 
-function parseStatusTable(lines: readonly string[]): ImportedRing {
-  const nodes = [...listTableLines(lines, STATUS_HEADER, STATUS_ROW)].map(({ index, text, dc }) => {
-    const [, name, count, rack] = STATUS_ROW.exec(text) ?? []
+function parseStatusTable(lines: readonly string[], header: RegExp): ImportedRing {
+  const hasCounts = header === STATUS_HEADER
+  const row = hasCounts ? STATUS_ROW : SINGLE_TOKEN_ROW
+  const nodes = [...listTableLines(lines, header, row)].map(({ index, text, dc }) => {
+    const [, name, tokenColumn = '', rack] = row.exec(text) ?? []
     if (name === undefined || rack === undefined)
       throw new LineError(index, 'is not a row of a node')
-    return { name, dc, rack, tokens: Number(count) }
+    if (!hasCounts) checkToken(tokenColumn, index)
+    return { name, dc, rack, tokens: hasCounts ? Number(tokenColumn) : [tokenColumn] }
   })
-  return { nodes: nodes.filter(({ tokens }) => tokens > 0) }
-}
-
-function parseSingleTokenTable(lines: readonly string[]): ImportedRing {
-  const rows = [...listTableLines(lines, SINGLE_TOKEN_HEADER, SINGLE_TOKEN_ROW)]
-  const nodes = rows.map(({ index, text, dc }) => {
-    const [, name, token = '', rack] = SINGLE_TOKEN_ROW.exec(text) ?? []
-    if (name === undefined || rack === undefined)
-      throw new LineError(index, 'is not a row of a node')
-    checkToken(token, index)
-    return { name, dc, rack, tokens: [token] }
-  })
-  return { nodes }
+  return { nodes: nodes.filter(({ tokens }) => tokens !== 0) }
 }
 
 function checkToken(token: string, lineIndex: number): void {

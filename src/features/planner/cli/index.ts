@@ -34,26 +34,16 @@ function addPlanCommands(program: Command, context: CommandContext): void {
     .command('plan')
     .description('analyze a ring and changes to it, without applying them')
     .addHelpText('after', NOTES)
-  addPlanSubcommand(plan, 'replicas', 'list the replicas of every range').action(
-    async (options: PlanOptions) => {
-      const { planReplicas } = await import('./plan-actions.js')
-      await planReplicas(options, context)
-    },
-  )
-  addPlanSubcommand(plan, 'ownership', 'show how much of the ring each node owns').action(
-    async (options: PlanOptions) => {
-      const { planOwnership } = await import('./plan-actions.js')
-      await planOwnership(options, context)
-    },
-  )
-  addPlanSubcommand(
-    plan,
-    'failures',
-    'show what the loss of one node, rack or datacenter stops',
-  ).action(async (options: PlanOptions) => {
-    const { planFailures } = await import('./plan-actions.js')
-    await planFailures(options, context)
-  })
+  const reports = [
+    ['replicas', 'list the replicas of every range', 'planReplicas'],
+    ['ownership', 'show how much of the ring each node owns', 'planOwnership'],
+    ['failures', 'show what the loss of one node, rack or datacenter stops', 'planFailures'],
+  ] as const
+  for (const [name, description, run] of reports)
+    addPlanSubcommand(plan, name, description).action(async (options: PlanOptions) => {
+      const actions = await import('./plan-actions.js')
+      await actions[run](options, context)
+    })
   defineChangeCommand(plan, context)
 }
 
@@ -117,24 +107,15 @@ function defineChangeCommand(plan: Command, context: CommandContext): void {
 
 function parseAdd(text: string): WhatIf {
   const [id = '', dc = '', rack = '', weight, ...rest] = text.split(':')
-  const parsedWeight = weight === undefined ? undefined : Number(weight)
-  if (
-    id === '' ||
-    dc === '' ||
-    rest.length > 0 ||
-    (parsedWeight !== undefined && !(parsedWeight > 0 && parsedWeight <= 100))
-  )
+  const isValidWeight = weight === undefined || (Number(weight) > 0 && Number(weight) <= 100)
+  if (id === '' || dc === '' || rest.length > 0 || !isValidWeight)
     throw new InvalidArgumentError(
       'Expected NAME:DC:RACK, such as n7:dc1:r2, or with a weight, n7:dc1:r2:2.',
     )
+  const member = { id, dc, rack: rack || DEFAULT_RACK }
   return {
     kind: 'add',
-    member: {
-      id,
-      dc,
-      rack: rack || DEFAULT_RACK,
-      ...(parsedWeight === undefined ? {} : { weight: parsedWeight }),
-    },
+    member: weight === undefined ? member : { ...member, weight: Number(weight) },
   }
 }
 

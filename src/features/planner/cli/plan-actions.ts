@@ -38,28 +38,21 @@ export async function planReplicas(options: PlanOptions, context: CommandContext
 }
 
 export async function planOwnership(options: PlanOptions, context: CommandContext): Promise<void> {
-  const placement = createPlacement(
-    parseTopologyOrThrow(await loadTopology(options, context), options),
-  )
-  await writeDrawings(
-    comparePlacements(placement, placement),
-    'Ring ownership',
-    undefined,
-    options,
-    context,
-  )
+  const topology = parseTopologyOrThrow(await loadTopology(options, context), options)
+  const placement = createPlacement(topology)
+  const unchanged = comparePlacements(placement, placement)
+  await writeDrawings(unchanged, 'Ring ownership', undefined, options, context)
   const warnings = findPlacementWarnings(placement)
-  if (!options.json) {
-    print(formatOwnership(placement, context.out.columns), context)
-    return
-  }
   const groups = getRackOwnership(placement).map(({ fullest, ...group }) => ({
     ...group,
     fullest: fullest.id,
   }))
   const imbalance = getImbalance(placement)
   const result = { imbalance, nodes: ownershipToJson(placement), groups, warnings }
-  print(JSON.stringify(result), context)
+  const text = options.json
+    ? JSON.stringify(result)
+    : formatOwnership(unchanged, context.out.columns)
+  print(text, context)
 }
 
 export async function planFailures(options: PlanOptions, context: CommandContext): Promise<void> {

@@ -2,12 +2,11 @@
  * The text output of `murmur plan`: tables, the ring drawn as a strip, and warnings last, so that
  * they are noticed.
  */
-import { formatBytes } from '../../../base/quantity.js'
 import { getOwnership } from '../../../ring/ownership.js'
-import { summarizePlan, type DataSizes } from '../core/plan-report.js'
+import { summarizePlan, type DataSizes, formatFlowAmounts } from '../core/plan-report.js'
 import { formatMemberLocation } from '../core/plan-diagram.js'
 import type { Placement } from '../../../ring/placement.js'
-import { comparePlacements, type Plan } from '../../../ring/plan.js'
+import type { Plan } from '../../../ring/plan.js'
 import { describeReplication } from '../../../ring/replication.js'
 import { formatPercent } from '../../../ring/svg.js'
 import { findPlacementWarnings, type PlacementWarning } from '../../../ring/warnings.js'
@@ -19,14 +18,13 @@ import { formatTable } from '../../../cli/layout/table.js'
 const MAX_TABLE_ROWS = 40
 
 export function formatRangeReplicas(ranges: readonly RangeRow[]): string {
-  return formatTableText([
-    ['Token', 'Replicas'],
-    ...ranges.map(({ token, replicas }) => [token, replicas.join(' ')]),
-  ])
+  const rows = ranges.map(({ token, replicas }) => [token, replicas.join(' ')])
+  return joinLines(formatTable([['Token', 'Replicas'], ...rows]))
 }
 
-export function formatOwnership(placement: Placement, columns: number): string {
-  const plan = comparePlacements(placement, placement)
+/** @param plan a plan without changes */
+export function formatOwnership(plan: Plan, columns: number): string {
+  const placement = plan.after
   const { primary } = getOwnership(placement)
   const { members } = placement.ring
   const primaryShares = new Map(members.map(({ id }, i) => [id, primary[i] ?? 0]))
@@ -73,28 +71,19 @@ export function formatPlan(plan: Plan, title: string, columns: number, sizes?: D
   ].join('\n')
 }
 
-function formatFlows({ flows, after }: Plan, sizes?: DataSizes): string[] {
-  if (flows.length === 0) return []
-  const rows = flows.map(({ from, to, share, ranges }) => [
-    from?.id ?? 'no source',
-    to.id,
-    formatPercent(share / Math.max(after.width, 1)),
-    String(ranges),
-    ...(sizes === undefined ? [] : [formatBytes(share * sizes.data)]),
+function formatFlows(plan: Plan, sizes?: DataSizes): string[] {
+  if (plan.flows.length === 0) return []
+  const rows = plan.flows.map((flow) => [
+    flow.from?.id ?? 'no source',
+    flow.to.id,
+    ...formatFlowAmounts(flow, plan, sizes),
   ])
-  const headers = [
-    'From',
-    'To',
-    'Share of data',
-    'Ranges',
-    ...(sizes === undefined ? [] : ['Bytes']),
-  ]
+  const headers = ['From', 'To', 'Share of data', 'Ranges', ...(sizes ? ['Bytes'] : [])]
   return [formatCappedTable([headers, ...rows], 'streams')]
 }
 
 function formatStrip({ ring }: Placement, columns: number): string {
-  const lines = renderStrip(ring, columns, new Map())
-  return lines.map((line) => `${line}\n`).join('')
+  return joinLines(renderStrip(ring, columns, new Map()))
 }
 
 function formatWarnings(warnings: readonly PlacementWarning[]): string {
@@ -104,11 +93,9 @@ function formatWarnings(warnings: readonly PlacementWarning[]): string {
 function formatCappedTable(rows: readonly (readonly string[])[], itemName: string): string {
   const shown = rows.slice(0, MAX_TABLE_ROWS + 1)
   const hidden = rows.length - shown.length
-  return formatTableText(shown) + (hidden > 0 ? `and ${hidden} more ${itemName}\n` : '')
+  return joinLines(formatTable(shown)) + (hidden > 0 ? `and ${hidden} more ${itemName}\n` : '')
 }
 
-function formatTableText(rows: readonly (readonly string[])[]): string {
-  return formatTable(rows)
-    .map((line) => `${line}\n`)
-    .join('')
+function joinLines(lines: readonly string[]): string {
+  return lines.map((line) => `${line}\n`).join('')
 }

@@ -67,26 +67,28 @@ function renderWarnings({ warnings }: Plan): string {
   return `<section class="card headline warn">\n<h2>Before you do this</h2>\n<ul>\n${items}\n</ul>\n</section>`
 }
 
-function renderFlowTable({ flows, after }: Plan, sizes?: DataSizes): string {
-  if (flows.length === 0) return ''
-  const rows = flows
+function renderFlowTable(plan: Plan, sizes?: DataSizes): string {
+  if (plan.flows.length === 0) return ''
+  const rows = plan.flows
     .slice(0, MAX_LISTED_FLOWS)
-    .map((flow) => renderFlowRow(flow, after.width, sizes))
-  const hidden = flows.length - rows.length
+    .map((flow) =>
+      renderTableRow(
+        'td',
+        [flow.from?.id ?? 'none', flow.to.id],
+        formatFlowAmounts(flow, plan, sizes),
+      ),
+    )
+  const hidden = plan.flows.length - rows.length
   const rest = hidden > 0 ? `<p>and ${hidden} smaller transfers</p>` : ''
   const bytes = sizes === undefined ? [] : ['bytes']
   const header = renderTableRow('th', ['from', 'to'], ['of all data', 'ranges', ...bytes])
   return renderCard('What moves', renderTable([header, ...rows]) + rest)
 }
 
-function renderFlowRow(
-  { from, to, share, ranges }: Flow,
-  replicas: number,
-  sizes?: DataSizes,
-): string {
-  const bytes = sizes === undefined ? [] : [formatBytes(share * sizes.data)]
-  const percentage = formatPercent(share / Math.max(replicas, 1))
-  return renderTableRow('td', [from?.id ?? 'none', to.id], [percentage, String(ranges), ...bytes])
+/** Returns a flow's share of all data, its number of ranges and, if known, its size. */
+export function formatFlowAmounts(flow: Flow, { after }: Plan, sizes?: DataSizes): string[] {
+  const bytes = sizes === undefined ? [] : [formatBytes(flow.share * sizes.data)]
+  return [formatPercent(flow.share / Math.max(after.width, 1)), String(flow.ranges), ...bytes]
 }
 
 function renderNodeTable(nodes: readonly NodePlan[]): string {
