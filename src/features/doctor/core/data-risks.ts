@@ -169,12 +169,8 @@ function checkPendingAutoReplace(
     if (since === undefined || isExemptFromAutoReplace(record, hostId, member?.generation ?? 0))
       return []
     const secondsLeft = Math.max(0, Math.ceil(autoReplaceAfter - (now - since) / 1000))
-    return [
-      createFinding('node.expiring', {
-        node: member?.name ?? getNodeName(record, hostId),
-        secondsLeft,
-      }),
-    ]
+    const node = member?.name ?? getNodeName(record, hostId)
+    return [createFinding('node.expiring', { node, secondsLeft })]
   })
 }
 
@@ -182,18 +178,12 @@ function checkRingBalance(record: RingRecord): Finding[] {
   const { autoRebalance, rebalanceAbove, rebalancePause } = parseClusterSettings(record.config)
   if (record.moves.length > 0 || record.members.length < 2) return []
   const maxImbalance = Math.max(rebalanceAbove, DEFAULT_MAX_IMBALANCE)
-  if (
-    getImbalance(getPlacement(getTokenRing(record), getAllocationReplication(record, []))) <=
-    maxImbalance
-  )
-    return []
+  const placement = getPlacement(getTokenRing(record), getAllocationReplication(record, []))
+  if (getImbalance(placement) <= maxImbalance) return []
   // Check what rebalancing could improve: a node cannot own more than the whole ring, however many
   // tokens it has.
-  const ratio = Math.max(
-    ...computeRebalancePass(record, AUTO_REBALANCE_MAX_IMBALANCE).evened.map(
-      ({ before }) => before,
-    ),
-  )
+  const { evened } = computeRebalancePass(record, AUTO_REBALANCE_MAX_IMBALANCE)
+  const ratio = Math.max(...evened.map(({ before }) => before))
   if (ratio <= maxImbalance) return []
   const autoRebalanceAfterSeconds =
     autoRebalance && isWorthRebalancing(record) ? rebalancePause : null

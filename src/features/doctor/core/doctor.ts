@@ -76,12 +76,12 @@ export function diagnose(gossipView: GossipView, ring: RingView, now: number): F
   )
   const findings = keepRootCauses([
     ...(record && outage
-      ? checkRing(view, ring, { record, outage }, now)
+      ? checkRing({ view, ring, record, outage, now })
       : checkWithoutRing(view, ring)),
     ...checkBrokenLinks(view),
     // Clocks and keys also concern gossip-only members.
     ...checkClocks(gossipView),
-    ...checkEncryption(gossipView, record && outage && { record, outage }),
+    ...checkEncryption(gossipView, record, outage),
     ...selfReported.filter(({ code }) => code !== 'locks.resting'),
     // All lock voters report the same grace period.
     ...selfReported.filter(({ code }) => code === 'locks.resting').slice(0, 1),
@@ -101,14 +101,19 @@ function checkWithoutRing(view: GossipView, ring: RingView): Finding[] {
   return [...checkForeignSeeds(view, ring), ...missing]
 }
 
+/** What the checks of a ring look at. */
 interface RingAssessment {
+  readonly view: GossipView
+  readonly ring: RingView
+  /** The current record of `ring`. */
   readonly record: RingRecord
   readonly outage: Outage
+  /** Epoch milliseconds. */
+  readonly now: number
 }
 
-function checkEncryption(view: GossipView, assessment: RingAssessment | undefined): Finding[] {
-  if (assessment === undefined) return checkEncryptionRollout(view)
-  const { record, outage } = assessment
+function checkEncryption(view: GossipView, record?: RingRecord, outage?: Outage): Finding[] {
+  if (record === undefined || outage === undefined) return checkEncryptionRollout(view)
   // Members that a recovery removed do not come back.
   const members = record.members.filter(({ state }) => state !== 'lost')
   return checkEncryptionRollout(view, members, ({ hostId }, flags) =>
@@ -116,12 +121,8 @@ function checkEncryption(view: GossipView, assessment: RingAssessment | undefine
   )
 }
 
-function checkRing(
-  view: GossipView,
-  ring: RingView,
-  { record, outage }: RingAssessment,
-  now: number,
-): HostFinding[] {
+function checkRing(assessment: RingAssessment): HostFinding[] {
+  const { view, ring, record, outage, now } = assessment
   const { current } = ring
   // Every other check would be based on an outdated ring record.
   if (current === null || ring.unsupportedRecord !== null) return checkVersionTooOld(ring)
@@ -134,21 +135,21 @@ function checkRing(
     ...checkForeignSeeds(view, ring),
     ...checkUnusedFeatures(record),
     ...checkForeignRings(view, ring, record),
-    ...checkStaleVoters(record, outage),
-    ...checkRingQuorum(record, outage, view),
-    ...checkLockQuorum(record, outage, view),
+    ...checkStaleVoters(assessment),
+    ...checkRingQuorum(assessment),
+    ...checkLockQuorum(assessment),
     ...checkDataRisks(record, outage, view, now, ring.downSince),
     ...checkOverdueRepairs(view, record, outage, now),
-    ...checkDownNodes(view, record, outage),
+    ...checkDownNodes(assessment),
     ...checkLaggingNodes(current, ring),
-    ...checkLaggingStores(record, ring),
-    ...checkUnconfirmedRecords(view, record, outage, ring),
-    ...checkDuplicateNames(view, record, outage),
+    ...checkLaggingStores(assessment),
+    ...checkUnconfirmedRecords(assessment),
+    ...checkDuplicateNames(assessment),
     ...checkDatacenterNames(record),
-    ...checkSettingMismatches(view, record, outage),
-    ...checkBlockedChanges(current, view, ring, outage),
-    ...checkBlockedStreams(view, ring),
-    ...checkMixedStores(view, record, outage),
+    ...checkSettingMismatches(assessment),
+    ...checkBlockedChanges(current, assessment),
+    ...checkBlockedStreams(assessment),
+    ...checkMixedStores(assessment),
     ...checkNonMembers(view, record, ring),
   ]
 }
@@ -194,18 +195,14 @@ export function checkOverdueRepairs(
   })
 }
 
-function checkDownNodes(
-  { members }: GossipView,
-  record: RingRecord,
-  { down, steps }: Outage,
-): Finding[] {
-  const self = members.find((member) => member.self)
+function checkDownNodes({ view, record, outage: { down, steps } }: RingAssessment): Finding[] {
+  const self = view.members.find((member) => member.self)
   const nodes = record.members
     .filter(({ hostId, state }) => down.has(hostId) && state !== 'lost')
     .map((member) => {
       const { name: node, hostId } = member
       const isNameShared = getCommandLineName(record, member) !== node
-      const known = members.find((each) => each.hostId === hostId)
+      const known = view.members.find((each) => each.hostId === hostId)
       const internalAddress = known && findInternalAddressUsedBy(self, known)
       return { node, hostId, isNameShared, ...(internalAddress && { internalAddress }) }
     })
@@ -232,10 +229,10 @@ function checkLaggingNodes({ record, digest }: EncodedRecord, ring: RingView): H
 }
 
 /** Reports external stores that serve by an older ring record than their node has. */
-function checkLaggingStores(record: RingRecord, { clusterId, peers }: RingView): Finding[] {
-  return peers.flatMap((peer): Finding[] => {
+function checkLaggingStores({ ring, record }: RingAssessment): Finding[] {
+  return ring.peers.flatMap((peer): Finding[] => {
     const { hostId, served, epoch } = peer
-    if (!peer.present || peer.clusterId !== clusterId || served === null) return []
+    if (!peer.present || peer.clusterId !== ring.clusterId || served === null) return []
     if (served >= epoch || findRingMember(record, hostId) === undefined) return []
     const node = getNodeName(record, hostId)
     return [createFinding('store.behind', { node, servingEpoch: served, epoch })]
@@ -243,13 +240,8 @@ function checkLaggingStores(record: RingRecord, { clusterId, peers }: RingView):
 }
 
 /** Reports ring records that a node has sent but that too few of their voters confirm. */
-function checkUnconfirmedRecords(
-  view: GossipView,
-  record: RingRecord,
-  outage: Outage,
-  { unconfirmedRecords, peers, current }: RingView,
-): Finding[] {
-  return unconfirmedRecords.map(({ epoch, digest, by, confirmed, needed }) => {
+function checkUnconfirmedRecords({ view, ring, record, outage }: RingAssessment): Finding[] {
+  return ring.unconfirmedRecords.map(({ epoch, digest, by, confirmed, needed }) => {
     const name = view.members.find(({ hostId }) => hostId === by)?.name ?? by
     const start = manualStep(
       `Start the other voters of epoch ${epoch}: they decide which record is valid`,
@@ -258,8 +250,10 @@ function checkUnconfirmedRecords(
     const hasQuorum = outage.quorumLoss !== 'voters'
     const replacementSteps = hasQuorum ? adviseDiskReplacement(record, outage, by) : []
     // Ignore non-members: the last state of a node that left is remembered for days.
-    const others = peers.filter(({ hostId }) => hostId !== by && findRingMember(record, hostId))
-    const isAgreed = others.every((each) => each.digest === current?.digest)
+    const others = ring.peers.filter(
+      ({ hostId }) => hostId !== by && findRingMember(record, hostId),
+    )
+    const isAgreed = others.every((each) => each.digest === ring.current?.digest)
     const isRefuted = replacementSteps.length > 0 && outage.down.size === 0 && isAgreed
     // If all voters are running but too few are voting, advising a start would not help.
     const definiteSteps = isRefuted
@@ -279,14 +273,12 @@ function checkUnconfirmedRecords(
  * Reports members with the same name, which commands must then address by host ID. Gossiped names
  * take precedence, because the ring record has the names from the time of joining.
  */
-function checkDuplicateNames(
-  view: GossipView,
-  { members }: RingRecord,
-  { down }: Outage,
-): Finding[] {
+function checkDuplicateNames({ view, record, outage }: RingAssessment): Finding[] {
   const names = new Map(view.members.map(({ hostId, name }) => [hostId, name]))
-  return [...groupBy(members, ({ hostId, name }) => names.get(hostId) ?? name)]
-    .filter(([, namesakes]) => namesakes.filter(({ hostId }) => !down.has(hostId)).length > 1)
+  return [...groupBy(record.members, ({ hostId, name }) => names.get(hostId) ?? name)]
+    .filter(
+      ([, namesakes]) => namesakes.filter(({ hostId }) => !outage.down.has(hostId)).length > 1,
+    )
     .map(([node, namesakes]) =>
       createFinding('name.shared', { node, hostIds: namesakes.map(({ hostId }) => hostId) }),
     )
@@ -315,12 +307,8 @@ function checkDatacenterNames({ members, keyspaces }: RingRecord): Finding[] {
  * Reports members whose configured datacenter, rack or token count differs from the ring record,
  * which is authoritative.
  */
-function checkSettingMismatches(
-  { members }: GossipView,
-  record: RingRecord,
-  outage: Outage,
-): Finding[] {
-  return members.flatMap((member) => {
+function checkSettingMismatches({ view, record, outage }: RingAssessment): Finding[] {
+  return view.members.flatMap((member) => {
     const { hostId, name, dc, rack, tokenCount, liveness } = member
     const recorded = findRingMember(record, hostId)
     if (recorded === undefined || liveness === 'down') return []
@@ -332,7 +320,7 @@ function checkSettingMismatches(
     const mismatches = settings.filter(({ configured, inRing }) => configured !== inRing)
     if (mismatches.length === 0) return []
     const flags = mismatches.flatMap(({ setting, inRing }) => [`--${setting}`, String(inRing)])
-    const other = members.find((each) => isSwapped(record, member, each))
+    const other = view.members.find((each) => isSwapped(record, member, each))
     const steps =
       other === undefined || outage.quorumLoss === 'voters'
         ? adviseRestart(record, outage, hostId, flags)
@@ -368,13 +356,9 @@ function adviseSwapBack([one = '', other = '']: readonly string[]): AdvisedStep 
   )
 }
 
-function checkBlockedChanges(
-  current: EncodedRecord,
-  view: GossipView,
-  ring: RingView,
-  { down, steps, quorumLoss }: Outage,
-): Finding[] {
-  const { record } = current
+function checkBlockedChanges(current: EncodedRecord, assessment: RingAssessment): Finding[] {
+  const { view, ring, record, outage } = assessment
+  const { down, steps, quorumLoss } = outage
   // Members that are running again without their disks cannot be brought back by a start.
   const startable = steps.flatMap((step) =>
     step.do === 'start' && step.at === undefined ? step.nodes : [],
@@ -387,8 +371,9 @@ function checkBlockedChanges(
       : intent
         ? formatChangeLabel(intent.wish, record)
         : ''
+    const missingAndDown = missing.filter((hostId) => down.has(hostId))
     const names = record.members
-      .filter(({ hostId }) => missing.includes(hostId) && down.has(hostId))
+      .filter(({ hostId }) => missingAndDown.includes(hostId))
       .map((member) => getCommandLineName(record, member))
     const resumeStep: AdvisedStep =
       names.length > 0
@@ -414,13 +399,7 @@ function checkBlockedChanges(
       quorumLoss === 'voters' || !names.every((name) => startable.includes(name))
     if (steps.length > 0 && needsRecovery) return report(steps)
     // In a batch, only the parts of the nodes that are down need to be cancelled.
-    const parts =
-      move === undefined
-        ? []
-        : selectPartsOf(
-            move,
-            missing.filter((it) => down.has(it)),
-          )
+    const parts = move === undefined ? [] : selectPartsOf(move, missingAndDown)
     const isPartial = parts.length < (move?.batch?.parts.length ?? 0)
     const cancelIds = isPartial ? parts.map((part) => part.id) : [id]
     return report([resumeStep, ...(mayCancel ? cancelIds.map(createCancelStep) : [])])
@@ -432,10 +411,10 @@ function createCancelStep(id: string): AdvisedStep {
 }
 
 /** Reports streaming that is blocked, with the reason given by the waiting node. */
-function checkBlockedStreams(view: GossipView, { blockedChanges }: RingView): Finding[] {
+function checkBlockedStreams({ view, ring }: RingAssessment): Finding[] {
   return listStreamProgress(view).flatMap(({ name, move: streamId, waitsFor, causes = [] }) => {
     const move = toMoveId(streamId)
-    const offersCancel = blockedChanges.every(({ id }) => id !== move)
+    const offersCancel = ring.blockedChanges.every(({ id }) => id !== move)
     return waitsFor.map((reason, i) =>
       createFinding('copy.waits', {
         node: name,
@@ -452,7 +431,7 @@ function checkBlockedStreams(view: GossipView, { blockedChanges }: RingView): Fi
  * Reports members that use different kinds of store. A member without a store serves no requests
  * and blocks range movements.
  */
-function checkMixedStores(view: GossipView, record: RingRecord, outage: Outage): Finding[] {
+function checkMixedStores({ view, record, outage }: RingAssessment): Finding[] {
   const storeByHost = getStoreKinds(view)
   const members = record.members.filter(
     ({ hostId }) => storeByHost.has(hostId) && !outage.down.has(hostId),
@@ -473,7 +452,7 @@ function checkMixedStores(view: GossipView, record: RingRecord, outage: Outage):
 
 // ---- Quorums of ring voters and lock voters ----
 
-function checkStaleVoters(record: RingRecord, outage: Outage): HostFinding[] {
+function checkStaleVoters({ record, outage }: RingAssessment): HostFinding[] {
   return getRingVoters(record)
     .filter(({ hostId }) => outage.staleDisks.has(hostId))
     .map(({ name: node, hostId }) => ({
@@ -483,7 +462,7 @@ function checkStaleVoters(record: RingRecord, outage: Outage): HostFinding[] {
 }
 
 /** Reports that the ring has no quorum of voters, or would lose it with one more failure. */
-function checkRingQuorum(record: RingRecord, outage: Outage, { members }: GossipView): Finding[] {
+function checkRingQuorum({ view, record, outage }: RingAssessment): Finding[] {
   const { availableVoters } = outage
   const voters = getRingVoters(record)
   const needed = majority(voters.length)
@@ -497,7 +476,7 @@ function checkRingQuorum(record: RingRecord, outage: Outage, { members }: Gossip
   const down = voters
     .filter(({ hostId }) => outage.down.has(hostId))
     .map((voter) => {
-      const gossiped = members.find(({ hostId }) => hostId === voter.hostId)
+      const gossiped = view.members.find(({ hostId }) => hostId === voter.hostId)
       return { node: getDisplayName(record, voter), address: (gossiped ?? voter).address }
     })
   const evidence = { ...count, epoch: record.epoch, down }
@@ -508,7 +487,7 @@ function checkRingQuorum(record: RingRecord, outage: Outage, { members }: Gossip
  * Reports that no lock can be granted, because the lock voters, or the previous ones from which
  * they need the state, have no quorum.
  */
-function checkLockQuorum(record: RingRecord, outage: Outage, view: GossipView): Finding[] {
+function checkLockQuorum({ view, record, outage }: RingAssessment): Finding[] {
   const { locks } = record
   if (locks === null) return []
   const staleLockVoters = findStaleLockVoters(view)
