@@ -122,6 +122,14 @@ describe('a recording', () => {
     await pair.recorder.close()
   })
 
+  test('is not truncated by an open that completes after the flush at exit', async () => {
+    const files = await RecordingFiles.open(path, 1, () => undefined)
+    const flushed = Buffer.alloc(1024 * 1024, 1)
+    writeFileSync(path, flushed)
+    await new RecordedPair(files, Infinity).recorder.close()
+    expect(statSync(path).size).toBe(flushed.length)
+  })
+
   test('can be replayed up to a time or an event, with the state at that point', async () => {
     const pair = await recordScenario()
     await pair.recorder.close()

@@ -3,7 +3,7 @@
  * finished segments, of which the latest few are kept. Writes are ordered and asynchronous, except
  * at process exit.
  */
-import { existsSync, openSync, renameSync, writeSync } from 'node:fs'
+import { constants, existsSync, openSync, renameSync, writeSync } from 'node:fs'
 import { lstat, open, readdir, realpath, rename, rm, stat, type FileHandle } from 'node:fs/promises'
 import { basename, dirname } from 'node:path'
 import { promisify } from 'node:util'
@@ -171,7 +171,8 @@ export class RecordingFiles {
       if (this.segmentNumber > 0) await rename(this.path, `${this.path}.${this.segmentNumber}`)
       // Otherwise an exit at this point would rename the new, empty file over the finished segment.
       this.segmentNumber = 0
-      this.handle = await open(this.path, 'w', PRIVATE_FILE_MODE)
+      // The file is new or empty. Truncating it could erase what `closeSync` writes meanwhile.
+      this.handle = await open(this.path, constants.O_WRONLY | constants.O_CREAT, PRIVATE_FILE_MODE)
       this.segmentNumber = header.number
       this.position = 0
       await this.prune(header.number)
