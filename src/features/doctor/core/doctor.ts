@@ -241,7 +241,8 @@ function checkLaggingStores({ ring, record }: RingAssessment): Finding[] {
 
 /** Reports ring records that a node has sent but that too few of their voters confirm. */
 function checkUnconfirmedRecords({ view, ring, record, outage }: RingAssessment): Finding[] {
-  return ring.unconfirmedRecords.map(({ epoch, digest, by, confirmed, needed }) => {
+  const { unconfirmedRecords, peers, current } = ring
+  return unconfirmedRecords.map(({ epoch, digest, by, confirmed, needed }) => {
     const name = view.members.find(({ hostId }) => hostId === by)?.name ?? by
     const start = manualStep(
       `Start the other voters of epoch ${epoch}: they decide which record is valid`,
@@ -250,10 +251,8 @@ function checkUnconfirmedRecords({ view, ring, record, outage }: RingAssessment)
     const hasQuorum = outage.quorumLoss !== 'voters'
     const replacementSteps = hasQuorum ? adviseDiskReplacement(record, outage, by) : []
     // Ignore non-members: the last state of a node that left is remembered for days.
-    const others = ring.peers.filter(
-      ({ hostId }) => hostId !== by && findRingMember(record, hostId),
-    )
-    const isAgreed = others.every((each) => each.digest === ring.current?.digest)
+    const others = peers.filter(({ hostId }) => hostId !== by && findRingMember(record, hostId))
+    const isAgreed = others.every((each) => each.digest === current?.digest)
     const isRefuted = replacementSteps.length > 0 && outage.down.size === 0 && isAgreed
     // If all voters are running but too few are voting, advising a start would not help.
     const definiteSteps = isRefuted
@@ -273,12 +272,10 @@ function checkUnconfirmedRecords({ view, ring, record, outage }: RingAssessment)
  * Reports members with the same name, which commands must then address by host ID. Gossiped names
  * take precedence, because the ring record has the names from the time of joining.
  */
-function checkDuplicateNames({ view, record, outage }: RingAssessment): Finding[] {
+function checkDuplicateNames({ view, record, outage: { down } }: RingAssessment): Finding[] {
   const names = new Map(view.members.map(({ hostId, name }) => [hostId, name]))
   return [...groupBy(record.members, ({ hostId, name }) => names.get(hostId) ?? name)]
-    .filter(
-      ([, namesakes]) => namesakes.filter(({ hostId }) => !outage.down.has(hostId)).length > 1,
-    )
+    .filter(([, namesakes]) => namesakes.filter(({ hostId }) => !down.has(hostId)).length > 1)
     .map(([node, namesakes]) =>
       createFinding('name.shared', { node, hostIds: namesakes.map(({ hostId }) => hostId) }),
     )

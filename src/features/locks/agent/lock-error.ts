@@ -145,28 +145,20 @@ function formatHolderSuffix(holder: LockHolder | null): string {
 
 function createNoMajorityError(ring: LockRingView): LockError {
   const gracePeriod = ring.explainGracePeriod?.()
-  return gracePeriod === undefined
-    ? new LockError('lock.majority', 'No majority of the lock voters is responding.')
-    : new LockError(
-        'lock.majority',
-        msg`Locks are not available yet: ${gracePeriod.what}.`,
-        null,
-        gracePeriod.next,
-      )
+  if (gracePeriod === undefined)
+    return new LockError('lock.majority', 'No majority of the lock voters is responding.')
+  const message = msg`Locks are not available yet: ${gracePeriod.what}.`
+  return new LockError('lock.majority', message, null, gracePeriod.next)
 }
 
 function createNoVotersError(ring: LockRingView): LockError {
   const record = ring.record()
   if (record === undefined) {
     const notJoined = ring.explainNotJoined()
-    return notJoined === undefined
-      ? new LockError('lock.ring', 'Locks need a ring, and this agent has not joined one.')
-      : new LockError(
-          'lock.ring',
-          msg`Locks are not available on this agent yet: ${notJoined.what}.`,
-          null,
-          notJoined.next,
-        )
+    if (notJoined === undefined)
+      return new LockError('lock.ring', 'Locks need a ring, and this agent has not joined one.')
+    const message = msg`Locks are not available on this agent yet: ${notJoined.what}.`
+    return new LockError('lock.ring', message, null, notJoined.next)
   }
   if (hasFeature(record.features, 'locks')) return createNoMajorityError(ring)
   const message = `The cluster is at feature level ${record.features}, which does not support locks.`
