@@ -3,6 +3,7 @@
  * that returns with the last ID it saw gets the events it missed, and learns if some are no longer
  * retained.
  */
+import { formatIsoTime } from './iso-time.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { Announcement, EventPayload } from './event-types.js'
 
@@ -89,7 +90,7 @@ export class Journal {
     const subject = payload.about ?? this.localNode
     const entry: Announcement = {
       id: `${this.runId}-${sequence}`,
-      time: new Date(this.now()).toISOString(),
+      time: formatIsoTime(this.now()),
       level: payload.level,
       event: payload.event,
       node: subject.name,

@@ -2,6 +2,7 @@
  * The agent's log interface, for events and messages. An application may supply a winston or pino
  * logger, which receives the same fields as the log of `murmur agent` (see `agent-log.ts`).
  */
+import { formatIsoTime } from './iso-time.js'
 import type { HostId } from '../../gossip/identity.js'
 import { toApiStep, type AdvisedStep } from '../../base/advice.js'
 import { renderMessage, type MessageStyle, type MessageText } from '../../base/message.js'
@@ -139,7 +140,7 @@ export function createLog(
     say: (level, message, steps) => {
       if (!isEnabled(level)) return
       const advice = steps === undefined ? {} : { steps: steps.map(toApiStep) }
-      const time = new Date().toISOString()
+      const time = formatIsoTime(Date.now())
       const { name, hostId } = identity ?? {}
       const identityFields = identity === undefined ? {} : { node: name, hostId, agent: name }
       write({ time, level, message, fields: { ...advice, ...identityFields } })
