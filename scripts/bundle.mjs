@@ -13,6 +13,16 @@ const AGENT_FILE = 'murmur-agent'
 const COMMANDS_ENTRY = 'src/cli/run.ts'
 const COMMANDS_FILE = 'murmur-commands'
 const GOSSIP_ENTRY = 'src/entry/gossip.ts'
+/**
+ * Each of these starts a chunk of the agent's startup code. V8 needs about five times a file's size
+ * to parse it, and the C library often keeps that memory for good.
+ */
+const AGENT_CHUNK_ROOTS = {
+  'chunks/gossip': 'src/gossip/gossip.ts',
+  'chunks/ring-consensus': 'src/cluster/changes/ring-consensus.ts',
+  'chunks/node': 'src/cluster/node.ts',
+  'chunks/winston': 'winston',
+}
 const SHEBANG = '#!/usr/bin/env node'
 
 /**
@@ -63,9 +73,9 @@ export function bundleOptions(entry, threads = {}) {
 }
 
 /**
- * Bundles `murmur agent` separately, so that its startup code is one chunk instead of 61. esbuild
- * groups code by the entry points that use it, so every dynamic import is made to depend on the
- * whole startup code, which is already loaded by then.
+ * Bundles `murmur agent` separately, so that its startup code is a few chunks instead of 61.
+ * esbuild groups code by the entry points that use it, so every dynamic import is made to depend on
+ * the whole startup code, which is already loaded by then.
  *
  * @returns {import('esbuild').BuildOptions & { write: false }}
  */
@@ -73,9 +83,12 @@ export function agentOptions() {
   const entry = join(root, AGENT_ENTRY)
   return {
     ...bundleOptions(entry),
-    entryPoints: { [AGENT_FILE]: entry },
+    entryPoints: { [AGENT_FILE]: entry, ...AGENT_CHUNK_ROOTS },
+    // Omits winston's own debug output, and the color library that it needs.
+    alias: { '@dabh/diagnostics': '@dabh/diagnostics/node/production.js' },
     plugins: [
       { name: 'wrap dynamic imports', setup: (build) => wrapDynamicImports(build, entry) },
+      { name: 'built-in modules', setup: (build) => loadBuiltinsWith(build, 'require') },
       { name: 'native level', setup: locateLevelBinding },
     ],
   }
@@ -126,7 +139,12 @@ export function gossipEntryOptions() {
     outdir: 'dist/entry',
     sourcemap: false,
     banner: {},
-    plugins: [],
+    plugins: [
+      {
+        name: 'built-in modules',
+        setup: (build) => loadBuiltinsWith(build, 'process.getBuiltinModule'),
+      },
+    ],
   }
 }
 
@@ -191,6 +209,30 @@ function importFeatureCommandsStatically(build) {
       `export const featureCommands = [${features.map((_, i) => `c${i}`).join(', ')}]`,
     ]
     return { contents: lines.join('\n') }
+  })
+}
+
+/**
+ * An `import` of a built-in module evaluates all its exports, which loads WebCrypto and other parts
+ * that Node would load on demand. So each is replaced by a module that reads only the exports that
+ * the bundle uses.
+ *
+ * @param {import('esbuild').PluginBuild} build
+ * @param {string} loader the name of a function that returns a built-in module
+ */
+function loadBuiltinsWith(build, loader) {
+  build.onResolve({ filter: /^node:/ }, ({ kind, path }) =>
+    kind === 'import-statement' ? { path, namespace: 'builtin' } : null,
+  )
+  build.onLoad({ filter: /.*/, namespace: 'builtin' }, async ({ path }) => {
+    /** @type {object} */
+    const found = await import(path)
+    const module = `${loader}('${path}')`
+    const read = `const read = (name) => name === 'default' ? ${module} : ${module}[name]`
+    const exports = Object.keys(found).map(
+      (name) => `const $${name} = /* @__PURE__ */ read('${name}'); export { $${name} as ${name} }`,
+    )
+    return { contents: [read, ...exports].join('\n') }
   })
 }
 

@@ -46,15 +46,19 @@ describe('the bundle', () => {
     expect(readdirSync(join(outdir, 'chunks')).length).toBeGreaterThan(2)
   })
 
-  test('does not import node:http or node:https, which load fetch, at agent startup', async () => {
+  test('starts an agent without the API routes, and without an import of a built-in module', async () => {
     const { metafile } = await build({ ...agentOptions(), metafile: true })
     const staticImports = new Set(['dist/murmur-agent.js'])
     for (const file of staticImports)
       for (const { path, kind } of metafile.outputs[file]?.imports ?? [])
         if (kind === 'import-statement') staticImports.add(path)
-    expect(staticImports).toContain('node:fs')
-    expect(staticImports).not.toContain('node:http')
-    expect(staticImports).not.toContain('node:https')
+    const inputs = [...staticImports].flatMap((file) =>
+      Object.keys(metafile.outputs[file]?.inputs ?? {}),
+    )
+    expect(inputs).toContain('src/agent/api/server.ts')
+    expect(inputs).not.toContain('src/agent/api/router.ts')
+    // An import of node:http, for example, would load fetch.
+    expect([...staticImports].filter((path) => path.startsWith('node:'))).toEqual([])
   })
 
   test('starts as a command', () => {
@@ -105,9 +109,8 @@ describe('the bundle', () => {
 
 test('the bundle of /gossip imports no package, file system or HTTP module', async () => {
   const { metafile } = await build({ ...gossipEntryOptions(), metafile: true })
-  const imports = Object.values(metafile.outputs).flatMap((output) => output.imports)
-  const builtins = imports.filter(({ external }) => external).map(({ path }) => path)
-  expect(builtins).toContain('node:dgram')
-  expect(builtins.filter((name) => /^node:(fs|http)/.test(name))).toEqual([])
-  expect(Object.keys(metafile.inputs).filter((path) => !path.startsWith('src/'))).toEqual([])
+  const inputs = Object.keys(metafile.inputs)
+  expect(inputs).toContain('builtin:node:dgram')
+  expect(inputs.filter((name) => /^builtin:node:(fs|http)/.test(name))).toEqual([])
+  expect(inputs.filter((path) => !/^(src\/|builtin:)/.test(path))).toEqual([])
 })

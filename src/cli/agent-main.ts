@@ -1,5 +1,5 @@
 /**
- * Entry point for `murmur agent` without the other commands. It is bundled into a single file with
+ * Entry point for `murmur agent` without the other commands. It is bundled into a few files with
  * everything an agent needs to start, because each additional file costs a millisecond or more at
  * startup.
  */
