@@ -4,6 +4,7 @@
  * writes to a terminal, in which case it stops.
  */
 import winston from 'winston'
+import { setIdleMode, waitForLoad } from '../agent/process/idle-mode.js'
 import { command, msg } from '../base/message.js'
 import { runAgent, type Agent } from './agent.js'
 import type { StopHow } from '../agent/api/sources.js'
@@ -79,11 +80,19 @@ export async function runAgentProcess(
   try {
     if (failure !== undefined) throw failure
     for (const warning of warnings) log.say('warn', warning)
+    let countTokens = (): number => 0
+    scope.spawn(async () => {
+      // The launcher has entered idle mode. Rows and applications need full speed from the start.
+      const { kv, ownData } = configuration
+      if (!kv && !ownData && program === '') await waitForLoad(scope, () => countTokens())
+      await setIdleMode(false)
+    })
     const application = program === '' ? undefined : await loadApplication(program)
     const agent = await runAgent(configuration, { log, misread })
     logIdentity.name = agent.name
     logIdentity.hostId = agent.hostId
     signals.setAgent(agent)
+    countTokens = () => agent.ring().size
     if ((host.env['NOTIFY_SOCKET'] ?? '') !== '')
       scope.spawn(() =>
         notifySystemd(scope, agent, host.env, (level, text) => log.say(level, text)),

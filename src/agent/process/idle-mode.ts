@@ -1,0 +1,49 @@
+/**
+ * Idle mode: while the process of `murmur agent` has little to do, V8 only interprets its code and
+ * keeps the heap compact. V8's compilers would add a third to the agent's own memory, and an idle
+ * agent gains nothing from them. An embedded agent never changes the options of its host process.
+ */
+import type { Millis } from '../../base/machine.js'
+import type { Scope } from '../system/scope.js'
+
+export const LOAD_CHECK_INTERVAL_MS: Millis = 2000
+/** A fifth of a core, which is more than a start takes. */
+export const MAX_IDLE_CPU_MS: Millis = LOAD_CHECK_INTERVAL_MS / 5
+/**
+ * Fifty nodes with default settings. Planning blocks the event loop, and with it the load check. It
+ * is several times slower in idle mode, which only a small ring can afford.
+ */
+export const MAX_IDLE_TOKENS = 800
+const COMPILER_OPTION = /(^|\s)--(no[-_]?)?(opt|turbo|sparkplug|maglev|jitless|lite)/
+
+/** Enters or leaves idle mode, unless the operator has configured V8's compilers. */
+export async function setIdleMode(isIdle: boolean): Promise<void> {
+  const nodeOptions = [...process.execArgv, process.env['NODE_OPTIONS']].join(' ')
+  if (COMPILER_OPTION.test(nodeOptions)) return
+  const { setFlagsFromString } = await import('node:v8')
+  const setFlag = (name: string, isOn: boolean): void =>
+    setFlagsFromString(`--${isOn ? '' : 'no-'}${name}`)
+  // Code that Maglev compiles while `opt` is off would never be optimized further.
+  const hasMaglev = Reflect.get(process.config.variables, 'v8_enable_maglev') === 1
+  for (const compiler of ['opt', 'sparkplug', ...(hasMaglev ? ['maglev'] : [])])
+    setFlag(compiler, !isIdle)
+  setFlag('optimize-for-size', isIdle)
+}
+
+/** Resolves once the process uses much CPU time, the ring is large, or the scope closes. */
+export async function waitForLoad(
+  scope: Scope,
+  countTokens: () => number,
+  getCpuTime = readCpuTime,
+): Promise<void> {
+  while (countTokens() <= MAX_IDLE_TOKENS) {
+    const before = getCpuTime()
+    const isOpen = await scope.sleep(LOAD_CHECK_INTERVAL_MS)
+    if (!isOpen || getCpuTime() - before > MAX_IDLE_CPU_MS) return
+  }
+}
+
+function readCpuTime(): Millis {
+  const { user, system } = process.cpuUsage()
+  return (user + system) / 1000
+}
