@@ -6,6 +6,7 @@
  * A record's `horizon` is the epoch before which it no longer remembers decisions. It rejects
  * requests that are older, so that none is applied twice.
  */
+import { memoize } from '../base/cache.js'
 import { address } from '../base/address.js'
 import {
   checked,
@@ -258,13 +259,9 @@ export function encodeChangeRequests(requests: readonly ChangeRequest[]): Uint8A
 }
 
 /**
- * Keyed by buffer, so that nodes in one process, which share buffers, decode each list only once.
+ * Returns undefined if the bytes are malformed. Cached, so that nodes in one process, which share
+ * buffers, decode each list only once.
  */
-const decodeCache = new WeakMap<Uint8Array, readonly ChangeRequest[]>()
-
-/** Returns undefined if the bytes are malformed. */
-export function decodeChangeRequests(bytes: Uint8Array): readonly ChangeRequest[] | undefined {
-  const requests = decodeCache.get(bytes) ?? decodeBytes(requestListCodec, bytes)
-  if (requests !== undefined) decodeCache.set(bytes, requests)
-  return requests
-}
+export const decodeChangeRequests = memoize((bytes: Uint8Array) =>
+  decodeBytes(requestListCodec, bytes),
+)

@@ -3,6 +3,7 @@
  * change at one epoch. The record holds only values that differ from the defaults, plus custom
  * settings defined by users, such as an application's schema version.
  */
+import { memoize } from '../base/cache.js'
 import { command } from '../base/message.js'
 import { resolveSettings, type SettingDeclarations, type SettingValues } from '../base/settings.js'
 import type { ConfigEntry } from './record/record.js'
@@ -74,26 +75,17 @@ export const clusterSettings = {
 
 export type ClusterSettings = SettingValues<typeof clusterSettings>
 
-/** Keyed by the list of entries, which several records may share. */
-const parsedSettingsCache = new WeakMap<readonly ConfigEntry[], ClusterSettings>()
-
 /**
  * Returns the settings in a record's entries, with defaults for the rest. Unknown and invalid
  * entries are ignored.
  */
-export function parseClusterSettings(entries: readonly ConfigEntry[]): ClusterSettings {
-  const cached = parsedSettingsCache.get(entries)
-  if (cached !== undefined) return cached
+export const parseClusterSettings = memoize((entries: readonly ConfigEntry[]): ClusterSettings => {
   const validEntries = entries.filter(
     ({ name, value }) => validateClusterSetting(name, value) === undefined,
   )
-  const { values } = resolveSettings(
-    clusterSettings,
-    Object.fromEntries(validEntries.map(({ name, value }) => [name, value])),
-  )
-  parsedSettingsCache.set(entries, values)
-  return values
-}
+  const inputs = Object.fromEntries(validEntries.map(({ name, value }) => [name, value]))
+  return resolveSettings(clusterSettings, inputs).values
+})
 
 /**
  * Returns an error message if the value is invalid for the setting.

@@ -6,6 +6,7 @@
  * A summary only ever adds to what a member has gossiped itself, and only with what that member
  * has reported after persisting it.
  */
+import { memoize } from '../base/cache.js'
 import { checked, decodePrefix, list, pair, struct, type Infer } from '../base/codec.js'
 import type { HostId } from '../gossip/identity.js'
 import type { RecordDigest } from './record/digest.js'
@@ -79,14 +80,10 @@ export function encodeProgressSummary(summary: ProgressSummary): Uint8Array {
   return encodeOrThrow(ProgressSummary, summary)
 }
 
-/** Keyed by buffer, since a published summary is read on every tick. */
-const decodeCache = new WeakMap<Uint8Array, ProgressSummary>()
-
-export function decodeProgressSummary(bytes: Uint8Array): ProgressSummary | undefined {
-  const summary = decodeCache.get(bytes) ?? decodePrefix(ProgressSummary, bytes)
-  if (summary !== undefined) decodeCache.set(bytes, summary)
-  return summary
-}
+/** Cached, since a published summary is read on every tick. */
+export const decodeProgressSummary = memoize((bytes: Uint8Array) =>
+  decodePrefix(ProgressSummary, bytes),
+)
 
 /** A member that is missing from the newest summary may still be found in an earlier one. */
 const MAX_RETAINED_SUMMARIES = 3

@@ -3,6 +3,7 @@
  * requests, and the movements that it has finished streaming. If this metadata is lost, changes
  * take longer, but safety does not depend on it.
  */
+import { memoize } from '../base/cache.js'
 import { Writer } from '../base/bytes.js'
 import {
   decodePrefix,
@@ -47,16 +48,11 @@ export function encodeRingState(state: GossipedRingState): Uint8Array {
   return encodeToBytes(GossipedRingState, state, 128)
 }
 
-/**
- * Keyed by buffer, so that nodes in one process, which share buffers, decode each value only once.
- */
-const decodeCache = new WeakMap<Uint8Array, GossipedRingState>()
+/** Cached, so that nodes in one process, which share buffers, decode each value only once. */
+const decodeStateOnce = memoize((bytes: Uint8Array) => decodePrefix(GossipedRingState, bytes))
 
 export function decodeRingState(bytes: Uint8Array | null): GossipedRingState | undefined {
-  if (bytes === null) return undefined
-  const state = decodeCache.get(bytes) ?? decodePrefix(GossipedRingState, bytes)
-  if (state !== undefined) decodeCache.set(bytes, state)
-  return state
+  return bytes === null ? undefined : decodeStateOnce(bytes)
 }
 
 /**

@@ -9,6 +9,7 @@
  * A gap is the range between two adjacent tokens. A balancing domain is a datacenter or rack that
  * is balanced independently, and a zone is a mutable copy of its tokens (see `zone.ts`).
  */
+import { getOrCompute } from '../base/cache.js'
 import { assert, assertDefined } from '../base/assert.js'
 import { Random } from '../base/random.js'
 import { withoutTokens, getWeight, type TokenAssignment, type Member } from './member.js'
@@ -106,8 +107,7 @@ export function allocateTokensForAll(
       grownRing = grownRing.with({ ...withoutTokens(joiner), tokens })
       continue
     }
-    const initialMembers = joinersByEmptyDc.get(dc) ?? []
-    joinersByEmptyDc.set(dc, initialMembers)
+    const initialMembers = getOrCompute(joinersByEmptyDc, dc, () => [])
     initialMembers.push({ member: joiner, rack, count: getTokenCount(request) })
   }
   for (const [dc, initialMembers] of joinersByEmptyDc) {

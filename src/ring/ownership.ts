@@ -1,4 +1,5 @@
 /** Computes the fraction of the ring that each member owns, and how balanced each rack is. */
+import { memoize } from '../base/cache.js'
 import { at } from '../base/assert.js'
 import { groupBy } from '../base/group-by.js'
 import { getWeight, type Member } from './member.js'
@@ -14,17 +15,15 @@ export interface Ownership {
   readonly effective: Float64Array
 }
 
-/** Cached because several functions need the result for the same placement. */
-const ownershipCache = new WeakMap<Placement, Ownership>()
-
 /** Returns each member's primary and effective ownership. */
 export function getOwnership(placement: Placement): Ownership {
-  const { primary, effective } = ownershipCache.get(placement) ?? computeOwnership(placement)
+  const { primary, effective } = computeOwnership(placement)
   // Return copies, because callers may modify the arrays.
   return { primary: primary.slice(), effective: effective.slice() }
 }
 
-function computeOwnership(placement: Placement): Ownership {
+/** Cached because several functions need the result for the same placement. */
+const computeOwnership = memoize((placement: Placement): Ownership => {
   const { ring, width } = placement
   const { owners } = ring.tokens
   const primary = new Float64Array(ring.members.length)
@@ -39,10 +38,8 @@ function computeOwnership(placement: Placement): Ownership {
       effective[replica] = (effective[replica] ?? 0) + share
     }
   }
-  const measured = { primary, effective }
-  ownershipCache.set(placement, measured)
-  return measured
-}
+  return { primary, effective }
+})
 
 /** Ownership statistics for one rack. With SimpleStrategy all nodes count as one rack. */
 export interface RackOwnership {

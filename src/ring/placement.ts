@@ -5,6 +5,8 @@
  * the special case of one datacenter with one rack. Source:
  * org.apache.cassandra.locator.NetworkTopologyStrategy.DatacenterEndpoints, SimpleStrategy.
  */
+import { BoundedMap } from '../base/bounded-map.js'
+import { getOrCompute } from '../base/cache.js'
 import { assert, at, assertDefined } from '../base/assert.js'
 import type { Member } from './member.js'
 import { describeReplication, listReplicationFactors, type Replication } from './replication.js'
@@ -156,7 +158,7 @@ export class Placement {
 }
 
 /** At most one entry per ring and replication in use. */
-const placementCache = new WeakMap<Ring, Map<string, Placement>>()
+const placementCache = new WeakMap<Ring, BoundedMap<string, Placement>>()
 
 /**
  * Returns the cached placement for a ring and replication, so that callers share its replica table.
@@ -166,7 +168,7 @@ export function getPlacement(ring: Ring, replication: Replication): Placement {
 }
 
 /** At most `MAX_AD_HOC_PLACEMENTS` entries per ring. */
-const adHocPlacementCache = new WeakMap<Ring, Map<string, Placement>>()
+const adHocPlacementCache = new WeakMap<Ring, BoundedMap<string, Placement>>()
 const MAX_AD_HOC_PLACEMENTS = 8
 
 /**
@@ -183,16 +185,9 @@ function getOrCreatePlacement(
   replication: Replication,
   maxEntries: number,
 ): Placement {
-  const byReplication = cache.get(ring) ?? new Map<string, Placement>()
-  cache.set(ring, byReplication)
+  const byReplication = getOrCompute(cache, ring, () => new BoundedMap(maxEntries))
   const key = describeReplication(replication)
-  const cached = byReplication.get(key)
-  if (cached !== undefined) return cached
-  const [oldest] = byReplication.keys()
-  if (byReplication.size >= maxEntries && oldest !== undefined) byReplication.delete(oldest)
-  const placement = new Placement(ring, replication)
-  byReplication.set(key, placement)
-  return placement
+  return getOrCompute(byReplication, key, () => new Placement(ring, replication))
 }
 
 /**

@@ -8,6 +8,7 @@
  * author, so all voters derive the same request. A voter that does not see the rule's condition met
  * objects to it.
  */
+import { memoize } from '../../base/cache.js'
 import { NEVER, type Millis } from '../../base/machine.js'
 import { encodeUtf8 } from '../../base/utf8.js'
 import type { HostId } from '../../gossip/identity.js'
@@ -626,33 +627,21 @@ export function findPolicyObjection(
 /** Returns a digest of everything that a rebalance pass depends on. */
 function fingerprintOwnership({ epoch, members, moves }: RingRecord): string {
   if (moves.length > 0) return `moves at ${epoch}`
-  const describeMember = ({ hostId, state, tokens }: RecordMember): string =>
-    `${hostId} ${state} ${tokens.length} ${tokens[0]?.hi ?? 0} ${tokens[0]?.lo ?? 0}`
-  const digest =
-    fingerprintCache.get(members) ?? digestHex(encodeUtf8(members.map(describeMember).join()))
-  fingerprintCache.set(members, digest)
-  return digest
+  return fingerprintMembers(members)
 }
 
 /** Cached, because a voter needs the digest whenever any member goes up or down. */
-const fingerprintCache = new WeakMap<RingRecord['members'], string>()
-
-/**
- * Cached by record, because the proposer and each acceptor need the result, and a pass over a large
- * ring is slow.
- */
-const rebalanceDecisionCache = new WeakMap<RingRecord, boolean>()
+const fingerprintMembers = memoize((members: RingRecord['members']): string => {
+  const describeMember = ({ hostId, state, tokens }: RecordMember): string =>
+    `${hostId} ${state} ${tokens.length} ${tokens[0]?.hi ?? 0} ${tokens[0]?.lo ?? 0}`
+  return digestHex(encodeUtf8(members.map(describeMember).join()))
+})
 
 /**
  * Whether the ring is unbalanced enough for autoRebalance, and one pass would improve it enough.
+ * Cached, because the proposer and each acceptor need the result, and a pass is slow.
  */
-export function isWorthRebalancing(record: RingRecord): boolean {
-  const isWorthIt = rebalanceDecisionCache.get(record) ?? evaluateRebalanceBenefit(record)
-  rebalanceDecisionCache.set(record, isWorthIt)
-  return isWorthIt
-}
-
-function evaluateRebalanceBenefit(record: RingRecord): boolean {
+export const isWorthRebalancing = memoize((record: RingRecord): boolean => {
   const { rebalanceAbove, rebalanceGain } = parseClusterSettings(record.config)
   const pass = computeRebalancePass(record, AUTO_REBALANCE_MAX_IMBALANCE)
   // Voters of older versions consider only the fullest node of the whole ring.
@@ -663,7 +652,7 @@ function evaluateRebalanceBenefit(record: RingRecord): boolean {
   // A pass that does not fit in the record would be rejected, and the rule would request it again
   // forever.
   return planRebalanceMove(record, 'autoRebalance', AUTO_REBALANCE_MAX_IMBALANCE).kind !== 'refused'
-}
+})
 
 /** The generation distinguishes a failure from one before the node's last restart. */
 function getGeneration(hostId: HostId, peers: Peers): number {

@@ -9,6 +9,7 @@
  * once. The sender relies on a timeout, slightly longer than a round trip, only if no
  * acknowledgement arrives at all.
  */
+import { BoundedMap } from '../../base/bounded-map.js'
 import {
   blob,
   checked,
@@ -142,18 +143,18 @@ export class FragmentTransport {
    * a restart.
    */
   private lastMessageId: number
-  /** Keyed by message ID; at most `MAX_MESSAGES`. */
-  private readonly outgoing = new Map<number, OutgoingMessage>()
+  /** Keyed by message ID. */
+  private readonly outgoing = new BoundedMap<number, OutgoingMessage>(MAX_MESSAGES)
   /**
    * Keyed by sender and message ID, oldest first; at most `MAX_MESSAGES` and
    * `MAX_REASSEMBLY_BYTES`.
    */
   private readonly incoming = new Map<string, IncomingMessage>()
   private reassemblyBytes = 0
-  /** Sender and ID of the delivered messages, oldest first; at most `MAX_DELIVERED_IDS`. */
-  private readonly delivered = new Set<string>()
-  /** The smoothed round-trip time to each peer; at most `MAX_RTT_PEERS`. */
-  private readonly smoothedRtts = new Map<Address, Millis>()
+  /** Sender and ID of the delivered messages. */
+  private readonly delivered = new BoundedMap<string, true>(MAX_DELIVERED_IDS)
+  /** The smoothed round-trip time to each peer. */
+  private readonly smoothedRtts = new BoundedMap<Address, Millis>(MAX_RTT_PEERS)
   wakeAt: Millis = NEVER
 
   /** @param maxDatagramBytes maximum size of a datagram, in bytes */
@@ -181,7 +182,6 @@ export class FragmentTransport {
     }
     const outgoing = { ...message, expiresAt: now + SEND_TIMEOUT_MS, retransmitAt: NEVER }
     this.outgoing.set(id, outgoing)
-    dropOldest(this.outgoing, MAX_MESSAGES)
     this.sendWindow(outgoing, 0, now)
   }
 
@@ -228,8 +228,7 @@ export class FragmentTransport {
     )
     if (partial === undefined || !isComplete) return undefined
     this.dropIncoming(key)
-    this.delivered.add(key)
-    dropOldest(this.delivered, MAX_DELIVERED_IDS)
+    this.delivered.set(key, true)
     return reassemble(partial)
   }
 
@@ -333,7 +332,6 @@ export class FragmentTransport {
     const mean = this.smoothedRtts.get(to) ?? rtt
     this.smoothedRtts.delete(to)
     this.smoothedRtts.set(to, mean + (rtt - mean) * RTT_SMOOTHING_FACTOR)
-    dropOldest(this.smoothedRtts, MAX_RTT_PEERS)
   }
 }
 
@@ -358,9 +356,4 @@ function reassemble({ fragments, size }: IncomingMessage): Uint8Array {
     end += fragment.length
   }
   return message
-}
-
-function dropOldest<K>(collection: Map<K, unknown> | Set<K>, limit: number): void {
-  const [oldest] = collection.keys()
-  if (collection.size > limit && oldest !== undefined) collection.delete(oldest)
 }

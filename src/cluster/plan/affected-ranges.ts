@@ -2,6 +2,7 @@
  * Computes the ranges that a movement affects, with their replicas before and after. The movement's
  * barriers wait for majorities of these replica sets, counted per datacenter as for LOCAL_QUORUM.
  */
+import { getOrCompute } from '../../base/cache.js'
 import { at } from '../../base/assert.js'
 import { groupBy } from '../../base/group-by.js'
 import type { HostId } from '../../gossip/identity.js'
@@ -51,8 +52,7 @@ const affectedReplicasCache = new WeakMap<RingRecord['members'], Map<string, Cac
 
 export function getAffectedReplicas(record: RingRecord, move: Move): AffectedReplicas {
   const { members, keyspaces, features } = record
-  const all = affectedReplicasCache.get(members) ?? new Map<string, CacheEntry>()
-  affectedReplicasCache.set(members, all)
+  const all = getOrCompute(affectedReplicasCache, members, () => new Map())
   // A removal may absorb the nodes of another, so the same ID can have different nodes in two
   // plans.
   const key = `${move.id} ${move.nodes.join()}`

@@ -12,6 +12,7 @@
  * the registers is gone, all registers are reset. A lock voter that reports a stale disk counts as
  * gone.
  */
+import { memoize } from '../../base/cache.js'
 import type { HostId } from '../../gossip/identity.js'
 import {
   isEligibleVoter,
@@ -124,22 +125,16 @@ export function planVoterReplacement(
   return acceptChange(next, { code: 'ring-voters.replaced', count: incumbents.length })
 }
 
-const improvableCache = new WeakMap<RingRecord, boolean>()
-
 /**
  * Whether the voters would change if all members were up. The proposer then plans again whenever a
  * member comes back, even though no request is pending.
  */
-export function canImproveVoters(record: RingRecord): boolean {
+export const canImproveVoters = memoize((record: RingRecord): boolean => {
+  if (!hasFeature(record.features, 'voterPlacement')) return false
   const context = { seed: '' }
-  const canImprove =
-    improvableCache.get(record) ??
-    (hasFeature(record.features, 'voterPlacement') &&
-      (updateCommittee(record, context) !== record ||
-        planLockVoters(record, record.epoch + 1, context) !== undefined))
-  improvableCache.set(record, canImprove)
-  return canImprove
-}
+  if (updateCommittee(record, context) !== record) return true
+  return planLockVoters(record, record.epoch + 1, context) !== undefined
+})
 
 /**
  * Selects voters one at a time, each from the rack that has the fewest so far.

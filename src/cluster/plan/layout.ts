@@ -2,6 +2,7 @@
  * Derives the token ring from a ring record, as it is now and as it will be after a movement.
  * Joining members are not in the token ring yet, and tie-breakers never are.
  */
+import { getOrCompute, memoize } from '../../base/cache.js'
 import { assertDefined } from '../../base/assert.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { TokenAssignment, Member } from '../../ring/member.js'
@@ -24,16 +25,14 @@ import {
   type RingRecord,
 } from '../record/record.js'
 
-/** Keyed by member list, which records that differ only in other fields share. */
-const ringCache = new WeakMap<RingRecord['members'], Ring>()
+/** Cached by member list, which records that differ only in other fields share. */
+const buildTokenRing = memoize((members: RingRecord['members']): Ring => {
+  const owners = members.filter((member) => member.state !== 'joining' && !isTieBreaker(member))
+  return Ring.of(owners.map(toTokenAssignment))
+})
 
 export function getTokenRing({ members }: RingRecord): Ring {
-  const cached = ringCache.get(members)
-  if (cached !== undefined) return cached
-  const owners = members.filter((member) => member.state !== 'joining' && !isTieBreaker(member))
-  const ring = Ring.of(owners.map(toTokenAssignment))
-  ringCache.set(members, ring)
-  return ring
+  return buildTokenRing(members)
 }
 
 /** Keyed by member list, then by movement. */
@@ -41,13 +40,10 @@ const ringAfterMoveCache = new WeakMap<RingRecord['members'], WeakMap<Move, Ring
 
 /** Returns the token ring as it will be once the movement has completed. */
 export function ringAfterMove(record: RingRecord, move: Move): Ring {
-  const byMove = ringAfterMoveCache.get(record.members) ?? new WeakMap<Move, Ring>()
-  ringAfterMoveCache.set(record.members, byMove)
-  const cached = byMove.get(move)
-  if (cached !== undefined) return cached
-  const ring = applyRingChanges(getTokenRing(record), getRingChanges(record, move))
-  byMove.set(move, ring)
-  return ring
+  const byMove = getOrCompute(ringAfterMoveCache, record.members, () => new WeakMap())
+  return getOrCompute(byMove, move, () =>
+    applyRingChanges(getTokenRing(record), getRingChanges(record, move)),
+  )
 }
 
 /**

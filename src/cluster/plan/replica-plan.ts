@@ -3,6 +3,7 @@
  * the old and the new replicas, as with Cassandra's pending ranges. It is read from the old
  * replicas until the movement reaches the stage `read-new`, and then from the new ones.
  */
+import { getOrCompute } from '../../base/cache.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { Member } from '../../ring/member.js'
 import { getPlacement, type Placement } from '../../ring/placement.js'
@@ -100,8 +101,7 @@ interface KeyspacePlacements {
 const placementCache = new WeakMap<RingRecord, Map<string, KeyspacePlacements>>()
 
 function getKeyspacePlacements(record: RingRecord, label: string): KeyspacePlacements | undefined {
-  const byLabel = placementCache.get(record) ?? new Map<string, KeyspacePlacements>()
-  placementCache.set(record, byLabel)
+  const byLabel = getOrCompute(placementCache, record, () => new Map())
   const cached = byLabel.get(label)
   if (cached !== undefined) return cached
   const keyspace = findKeyspaceByLabel(record, label)

@@ -3,6 +3,7 @@
  * several nodes leave. Replicas, barriers and streaming see only the whole movement. Requests and
  * operators see one part per node, which has the ID of its request and can be cancelled alone.
  */
+import { memoize } from '../../base/cache.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { Move, RingRecord } from './record.js'
 
@@ -14,13 +15,11 @@ export interface MovePart extends Omit<Move, 'batch'> {
   readonly whole: Move
 }
 
-const partsCache = new WeakMap<RingRecord['moves'], readonly MovePart[]>()
+const splitMoves = memoize((moves: RingRecord['moves']) => moves.flatMap(splitMove))
 
 /** Returns the parts of all movements in progress. */
 export function listMoveParts({ moves }: Pick<RingRecord, 'moves'>): readonly MovePart[] {
-  const parts = partsCache.get(moves) ?? moves.flatMap(splitMove)
-  partsCache.set(moves, parts)
-  return parts
+  return splitMoves(moves)
 }
 
 /** Returns the part with this ID, or all parts of the batch with this ID. */
