@@ -183,7 +183,7 @@ describe('a decommission that was rolled back for a removal is resubmitted', () 
       requests,
       applyRecord,
       tasks,
-      listPendingChanges: () => requests.localPending.map(({ wish: change }) => change),
+      listPendingChanges: () => requests.local.undecided.map(({ wish: change }) => change),
     }
   }
 
@@ -198,7 +198,7 @@ describe('a decommission that was rolled back for a removal is resubmitted', () 
     const ring = applyUnrelatedChanges(withFullHistory(fiveNodeRing, features), 1)
     const leave = createChangeRequest(n1, ring.record.epoch, 7, change)
     const { requests, ...asked } = createAgent(ring)
-    requests.add(leave, 0)
+    requests.local.add(leave, 0)
     const moving = decide(ring, leave)
     expect(moving.record.moves.map(({ id }) => id)).toEqual([leave.id])
     return { moving, leave, ...asked }
@@ -258,7 +258,9 @@ describe('a decommission that was rolled back for a removal is resubmitted', () 
     const back = decide(moving, createVoterRollback(leave.id))
     const { chain } = restartConsensus(back, [leave])
     chain.tick(0)
-    expect(chain.requests.localPending.map(({ wish: change }) => change)).toContainEqual(leave.wish)
+    expect(chain.requests.local.undecided.map(({ wish: change }) => change)).toContainEqual(
+      leave.wish,
+    )
   })
 
   test('and stays persisted if the agent receives another change right after startup', () => {
@@ -315,7 +317,7 @@ describe('a change request that is pending while more than 256 others are decide
     const request = createChangeRequest(n1, ring.record.epoch, 7, change)
     const applyRecord = ({ record }: EncodedRecord): void => requests.applyRecord(record, 0)
     applyRecord(ring)
-    requests.add(request, 0)
+    requests.local.add(request, 0)
     const drainEndCodes = (): string[] =>
       outbox
         .drain()
@@ -326,7 +328,7 @@ describe('a change request that is pending while more than 256 others are decide
       request,
       applyRecord,
       drainEndCodes,
-      isPending: () => requests.localPending.length > 0,
+      isPending: () => requests.local.undecided.length > 0,
     }
   }
 

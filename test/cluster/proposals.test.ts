@@ -75,8 +75,9 @@ function createVoter(
   }
   const peers = new Peers(membership, new VoterHighWaterMarks(outbox, []))
   const requests = new ChangeRequests(hostIdFor('n1'), { outbox, peers }, [])
-  for (const change of changes) requests.add(createChangeRequest(hostIdFor('n1'), 1, 0, change), 0)
-  for (const request of localAcks) requests.add(request, 0)
+  for (const change of changes)
+    requests.local.add(createChangeRequest(hostIdFor('n1'), 1, 0, change), 0)
+  for (const request of localAcks) requests.local.add(request, 0)
   const proposer = new RingProposer(hostIdFor('n1'), outbox)
   const acceptor = { hasAccepted: () => false }
   const deps = { outbox, peers, requests, acceptor, proposer, random: Random.from(1) }
@@ -143,7 +144,7 @@ test('with lagging voters, a request that supersedes another just before the pro
   const localAcks = { hostId: hostIdFor('n1'), clusterId: digest, epoch: 1, streamedMoves: [] }
   proposals.tick(fourNodeRing, localAcks, true, HOUR)
   const late = proposals.wakeAt - 1
-  requests.add(createChangeRequest(hostIdFor('n1'), 1, 1, set('b')), late)
+  requests.local.add(createChangeRequest(hostIdFor('n1'), 1, 1, set('b')), late)
   // There is no other input, so the node runs only at the deadlines that it sets itself.
   for (let now = late; !proposer.isBallotInFlight && now < late + HOUR; now = proposals.wakeAt)
     proposals.tick(fourNodeRing, localAcks, true, now)

@@ -35,7 +35,7 @@ import {
 function createRequests(changeRequests: readonly ChangeRequest[]) {
   const outbox = new RingOutbox()
   const requests = new ChangeRequests(hostIdFor('n1'), { outbox, peers: createPeers() }, [])
-  for (const request of changeRequests) requests.add(request, 0)
+  for (const request of changeRequests) requests.local.add(request, 0)
   return { requests, flushAndPublish: () => flushAndGetPublished(requests, outbox) }
 }
 
@@ -47,7 +47,7 @@ function flushAndGetPublished(
   for (const task of outbox.drain())
     if (task.kind === 'persist')
       if (outbox.handleWriteResult(task.ticket, true, 0)?.isLatest === true)
-        requests.handlePersisted(0)
+        requests.local.handlePersisted(0)
   return outbox
     .drain()
     .flatMap((task) =>
@@ -62,8 +62,8 @@ test("the gossiped request list stays decodable if an agent with a full list can
     return createChangeRequest(hostIdFor('n1'), 1, i, { kind: 'drop', name: `shop${i}` })
   })
   const { requests, flushAndPublish } = createRequests(drops)
-  expect(requests.hasCapacityFor({ kind: 'drop', name: 'other' })).toBe(false)
-  requests.add(
+  expect(requests.local.hasCapacityFor({ kind: 'drop', name: 'other' })).toBe(false)
+  requests.local.add(
     createChangeRequest(hostIdFor('n2'), 1, 0, { kind: 'cancel', move: 'a request of n2' }),
     0,
   )
@@ -130,10 +130,10 @@ test('a movement that voters rolled back does not supersede a later operator req
   const { requests } = createRequests([first])
   const moving = decideRequests(ringWithKeyspace, first)
   requests.applyRecord(moving.record, 0)
-  requests.add(second, 0)
+  requests.local.add(second, 0)
   requests.applyRecord(decideRequests(moving, createVoterRollback(first.id)).record, 0)
-  expect(requests.localPending).toEqual([second])
-  expect(requests.ended.map(({ code }) => code)).toEqual(['rolled-back-superseded'])
+  expect(requests.local.undecided).toEqual([second])
+  expect(requests.history.ended.map(({ code }) => code)).toEqual(['rolled-back-superseded'])
 })
 
 test('a movement that voters roll back is not resubmitted if an operator also cancels it', () => {
@@ -146,12 +146,15 @@ test('a movement that voters roll back is not resubmitted if an operator also ca
   expect(back.record.moves).toMatchObject([{ stage: 'back' }])
   requests.refreshPending(back.record, 0)
   expect(requests.cancel(alter.id, back.record, 0)).toBe(true)
-  const withCancellation = decideRequests(back, assertDefined(requests.localPending[0], 'a cancel'))
+  const withCancellation = decideRequests(
+    back,
+    assertDefined(requests.local.undecided[0], 'a cancel'),
+  )
   requests.applyRecord(withCancellation.record, 0)
-  expect(requests.localPending).toEqual([])
+  expect(requests.local.undecided).toEqual([])
   requests.applyRecord(finishMoves(withCancellation).record, 0)
-  expect(requests.localPending).toEqual([])
-  expect(requests.ended.map(({ code }) => code)).toEqual(['cancelled'])
+  expect(requests.local.undecided).toEqual([])
+  expect(requests.history.ended.map(({ code }) => code)).toEqual(['cancelled'])
 })
 
 test('a movement that started while its request was being cancelled is rolled back', () => {
@@ -161,11 +164,11 @@ test('a movement that started while its request was being cancelled is rolled ba
   expect(requests.cancel(alter.id, ringWithKeyspace.record, 0)).toBe(true)
   const moving = decideRequests(ringWithKeyspace, alter)
   requests.applyRecord(moving.record, 0)
-  const [cancel, ...others] = requests.localPending
+  const [cancel, ...others] = requests.local.undecided
   expect([cancel?.wish, others]).toEqual([{ kind: 'cancel', move: alter.id }, []])
   const undone = decideRequests(moving, assertDefined(cancel, 'a cancel'))
   requests.applyRecord(undone.record, 0)
-  expect([undone.record.moves, requests.localPending]).toEqual([[], []])
+  expect([undone.record.moves, requests.local.undecided]).toEqual([[], []])
 })
 
 /** Creates a request by n1 to change a setting. */
@@ -185,10 +188,10 @@ test('a setting that was decided while its request was being cancelled is revert
   expect(requests.cancel(createSettingRequest('10800').id, before.record, 0)).toBe(true)
   const decided = decideRequests(before, createSettingRequest('10800'))
   requests.applyRecord(decided.record, 0)
-  const undo = assertDefined(requests.localPending[0], 'a request that restores the value')
+  const undo = assertDefined(requests.local.undecided[0], 'a request that restores the value')
   expect(decideRequests(decided, undo).record.config).toEqual(before.record.config)
   requests.applyRecord(decideRequests(decided, undo).record, 0)
-  expect(requests.localPending).toEqual([])
+  expect(requests.local.undecided).toEqual([])
 })
 
 test('a setting is also reverted if the cancellation was submitted on another agent', () => {
@@ -205,11 +208,11 @@ test('a setting is also reverted if the cancellation was submitted on another ag
   requests.applyRecord(decided.record, 0)
   const undone = decideRequests(
     decided,
-    assertDefined(requests.localPending[0], 'a request that restores the value'),
+    assertDefined(requests.local.undecided[0], 'a request that restores the value'),
   )
   expect(undone.record.config).toEqual(before.record.config)
   requests.applyRecord(undone.record, 0)
-  expect(requests.localPending).toEqual([])
+  expect(requests.local.undecided).toEqual([])
 })
 
 test('a cancelled setting is not reverted if the operator has requested another value since', () => {
@@ -217,9 +220,9 @@ test('a cancelled setting is not reverted if the operator has requested another 
   requests.applyRecord(ringWithKeyspace.record, 0)
   requests.refreshPending(ringWithKeyspace.record, 0)
   requests.cancel(createSettingRequest('10800').id, ringWithKeyspace.record, 0)
-  requests.add(createSettingRequest('14400', 2), 0)
+  requests.local.add(createSettingRequest('14400', 2), 0)
   requests.applyRecord(decideRequests(ringWithKeyspace, createSettingRequest('10800')).record, 0)
-  expect(requests.localPending).toEqual([createSettingRequest('14400', 2)])
+  expect(requests.local.undecided).toEqual([createSettingRequest('14400', 2)])
 })
 
 test.each([
@@ -238,7 +241,7 @@ test.each([
       .spyOn(peers, 'listRequesters')
       .mockImplementation(() => [createRequestingPeer(remoteRequest)].values())
     const requests = new ChangeRequests(hostIdFor('n1'), { outbox: new RingOutbox(), peers }, [])
-    requests.add(localRequest, 0)
+    requests.local.add(localRequest, 0)
     requests.applyRecord(ringWithKeyspace.record, 0)
     requests.refreshPending(ringWithKeyspace.record, 0)
     requests.cancel(localRequest.id, ringWithKeyspace.record, 0)
@@ -246,8 +249,8 @@ test.each([
       decideRequests(ringWithKeyspace, localRequest, ...decided.map(() => remoteRequest)).record,
       0,
     )
-    expect(requests.localPending).toEqual([])
-    expect(requests.ended.map(({ code }) => code)).toEqual(expectedCodes)
+    expect(requests.local.undecided).toEqual([])
+    expect(requests.history.ended.map(({ code }) => code)).toEqual(expectedCodes)
   },
 )
 
@@ -277,7 +280,7 @@ test('after a restart, a restored request waits for the disk, and an automatic o
   const deps = { outbox: new RingOutbox(), peers: createPeers() }
   const requests = new ChangeRequests(hostIdFor('n1'), deps, restored)
   requests.tick(ringWithKeyspace.record, [], 0)
-  expect(requests.ended).toEqual([])
+  expect(requests.history.ended).toEqual([])
   expect(requests.listStatuses(ringWithKeyspace.record).map(({ state }) => state)).toEqual([
     'asked',
   ])
@@ -290,7 +293,7 @@ test('cancelling an irreversible change that was already decided reports cancel-
   requests.refreshPending(ringWithKeyspace.record, 0)
   requests.cancel(drop.id, ringWithKeyspace.record, 0)
   requests.applyRecord(decideRequests(ringWithKeyspace, drop).record, 0)
-  expect(requests.ended.map(({ code }) => code)).toEqual(['cancelled', 'cancel-too-late'])
+  expect(requests.history.ended.map(({ code }) => code)).toEqual(['cancelled', 'cancel-too-late'])
 })
 
 test('the cancellation of a finished movement is dropped without a decision', () => {
@@ -303,7 +306,7 @@ test('the cancellation of a finished movement is dropped without a decision', ()
   const ended = finishMoves(moving).record
   expect(requests.refreshPending(ended, 0)).toEqual([])
   requests.applyRecord(ended, 0)
-  expect(requests.localPending).toEqual([])
+  expect(requests.local.undecided).toEqual([])
 })
 
 test('an agent with a full request list accepts a new value for a pending setting', () => {
@@ -311,10 +314,10 @@ test('an agent with a full request list accepts a new value for a pending settin
     createSettingRequest('7', i, `app.n${i}`),
   )
   const { requests } = createRequests(all)
-  expect(requests.hasCapacityFor(createSettingRequest('8', 99, 'app.other').wish)).toBe(false)
-  expect(requests.hasCapacityFor(createSettingRequest('8', 99, 'app.n3').wish)).toBe(true)
-  requests.add(createSettingRequest('8', 99, 'app.n3'), 0)
-  expect(requests.localPending).toHaveLength(MAX_REQUESTS_PER_NODE)
+  expect(requests.local.hasCapacityFor(createSettingRequest('8', 99, 'app.other').wish)).toBe(false)
+  expect(requests.local.hasCapacityFor(createSettingRequest('8', 99, 'app.n3').wish)).toBe(true)
+  requests.local.add(createSettingRequest('8', 99, 'app.n3'), 0)
+  expect(requests.local.undecided).toHaveLength(MAX_REQUESTS_PER_NODE)
 })
 
 test('requesting the same value twice is one request, unless another value came between', () => {
@@ -323,10 +326,10 @@ test('requesting the same value twice is one request, unless another value came 
   const current = createFirstRecord([createJoiningNode('n1', 8, 2)], 0)
   const first = requests.submit(set('7'), current, 1, 0)
   expect(requests.submit(set('7'), current, 2, 0)).toEqual(first)
-  expect(requests.ended).toEqual([])
+  expect(requests.history.ended).toEqual([])
   requests.submit(set('8'), current, 3, 0)
   requests.submit(set('7'), current, 4, 0)
-  expect(requests.localPending).toMatchObject([{ stamp: 4, wish: set('7') }])
+  expect(requests.local.undecided).toMatchObject([{ stamp: 4, wish: set('7') }])
 })
 
 test('a request to restore the old replication during its movement advises cancelling, even if another change is pending', () => {
@@ -351,5 +354,5 @@ test('two removals that block each other are not merged if together they exceed 
   requests.refreshPending(large, 0)
   const blocked = removals.map(({ id }) => ({ id, why: '', missing: ids }))
   requests.tick(large, blocked, 0)
-  expect(requests.localPending).toEqual(removals)
+  expect(requests.local.undecided).toEqual(removals)
 })

@@ -30,7 +30,7 @@ import { listRejoinAsNewNodeSteps, describeBan } from '../recovery-advice.js'
 import { describeStoreKind } from './streaming-metadata.js'
 import { findJoinMove, previewChange } from './preview.js'
 
-import { findOrCreateRequest, type RuleDeps, type RuleContext } from './rule-inputs.js'
+import type { RuleDeps, RuleContext } from './rule-inputs.js'
 
 /**
  * Delay before a node repeats its join request. The cause of the last failure may be gone by then.
@@ -128,7 +128,7 @@ export class JoinRule {
     this.reconsiderJoinMethod(identity, context)
     if (now < this.joinAt) {
       this.wakeAt = this.joinAt
-      return this.desiredRequests.filter((each) => requests.localPending.includes(each))
+      return this.desiredRequests.filter((each) => requests.local.undecided.includes(each))
     }
     if (this.deferForEphemeralRemoval(context)) return []
     this.joinAt = now + JOIN_RETRY_MS
@@ -145,7 +145,7 @@ export class JoinRule {
     return [
       ...this.buildTakeoverCancellation(context),
       ...(shouldRequest
-        ? [findOrCreateRequest(this.deps.requests, change, context, this.self, identity.generation)]
+        ? [this.deps.requests.findOrCreate(change, context, this.self, identity.generation)]
         : []),
     ]
   }
@@ -205,7 +205,7 @@ export class JoinRule {
       getJoiningNode(change)?.hostId === this.self
     const isOwn = ({ author }: ChangeRequest): boolean => author === this.self
     return (
-      requests.cancelled.some((each) => isOwn(each) && addsThisNode(each)) ||
+      requests.history.cancelled.some((each) => isOwn(each) && addsThisNode(each)) ||
       requests.refreshPending(record, now).some((each) => !isOwn(each) && addsThisNode(each))
     )
   }
@@ -235,14 +235,7 @@ export class JoinRule {
   private buildTakeoverCancellation(context: RuleContext): readonly ChangeRequest[] {
     const move = listMoveParts(context.record).find(({ id }) => id === this.takeover?.move)
     if (move === undefined || move.stage === 'back') return []
-    return [
-      findOrCreateRequest(
-        this.deps.requests,
-        { kind: 'cancel', move: move.id },
-        context,
-        this.self,
-      ),
-    ]
+    return [this.deps.requests.findOrCreate({ kind: 'cancel', move: move.id }, context, this.self)]
   }
 
   /**
@@ -269,7 +262,8 @@ export class JoinRule {
     if (this.replaces === '') return this.chooseJoinOrSelfReplacement(node, context)
     const matches = this.matchReplaceTarget(record.members)
     const [replaced] = matches
-    if (replaced !== undefined && requests.wasFoundUp(replaced.hostId)) return undefined
+    if (replaced !== undefined && requests.removalTargets.wasFoundUp(replaced.hostId))
+      return undefined
     if (replaced?.state === 'joining') {
       if (peers.identity(replaced.hostId) === undefined && this.deferForDiscovery(context.now))
         return undefined

@@ -22,6 +22,7 @@
  * History: a node that is new or was down for long has only the latest record, and requests earlier
  * ones with a `fetchHistory` message. Each is verified by its digest, so any member may send them.
  */
+import type { RingDeps } from './ring-deps.js'
 import { BoundedMap } from '../../base/bounded-map.js'
 import { assert, assertDefined } from '../../base/assert.js'
 import { NEVER, type Address, type Millis } from '../../base/machine.js'
@@ -112,9 +113,7 @@ interface CandidateRecord {
   attempts: number
 }
 
-interface LearnerDeps {
-  readonly outbox: RingOutbox
-  readonly peers: Peers
+interface LearnerDeps extends RingDeps {
   readonly log: RecordLog
   readonly bootstrap: RingBootstrap
   readonly acceptor: RingAcceptor

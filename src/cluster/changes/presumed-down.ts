@@ -3,27 +3,21 @@
  * it does after an outage longer than `tombstoneFloor`. Otherwise the next restart would leave a
  * dead member unknown, and autoReplace could not tell it from one that has left on purpose.
  */
+import type { RingDeps } from './ring-deps.js'
 import type { Millis } from '../../base/machine.js'
 import type { HostId } from '../../gossip/identity.js'
 import { encodeHostIds, ringKeys } from '../durable-ring.js'
-import type { Peers } from '../peers.js'
-import type { RingOutbox } from '../ring-outbox.js'
 
 /** The list shrinks whenever a member reappears, so writes are rate-limited. */
 const WRITE_INTERVAL_MS: Millis = 60_000
 
-interface PresumedDownDeps {
-  readonly outbox: RingOutbox
-  readonly peers: Peers
-}
-
 export class PresumedDownStore {
-  private readonly deps: PresumedDownDeps
+  private readonly deps: RingDeps
   private hostIds: readonly HostId[]
   private stored: readonly HostId[]
   private nextWriteAt: Millis = 0
 
-  constructor(deps: PresumedDownDeps, discarded: readonly HostId[], stored: readonly HostId[]) {
+  constructor(deps: RingDeps, discarded: readonly HostId[], stored: readonly HostId[]) {
     this.deps = deps
     this.hostIds = discarded
     this.stored = stored

@@ -12,6 +12,7 @@
  * example because it is stuck at an old record or cut off from the voters, it updates its entries
  * after all. So whatever fails, its peers eventually learn its true state.
  */
+import type { RingDeps } from './ring-deps.js'
 import { NEVER, type Millis } from '../../base/machine.js'
 import {
   CLEANED_METADATA_KEY,
@@ -20,7 +21,6 @@ import {
   STORE_EPOCH_METADATA_KEY,
 } from '../../base/metadata-keys.js'
 import type { HostId } from '../../gossip/identity.js'
-import type { Peers } from '../peers.js'
 import { encodeProgressSummary, getProgressFlags, PROGRESS } from '../progress-summary.js'
 import type { EncodedRecord } from '../record/record-codec.js'
 import { findMemberIndex, getRingVoters, isVoter, type RingRecord } from '../record/record.js'
@@ -30,7 +30,6 @@ import {
   encodeRingState,
   type GossipedRingState,
 } from '../ring-metadata.js'
-import type { RingOutbox } from '../ring-outbox.js'
 import type { RecordLog } from './log.js'
 import { findCollector, findRelay, usesMemberGroups } from './member-groups.js'
 import type { RingMessageHeader, RingMessageOf } from './message.js'
@@ -58,9 +57,7 @@ interface PendingReport {
   readonly gossipAt: Millis
 }
 
-interface ProgressReporterDeps {
-  readonly outbox: RingOutbox
-  readonly peers: Peers
+interface ProgressReporterDeps extends RingDeps {
   readonly log: RecordLog
 }
 

@@ -13,6 +13,7 @@
  * For example, if A proposes to remove D, but B and C can still reach D and object, no acceptor
  * stores the value and no later ballot can adopt it.
  */
+import type { RingDeps } from './ring-deps.js'
 import { createAdvice } from '../../base/advice.js'
 import { assert } from '../../base/assert.js'
 import { type Millis, NEVER } from '../../base/machine.js'
@@ -37,7 +38,6 @@ import {
   hasSpaceForDownMembers,
   type LocalAcks,
 } from './acks.js'
-import type { Peers } from '../peers.js'
 import { canImproveVoters } from '../plan/committee.js'
 import { rankHash } from '../plan/member-rank.js'
 import {
@@ -63,7 +63,6 @@ import {
   getRingVoters,
 } from '../record/record.js'
 import { hashRequestIds } from '../ring-metadata.js'
-import type { RingOutbox } from '../ring-outbox.js'
 import type { RingSettings } from '../ring-settings.js'
 import {
   isProposalWithinLimit,
@@ -79,9 +78,7 @@ import {
 } from './ring-acceptor.js'
 import { describeReasons } from '../record/record-reasons.js'
 
-interface ProposalsDeps {
-  readonly outbox: RingOutbox
-  readonly peers: Peers
+interface ProposalsDeps extends RingDeps {
   readonly requests: ChangeRequests
   readonly acceptor: Pick<RingAcceptor, 'hasAccepted'>
   readonly proposer: RingProposer
@@ -271,7 +268,7 @@ export class Proposals {
     return (
       now < this.busySince + NON_VOTER_PLAN_DELAY_MS &&
       isNonVoterInLargeRing(record, self) &&
-      this.deps.requests.localPending.length === 0
+      this.deps.requests.local.undecided.length === 0
     )
   }
 
@@ -348,7 +345,7 @@ export class Proposals {
     )
     const obstacles = [...opposed, ...this.infeasible, ...objected]
     const held = findHeldRequests(withoutBlocked(pending, obstacles), current.record, {
-      getFirstSeenAt: (id) => this.deps.requests.getFirstSeenAt(id),
+      getFirstSeenAt: (id) => this.getFirstSeenAt(id),
       isEphemeral: (hostId) => peers.isEphemeral(hostId),
       now,
     })
@@ -419,7 +416,7 @@ export class Proposals {
       return findObjectionToCancel(
         request,
         record,
-        { peers, pending: requests.clusterPending, settings },
+        { peers, pending: requests.pending.all, settings },
         now,
       )
     const isAlive = (hostId: HostId): boolean =>
@@ -578,7 +575,11 @@ export class Proposals {
     window: Millis,
     now: Millis,
   ): readonly ChangeRequest[] {
-    return pending.filter(({ id }) => now - this.deps.requests.getFirstSeenAt(id) >= window)
+    return pending.filter(({ id }) => now - this.getFirstSeenAt(id) >= window)
+  }
+
+  private getFirstSeenAt(id: string): Millis {
+    return this.deps.requests.pending.getFirstSeenAt(id) ?? Infinity
   }
 
   private runWhenDue(due: Millis, now: Millis, action: () => void): void {

@@ -2,12 +2,12 @@
  * Pushes a newly applied record to other members. A push is never repeated: a member that misses it
  * learns of the epoch by gossip, and fetches the record.
  */
+import type { RingDeps } from './ring-deps.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { Peers } from '../peers.js'
 import { NO_DIGEST } from '../record/digest.js'
 import type { EncodedRecord } from '../record/record-codec.js'
 import type { RecordMember, RingRecord } from '../record/record.js'
-import type { RingOutbox } from '../ring-outbox.js'
 import { findMoveParticipants } from './acks.js'
 import { createDeltasAfter } from './delta-messages.js'
 import type { RecordLog } from './log.js'
@@ -16,10 +16,8 @@ import { findRelay, getMemberGroup, listRelays, usesMemberGroups } from './membe
 /** How many members a proposer sends a newly chosen record to, besides the relays. */
 const MAX_BROADCAST_RECIPIENTS = 128
 
-interface BroadcastContext {
+interface BroadcastContext extends RingDeps {
   readonly self: HostId
-  readonly outbox: RingOutbox
-  readonly peers: Peers
   readonly log: RecordLog
 }
 

@@ -39,7 +39,7 @@ export class RequestHistory {
     this.peers = peers
   }
 
-  /** The latest requests of any agent that were cancelled since this agent started. */
+  /** The latest requests of any agent that were cancelled. Automatic rules do not repeat them. */
   get cancelled(): readonly ChangeRequest[] {
     return this.cancelledRequests
   }

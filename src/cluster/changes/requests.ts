@@ -14,7 +14,7 @@
  * The planner rejects a request that a later one has superseded (`plan/supersession.ts`). Below
  * feature level 5 its agent withdraws it, and voters cancel it (`observed-decisions.ts`).
  *
- * `ChangeRequests` is the entry point, and delegates:
+ * `ChangeRequests` is the entry point, and combines these parts:
  *
  * - `local-requests.ts` persists and gossips this agent's requests.
  * - `pending-requests.ts` merges them with those of the other agents.
@@ -23,9 +23,11 @@
  * - `removal-requests.ts` has the rules that apply only to removals and replacements.
  * - `cancel-requests.ts` defines the four requests that are encoded as `cancel`.
  */
+import type { RingDeps } from './ring-deps.js'
 import type { Millis } from '../../base/machine.js'
 import type { HostId } from '../../gossip/identity.js'
 import {
+  createChangeRequest,
   getRemovedHosts,
   NO_AUTHOR,
   type ChangeRequest,
@@ -36,7 +38,6 @@ import type { BlockedChange } from '../plan/plan.js'
 import { listMoveParts } from '../record/batch.js'
 import type { EncodedRecord } from '../record/record-codec.js'
 import { isVoter, type Move, type RingRecord } from '../record/record.js'
-import type { RingOutbox } from '../ring-outbox.js'
 import { createRequestCancellation } from './cancel-requests.js'
 import { hasStartedMoving, LocalRequests } from './local-requests.js'
 import { ObservedDecisions } from './observed-decisions.js'
@@ -44,9 +45,15 @@ import { isGossipedByPeer, PendingRequests } from './pending-requests.js'
 import { mergeDeadlockedRemovals, RemovalTargets } from './removal-requests.js'
 import { handleCancelCommand, submitChange, type SubmitResult } from './request-commands.js'
 import type { RequestContext } from './request-context.js'
-import { RequestHistory, type EndedRequest } from './request-history.js'
+import { RequestHistory } from './request-history.js'
 import { applyOutcomes, reportCancelled } from './request-outcomes.js'
-import { containsRequest, isAutomatic, isDecided, isFinished } from './request-predicates.js'
+import {
+  isSameChange,
+  containsRequest,
+  isAutomatic,
+  isDecided,
+  isFinished,
+} from './request-predicates.js'
 import type { RequestState } from './request-texts.js'
 
 export interface RequestStatus {
@@ -59,23 +66,23 @@ export interface RequestStatus {
   readonly since: Millis | undefined
 }
 
-interface RequestsDeps {
-  readonly outbox: RingOutbox
+export class ChangeRequests implements RequestContext {
+  readonly self: HostId
   readonly peers: Peers
-}
-
-export class ChangeRequests {
-  private readonly context: RequestContext
-  private readonly removalTargets: RemovalTargets
+  readonly local: LocalRequests
+  readonly pending: PendingRequests
+  readonly history: RequestHistory
+  readonly observed = new ObservedDecisions()
+  readonly removalTargets = new RemovalTargets(this)
   /** When each movement entered its current stage, by `getStageKey`. Bounded by the movements. */
   private stageStartTimes: ReadonlyMap<string, Millis> = new Map()
 
-  constructor(self: HostId, { outbox, peers }: RequestsDeps, restored: readonly ChangeRequest[]) {
-    const history = new RequestHistory(outbox, peers)
-    const local = new LocalRequests(outbox, history, restored)
-    const pending = new PendingRequests(peers, history)
-    this.context = { self, peers, local, pending, history, observed: new ObservedDecisions() }
-    this.removalTargets = new RemovalTargets(this.context)
+  constructor(self: HostId, { outbox, peers }: RingDeps, restored: readonly ChangeRequest[]) {
+    this.self = self
+    this.peers = peers
+    this.history = new RequestHistory(outbox, peers)
+    this.local = new LocalRequests(outbox, this.history, restored)
+    this.pending = new PendingRequests(peers, this.history)
   }
 
   // ---- Commands ----
@@ -88,46 +95,43 @@ export class ChangeRequests {
    *   for a rejection
    */
   submit(change: RingChange, current: EncodedRecord, time: number, now: Millis): SubmitResult {
-    if (!this.hasCapacityFor(change))
+    if (!this.local.hasCapacityFor(change))
       return { why: 'this agent has too many pending change requests' }
     if (change.kind === 'cancel' && this.cancel(change.move, current.record, now, time))
       return { requests: [] }
-    return submitChange(this.context, change, current, time, now)
+    return submitChange(this, change, current, time, now)
   }
 
   /** See `handleCancelCommand`. */
   cancel(id: string, record: RingRecord, now: Millis, time = 0): boolean {
-    return handleCancelCommand(this.context, id, record, time, now)
+    return handleCancelCommand(this, id, record, time, now)
   }
 
-  /** See `LocalRequests.add`. */
-  add(request: ChangeRequest, now: Millis): void {
-    this.context.local.add(request, now)
-  }
-
-  /** See `LocalRequests.withdraw`. */
-  withdraw(id: string): boolean {
-    return this.context.local.withdraw(id)
-  }
-
-  /** Gossips the requests, now that they are on disk. */
-  handlePersisted(now: Millis): void {
-    this.context.local.handlePersisted(now)
-  }
-
-  /** Brings `clusterPending` up to date with the record and with gossip, and returns it. */
+  /** Brings `pending` up to date with the record and with gossip, and returns it. */
   refreshPending(record: RingRecord, now: Millis): readonly ChangeRequest[] {
-    const { local, pending } = this.context
-    pending.refresh(record, local.undecided, now)
-    return pending.all
+    this.pending.refresh(record, this.local.undecided, now)
+    return this.pending.all
+  }
+
+  /** Returns the pending request for this change by this author, or creates a new one. */
+  findOrCreate(
+    change: RingChange,
+    { record, now }: { readonly record: RingRecord; readonly now: Millis },
+    author = NO_AUTHOR,
+    timestamp = 0,
+  ): ChangeRequest {
+    const all = [...this.local.undecided, ...this.refreshPending(record, now)]
+    const isMatch = (each: ChangeRequest): boolean =>
+      each.author === author && isSameChange(each.wish, change)
+    return all.find(isMatch) ?? createChangeRequest(author, record.epoch, timestamp, change)
   }
 
   /** Updates the requests for a record, which may have decided them or ended their movements. */
   applyRecord(record: RingRecord, now: Millis): void {
-    const { history } = this.context
+    const { history } = this
     const previous = history.latestRecord
     history.latestRecord = record
-    applyOutcomes(this.context, record, previous, now)
+    applyOutcomes(this, record, previous, now)
     const startTimes = new Map<string, Millis>()
     for (const move of listMoveParts(record)) {
       const isNewStage = move.since === record.epoch && record !== previous
@@ -144,7 +148,7 @@ export class ChangeRequests {
    * @param blocked the changes that are waiting
    */
   tick(record: RingRecord, blocked: readonly BlockedChange[], now: Millis): void {
-    const { local, history } = this.context
+    const { local, history } = this
     history.latestRecord = record
     if (local.hasRestored) this.resumeRestored(record, now)
     this.cancelSuperseded(record, now)
@@ -153,16 +157,16 @@ export class ChangeRequests {
       if (request.author === NO_AUTHOR) continue
       if (history.wasCancelled(request)) {
         local.withdraw(request.id)
-        reportCancelled(this.context, request, record, now)
+        reportCancelled(this, request, record, now)
       } else this.removalTargets.withdrawIfTargetIsUp(request, now)
     }
     this.removalTargets.noteAbsentTargets(local.undecided)
-    mergeDeadlockedRemovals(this.context, record, blocked, now)
+    mergeDeadlockedRemovals(this, record, blocked, now)
   }
 
   /** Resumes the requests restored from disk, except those that a restart invalidates. */
   private resumeRestored(record: RingRecord, now: Millis): void {
-    const { local, history } = this.context
+    const { local, history } = this
     const isInvalidated = (request: ChangeRequest): boolean =>
       !isDecided(request, record) &&
       (isAutomatic(request) || getRemovedHosts(request.wish).length > 0)
@@ -177,7 +181,7 @@ export class ChangeRequests {
    * submits cancellations for those of other agents, which agents of released versions honour too.
    */
   private cancelSuperseded(record: RingRecord, now: Millis): void {
-    const { self, local, history, observed } = this.context
+    const { self, local, history, observed } = this
     for (const request of this.refreshPending(record, now)) {
       if (!observed.needsWithdrawal(request, record)) continue
       history.rememberCancelled([request])
@@ -188,47 +192,9 @@ export class ChangeRequests {
 
   // ---- Queries, which change nothing ----
 
-  /** The requests of this agent that no record has decided. */
-  get localPending(): readonly ChangeRequest[] {
-    return this.context.local.undecided
-  }
-
-  /**
-   * The pending requests of all agents as of the last `refreshPending`, ordered by ID and limited
-   * to `MAX_REQUESTS_PER_PROPOSAL`.
-   */
-  get clusterPending(): readonly ChangeRequest[] {
-    return this.context.pending.all
-  }
-
-  /** The latest cancelled requests of any agent. Automatic rules do not repeat them. */
-  get cancelled(): readonly ChangeRequest[] {
-    return this.context.history.cancelled
-  }
-
-  /** This agent's latest requests that ended without a decision. */
-  get ended(): readonly EndedRequest[] {
-    return this.context.history.ended
-  }
-
-  /** See `LocalRequests.hasCapacityFor`. */
-  hasCapacityFor(change: RingChange): boolean {
-    return this.context.local.hasCapacityFor(change)
-  }
-
-  /** Whether a node turned out to be up when this agent wanted to remove or replace it. */
-  wasFoundUp(hostId: HostId): boolean {
-    return this.removalTargets.wasFoundUp(hostId)
-  }
-
-  /** Returns when this node first saw a request, or Infinity if the request is not pending. */
-  getFirstSeenAt(id: string): Millis {
-    return this.context.pending.getFirstSeenAt(id) ?? Infinity
-  }
-
   /** Whether a request is finished, cancelled or stale, which a proposer may not know yet. */
   isRevoked(request: ChangeRequest, record: RingRecord): boolean {
-    const { peers, local, observed } = this.context
+    const { peers, local, observed } = this
     const cancellation = createRequestCancellation(request)
     return (
       isFinished(request, record) ||
@@ -240,7 +206,7 @@ export class ChangeRequests {
 
   /** Returns the state of every pending request and of every movement in the record. */
   listStatuses(record: RingRecord): readonly RequestStatus[] {
-    const { local, pending } = this.context
+    const { local, pending } = this
     const moving = listMoveParts(record).map((move): RequestStatus => {
       const since = this.stageStartTimes.get(getStageKey(move))
       return { id: move.id, state: 'moves', since }

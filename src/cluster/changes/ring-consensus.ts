@@ -340,7 +340,7 @@ export class RingConsensus {
 
   withdrawRequest(id: string): boolean {
     this.dirty = true
-    return this.requests.withdraw(id)
+    return this.requests.local.withdraw(id)
   }
 
   /**
@@ -607,7 +607,7 @@ export class RingConsensus {
         this.recovery.handleFencePersisted()
         break
       case ringKeys.requests:
-        this.requests.handlePersisted(now)
+        this.requests.local.handlePersisted(now)
         break
       case ringKeys.streamedMoves:
       case ringKeys.storeEpoch:

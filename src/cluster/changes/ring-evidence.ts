@@ -6,29 +6,23 @@
  * A ring of which only ephemeral members were seen does not count: it ends with their processes,
  * and the node that remains must be able to bootstrap the next one.
  */
+import type { RingDeps } from './ring-deps.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { ClusterIdentity } from '../../gossip/wire/cluster-identity.js'
 import { ringKeys } from '../durable-ring.js'
-import type { Peers } from '../peers.js'
-import type { RingOutbox } from '../ring-outbox.js'
-
-interface RingEvidenceDeps {
-  readonly outbox: RingOutbox
-  readonly peers: Peers
-}
 
 export type GossipRingEvidence = Pick<ClusterIdentity, 'hasSeenRing'>
 
 export class RingEvidence {
   private readonly self: HostId
-  private readonly deps: RingEvidenceDeps
+  private readonly deps: RingDeps
   private readonly gossip: GossipRingEvidence | undefined
   private hasSeenDurableMember: boolean
   private hasSeenEphemeralMember = false
   /** Whether a ring must be assumed to exist even while none of its members is reachable. */
   isRingDurable: boolean
 
-  constructor(self: HostId, deps: RingEvidenceDeps, gossip?: GossipRingEvidence, restored = false) {
+  constructor(self: HostId, deps: RingDeps, gossip?: GossipRingEvidence, restored = false) {
     this.self = self
     this.deps = deps
     this.gossip = gossip

@@ -57,7 +57,7 @@ import { collectAcks } from './acks.js'
 import { DETECTION_SPREAD_MS, findMembersPendingRemoval } from './join-cancellation.js'
 import { isNonVoterInLargeRing } from './member-groups.js'
 import { JoinRule } from './join-rule.js'
-import { findOrCreateRequest, type RuleDeps, type RuleContext } from './rule-inputs.js'
+import type { RuleDeps, RuleContext } from './rule-inputs.js'
 import { findJoinMove } from './preview.js'
 import { createVoterRollback, isExemptFromAutoReplace } from './cancel-requests.js'
 
@@ -145,7 +145,7 @@ export class AutomaticRules {
     const behind = blocked.map((each) => each.behind).join()
     const { presenceRevision, requestsRevision } = peers
     const gossipInputs = [presenceRevision, requestsRevision, metadataRevision, hasForeignRing]
-    const inputs = [record, requests.localPending, canVote, isDiskStale, behind, ...gossipInputs]
+    const inputs = [record, requests.local.undecided, canVote, isDiskStale, behind, ...gossipInputs]
     if (now < this.dueAt && inputs.every((each, i) => each === this.lastInputs[i])) return
     this.lastInputs = inputs
     this.evaluate(context)
@@ -159,11 +159,11 @@ export class AutomaticRules {
    */
   audit(context: RuleContext): string | undefined {
     const { requests } = this.deps
-    const [before, deadline] = [requests.localPending, this.dueAt]
+    const [before, deadline] = [requests.local.undecided, this.dueAt]
     // Some rules poll once a second.
     if (deadline <= context.now + SECOND_MS) return undefined
     this.evaluate(context)
-    const added = requests.localPending.find((request) => !before.includes(request))
+    const added = requests.local.undecided.find((request) => !before.includes(request))
     if (added !== undefined)
       return `the rules had not requested ${formatChangeLabel(added.wish, context.record)}`
     if (this.dueAt < deadline - 1)
@@ -217,12 +217,12 @@ export class AutomaticRules {
   ): void {
     const { requests } = this.deps
     for (const { id } of this.desiredByRule.get(rule) ?? [])
-      if (desired.every((request) => request.id !== id)) requests.withdraw(id)
+      if (desired.every((request) => request.id !== id)) requests.local.withdraw(id)
     this.desiredByRule.set(rule, desired)
     const known = desired.length === 0 ? [] : requests.refreshPending(record, now)
     for (const request of desired)
-      if ([...known, ...requests.cancelled].every(({ id }) => id !== request.id))
-        requests.add(request, now)
+      if ([...known, ...requests.history.cancelled].every(({ id }) => id !== request.id))
+        requests.local.add(request, now)
   }
   // ANCHOR_END: withdraw
 
@@ -266,12 +266,7 @@ export class AutomaticRules {
     if (member === undefined || member.features === features) return []
     if (features < context.record.features) return []
     return [
-      findOrCreateRequest(
-        this.deps.requests,
-        { kind: 'understand', hostId, features },
-        context,
-        hostId,
-      ),
+      this.deps.requests.findOrCreate({ kind: 'understand', hostId, features }, context, hostId),
     ]
   }
 
@@ -289,7 +284,7 @@ export class AutomaticRules {
     const hostIds = isSmall ? this.filterReplaceableLocally(record, down) : down
     return hostIds.length === 0
       ? []
-      : [findOrCreateRequest(this.deps.requests, { kind: 'replaceVoters', hostIds }, context)]
+      : [this.deps.requests.findOrCreate({ kind: 'replaceVoters', hostIds }, context)]
   }
 
   /** Returns the voters that each have a successor: a live non-voter in the same datacenter. */
@@ -378,12 +373,7 @@ export class AutomaticRules {
     const hostIds = (loseData ? candidates : removable).slice(0, MAX_HOSTS_PER_REQUEST)
     if (hostIds.length === 0) return []
     return [
-      findOrCreateRequest(
-        this.deps.requests,
-        { kind: 'remove', hostIds, loseData },
-        context,
-        this.self,
-      ),
+      this.deps.requests.findOrCreate({ kind: 'remove', hostIds, loseData }, context, this.self),
     ]
   }
 
@@ -450,7 +440,7 @@ export class AutomaticRules {
     const { record, now } = context
     const { peers, requests } = this.deps
     const { autoRebalance, rebalancePause } = parseClusterSettings(record.config)
-    const cancelled = requests.cancelled.filter(
+    const cancelled = requests.history.cancelled.filter(
       ({ wish: change }) => change.kind === 'rebalance',
     ).length
     const since = this.trackStableSince(
@@ -492,7 +482,7 @@ export class AutomaticRules {
     const { peers, requests } = this.deps
     return (this.desiredByRule.get(rule) ?? []).filter(
       (request) =>
-        requests.localPending.includes(request) &&
+        requests.local.undecided.includes(request) &&
         findPolicyObjection(request, record, peers, now) === undefined,
     )
   }
@@ -522,7 +512,7 @@ export class AutomaticRules {
       const blocksOtherChanges =
         blocked.some(({ behind }) => behind === move.whole.id) ||
         move.whole.nodes.length > move.nodes.length ||
-        requests.localPending.some(({ id }) => id === rollback.id) ||
+        requests.local.undecided.some(({ id }) => id === rollback.id) ||
         this.pollAutoReplaceDue(move, context)
       const cannotComplete = doomed.includes(move.id)
       return cannotComplete || (blocksOtherChanges && this.pollJoinerTimeout(move, now))
