@@ -2,6 +2,7 @@
  * A node's tokens before a ring exists to allocate them. They are pseudo-random, seeded by the host
  * ID, and therefore the same after every restart.
  */
+import { token } from './record/fields.js'
 import { Reader, Writer } from '../base/bytes.js'
 import { Random, scramble } from '../base/random.js'
 import { hostIdWords, TIE_BREAKER_TOKENS, type HostId, type Identity } from '../gossip/identity.js'
@@ -19,10 +20,7 @@ export function generateInitialTokens(hostId: HostId, count: number): Uint8Array
 export function decodeInitialTokens(value: Uint8Array | undefined): Token[] | undefined {
   if (value === undefined || value.length === 0 || value.length % 8 !== 0) return undefined
   const reader = new Reader(value)
-  return Array.from({ length: value.length / 8 }, () => ({
-    hi: reader.u32() | 0,
-    lo: reader.u32(),
-  }))
+  return Array.from({ length: value.length / 8 }, () => token.read(reader))
 }
 
 /** Returns the token fields of a node's gossip identity. */

@@ -9,7 +9,7 @@ import type { Peers } from '../peers.js'
 import { indexAcks, EMPTY_PLANNER_INPUTS } from '../plan/plan.js'
 import { cannotCompleteWithout, getJoiningHosts } from '../plan/stages.js'
 import { listMoveParts } from '../record/batch.js'
-import { findBannedNode, findRingMember, getNodeName, type RingRecord } from '../record/record.js'
+import { findNamedNode, getNodeName, type RingRecord } from '../record/record.js'
 import type { RingSettings } from '../ring-settings.js'
 import { createVoterRollback } from './cancel-requests.js'
 
@@ -74,6 +74,5 @@ export function findObjectionToCancel(
  * node is not in the ring, and its request, unlike an operator's, has no timestamp.
  */
 function isBySuccessor({ author, stamp }: ChangeRequest, record: RingRecord): boolean {
-  const isInRing = (findRingMember(record, author) ?? findBannedNode(record, author)) !== undefined
-  return stamp === 0 && author !== NO_AUTHOR && !isInRing
+  return stamp === 0 && author !== NO_AUTHOR && findNamedNode(record, author) === undefined
 }

@@ -35,7 +35,7 @@ import type { Peers } from '../peers.js'
 import { NO_DIGEST, type RecordDigest } from '../record/digest.js'
 import { decodeRecord, type EncodedRecord } from '../record/record-codec.js'
 import {
-  findBannedNode,
+  findNamedNode,
   getClusterId,
   isVoter,
   majority,
@@ -164,18 +164,8 @@ export class Learner {
     this.features = deps.features
     this.catchUpRandom = random.fork('ask')
     this.historyRandom = random.fork('recall')
-    this.catchUpFetch = {
-      retryTimer: new RetryTimer(timeout),
-      lastPeer: undefined,
-      attempts: 0,
-      fromEpoch: 0,
-    }
-    this.historyFetch = {
-      retryTimer: new RetryTimer(timeout),
-      lastPeer: undefined,
-      attempts: 0,
-      fromEpoch: 0,
-    }
+    this.catchUpFetch = createFetchState(timeout)
+    this.historyFetch = createFetchState(timeout)
     this.confirmTimer = new RetryTimer(timeout)
     this.searchTimer = new RetryTimer(timeout)
   }
@@ -301,16 +291,10 @@ export class Learner {
     const newest = records.at(-1)?.record
     if (newest !== undefined && newest.features > this.features)
       return this.reportUnsupportedLevel(newest)
-    if (newest !== undefined && !this.isNamedIn(newest)) this.disableIfFormerMember(records)
+    if (newest !== undefined && !findNamedNode(newest, this.self))
+      this.disableIfFormerMember(records)
     const conflict = this.log.append(records)
     if (conflict !== undefined) this.outbox.emit({ kind: 'ring.conflict', ...conflict, by: from })
-  }
-
-  private isNamedIn(record: RingRecord): boolean {
-    return (
-      findRingMember(record, this.self) !== undefined ||
-      findBannedNode(record, this.self) !== undefined
-    )
   }
 
   /**
@@ -323,7 +307,10 @@ export class Learner {
     const newest = records.at(-1)?.record.epoch ?? 0
     const knownRecords = [...(current === undefined ? [] : [current]), ...records]
     // A delayed response may contain records from before this node joined.
-    if (!knownRecords.some(({ record }) => record.epoch < newest && this.isNamedIn(record))) return
+    if (
+      !knownRecords.some(({ record }) => record.epoch < newest && findNamedNode(record, this.self))
+    )
+      return
     const reason =
       'this node was decommissioned or removed long ago, and its host ID cannot rejoin the ring'
     this.acceptor.stopVotingPermanently(reason)
@@ -659,6 +646,10 @@ export class Learner {
     const needed = majority(getRingVoters(record).length)
     return { epoch: record.epoch, digest, by: candidate.sender, confirmed, needed }
   }
+}
+
+function createFetchState(timeout: Millis): FetchState {
+  return { retryTimer: new RetryTimer(timeout), lastPeer: undefined, attempts: 0, fromEpoch: 0 }
 }
 
 /** Whether the voters have had enough time to confirm a candidate. */

@@ -3,6 +3,7 @@
  * being written. A node applies and advertises a record only once it is on disk. Each record
  * contains the digest of its parent (the previous record), so received records can be verified.
  */
+import { countItemsThatFit } from '../../base/batch-size.js'
 import { assert } from '../../base/assert.js'
 import { historyKey, ringKeys, type RestoredRing } from '../durable-ring.js'
 import { getClusterId } from '../record/record.js'
@@ -285,12 +286,6 @@ export function isHashChain(records: readonly EncodedRecord[]): boolean {
 
 /** Returns the longest prefix that fits in a response, but at least one record. */
 function limitToResponseSize(records: readonly EncodedRecord[]): readonly EncodedRecord[] {
-  let bytes = 0
-  const overflowIndex = records.findIndex(
-    (encoded, i) => (bytes += encoded.bytes.length) > MAX_RESPONSE_BYTES && i > 0,
-  )
-  return records.slice(
-    0,
-    Math.min(overflowIndex < 0 ? records.length : overflowIndex, MAX_RESPONSE_RECORDS),
-  )
+  const count = countItemsThatFit(records, MAX_RESPONSE_BYTES, ({ bytes }) => bytes.length)
+  return records.slice(0, Math.min(count, MAX_RESPONSE_RECORDS))
 }

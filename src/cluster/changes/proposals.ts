@@ -54,6 +54,7 @@ import { sameBytes } from '../record/fields.js'
 import { withCurrentNames } from '../record/current-names.js'
 import { encodeRecord, type EncodedRecord } from '../record/record-codec.js'
 import {
+  isQuorum,
   isVoter,
   majority,
   findRingMember,
@@ -1064,7 +1065,7 @@ export class RingProposer {
     if (value === null) return undefined
     acceptedBy.add(from)
     if (acceptedBy.size < majority(voters.length)) return undefined
-    assert(isQuorum(promises.keys(), voters), 'a chosen value was prepared by a quorum of voters')
+    assert(isQuorum(promises, voters), 'a chosen value was prepared by a quorum of voters')
     assert(isQuorum(acceptedBy, voters), 'a chosen value was accepted by a quorum of voters')
     this.attempt = null
     return { kind: 'chosen', value }
@@ -1117,7 +1118,7 @@ export class RingProposer {
   private sendAccept(attempt: BallotState, value: Uint8Array): void {
     const { promises, voters, proposal } = attempt
     assert(attempt.value === null, 'a ballot proposes at most one value')
-    assert(isQuorum(promises.keys(), voters), 'a quorum of voters has promised before phase 2')
+    assert(isQuorum(promises, voters), 'a quorum of voters has promised before phase 2')
     const isReported = [...promises.values()].some((accepted) => accepted?.value === value)
     const isApproved = value === proposal?.value && isQuorum(attempt.approvals, voters)
     assert(
@@ -1134,10 +1135,6 @@ export class RingProposer {
   private sendToOtherVoters({ voters }: BallotState, body: RingMessageBody): void {
     for (const voter of voters) if (voter !== this.self) this.outbox.send(voter, body)
   }
-}
-
-function isQuorum(hostIds: Iterable<HostId>, voters: readonly HostId[]): boolean {
-  return [...hostIds].filter((hostId) => voters.includes(hostId)).length >= majority(voters.length)
 }
 
 // ANCHOR: chosen

@@ -182,27 +182,13 @@ export class AutomaticRules {
     this.reconcileRequests('join', this.joinRule.evaluate(context), context)
     this.scheduleEvaluation(this.joinRule.wakeAt, context.now)
     this.reconcileRequests('report feature level', this.planLevelReportRequest(context), context)
-    this.reconcileRequests(
-      'replace voters',
-      isVoting ? this.planCommitteeRepair(context) : [],
-      context,
-    )
-    this.reconcileRequests(
-      'remove ephemeral members',
-      isVoting ? this.planEphemeralRemoval(context) : [],
-      context,
-    )
-    this.reconcileRequests('autoReplace', isVoting ? this.planAutoReplace(context) : [], context)
-    this.reconcileRequests(
-      'autoRebalance',
-      isVoting ? this.planAutoRebalance(context) : [],
-      context,
-    )
-    this.reconcileRequests(
-      'roll back movements',
-      isVoting ? this.planMoveRollbacks(context) : [],
-      context,
-    )
+    const runVoterRule = (rule: RuleName, plan: () => readonly ChangeRequest[]): void =>
+      this.reconcileRequests(rule, isVoting ? plan() : [], context)
+    runVoterRule('replace voters', () => this.planCommitteeRepair(context))
+    runVoterRule('remove ephemeral members', () => this.planEphemeralRemoval(context))
+    runVoterRule('autoReplace', () => this.planAutoReplace(context))
+    runVoterRule('autoRebalance', () => this.planAutoRebalance(context))
+    runVoterRule('roll back movements', () => this.planMoveRollbacks(context))
   }
 
   // ANCHOR: withdraw
@@ -372,9 +358,7 @@ export class AutomaticRules {
     const loseData = removable.length < candidates.length && peers.getStoreKind(this.self) === ''
     const hostIds = (loseData ? candidates : removable).slice(0, MAX_HOSTS_PER_REQUEST)
     if (hostIds.length === 0) return []
-    return [
-      this.deps.requests.findOrCreate({ kind: 'remove', hostIds, loseData }, context, this.self),
-    ]
+    return [requests.findOrCreate({ kind: 'remove', hostIds, loseData }, context, this.self)]
   }
 
   /**

@@ -28,11 +28,11 @@ import { LinkedQueue } from '../../base/linked-queue.js'
 import { NEVER, type Millis } from '../../base/machine.js'
 import type { Random } from '../../base/random.js'
 import type { HostId } from '../../gossip/identity.js'
-import { majority, type LockVoters } from '../record/record.js'
+import { isQuorum, majority, type LockVoters } from '../record/record.js'
 import type { AcquireRequest, AcquireWaitReason } from './lock-event.js'
 import type { LockReply, LockBodyByKind, LockBody } from './lock-message.js'
 import type { LockOutbox } from './lock-outbox.js'
-import { isQuorum, isSameId, findLockNameProblem, type LockValue, type SessionId } from './lock.js'
+import { isSameId, findLockNameProblem, type LockValue, type SessionId } from './lock.js'
 import {
   computeBallotBackoff,
   MAX_CLOCK_DRIFT,

@@ -11,22 +11,26 @@ import type { Waiting } from './waiting.js'
 import { resolveKnownRing } from './known-ring.js'
 import type { EncodedRecord } from '../record/record-codec.js'
 
-/** The replicas of a key in a keyspace, primary first. */
-export interface Endpoints {
+/** The keyspace and the ring record from which a report on replicas was computed. */
+export interface ReplicaReportHeader {
   readonly keyspace: string
   readonly replication: string
   /** Where the replication setting comes from: the ring record, the caller, or the default. */
   readonly replicationFrom: Keyspace['from']
-  readonly token: string
   readonly epoch: number | null
   readonly digest: string | null
   readonly waitingFor: readonly Waiting[]
-  readonly endpoints: readonly Endpoint[]
   /**
    * `NAME@EPOCH`, which distinguishes the keyspace from a dropped one of the same name. Null if the
    * ring record has no such keyspace.
    */
   readonly label: string | null
+}
+
+/** The replicas of a key in a keyspace, primary first. */
+export interface Endpoints extends ReplicaReportHeader {
+  readonly token: string
+  readonly endpoints: readonly Endpoint[]
   /**
    * `writes`, `reads` and `since` are as in `ReplicaSets`. They are empty or null if the ring
    * record has no such keyspace.

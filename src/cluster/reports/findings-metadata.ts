@@ -136,6 +136,11 @@ export function decodeMemberFindings({
   return value === undefined ? [] : decodeFindings(value)
 }
 
+/** Whether the findings that a member has last gossiped include one of these codes. */
+export function hasReported(member: Pick<MemberView, 'facts'>, ...codes: string[]): boolean {
+  return decodeMemberFindings(member).some(({ code }) => codes.includes(code))
+}
+
 /** Running nodes that report that they reject writes. They count towards no quorum of replicas. */
 export function findWriteRejectingNodes(view: Pick<GossipView, 'members'>): ReadonlySet<HostId> {
   return findReporters(view, 'rows.refused')
@@ -150,9 +155,6 @@ function findReporters(
   { members }: Pick<GossipView, 'members'>,
   code: FindingCode,
 ): ReadonlySet<HostId> {
-  const reporters = members.filter(
-    (member) =>
-      isLiveMember(member) && decodeMemberFindings(member).some((each) => each.code === code),
-  )
+  const reporters = members.filter((member) => isLiveMember(member) && hasReported(member, code))
   return new Set(reporters.map(({ hostId }) => hostId))
 }

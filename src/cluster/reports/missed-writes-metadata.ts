@@ -5,12 +5,11 @@
  */
 import { MISSED_WRITES_METADATA_KEY, findMetadataValue } from '../../base/metadata-keys.js'
 import {
-  mapCodec,
+  roundedVarint,
   decodePrefix,
   encodeToBytes,
   truncatedList,
   struct,
-  varint,
   type Infer,
 } from '../../base/codec.js'
 import type { HostId } from '../../gossip/identity.js'
@@ -45,17 +44,15 @@ const MAX_ABSENCES = 256
 /** A host ID and three times. */
 const MAX_ABSENCE_BYTES = 16 + 3 * 8
 
-const roundedMillis = mapCodec(varint, Math.round, (value) => value)
-
 /** The absences of one replica, across all keyspaces. */
 const Absence = struct({
   hostId,
   /** When the replica's first absence began, in epoch ms. */
-  from: roundedMillis,
+  from: roundedVarint,
   /** Total downtime excluding the current absence, in ms. */
-  away: roundedMillis,
+  away: roundedVarint,
   /** When the current absence began, in epoch ms, or 0 while the replica is up. */
-  since: roundedMillis,
+  since: roundedVarint,
 })
 export type Absence = Infer<typeof Absence>
 const Absences = truncatedList(Absence, MAX_ABSENCES)

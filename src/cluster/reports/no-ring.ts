@@ -15,7 +15,7 @@ import type { GossipView, MemberView } from '../../gossip/view.js'
 import { createFinding, type Finding } from './finding.js'
 import { formatCount } from './findings/definition.js'
 import type { UnresponsiveSeed } from './findings/ring-findings.js'
-import { decodeMemberFindings } from './findings-metadata.js'
+import { hasReported } from './findings-metadata.js'
 import type { PeerView, RingView } from './ring-view.js'
 
 export const JOINS_AUTOMATICALLY: AdvisedStep = {
@@ -71,11 +71,7 @@ const ISOLATION_CODES: readonly string[] = [
 export function checkMissingRing(view: GossipView, ring: RingView): Finding[] {
   // The agent already reports why it has no ring.
   const self = view.members.find((member) => member.self)
-  if (
-    self !== undefined &&
-    decodeMemberFindings(self).some(({ code }) => ISOLATION_CODES.includes(code))
-  )
-    return []
+  if (self !== undefined && hasReported(self, ...ISOLATION_CODES)) return []
   // After a recovery, the survivors continue in a new ring, which this agent considers foreign to
   // the ring that it saw first.
   const [successorRing] = ring.foreignRings

@@ -30,6 +30,7 @@ import {
 } from '../recovery-advice.js'
 import { areKeyringsIncompatible, findEncryptionState } from './encryption-metadata.js'
 import {
+  hasReported,
   decodeMemberFindings,
   getMismatchedAddresses,
   findWriteRejectingNodes,
@@ -76,9 +77,7 @@ export function assessOutage(record: RingRecord, view: GossipView, ring: RingVie
     nonVoting,
     rejectingWrites: new Set([...findWriteRejectingNodes(view), ...nonVoting]),
   }
-  const failing = view.members.filter((each) =>
-    decodeMemberFindings(each).some(({ code }) => code === 'disk.failing'),
-  )
+  const failing = view.members.filter((each) => hasReported(each, 'disk.failing'))
   const staleDisks = new Set(nonVoting)
   for (const { hostId } of [...failing, ...record.members.filter((each) => down.has(each.hostId))])
     staleDisks.delete(hostId)
@@ -126,17 +125,15 @@ function adviseFullRecovery(
   outage: ImpairedMembers & Pick<Outage, 'down' | 'quorumLoss'>,
 ): readonly AdvisedStep[] {
   const lost = record.members.filter(({ hostId }) => outage.down.has(hostId))
-  const reported = new Map(
-    members.map((each) => [each.hostId, decodeMemberFindings(each).map(({ code }) => code)]),
-  )
-  const hasReported = ({ hostId }: RecordMember, codes: readonly string[]): boolean =>
-    reported.get(hostId)?.some((code) => codes.includes(code)) === true
-  const failing = lost.filter((each) => hasReported(each, ['disk.failing']))
+  const findReporters = (...codes: string[]) =>
+    new Set(members.filter((each) => hasReported(each, ...codes)).map(({ hostId }) => hostId))
+  const [failingIds, staleIds] = [findReporters('disk.failing'), findReporters(...STALE_DISK_CODES)]
+  const failing = lost.filter(({ hostId }) => failingIds.has(hostId))
   const withStaleDisk = lost.filter(
     (each) =>
       !failing.includes(each) &&
       findReplacementName(record, each) === undefined &&
-      (outage.nonVoting.has(each.hostId) || hasReported(each, STALE_DISK_CODES)),
+      (outage.nonVoting.has(each.hostId) || staleIds.has(each.hostId)),
   )
   const others = new Set(
     lost.filter((each) => !withStaleDisk.includes(each)).map(({ hostId }) => hostId),

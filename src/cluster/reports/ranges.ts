@@ -5,30 +5,23 @@ import { describeReplication } from '../../ring/replication.js'
 import { formatToken } from '../../ring/token.js'
 import { findKeyspaceLabel, getKeyspacePlacement, type Keyspace } from '../keyspace.js'
 import type { EncodedRecord } from '../record/record-codec.js'
-import { toEndpoint, listRecordsUpTo, findWriteReplicas, type Endpoint } from './endpoints.js'
+import {
+  type ReplicaReportHeader,
+  toEndpoint,
+  listRecordsUpTo,
+  findWriteReplicas,
+  type Endpoint,
+} from './endpoints.js'
 import { resolveKnownRing } from './known-ring.js'
 import { listNodesMissingTokens } from './ring-status.js'
 import { computeServedRanges, type ServedRange } from './served-ranges.js'
 import { listNodeStatuses } from './status.js'
-import type { Waiting } from './waiting.js'
 
-export interface KeyspaceRanges {
-  readonly keyspace: string
-  readonly replication: string
-  /** Where the replication setting comes from: the ring record, the caller, or the default. */
-  readonly replicationFrom: Keyspace['from']
-  readonly epoch: number | null
-  readonly digest: string | null
-  readonly waitingFor: readonly Waiting[]
+export interface KeyspaceRanges extends ReplicaReportHeader {
   /** All nodes that are replicas of a range, sorted by host ID. */
   readonly nodes: readonly Endpoint[]
   /** All ranges in token order, one per token. */
   readonly ranges: readonly KeyspaceRange[]
-  /**
-   * `NAME@EPOCH`, which distinguishes the keyspace from a dropped one of the same name. Null if the
-   * ring record has no such keyspace.
-   */
-  readonly label: string | null
   /**
    * All nodes that receive writes, sorted by host ID: `nodes`, and the targets of range movements.
    */

@@ -56,8 +56,8 @@ export function createRepairStatus({ members }: GossipView, record: RingRecord):
   const reports = members
     .filter(({ hostId }) => findRingMember(record, hostId) !== undefined)
     .map((member) => {
-      const entry = findMetadataValue(member.facts, REPAIR_METADATA_KEY) ?? null
-      return entry === null ? { keyspaces: [], hints: [] } : decodeRepairMetadata(entry)
+      const entry = findMetadataValue(member.facts, REPAIR_METADATA_KEY)
+      return entry === undefined ? { keyspaces: [], hints: [] } : decodeRepairMetadata(entry)
     })
   const hints = reports.flatMap((each) => each.hints)
   const membersById = new Map(members.map((member) => [member.hostId, member]))
@@ -81,15 +81,8 @@ export function createRepairStatus({ members }: GossipView, record: RingRecord):
       const missed = hints.filter((each) => each.hostId === hostId)
       if (missed.length === 0 && !(member && isCatchingUp(member, record))) return []
       const rows = missed.reduce((sum, { count }) => sum + count, 0)
-      return [
-        {
-          name,
-          hostId,
-          liveness,
-          rows,
-          more: missed.some(({ lastUnhintedMissAt }) => lastUnhintedMissAt > 0),
-        },
-      ]
+      const more = missed.some(({ lastUnhintedMissAt }) => lastUnhintedMissAt > 0)
+      return [{ name, hostId, liveness, rows, more }]
     }),
   }
 }
@@ -110,14 +103,9 @@ function findKeyspaceProgress(
 /**
  * Whether a node stores rows and has not yet announced that they are up to date since it started.
  */
-function isCatchingUp(member: MemberView, { features }: RingRecord): boolean {
-  if (
-    !hasFeature(features, 'replicaFreshness') ||
-    (findMetadataValue(member.facts, REPAIR_METADATA_KEY) ?? null) === null
-  )
-    return false
-  return (
-    decodeCaughtUpGeneration(findMetadataValue(member.facts, CAUGHT_UP_METADATA_KEY) ?? null) !==
-    member.generation
-  )
+function isCatchingUp({ facts, generation }: MemberView, { features }: RingRecord): boolean {
+  const storesRows = findMetadataValue(facts, REPAIR_METADATA_KEY) !== undefined
+  if (!storesRows || !hasFeature(features, 'replicaFreshness')) return false
+  const caughtUp = findMetadataValue(facts, CAUGHT_UP_METADATA_KEY) ?? null
+  return decodeCaughtUpGeneration(caughtUp) !== generation
 }

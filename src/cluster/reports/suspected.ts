@@ -10,7 +10,7 @@ import type { Millis } from '../../base/machine.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { Evidence, GossipView, MemberView } from '../../gossip/view.js'
 import { createFinding, type Finding } from './finding.js'
-import { decodeMemberFindings } from './findings-metadata.js'
+import { hasReported } from './findings-metadata.js'
 
 /** Refutations are counted over five minutes, as the text of the finding states. */
 const REFUTATION_WINDOW_MS: Millis = 300_000
@@ -40,8 +40,7 @@ export function checkFlappingMember(
 ): Finding | undefined {
   const { name: node, hostId, address, rtt } = member
   const refutations = countRecentRefutations(observations.evidence(hostId), now)
-  if (refutations === 0 || decodeMemberFindings(member).some(({ code }) => code === 'node.stalled'))
-    return undefined
+  if (refutations === 0 || hasReported(member, 'node.stalled')) return undefined
   const internalAddress = findInternalAddressUsedBy(self, member)
   const evidence = {
     node,

@@ -249,10 +249,7 @@ export class CrashDetector {
   }
 
   private isSameActiveInstance(index: MemberIndex, { instanceId }: CrashEvidence): boolean {
-    const { members } = this.deps
-    return (
-      members.has(index) && members.instanceId(index) === instanceId && members.isPresent(index)
-    )
+    return this.deps.members.isPresentAs(index, instanceId)
   }
 
   /**

@@ -106,7 +106,7 @@ export class FailureDetector {
   handleProbeFailure(probe: Probe, now: Millis): void {
     const { health, counters, isolation } = this.deps
     counters.add('probes.failed')
-    if (!this.isSameActiveInstance(probe)) return
+    if (!this.members.isPresentAs(probe.index, probe.instanceId)) return
     if (probe.connectionRefused)
       return this.suspect(probe.index, this.computeProbePhi(probe, now), now)
     if (isolation.isIsolatedSince(probe.startedAt, now, this.members.present)) {
@@ -140,14 +140,9 @@ export class FailureDetector {
    * is suspected regardless of local health.
    */
   handleWrongTarget(probe: Probe, now: Millis): void {
-    if (!this.isSameActiveInstance(probe)) return
+    if (!this.members.isPresentAs(probe.index, probe.instanceId)) return
     this.deps.counters.add('probes.displaced')
     this.suspect(probe.index, this.computeProbePhi(probe, now), now)
-  }
-
-  /** Whether the probed instance is still a present member. */
-  private isSameActiveInstance({ index, instanceId }: Probe): boolean {
-    return this.members.isPresent(index) && this.members.instanceId(index) === instanceId
   }
 
   /**

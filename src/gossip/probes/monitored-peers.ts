@@ -377,12 +377,7 @@ function findNeighbours(
       nearest[ring] = other
     }
   }
-  return {
-    neighbours: [...new Set(nearest)].filter(
-      (observersByMember) => observersByMember !== NO_MEMBER,
-    ),
-    distances,
-  }
+  return { neighbours: [...new Set(nearest)].filter((other) => other !== NO_MEMBER), distances }
 }
 
 /** All other present members. In a very small cluster every member monitors all of these. */

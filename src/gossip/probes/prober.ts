@@ -425,7 +425,7 @@ export class Prober {
   get wakeAt(): Millis {
     let earliest = Math.min(this.nextPeriodAt, this.monitoredPeers.wakeAt)
     for (const probe of this.probes) earliest = Math.min(earliest, probe.deadline)
-    return this.members.present > 1 ? earliest : this.probes.length > 0 ? earliest : NEVER
+    return this.members.present > 1 || this.probes.length > 0 ? earliest : NEVER
   }
 
   get size(): number {

@@ -227,6 +227,11 @@ export class MemberTable {
     return this.has(index) && this.stateCode(index) <= SUSPECT
   }
 
+  /** Whether the entry is present and still holds this instance. */
+  isPresentAs(index: MemberIndex, instanceId: InstanceId): boolean {
+    return this.isPresent(index) && this.columns.tag(index) === instanceId
+  }
+
   /** The number of alive and suspected members, including this node. */
   get present(): number {
     return (this.counts[ALIVE] ?? 0) + (this.counts[SUSPECT] ?? 0)
