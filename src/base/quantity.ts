@@ -1,4 +1,9 @@
-/** Human-readable formatting of sizes and durations. */
+/** Human-readable formatting of counts, sizes and durations. */
+
+/** Formats a count with its noun: `1 node`, `3 nodes`. */
+export function formatCount(count: number, noun: string): string {
+  return `${count} ${noun}${count === 1 ? '' : 's'}`
+}
 
 /** Formats a size with binary units, such as `1.5 GiB`. */
 export function formatBytes(bytes: number): string {

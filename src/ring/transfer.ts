@@ -154,11 +154,7 @@ function replicaSetKey(placement: Placement, position: number): string {
   return key
 }
 
-interface TransferEndpoints {
-  readonly target: Member
-  readonly source: Member | undefined
-  readonly others: readonly Member[]
-}
+type TransferEndpoints = Pick<Transfer, 'target' | 'source' | 'others'>
 
 /**
  * Pairs each new replica with an old one that it replaces, preferring the same rack and then the

@@ -2,6 +2,7 @@
  * Warnings about placements that are valid but risky. Each is one sentence with the relevant
  * numbers.
  */
+import { formatCount } from '../base/quantity.js'
 import { findCaseVariants } from '../base/datacenter-names.js'
 import { getWeight } from './member.js'
 import { getRackOwnership, type RackOwnership } from './ownership.js'
@@ -59,7 +60,7 @@ function tooFewNodesWarnings({ quotas, replication }: Placement): PlacementWarni
     const nodes = quotas.find((quota) => quota.dc === dc)?.replicas ?? 0
     if (nodes >= all) return []
     const where = dc === '' ? 'the ring' : dc
-    const higher = `is higher than its ${pluralize(nodes, 'node')}`
+    const higher = `is higher than its ${formatCount(nodes, 'node')}`
     const message = `Your replication factor ${all} for ${where} ${higher}: some replicas cannot be placed`
     return [{ kind: 'rf-unreachable', about: dc, says: message }]
   })
@@ -96,7 +97,7 @@ function smallRackWarnings(racks: readonly RackOwnership[]): PlacementWarning[] 
     .map(({ dc, rack, nodes, mean }) => {
       const times = (mean / least).toFixed(2)
       const more = `each owns ${times} times as much as a node in rack ${lightest}`
-      const message = `rack ${rack} of ${dc} has ${pluralize(nodes, 'node')}: ${more}`
+      const message = `rack ${rack} of ${dc} has ${formatCount(nodes, 'node')}: ${more}`
       return { kind: 'small-rack' as const, about: `${dc}/${rack}`, says: message }
     })
 }
@@ -155,8 +156,4 @@ function datacenterCaseWarnings({ ring }: Placement): PlacementWarning[] {
     about: names[0] ?? '',
     says: `${names.join(' and ')} differ only in case, but are separate datacenters`,
   }))
-}
-
-function pluralize(number: number, noun: string): string {
-  return `${number} ${noun}${number === 1 ? '' : 's'}`
 }

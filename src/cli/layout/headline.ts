@@ -1,10 +1,11 @@
 /**
  * The state of the cluster for `murmur top` and the dashboard: main problem and fault tolerance.
  */
+import { formatCount } from '../../base/quantity.js'
 import { formatList } from '../../base/format-list.js'
 import { command, msg, renderMessage, type MessageStyle } from '../../base/message.js'
 import type { DoctorResponse, MovesResponse } from '../../client/change-schemas.js'
-import { formatCount, withVerb } from '../../cluster/reports/findings/definition.js'
+import { withVerb } from '../../cluster/reports/findings/definition.js'
 import { summarizeImpact } from '../../cluster/reports/impact.js'
 import { getStepMessages } from '../../client/received-advice.js'
 

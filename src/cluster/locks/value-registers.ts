@@ -343,7 +343,7 @@ export class ValueRegisters {
   }
 
   /**
-   * Completes a read whose value a majority accepted in ballot `at`.
+   * Completes a read whose value a majority accepted in `acceptedBallot`.
    * @param value null if the caller already has the current value
    */
   private completeRead(
@@ -430,6 +430,10 @@ export class ValueRegisters {
       phase === 'prepare'
         ? { kind: 'prepare', name, ballot, force }
         : { kind: 'accept', name, ballot, value: proposed }
+    this.sendRequest(voter, request)
+  }
+
+  private sendRequest(voter: HostId, request: LockRequest): void {
     this.sendMessage(voter, { kind: 'requests', generation: this.generation, requests: [request] })
   }
 
@@ -610,12 +614,7 @@ export class ValueRegisters {
 
   /** Passes the turn to the next writer, because this agent has nothing to write. */
   private giveUpTurn(name: string, voters: Iterable<HostId>): void {
-    for (const voter of voters)
-      this.sendMessage(voter, {
-        kind: 'requests',
-        generation: this.generation,
-        requests: [{ kind: 'leave', name }],
-      })
+    for (const voter of voters) this.sendRequest(voter, { kind: 'leave', name })
   }
 
   private abandon(write: PendingWrite, now: Millis): void {
@@ -642,8 +641,8 @@ export class ValueRegisters {
 }
 
 /**
- * Determines whether a write was applied, given the value chosen in ballot `at`. The outcome is
- * 'undecided' while that value predates the proposal, because a voter may still have the proposal
+ * Determines whether a write was applied, given the value chosen in `acceptedBallot`. The outcome
+ * is 'undecided' while that value predates the proposal, because a voter may still have the proposal
  * and another agent may complete it.
  */
 function determineWriteOutcome(

@@ -1,6 +1,7 @@
 /**
  * Renders reason codes for people. None of these texts is stored, so they can be reworded freely.
  */
+import { formatCount } from '../../base/quantity.js'
 import { validateClusterSetting } from '../cluster-settings.js'
 import type { PlanReason, ReasonCode, ReasonTexts } from './reason.js'
 
@@ -33,18 +34,18 @@ export function describeMovement({ kind, nodes, by, keyspace }: MoveValues): str
 }
 
 const TEXTS: ReasonTexts = {
-  'cluster.bootstrapped': ({ nodes }) => `cluster bootstrapped with ${pluralize(nodes, 'node')}`,
+  'cluster.bootstrapped': ({ nodes }) => `cluster bootstrapped with ${formatCount(nodes, 'node')}`,
   'cluster.recovered': ({ lost }) => `cluster recovered without ${lost.join(', ')}`,
 
   'join.started': (it) =>
-    describeStart(it, `join of ${it.node} with ${pluralize(it.tokens, 'token')}`),
+    describeStart(it, `join of ${it.node} with ${formatCount(it.tokens, 'token')}`),
   'leave.started': (it) => describeStart(it, `decommission of ${it.node}`),
   'remove.started': (it) => describeStart(it, `removal of ${it.nodes.join(', ')}`),
   'replace.started': (it) => describeStart(it, `replacement of ${it.node} by ${it.by}`),
   'alter.started': (it) =>
     describeStart(it, `replication change of keyspace ${it.keyspace} from ${it.from} to ${it.to}`),
   'rebalance.started': ({ moves, from, to, isTargetMet, start }) => {
-    const effect = `${pluralize(moves, 'token move')}, imbalance ${from.toFixed(3)} to ${to.toFixed(3)}`
+    const effect = `${formatCount(moves, 'token move')}, imbalance ${from.toFixed(3)} to ${to.toFixed(3)}`
     return describeStart(
       { start },
       `rebalance (${effect}${isTargetMet ? '' : ', above the target'})`,
@@ -72,9 +73,9 @@ const TEXTS: ReasonTexts = {
     `${BAN_TEXTS.get(as)?.(node) ?? `${node} was ${as}`} at epoch ${epoch}, so its host ID is permanently banned`,
   'leave.last-node': ({ node }) => `${node} is the last node in the ring`,
   'leave.too-few-nodes': (it) =>
-    `${describeReplicationFactor(it)}, but only ${pluralize(it.left, 'node')} would remain`,
+    `${describeReplicationFactor(it)}, but only ${formatCount(it.left, 'node')} would remain`,
   'leave.too-few-racks': (it) =>
-    `${describeReplicationFactor(it)}, but only ${pluralize(it.left, 'rack')} would remain: no replica would be lost, but one rack would hold several replicas of a range`,
+    `${describeReplicationFactor(it)}, but only ${formatCount(it.left, 'rack')} would remain: no replica would be lost, but one rack would hold several replicas of a range`,
   'remove.no-members': () => 'none of these nodes is a ring member',
   'remove.all-members': () => 'no node would remain in the ring',
   'replace.wrong-state': ({ node, state }) => `${node} cannot be replaced while it is ${state}`,
@@ -136,7 +137,7 @@ const TEXTS: ReasonTexts = {
   'level.not-member': ({ hostId }) => `no ring member has the host ID ${hostId}`,
 
   'ring-voters.changed': ({ voters }) => `ring voters are now ${voters.join(', ')}`,
-  'ring-voters.replaced': (it) => `${pluralize(it.count, 'ring voter')} replaced`,
+  'ring-voters.replaced': (it) => `${formatCount(it.count, 'ring voter')} replaced`,
   'ring-voters.not-voters': () => 'none of these nodes is a ring voter',
   'lock-voters.chosen': ({ voters }) => `lock voters are ${voters.join(', ')}`,
   'lock-voters.changing': ({ voters }) => `lock voters are changing to ${voters.join(', ')}`,
@@ -183,8 +184,4 @@ function describeRequiredLevel(it: Omit<PlanReason<'setting.needs-level'>, 'code
 
 function describeReplicationFactor(it: Omit<PlanReason<'leave.too-few-nodes'>, 'code'>): string {
   return `keyspace ${it.keyspace} has replication factor ${it.replicas}${it.dc && ` in ${it.dc}`}`
-}
-
-function pluralize(number: number, noun: string): string {
-  return `${number} ${noun}${number === 1 ? '' : 's'}`
 }

@@ -4,6 +4,7 @@
  * An advice step's `do` is its action ('mend' is a manual fix), and `when` is the condition under
  * which it applies. See `AdvisedStep`.
  */
+import { formatCount } from '../../base/quantity.js'
 import { isLiveMember } from '../../gossip/member-status.js'
 import { EPHEMERAL_METADATA_KEY } from '../../base/metadata-keys.js'
 import { manualStep, type AdvisedStep } from '../../base/advice.js'
@@ -13,7 +14,6 @@ import { withoutGossipOnly } from '../../gossip/gossip-only.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { GossipView, MemberView } from '../../gossip/view.js'
 import { createFinding, type Finding } from './finding.js'
-import { formatCount } from './findings/definition.js'
 import type { UnresponsiveSeed } from './findings/ring-findings.js'
 import { hasReported } from './findings-metadata.js'
 import type { PeerView, RingView } from './ring-view.js'

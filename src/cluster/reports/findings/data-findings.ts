@@ -1,9 +1,9 @@
 /** Findings about replicas, repair and disks. */
+import { formatCount } from '../../../base/quantity.js'
 import { formatList } from '../../../base/format-list.js'
 import { command, msg, remoteCommand } from '../../../base/message.js'
 import { describeStoreKind } from '../../changes/streaming-metadata.js'
 import {
-  formatCount,
   defineFinding,
   formatDuration,
   withVerb,

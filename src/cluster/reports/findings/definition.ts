@@ -37,11 +37,6 @@ export interface NodeEvidence {
   readonly node: string
 }
 
-/** Formats a count with its noun: `1 node`, `3 nodes`. */
-export function formatCount(count: number, noun: string): string {
-  return `${count} ${noun}${count === 1 ? '' : 's'}`
-}
-
 /** Lists names followed by a verb that agrees with them: `n1 is`, `n1 and n2 are`. */
 export function withVerb(names: readonly string[], singular = 'is', plural = 'are'): string {
   return `${formatList(names)} ${names.length === 1 ? singular : plural}`

@@ -1,9 +1,10 @@
 /** Findings about connectivity between agents. */
+import { formatCount } from '../../../base/quantity.js'
 import { splitAddress } from '../../../base/address.js'
 import { formatList } from '../../../base/format-list.js'
 import type { Address } from '../../../base/machine.js'
 import { msg, remoteCommand, setting, type MessageText } from '../../../base/message.js'
-import { defineFinding, formatCount, type NodeEvidence } from './definition.js'
+import { defineFinding, type NodeEvidence } from './definition.js'
 
 function parsePort(address: Address): number {
   return splitAddress(address)?.port ?? 0

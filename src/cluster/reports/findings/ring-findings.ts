@@ -1,11 +1,11 @@
 /** Findings about the ring record: bootstrap, quorum of the voters, and pending changes. */
+import { formatCount } from '../../../base/quantity.js'
 import { formatList } from '../../../base/format-list.js'
 import type { Address } from '../../../base/machine.js'
 import type { HostId } from '../../../gossip/identity.js'
 import type { SeedView } from '../../../gossip/view.js'
 import type { StreamStallCause } from '../../changes/streaming-metadata.js'
 import {
-  formatCount,
   defineFinding,
   formatDuration,
   shortId,
