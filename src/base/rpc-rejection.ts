@@ -1,5 +1,5 @@
 /** Encodes an error as the head (error code) and body (message) of a rejection frame. */
-import { ServiceRejection, RpcError, UNKNOWN_METHOD_CODE, UNKNOWN_SERVICE_CODE } from './rpc.js'
+import { ServiceRejection, RpcError } from './rpc.js'
 import { DamagedRow, StorageError } from './storage.js'
 import { encodeUtf8, readUtf8 } from './utf8.js'
 import { errorMessage } from './error-details.js'
@@ -17,12 +17,5 @@ function getErrorCode(error: unknown): string {
 /** Converts a peer's rejection frame to an error. */
 export function decodeRpcRejection(head: Uint8Array, body: Uint8Array): RpcError {
   const message = readUtf8(body) ?? 'the error message is not valid UTF-8'
-  const code = (readUtf8(head) ?? '') || inferLegacyCode(message)
-  return new RpcError('refused', message, undefined, code)
-}
-
-/** Infers the error code from the message, for agents of build 62f1bdf, which send no code. */
-function inferLegacyCode(message: string): string {
-  if (message.startsWith('there is no question ')) return UNKNOWN_METHOD_CODE
-  return message.startsWith('this node knows no ') ? UNKNOWN_SERVICE_CODE : ''
+  return new RpcError('refused', message, undefined, readUtf8(head) ?? '')
 }
