@@ -14,7 +14,7 @@ import { hasFeature } from '../../../../cluster/record/features.js'
 import type { HlcTime } from '../hybrid-clock.js'
 import type { BatchAttempts, BatchSender, BatchTarget, BatchWriteAttempt } from './batch-sender.js'
 import { Batcher, type Batch, type BatcherDeps, type BatchLimits } from './batcher.js'
-import { getAckRequirements, isLevelAchievable } from './consistency.js'
+import { AckTally, getAckRequirements } from './consistency.js'
 import type { DataPlane, PutRequest } from './data-plane.js'
 import { MAX_ROWS_PER_BATCH } from './request-codec.js'
 
@@ -77,7 +77,7 @@ export class BatchWrites {
     const { record, plan, level, deadline, rows } = batch
     const requirements = getAckRequirements(level, plan.reads, cluster.dc)
     const allUp = requirements.every(({ from }) => from.every((id) => cluster.isPresent(id)))
-    if (!allUp || !isLevelAchievable(level, plan.reads, cluster.dc)) return []
+    if (!allUp || new AckTally(requirements).isImpossible) return []
     if (plane.canQueryTimestamps && !(await this.advanceClock(batch))) return []
     const now = time.now()
     if (now >= deadline) return []

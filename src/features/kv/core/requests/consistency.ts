@@ -76,20 +76,6 @@ export function isCounted(requirements: readonly AckRequirement[], hostId: HostI
 }
 
 /**
- * Whether a write accepted by all of a row's replicas meets the level. It does not if the row has
- * too few replicas.
- */
-export function isLevelAchievable(
-  level: ConsistencyLevel,
-  replicaSet: ReplicaSet,
-  dc: string,
-): boolean {
-  return getAckRequirements(level, replicaSet, dc).every(
-    ({ count, from }) => count > 0 && from.length >= count,
-  )
-}
-
-/**
  * For a read during a range movement: how many replicas of the set that is not being read must hold
  * the returned version, since a later read may use only that set. ONE and LOCAL_ONE guarantee
  * nothing to later reads. For ALL a majority suffices, so that a node that has only just begun

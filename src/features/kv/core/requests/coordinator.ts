@@ -43,6 +43,7 @@ import {
   describeRejection,
   getCommandKey,
   type ReplicaResponse,
+  type ReplicaCallOptions,
   type ReplicaCommand,
   type FetchRecordEffect,
   type ReplicaRowRequest,
@@ -152,6 +153,15 @@ export interface RowOperationFailure {
   readonly escalation?: 'first-token' | 'fenced-row'
 }
 
+/** Creates a failure that no replica set is to blame for. */
+export function createRowFailure(
+  trouble: RowErrorCode,
+  epoch: number,
+  ...reasons: readonly string[]
+): RowOperationFailure {
+  return { kind: 'failed', trouble, epoch, short: [], said: reasons }
+}
+
 /** The result of a read or write. */
 export type RowOperationOutcome = (AttemptSuccess & SuccessInfo) | RowOperationFailure
 
@@ -161,19 +171,16 @@ interface SuccessInfo {
   readonly attempts: number
 }
 
+/** Instructs the host to send a request to a replica. */
+export interface CoordinatorCall extends ReplicaCallOptions {
+  readonly kind: 'call'
+  /** Must be passed back with the response, because responses to earlier attempts are ignored. */
+  readonly attempt: number
+  readonly request: ReplicaRowRequest
+}
+
 export type CoordinatorEffect =
-  | {
-      readonly kind: 'call'
-      /**
-       * Must be passed back with the response, because responses to earlier attempts are ignored.
-       */
-      readonly attempt: number
-      readonly request: ReplicaRowRequest
-      /** The response does not count towards the consistency level, so nothing may wait for it. */
-      readonly isBackground: boolean
-      /** For a read: a version that the coordinator has, and that the replica need not send. */
-      readonly knownVersion?: Uint8Array | undefined
-    }
+  | CoordinatorCall
   | FetchRecordEffect
   | { readonly kind: 'done'; readonly outcome: RowOperationOutcome }
 

@@ -8,8 +8,9 @@ import { InFlightMap } from '../../../../base/in-flight-map.js'
 import { assertDefined } from '../../../../base/assert.js'
 import type { Millis, Ticket } from '../../../../base/machine.js'
 import type { HostId } from '../../../../gossip/identity.js'
-import { Coordinator } from './coordinator.js'
+import { Coordinator, createRowFailure } from './coordinator.js'
 import type {
+  CoordinatorCall,
   CoordinatorEffect,
   ReplicaOperation,
   RowOperationOutcome,
@@ -38,6 +39,7 @@ import type {
 import {
   getCommandKey,
   type ReplicaResponse,
+  type ReplicaCallOptions,
   type ReplicaCommand,
   type FetchRecordEffect,
   type ReplicaReply,
@@ -60,20 +62,13 @@ export type PlaneEffect<Caller> =
   /**
    * Send a request to a replica, then report the result with `handleReply` or `handleCallFailure`.
    */
-  | {
+  | (ReplicaCallOptions & {
       readonly kind: 'call'
       readonly call: Serial
       readonly operation: Serial
       readonly to: HostId
       readonly request: ReplicaRowRequest
-      /**
-       * The response does not count towards the consistency level, so the client should not wait
-       * until the request can be sent.
-       */
-      readonly isBackground?: boolean
-      /** For a read: a version that the coordinator has, and that the replica need not send. */
-      readonly knownVersion?: Uint8Array | undefined
-    }
+    })
   | { readonly kind: 'reply'; readonly to: Caller; readonly reply: ReplicaReply }
   /** `operation` is set if the write belongs to an operation that this node coordinates. */
   | (StoreWrite & { readonly operation?: Serial })
@@ -161,8 +156,6 @@ interface RunningOperation {
   /** How long the latest call that succeeded has taken. */
   lastLatency: Millis
 }
-
-type CoordinatorCall = Extract<CoordinatorEffect, { kind: 'call' }>
 
 interface PendingCall {
   readonly operation: Serial
@@ -497,13 +490,7 @@ export abstract class DataPlaneBase<Caller, Effect> {
   }
 
   private createFailure(errorCode: RowErrorCode): RowOperationOutcome {
-    return {
-      kind: 'failed',
-      trouble: errorCode,
-      epoch: this.ring.record?.epoch ?? 0,
-      short: [],
-      said: [],
-    }
+    return createRowFailure(errorCode, this.ring.record?.epoch ?? 0)
   }
 
   /** @param response undefined if no response will arrive */
@@ -535,7 +522,7 @@ export abstract class DataPlaneBase<Caller, Effect> {
       const epoch = this.ring.record?.epoch ?? 0
       const repair = { kind: 'write', entry: command.entry, repairs: true } as const
       const request = { epoch, by: this.ring.self, to, ask: repair }
-      this.sendCall(operation, { kind: 'call', attempt, request, isBackground: false })
+      this.sendCall(operation, { kind: 'call', attempt, request })
     } else if (response?.kind !== 'written')
       this.effects.push({ kind: 'missed', by: to, key: getCommandKey(command) })
   }
@@ -582,7 +569,7 @@ export abstract class DataPlaneBase<Caller, Effect> {
 
   private sendCall(
     operation: Serial,
-    { attempt, request, isBackground, knownVersion }: CoordinatorCall,
+    { attempt, request, isBackground = false, knownVersion }: CoordinatorCall,
   ): void {
     const call = ++this.serial
     const { to, ask } = request

@@ -5,7 +5,7 @@
  */
 import { InFlightMap } from '../../../../base/in-flight-map.js'
 import type { Millis, Ticket } from '../../../../base/machine.js'
-import type { ReplicaOperation, RowOperationOutcome } from './coordinator.js'
+import { createRowFailure, type ReplicaOperation, type RowOperationOutcome } from './coordinator.js'
 import { DataPlane, toClientOutcome } from './data-plane.js'
 import type { GetRequest, PlaneEffect, PutRequest, Serial, StartedRequest } from './data-plane.js'
 import { isTooFarAhead, MAX_HLC_TIME, type HlcTime } from '../hybrid-clock.js'
@@ -332,12 +332,10 @@ export class KeyValue implements Pick<Service, 'answer'> {
    * busy to continue.
    */
   private createOverloadResult({ value }: Entry): PutResult {
-    const reasons = [`${this.deps.cluster.self}: too many operations in flight`]
-    const epoch = this.record?.epoch ?? 0
-    const outcome = { kind: 'failed', trouble: 'refused', epoch, short: [], said: reasons } as const
+    const reason = `${this.deps.cluster.self}: too many operations in flight`
     return {
       kind: 'ended',
-      outcome,
+      outcome: createRowFailure('refused', this.record?.epoch ?? 0, reason),
       stamp: assertDefined(decodeVersionTimestamp(value), 'the timestamp of a write'),
     }
   }
@@ -351,11 +349,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
     level: ConsistencyLevel,
     timeoutMs: Millis,
   ): Promise<HlcTime | undefined> {
-    const now = this.time.now()
-    const query = { level, command: { kind: 'moment', key } } as const
-    const { outcome } = await this.runOperation(
-      this.plane.startInternal(query, now + timeoutMs, now),
-    )
+    const outcome = await this.runInternal({ level, command: { kind: 'moment', key } }, timeoutMs)
     return outcome.kind === 'moment' ? outcome.latest : undefined
   }
 
@@ -416,12 +410,8 @@ export class KeyValue implements Pick<Service, 'answer'> {
    */
   async deliverHintedRow(hostId: HostId, key: Uint8Array): Promise<boolean> {
     if (this.isFull) return false
-    const now = this.time.now()
     const read = { level: 'QUORUM', command: { kind: 'read', key }, hintedReplica: hostId } as const
-    return isHintResolved(
-      (await this.runOperation(this.plane.startInternal(read, now + HINT_DELIVERY_TIMEOUT_MS, now)))
-        .outcome,
-    )
+    return isHintResolved(await this.runInternal(read, HINT_DELIVERY_TIMEOUT_MS))
   }
 
   /** Handles a replica request from a coordinator on this or another node. */
@@ -472,6 +462,16 @@ export class KeyValue implements Pick<Service, 'answer'> {
 
   private get isFull(): boolean {
     return this.closed || this.plane.operationCount >= MAX_IN_FLIGHT_OPERATIONS
+  }
+
+  /** Runs an operation that this node needs for itself. */
+  private async runInternal(
+    operation: ReplicaOperation,
+    timeoutMs: Millis,
+  ): Promise<RowOperationOutcome> {
+    const now = this.time.now()
+    const started = this.plane.startInternal(operation, now + timeoutMs, now)
+    return (await this.runOperation(started)).outcome
   }
 
   private runOperation({
@@ -708,12 +708,13 @@ export class KeyValue implements Pick<Service, 'answer'> {
       command: { kind: 'read', key },
       restoresLocalRow: true,
     } as const
-    const run = async (operation: ReplicaOperation): Promise<RowOperationOutcome> =>
-      (await this.runOperation(this.plane.startInternal(operation, until, this.time.now()))).outcome
-    const first = await run(read)
+    const first = await this.runInternal(read, RESTORE_TIMEOUT_MS)
     const isLost = first.kind === 'failed' && first.trouble === 'lost'
     if (!isLost || !(await this.deps.store.mayHaveFencedRows())) return first
-    const second = await run({ ...read, globalQuorumOnly: true })
+    const second = await this.runInternal(
+      { ...read, globalQuorumOnly: true },
+      until - this.time.now(),
+    )
     if (second.kind !== 'row') return second
     return isRestorableRemotely(second.value, this.record?.features ?? 0) ? second : first
   }

@@ -28,6 +28,7 @@ import type {
   BatchReply,
   ReadBatchReply,
   ReadBatchRequest,
+  ReplicaCallOptions,
   ReplicaReply,
   ReplicaRowRequest,
   WriteBatchRequest,
@@ -44,13 +45,6 @@ export interface ReplicaTransportDeps {
   readonly hash?: () => Hash
   /** Handles a request to this node. */
   readonly answer: (method: string, body: Uint8Array) => Promise<Uint8Array>
-}
-
-export interface ReplicaCallOptions {
-  /** Whether no client waits for the reply. */
-  readonly isBackground?: boolean
-  /** For a read: a version that the coordinator has, and that the replica need not send. */
-  readonly knownVersion?: Uint8Array | undefined
 }
 
 export class ReplicaTransport {

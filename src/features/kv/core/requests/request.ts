@@ -49,6 +49,17 @@ export interface ReplicaRowRequest {
   readonly ask: ReplicaCommand
 }
 
+/** How a request is to be sent. */
+export interface ReplicaCallOptions {
+  /**
+   * The response does not count towards the consistency level, so no client should wait until the
+   * request can be sent.
+   */
+  readonly isBackground?: boolean
+  /** For a read: a version that the coordinator has, and that the replica need not send. */
+  readonly knownVersion?: Uint8Array | undefined
+}
+
 /** Instructs the local node to fetch the ring record of this epoch from the node `by`. */
 export interface FetchRecordEffect {
   readonly kind: 'behind'

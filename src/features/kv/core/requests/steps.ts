@@ -20,7 +20,7 @@
  */
 import type { ConsistencyLevel } from '../../../../base/consistency-level.js'
 import { hasFeature } from '../../../../cluster/record/features.js'
-import { findReplicaPlan } from './coordinator.js'
+import { createRowFailure, findReplicaPlan } from './coordinator.js'
 import type {
   RowOperationFailure,
   ReplicaOperation,
@@ -93,23 +93,17 @@ export function createTarget(
 }
 
 /** The write cannot supersede the stored version, which has the highest possible timestamp. */
-const TIMESTAMP_EXHAUSTED: RowOperationOutcome = {
-  kind: 'failed',
-  trouble: 'refused',
-  epoch: 0,
-  short: [],
-  said: ['the row already has the highest possible timestamp'],
-}
+const TIMESTAMP_EXHAUSTED = createRowFailure(
+  'refused',
+  0,
+  'the row already has the highest possible timestamp',
+)
 
 /**
  * The outcome of the first attempt can no longer be determined. The client must read the row before
  * writing again.
  */
-const RETRY_TOO_LATE: RowOperationOutcome = {
-  ...TIMESTAMP_EXHAUSTED,
-  trouble: 'forgotten',
-  said: [],
-}
+const RETRY_TOO_LATE = createRowFailure('forgotten', 0)
 
 /**
  * The steps of a write.
@@ -351,7 +345,7 @@ function findFenceFailure(
   const value = readResult.kind === 'row' ? readResult.value : null
   const guard = value === null ? undefined : findRejectingFence(value, fence ?? undefined)
   if (guard === undefined || (fence === null && guard.free)) return undefined
-  return { kind: 'failed', trouble: 'guarded', epoch: 0, short: [], said: [], guard }
+  return { ...createRowFailure('guarded', 0), guard }
 }
 
 /**
