@@ -46,7 +46,7 @@ describe('the bundle', () => {
     expect(readdirSync(join(outdir, 'chunks')).length).toBeGreaterThan(2)
   })
 
-  test('starts an agent without the API routes, and without an import of a built-in module', async () => {
+  test('starts an agent with the API routes, and without an import of a built-in module', async () => {
     const { metafile } = await build({ ...agentOptions(), metafile: true })
     const staticImports = new Set(['dist/murmur-agent.js'])
     for (const file of staticImports)
@@ -55,8 +55,10 @@ describe('the bundle', () => {
     const inputs = [...staticImports].flatMap((file) =>
       Object.keys(metafile.outputs[file]?.inputs ?? {}),
     )
-    expect(inputs).toContain('src/agent/api/server.ts')
-    expect(inputs).not.toContain('src/agent/api/router.ts')
+    // An upgrade replaces the files of a running agent, and then asks it whether it may stop.
+    expect(inputs).toEqual(
+      expect.arrayContaining(['src/agent/api/router.ts', 'src/cluster/reports/stop-safety.ts']),
+    )
     // An import of node:http, for example, would load fetch.
     expect([...staticImports].filter((path) => path.startsWith('node:'))).toEqual([])
   })

@@ -16,7 +16,7 @@ import { KEEP_ALIVE_VALUE } from './http-response.js'
 import type { PermittedHosts } from './origin-check.js'
 import { ConnectionGate } from './connection-gate.js'
 import { createErrorBody } from './error-response.js'
-import type { RequestHandler } from './router.js'
+import { createRouter, type RequestHandler } from './router.js'
 import type { AgentSources } from '../feature.js'
 import { closePort, closeServer, createServer, type WebServer } from './web-server.js'
 
@@ -170,7 +170,9 @@ class ApiServer {
   private async handleRequest(request: IncomingMessage, response: ServerResponse): Promise<void> {
     this.inFlight++
     try {
-      this.routes ??= this.loadRouter()
+      this.routes ??= this.sources.then((agent) =>
+        createRouter(agent, this.hosts, this.security.access),
+      )
       const routes = (this.router ??= await this.routes)
       // The client may have disconnected while the agent was starting. A lock or stream opened for
       // it now would leak.
@@ -179,12 +181,6 @@ class ApiServer {
       sendInternalError(request, response, error)
     }
     if (--this.inFlight === 0) this.drained?.resolve()
-  }
-
-  /** Loads the routes at the first request, so that an agent that gets none saves the memory. */
-  private async loadRouter(): Promise<RequestHandler> {
-    const { createRouter } = await import('./router.js')
-    return createRouter(await this.sources, this.hosts, this.security.access)
   }
 
   private stopAdmitting(): void {
