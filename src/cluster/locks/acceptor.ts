@@ -468,7 +468,7 @@ export class LockAcceptor {
       case 'inspect':
         return this.handleInspect(head.sender, body, now)
       case 'read':
-        return this.handleRead(head.sender, body)
+        return this.handleRead({ from: head.sender, request: body, receivedAt: now })
       default:
       // The remaining kinds are replies from voters, which `Locks` routes to the requester.
     }
@@ -852,7 +852,8 @@ export class LockAcceptor {
     if (hasRoom) this.waiters.markWanted(session.host, { name, token })
   }
 
-  private handleRead(from: HostId, request: LockBodyByKind<'read'>): void {
+  private handleRead(read: ReceivedRead): void {
+    const { from, request } = read
     const { generation, query, name, knownToken, longPoll } = request
     const { acceptedBallot: ballot, value } = this.registers.get(name)
     const acceptedBallot =
@@ -870,7 +871,7 @@ export class LockAcceptor {
     }
     const readers = this.deferredReads.get(name) ?? new DeferredReads()
     this.deferredReads.set(name, readers)
-    readers.add(from, request)
+    readers.add(read)
   }
 
   /**
@@ -886,8 +887,8 @@ export class LockAcceptor {
       if (this.phase !== 'voting') continue
       const readers = this.deferredReads.get(reply.name)
       this.deferredReads.delete(reply.name)
-      for (const [to, request] of readers?.all() ?? [])
-        if (to !== writer || !request.longPoll) this.handleRead(to, request)
+      for (const read of readers?.all() ?? [])
+        if (read.from !== writer || !read.request.longPoll) this.handleRead(read)
     }
   }
 
@@ -1479,23 +1480,41 @@ export class SessionTable {
  * are retried.
  */
 const MAX_DEFERRED_READS = 1000
+/** An agent waits only a few seconds for the reply to a long poll, so an older one is obsolete. */
+const LONG_POLL_EXPIRY_MS: Millis = 60_000
+
+interface ReceivedRead {
+  readonly from: HostId
+  readonly request: LockBodyByKind<'read'>
+  readonly receivedAt: Millis
+}
 
 /** The reads of one value register that wait for the disk or for a change. */
 export class DeferredReads {
-  /** The latest long poll of each agent; bounded by the members. */
-  private readonly longPolls = new Map<HostId, LockBodyByKind<'read'>>()
+  /** The latest long poll of each agent; bounded by the agents that have polled recently. */
+  private readonly longPolls = new Map<HostId, ReceivedRead>()
+  private nextSweepAt: Millis = 0
   /** Keyed by agent and query ID; at most `MAX_DEFERRED_READS`. */
-  private readonly awaitingDisk = new Map<string, readonly [HostId, LockBodyByKind<'read'>]>()
+  private readonly awaitingDisk = new Map<string, ReceivedRead>()
 
-  add(host: HostId, request: LockBodyByKind<'read'>): void {
-    if (request.longPoll) this.longPolls.set(host, request)
+  add(read: ReceivedRead): void {
+    const { from, request, receivedAt } = read
+    if (receivedAt >= this.nextSweepAt) this.dropExpiredPolls(receivedAt)
+    if (request.longPoll) this.longPolls.set(from, read)
     else if (this.awaitingDisk.size < MAX_DEFERRED_READS)
-      this.awaitingDisk.set(`${host} ${request.generation} ${request.query}`, [host, request])
+      this.awaitingDisk.set(`${from} ${request.generation} ${request.query}`, read)
   }
 
-  *all(): Iterable<readonly [HostId, LockBodyByKind<'read'>]> {
+  *all(): Iterable<ReceivedRead> {
     yield* this.awaitingDisk.values()
-    yield* this.longPolls
+    yield* this.longPolls.values()
+  }
+
+  /** Without this, a register that is never written would keep a poll of every former member. */
+  private dropExpiredPolls(now: Millis): void {
+    for (const { from, receivedAt } of this.longPolls.values())
+      if (now - receivedAt >= LONG_POLL_EXPIRY_MS) this.longPolls.delete(from)
+    this.nextSweepAt = now + LONG_POLL_EXPIRY_MS
   }
 }
 

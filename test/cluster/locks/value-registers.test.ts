@@ -119,6 +119,28 @@ test('a blocking read returns as soon as a write commits, even with one voter do
   expect(world.now - writtenAt).toBeLessThan(100)
 })
 
+test('a voter drops the long polls of agents that stopped polling, and keeps the others', () => {
+  const cluster = new RegisterCluster(5, 1)
+  const { world } = cluster
+  const { token } = cluster.write('n1', 0, 'one')
+  const poll = { kind: 'lock.read', seen: token, waits: true } as const
+  for (const name of ['n2', 'n3', 'n4', 'n5']) cluster.submit(name, poll)
+  world.run(120_000)
+  const polls = ['n2', 'n3'].map((name) => cluster.submit(name, poll))
+  world.run(100)
+
+  const notified = new Set<string>()
+  world.network.passes = (_, to) => {
+    if (to.name !== 'n1') notified.add(to.name)
+    return true
+  }
+  cluster.write('n1', token, 'two')
+  world.run(100)
+
+  expect(notified).toEqual(new Set(['n2', 'n3']))
+  for (const query of polls) expect(cluster.findResponse(query)).toMatchObject({ text: 'two' })
+})
+
 test('a write whose replies were lost is reported as successful, even after later writes', () => {
   const cluster = new RegisterCluster(5, 3, { ttl: 300, usualTtl: 300 })
   const { world } = cluster
