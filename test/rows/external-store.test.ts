@@ -1,7 +1,4 @@
-/**
- * Checks that the gossiped status of an external store is valid only for the connection on which it
- * was reported.
- */
+/** Checks when the state that an agent keeps for its external store ends. */
 import { expect, test } from '@jest/globals'
 import {
   CAUGHT_UP_METADATA_KEY,
@@ -74,4 +71,30 @@ test('a reconnected store must report again that it has cleaned up and is up to 
   expect([...metadata.keys()]).toEqual([])
   connectStore()
   expect([...metadata.keys()]).toEqual([EXTERNAL_STORE_METADATA_KEY])
+})
+
+test('an agent with an external store forgets members that have left the ring', () => {
+  const encoded = bootstrapRing('n1', 'n2')
+  const node = {
+    records: [encoded],
+    trusted: true,
+    isPresent: () => true,
+    addressOf: () => undefined,
+    time: () => NOW,
+  }
+  const cluster = new ExternalStoreView(node, hostIdFor('n1'), 'dc1')
+  const store = new ExternalStore({
+    cluster,
+    sendCommand: () => undefined,
+    segments: () => [],
+    onReconnected: () => undefined,
+    wallTime: () => NOW,
+    after: () => () => undefined,
+  })
+  const replicas = cluster.untilLeavesRing.createSet().add(hostIdFor('n2')).add(hostIdFor('n3'))
+
+  const { record, digest } = encoded
+  store.handleEvent({ kind: 'ring.changed', epoch: record.epoch, digest, why: [], reasons: [] })
+
+  expect(replicas).toEqual(new Set([hostIdFor('n2')]))
 })

@@ -72,6 +72,9 @@ export class ExternalStore {
       case 'member.facts':
         if (event.keys.includes(EXTERNAL_STORE_METADATA_KEY)) this.refreshSessions()
         break
+      case 'ring.changed':
+        this.deps.cluster.forgetFormerMembers()
+        break
       default:
     }
   }
