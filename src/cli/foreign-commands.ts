@@ -123,12 +123,13 @@ function commandLine(words: readonly string[]): MessageText {
 }
 
 function suggestEquivalent(args: readonly string[]): MessageText {
-  const { name = args[0] ?? '', note, words = '' } = findEquivalent(args) ?? {}
-  if (words === '')
+  const match = findEquivalent(args)
+  const name = match?.name ?? args[0] ?? ''
+  if (match === undefined || match.words === '')
     return msg`murmur has no equivalent of \`${name}\`. See ${commandPart('--help')} for all
       commands.`
-  const suffix = note === undefined ? '' : msg` (${note})`
-  return msg`Instead of \`${name}\`, use ${commandPart(words)}${suffix}.`
+  const note = match.note === undefined ? '' : msg` (${match.note})`
+  return msg`Instead of \`${name}\`, use ${commandPart(match.words)}${note}.`
 }
 
 interface EquivalentMatch extends Equivalent {

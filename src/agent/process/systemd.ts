@@ -42,6 +42,7 @@ export async function notifySystemd(
   let lastSucceeded = true
   for (;;) {
     try {
+      // Node throws synchronously if there is no memory to spawn a process.
       await execFileAsync('systemd-notify', [message], { env, timeout: NOTIFY_TIMEOUT_MS })
       if (watchdogIntervalMs === undefined) return
       message = 'WATCHDOG=1'

@@ -291,10 +291,13 @@ export class Learner {
     const newest = records.at(-1)?.record
     if (newest !== undefined && newest.features > this.features)
       return this.reportUnsupportedLevel(newest)
-    if (newest !== undefined && !findNamedNode(newest, this.self))
-      this.disableIfFormerMember(records)
+    if (newest !== undefined && !this.isNamedIn(newest)) this.disableIfFormerMember(records)
     const conflict = this.log.append(records)
     if (conflict !== undefined) this.outbox.emit({ kind: 'ring.conflict', ...conflict, by: from })
+  }
+
+  private isNamedIn(record: RingRecord): boolean {
+    return findNamedNode(record, this.self) !== undefined
   }
 
   /**
@@ -307,10 +310,7 @@ export class Learner {
     const newest = records.at(-1)?.record.epoch ?? 0
     const knownRecords = [...(current === undefined ? [] : [current]), ...records]
     // A delayed response may contain records from before this node joined.
-    if (
-      !knownRecords.some(({ record }) => record.epoch < newest && findNamedNode(record, this.self))
-    )
-      return
+    if (!knownRecords.some(({ record }) => record.epoch < newest && this.isNamedIn(record))) return
     const reason =
       'this node was decommissioned or removed long ago, and its host ID cannot rejoin the ring'
     this.acceptor.stopVotingPermanently(reason)

@@ -127,7 +127,8 @@ function adviseFullRecovery(
   const lost = record.members.filter(({ hostId }) => outage.down.has(hostId))
   const findReporters = (...codes: string[]) =>
     new Set(members.filter((each) => hasReported(each, ...codes)).map(({ hostId }) => hostId))
-  const [failingIds, staleIds] = [findReporters('disk.failing'), findReporters(...STALE_DISK_CODES)]
+  const failingIds = findReporters('disk.failing')
+  const staleIds = findReporters(...STALE_DISK_CODES)
   const failing = lost.filter(({ hostId }) => failingIds.has(hostId))
   const withStaleDisk = lost.filter(
     (each) =>
