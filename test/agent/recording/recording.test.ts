@@ -6,6 +6,8 @@ import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globa
 import { execFileSync } from 'node:child_process'
 import { existsSync, mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { renameSync, symlinkSync, writeFileSync } from 'node:fs'
+import fsPromises from 'node:fs/promises'
+import { syncBuiltinESMExports } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { deflateSync } from 'node:zlib'
@@ -22,6 +24,7 @@ import {
   MAX_SNAPSHOT_BYTES,
 } from '../../../src/features/recording/agent/segment.js'
 import { openRecorder } from '../../../src/features/recording/agent/recorder.js'
+import { deferred } from '../../../src/agent/system/deferred.js'
 import { getVersion } from '../../../src/agent/system/release.js'
 import { silentLog, type Log } from '../../../src/agent/events/log.js'
 import { Bug, assertDefined } from '../../../src/base/assert.js'
@@ -494,6 +497,35 @@ test('an exit during rotation keeps the previous segment', async () => {
   files.closeSync()
   expect(readFileSync(`${path}.1`, 'latin1')).toContain('steps of the first')
   expect(readFileSync(path).length).toBeGreaterThan(50)
+  await files.close()
+})
+
+test('a rename that runs only after the flush at exit loses no segment', async () => {
+  const files = await RecordingFiles.open(path, 4, () => undefined)
+  const [submitted, resumed] = [deferred<undefined>(), deferred<undefined>()]
+  const { rename } = fsPromises
+  const delayedRename = jest.spyOn(fsPromises, 'rename').mockImplementation(async (from, to) => {
+    submitted.resolve(undefined)
+    await resumed.promise
+    await rename(from, to)
+  })
+  syncBuiltinESMExports()
+  try {
+    const head = { release: '1', hostId: 'a', name: 'n1', steps: 0, wall: 0, now: 0 }
+    for (const number of [1, 2, 3]) {
+      files.startSegment({ ...head, number, hash: new Uint8Array(32) }, new Uint8Array(9))
+      files.append(Buffer.from(`steps of segment ${number}`))
+    }
+    await submitted.promise
+    files.closeSync()
+    resumed.resolve(undefined)
+    await files.close()
+  } finally {
+    delayedRename.mockRestore()
+    syncBuiltinESMExports()
+  }
+  for (const number of [1, 2, 3])
+    expect(readFileSync(`${path}.${number}`, 'latin1')).toContain(`steps of segment ${number}`)
 })
 
 test.each(['closed', 'renamed'])(

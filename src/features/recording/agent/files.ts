@@ -36,6 +36,7 @@ export class RecordingFiles {
   /** Bounded by `MAX_QUEUED_BYTES` bytes. */
   private queue: QueuedWrite[] = []
   private draining: Promise<void> | undefined
+  private isRenaming = false
   private failed = false
 
   private constructor(
@@ -104,6 +105,8 @@ export class RecordingFiles {
   closeSync(): void {
     if (this.failed) return
     this.failed = true
+    // The rename may have finished although its callback has not run.
+    if (!existsSync(this.path)) this.isRenaming = false
     let fd = this.handle?.fd
     try {
       for (const entry of this.queue) {
@@ -168,7 +171,9 @@ export class RecordingFiles {
     if (this.segmentNumber !== header.number) {
       await this.handle?.close()
       this.handle = undefined
-      if (this.segmentNumber > 0) await rename(this.path, `${this.path}.${this.segmentNumber}`)
+      this.isRenaming = this.segmentNumber > 0
+      if (this.isRenaming) await rename(this.path, `${this.path}.${this.segmentNumber}`)
+      this.isRenaming = false
       // Otherwise an exit at this point would rename the new, empty file over the finished segment.
       this.segmentNumber = 0
       // The file is new or empty. Truncating it could erase what `closeSync` writes meanwhile.
@@ -186,11 +191,14 @@ export class RecordingFiles {
    */
   private rotateSync(header: SegmentHeader, fd: number | undefined): number {
     if (this.segmentNumber === header.number && fd !== undefined) return fd
-    if (this.segmentNumber > 0 && existsSync(this.path))
+    // A rename that waits in the thread pool still runs during the exit. It would move a new FILE
+    // over the finished segment, so the remaining segments get their numbered names at once.
+    if (!this.isRenaming && this.segmentNumber > 0 && existsSync(this.path))
       renameSync(this.path, `${this.path}.${this.segmentNumber}`)
     this.segmentNumber = header.number
     this.position = 0
-    return openSync(this.path, 'w', PRIVATE_FILE_MODE)
+    const path = this.isRenaming ? `${this.path}.${header.number}` : this.path
+    return openSync(path, 'w', PRIVATE_FILE_MODE)
   }
 
   private writeAtPosition(fd: number, bytes: Uint8Array): void {
