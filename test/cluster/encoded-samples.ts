@@ -175,8 +175,7 @@ export const encodedSamples: Readonly<Record<string, Uint8Array | null | undefin
   }),
   addressed: copies.AddressedRequest.encode({ recipient: hostB, body: value }),
   handed: copies.HandoverRequest.encode({ epoch, by: hostA, rows: value }),
-  // The size limit in the last byte was appended after that release.
-  span: copies.DigestRequest.encode({ from: key, to: value, maxBytes: 0 }).subarray(0, -1),
+  span: copies.DigestRequest.encode({ from: key, to: value, maxBytes: 70_000 }),
   digest: copies.SpanDigest.encode({ entries: 300, bytes: 70_000, hash: 'c0ffee' }),
   bounds: copies.encodeWatermarkSpans([
     { ...span, watermarks: { writeBarrier: time, purgeWatermark: 0 } },
