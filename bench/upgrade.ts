@@ -28,8 +28,8 @@ const { values } = parseArgs({
     seed: { type: 'string', default: '1' },
   },
 })
-/** Every later build must be compatible with the data and agents of this commit. */
-const RELEASED_COMMIT = 'da68b56'
+/** The oldest build whose agents can stream rows to and from those of this one. */
+const RELEASED_COMMIT = 'c9db32be'
 /** Also limits the wait for a stable ring. */
 const COMMAND_TIMEOUT_MS = 120_000
 const CLIENTS = 4
