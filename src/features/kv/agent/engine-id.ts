@@ -74,9 +74,12 @@ export async function verifyEngineId(
     return idFile.id
   }
   const pendingIdFile = await readIdFile(directory, PENDING_ENGINE_ID_FILE)
-  // Without an ID the engine must be empty. An entry that was not written by an agent looks corrupt.
-  if (id !== undefined ? id !== pendingIdFile?.id : await findFirstKey(storage, ALL_KEYS))
-    throw createForeignEngineError(name)
+  // Without an ID the engine must be empty. An entry that no agent wrote looks corrupt.
+  const isForeign =
+    id === undefined
+      ? (await findFirstKey(storage, ALL_KEYS)) !== undefined
+      : id !== pendingIdFile?.id
+  if (isForeign) throw createForeignEngineError(name)
   const newId = pendingIdFile?.id ?? randomUUID()
   await replaceFile(
     join(directory, PENDING_ENGINE_ID_FILE),

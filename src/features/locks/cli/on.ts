@@ -91,13 +91,17 @@ interface EventRunner {
 /** Runs the command for every event, one at a time. */
 function createEveryEventRunner(context: CommandContext): EventRunner {
   let child: JobProcess | undefined
+  const removeStopHandler = context.onStop((signal) => child?.signal(signal))
   return {
     async handle(task) {
-      const run = () => (child = new JobProcess(task.job, context)).exitStatus
+      const run = (): Promise<number> => {
+        child = new JobProcess(task.job, context)
+        return child.exitStatus
+      }
       await runAndReport(task, run, context)
       child = undefined
     },
-    close: context.onStop((signal) => child?.signal(signal)),
+    close: removeStopHandler,
   }
 }
 

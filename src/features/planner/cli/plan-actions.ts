@@ -42,6 +42,10 @@ export async function planOwnership(options: PlanOptions, context: CommandContex
   const placement = createPlacement(topology)
   const unchanged = comparePlacements(placement, placement)
   await writeDrawings(unchanged, 'Ring ownership', undefined, options, context)
+  if (!options.json) {
+    print(formatOwnership(unchanged, context.out.columns), context)
+    return
+  }
   const warnings = findPlacementWarnings(placement)
   const groups = getRackOwnership(placement).map(({ fullest, ...group }) => ({
     ...group,
@@ -49,10 +53,7 @@ export async function planOwnership(options: PlanOptions, context: CommandContex
   }))
   const imbalance = getImbalance(placement)
   const result = { imbalance, nodes: ownershipToJson(placement), groups, warnings }
-  const text = options.json
-    ? JSON.stringify(result)
-    : formatOwnership(unchanged, context.out.columns)
-  print(text, context)
+  print(JSON.stringify(result), context)
 }
 
 export async function planFailures(options: PlanOptions, context: CommandContext): Promise<void> {

@@ -85,5 +85,6 @@ function print(
 }
 
 function formatWriteOutcome({ level, missed }: { level: string; missed: string[] }): string {
-  return `at ${level}${missed.length === 0 ? '' : ` (missed by ${escapeText(missed.join(', '))})`}`
+  if (missed.length === 0) return `at ${level}`
+  return `at ${level} (missed by ${escapeText(missed.join(', '))})`
 }
