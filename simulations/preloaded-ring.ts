@@ -24,6 +24,8 @@ export interface PreloadedRingOptions {
   readonly features?: number
   /** Settings that differ from their defaults, sorted by name. */
   readonly config?: readonly ConfigEntry[]
+  /** Whether the nodes wait for a data plane to stream their ranges; see `timed-streams.ts`. */
+  readonly keepsData?: boolean
 }
 
 const DEFAULT_TOKENS = 16
@@ -42,8 +44,9 @@ export function createWorldWithRing({
   tokens = DEFAULT_TOKENS,
   features = MAX_FEATURE_LEVEL,
   config = [],
+  keepsData = false,
 }: PreloadedRingOptions): World {
-  const world = new World({ seed, tokens })
+  const world = new World({ seed, tokens, keepsData })
   for (let i = 0; i < nodes; i++) world.add(`n${i}`, { rack: rackForIndex(i) })
   const founders = world.hosts.map(({ name, hostId, address, dc, rack }): JoiningNode => {
     return { hostId, name, address, dc, rack, tokens, features }

@@ -26,6 +26,9 @@ import { readUtf8 } from '../../base/utf8.js'
 import type { GossipView } from '../../gossip/view.js'
 import type { HostId } from '../../gossip/identity.js'
 
+/** How often the data plane passes its progress to the node. */
+export const STREAMING_REPORT_INTERVAL_MS = 2000
+
 /**
  * Every member stores this entry for every node, so the number of movements and reasons is limited.
  */

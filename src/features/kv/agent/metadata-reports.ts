@@ -11,6 +11,7 @@ import {
 import type { Span } from '../../../base/storage.js'
 import {
   encodeStreamProgress,
+  STREAMING_REPORT_INTERVAL_MS,
   type StreamProgress,
 } from '../../../cluster/changes/streaming-metadata.js'
 import {
@@ -33,7 +34,6 @@ import { getKeyspaceSpan } from '../core/row.js'
 type Publish = (key: string, value: Uint8Array) => void
 type ReportingHost = Pick<Host, 'storageScope' | 'publish' | 'log'>
 
-const STREAMING_REPORT_INTERVAL_MS = 2000
 const REPAIR_REPORT_INTERVAL_MS = 5000
 
 /** Periodically publishes this node's streaming progress, and logs why a movement is blocked. */
