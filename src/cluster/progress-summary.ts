@@ -9,10 +9,11 @@
 import { memoize } from '../base/cache.js'
 import { checked, decodePrefix, list, pair, struct, type Infer } from '../base/codec.js'
 import type { HostId } from '../gossip/identity.js'
+import { getLastStreamId } from './record/batch.js'
 import type { RecordDigest } from './record/digest.js'
 import { count, digest, encodeOrThrow } from './record/fields.js'
 import type { EncodedRecord } from './record/record-codec.js'
-import { findMemberIndex } from './record/record.js'
+import { findMemberIndex, type RingRecord } from './record/record.js'
 
 /** Bit flags for a member's progress with a record. */
 export const PROGRESS = {
@@ -24,7 +25,18 @@ export const PROGRESS = {
   cleaned: 4,
 } as const
 
+/** The remaining flags: the node has finished streaming for the first, second, ... movement. */
+const STREAMED_FLAGS = [8, 16, 32, 64]
 const MAX_PROGRESS_FLAGS = 127
+
+/**
+ * Returns the flag that stands for a finished stream in the summaries of a record, or 0 if there is
+ * none. Only the last stream of a movement has one.
+ */
+export function getStreamedFlag({ moves }: RingRecord, streamId: string): number {
+  return STREAMED_FLAGS[moves.findIndex((move) => getLastStreamId(move) === streamId)] ?? 0
+}
+
 /** Keeps a summary within the size of a metadata value. Members after the last run are unknown. */
 const MAX_RUNS = 8192
 
@@ -88,10 +100,20 @@ export const decodeProgressSummary = memoize((bytes: Uint8Array) =>
 /** A member that is missing from the newest summary may still be found in an earlier one. */
 const MAX_RETAINED_SUMMARIES = 3
 
+interface RetainedSummary {
+  readonly encoded: EncodedRecord
+  readonly runs: ProgressRuns
+}
+
+function hasFlag({ encoded, runs }: RetainedSummary, hostId: HostId, flag: number): boolean {
+  const index = findMemberIndex(encoded.record, hostId)
+  return index !== undefined && (getProgressFlags(runs, index) & flag) !== 0
+}
+
 /** The summaries that this node has seen for the latest records. */
 export class ProgressSummaries {
   /** Newest record first. Bounded by `MAX_RETAINED_SUMMARIES`. */
-  private entries: readonly { readonly encoded: EncodedRecord; readonly runs: ProgressRuns }[] = []
+  private entries: readonly RetainedSummary[] = []
   /** The summary last added from each publisher, to skip repetitions. Bounded by the voters. */
   private lastAdded: readonly ProgressSummary[] = []
 
@@ -117,10 +139,15 @@ export class ProgressSummaries {
 
   /** Returns the newest record for which a summary gives the member this flag. */
   findNewestRecord(hostId: HostId, flag: number): EncodedRecord | undefined {
-    return this.entries.find(({ encoded, runs }) => {
-      const index = findMemberIndex(encoded.record, hostId)
-      return index !== undefined && (getProgressFlags(runs, index) & flag) !== 0
-    })?.encoded
+    return this.entries.find((entry) => hasFlag(entry, hostId, flag))?.encoded
+  }
+
+  /** Returns the newest epoch at which the member is listed as having finished a stream, or 0. */
+  findStreamedEpoch(hostId: HostId, streamId: string): number {
+    const found = this.entries.find((entry) =>
+      hasFlag(entry, hostId, getStreamedFlag(entry.encoded.record, streamId)),
+    )
+    return found?.encoded.record.epoch ?? 0
   }
 
   /** Summaries of the same record are merged, because a new collector starts with nothing. */

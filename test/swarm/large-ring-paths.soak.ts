@@ -28,6 +28,18 @@ const LOWER_THRESHOLDS: readonly SourceChange[] = [
     right: 'const GROUP_SIZE = 128',
     wrong: 'const GROUP_SIZE = 3',
   },
+  // A second movement has no flag in the summaries, so its streams are gossiped.
+  {
+    file: 'cluster/progress-summary.ts',
+    right: 'const STREAMED_FLAGS = [8, 16, 32, 64]',
+    wrong: 'const STREAMED_FLAGS = [8]',
+  },
+  // Direct acknowledgements would nearly always report a finished stream before a summary does.
+  {
+    file: 'cluster/changes/ring-consensus.ts',
+    right: "{ kind: 'ack', generation, streamedMoves }",
+    wrong: "{ kind: 'ack', generation, streamedMoves: [] }",
+  },
   {
     file: 'cluster/changes/message.ts',
     right: 'const CHUNK_BYTES = 256 * 1024',

@@ -43,8 +43,10 @@ export function collectAcks(
     for (const hostId of moveParticipants) participants.add(hostId)
     if (move.stage !== 'prepare') continue
     const id = getLastStreamId(move)
-    for (const hostId of targets)
-      if (getStreamedMoveIds(hostId, peers, localAcks).includes(id)) streamed.push([id, hostId])
+    const hasStreamed = (hostId: HostId): boolean =>
+      getStreamedMoveIds(hostId, peers, localAcks).includes(id) ||
+      (hostId !== localAcks.hostId && peers.isStreamSummarized(hostId, move))
+    for (const hostId of targets) if (hasStreamed(hostId)) streamed.push([id, hostId])
   }
   const { voters, before } = record.locks ?? { voters: [], before: [] }
   for (const hostId of new Set([...voters, ...before]))
@@ -57,6 +59,12 @@ export function collectAcks(
   })
   streamed.sort(([a, b], [c, d]) => (`${a} ${b}` < `${c} ${d}` ? -1 : 1))
   return { applied, streamed }
+}
+
+/** Returns the IDs that `collectAcks` may look for among a member's finished streams. */
+export function listAwaitedStreamIds(record: RingRecord): string[] {
+  const ids = [getLockHandoverId(record), getStaleLockVoterAckId(record)]
+  return [...record.moves.map(getLastStreamId), ...ids.filter((id) => id !== undefined)]
 }
 
 /**

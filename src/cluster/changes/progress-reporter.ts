@@ -1,6 +1,6 @@
 /**
  * Lets the other nodes know how far this node has got: its record, the epoch of its external store,
- * and the epoch of its last cleanup.
+ * the epoch of its last cleanup, and the streams that it has finished.
  *
  * In a small ring each of these is a gossip metadata entry. In a large ring that would cost every
  * change a message from each member to each other member. There a member leaves its entries as
@@ -19,17 +19,25 @@ import {
   PROGRESS_METADATA_KEY,
   RING_METADATA_KEY,
   STORE_EPOCH_METADATA_KEY,
+  STREAMED_METADATA_KEY,
 } from '../../base/metadata-keys.js'
 import type { HostId } from '../../gossip/identity.js'
-import { encodeProgressSummary, getProgressFlags, PROGRESS } from '../progress-summary.js'
+import {
+  encodeProgressSummary,
+  getProgressFlags,
+  getStreamedFlag,
+  PROGRESS,
+} from '../progress-summary.js'
 import type { EncodedRecord } from '../record/record-codec.js'
 import { findMemberIndex, getRingVoters, isVoter, type RingRecord } from '../record/record.js'
 import {
   decodeEpoch,
+  decodeStreamedMoves,
   encodeEpoch,
   encodeRingState,
   type GossipedRingState,
 } from '../ring-metadata.js'
+import { listAwaitedStreamIds, type LocalAcks } from './acks.js'
 import type { RecordLog } from './log.js'
 import { findCollector, findRelay, usesMemberGroups } from './member-groups.js'
 import type { RingMessageHeader, RingMessageOf } from './message.js'
@@ -71,6 +79,11 @@ export class ProgressReporter {
     gossiped: 0,
   }
   private readonly cleanedEpoch: EpochEntry = { key: CLEANED_METADATA_KEY, actual: 0, gossiped: 0 }
+  /** The entry that lists the finished streams; null while it is absent. */
+  private readonly streamed: Record<'actual' | 'gossiped', Uint8Array | null> = {
+    actual: null,
+    gossiped: null,
+  }
   /** Whether this node reports to its relay, as of the last tick. */
   private isReporting = false
   private pending: PendingReport | undefined
@@ -97,12 +110,17 @@ export class ProgressReporter {
   }
 
   /**
-   * Called before a metadata entry is published. The creation and the deletion of an entry are
-   * always gossiped, because a summary can only raise an epoch.
+   * Called before a metadata entry is published. The creation and the deletion of an epoch entry
+   * are always gossiped, because a summary can only raise an epoch.
    *
    * @returns whether the update is reported to the relay instead, and must not be published
    */
   takeOverUpdate(key: string, value: Uint8Array | null): boolean {
+    if (key === STREAMED_METADATA_KEY) {
+      this.streamed.actual = value
+      if (!this.isReporting) this.streamed.gossiped = value
+      return this.isReporting
+    }
     const entry = [this.storeEpoch, this.cleanedEpoch].find((each) => each.key === key)
     if (entry === undefined) return false
     entry.actual = (value && decodeEpoch(value)) ?? 0
@@ -131,11 +149,12 @@ export class ProgressReporter {
     for (const { hostId } of voters) peers.rememberSummarizedEpoch(hostId)
   }
 
-  /** @param acknowledgedEpoch the latest epoch that both this node and its store have applied */
+  /** @param hasCaughtUp whether this node had fetched the records it missed before this tick */
   tick(
     current: EncodedRecord,
     state: GossipedRingState,
-    acknowledgedEpoch: number,
+    localAcks: LocalAcks,
+    hasCaughtUp: boolean,
     now: Millis,
   ): void {
     const { record } = current
@@ -144,13 +163,15 @@ export class ProgressReporter {
     // Right after a recovery, the other voters may not have the new cluster ID yet.
     const isRecovered = (this.gossipedState ?? state).clusterId !== state.clusterId
     if (index !== undefined) this.notifyVoters(record, state, isRecovered)
-    this.isReporting = index !== undefined && !this.mustGossip(record, state)
+    this.isReporting = index !== undefined && hasCaughtUp && !this.mustGossip(record, state)
     if (index === undefined || !this.isReporting) return this.gossip(state)
+    if (!this.canSummarizeStreams(record, localAcks.streamedMoves)) this.gossipStreams()
 
     const flags =
       PROGRESS.applied |
-      (acknowledgedEpoch === record.epoch ? PROGRESS.acknowledged : 0) |
-      (this.cleanedEpoch.actual === record.epoch ? PROGRESS.cleaned : 0)
+      (localAcks.epoch === record.epoch ? PROGRESS.acknowledged : 0) |
+      (this.cleanedEpoch.actual === record.epoch ? PROGRESS.cleaned : 0) |
+      localAcks.streamedMoves.reduce((all, id) => all | getStreamedFlag(record, id), 0)
     const fingerprint = `${state.digest} ${flags}`
     const needsSummary = !this.isGossiped(state) && !this.isSummarized(current, index, flags)
     if (!needsSummary && !this.hasUnsummarizableState(record, state)) {
@@ -173,6 +194,21 @@ export class ProgressReporter {
     const { gossipedState } = this
     const isUnchanged = gossipedState?.clusterId === clusterId && gossipedState.canVote
     return !isUnchanged || !canVote || findCollector(record, this.deps.peers) === this.self
+  }
+
+  /**
+   * Whether the entry of finished streams may stay as it is. Peers ignore what a summary says about
+   * streams at an epoch that this node has gossiped; see `Peers.isStreamSummarized`.
+   */
+  private canSummarizeStreams(record: RingRecord, streamIds: readonly string[]): boolean {
+    const gossiped = decodeStreamedMoves(this.streamed.gossiped)
+    return (
+      this.gossipedState?.epoch !== record.epoch &&
+      gossiped.every((id) => streamIds.includes(id)) &&
+      listAwaitedStreamIds(record).every(
+        (id) => gossiped.includes(id) || !streamIds.includes(id) || getStreamedFlag(record, id) > 0,
+      )
+    )
   }
 
   /** Whether the metadata entries already contain all that a report would. */
@@ -242,10 +278,17 @@ export class ProgressReporter {
       if (hostId !== this.self && peers.isPresent(hostId)) outbox.send(hostId, body)
   }
 
+  private gossipStreams(): void {
+    const { actual, gossiped } = this.streamed
+    if (actual !== gossiped) this.deps.outbox.publish(STREAMED_METADATA_KEY, actual)
+    this.streamed.gossiped = actual
+  }
+
   /** Brings the metadata entries up to date. */
   private gossip(state: GossipedRingState): void {
     const { outbox } = this.deps
     this.pending = undefined
+    this.gossipStreams()
     for (const entry of [this.storeEpoch, this.cleanedEpoch]) {
       if (entry.actual === entry.gossiped) continue
       entry.gossiped = entry.actual

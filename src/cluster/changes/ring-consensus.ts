@@ -8,7 +8,7 @@
  * `requests.ts` tracks change requests, and `stream-tasks.ts` drives streaming and cleanup. This
  * file dispatches messages, completed disk writes and timer deadlines to those components.
  */
-import { BOOTSTRAP_METADATA_KEY } from '../../base/metadata-keys.js'
+import { BOOTSTRAP_METADATA_KEY, STREAMING_METADATA_KEY } from '../../base/metadata-keys.js'
 import { NEVER, type Address, type Millis, type Ticket } from '../../base/machine.js'
 import type { Random } from '../../base/random.js'
 import type { HostId } from '../../gossip/identity.js'
@@ -49,6 +49,7 @@ import { KINDS_HANDLED_WHILE_FENCED, OnlineRecovery, RECOVERY_KINDS } from './on
 import { PresumedDownStore } from './presumed-down.js'
 import { usesMemberGroups } from './member-groups.js'
 import { ProgressReporter } from './progress-reporter.js'
+import { StreamingThrottle } from './streaming-throttle.js'
 import { broadcastChosenRecord, relayToGroup } from './record-broadcast.js'
 import { RecordLog } from './log.js'
 import { describeReasons, readReasons } from '../record/record-reasons.js'
@@ -93,6 +94,7 @@ export class RingConsensus {
 
   private readonly chunks: ChunkedMessages
   private readonly progress: ProgressReporter
+  private readonly streamingThrottle: StreamingThrottle
 
   readonly log: RecordLog
   readonly learner: Learner
@@ -156,6 +158,7 @@ export class RingConsensus {
 
     this.chunks = new ChunkedMessages(outbox, timeout)
     const log = (this.log = new RecordLog(outbox, settings, restored))
+    this.streamingThrottle = new StreamingThrottle(self)
     this.progress = new ProgressReporter(self, { ...common, log })
     const requests = (this.requests = new ChangeRequests(self, common, restored.requests))
     const acceptor = (this.acceptor = new RingAcceptor(self, common, timeout, restored))
@@ -363,8 +366,10 @@ export class RingConsensus {
     return this.streaming.reportStoreEpoch(epoch, this.log.epoch)
   }
 
-  /** See `ProgressReporter.takeOverUpdate`. */
-  takeOverUpdate(key: string, value: Uint8Array | null): boolean {
+  /** Returns whether a metadata update must not be gossiped, because the ring is large. */
+  takeOverUpdate(key: string, value: Uint8Array | null, now: Millis): boolean {
+    if (key === STREAMING_METADATA_KEY)
+      return !this.streamingThrottle.admitUpdate(value, this.current?.record, now)
     const isTakenOver = this.progress.takeOverUpdate(key, value)
     this.dirty ||= isTakenOver
     return isTakenOver
@@ -719,10 +724,11 @@ export class RingConsensus {
     if (current === undefined) this.tickBeforeFirstRecord(now)
     else if (isFenced) this.tickFenced(current, now)
     else this.tickWithRecord(current, now)
+    // This comes first, so that the record with which the node has caught up is still gossiped.
+    this.publishRingState(now)
     const hasLatestRecord = !this.learner.isBehind && !this.log.isWriting
     this.acceptor.hasCaughtUp ||= this.acceptor.isStaleCheckDone && hasLatestRecord
     this.acceptor.hasCaughtUpInDatacenter ||= this.acceptor.isDatacenterCheckDone && hasLatestRecord
-    this.publishRingState(now)
   }
 
   private tickBeforeFirstRecord(now: Millis): void {
@@ -835,7 +841,8 @@ export class RingConsensus {
     const requestsHash = hashRequestIds(pending.map(({ id }) => id))
     const { canVote, persistedVoteCount } = this.acceptor
     const state = { clusterId, epoch, digest, requestsHash, canVote, voteCount: persistedVoteCount }
-    this.progress.tick(current, state, this.streaming.getLocalAcks(this.log).epoch, now)
+    const localAcks = this.streaming.getLocalAcks(this.log)
+    this.progress.tick(current, state, localAcks, this.acceptor.hasCaughtUp, now)
   }
 
   // The time of the next tick.

@@ -109,7 +109,7 @@ export class RangeStreaming {
   private readonly grace: Millis
   private readonly outbox: RingOutbox
   private readonly peers: Peers
-  private readonly storeEpochPublisher: MetadataPublisher
+  private readonly publisher: MetadataPublisher
 
   /**
    * Streams requested from the data plane since this process started, by movement ID. Bounded by
@@ -132,9 +132,9 @@ export class RangeStreaming {
     { self, hasNoStore, grace, restored }: RangeStreamingOptions,
     outbox: RingOutbox,
     peers: Peers,
-    storeEpochPublisher: MetadataPublisher = outbox,
+    publisher: MetadataPublisher = outbox,
   ) {
-    this.storeEpochPublisher = storeEpochPublisher
+    this.publisher = publisher
     this.self = self
     this.hasNoStore = hasNoStore
     this.grace = grace
@@ -150,13 +150,14 @@ export class RangeStreaming {
       streamedKeys,
       streamedMoves,
       encodeStreamedOrNull(streamedMoves),
+      publisher,
     )
     this.storeEpoch = new DurableMetadata(
       outbox,
       storeEpochKeys,
       storeEpoch,
       encodeEpochOrNull(storeEpoch),
-      storeEpochPublisher,
+      publisher,
     )
   }
 
@@ -342,7 +343,7 @@ export class RangeStreaming {
     }
     // The first report is safe to publish before it is durable, because it can only delay barriers.
     if (value === null && published === null)
-      this.storeEpochPublisher.publish(STORE_EPOCH_METADATA_KEY, encodeEpochOrNull(epoch))
+      this.publisher.publish(STORE_EPOCH_METADATA_KEY, encodeEpochOrNull(epoch))
     this.storeEpoch.persist(epoch, encodeEpochOrNull(epoch))
     return undefined
   }

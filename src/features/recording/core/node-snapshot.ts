@@ -51,6 +51,7 @@ import { RingConsensus } from '../../../cluster/changes/ring-consensus.js'
 import { ChunkedMessages } from '../../../cluster/changes/chunked-messages.js'
 import { ProgressAggregator } from '../../../cluster/changes/progress-aggregator.js'
 import { ProgressReporter } from '../../../cluster/changes/progress-reporter.js'
+import { StreamingThrottle } from '../../../cluster/changes/streaming-throttle.js'
 import { ProgressSummaries } from '../../../cluster/progress-summary.js'
 import { JoinRule } from '../../../cluster/changes/join-rule.js'
 import { ObservedDecisions } from '../../../cluster/changes/observed-decisions.js'
@@ -153,6 +154,7 @@ export const nodeClasses: SnapshotClasses = {
   Prober,
   ProgressAggregator,
   ProgressReporter,
+  StreamingThrottle,
   ProgressSummaries,
   Proposals,
   Random,
