@@ -19,8 +19,8 @@ import {
 const INTERVAL_PER_TARGET_MS: Millis = 250
 
 /** Returns the least time between two updates from one node; 0 if updates are not throttled. */
-export function getStreamingGossipInterval(record: RingRecord): Millis {
-  if (!usesMemberGroups(record)) return 0
+export function getStreamingGossipInterval(record: RingRecord | undefined): Millis {
+  if (record === undefined || !usesMemberGroups(record)) return 0
   const streaming = record.moves.filter(({ stage }) => stage === 'prepare')
   const targets = new Set(streaming.flatMap((move) => getAffectedReplicas(record, move).targets))
   const interval = targets.size * INTERVAL_PER_TARGET_MS

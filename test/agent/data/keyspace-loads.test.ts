@@ -60,7 +60,11 @@ test('a dry run is within 20 % for a large and a small keyspace in LevelDB', asy
     await storage.write(rows.flat())
     // Flushes the write buffer to table files.
     await storage.compact(ALL_ROWS.from, ALL_ROWS.from)
-    const sources = { measureSize: storage.size.bind(storage), listKeyspaces: () => keyspaces }
+    const sources = {
+      measureSize: storage.size.bind(storage),
+      listKeyspaces: () => keyspaces,
+      getGossipInterval: () => 0,
+    }
     const load = await new Promise<Uint8Array>((resolve) => {
       new LoadReporter(scope, sources, (_, value) => resolve(value))
     })

@@ -8,6 +8,7 @@ import {
   STORE_KIND_METADATA_KEY,
   STREAMING_METADATA_KEY,
 } from '../../../base/metadata-keys.js'
+import type { Millis } from '../../../base/machine.js'
 import type { Span } from '../../../base/storage.js'
 import {
   encodeStreamProgress,
@@ -80,6 +81,8 @@ interface LoadSources {
   /** Returns the bytes stored in a span, or in the whole store; undefined if the store fails. */
   readonly measureSize: (span?: Span) => Promise<number | undefined>
   readonly listKeyspaces: () => readonly RecordKeyspace[]
+  /** Returns the least time between updates. The load of all nodes that stream changes quickly. */
+  readonly getGossipInterval: () => Millis
 }
 
 /** Periodically measures and publishes how many bytes of rows this node stores. */
@@ -104,6 +107,7 @@ export class LoadReporter {
     if (this.scope.isClosed) return
     const wait = Math.max(
       MIN_SIZE_POLL_INTERVAL_MS,
+      this.sources.getGossipInterval(),
       (monotonic() - startedAt) / MAX_POLL_TIME_FRACTION,
     )
     this.scope.after(wait, () => this.pollSize())

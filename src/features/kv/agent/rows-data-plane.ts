@@ -4,6 +4,7 @@
  * only with `--kv`.
  */
 import { createFinding } from '../../../cluster/reports/finding.js'
+import { getStreamingGossipInterval } from '../../../cluster/changes/streaming-throttle.js'
 import { errorMessage } from '../../../base/error-details.js'
 import { type Advice, type AdvisedStep } from '../../../base/advice.js'
 import { join } from 'node:path'
@@ -138,6 +139,7 @@ export async function openEmbeddedDataPlane(host: Host): Promise<KvState> {
     const loadSources = {
       measureSize: (span?: Span) => rawStorage.size(span),
       listKeyspaces: () => clusterView.record?.keyspaces ?? [],
+      getGossipInterval: () => getStreamingGossipInterval(clusterView.record),
     }
     load = new LoadReporter(scope, loadSources, (key, value) => host.publish(key, value))
     startStreamingReports(host, () => streamer.progress())
