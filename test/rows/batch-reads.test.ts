@@ -141,6 +141,39 @@ test('a silent replica delays one batch, and later batches avoid it', async () =
   })
 })
 
+test.each([
+  { level: 'QUORUM', isMeasured: false },
+  { level: 'QUORUM', isMeasured: true },
+  { level: 'ALL', isMeasured: true },
+] as const)(
+  'however slow the replicas are, a merged $level read ends like a single one and no later (latency known: $isMeasured)',
+  async ({ level, isMeasured }) => {
+    const read = async (method: 'get' | 'getMerged', delays: Record<string, number>) => {
+      const cluster = await DatacenterCluster.start([3])
+      await store(cluster, 'apple', 'red')
+      if (isMeasured) await cluster.request('get', 'ALL', 'apple')
+      cluster.getExtraDelay = (name) => delays[name] ?? 0
+      const request = { keyspace: 'shop', key: encodeUtf8('apple'), level }
+      return cluster.run(cluster.getNode('n11').kv[method](request, TIMEOUT_MS))
+    }
+    const delays = [0, 30, 0.6 * TIMEOUT_MS, TIMEOUT_MS - 5, 2 * TIMEOUT_MS]
+    for (const n12 of delays)
+      for (const n13 of delays) {
+        const single = await read('get', { n12, n13 })
+        const merged = await read('getMerged', { n12, n13 })
+        expect({ n12, n13, outcome: merged.outcome }).toEqual({ n12, n13, outcome: single.outcome })
+        expect(merged.millis).toBeLessThanOrEqual(single.millis)
+      }
+  },
+)
+
+test('reads keep succeeding while all replicas need more than half of the timeout', async () => {
+  const cluster = await DatacenterCluster.start([3])
+  await store(cluster, 'apple', 'red')
+  cluster.getExtraDelay = () => 0.6 * TIMEOUT_MS
+  for (let i = 0; i < 4; i++) expect(await readAll(cluster, ['apple'])).toEqual(['red'])
+})
+
 test('a read without a quorum fails as a single read would, within its timeout', async () => {
   const cluster = await DatacenterCluster.start([3])
   cluster.drops = () => true
@@ -169,14 +202,27 @@ test.each(['before', 'during'])(
   },
 )
 
-test('a read is repeated if the ring record of the coordinator changes during its batch', async () => {
+test.each([0, HEDGE_DELAY_MS])(
+  'a read is repeated if the ring record of the coordinator changes during its batch, with replicas that are %i ms late',
+  async (delayMs) => {
+    const cluster = await DatacenterCluster.start([3])
+    cluster.getExtraDelay = () => delayMs
+    const read = getMerged(cluster, 'apple')
+    await cluster.advance(LOCAL_ROUND_TRIP_MS - 0.5)
+    for (const name of cluster.names) cluster.banAt(name, 'n19')
+    await cluster.run(read)
+    const epoch = cluster.getNode('n11').kv.record?.epoch
+    expect(await read).toMatchObject({ outcome: { kind: 'row', epoch } })
+  },
+)
+
+test('each row of a slow batch gets its own version, or is repaired if the replicas disagree', async () => {
   const cluster = await DatacenterCluster.start([3])
-  const read = getMerged(cluster, 'apple')
-  await cluster.advance(LOCAL_ROUND_TRIP_MS - 0.5)
-  for (const name of cluster.names) cluster.banAt(name, 'n19')
-  await cluster.run(read)
-  const epoch = cluster.getNode('n11').kv.record?.epoch
-  expect(await read).toMatchObject({ outcome: { kind: 'row', epoch } })
+  const keys = createKeys(3)
+  for (const key of keys) await store(cluster, key, key)
+  await store(cluster, 'row 1', 'updated', ['n12', 'n13'])
+  cluster.getExtraDelay = () => 2 * HEDGE_DELAY_MS
+  expect(await readAll(cluster, keys)).toEqual(['row 0', 'updated', 'row 2'])
 })
 
 test('only reads that stay in their datacenter are merged, and the others send digests', async () => {

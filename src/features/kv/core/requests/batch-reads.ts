@@ -4,9 +4,11 @@
  *
  * A batch handles only the common case: the range is not moving, and nearby replicas promptly
  * return the same version. In any other, the caller retries the row as a single read, which turns
- * to other replicas, repairs outdated ones, and follows ring changes.
+ * to other replicas, repairs outdated ones, and follows ring changes. If a replica is merely slow,
+ * that retry is speculative: the batch may still return the row first.
  */
 import type { Millis } from '../../../../base/machine.js'
+import { withTimeout } from '../../../../base/timers.js'
 import { hasFeature } from '../../../../cluster/record/features.js'
 import type { HostId } from '../../../../gossip/identity.js'
 import { compareVersions } from '../version.js'
@@ -39,26 +41,41 @@ export interface BatchReadsDeps extends BatcherDeps {
   readonly replicaTimeoutMs: Millis
 }
 
-/** Replicas that together meet the consistency level, and when to stop waiting for them. */
+/** A row whose batch is still waiting for slow replicas. */
+export interface OverdueRead {
+  readonly kind: 'overdue'
+  readonly slowReplicas: readonly HostId[]
+  /** Resolves by the deadline of the batch; to undefined if the row needs a single read. */
+  readonly lateOutcome: Promise<RowOperationOutcome | undefined>
+}
+
+/** The result for one row; undefined if it needs a single read. */
+type BatchReadResult = RowOperationOutcome | OverdueRead | undefined
+
+/** Replicas that together meet the consistency level, and when they count as slow. */
 interface ReadTargets {
   readonly replicas: readonly HostId[]
   readonly retryAt: Millis
 }
 
+interface ReadProgress {
+  /** The replicas that have not responded; bounded by the replicas of one key. */
+  readonly pending: Set<HostId>
+  /** The versions on which all other replicas agree; undefined before the first response. */
+  agreed: BatchVersions | undefined
+}
+
 export class BatchReads {
   private readonly deps: BatchReadsDeps
-  private readonly batcher: Batcher<GetRequest, RowOperationOutcome>
+  private readonly batcher: Batcher<GetRequest, BatchReadResult>
 
   constructor(deps: BatchReadsDeps) {
     this.deps = deps
     this.batcher = new Batcher(deps, READ_LIMITS, (batch) => this.readBatch(batch))
   }
 
-  /**
-   * Reads a row as part of a batch, if it qualifies.
-   * @returns undefined if the row needs a single read
-   */
-  read(get: GetRequest, timeoutMs: Millis): Promise<RowOperationOutcome | undefined> {
+  /** Reads a row as part of a batch, if it qualifies. */
+  read(get: GetRequest, timeoutMs: Millis): Promise<BatchReadResult> {
     return this.canBatch(get) ? this.batcher.add(get, timeoutMs) : Promise.resolve(undefined)
   }
 
@@ -69,13 +86,40 @@ export class BatchReads {
     return hasFeature(cluster.record?.features ?? 0, 'batchReads')
   }
 
-  private async readBatch(batch: Batch<GetRequest>): Promise<(RowOperationOutcome | undefined)[]> {
+  private async readBatch(batch: Batch<GetRequest>): Promise<readonly BatchReadResult[]> {
+    const { plane, time } = this.deps
     const targets = this.selectTargets(batch)
     if (targets === undefined) return []
-    const versions = await this.readAgreedVersions(batch, targets)
+    const sentAt = time.now()
+    const progress: ReadProgress = { pending: new Set(targets.replicas), agreed: undefined }
+    const reading = this.readAgreedVersions(batch, progress)
+    const versions = await withTimeout(reading, Math.max(0, targets.retryAt - sentAt), time.after)
+    if (versions !== undefined) return this.toOutcomes(batch, versions)
+
+    const now = time.now()
+    const slowReplicas = [...progress.pending]
+    for (const id of slowReplicas) plane.readLatencies.recordLowerBound(id, now - sentAt, now)
+    const lateOutcomes = withTimeout(reading, Math.max(0, batch.deadline - now), time.after).then(
+      (late) => {
+        // A request to a silent replica outlives the deadline, and must not keep the rows in memory.
+        progress.agreed = []
+        return this.toOutcomes(batch, late ?? [])
+      },
+    )
+    return batch.rows.map((_, index) => ({
+      kind: 'overdue',
+      slowReplicas,
+      lateOutcome: lateOutcomes.then((outcomes) => outcomes[index]),
+    }))
+  }
+
+  private toOutcomes(
+    { record }: Batch<GetRequest>,
+    versions: BatchVersions,
+  ): (RowOperationOutcome | undefined)[] {
     // Under another ring record, these replicas may no longer be a quorum.
-    if (this.deps.cluster.record !== batch.record) return []
-    const { epoch } = batch.record
+    if (this.deps.cluster.record !== record) return []
+    const { epoch } = record
     return versions.map((value) =>
       value === undefined ? undefined : { kind: 'row', value, repaired: [], epoch, attempts: 1 },
     )
@@ -98,29 +142,20 @@ export class BatchReads {
     return { replicas, retryAt: targets.getRetryTime(replicas, now) }
   }
 
-  /** Returns the version of each row on which all the replicas agree; none if one is overdue. */
+  /** Reads from the pending replicas, and returns the version of each row on which all agree. */
   private readAgreedVersions(
     { record: { epoch }, rows }: Batch<GetRequest>,
-    { replicas, retryAt }: ReadTargets,
+    progress: ReadProgress,
   ): Promise<BatchVersions> {
-    const { cluster, plane, time } = this.deps
     const keys = rows.map(({ key }) => key)
-    const sentAt = time.now()
-    const pending = new Set(replicas)
-    let agreed: BatchVersions | undefined
+    const { pending } = progress
     return new Promise((resolve, reject) => {
-      const cancelTimer = time.after(Math.max(0, retryAt - sentAt), () => {
-        // Makes the single reads prefer other replicas.
-        const now = time.now()
-        for (const id of pending) plane.readLatencies.recordLowerBound(id, now - sentAt, now)
-        resolve([])
-      })
-      for (const to of replicas)
-        this.sendRequest({ epoch, by: cluster.self, to, keys }).then((versions) => {
+      for (const to of pending)
+        this.sendRequest({ epoch, by: this.deps.cluster.self, to, keys }).then((versions) => {
           pending.delete(to)
-          agreed = agreed === undefined ? versions : keepEqualVersions(agreed, versions)
+          const agreed = progress.agreed ? keepEqualVersions(progress.agreed, versions) : versions
+          progress.agreed = agreed
           if (pending.size > 0 && hasAnyVersion(agreed)) return
-          cancelTimer()
           resolve(agreed)
         }, reject)
     })

@@ -74,6 +74,8 @@ export interface ReplicaOperation {
    * newest version.
    */
   readonly hintedReplica?: HostId
+  /** For a read that retries a batch: the replicas that the batch is still waiting for. */
+  readonly slowReplicas?: readonly HostId[]
   /**
    * For a read or token presentation before a write. The result is not returned to a client, so no
    * read repair is needed, and a corrupt replica counts as having responded.
@@ -378,13 +380,13 @@ export class Coordinator {
       return new RestoreAttempt(command, requirements, createTargets(rest))
     }
     const others = writes.filter((replicaSet) => replicaSet !== reads)
-    const { hintedReplica } = this.operation
+    const { hintedReplica, slowReplicas } = this.operation
     const readSet = getRequirements(reads)
     readSet.push(...this.getHintReplayRequirements(reads))
     const movingSet = requireHintTarget(hintedReplica, others)
     for (const replicaSet of others)
       movingSet.push(...getPendingSetRequirements(level, replicaSet, dc))
-    const targets = createTargets(orderForRead(replicaPlan, this, now))
+    const targets = createTargets(orderForRead(replicaPlan, this, now, slowReplicas))
     return new ReadAttempt(command, { readSet, movingSet }, targets)
   }
 

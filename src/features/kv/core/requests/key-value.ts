@@ -37,7 +37,7 @@ import type { WriteResult } from '../store/write-rules.js'
 import { getKeyspaceLabel, type RingRecord } from '../../../../cluster/record/record.js'
 import type { HostId } from '../../../../gossip/identity.js'
 import { ByteSemaphore } from '../../../../base/byte-semaphore.js'
-import { BatchReads } from './batch-reads.js'
+import { BatchReads, type OverdueRead } from './batch-reads.js'
 import { BatchReplica } from './batch-replica.js'
 import { BatchSender, type BatchTarget } from './batch-sender.js'
 import { BatchWrites } from './batch-writes.js'
@@ -370,7 +370,24 @@ export class KeyValue implements Pick<Service, 'answer'> {
     const deadline = (this.lastRequestAt = this.time.now()) + timeoutMs
     const outcome = await this.batchReads.read(request, timeoutMs)
     if (outcome === undefined) return this.get(request, deadline - this.time.now())
-    return { kind: 'ended', outcome }
+    if (outcome.kind !== 'overdue') return { kind: 'ended', outcome }
+    // The batch keeps waiting, because a read that starts over may not end before the deadline.
+    const retry = this.retryOverdueRead(request, outcome, deadline - this.time.now())
+    const late = outcome.lateOutcome.then<GetResult>((lateOutcome) =>
+      lateOutcome === undefined ? retry : { kind: 'ended', outcome: lateOutcome },
+    )
+    return Promise.race([retry, late])
+  }
+
+  private async retryOverdueRead(
+    request: GetRequest,
+    { slowReplicas }: OverdueRead,
+    timeoutMs: Millis,
+  ): Promise<GetResult> {
+    if (this.isFull) return { kind: 'busy' }
+    const command = { kind: 'read', key: this.plane.getStorageKey(request) } as const
+    const read = { level: request.level, command, slowReplicas }
+    return { kind: 'ended', outcome: await this.runInternal(read, timeoutMs) }
   }
 
   /**
@@ -464,7 +481,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
     return this.closed || this.plane.operationCount >= MAX_IN_FLIGHT_OPERATIONS
   }
 
-  /** Runs an operation that this node needs for itself. */
+  /** Runs a single operation, without the further steps of a client's request. */
   private async runInternal(
     operation: ReplicaOperation,
     timeoutMs: Millis,

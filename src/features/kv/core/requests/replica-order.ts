@@ -1,17 +1,21 @@
 /** The order in which a coordinator prefers the replicas of a row. */
 import type { Millis } from '../../../../base/machine.js'
 import { includesReplica, type ReplicaPlan } from '../../../../cluster/plan/replica-plan.js'
+import type { HostId } from '../../../../gossip/identity.js'
 import type { Member } from '../../../../ring/member.js'
 import type { AttemptContext } from './attempt-targets.js'
 
 /**
  * Orders the replicas that a read may contact. The criteria, most important first: the replica is
  * up to date, is in the local datacenter, keeps the range after a movement, and is fast.
+ *
+ * @param slowReplicas replicas that have already kept this read waiting, and so come last
  */
 export function orderForRead(
   { reads, writes }: ReplicaPlan,
   context: AttemptContext,
   now: Millis,
+  slowReplicas?: readonly HostId[],
 ): readonly Member[] {
   const { ring } = context
   // A replica that keeps the range counts towards both the old and the new set. Reading those
@@ -19,7 +23,9 @@ export function orderForRead(
   const stayingFirst = moveToFront(rankByLatency(reads.members, context, now), ({ id }) =>
     writes.every((replicaSet) => includesReplica(replicaSet, id)),
   )
-  return moveToFront(preferLocalDc(stayingFirst, ring.dc), ({ id }) => ring.isBehind?.(id) !== true)
+  const localFirst = preferLocalDc(stayingFirst, ring.dc)
+  const order = moveToFront(localFirst, ({ id }) => ring.isBehind?.(id) !== true)
+  return slowReplicas ? moveToFront(order, ({ id }) => !slowReplicas.includes(id)) : order
 }
 
 /** Orders replicas by measured latency. Among equals this node is first, as it needs no RPC. */
