@@ -4,8 +4,19 @@ import { setImmediate as nextTick } from 'node:timers/promises'
 import fc from 'fast-check'
 import { errorResponse } from '../../src/agent/api/error-response.js'
 import { HttpResponse } from '../../src/agent/api/http-response.js'
+import { assertDefined } from '../../src/base/assert.js'
+import { ByteSemaphore } from '../../src/base/byte-semaphore.js'
 import { Client, ClientError } from '../../src/client/index.js'
 import { serveIndependentWrites } from '../../src/features/kv/agent/independent-writes.js'
+
+/** Serves merged writes without a memory limit. */
+async function serveWrites(
+  body: string,
+  writeRow: Parameters<typeof serveIndependentWrites>[2],
+): Promise<HttpResponse> {
+  const unlimited = new ByteSemaphore(Infinity, () => () => undefined)
+  return assertDefined(await serveIndependentWrites(body, unlimited, writeRow), 'a response')
+}
 
 /** Stub agents on ports 1 and 2. The key of a row decides whether its write fails. */
 class StubAgents {
@@ -42,9 +53,7 @@ class StubAgents {
     const writeRow = (key: string, value: Uint8Array | null): Promise<HttpResponse> =>
       Promise.resolve(this.writeRow(url, key, value))
     if (request.method === 'POST')
-      return this.knowsMergedWrites
-        ? serveIndependentWrites(await request.text(), writeRow)
-        : unknownRoute
+      return this.knowsMergedWrites ? serveWrites(await request.text(), writeRow) : unknownRoute
     const value = request.method === 'PUT' ? new Uint8Array(await request.arrayBuffer()) : null
     return writeRow(decodeURIComponent(segment), value)
   }
@@ -206,7 +215,7 @@ test.each([
   { writes: [{ key: 'a', value: '!', encoding: 'base64' }] },
   { writes: [{ key: 'a', value: '' }], level: 'ONE' },
 ])('the agent rejects the malformed list of writes %j without writing', async (body) => {
-  const response = await serveIndependentWrites(JSON.stringify(body), () =>
+  const response = await serveWrites(JSON.stringify(body), () =>
     Promise.reject(new Error('unexpected write')),
   )
   expect(response).toMatchObject({ status: 400, body: { error: { code: 'kv.malformed' } } })

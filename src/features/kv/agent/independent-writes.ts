@@ -5,8 +5,10 @@
 import * as v from 'valibot'
 import { errorResponse } from '../../../agent/api/error-response.js'
 import { HttpResponse } from '../../../agent/api/http-response.js'
+import type { ByteSemaphore } from '../../../base/byte-semaphore.js'
 import { tryParseJson } from '../../../base/json.js'
 import { requestSchemas } from '../../../client/request-schemas.js'
+import { estimateWriteRequestBytes } from './write-memory.js'
 
 const LONE_SURROGATE = errorResponse(
   400,
@@ -17,23 +19,32 @@ const LONE_SURROGATE = errorResponse(
 
 /**
  * Executes the writes concurrently, and responds with one result for each, in order.
+ * @param semaphore limits the client data in flight
  * @param writeRow writes one row, or deletes it if the value is null
+ * @returns undefined if the semaphore had no capacity, in which case nothing was written
  */
 export async function serveIndependentWrites(
   body: string,
+  semaphore: ByteSemaphore,
   writeRow: (key: string, value: Uint8Array | null) => Promise<HttpResponse>,
-): Promise<HttpResponse> {
+): Promise<HttpResponse | undefined> {
   const parsed = v.safeParse(requestSchemas.writes, tryParseJson(body), { abortEarly: true })
   if (!parsed.success) {
     const field = v.getDotPath(parsed.issues[0]) ?? 'the body'
     const next = 'Nothing was changed. See docs/api.md for the format.'
     return errorResponse(400, 'kv.malformed', `Invalid request: ${field} is not valid.`, next)
   }
-  const writing = parsed.output.writes.map((write) => {
-    if (/\p{Cs}/u.test(write.key)) return Promise.resolve(LONE_SURROGATE)
-    return writeRow(write.key, 'delete' in write ? null : Buffer.from(write.value, write.encoding))
+  const { writes } = parsed.output
+  return semaphore.runWithPermit(estimateWriteRequestBytes(body, writes.length), async () => {
+    const writing = writes.map((write) => {
+      if (/\p{Cs}/u.test(write.key)) return Promise.resolve(LONE_SURROGATE)
+      return writeRow(
+        write.key,
+        'delete' in write ? null : Buffer.from(write.value, write.encoding),
+      )
+    })
+    return new HttpResponse(200, { results: (await Promise.all(writing)).map(toResult) })
   })
-  return new HttpResponse(200, { results: (await Promise.all(writing)).map(toResult) })
 }
 
 /** An error also carries the HTTP status that it would have had. */

@@ -50,6 +50,7 @@ import {
   hasTooFewReplicas,
 } from './missing-replicas.js'
 import { serveIndependentWrites } from './independent-writes.js'
+import { estimateWriteRequestBytes } from './write-memory.js'
 import type { KvSources } from './kv-sources.js'
 import type { RowRequestKind, Throughput } from '../../../agent/api/throughput.js'
 import { rejectUnknownField } from '../../../agent/api/request-validation.js'
@@ -192,13 +193,11 @@ export function createKvHandlers(sources: KvSources, throughput: Throughput) {
       const body = await readText(routeRequest.request, routeRequest.response, BATCH_TOO_LONG)
       const result = await withRowQuery(routeRequest, (kv, rowQuery) => {
         if (body instanceof HttpResponse) return body
-        return semaphores.inProgress.runWithPermit(body.length, () =>
-          serveIndependentWrites(body, async (key, value) => {
-            const response = await putRow(kv, rowQuery, key, value)
-            throughput.recordRequest('write', startedAt)
-            return response
-          }),
-        )
+        return serveIndependentWrites(body, semaphores.inProgress, async (key, value) => {
+          const response = await putRow(kv, rowQuery, key, value)
+          throughput.recordRequest('write', startedAt)
+          return response
+        })
       })
       return result ?? BUSY
     },
@@ -438,7 +437,8 @@ export async function serveBatch(
     )
   const rows = listBatchWrites(read.output)
   if (rows.some(([key]) => hasLoneSurrogate(key))) onLoneSurrogate()
-  const responses = await semaphores.inProgress.runWithPermit(text.length, () =>
+  const bytes = estimateWriteRequestBytes(text, rows.length)
+  const responses = await semaphores.inProgress.runWithPermit(bytes, () =>
     putRows(kv, rowQuery, rows),
   )
   onDone('write')
