@@ -57,8 +57,8 @@ export interface Workload {
   /** Whether concurrent reads are merged likewise. */
   readonly mergedReads?: boolean
   /**
-   * Whether some writes and merged reads come with others at the same coordinator and level. Independent clients
-   * almost never share a batch.
+   * Whether some writes and merged reads come with others at the same coordinator and level.
+   * Independent clients almost never share a batch.
    */
   readonly bursts?: boolean
   /**

@@ -188,6 +188,24 @@ test('a read without a quorum fails as a single read would, within its timeout',
   })
 })
 
+test.each([
+  { unconfirmed: 'n11', errorCode: 'refused' },
+  { unconfirmed: 'n12', errorCode: 'timeout' },
+])(
+  'the unconfirmed disk of $unconfirmed does not count towards the quorum of a batch',
+  async ({ unconfirmed, errorCode }) => {
+    const cluster = await DatacenterCluster.start([3])
+    await store(cluster, 'apple', 'v1')
+    // The unconfirmed node acknowledged this write too, before its disk was restored from a backup.
+    await store(cluster, 'apple', 'v2', ['n13'])
+    cluster.getNode(unconfirmed).ring.trusted = false
+    cluster.markDown('n13')
+    expect(await readAll(cluster, ['apple'])).toEqual([errorCode])
+    cluster.down.clear()
+    expect(await readAll(cluster, ['apple'])).toEqual(['v2'])
+  },
+)
+
 test.each(['before', 'during'])(
   'a replica that learns of the ban of the coordinator %s its disk read returns no row',
   async (when) => {

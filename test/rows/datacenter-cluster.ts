@@ -45,7 +45,7 @@ interface TestNode {
   readonly kv: KeyValue
   readonly store: VersionedStore
   readonly storage: MemoryStorage
-  readonly ring: { records: readonly EncodedRecord[] }
+  readonly ring: { records: readonly EncodedRecord[]; trusted: boolean }
 }
 
 /** Node n23 is the third node of dc2. */
