@@ -115,8 +115,9 @@ function waitUntilSafe(
   return runAbortable(context, async (interrupt) => {
     let lastReasons = ''
     let failedPolls = 0
+    let isTimeUp = seconds === 0
     for (;;) {
-      const isLast = interrupt.aborted || performance.now() >= deadline
+      const isLast = isTimeUp || interrupt.aborted
       const response = await fetchStopSafety(url).catch((error: unknown) => {
         const mayRetry = !isLast && lastReasons !== '' && isAgentUnavailable(error)
         if (!mayRetry || ++failedPolls === MAX_FAILED_POLLS) throw error
@@ -132,6 +133,8 @@ function waitUntilSafe(
         lastReasons = why
       }
       const remainingMs = Math.max(0, deadline - performance.now())
+      // Decided before the sleep, because a timer may fire slightly before the deadline.
+      isTimeUp = remainingMs <= POLL_INTERVAL_MS
       await abortableSleep(Math.min(POLL_INTERVAL_MS, remainingMs), interrupt)
     }
   })
