@@ -85,9 +85,11 @@ test('a client that disconnects during startup gets no lock and does not delay s
 
 test('shutdown waits for a chunked response to finish', async () => {
   const clockTime = { millis: 1, counter: 0 }
+  const firstRead = deferred<void>()
   const kv = {
     clockTime,
-    get: async () => {
+    getMerged: async () => {
+      firstRead.resolve()
       await sleep(150)
       return { kind: 'done', outcome: { kind: 'row', value: null } }
     },
@@ -100,7 +102,7 @@ test('shutdown waits for a chunked response to finish', async () => {
   const body = JSON.stringify({ get: Array.from({ length: 5 }, (_, i) => `k${i}`) })
   const head = `host: localhost\r\ncontent-length: ${body.length}`
   reader.write(`POST /v1/kv/shop HTTP/1.1\r\n${head}\r\n\r\n${body}`)
-  await sleep(100)
+  await firstRead.promise
   await api.drain()
   await api.close()
   expect(await readToEnd(reader)).toContain('"seen":"1.0"}')
