@@ -70,7 +70,8 @@ class RemovalEpisode {
   private readonly initial: RingRecord
   private readonly dc: string
   private readonly lost: readonly VirtualHost[]
-  private readonly survivors: readonly VirtualHost[]
+  /** The members of the other datacenters, without those whose decommission has completed. */
+  private survivors: readonly VirtualHost[]
   private readonly violations = new Set<string>()
   /** The fencing tokens granted to survivors, in order. */
   private readonly tokens: number[] = []
@@ -91,13 +92,14 @@ class RemovalEpisode {
   }
 
   async run(): Promise<EpisodeResult> {
-    const { world, random, survivors } = this
+    const { world, random } = this
     this.observe()
-    await this.acquireLock(random.pick(survivors), FIRST_CLAIM)
+    await this.acquireLock(random.pick(this.survivors), FIRST_CLAIM)
     await this.startRingChange()
     this.loseDatacenter()
     const deadline = world.now + REMOVAL_TIMEOUT_MS
     while (!this.isRemoved && world.now < deadline && this.violations.size === 0) {
+      const { survivors } = this
       const operators = random.sample(survivors, Math.min(survivors.length, random.pick([1, 2])))
       const started = operators.filter((host) => removeDatacenter(world, host, this.dc))
       if (started.length > 0 && !this.isRecovery) this.disturbRecovery()
@@ -105,12 +107,15 @@ class RemovalEpisode {
       await world.flow(OPERATOR_INTERVAL_MS)
     }
     if (!this.isRemoved) this.violations.add(`datacenter ${this.dc} was not removed`)
-    else if (this.isRecovery) await this.acquireLock(random.pick(survivors), FIRST_CLAIM + 1)
+    else if (this.isRecovery) await this.acquireLock(random.pick(this.survivors), FIRST_CLAIM + 1)
     return { isRecovery: this.isRecovery, violations: [...this.violations] }
   }
 
   private observe(): void {
-    this.world.onStep = (host) => this.checkRecoveredRecord(host)
+    this.world.onStep = (host) => {
+      this.dropDepartedSurvivors(host)
+      this.checkRecoveredRecord(host)
+    }
     this.world.onTold = ({ by, event }) => {
       if (!('claim' in event) || event.claim < FIRST_CLAIM) return
       if (event.kind === 'lock.lost') this.holder = undefined
@@ -177,6 +182,18 @@ class RemovalEpisode {
     }
     world.network.passes = () => true
     for (const host of lost) if (host.node === undefined) world.start(host, world.seedsOf(host))
+  }
+
+  /** A decommission that was still in progress at the start may complete in the old ring. */
+  private dropDepartedSurvivors(host: VirtualHost): void {
+    const record = host.node?.record?.record
+    if (record?.generation !== this.initial.generation || record.epoch <= this.initial.epoch) return
+    if (!this.survivors.includes(host)) return
+    const isLeaving = ({ hostId }: VirtualHost): boolean =>
+      findRingMember(this.initial, hostId)?.state === 'leaving'
+    this.survivors = this.survivors.filter(
+      (each) => !isLeaving(each) || findRingMember(record, each.hostId) !== undefined,
+    )
   }
 
   private checkRecoveredRecord(host: VirtualHost): void {

@@ -344,3 +344,33 @@ test('a write whose hint is lost in a crash of its coordinator may wait for repa
   const { missedWrites } = run.checks.getRowStore(run.world.host('n2').hostId)
   expect(missedWrites.hasLostHints(run.world.host('n3').hostId)).toBe(true)
 })
+
+test('a node whose decommission completes just before a recovery is not a survivor', async () => {
+  const scenario: RingScenario = {
+    name: 'decommission before a recovery',
+    founders: 4,
+    tokens: 1,
+    copies: 3,
+    disk: 4,
+    nodes: listNodeNames(4).map((name, i) => ({ ...createNodeSpec(name), dc: `dc${1 + (i % 2)}` })),
+    writes: 20,
+    trouble: 6510,
+    load: { clients: 6, keys: 40, pause: 40, guards: false },
+    links: [{ link: { delay: { kind: 'uniform', from: 20, to: 120 }, loss: 0 } }],
+    steps: [
+      {
+        at: 2656,
+        act: { kind: 'ask', by: 'n2', request: { kind: 'decommission', node: 'n4', force: true } },
+      },
+      {
+        at: 3736,
+        act: { kind: 'trap', on: 'proposed', wait: 5, what: 'stall', span: 5000, to: ['n2', 'n4'] },
+      },
+    ],
+    removesDatacenter: true,
+    advised: true,
+  }
+  const { violations, counts } = await runRing(scenario, 6107)
+  expect(violations).toEqual([])
+  expect(counts['rings recovered online']).toBe(1)
+})
