@@ -89,6 +89,7 @@ interface LoadSources {
 export class LoadReporter {
   publishedBytes: number | undefined
   private publishedKeyspaces: KeyspaceSizes = new Map()
+  private publishedAt: Millis = -Infinity
   private readonly sources: LoadSources
   private readonly publish: Publish
   private readonly scope: Scope
@@ -107,7 +108,6 @@ export class LoadReporter {
     if (this.scope.isClosed) return
     const wait = Math.max(
       MIN_SIZE_POLL_INTERVAL_MS,
-      this.sources.getGossipInterval(),
       (monotonic() - startedAt) / MAX_POLL_TIME_FRACTION,
     )
     this.scope.after(wait, () => this.pollSize())
@@ -133,7 +133,9 @@ export class LoadReporter {
     const hasChanged =
       shouldPublishLoad(publishedBytes, bytes) ||
       [...keyspaces].some(([hash, size]) => shouldPublishLoad(publishedKeyspaces.get(hash), size))
-    if (!hasChanged) return
+    const now = monotonic()
+    if (!hasChanged || now < this.publishedAt + this.sources.getGossipInterval()) return
+    this.publishedAt = now
     this.publishedBytes = bytes
     this.publishedKeyspaces = keyspaces
     this.publish(LOAD_METADATA_KEY, encodeLoad(bytes, keyspaces))
