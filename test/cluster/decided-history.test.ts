@@ -381,7 +381,7 @@ test('vote counts are retained for members and evicted for former nodes', () => 
   const formerNodes = Array.from({ length: 2000 }, (_, i) => `gone ${i}`)
   for (const hostId of [n1, ...formerNodes])
     highWaterMarks.observe(hostId, { epoch: 5, voteCount: 5 })
-  highWaterMarks.persistIfDue(bootstrapRing('n1', 'n2').record, 0)
+  highWaterMarks.persistIfDue(bootstrapRing('n1', 'n2').record, n1, 0)
   const isKnown = (hostId: HostId) =>
     highWaterMarks.detectRollback(hostId, { epoch: 1, voteCount: 0 }) !== undefined
   expect([n1, ...formerNodes].filter(isKnown)).toEqual([n1])

@@ -26,9 +26,16 @@ import { NO_AUTHOR } from '../change-request.js'
 import type { Peers } from '../peers.js'
 import { sameBytes } from '../record/fields.js'
 import type { EncodedRecord } from '../record/record-codec.js'
-import { majority, findRingMember, type RingRecord, getRingVoters } from '../record/record.js'
+import {
+  isVoter,
+  majority,
+  findRingMember,
+  type RingRecord,
+  getRingVoters,
+} from '../record/record.js'
 import type { RingOutbox } from '../ring-outbox.js'
 import { hasDatacenterMajority, listDatacenterPeers } from './datacenter-check.js'
+import { usesMemberGroups } from './member-groups.js'
 import type { Ballot, RingMessageBody } from './message.js'
 
 /** Whether `a` is higher than `b`. Ballots are ordered by round, then by host ID. */
@@ -375,14 +382,17 @@ export class VoterHighWaterMarks {
     return isLower ? current : undefined
   }
 
-  persistIfDue(record: RingRecord, now: Millis): void {
+  persistIfDue(record: RingRecord, self: HostId, now: Millis): void {
     if (!this.isDirty || now < this.writeAt) return
     this.isDirty = false
     this.writeAt = now + WRITE_INTERVAL_MS
     if (this.highest.size > record.members.length + MAX_NON_MEMBERS)
       for (const hostId of this.highest.keys())
         if (!findRingMember(record, hostId)) this.highest.delete(hostId)
-    const entries = getRingVoters(record).flatMap(({ hostId }) => {
+    // Non-voters of a large ring do not gossip their epochs, so a restarted voter could not learn
+    // that of a dead one again.
+    const persistsAll = usesMemberGroups(record) && isVoter(record, self)
+    const entries = (persistsAll ? record.members : getRingVoters(record)).flatMap(({ hostId }) => {
       const current = this.highest.get(hostId)
       return current === undefined ? [] : [{ hostId, ...current }]
     })

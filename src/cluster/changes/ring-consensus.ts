@@ -767,7 +767,7 @@ export class RingConsensus {
     // Update the change requests, including this node's automatic ones.
     const { blocked } = proposals
     this.updateRequests(current, now)
-    this.highWaterMarks.persistIfDue(record, now)
+    this.highWaterMarks.persistIfDue(record, this.self, now)
     this.persistEphemeralMembers(record)
     this.presumedDown.persist(now)
     // Clean up obsolete ranges, and propose the next record.
