@@ -6,6 +6,7 @@
  * A summary only ever adds to what a member has gossiped itself, and only with what that member
  * has reported after persisting it.
  */
+import { partitionPoint } from '../base/binary-search.js'
 import { memoize } from '../base/cache.js'
 import { checked, decodePrefix, list, pair, struct, type Infer } from '../base/codec.js'
 import type { HostId } from '../gossip/identity.js'
@@ -75,14 +76,15 @@ export function mergeProgressRuns(flagsByIndex: Uint8Array, runs: ProgressRuns):
   }
 }
 
+/** Returns the index after each run. Cached, since a plan looks up every member that streams. */
+const getRunEnds = memoize((runs: ProgressRuns): number[] => {
+  let end = 0
+  return runs.map(([length]) => (end += length))
+})
+
 /** Returns the flags of the member at an index; 0 if the runs do not reach that far. */
 export function getProgressFlags(runs: ProgressRuns, index: number): number {
-  let end = 0
-  for (const [length, flags] of runs) {
-    end += length
-    if (index < end) return flags
-  }
-  return 0
+  return runs[partitionPoint(getRunEnds(runs), (end) => end <= index)]?.[1] ?? 0
 }
 
 const ProgressSummary = struct({ digest, runs: ProgressRuns })
