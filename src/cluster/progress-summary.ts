@@ -10,6 +10,7 @@ import { partitionPoint } from '../base/binary-search.js'
 import { memoize } from '../base/cache.js'
 import { checked, decodePrefix, list, pair, struct, type Infer } from '../base/codec.js'
 import type { HostId } from '../gossip/identity.js'
+import { getAffectedReplicas } from './plan/affected-ranges.js'
 import { getLastStreamId } from './record/batch.js'
 import type { RecordDigest } from './record/digest.js'
 import { count, digest, encodeOrThrow } from './record/fields.js'
@@ -114,7 +115,7 @@ function hasFlag({ encoded, runs }: RetainedSummary, hostId: HostId, flag: numbe
 
 /** The summaries that this node has seen for the latest records. */
 export class ProgressSummaries {
-  /** Newest record first. Bounded by `MAX_RETAINED_SUMMARIES`. */
+  /** Newest record first. Bounded by `MAX_RETAINED_SUMMARIES` and the targets that are down. */
   private entries: readonly RetainedSummary[] = []
   /** The summary last added from each publisher, to skip repetitions. Bounded by the voters. */
   private lastAdded: readonly ProgressSummary[] = []
@@ -129,13 +130,16 @@ export class ProgressSummaries {
    */
   update(
     published: readonly ProgressSummary[],
+    current: RingRecord,
     findRecord: (digest: RecordDigest) => EncodedRecord | undefined,
   ): void {
     this.lastAdded = published.filter((summary) => {
       if (this.lastAdded.includes(summary)) return true
       const encoded = findRecord(summary.digest)
-      if (encoded !== undefined) this.add(encoded, summary.runs)
-      return encoded !== undefined
+      if (encoded === undefined) return false
+      this.add(encoded, summary.runs)
+      this.dropOldSummaries(current)
+      return true
     })
   }
 
@@ -158,8 +162,23 @@ export class ProgressSummaries {
     const flags = new Uint8Array(encoded.record.members.length)
     for (const each of [earlier?.runs ?? [], runs]) mergeProgressRuns(flags, each)
     const others = this.entries.filter((entry) => entry !== earlier)
-    this.entries = [...others, { encoded, runs: toProgressRuns(flags) }]
-      .sort((a, b) => b.encoded.record.epoch - a.encoded.record.epoch)
-      .slice(0, MAX_RETAINED_SUMMARIES)
+    this.entries = [...others, { encoded, runs: toProgressRuns(flags) }].sort(
+      (a, b) => b.encoded.record.epoch - a.encoded.record.epoch,
+    )
+  }
+
+  /**
+   * A target that finishes its stream and then dies is missing from all later summaries. The last
+   * one that lists it is kept until the movement advances, which need not wait for that target.
+   */
+  private dropOldSummaries(record: RingRecord): void {
+    if (this.entries.length <= MAX_RETAINED_SUMMARIES) return
+    const needed = new Set<number>()
+    for (const move of record.moves.filter(({ stage }) => stage === 'prepare'))
+      for (const hostId of getAffectedReplicas(record, move).targets)
+        needed.add(this.findStreamedEpoch(hostId, getLastStreamId(move)))
+    this.entries = this.entries.filter(
+      ({ encoded }, i) => i < MAX_RETAINED_SUMMARIES || needed.has(encoded.record.epoch),
+    )
   }
 }

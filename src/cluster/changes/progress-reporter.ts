@@ -144,7 +144,7 @@ export class ProgressReporter {
     if (!usesMemberGroups(record)) return
     const voters = getRingVoters(record)
     const published = voters.flatMap(({ hostId }) => peers.getSummary(hostId) ?? [])
-    peers.summaries.update(published, (digest) => log.findByDigest(digest))
+    peers.summaries.update(published, record, (digest) => log.findByDigest(digest))
     // The voters' high-water marks are persisted, because this node may restart together with them.
     for (const { hostId } of voters) peers.rememberSummarizedEpoch(hostId)
   }
