@@ -354,6 +354,16 @@ test('moves shows the state and age of each change request', () => {
   ])
 })
 
+test('moves shows no figures for a stream that has not reported its progress yet', () => {
+  const unknown = { ranges: 0, rangesDone: 0, fraction: 0, bytes: 0 }
+  const stream = { node: 'n4', ...unknown, bytesLeft: null, secondsLeft: null, waitsFor: [] }
+  const move = { id: 'm1', what: 'join n4', stage: 'prepare', since: 3, share: 0.2, waitsFor: null }
+  const moves = [{ ...move, copies: [stream] }]
+  expect(formatMoves({ epoch: 3, frozen: false, intents: [], moves }, NOON)).toContain(
+    'Streaming to n4 for m1: no progress reported yet',
+  )
+})
+
 test('moves shows streaming progress, the remainder and what blocks it', () => {
   const progress = { node: 'n4', ranges: 9, rangesDone: 5, fraction: 0.62, bytes: 1.5 * 2 ** 30 }
   const progressing = { ...progress, bytesLeft: 700 * 2 ** 20, secondsLeft: 95, waitsFor: [] }

@@ -4,7 +4,7 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import type { VirtualHost } from '../../simulations/host.js'
-import { createWorldWithRing } from '../../simulations/preloaded-ring.js'
+import { createWorldWithRing, type PreloadedRingOptions } from '../../simulations/preloaded-ring.js'
 import { runTimedStreams } from '../../simulations/timed-streams.js'
 import type { World } from '../../simulations/world.js'
 import { createMovesReport } from '../../src/agent/api/ring-reports.js'
@@ -12,18 +12,22 @@ import type { ApiSources } from '../../src/agent/api/sources.js'
 import { assertDefined } from '../../src/base/assert.js'
 import { STORE_KIND_METADATA_KEY, STREAMING_METADATA_KEY } from '../../src/base/metadata-keys.js'
 import { Random } from '../../src/base/random.js'
+import { usesMemberGroups } from '../../src/cluster/changes/member-groups.js'
+import { findJoinMove } from '../../src/cluster/changes/preview.js'
 import { SUMMARY_TIMEOUT_MS } from '../../src/cluster/changes/progress-reporter.js'
 import { encodeStreamProgress } from '../../src/cluster/changes/streaming-metadata.js'
-import { isVoter } from '../../src/cluster/record/record.js'
+import { isVoter, type RingRecord } from '../../src/cluster/record/record.js'
+import { diagnose } from '../../src/features/doctor/core/doctor.js'
 import { networkTopologyStrategy } from '../../src/ring/replication.js'
 import { soaking } from '../soak.js'
-import { nth } from './cluster-helpers.js'
+import { findEvents, nth } from './cluster-helpers.js'
 import {
   getRingEpoch,
   getRingRecord,
   getRingView,
   healPartition,
   partitionHosts,
+  startJoiningHost,
   submitChange,
   waitForRingRecord,
 } from './ring-helpers.js'
@@ -32,8 +36,8 @@ const NODES = 52
 /** Long enough for the timeout of a report, and for gossip after that. */
 const SETTLE_MS = SUMMARY_TIMEOUT_MS + 10_000
 
-function createRing(seed = 1): World {
-  const world = createWorldWithRing({ nodes: NODES, seed, tokens: 2, keepsData: true })
+function createRing(options: Partial<PreloadedRingOptions> = {}): World {
+  const world = createWorldWithRing({ nodes: NODES, tokens: 2, keepsData: true, ...options })
   world.run(2000)
   return world
 }
@@ -45,7 +49,7 @@ function raiseReplicationFactor(world: World): void {
     name: 'shop',
     replication,
   })
-  const hasStarted = (): boolean => world.live.every((host) => getRingEpoch(host) > 1)
+  const hasStarted = (): boolean => world.live.every((host) => getRingRecord(host).moves.length > 0)
   assertDefined(world.until(hasStarted, 20_000), 'a started movement')
 }
 
@@ -88,8 +92,8 @@ function finishStreams(world: World, hosts: readonly VirtualHost[]): void {
 }
 
 /** Returns a ring in which the targets have been asked to stream, and none has finished. */
-function startStreaming(seed?: number): World {
-  const world = createRing(seed)
+function startStreaming(options?: Partial<PreloadedRingOptions>): World {
+  const world = createRing(options)
   raiseReplicationFactor(world)
   world.run(5000)
   return world
@@ -176,8 +180,7 @@ if (soaking)
         world.run(15_000)
         expectAllToAwait(world, [slow])
         world.crash(restored)
-        restored.changeDisk(restored.hostId, assertDefined(backup, 'a backup'))
-        world.start(restored, world.seedsOf(restored))
+        restoreDisk(world, restored, backup)
         world.run(5000)
         finishStreams(world, [slow])
         world.run(SETTLE_MS)
@@ -210,7 +213,7 @@ if (soaking)
     })
 
     test.each([1, 2, 3])('no node counts an unfinished stream despite faults (seed %i)', (seed) => {
-      const world = startStreaming(seed)
+      const world = startStreaming({ seed })
       const random = Random.from(seed)
       const slow = nth(listMembers(world, 'non-voter').filter(isStreaming), 5)
       const unfinished = new Set(world.live.filter(isStreaming))
@@ -252,3 +255,221 @@ if (soaking)
       waitForCompletion(world)
     })
   })
+
+/** Finishes all streams but one, and returns a non-voter that has finished and the one left. */
+function finishAllButOne(world: World): Record<'finished' | 'slow', VirtualHost> {
+  const targets = listMembers(world, 'non-voter').filter(isStreaming)
+  const [finished, slow] = [nth(targets, 5), nth(targets, 6)]
+  finishStreams(
+    world,
+    world.live.filter((host) => host !== slow),
+  )
+  world.run(15_000)
+  return { finished, slow }
+}
+
+/** Makes the ring decide more records than a node retains summaries for. */
+function decideUnrelatedRecords(world: World): void {
+  const voter = nth(listMembers(world, 'voter'), 0)
+  const before = getRingEpoch(voter)
+  for (let i = 0; i < 4; i++) {
+    submitChange(world, voter, { kind: 'configure', name: 'app.count', value: String(i) })
+    world.run(4000)
+  }
+  world.run(SETTLE_MS)
+  expect(getRingEpoch(voter)).toBe(before + 4)
+}
+
+function restartInTurn(world: World, hosts: readonly VirtualHost[]): void {
+  for (const host of hosts) {
+    world.crash(host)
+    world.start(host, world.seedsOf(host))
+    world.run(2000)
+  }
+}
+
+function restoreDisk(world: World, host: VirtualHost, backup: VirtualHost['disk'] | undefined) {
+  host.changeDisk(host.hostId, assertDefined(backup, 'a backup'))
+  world.start(host, world.seedsOf(host))
+}
+
+if (soaking)
+  describe('a target that has finished streaming and then dies', () => {
+    test.each([4, 5])(
+      'counts after more records and the restart of all voters but one (level %i)',
+      (features) => {
+        const world = startStreaming({ features })
+        const { finished, slow } = finishAllButOne(world)
+        world.crash(finished)
+        decideUnrelatedRecords(world)
+        expectAllToAwait(world, [slow])
+        restartInTurn(world, listMembers(world, 'voter').slice(0, -1))
+        finishStreams(world, [slow])
+        waitForCompletion(world)
+      },
+    )
+
+    test.each(['start', 'cancel'])(
+      'blocks the movement once all voters have restarted, until the operator uses %s',
+      (action) => {
+        const world = startStreaming()
+        const { finished, slow } = finishAllButOne(world)
+        world.crash(finished)
+        decideUnrelatedRecords(world)
+        restartInTurn(world, listMembers(world, 'voter'))
+        finishStreams(world, [slow])
+        world.run(SETTLE_MS)
+        const voter = nth(listMembers(world, 'voter'), 0)
+        const { id, missing, steps } = nth(getRingView(voter).blockedChanges, 0)
+        expect(missing).toEqual([finished.hostId])
+        expect(steps).toContainEqual({ do: 'start', nodes: [finished.name] })
+        const view = assertDefined(voter.node, 'a running node').view(world.now)
+        const findings = diagnose(view, getRingView(voter), world.now)
+        expect(findings.find(({ code }) => code === 'movement.waits')?.steps).toMatchObject([
+          { do: 'start', nodes: [finished.name] },
+          { argv: ['murmur', 'cancel', id] },
+        ])
+        if (action === 'start') world.start(finished, world.seedsOf(finished))
+        else submitChange(world, voter, { kind: 'cancel', move: id })
+        waitForCompletion(world)
+        expect(nth(getRingRecord(voter).keyspaces, 0).replication).toEqual(
+          networkTopologyStrategy({ dc1: action === 'start' ? 4 : 3 }),
+        )
+      },
+    )
+
+    test('no longer counts if it returns with a backup from during the movement', () => {
+      const world = startStreaming()
+      const backups = new Map(world.hosts.map((host) => [host, new Map(host.disk)]))
+      const { finished, slow } = finishAllButOne(world)
+      world.crash(finished)
+      decideUnrelatedRecords(world)
+      restoreDisk(world, finished, backups.get(finished))
+      world.run(SETTLE_MS)
+      expectAllToAwait(world, [finished, slow])
+    })
+
+    test.each([4, 5])(
+      'serves no rows with an earlier backup while it reaches no voter (level %i)',
+      (features) => {
+        const world = createRing({ features })
+        const backups = new Map(world.hosts.map((host) => [host, new Map(host.disk)]))
+        raiseReplicationFactor(world)
+        world.run(5000)
+        const { finished, slow } = finishAllButOne(world)
+        world.crash(finished)
+        const voters = listMembers(world, 'voter')
+        world.network.passes = (from, to) =>
+          !(from === finished && voters.includes(to)) && !(to === finished && voters.includes(from))
+        restoreDisk(world, finished, backups.get(finished))
+        finishStreams(world, [slow])
+        const servesRows = (): boolean => finished.node?.trusted === true
+        expect(world.until(servesRows, 15_000)).toBeUndefined()
+        healPartition(world)
+        expect(world.until(servesRows, 10_000)).toBeUndefined()
+        expect(findEvents(world, 'ring.muted').map(({ by }) => by)).toEqual([finished.name])
+      },
+    )
+
+    test.each([4, 5])(
+      'is found stale if it returns with an earlier backup after all voters restarted (level %i)',
+      (features) => {
+        const world = createRing({ features })
+        const backups = new Map(world.hosts.map((host) => [host, new Map(host.disk)]))
+        raiseReplicationFactor(world)
+        world.run(5000)
+        const { finished, slow } = finishAllButOne(world)
+        world.crash(finished)
+        finishStreams(world, [slow])
+        waitForCompletion(world)
+        world.run(20_000)
+        restartInTurn(world, listMembers(world, 'voter'))
+        restoreDisk(world, finished, backups.get(finished))
+        world.run(5000)
+        expect(findEvents(world, 'ring.muted').map(({ by }) => by)).toEqual([finished.name])
+        expect(finished.node?.trusted).toBe(false)
+      },
+    )
+  })
+
+if (soaking)
+  describe('finished streams count, and unfinished ones do not,', () => {
+    test('after an upgrade to level 5 during the movement', () => {
+      const world = createRing({ features: 4 })
+      const voter = nth(listMembers(world, 'voter'), 0)
+      submitChange(world, voter, { kind: 'configure', name: 'app.count', value: '1' })
+      const supportsLevel5 = ({ members }: RingRecord): boolean =>
+        members.every(({ features }) => features >= 5)
+      waitForRingRecord(world, world.live, supportsLevel5, 60_000)
+      raiseReplicationFactor(world)
+      world.run(10_000)
+      finishStreams(world, world.live.slice(0, 20))
+      submitChange(world, voter, { kind: 'upgrade', features: 5 })
+      world.run(SETTLE_MS)
+      expect(getRingRecord(voter).features).toBe(5)
+      finishInSteps(world)
+    })
+
+    test.each([
+      { direction: 'grows beyond', nodes: 50 },
+      { direction: 'shrinks to', nodes: 51 },
+    ])('when the ring $direction 50 members during the movement', ({ nodes }) => {
+      const world = createRing({ nodes })
+      // These two share no range, so their movements run side by side.
+      const [leaving, distant] = [nth(world.hosts, 10), nth(world.hosts, 35)]
+      submitChange(world, leaving, { kind: 'leave', hostId: leaving.hostId, force: false })
+      world.run(10_000)
+      const targets = world.live.filter(isStreaming)
+      expect(targets.length).toBeGreaterThan(1)
+      finishStreams(world, targets.slice(0, 1))
+      expect(usesMemberGroups(getRingRecord(leaving))).toBe(nodes > 50)
+      if (nodes > 50)
+        submitChange(world, distant, { kind: 'leave', hostId: distant.hostId, force: false })
+      else startJoiningHost(world, 'joiner')
+      world.run(15_000)
+      finishStreams(
+        world,
+        world.live.filter((host) => !targets.includes(host)),
+      )
+      world.run(SETTLE_MS)
+      // The agent of a decommissioned node stops.
+      if (nodes > 50) world.crash(distant)
+      expect(usesMemberGroups(getRingRecord(leaving))).toBe(nodes <= 50)
+      expectAllToAwait(world, targets.slice(1))
+      finishInSteps(world)
+    })
+
+    test('after a joining node is withdrawn from a batch', () => {
+      const world = createRing({ tokens: 8, config: [{ name: 'batchWindow', value: '5' }] })
+      const joiners = Array.from({ length: 12 }, (_, i) => startJoiningHost(world, `j${i}`))
+      world.run(20_000)
+      expect(joiners.filter(isStreaming)).toHaveLength(joiners.length)
+      const slow = nth(joiners, 0)
+      finishStreams(world, joiners.slice(1))
+      world.run(SETTLE_MS)
+      expectAllToAwait(world, [slow])
+      withdraw(world, slow)
+      finishInSteps(world)
+    })
+  })
+
+function withdraw(world: World, joiner: VirtualHost): void {
+  const voter = nth(listMembers(world, 'voter'), 0)
+  const { id } = assertDefined(findJoinMove(getRingRecord(voter), joiner.hostId), 'a join')
+  world.crash(joiner)
+  submitChange(world, voter, { kind: 'cancel', move: id })
+  world.run(15_000)
+}
+
+/** Finishes the remaining streams, and checks before each step that all nodes know who is left. */
+function finishInSteps(world: World): void {
+  let streaming = world.live.filter(isStreaming)
+  expect(streaming.length).toBeGreaterThan(0)
+  while (streaming.length > 0) {
+    expectAllToAwait(world, streaming)
+    finishStreams(world, streaming.slice(0, 16))
+    world.run(15_000)
+    streaming = world.live.filter(isStreaming)
+  }
+  waitForCompletion(world)
+}
