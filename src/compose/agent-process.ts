@@ -36,6 +36,9 @@ export const SIGNAL_EXIT_CODES = { SIGTERM: 143, SIGHUP: 129, SIGINT: 130 } as c
 
 type Signal = keyof typeof STOP_MODE_BY_SIGNAL
 
+/** With any of these, an agent serves an application, and needs full speed from the start. */
+const LOAD_SETTINGS = ['kv', 'ownData', 'program', 'consul', 'dns'] as const
+
 const RELOAD_MESSAGE =
   'SIGHUP: reloading the keyring, the API tokens and the TLS ' +
   'certificate. Other settings need a restart.'
@@ -80,19 +83,16 @@ export async function runAgentProcess(
   try {
     if (failure !== undefined) throw failure
     for (const warning of warnings) log.say('warn', warning)
-    let countTokens = (): number => 0
-    scope.spawn(async () => {
-      // The launcher has entered idle mode. Rows and applications need full speed from the start.
-      const { kv, ownData } = configuration
-      if (!kv && !ownData && program === '') await waitForLoad(scope, () => countTokens())
-      await setIdleMode(false)
-    })
+    // The launcher has entered idle mode.
+    const expectsLoad = LOAD_SETTINGS.some((name) => Boolean(configuration[name]))
+    if (expectsLoad) await setIdleMode(false)
     const application = program === '' ? undefined : await loadApplication(program)
     const agent = await runAgent(configuration, { log, misread })
     logIdentity.name = agent.name
     logIdentity.hostId = agent.hostId
     signals.setAgent(agent)
-    countTokens = () => agent.ring().size
+    if (!expectsLoad)
+      scope.spawn(() => waitForLoad(scope, () => agent.ring().size).then(() => setIdleMode(false)))
     if ((host.env['NOTIFY_SOCKET'] ?? '') !== '')
       scope.spawn(() =>
         notifySystemd(scope, agent, host.env, (level, text) => log.say(level, text)),

@@ -6,9 +6,11 @@
 import type { Millis } from '../../base/machine.js'
 import type { Scope } from '../system/scope.js'
 
-export const LOAD_CHECK_INTERVAL_MS: Millis = 2000
-/** A fifth of a core, which is more than a start takes. */
-export const MAX_IDLE_CPU_MS: Millis = LOAD_CHECK_INTERVAL_MS / 5
+export const LOAD_CHECK_INTERVAL_MS: Millis = 1000
+/** A tenth of a core. */
+export const MAX_IDLE_CPU_MS: Millis = LOAD_CHECK_INTERVAL_MS / 10
+/** One busy interval is not enough, because a start or a single plan causes one. */
+const MIN_BUSY_INTERVALS = 2
 /**
  * Fifty nodes with default settings. Planning blocks the event loop, and with it the load check. It
  * is several times slower in idle mode, which only a small ring can afford.
@@ -30,16 +32,17 @@ export async function setIdleMode(isIdle: boolean): Promise<void> {
   setFlag('optimize-for-size', isIdle)
 }
 
-/** Resolves once the process uses much CPU time, the ring is large, or the scope closes. */
+/** Resolves once the process is busy, the ring is large, or the scope closes. */
 export async function waitForLoad(
   scope: Scope,
   countTokens: () => number,
   getCpuTime = readCpuTime,
 ): Promise<void> {
-  while (countTokens() <= MAX_IDLE_TOKENS) {
+  let busyIntervals = 0
+  while (busyIntervals < MIN_BUSY_INTERVALS && countTokens() <= MAX_IDLE_TOKENS) {
     const before = getCpuTime()
-    const isOpen = await scope.sleep(LOAD_CHECK_INTERVAL_MS)
-    if (!isOpen || getCpuTime() - before > MAX_IDLE_CPU_MS) return
+    if (!(await scope.sleep(LOAD_CHECK_INTERVAL_MS))) return
+    busyIntervals = getCpuTime() - before > MAX_IDLE_CPU_MS ? busyIntervals + 1 : 0
   }
 }
 

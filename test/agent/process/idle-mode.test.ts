@@ -15,10 +15,16 @@ import { Scope } from '../../../src/agent/system/scope.js'
 describe('waitForLoad', () => {
   afterEach(() => void jest.useRealTimers())
 
+  const [idle, busy] = [MAX_IDLE_CPU_MS, MAX_IDLE_CPU_MS + 1]
+
   test.each([
-    { cause: 'CPU time', cpuMs: MAX_IDLE_CPU_MS + 1, tokens: MAX_IDLE_TOKENS },
-    { cause: 'number of tokens', cpuMs: 0, tokens: MAX_IDLE_TOKENS + 1 },
-  ])('resolves at the first check at which the $cause exceeds its limit', async (load) => {
+    {
+      cause: 'two busy intervals in a row',
+      cpuMs: [10 * busy, idle, idle, busy, idle, busy, busy],
+      tokens: 0,
+    },
+    { cause: 'growth beyond the limit of tokens', cpuMs: [idle, idle, idle], tokens: 1 },
+  ])('resolves after $cause, and not before', async ({ cpuMs, tokens }) => {
     jest.useFakeTimers()
     const scope = new Scope(machineClock, () => undefined)
     const current = { cpuMs: 5000, tokens: MAX_IDLE_TOKENS, isLoaded: false }
@@ -27,14 +33,12 @@ describe('waitForLoad', () => {
       () => current.tokens,
       () => current.cpuMs,
     ).then(() => (current.isLoaded = true))
-    for (let check = 0; check < 10; check++) {
-      current.cpuMs += MAX_IDLE_CPU_MS
+    for (const [index, used] of cpuMs.entries()) {
+      expect(current.isLoaded).toBe(false)
+      current.cpuMs += used
+      if (index === cpuMs.length - 1) current.tokens += tokens
       await jest.advanceTimersByTimeAsync(LOAD_CHECK_INTERVAL_MS)
     }
-    expect(current.isLoaded).toBe(false)
-    current.cpuMs += load.cpuMs
-    current.tokens = load.tokens
-    await jest.advanceTimersByTimeAsync(LOAD_CHECK_INTERVAL_MS)
     expect(current.isLoaded).toBe(true)
     expect(jest.getTimerCount()).toBe(0)
   })
