@@ -4,10 +4,12 @@
  * Prints each figure with its target, or all figures as one line with --json.
  *
  *   node --import tsx bench/requests.ts [empty] [rows] [imports] [locks] [keys] [many] [hand-over]
- *     [sharing] [--rounds 5] [--etcd-only] [--json]
+ *     [sharing] [--rounds 5] [--etcd-only] [--released CHECKOUT] [--json]
  *
- * With --etcd-only, `rows` runs only the comparisons of rows with etcd.
+ * With --etcd-only, `rows` runs only the comparisons of rows with etcd. With --released, it
+ * compares with that built checkout instead.
  */
+import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { buildCommand } from '../test/cli/live-cluster.js'
 import { benchLocksAgainstEtcd } from './requests/beside-etcd.js'
@@ -16,7 +18,7 @@ import type { Figure } from './requests/figure.js'
 import { benchLockHandover } from './requests/hand-over.js'
 import { benchImport } from './requests/imports.js'
 import { benchKeysAgainstEtcd } from './requests/keys.js'
-import { benchEmptyRequests, benchRowsAgainstEtcd } from './requests/load.js'
+import { benchAgainstBuild, benchEmptyRequests, benchRowsAgainstEtcd } from './requests/load.js'
 import { benchManyLocks } from './requests/many.js'
 import { formatFigureRow } from './requests/report.js'
 import { runShardWorker, benchShardRebalance } from './requests/sharing.js'
@@ -26,6 +28,7 @@ const { values, positionals } = parseArgs({
   options: {
     rounds: { type: 'string', default: '5' },
     'etcd-only': { type: 'boolean', default: false },
+    released: { type: 'string' },
     json: { type: 'boolean', default: false },
     sharer: { type: 'boolean', default: false },
   },
@@ -33,7 +36,10 @@ const { values, positionals } = parseArgs({
 const rounds = Number(values.rounds)
 const steps: Readonly<Record<string, () => Promise<Figure[]>>> = {
   empty: () => benchEmptyRequests(rounds),
-  rows: () => benchRowsAgainstEtcd(rounds, !values['etcd-only']),
+  rows: () =>
+    values.released === undefined
+      ? benchRowsAgainstEtcd(rounds, !values['etcd-only'])
+      : benchAgainstBuild(rounds, resolve(values.released, 'dist/murmur.js')),
   imports: () => benchImport(Math.min(rounds, 3)),
   locks: () => benchLocksAgainstEtcd(rounds),
   keys: () => benchKeysAgainstEtcd(rounds),

@@ -135,12 +135,7 @@ export async function benchRowsAgainstEtcd(rounds: number, withExtras: boolean):
     const bare = new BareReplicas(join(folder, 'bare'))
     try {
       await Promise.all([etcd.start(), voters.start(), bare.start()])
-      const pids = VOTERS.map((name) => voters.pid(name))
-      const getServers = (path: string): Servers => ({
-        ...{ kind: 'http', pids },
-        urls: VOTERS.map((name) => `http://${voters.apiAddress(name)}${path}`),
-      })
-      const ours = getServers('/v1/kv/bench/')
+      const ours = describeServers(voters, '/v1/kv/bench/')
       const baseline = { kind: 'etcd', urls: etcd.urls, pids: etcd.pids } as const
       await createBenchKeyspace(voters)
       const bareServers: Servers = { kind: 'http', urls: bare.urls, pids: bare.pids }
@@ -163,7 +158,7 @@ export async function benchRowsAgainstEtcd(rounds: number, withExtras: boolean):
           "a write at QUORUM through the Node client and etcd's Go client, 128 concurrent calls",
         ...{ operation: 'write', clients: 128, baseline, rows: ROWS, minRateFraction: 1 },
         countFlags: NODE_CLIENT_FLAGS,
-        ours: { ...getServers(''), kind: 'node' },
+        ours: { ...describeServers(voters, ''), kind: 'node' },
       })
       if (!withExtras) return await runComparisons(client, comparisons, rounds)
       for (const question of ['read', 'write'] as const)
@@ -185,6 +180,46 @@ export async function benchRowsAgainstEtcd(rounds: number, withExtras: boolean):
       await Promise.all([etcd.close(), voters.close(), bare.close()])
     }
   })
+}
+
+/**
+ * Measures `/readyz` and QUORUM rows beside another build.
+ * @param command the path of that build's `murmur.js`
+ */
+export async function benchAgainstBuild(rounds: number, command: string): Promise<Figure[]> {
+  return withClient(async (client) => {
+    const [current, other] = [new VoterCluster(['--kv']), new VoterCluster(['--kv'], command)]
+    try {
+      for (const voters of [current, other]) {
+        await voters.start()
+        await createBenchKeyspace(voters)
+      }
+      const figures: Figure[] = []
+      // The writes come before the reads, which need their rows.
+      for (const operation of ['get', 'write', 'read'] as const) {
+        const path = operation === 'get' ? '/readyz' : '/v1/kv/bench/'
+        const [ours, baseline] = [describeServers(current, path), describeServers(other, path)]
+        const warmUp = { operation, clients: 16, rows: ROWS, countFlags: WARM_UP_FLAGS }
+        for (const servers of [baseline, ours]) await runLoad(client, warmUp, servers)
+        const comparisons = CLIENT_COUNTS.map((clients) => ({
+          label: `${operation} ${path} beside the other build, clients: ${clients}`,
+          ...{ operation, clients, ours, baseline, rows: ROWS, minRateFraction: 1 },
+        }))
+        figures.push(...(await runComparisons(client, comparisons, rounds)))
+      }
+      return figures
+    } finally {
+      await Promise.all([current.close(), other.close()])
+    }
+  })
+}
+
+function describeServers(voters: VoterCluster, path: string): Servers {
+  return {
+    kind: 'http',
+    pids: VOTERS.map((name) => voters.pid(name)),
+    urls: VOTERS.map((name) => `http://${voters.apiAddress(name)}${path}`),
+  }
 }
 
 async function withClient<T>(work: (client: string, folder: string) => Promise<T>): Promise<T> {
