@@ -177,6 +177,26 @@ describe('a join that is still streaming', () => {
     expect(listBans()).toEqual([])
   })
 
+  test('is not cancelled until a majority of the voters has seen the joiner down for long enough', () => {
+    const { world, n1, n5, start, listBans } = createJoin()
+    world.run(10 * SECOND)
+    startJoiningHost(world, 'n6')
+    world.crash(n5)
+    world.run(JOINER_TIMEOUT_MS - 6 * SECOND)
+    // A restarted voter counts the downtime from its start, so only n1's timeout expires.
+    for (const voter of ['n2', 'n3', 'n4'].map((name) => world.host(name))) {
+      world.crash(voter)
+      start(voter)
+      world.run(2 * SECOND)
+    }
+    world.run(12 * SECOND)
+    expect(getRingView(n1).localRequests).toHaveLength(1)
+    expect(listRingMembers(getRingRecord(n1))).toContain('n5 joining')
+    expect(listBans()).toEqual([])
+    world.run(JOINER_TIMEOUT_MS)
+    expect(listBans()).toEqual(['n5 cancelled'])
+  })
+
   test('is not cancelled by a replacement that starts while the joiner pauses', () => {
     const { world, n1, n5, start, listBans } = createJoin()
     world.run(10 * SECOND)
