@@ -280,11 +280,12 @@ export class RingChecks implements ClientObserver, ReplicaStates {
   }
 
   /**
-   * Whether this coordinator's responses are checked. They are not while its record predates an
-   * accepted data loss, which counts as an exemption.
+   * Whether this coordinator's responses are checked. They are not while the record by which it
+   * serves predates an accepted data loss, which counts as an exemption. An external store may serve
+   * by an older record than its agent has.
    */
   checkAuthoritative({ node }: VirtualHost): boolean {
-    const isCurrent = (node?.record?.record.epoch ?? 0) >= this.dataLossEpoch
+    const isCurrent = (node instanceof DataNode ? node.servingEpoch : 0) >= this.dataLossEpoch
     return isCurrent || !this.exemptions.allow('a coordinator knows nothing of data given up')
   }
 

@@ -374,3 +374,56 @@ test('a node whose decommission completes just before a recovery is not a surviv
   expect(violations).toEqual([])
   expect(counts['rings recovered online']).toBe(1)
 })
+
+test('an external store that lags behind its removal with data loss may lose writes', async () => {
+  const scenario: RingScenario = {
+    name: 'removed while its store serves by an older record',
+    nodes: listNodeNames(4).map((name, i) => ({
+      ...createNodeSpec(name),
+      rack: 'rack2',
+      startAt: i < 3 ? 0 : null,
+    })),
+    links: [{ link: { delay: { kind: 'uniform', from: 0.2, to: 0.8 }, loss: 0 } }],
+    founders: 3,
+    tokens: 2,
+    copies: 1,
+    load: { clients: 3, keys: 40, pause: 250, guards: false, batches: true, bursts: true },
+    disk: 4,
+    writes: 20,
+    steps: [
+      { at: 0, act: { kind: 'crash', nodes: ['n3'] } },
+      { at: 1229, act: { kind: 'disk', nodes: ['n1', 'n3'], storing: 'fails', span: 1500 } },
+      { at: 1710, act: { kind: 'crash', nodes: ['n1'] } },
+      { at: 1980, act: { kind: 'restart', nodes: ['n1'], disk: 'kept' } },
+      { at: 3022, act: { kind: 'disk', nodes: ['n3', 'n1'], storing: 'fails', span: 12000 } },
+      { at: 4019, act: { kind: 'disk', nodes: ['n4', 'n1'], storing: 'fails', span: 300 } },
+      { at: 4163, act: { kind: 'restart', nodes: ['n4'], disk: 'kept' } },
+      {
+        at: 5316,
+        act: {
+          kind: 'trap',
+          on: 'proposed',
+          wait: 10,
+          what: 'cut off',
+          span: 300,
+          to: ['n1', 'n2'],
+        },
+      },
+      { at: 5973, act: { kind: 'start', nodes: ['n3'] } },
+      {
+        at: 7943,
+        act: { kind: 'ask', by: 'n2', request: { kind: 'remove', node: 'n1', loseData: true } },
+      },
+      { at: 10473, act: { kind: 'start', nodes: ['n1', 'n3'] } },
+      { at: 14473, act: { kind: 'crash', nodes: ['n1'] } },
+      { at: 27069, act: { kind: 'start', nodes: ['n1'] } },
+    ],
+    trouble: 28069,
+    repairs: 3000,
+    outside: 20000,
+    released: [],
+  }
+  const { violations, counts } = await runRing(scenario, 2802)
+  expect(violations).toEqual([])
+  expect(counts['data given up']).toBe(1)
+})
