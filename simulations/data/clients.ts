@@ -422,6 +422,8 @@ export class SimulatedClients {
       !includesReplica(replicaSet, host.hostId)
     )
       return
+    // A coordinator waits only for a local write that has started.
+    if (node.hasHeldRequests) return
     const rows = this.observer.getRowStore(host.hostId)
     // While a slow disk was writing, repair may have raised the write barrier above this timestamp.
     const isLate = getWatermarkTime(version) <= rows.watermarks.at(stored).writeBarrier

@@ -85,6 +85,7 @@ export interface DataNodeOptions {
 }
 
 export class DataNode extends Node {
+  private readonly plane: ObservedDataPlane
   readonly clusterView: ClusterView
   private readonly dataOptions: DataNodeOptions
   private readonly process: VirtualProcess
@@ -108,6 +109,7 @@ export class DataNode extends Node {
     const plane = new ObservedDataPlane(this.storeRing ?? cluster, {
       at: (time) => this.time(time),
     })
+    this.plane = plane
     plane.onStale = () => count('stale refusals')
     const command = (nodeCommand: NodeCommand): void => {
       if (nodeCommand.kind === 'behind') count('catch-ups')
@@ -182,9 +184,17 @@ export class DataNode extends Node {
     return this.forwardEffects(step)
   }
 
-  /** Audits the rules at the time of the last step, see `Node.auditRules`. */
+  /**
+   * Audits the rules at the time of the last step, see `Node.auditRules`. A node that has drained
+   * is skipped: it counts itself as down, and must not act on that.
+   */
   auditRulesNow(): string | undefined {
-    return this.auditRules(this.process.now)
+    return this.isPresent(this.clusterView.self) ? this.auditRules(this.process.now) : undefined
+  }
+
+  /** Whether the local replica defers requests, for example until its disk is confirmed. */
+  get hasHeldRequests(): boolean {
+    return this.plane.hasHeldRequests
   }
 
   /** Whether async code has queued any work since the last step. */

@@ -427,3 +427,69 @@ test('an external store that lags behind its removal with data loss may lose wri
   expect(violations).toEqual([])
   expect(counts['data given up']).toBe(1)
 })
+
+test('a write at ONE does not wait for a local replica whose disk is unconfirmed', async () => {
+  const scenario: RingScenario = {
+    nodes: ['dc1', 'dc2', 'dc3', 'dc1', 'dc2', 'dc3', 'dc1', 'dc2', 'dc3'].map((dc, i) => ({
+      ...createNodeSpec(`n${i + 1}`),
+      dc,
+      startAt: i < 4 ? 0 : null,
+    })),
+    name: 'restart without a quorum',
+    founders: 4,
+    links: [{ link: { delay: { kind: 'lognormal', median: 2, sigma: 1.5 }, loss: 0.02 } }],
+    tokens: 4,
+    copies: 2,
+    load: { clients: 4, keys: 40, pause: 250, guards: true, merged: true, mergedReads: true },
+    disk: 400,
+    writes: 0,
+    steps: [
+      { at: 3863, act: { kind: 'full', nodes: ['n3'], span: 300 } },
+      { at: 4107, act: { kind: 'full', nodes: ['n2', 'n3'], span: 1500 } },
+      { at: 4568, act: { kind: 'stall', nodes: ['n2', 'n4'], span: 3000 } },
+      { at: 5063, act: { kind: 'full', nodes: ['n2', 'n4'], span: 5000 } },
+      { at: 5386, act: { kind: 'crash', nodes: ['n1'] } },
+      { at: 5701, act: { kind: 'crash', nodes: ['n4'] } },
+      { at: 12491, act: { kind: 'replace', node: 'n4', by: 'n7' } },
+      {
+        at: 12748,
+        act: {
+          kind: 'partition',
+          sides: [
+            ['n2', 'n5', 'n8'],
+            ['n1', 'n3', 'n4', 'n6', 'n7', 'n9'],
+          ],
+          span: 12582,
+        },
+      },
+      { at: 13386, act: { kind: 'start', nodes: ['n1'] } },
+    ],
+    trouble: 25330,
+    repairs: 300,
+    failover: true,
+  }
+  expect((await runRing(scenario, 4048)).violations).toEqual([])
+})
+
+test('a voter that drains need not schedule its own replacement', async () => {
+  const scenario: RingScenario = {
+    nodes: ['dc1', 'dc1', 'dc1', 'dc2', 'dc3'].map((dc, i) => ({
+      ...createNodeSpec(`n${i + 1}`),
+      dc,
+      startAt: i < 5 ? 0 : null,
+    })),
+    name: 'drain of a voter',
+    links: [{ link: { delay: { kind: 'uniform', from: 0.2, to: 0.8 }, loss: 0 } }],
+    tokens: 2,
+    copies: 3,
+    founders: 5,
+    steps: [],
+    trouble: 1000,
+    load: { clients: 3, keys: 40, pause: 200, guards: true, merged: true, mergedReads: true },
+    disk: 50,
+    writes: 0,
+    repairs: 4000,
+    past: { moved: ['n2', 'n3', 'n4', 'n5'], shutdown: { how: 'drain', downtime: 60000 } },
+  }
+  expect((await runRing(scenario, 4665)).violations).toEqual([])
+})
