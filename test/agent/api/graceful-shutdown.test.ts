@@ -85,11 +85,11 @@ test('a client that disconnects during startup gets no lock and does not delay s
 
 test('shutdown waits for a chunked response to finish', async () => {
   const clockTime = { millis: 1, counter: 0 }
-  const firstRead = deferred<void>()
+  const firstRead = deferred<undefined>()
   const kv = {
     clockTime,
     getMerged: async () => {
-      firstRead.resolve()
+      firstRead.resolve(undefined)
       await sleep(150)
       return { kind: 'done', outcome: { kind: 'row', value: null } }
     },
