@@ -19,5 +19,6 @@ export type { Hash } from '../features/kv/core/digester.js'
 
 export { MemoryStorage } from '../features/kv/core/memory-storage.js'
 export { LevelStorage } from '../features/kv/agent/level-storage.js'
+export type { LevelStorageOptions } from '../features/kv/agent/level-storage.js'
 export { LevelWal } from '../features/kv/agent/level-wal.js'
 export type { LevelOptions } from '../agent/disk/level-file.js'

@@ -1,8 +1,8 @@
 /**
  * Verifies LevelDB's write-ahead logs before LevelDB opens them. LevelDB silently drops a corrupt
  * record and the rest of its block, and then deletes the log; an agent must not lose data
- * unnoticed. A tail truncated by a crash is acceptable. The format is described in LevelDB's
- * log_format.md: blocks of 32 KiB, and records with a CRC-32C, length and type.
+ * unnoticed. A last batch that a crash left incomplete is acceptable. The format is described in
+ * LevelDB's log_format.md: blocks of 32 KiB, and records with a CRC-32C, length and type.
  */
 import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -16,6 +16,15 @@ export const DOWNGRADE_BLOCKER_FILE = 'written-by-a-later-murmur.log'
 /** The sizes of a block, and of the header (checksum, length and type) before each record. */
 export const LOG_BLOCK_BYTES = 32768
 export const LOG_HEADER_BYTES = 7
+
+/**
+ * The length to which the row store extends a log in advance: twice its write buffer, at whose size
+ * LevelDB starts a new log. A shorter log was not preallocated.
+ */
+export const PREALLOCATED_LOG_BYTES = 8 * 1024 * 1024
+
+/** The smallest unit that a disk writes atomically. */
+export const SECTOR_BYTES = 512
 
 /**
  * LevelDB's record types: a complete record, or a fragment of a record that spans several blocks.
@@ -45,8 +54,36 @@ export function findCorruptLog(
 ): Promise<string | undefined> {
   return findFirstLog(
     directory,
-    (log) => !isIntactLog(log) && !(allowsZeroedTail && findZeroedTail(log)),
+    (log) =>
+      !isIntactLog(log) && !hasTornLastBatch(log) && !(allowsZeroedTail && findZeroedTail(log)),
   )
+}
+
+/**
+ * Whether a log is preallocated, and a crash left parts of its last batch unwritten. Such a file is
+ * not cut short. Instead, the first damaged record still has zeros at its own end or at the end of
+ * a sector. The batch was never acknowledged, and LevelDB drops it.
+ */
+function hasTornLastBatch(log: Buffer): boolean {
+  const offset = log.length < PREALLOCATED_LOG_BYTES ? log.length : findIntactEnd(log)
+  if (offset + LOG_HEADER_BYTES > log.length) return false
+  const recordBytes = LOG_HEADER_BYTES + log.readUInt16LE(offset + 4)
+  // Unwritten bytes can only make a record's length smaller.
+  if ((offset % LOG_BLOCK_BYTES) + recordBytes > LOG_BLOCK_BYTES) return false
+  const upToRecordEnd = log.subarray(0, offset + recordBytes)
+  return (
+    hasUnwrittenPart(upToRecordEnd, offset) &&
+    !hasCorruptLength(upToRecordEnd, offset) &&
+    !hasBatchFrom(log, offset)
+  )
+}
+
+/** Whether the bytes end in a zero, or one of their sectors from `offset` on does. */
+function hasUnwrittenPart(bytes: Buffer, offset: number): boolean {
+  const firstSectorEnd = offset - (offset % SECTOR_BYTES) + SECTOR_BYTES
+  for (let end = firstSectorEnd; end < bytes.length; end += SECTOR_BYTES)
+    if (bytes[end - 1] === 0) return true
+  return bytes.at(-1) === 0
 }
 
 /**
@@ -153,14 +190,15 @@ export function isIntactLog(log: Buffer): boolean {
  * interrupted by a power loss.
  */
 function hasZeroedHole(log: Buffer): boolean {
-  for (let offset = findFirstZeroHeader(log); offset < log.length; offset++) {
-    const type = log[offset + 6]
-    if (
-      (type === FRAGMENT_FULL || type === FRAGMENT_FIRST) &&
-      readLogFragment(log, offset) !== undefined
-    )
-      return true
-  }
+  return hasBatchFrom(log, findFirstZeroHeader(log))
+}
+
+/** Whether the valid first record of a batch starts at or after an offset. */
+function hasBatchFrom(log: Buffer, from: number): boolean {
+  // Searches for the type byte, which skips megabytes of preallocated zeros quickly.
+  for (const type of [FRAGMENT_FULL, FRAGMENT_FIRST])
+    for (let at = log.indexOf(type, from + 6); at >= 0; at = log.indexOf(type, at + 1))
+      if (readLogFragment(log, at - 6) !== undefined) return true
   return false
 }
 

@@ -111,6 +111,8 @@ export const FEATURE_LEVELS = {
   progressSummaries: 5,
   /** Replicas return many rows in one request. */
   batchReads: 5,
+  /** The row store preallocates its log. After a crash, an older build may take it for corrupt. */
+  logPreallocation: 5,
 } satisfies Record<string, number>
 // ANCHOR_END: features
 

@@ -5,10 +5,19 @@
  */
 import { expect, test } from '@jest/globals'
 import { execFileSync, spawnSync } from 'node:child_process'
-import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { PREALLOCATED_LOG_BYTES } from '../../../src/agent/disk/log-check.js'
 import { buildCommand, freeBasePort, LiveCluster } from '../../cli/live-cluster.js'
 import { until } from '../../until.js'
 
@@ -67,6 +76,12 @@ testWithLoopMount('acknowledged writes survive a power failure on all agents', a
       Array.from({ length: CLIENTS_PER_AGENT }, (_, i) => write(`${name}-${i}`, name)),
     )
     await until(() => acknowledged.size === NAMES.length * CLIENTS_PER_AGENT * 5, 'several versions of each row') // prettier-ignore
+    const hasPreallocatedLog = (name: string): boolean => {
+      const rows = join(cluster.folder, '.murmur', name, 'data/rows')
+      const logs = readdirSync(rows).filter((file) => file.endsWith('.log'))
+      return logs.some((file) => statSync(join(rows, file)).size === PREALLOCATED_LOG_BYTES)
+    }
+    await until(() => NAMES.every(hasPreallocatedLog), 'a preallocated log on each agent')
     await sleep(200)
     for (const name of NAMES) process.kill(cluster.pid(name), 'SIGKILL')
     // Wait for the agents to die first: any later fsync would commit the shared journal, and with

@@ -20,6 +20,7 @@ import {
   type LevelFile,
 } from '../../../agent/disk/level-file.js'
 import { createCorruptRowError } from './checksummed-storage.js'
+import { LogPreallocator } from './log-preallocator.js'
 
 /** Half a scan batch, so that an iterator's results rarely need to be split. */
 const READ_AHEAD_BYTES = MAX_SCAN_BATCH_BYTES / 2
@@ -42,14 +43,16 @@ interface PendingRead {
 
 export class LevelEngine implements Engine {
   private readonly file: LevelFile
+  private readonly preallocator: LogPreallocator
   private pendingReads: PendingRead[] = [] // bounded by the waiting callers
   /** One promise per open scan, resolved when the scan ends; bounded by the open scans. */
   private readonly scans = new Set<Promise<undefined>>()
   /** Compactions run one at a time, because each occupies one of the few threads in Node's pool. */
   private lastCompaction: Promise<void> = Promise.resolve()
 
-  constructor(file: LevelFile) {
+  constructor(file: LevelFile, mayPreallocateLog = (): boolean => false) {
     this.file = file
+    this.preallocator = new LogPreallocator(file.directory, mayPreallocateLog)
   }
 
   /**
@@ -97,7 +100,7 @@ export class LevelEngine implements Engine {
   write(changes: readonly Change[]): Promise<void> {
     return this.file.write(
       countChangeBytes(changes),
-      (level) => writeBatch(level, changes),
+      (level) => this.preallocator.prepareWrite().then(() => writeBatch(level, changes)),
       isSpaceFreeing(changes),
     )
   }

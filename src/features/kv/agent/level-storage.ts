@@ -1,6 +1,6 @@
 /** The embedded store: LevelDB in a folder, with a checksum for each value. */
 import { existsSync } from 'node:fs'
-import { readdir, stat, writeFile } from 'node:fs/promises'
+import { readdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 // oxlint-disable-next-line murmur/scoped -- public class; its caller awaits the pause
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -17,11 +17,21 @@ import {
 } from '../../../agent/disk/level-file.js'
 import { MAX_READ_AHEAD_ENTRIES, createScanIterator, LevelEngine } from './level-engine.js'
 import { hasChecksum, ChecksummedStorage, withChecksum } from './checksummed-storage.js'
+import { measureFileBytes } from './log-preallocator.js'
 
 /** A marker file that exists once every value has a checksum. */
 const CHECKSUMS_COMPLETE_FILE = 'all-summed'
 /** Pause between batches of the checksum migration, which leaves disk bandwidth for clients. */
 const MIGRATION_PAUSE_MS = 5
+
+/** The options of `LevelStorage.open`. */
+export interface LevelStorageOptions extends LevelOptions {
+  /**
+   * Returns whether the store may preallocate its log, which makes small writes faster on Linux.
+   * After a crash, version 0.1.0 may then refuse to open the store. Defaults to false.
+   */
+  readonly mayPreallocateLog?: () => boolean
+}
 
 /** A `Storage` backed by a LevelDB directory. */
 export class LevelStorage extends ChecksummedStorage {
@@ -29,8 +39,8 @@ export class LevelStorage extends ChecksummedStorage {
   private readonly file: LevelFile
   private readonly level: LevelEngine
 
-  private constructor(file: LevelFile, hasLegacyValues: boolean) {
-    const level = new LevelEngine(file)
+  private constructor(file: LevelFile, options: LevelStorageOptions, hasLegacyValues: boolean) {
+    const level = new LevelEngine(file, options.mayPreallocateLog)
     super(level, hasLegacyValues)
     this.file = file
     this.level = level
@@ -40,7 +50,7 @@ export class LevelStorage extends ChecksummedStorage {
    * Opens or creates the database.
    * @throws {StorageError} locked, damaged, full or failed; existing data is left untouched
    */
-  static async open(directory: string, options: LevelOptions = {}): Promise<LevelStorage> {
+  static async open(directory: string, options: LevelStorageOptions = {}): Promise<LevelStorage> {
     const file = await LevelFile.open(directory, options)
     try {
       // Builds without checksum support must be locked out before the first checksummed value is
@@ -50,7 +60,7 @@ export class LevelStorage extends ChecksummedStorage {
         await writeDowngradeBlocker(directory)
         if (isNew) await markChecksumsComplete(directory)
       }
-      return new LevelStorage(file, !existsSync(join(directory, CHECKSUMS_COMPLETE_FILE)))
+      return new LevelStorage(file, options, !existsSync(join(directory, CHECKSUMS_COMPLETE_FILE)))
     } catch (error) {
       await file.close()
       throw toStorageError(directory, error)
@@ -120,10 +130,7 @@ export class LevelStorage extends ChecksummedStorage {
     const { directory } = this.file
     const names = await readdir(directory).catch(() => undefined)
     if (names === undefined) return undefined
-    const sizes = names.map(async (name) => {
-      const found = await stat(join(directory, name)).catch(() => undefined)
-      return found?.size ?? 0
-    })
+    const sizes = names.map((name) => measureFileBytes(directory, name).catch(() => 0))
     return (await Promise.all(sizes)).reduce((sum, size) => sum + size, 0)
   }
 }

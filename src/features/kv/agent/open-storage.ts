@@ -12,7 +12,7 @@ import { errorMessage } from '../../../base/error-details.js'
 import { OperatorError } from '../../../agent/failure.js'
 import { verifyEngineId, readEngineIdFile, createEngineSentinel } from './engine-id.js'
 import { EngineStorage } from './supervised-engine.js'
-import { LevelStorage } from './level-storage.js'
+import { LevelStorage, type LevelStorageOptions } from './level-storage.js'
 
 export type AgentStorage = LevelStorage | EngineStorage
 
@@ -22,7 +22,7 @@ export interface NamedEngine {
   readonly open: OpenEngine
 }
 
-export interface StorageOptions {
+export interface StorageOptions extends Pick<LevelStorageOptions, 'mayPreallocateLog'> {
   readonly directory: string
   /** Bytes that must stay free on the disk. */
   readonly reserve: number

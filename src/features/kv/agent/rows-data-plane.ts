@@ -41,6 +41,7 @@ import {
   startStreamingReports,
   startRepairReports,
 } from './metadata-reports.js'
+import { hasFeature } from '../../../cluster/record/features.js'
 import { LostRowsTracker } from './lost-rows.js'
 import { openMissedLog } from './missed-file.js'
 import { openStorage } from './open-storage.js'
@@ -190,7 +191,13 @@ async function openPersistentState(
     const { storage: open } = options
     const suppliedEngine = open && { name: name || '(supplied by the application)', open }
     const engine = suppliedEngine ?? (name === '' ? undefined : await loadEngine(name))
-    const callbacks = { heard: onWriteResult, onTruncatedRange, onLoss, onEngineRestored }
+    const callbacks = {
+      heard: onWriteResult,
+      onTruncatedRange,
+      onLoss,
+      onEngineRestored,
+      mayPreallocateLog: () => hasFeature(node.record?.record.features ?? 0, 'logPreallocation'),
+    }
     const directory = getRowsDirectory(dataDir)
     const rawStorage = await openStorage({ directory, reserve, rebuildSteps, ...callbacks }, engine)
     opened.push(rawStorage)

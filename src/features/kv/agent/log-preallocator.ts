@@ -1,0 +1,56 @@
+/**
+ * Extends LevelDB's current log in advance, as etcd does with its write-ahead log. A sync then need
+ * not also persist a new file size, which saves a third of its time.
+ *
+ * The extension is a hole, so it takes no disk space. LevelDB continues to write at its own offset,
+ * and skips the zeros when it reads the log. `agent/disk/log-check.ts` handles torn writes.
+ */
+import { readdir, stat, truncate } from 'node:fs/promises'
+import { join } from 'node:path'
+import { PREALLOCATED_LOG_BYTES } from '../../../agent/disk/log-check.js'
+
+/** LevelDB does not announce a new log, so the preallocator looks for one after this many writes. */
+export const PREALLOCATION_INTERVAL_WRITES = 256
+
+const LOG_NAME = /^\d+\.log$/
+/** The unit in which stat(2) counts allocated blocks. */
+const STAT_BLOCK_BYTES = 512
+
+export class LogPreallocator {
+  private readonly directory: string
+  private readonly isEnabled: () => boolean
+  private writeCount = 0
+
+  constructor(directory: string, isEnabled: () => boolean) {
+    this.directory = directory
+    this.isEnabled = isEnabled
+  }
+
+  /**
+   * Counts a write, and extends the log if that is due. The caller must hold back all other writes
+   * until this resolves: one of them could grow the log past the length that is set here.
+   */
+  async prepareWrite(): Promise<void> {
+    if (++this.writeCount % PREALLOCATION_INTERVAL_WRITES !== 0) return
+    // Only on Linux is it tested how LevelDB writes to an extended file.
+    if (process.platform !== 'linux' || !this.isEnabled()) return
+    // Writes work without preallocation, and report a faulty disk themselves.
+    await this.extendCurrentLog().catch(() => undefined)
+  }
+
+  private async extendCurrentLog(): Promise<void> {
+    const logs = (await readdir(this.directory)).filter((name) => LOG_NAME.test(name))
+    const [current] = logs.sort((a, b) => parseInt(b, 10) - parseInt(a, 10))
+    if (current === undefined) return
+    const path = join(this.directory, current)
+    if ((await stat(path)).size < PREALLOCATED_LOG_BYTES)
+      await truncate(path, PREALLOCATED_LOG_BYTES)
+  }
+}
+
+/** Returns the bytes that a file of the store occupies, without the unused part of a log. */
+export async function measureFileBytes(directory: string, name: string): Promise<number> {
+  const { size, blocks } = await stat(join(directory, name))
+  const isPreallocated = LOG_NAME.test(name) && size === PREALLOCATED_LOG_BYTES
+  return isPreallocated ? Math.min(size, blocks * STAT_BLOCK_BYTES) : size
+}
