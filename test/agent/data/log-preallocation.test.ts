@@ -3,6 +3,7 @@
  * unwritten, which must not be mistaken for corruption, and must not hide any.
  */
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals'
+import { ClassicLevel } from 'classic-level'
 import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { truncateSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -15,6 +16,7 @@ import {
 import { assertDefined } from '../../../src/base/assert.js'
 import { Random } from '../../../src/base/random.js'
 import { ALL_KEYS, type Entry } from '../../../src/base/storage.js'
+import { MAX_READ_AHEAD_ENTRIES } from '../../../src/features/kv/agent/level-engine.js'
 import { LevelStorage } from '../../../src/features/kv/agent/level-storage.js'
 import { PREALLOCATION_INTERVAL_WRITES } from '../../../src/features/kv/agent/log-preallocator.js'
 import { readEntries } from './zeroed-log.js'
@@ -70,7 +72,7 @@ async function createFixture(acknowledgedBytes: number, lastBytes: number): Prom
 
 /** Opens a copy of the store with a damaged log, and returns its rows or the kind of damage. */
 async function recover(
-  fixture: Fixture,
+  fixture: Pick<Fixture, 'directory'>,
   log: Buffer,
   fileBytes = PREALLOCATED_LOG_BYTES,
 ): Promise<Entry[] | 'lost' | 'damaged'> {
@@ -173,6 +175,32 @@ function tearLastBatch({ log, lastBatchOffset }: Fixture, random: Random): Buffe
   }
   return torn
 }
+
+test('a preallocated log opens after a power loss during the drop of a large span', async () => {
+  const directory = nameDirectory()
+  const storage = await LevelStorage.open(directory)
+  const entries = Array.from({ length: 2 * MAX_READ_AHEAD_ENTRIES + 1000 }, (_, i) =>
+    createEntry(i, 1),
+  )
+  await storage.write(entries)
+  // The store syncs every batch that it creates, so the log is durable up to the start of the last.
+  let syncedBytes = statSync(findLog(directory)).size
+  const createBatch: () => unknown = Reflect.get(ClassicLevel.prototype, 'batch')
+  const spy = jest.spyOn(ClassicLevel.prototype, 'batch')
+  spy.mockImplementation(function (this: ClassicLevel) {
+    syncedBytes = statSync(findLog(directory)).size
+    return createBatch.call(this) as ReturnType<ClassicLevel['batch']>
+  })
+  await storage.drop(ALL_KEYS).finally(() => spy.mockRestore())
+  expect(await readEntries(storage, ALL_KEYS)).toEqual([])
+  await storage.close()
+
+  // The disk wrote everything except one sector that had not been synced.
+  const log = readFileSync(findLog(directory))
+  const from = Math.ceil(syncedBytes / SECTOR_BYTES) * SECTOR_BYTES
+  const recovered = await recover({ directory }, log.fill(0, from, from + SECTOR_BYTES))
+  expect(recovered).toEqual(entries.slice(2 * MAX_READ_AHEAD_ENTRIES))
+})
 
 test('a zeroed sector before the last batch of a preallocated log is detected', async () => {
   const fixture = await createFixture(3 * SECTOR_BYTES, 100)

@@ -139,7 +139,7 @@ export class LevelEngine implements Engine {
   }
 
   drop(span: Span): Promise<void> {
-    return this.file.write(0, (level) => level.clear(toLevelRange(span)), true)
+    return this.file.write(0, (level) => deleteSpan(level, span), true)
   }
 
   close(): Promise<void> {
@@ -152,11 +152,30 @@ export class LevelEngine implements Engine {
  * would evict rows that clients use.
  */
 export function createScanIterator(level: LevelDatabase, span: Span) {
-  return level.iterator({
-    ...toLevelRange(span),
-    highWaterMarkBytes: READ_AHEAD_BYTES,
-    fillCache: false,
-  })
+  return level.iterator(toScanOptions(span))
+}
+
+/**
+ * Deletes the keys of a span in synced batches. LevelDB's `clear` does not sync between its batches.
+ * In a preallocated log, a power loss could then tear one and keep a later one, which the log check
+ * takes for corruption.
+ */
+async function deleteSpan(level: LevelDatabase, span: Span): Promise<void> {
+  const iterator = level.keys(toScanOptions(span))
+  try {
+    for (;;) {
+      const keys = await iterator.nextv(MAX_READ_AHEAD_ENTRIES)
+      if (keys.length === 0) return
+      const deletions = keys.map((key) => ({ key, value: null }))
+      await writeBatch(level, deletions)
+    }
+  } finally {
+    await iterator.close()
+  }
+}
+
+function toScanOptions(span: Span) {
+  return { ...toLevelRange(span), highWaterMarkBytes: READ_AHEAD_BYTES, fillCache: false }
 }
 
 function toLevelRange({ from, to }: Span): { readonly gte: Uint8Array; readonly lt?: Uint8Array } {
