@@ -6,7 +6,11 @@ import { assertDefined } from '../../src/base/assert.js'
 import type { Millis } from '../../src/base/machine.js'
 import type { Random } from '../../src/base/random.js'
 import { encodeUtf8, readUtf8 } from '../../src/base/utf8.js'
-import { levelWithFence } from '../../src/features/kv/core/store/row-fence.js'
+import {
+  findRejectingFence,
+  getFenceToCheck,
+  levelWithFence,
+} from '../../src/features/kv/core/store/row-fence.js'
 import type { ConsistencyLevel } from '../../src/base/consistency-level.js'
 import type { KeyValue, PutResult } from '../../src/features/kv/core/requests/key-value.js'
 import type { RowOperationOutcome } from '../../src/features/kv/core/requests/coordinator.js'
@@ -422,8 +426,6 @@ export class SimulatedClients {
       !includesReplica(replicaSet, host.hostId)
     )
       return
-    // A coordinator waits only for a local write that has started.
-    if (node.hasHeldRequests) return
     const rows = this.observer.getRowStore(host.hostId)
     // While a slow disk was writing, repair may have raised the write barrier above this timestamp.
     const isLate = getWatermarkTime(version) <= rows.watermarks.at(stored).writeBarrier
@@ -433,6 +435,11 @@ export class SimulatedClients {
       rows.isCorrupt(stored) ||
       rows.hasSeenVersion(stored, version)
     )
+      return
+    // At a low consistency level, another replica may acknowledge what the local fence rejects.
+    const local = rows.get(stored)
+    const isFenced = local !== null && findRejectingFence(local, getFenceToCheck(version))
+    if (isFenced && this.observer.exemptions.allow("the coordinator's own fence rejects a write"))
       return
     this.observer.reportViolation(
       'own disk',

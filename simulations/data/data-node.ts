@@ -85,7 +85,6 @@ export interface DataNodeOptions {
 }
 
 export class DataNode extends Node {
-  private readonly plane: ObservedDataPlane
   readonly clusterView: ClusterView
   private readonly dataOptions: DataNodeOptions
   private readonly process: VirtualProcess
@@ -109,7 +108,6 @@ export class DataNode extends Node {
     const plane = new ObservedDataPlane(this.storeRing ?? cluster, {
       at: (time) => this.time(time),
     })
-    this.plane = plane
     plane.onStale = () => count('stale refusals')
     const command = (nodeCommand: NodeCommand): void => {
       if (nodeCommand.kind === 'behind') count('catch-ups')
@@ -190,11 +188,6 @@ export class DataNode extends Node {
    */
   auditRulesNow(): string | undefined {
     return this.isPresent(this.clusterView.self) ? this.auditRules(this.process.now) : undefined
-  }
-
-  /** Whether the local replica defers requests, for example until its disk is confirmed. */
-  get hasHeldRequests(): boolean {
-    return this.plane.hasHeldRequests
   }
 
   /** Whether async code has queued any work since the last step. */

@@ -428,7 +428,7 @@ test('an external store that lags behind its removal with data loss may lose wri
   expect(counts['data given up']).toBe(1)
 })
 
-test('a write at ONE does not wait for a local replica whose disk is unconfirmed', async () => {
+test('another replica may acknowledge a write at ONE that the fence on the coordinator rejects', async () => {
   const scenario: RingScenario = {
     nodes: ['dc1', 'dc2', 'dc3', 'dc1', 'dc2', 'dc3', 'dc1', 'dc2', 'dc3'].map((dc, i) => ({
       ...createNodeSpec(`n${i + 1}`),
@@ -468,7 +468,9 @@ test('a write at ONE does not wait for a local replica whose disk is unconfirmed
     repairs: 300,
     failover: true,
   }
-  expect((await runRing(scenario, 4048)).violations).toEqual([])
+  const { violations, excused } = await runRing(scenario, 4048)
+  expect(violations).toEqual([])
+  expect(excused["the coordinator's own fence rejects a write"]).toBe(1)
 })
 
 test('a voter that drains need not schedule its own replacement', async () => {
