@@ -77,6 +77,13 @@ export const rowRequestBugs: readonly PlantedBug[] = [
         wrong: `count += delivered.length
       if (delivered.length === 0) return count`,
       },
+      // Batches need the bug too, or they deliver the rows before the one-by-one replay sees them.
+      {
+        file: 'features/kv/core/repair/hint-batches.ts',
+        right: `const delivered: Uint8Array[] = []`,
+        wrong: `if (rows.length < keys.length) return []
+    const delivered: Uint8Array[] = []`,
+      },
     ],
   },
   {
