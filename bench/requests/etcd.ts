@@ -95,15 +95,28 @@ export class Etcd extends BaselineCluster {
    * @returns the index of a surviving member
    */
   async kill(): Promise<number> {
+    const leader = await this.findLeader()
+    this.processes[leader]?.kill('SIGKILL')
+    return (leader + 1) % MEMBERS.length
+  }
+
+  /**
+   * Returns the client URLs, starting with the leader's. A single client uses the first, and is an
+   * eighth slower or more through a follower, so the election would otherwise decide the result.
+   */
+  async listUrlsLeaderFirst(): Promise<readonly string[]> {
+    const leader = await this.findLeader()
+    return [...this.urls.slice(leader), ...this.urls.slice(0, leader)]
+  }
+
+  private async findLeader(): Promise<number> {
     const all = await Promise.all(
       MEMBERS.map(async (_, member) => {
         const response = await this.post(member, 'maintenance/status', '{}')
         return v.parse(Status, await response.json())
       }),
     )
-    const leader = all.findIndex((each) => each.header.member_id === each.leader)
-    this.processes[leader]?.kill('SIGKILL')
-    return (leader + 1) % MEMBERS.length
+    return all.findIndex((each) => each.header.member_id === each.leader)
   }
 
   private post(member: number, what: string, body: string): Promise<Response> {

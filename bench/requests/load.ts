@@ -67,9 +67,13 @@ const MULTI_CLIENT_FLAGS = ['-before', '3000', '-count', '5000']
 
 /**
  * Each system first serves this many requests of each kind, unmeasured. Node compiles a function to
- * machine code only after it has run for a while.
+ * machine code only after it has run for a while. Concurrent requests share batches, so the code for
+ * a batch also needs the requests of a single client.
  */
-const WARM_UP_FLAGS = ['-before', '20000', '-count', '1']
+const WARM_UPS = [
+  { clients: 16, countFlags: ['-before', '20000', '-count', '1'] },
+  { clients: 1, countFlags: ['-before', '10000', '-count', '1'] },
+]
 
 /** Each round starts a new Node client, which needs its own warm-up. */
 const NODE_CLIENT_FLAGS = ['-before', '15000', '-count', '10000']
@@ -136,15 +140,17 @@ export async function benchRowsAgainstEtcd(rounds: number, withExtras: boolean):
     try {
       await Promise.all([etcd.start(), voters.start(), bare.start()])
       const ours = describeServers(voters, '/v1/kv/bench/')
-      const baseline = { kind: 'etcd', urls: etcd.urls, pids: etcd.pids } as const
+      const baseline = {
+        kind: 'etcd',
+        urls: await etcd.listUrlsLeaderFirst(),
+        pids: etcd.pids,
+      } as const
       await createBenchKeyspace(voters)
       const bareServers: Servers = { kind: 'http', urls: bare.urls, pids: bare.pids }
       // The writes also create every row that the reads need.
       for (const operation of ['write', 'read'] as const)
-        for (const servers of withExtras ? [baseline, ours, bareServers] : [baseline, ours]) {
-          const warmUp = { operation, clients: 16, rows: ROWS, countFlags: WARM_UP_FLAGS }
-          await runLoad(client, warmUp, servers)
-        }
+        for (const servers of withExtras ? [baseline, ours, bareServers] : [baseline, ours])
+          await warmUp(client, operation, servers)
       const comparisons: Comparison[] = (['read', 'write'] as const).flatMap((question) =>
         CLIENT_COUNTS.map((clients) => ({
           label: `a ${question} at QUORUM, ${clients === 1 ? 'one client' : `${clients} clients`}`,
@@ -199,8 +205,7 @@ export async function benchAgainstBuild(rounds: number, command: string): Promis
       for (const operation of ['get', 'write', 'read'] as const) {
         const path = operation === 'get' ? '/readyz' : '/v1/kv/bench/'
         const [ours, baseline] = [describeServers(current, path), describeServers(other, path)]
-        const warmUp = { operation, clients: 16, rows: ROWS, countFlags: WARM_UP_FLAGS }
-        for (const servers of [baseline, ours]) await runLoad(client, warmUp, servers)
+        for (const servers of [baseline, ours]) await warmUp(client, operation, servers)
         const comparisons = CLIENT_COUNTS.map((clients) => ({
           label: `${operation} ${path} beside the other build, clients: ${clients}`,
           ...{ operation, clients, ours, baseline, rows: ROWS, minRateFraction: 1 },
@@ -249,6 +254,14 @@ export async function createBenchKeyspace(voters: VoterCluster): Promise<void> {
     async () => (await Promise.all(VOTERS.map(hasKeyspace))).every(Boolean),
     'a keyspace of all agents',
   )
+}
+
+async function warmUp(
+  client: string,
+  operation: Comparison['operation'],
+  servers: Servers,
+): Promise<void> {
+  for (const load of WARM_UPS) await runLoad(client, { ...load, operation, rows: ROWS }, servers)
 }
 
 async function runComparisons(
