@@ -135,6 +135,11 @@ export class QueryAttempt implements ReplicaAttempt {
     this.acceptsCorrupt = acceptsCorrupt
   }
 
+  /** The latest timestamp that the replicas have reported so far. */
+  get latestTimestamp(): HlcTime {
+    return this.latest
+  }
+
   begin(): readonly AttemptRequest[] {
     const { command, requirements, targets } = this
     for (const hostId of targets.order) if (!targets.isPresent(hostId)) this.tally.reject(hostId)

@@ -19,7 +19,13 @@ import {
   encodeBatchReply,
   encodeReadBatchReply,
 } from './request-codec.js'
-import type { ReadBatchReply, ReadBatchRequest, WriteBatchRequest } from './request.js'
+import type {
+  ReadBatchReply,
+  ReadBatchRequest,
+  ReplicaReply,
+  ReplicaRowRequest,
+  WriteBatchRequest,
+} from './request.js'
 
 /**
  * The indexes of the rows that a replica rejected, or undefined if the outcome is unknown. In that
@@ -30,7 +36,7 @@ export type BatchResponse = ReadonlySet<number> | undefined
 export interface BatchReplicaDeps {
   readonly cluster: Pick<ClusterView, 'record'>
   readonly storage: Pick<Storage, 'get' | 'recent'>
-  readonly store: Pick<VersionedStore, 'putAll'>
+  readonly store: Pick<VersionedStore, 'putAll' | 'getLatestTimestamp'>
   readonly time: Pick<ServiceClock, 'now'>
   readonly plane: Pick<DataPlane<never>, 'canServe' | 'observeTimestamp' | 'latestTime'>
 }
@@ -42,6 +48,21 @@ export class BatchReplica {
 
   constructor(deps: BatchReplicaDeps) {
     this.deps = deps
+  }
+
+  /**
+   * Replies to a timestamp query from memory. Returns undefined if `Replica` must handle it: the
+   * query has to be held or rejected, or the store has not loaded its latest timestamp yet.
+   */
+  answerTimestampQuery(request: ReplicaRowRequest): ReplicaReply | undefined {
+    const { store, plane } = this.deps
+    if (!plane.canServe(request)) return undefined
+    const latest = store.getLatestTimestamp()
+    if (!(latest instanceof Promise))
+      return { moment: plane.latestTime, answer: { kind: 'moment', latest } }
+    // `Replica` asks the store again, and handles a failure.
+    latest.catch(() => undefined)
+    return undefined
   }
 
   /** Handles a batch of reads from a coordinator on another node. */

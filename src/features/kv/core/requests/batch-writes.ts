@@ -8,15 +8,14 @@
  * have stored the row, the retry keeps its timestamp: a later one would undo what other clients
  * have written since reading it.
  */
-import type { ConsistencyLevel } from '../../../../base/consistency-level.js'
 import type { Millis } from '../../../../base/machine.js'
 import { hasFeature } from '../../../../cluster/record/features.js'
-import type { HlcTime } from '../hybrid-clock.js'
 import type { BatchAttempts, BatchSender, BatchTarget, BatchWriteAttempt } from './batch-sender.js'
 import { Batcher, type Batch, type BatcherDeps, type BatchLimits } from './batcher.js'
-import { AckTally, getAckRequirements } from './consistency.js'
+import { AckTally, getAckRequirements, type AckRequirement } from './consistency.js'
 import type { DataPlane, PutRequest } from './data-plane.js'
 import { MAX_ROWS_PER_BATCH } from './request-codec.js'
+import { queryLatestTimestamp, type TimestampQueryDeps } from './timestamp-query.js'
 
 const CLIENT_LIMITS: BatchLimits = { maxRows: MAX_ROWS_PER_BATCH, maxCollectMs: 10, maxLingerMs: 2 }
 /** An import sends all of its rows at once, so there are none to linger for. */
@@ -24,19 +23,11 @@ const IMPORT_LIMITS: BatchLimits = { ...CLIENT_LIMITS, maxLingerMs: 0 }
 
 type WaitsFor = BatchTarget['waitsFor']
 
-export interface BatchWritesDeps extends BatcherDeps {
-  readonly plane: Pick<
-    DataPlane<never>,
-    'getStorageKey' | 'timestampWrite' | 'observeTimestamp' | 'canQueryTimestamps'
-  >
-  readonly sender: Pick<BatchSender, 'send'>
-  /** Reads the latest timestamp from a row's replicas. Returns undefined if too few respond. */
-  readonly readLatestTimestamp: (
-    key: Uint8Array,
-    level: ConsistencyLevel,
-    timeoutMs: Millis,
-  ) => Promise<HlcTime | undefined>
-}
+export type BatchWritesDeps = BatcherDeps &
+  TimestampQueryDeps & {
+    readonly plane: Pick<DataPlane<never>, 'timestampWrite' | 'canQueryTimestamps'>
+    readonly sender: Pick<BatchSender, 'send'>
+  }
 
 export class BatchWrites {
   private readonly deps: BatchWritesDeps
@@ -78,7 +69,7 @@ export class BatchWrites {
     const requirements = getAckRequirements(level, plan.reads, cluster.dc)
     const allUp = requirements.every(({ from }) => from.every((id) => cluster.isPresent(id)))
     if (!allUp || new AckTally(requirements).isImpossible) return []
-    if (plane.canQueryTimestamps && !(await this.advanceClock(batch))) return []
+    if (plane.canQueryTimestamps && !(await this.advanceClock(batch, requirements))) return []
     const now = time.now()
     if (now >= deadline) return []
     const timestamped = rows.map(({ request, key }) =>
@@ -102,17 +93,14 @@ export class BatchWrites {
    *
    * @returns whether it succeeded
    */
-  private async advanceClock({
-    rows: [first],
-    level,
-    deadline,
-    record,
-  }: Batch<PutRequest>): Promise<boolean> {
-    const { plane, readLatestTimestamp, time, cluster } = this.deps
-    if (first === undefined) return false
-    const latest = await readLatestTimestamp(first.key, level, deadline - time.now())
-    // If the ring record changed, the replicas that responded may cover only the first row.
-    if (latest === undefined || cluster.record !== record) return false
+  private async advanceClock(
+    batch: Batch<PutRequest>,
+    requirements: readonly AckRequirement[],
+  ): Promise<boolean> {
+    const { plane, time, cluster } = this.deps
+    const latest = await queryLatestTimestamp(this.deps, batch, requirements)
+    // Under another ring record, the replicas that responded may no longer be a quorum.
+    if (latest === undefined || cluster.record !== batch.record) return false
     return plane.observeTimestamp(latest, time.now())
   }
 }

@@ -53,7 +53,7 @@ import { createWriteAttempt, QueryAttempt, RestoreAttempt } from './attempts.js'
 import type { AttemptRequest, AttemptSuccess, ReplicaAttempt } from './attempts.js'
 import { AttemptTargets, HEDGE_DELAY_MS } from './attempt-targets.js'
 import type { ReplicaLatencies } from './replica-latencies.js'
-import { orderForRead, preferLocalDc, rankByLatency } from './replica-order.js'
+import { orderForQuery, orderForRead, preferLocalDc } from './replica-order.js'
 import { ReadAttempt } from './read-attempt.js'
 
 /** A command for the replicas of a row, with its consistency level. */
@@ -357,9 +357,7 @@ export class Coordinator {
     const createTargets = (order: readonly Member[]): AttemptTargets =>
       new AttemptTargets(order, this, now)
     if (command.kind === 'moment' || (command.kind === 'read' && isPreWrite)) {
-      const order = this.latencies
-        ? preferLocalDc(rankByLatency(reads.members, this, now), dc)
-        : reads.members
+      const order = this.latencies ? orderForQuery(replicaPlan, this, now) : reads.members
       return new QueryAttempt(command, getRequirements(reads), createTargets(order), isPreWrite)
     }
     if (command.kind !== 'read') {

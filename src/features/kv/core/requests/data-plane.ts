@@ -325,10 +325,7 @@ export abstract class DataPlaneBase<Caller, Effect> {
     return this.startOperation(steps, { deadline, isWrite: false }, now, fence)
   }
 
-  /**
-   * Starts an internal operation of this node. The result of a timestamp query applies to all rows
-   * with the same replicas.
-   */
+  /** Starts an internal operation of this node. */
   startInternal(
     operation: ReplicaOperation,
     deadline: Millis,
@@ -612,7 +609,7 @@ export abstract class DataPlaneBase<Caller, Effect> {
 export class DataPlane<Caller> extends DataPlaneBase<Caller, PlaneEffect<Caller>> {
   readonly readLatencies = new ReplicaLatencies()
   /** Separate, because a replica whose disk hangs still answers timestamp queries quickly. */
-  private readonly timestampLatencies = new ReplicaLatencies()
+  readonly timestampLatencies = new ReplicaLatencies()
 
   protected override getLatencies({ kind }: ReplicaCommand): ReplicaLatencies | undefined {
     if (kind === 'read') return this.readLatencies

@@ -42,7 +42,6 @@ import { BatchReplica } from './batch-replica.js'
 import { BatchSender, type BatchTarget } from './batch-sender.js'
 import { BatchWrites } from './batch-writes.js'
 import { RequestCoalescer } from './request-coalescer.js'
-import type { ConsistencyLevel } from '../../../../base/consistency-level.js'
 import { assertDefined } from '../../../../base/assert.js'
 import { forEachDeferringErrors } from '../../../../base/for-all.js'
 import { isRestorableRemotely } from './datacenter-fencing.js'
@@ -178,7 +177,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
    * The backpressure state of each client write, by operation; bounded by the in-flight operations.
    */
   private readonly backpressure = new InFlightMap<Serial, WriteBackpressure>()
-  private readonly timestampQueries: RequestCoalescer
+  private readonly timestampRequests: RequestCoalescer
   /** Limits the in-flight write bytes per replica. */
   private readonly writeSemaphores: Map<HostId, ByteSemaphore>
   /** The number of acknowledged writes that replicas have missed, counted once per replica. */
@@ -199,7 +198,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
     this.writeSemaphores = cluster.untilLeavesRing.createMap()
     this.plane = deps.plane ?? new DataPlane(cluster, { at: (now) => cluster.time(now) })
     this.transport = new ReplicaTransport({ ...deps, answer: (...call) => this.answer(...call) })
-    this.timestampQueries = new RequestCoalescer(
+    this.timestampRequests = new RequestCoalescer(
       (request) => this.transport.send(request, REPLICA_TIMEOUT_MS),
       time.after,
       cluster.untilLeavesRing,
@@ -222,7 +221,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
     this.batchWrites = new BatchWrites({
       ...batchDeps,
       sender: this.batchSender,
-      readLatestTimestamp: (...request) => this.readLatestTimestamp(...request),
+      timestampRequests: this.timestampRequests,
     })
     this.corruptRows = new CorruptRowRepairer({
       store,
@@ -340,19 +339,6 @@ export class KeyValue implements Pick<Service, 'answer'> {
     }
   }
 
-  /**
-   * Reads the latest timestamp from a row's replicas.
-   * @returns undefined if too few respond
-   */
-  private async readLatestTimestamp(
-    key: Uint8Array,
-    level: ConsistencyLevel,
-    timeoutMs: Millis,
-  ): Promise<HlcTime | undefined> {
-    const outcome = await this.runInternal({ level, command: { kind: 'moment', key } }, timeoutMs)
-    return outcome.kind === 'moment' ? outcome.latest : undefined
-  }
-
   async get(request: GetRequest, timeoutMs: Millis): Promise<GetResult> {
     if (this.isFull) return { kind: 'busy' }
     const now = (this.lastRequestAt = this.time.now())
@@ -446,6 +432,9 @@ export class KeyValue implements Pick<Service, 'answer'> {
         Promise.reject(new Error(`malformed ${method} request`))
       )
     const now = (this.lastRequestAt = this.time.now())
+    const reply =
+      request.ask.kind === 'moment' ? this.batchReplica.answerTimestampQuery(request) : undefined
+    if (reply !== undefined) return Promise.resolve(encodeReplicaReply(reply))
     return new Promise((resolve) =>
       this.performEffects(this.plane.handleRequest(resolve, request, now)),
     )
@@ -594,7 +583,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
   private performCall(effect: CallEffect): void {
     const { to, request, operation } = effect
     if (request.ask.kind === 'moment') {
-      void this.timestampQueries.request(request).then((reply) => this.handleReply(effect, reply))
+      void this.timestampRequests.request(request).then((reply) => this.handleReply(effect, reply))
       return
     }
     const backpressure = this.backpressure.get(operation)

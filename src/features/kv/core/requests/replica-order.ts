@@ -28,8 +28,17 @@ export function orderForRead(
   return slowReplicas ? moveToFront(order, ({ id }) => !slowReplicas.includes(id)) : order
 }
 
+/** Orders the replicas that a query before a write may contact: local ones first, then by speed. */
+export function orderForQuery(
+  { reads }: ReplicaPlan,
+  context: AttemptContext,
+  now: Millis,
+): readonly Member[] {
+  return preferLocalDc(rankByLatency(reads.members, context, now), context.ring.dc)
+}
+
 /** Orders replicas by measured latency. Among equals this node is first, as it needs no RPC. */
-export function rankByLatency(
+function rankByLatency(
   members: readonly Member[],
   { latencies, ring }: AttemptContext,
   now: Millis,
