@@ -51,20 +51,16 @@ export interface ServiceClock extends WorkerClock {
 }
 
 /** Resolves to the promise's value, or to undefined if the promise takes longer than `millis`. */
-export async function withTimeout<T>(
+export function withTimeout<T>(
   promise: Promise<T>,
   millis: Millis,
   scheduleTimer: ScheduleTimer,
 ): Promise<T | undefined> {
-  let cancelTimer = (): void => undefined
-  const timedOut = new Promise<undefined>((resolve) => {
-    cancelTimer = scheduleTimer(millis, () => resolve(undefined))
+  return new Promise((resolve, reject) => {
+    const cancelTimer = scheduleTimer(millis, () => resolve(undefined))
+    promise.then(cancelTimer, cancelTimer)
+    promise.then(resolve, reject)
   })
-  try {
-    return await Promise.race([promise, timedOut])
-  } finally {
-    cancelTimer()
-  }
 }
 
 /** Factor by which the retry interval grows once a request has gone unanswered for a while. */
