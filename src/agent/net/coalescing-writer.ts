@@ -1,19 +1,23 @@
 /**
  * Coalesces the writes to a socket within one event loop tick, because a system call costs more
- * than copying small buffers.
+ * than copying small buffers. While writes come one per tick there is nothing to coalesce, so each
+ * goes out at once, and the peer can work on it during the rest of the tick.
  */
-import type { Socket } from 'node:net'
+import type { Writable } from 'node:stream'
 
 /** Up to this total size, chunks are concatenated. Larger batches use a vectored write. */
 const MAX_CONCAT_BYTES = 64 * 1024
 
 export class CoalescingWriter {
-  private readonly socket: Socket
+  private readonly socket: Writable
   /** Bounded by what the caller writes in one tick. */
   private chunks: Uint8Array[] = []
   private bufferedBytes = 0
+  private writesInTick = 0
+  /** Whether the last tick with writes had only one. */
+  private expectsSingleWrite = false
 
-  constructor(socket: Socket) {
+  constructor(socket: Writable) {
     this.socket = socket
   }
 
@@ -24,23 +28,33 @@ export class CoalescingWriter {
 
   write(bytes: Uint8Array): void {
     this.bufferedBytes += bytes.length
+    this.chunks.push(bytes)
+    if (++this.writesInTick > 1) return
     // oxlint-disable-next-line murmur/scoped -- hot path: once per socket and tick
-    if (this.chunks.push(bytes) === 1) setImmediate(() => this.flush())
+    setImmediate(this.endTick)
+    if (this.expectsSingleWrite) this.flush()
   }
 
   /** Writes the pending chunks now. Must be called before ending the socket. */
   flush(): void {
     const { chunks, bufferedBytes, socket } = this
+    const [first] = chunks
+    if (first === undefined) return
     this.chunks = []
     this.bufferedBytes = 0
-    if (chunks.length === 0 || socket.destroyed) return
-    const [first] = chunks
-    if (chunks.length === 1 && first !== undefined) socket.write(first)
+    if (socket.destroyed) return
+    if (chunks.length === 1) socket.write(first)
     else if (bufferedBytes <= MAX_CONCAT_BYTES) socket.write(Buffer.concat(chunks, bufferedBytes))
     else {
       socket.cork()
       for (const chunk of chunks) socket.write(chunk)
       socket.uncork()
     }
+  }
+
+  private readonly endTick = (): void => {
+    this.expectsSingleWrite = this.writesInTick === 1
+    this.writesInTick = 0
+    this.flush()
   }
 }

@@ -1,0 +1,48 @@
+/** Tests which writes to a socket are coalesced, and that their order is kept. */
+import { expect, test } from '@jest/globals'
+import fc from 'fast-check'
+import { Writable } from 'node:stream'
+import { setImmediate as endTick } from 'node:timers/promises'
+import { CoalescingWriter } from '../../../src/agent/net/coalescing-writer.js'
+
+/** Returns a writer, and the bytes of each write to its socket. */
+function createWriter(): { writer: CoalescingWriter; socketWrites: number[][] } {
+  const socketWrites: number[][] = []
+  const socket = new Writable({
+    write(chunk: Buffer, _, done) {
+      socketWrites.push([...chunk])
+      done()
+    },
+  })
+  return { writer: new CoalescingWriter(socket), socketWrites }
+}
+
+test('a socket write waits for the end of the tick, unless the previous tick had only one', async () => {
+  const { writer, socketWrites } = createWriter()
+  const sentBeforeEndOfTick = []
+  for (const tick of [[1], [2], [3, 4, 5], [6, 7], [8], [9]]) {
+    const before = socketWrites.length
+    for (const byte of tick) writer.write(Uint8Array.of(byte))
+    sentBeforeEndOfTick.push(...socketWrites.slice(before))
+    await endTick()
+  }
+  expect(sentBeforeEndOfTick).toEqual([[2], [3], [9]])
+  expect(socketWrites).toEqual([[1], [2], [3], [4, 5], [6, 7], [8], [9]])
+})
+
+test('whatever the order of writes, flushes and ticks, a socket receives every byte once and in order', async () => {
+  const steps = fc.array(fc.constantFrom('write', 'flush', 'tick'), { maxLength: 30, size: 'max' })
+  const check = fc.asyncProperty(steps, async (actions) => {
+    const { writer, socketWrites } = createWriter()
+    const written: number[] = []
+    for (const action of [...actions, 'tick']) {
+      if (action === 'write') writer.write(Uint8Array.of(written.push(written.length) - 1))
+      else if (action === 'flush') writer.flush()
+      else await endTick()
+      const sent = socketWrites.flat()
+      expect(sent).toEqual(action === 'write' ? written.slice(0, sent.length) : written)
+      expect(writer.unsentBytes).toBe(written.length - sent.length)
+    }
+  })
+  await fc.assert(check, { seed: 1, numRuns: 100 })
+})
