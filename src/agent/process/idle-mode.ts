@@ -16,7 +16,13 @@ const MIN_BUSY_INTERVALS = 2
  * is several times slower in idle mode, which only a small ring can afford.
  */
 export const MAX_IDLE_TOKENS = 800
-const COMPILER_OPTION = /(^|\s)--(no[-_]?)?(opt|turbo|sparkplug|maglev|jitless|lite)/
+const COMPILER_OPTION = /(^|\s)--(no[-_]?)?(opt|turbo|sparkplug|maglev|jitless|lite|interrupt)/
+/**
+ * Node 20 optimizes a function after it has executed a few times this much bytecode. With the
+ * default of 66 KiB, the many small functions of a request take tens of thousands of requests to get
+ * there. Later versions count calls instead, and reject the option.
+ */
+const NODE_20_INTERRUPT_BUDGET_BYTES = 12 * 1024
 
 /** Enters or leaves idle mode, unless the operator has configured V8's compilers. */
 export async function setIdleMode(isIdle: boolean): Promise<void> {
@@ -30,6 +36,8 @@ export async function setIdleMode(isIdle: boolean): Promise<void> {
   for (const compiler of ['opt', 'sparkplug', ...(hasMaglev ? ['maglev'] : [])])
     setFlag(compiler, !isIdle)
   setFlag('optimize-for-size', isIdle)
+  if (!isIdle && process.versions.node.startsWith('20.'))
+    setFlagsFromString(`--interrupt-budget=${NODE_20_INTERRUPT_BUDGET_BYTES}`)
 }
 
 /** Resolves once the process is busy, the ring is large, or the scope closes. */
