@@ -43,9 +43,11 @@ export class CoalescingWriter {
     this.chunks = []
     this.bufferedBytes = 0
     if (socket.destroyed) return
-    if (chunks.length === 1) socket.write(first)
-    else if (bufferedBytes <= MAX_CONCAT_BYTES) socket.write(Buffer.concat(chunks, bufferedBytes))
+    if (bufferedBytes <= MAX_CONCAT_BYTES)
+      socket.write(chunks.length === 1 ? first : Buffer.concat(chunks, bufferedBytes))
     else {
+      // Even a single chunk is corked, because callers may be waiting for `drain`. Node omits that
+      // event if an uncorked write completes synchronously.
       socket.cork()
       for (const chunk of chunks) socket.write(chunk)
       socket.uncork()

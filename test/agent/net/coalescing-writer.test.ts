@@ -46,3 +46,22 @@ test('whatever the order of writes, flushes and ticks, a socket receives every b
   })
   await fc.assert(check, { seed: 1, numRuns: 100 })
 })
+
+test('a socket emits drain after a large backlog, even if it accepts every write at once', async () => {
+  const LARGE_BYTES = 1024 * 1024
+  const ticks = fc.array(fc.array(fc.constantFrom(1, LARGE_BYTES), { maxLength: 3 }))
+  const check = fc.asyncProperty(ticks, async (sizesByTick) => {
+    const socket = new Writable({ write: (_chunk, _encoding, done) => done() })
+    const writer = new CoalescingWriter(socket)
+    let isWaitingForDrain = false
+    socket.on('drain', () => (isWaitingForDrain = false))
+    for (const sizes of sizesByTick) {
+      for (const size of sizes) writer.write(Buffer.allocUnsafe(size))
+      isWaitingForDrain = writer.unsentBytes >= LARGE_BYTES
+      await endTick()
+      expect(isWaitingForDrain).toBe(false)
+    }
+  })
+  // A lone frame, and then a frame whose header and body are separate writes.
+  await fc.assert(check, { seed: 1, numRuns: 30, examples: [[[[1], [1, LARGE_BYTES]]]] })
+})
