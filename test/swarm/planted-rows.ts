@@ -25,7 +25,7 @@ export const rowRequestBugs: readonly PlantedBug[] = [
     bug: 'a batch is timestamped without a timestamp query',
     seed: 98,
     file: 'features/kv/core/requests/batch-writes.ts',
-    right: `if (plane.canQueryTimestamps && !(await this.advanceClock(batch))) return []`,
+    right: `if (plane.canQueryTimestamps && !(await this.advanceClock(batch, requirements))) return []`,
     wrong: `await Promise.resolve()`,
   },
   {
