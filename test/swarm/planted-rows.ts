@@ -29,6 +29,13 @@ export const rowRequestBugs: readonly PlantedBug[] = [
     wrong: `await Promise.resolve()`,
   },
   {
+    bug: 'the timestamp query of a batch ends without a quorum',
+    seed: 98,
+    file: 'features/kv/core/requests/timestamp-query.ts',
+    right: `if (tally.isMet) this.finish(latestTimestamp, now)`,
+    wrong: `if (!tally.isImpossible) this.finish(latestTimestamp, now)`,
+  },
+  {
     bug: 'every row of a batch gets the result of the first',
     file: 'features/kv/core/requests/batcher.ts',
     right: `return (await batch.results)[index]`,
