@@ -12,6 +12,7 @@ import { assertDefined } from '../../src/base/assert.js'
 import { getKeyspaceLabel, majority, type RingRecord } from '../../src/cluster/record/record.js'
 import { compareBytes } from '../../src/base/byte-order.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
+import type { Hints } from '../../src/features/kv/core/repair/hints.js'
 import type { HostId } from '../../src/gossip/identity.js'
 import { KEYSPACE } from './keyspace.js'
 import type { RowStore } from './row-store.js'
@@ -20,6 +21,8 @@ interface AckedWrite {
   readonly key: string
   readonly version: Uint8Array
   readonly coordinator: HostId
+  /** The hints of the coordinator's process at the time. */
+  readonly hints: Hints | undefined
   readonly record: RingRecord
 }
 
@@ -77,8 +80,8 @@ export class MissedWriteChecks {
    */
   findOverdueMisses(record: RingRecord, disks: RunningDisks): string[] {
     const { live } = disks
-    return this.findMisses(record, disks, (id, replicas, coordinator) => {
-      if (disks.getRowStore(coordinator).missedWrites.hasLostHints(id)) return false
+    return this.findMisses(record, disks, (id, replicas, { coordinator, hints }) => {
+      if (disks.getRowStore(coordinator).missedWrites.hasLostHints(hints, id)) return false
       const liveReplicas = replicas.filter((replica) => live.includes(replica))
       return liveReplicas.includes(id) && liveReplicas.length >= majority(replicas.length)
     })
@@ -88,13 +91,14 @@ export class MissedWriteChecks {
   private findMisses(
     record: RingRecord,
     disks: RunningDisks,
-    isRequired: (id: HostId, replicas: readonly HostId[], coordinator: HostId) => boolean,
+    isRequired: (id: HostId, replicas: readonly HostId[], write: AckedWrite) => boolean,
   ): string[] {
     const keyspace = record.keyspaces.find(({ name }) => name === KEYSPACE)
     if (keyspace === undefined) return []
     const { live } = disks
     const found = new Set<string>()
-    for (const { key: name, version, coordinator, record: recordAtWrite } of this.written) {
+    for (const write of this.written) {
+      const { key: name, version, coordinator, record: recordAtWrite } = write
       const key = encodeRowKey(getKeyspaceLabel(keyspace), encodeUtf8(name))
       const location = assertDefined(decodeRowLocation(key), 'the place of a key')
       const writeSets = getReplicaPlan(recordAtWrite, location)?.writes ?? []
@@ -120,7 +124,7 @@ export class MissedWriteChecks {
         if (
           !wasSentWrite ||
           unrecorded.has(id) ||
-          !isRequired(id, ids, coordinator) ||
+          !isRequired(id, ids, write) ||
           store.isCorrupt(key)
         )
           continue

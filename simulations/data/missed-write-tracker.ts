@@ -49,7 +49,7 @@ export class SimulatedMissedWriteTracker {
   /** The hints of the running process. */
   hints: Hints | undefined
   /** The hints of each earlier process, as they were when it ended; bounded by the restarts. */
-  private readonly earlierHints: Hints[] = []
+  readonly earlierHints: Hints[] = []
 
   private lastProcess: Pick<TrackedHost, 'plane' | 'cluster'> | undefined
 
@@ -90,12 +90,14 @@ export class SimulatedMissedWriteTracker {
     this.hints = undefined
   }
 
-  /** Whether a process ended with unflushed hints for a replica, which then needs repair. */
-  hasLostHints(hostId: HostId): boolean {
-    return this.earlierHints.some((hints) => {
-      const flushed = hints.all.find((totals) => totals.hostId === hostId)?.count ?? 0
-      return hints.getPending(hostId).count > flushed
-    })
+  /**
+   * Whether a process ended with unflushed hints for a replica, which then needs repair.
+   * @param hints the hints of that process
+   */
+  hasLostHints(hints: Hints | undefined, hostId: HostId): boolean {
+    if (hints === undefined || hints === this.hints) return false
+    const flushed = hints.all.find((totals) => totals.hostId === hostId)?.count ?? 0
+    return hints.getPending(hostId).count > flushed
   }
 
   /** The replicas that the node reports as possibly missing rows. */

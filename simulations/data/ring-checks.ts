@@ -292,8 +292,9 @@ export class RingChecks implements ClientObserver, ReplicaStates {
   /** Records a write that a coordinator acknowledged using the replicas of the given epoch. */
   onWriteAcknowledged(host: VirtualHost, key: string, version: Uint8Array, epoch: number): void {
     const record = this.chainChecks.records.find((agreed) => agreed.epoch === epoch)
+    const { hints } = this.getRowStore(host.hostId).missedWrites
     if (record !== undefined)
-      this.missedWrites.add({ key, version, coordinator: host.hostId, record })
+      this.missedWrites.add({ key, version, coordinator: host.hostId, hints, record })
     this.checkKeyOverlap(key)
   }
 

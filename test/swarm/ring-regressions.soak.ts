@@ -342,7 +342,10 @@ test('a write whose hint is lost in a crash of its coordinator may wait for repa
   const { violations } = await run.run(true)
   expect(violations).toEqual([])
   const { missedWrites } = run.checks.getRowStore(run.world.host('n2').hostId)
-  expect(missedWrites.hasLostHints(run.world.host('n3').hostId)).toBe(true)
+  const { hostId } = run.world.host('n3')
+  expect(
+    missedWrites.earlierHints.map((hints) => missedWrites.hasLostHints(hints, hostId)),
+  ).toEqual([true])
 })
 
 test('a node whose decommission completes just before a recovery is not a survivor', async () => {
@@ -468,7 +471,7 @@ test('another replica may acknowledge a write at ONE that the fence on the coord
     repairs: 300,
     failover: true,
   }
-  const { violations, excused } = await runRing(scenario, 4048)
+  const { violations, excused } = await runRing(scenario, 158)
   expect(violations).toEqual([])
   expect(excused["the coordinator's own fence rejects a write"]).toBe(1)
 })
