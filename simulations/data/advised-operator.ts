@@ -7,7 +7,9 @@ import { getStepCommand, type AdvisedStep } from '../../src/base/advice.js'
 import { assertDefined } from '../../src/base/assert.js'
 import { recoverRing } from '../../src/cluster/changes/recovery.js'
 import { ringKeys } from '../../src/cluster/durable-ring.js'
+import { findBannedNode } from '../../src/cluster/record/record.js'
 import { findStopObjections } from '../../src/cluster/reports/stop-safety.js'
+import type { HostId } from '../../src/gossip/identity.js'
 import type { VirtualHost } from '../host.js'
 import type { World } from '../world.js'
 
@@ -103,7 +105,7 @@ export class SimulatedOperator {
     )
   }
 
-  /** @returns false if the step is impossible because a disk is lost */
+  /** @returns false if the step is impossible because a disk is lost or a node was removed */
   private async executeStep(step: AdvisedStep): Promise<boolean> {
     const { world, hosts, applyManualFix } = this.site
     switch (step.do) {
@@ -160,13 +162,17 @@ export class SimulatedOperator {
     }
   }
 
+  /** @returns whether the node keeps running. The agent of a removed node exits again at once. */
   private start(nameOrId: string): boolean {
     const { world, hosts, lostForGood } = this.site
     const matching = hosts.filter((host) => matchesNameOrId(host, nameOrId))
     for (const host of matching)
       if (host.node === undefined && lostForGood?.has(host.hostId) !== true)
         world.start(host, world.seedsOf(host))
-    return matching.every(({ node }) => node !== undefined)
+    const record = this.host.node?.record?.record
+    const isRemoved = (hostId: HostId): boolean =>
+      record !== undefined && findBannedNode(record, hostId) !== undefined
+    return matching.every(({ node, hostId }) => node !== undefined && !isRemoved(hostId))
   }
 
   private stop(nameOrId: string): void {

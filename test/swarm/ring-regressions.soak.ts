@@ -498,3 +498,61 @@ test('a voter that drains need not schedule its own replacement', async () => {
   }
   expect((await runRing(scenario, 4665)).violations).toEqual([])
 })
+
+test('the operator forgets a node whose host has only the data directory of a removed node', async () => {
+  // n7 runs briefly with an empty disk, and then with its first disk, whose join is cancelled.
+  const scenario: RingScenario = {
+    name: 'two host IDs, one removed',
+    founders: 2,
+    nodes: [
+      { name: 'n1', dc: 'dc1', rack: 'rack3', startAt: 0 },
+      { name: 'n2', dc: 'dc1', rack: 'rack2', startAt: 0 },
+      { name: 'n3', dc: 'dc1', rack: 'rack1', startAt: null },
+      { name: 'n4', dc: 'dc1', rack: 'rack3', startAt: null },
+      { name: 'n5', dc: 'dc1', rack: 'rack1', startAt: null },
+      { name: 'n6', dc: 'dc1', rack: 'rack3', startAt: null },
+      { name: 'n7', dc: 'dc1', rack: 'rack2', startAt: null },
+      { name: 'n8', dc: 'dc1', rack: 'rack1', startAt: null },
+      { name: 'n9', dc: 'dc1', rack: 'rack2', startAt: null },
+    ],
+    links: [{ link: { delay: { kind: 'lognormal', median: 2, sigma: 1.5 }, loss: 0 } }],
+    tokens: 2,
+    copies: 1,
+    load: { clients: 6, keys: 4, pause: 100, guards: false, batches: true },
+    disk: 400,
+    writes: 0,
+    steps: [
+      {
+        at: 4092,
+        act: { kind: 'ask', by: 'n2', request: { kind: 'decommission', node: 'n1', force: false } },
+      },
+      { at: 5378, act: { kind: 'start', nodes: ['n4'] } },
+      { at: 6854, act: { kind: 'lossy', nodes: ['n1'], way: 'in', share: 0.2, span: 300 } },
+      {
+        at: 6906,
+        act: { kind: 'lossy', nodes: ['n3', 'n4', 'n2'], way: 'both', share: 0.6, span: 1500 },
+      },
+      { at: 7568, act: { kind: 'start', nodes: ['n5'] } },
+      { at: 14377, act: { kind: 'stall', nodes: ['n4'], span: 10000 } },
+      { at: 16403, act: { kind: 'start', nodes: ['n7'] } },
+      { at: 18719, act: { kind: 'start', nodes: ['n8'] } },
+      { at: 20580, act: { kind: 'ask', by: 'n8', request: { kind: 'cancel' } } },
+      {
+        at: 20743,
+        act: { kind: 'lossy', nodes: ['n4', 'n3', 'n5'], way: 'both', share: 0.6, span: 6144 },
+      },
+      { at: 21546, act: { kind: 'restart', nodes: ['n7'], disk: 'lost' } },
+      { at: 21823, act: { kind: 'restart', nodes: ['n7'], disk: 'found' } },
+      { at: 22467, act: { kind: 'ask', by: 'n2', request: { kind: 'cancel' } } },
+    ],
+    trouble: 23467,
+    advised: true,
+  }
+  const run = new RingRun(scenario, 2588)
+  const { violations } = await run.run(true)
+  expect(violations).toEqual([])
+  const { world } = run
+  const members = world.host('n2').node?.view(world.now).members ?? []
+  const departures = members.filter(({ name }) => name === 'n7').map(({ gone }) => gone)
+  expect(departures.sort()).toEqual(['left', 'removed'])
+})
