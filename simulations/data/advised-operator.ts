@@ -1,15 +1,14 @@
 /**
  * A simulated operator who follows the doctor's advice literally on virtual hosts. The operator
- * inspects the world only to evaluate the condition of a step: whether a node is running, its disk
- * is lost, or a change is still wanted.
+ * inspects the world only to evaluate the condition of a step: whether a node is running or was
+ * removed, its disk is lost, or a change is still wanted.
  */
 import { getStepCommand, type AdvisedStep } from '../../src/base/advice.js'
 import { assertDefined } from '../../src/base/assert.js'
 import { recoverRing } from '../../src/cluster/changes/recovery.js'
 import { ringKeys } from '../../src/cluster/durable-ring.js'
-import { findBannedNode } from '../../src/cluster/record/record.js'
+import { findBannedNode, majority } from '../../src/cluster/record/record.js'
 import { findStopObjections } from '../../src/cluster/reports/stop-safety.js'
-import type { HostId } from '../../src/gossip/identity.js'
 import type { VirtualHost } from '../host.js'
 import type { World } from '../world.js'
 
@@ -40,6 +39,20 @@ const UNRECOVERABLE_CONDITIONS: ReadonlySet<AdvisedStep['when']> = new Set([
   'disk gone',
 ])
 
+/** The nodes that a `start` step names, and those of them that could not be started. */
+interface FailedStart {
+  readonly nodes: readonly string[]
+  readonly lost: readonly string[]
+}
+
+/** Whether a fallback applies. One that gives up several nodes must not include a healthy one. */
+function isFallbackDue(step: AdvisedStep, failure: FailedStart | undefined): boolean {
+  if (failure === undefined) return false
+  const { nodes, lost } = failure
+  if (step.when === 'each gone' && step.do === 'replace') return lost.includes(step.node)
+  return lost.length >= (step.when === 'most gone' ? majority(nodes.length) : nodes.length)
+}
+
 function matchesNameOrId({ name, hostId }: VirtualHost, nameOrId: string): boolean {
   return name === nameOrId || hostId === nameOrId
 }
@@ -67,26 +80,27 @@ export class SimulatedOperator {
     this.protectedNodes = steps.flatMap((step) => (step.do === 'keep' ? step.nodes : []))
     // Steps can be alternatives: if a node cannot be started, only the first fallback is executed.
     let previousAction: AdvisedStep['do'] | undefined
-    let isGone = false
+    let failure: FailedStart | undefined
     for (const step of steps) {
-      if (!this.isDue(step, isGone, previousAction)) continue
+      if (!this.isDue(step, failure, previousAction)) continue
       if (step.loses !== undefined) this.mayHaveLostData = true
-      const isDone = await this.executeStep(step)
+      if (step.do === 'start') failure = this.startNodes(step)
+      else await this.executeStep(step)
       previousAction = step.do
-      isGone = step.do === 'start' ? !isDone : isGone && !UNRECOVERABLE_CONDITIONS.has(step.when)
+      if (step.do !== 'start' && UNRECOVERABLE_CONDITIONS.has(step.when)) failure = undefined
     }
   }
 
   private isDue(
     step: AdvisedStep,
-    isGone: boolean,
+    failure: FailedStart | undefined,
     previousAction: AdvisedStep['do'] | undefined,
   ): boolean {
     const { when, loses } = step
-    if (UNRECOVERABLE_CONDITIONS.has(when)) return isGone
+    if (UNRECOVERABLE_CONDITIONS.has(when)) return isFallbackDue(step, failure)
     switch (when) {
       case undefined:
-        return loses === undefined || isGone
+        return loses === undefined || isFallbackDue(step, failure)
       case 'asks':
         return previousAction === 'replace'
       case 'running':
@@ -105,16 +119,12 @@ export class SimulatedOperator {
     )
   }
 
-  /** @returns false if the step is impossible because a disk is lost or a node was removed */
-  private async executeStep(step: AdvisedStep): Promise<boolean> {
+  private async executeStep(step: Exclude<AdvisedStep, { do: 'start' }>): Promise<void> {
     const { world, hosts, applyManualFix } = this.site
     switch (step.do) {
-      case 'start':
-        // An agent named by `step.at` has lost its data directory, so it cannot be restarted.
-        return step.at === undefined && step.nodes.map((name) => this.start(name)).every(Boolean)
       case 'stop':
         this.stop(step.node)
-        return true
+        return
       case 'replace': {
         const replacement = world.add(`${step.node.slice(0, 4)}'`, {
           ...(step.dc !== undefined && { dc: step.dc }),
@@ -124,13 +134,13 @@ export class SimulatedOperator {
         replacement.replaces = step.node
         world.start(replacement, [this.host.address])
         await world.flow(10_000)
-        return true
+        return
       }
       case 'join': {
         const host = assertDefined(this.stopped, 'a host that was stopped')
         world.loseDisk(host)
         world.start(host, [this.host.address])
-        return true
+        return
       }
       case 'run': {
         const at = hosts.find(({ name }) => name === step.on) ?? this.host
@@ -141,25 +151,34 @@ export class SimulatedOperator {
         const expanded = argv.flatMap((arg) => (arg.startsWith('HOST:PORT') ? others : [arg]))
         const rejection = await this.runCommand(at, expanded)
         if (rejection !== '') throw new Error(`refused: ${step.argv.join(' ')}: ${rejection}`)
-        return true
+        return
       }
       case 'reconnect':
       case 'copy keyring':
         applyManualFix?.()
-        return true
+        return
       case 'mend':
         applyManualFix?.()
-        return true
+        return
       case 'restart':
         this.restart(step)
-        return true
+        return
       case 'read':
         this.recover(step.section)
-        return true
+        return
       case 'wait':
       case 'keep':
-        return true
+        return
     }
+  }
+
+  private startNodes({
+    nodes,
+    at,
+  }: Extract<AdvisedStep, { do: 'start' }>): FailedStart | undefined {
+    // An agent named by `at` has lost its data directory, so it cannot be restarted.
+    const lost = at === undefined ? nodes.filter((name) => !this.start(name)) : nodes
+    return lost.length === 0 ? undefined : { nodes, lost }
   }
 
   /** @returns whether the node keeps running. The agent of a removed node exits again at once. */
@@ -170,9 +189,14 @@ export class SimulatedOperator {
       if (host.node === undefined && lostForGood?.has(host.hostId) !== true)
         world.start(host, world.seedsOf(host))
     const record = this.host.node?.record?.record
-    const isRemoved = (hostId: HostId): boolean =>
-      record !== undefined && findBannedNode(record, hostId) !== undefined
-    return matching.every(({ node, hostId }) => node !== undefined && !isRemoved(hostId))
+    const isRemoved = ({ hostId }: VirtualHost): boolean => {
+      const banned = record && findBannedNode(record, hostId)
+      return banned !== undefined && banned.as !== 'left'
+    }
+    // Replacements of one node share their name, and the first may have been removed.
+    const remaining = matching.filter((host) => !isRemoved(host))
+    if (remaining.length === 0) return matching.length === 0
+    return remaining.every(({ node }) => node !== undefined)
   }
 
   private stop(nameOrId: string): void {

@@ -21,7 +21,7 @@ export function drawAbsence(scenario: RingScenario, random: Random): RingScenari
   const ring = placeInOneRack(scenario, random.pick([3, 4]))
   const names = ring.nodes.slice(0, ring.founders).map(({ name }) => name)
   const [dead = '', back = ''] = random.sample(names, 2)
-  // The later the dead node crashes, the more hints for the other one lose their quorum.
+  // The later the dead node crashes, the more hints for the returning node lose their quorum.
   const crashes = [random.between(1000, 8000), random.between(1000, 3000)].map(Math.round)
   const returns = Math.round(random.between(9000, 15_000))
   const [deadAt = 0, downAt = 0] = crashes

@@ -21,7 +21,7 @@ interface AckedWrite {
   readonly key: string
   readonly version: Uint8Array
   readonly coordinator: HostId
-  /** The hints of the coordinator's process at the time. */
+  /** The hints of the process that acknowledged the write. */
   readonly hints: Hints | undefined
   readonly record: RingRecord
 }

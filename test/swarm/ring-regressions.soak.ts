@@ -556,3 +556,34 @@ test('the operator forgets a node whose host has only the data directory of a re
   const departures = members.filter(({ name }) => name === 'n7').map(({ gone }) => gone)
   expect(departures.sort()).toEqual(['left', 'removed'])
 })
+
+test('the operator keeps a paused node when another node of the same advice cannot start', async () => {
+  const scenario: RingScenario = {
+    name: 'one node paused, one with a removed disk',
+    founders: 5,
+    tokens: 4,
+    copies: 3,
+    disk: 4,
+    nodes: listNodeNames(5).map(createNodeSpec),
+    writes: 0,
+    trouble: 85_000,
+    load: { clients: 1, keys: 8, pause: 500, guards: false },
+    links: [{ link: { delay: { kind: 'uniform', from: 0.2, to: 0.8 }, loss: 0 } }],
+    steps: [
+      { at: 1000, act: { kind: 'crash', nodes: ['n5'] } },
+      {
+        at: 15_000,
+        act: { kind: 'ask', by: 'n1', request: { kind: 'remove', node: 'n5', loseData: false } },
+      },
+      { at: 35_000, act: { kind: 'restart', nodes: ['n5'], disk: 'lost' } },
+      { at: 70_000, act: { kind: 'restart', nodes: ['n5'], disk: 'found' } },
+      { at: 71_000, act: { kind: 'stall', nodes: ['n4'], span: 30_000 } },
+    ],
+    advised: true,
+  }
+  const run = new RingRun(scenario, 1)
+  const { violations, counts } = await run.run(true)
+  expect(violations).toEqual([])
+  expect(counts['data given up']).toBe(0)
+  expect(run.checks.newest?.members.map(({ name }) => name)).toContain('n4')
+})
