@@ -4,6 +4,7 @@
  */
 import { ModernFakeTimers } from '@jest/fake-timers'
 import { ModuleMocker } from 'jest-mock'
+import { syncBuiltinESMExports } from 'node:module'
 
 /** @typedef {ConstructorParameters<typeof ModernFakeTimers>[0]['config']} Project */
 
@@ -20,7 +21,11 @@ export default class Environment {
   /** @param {{ readonly projectConfig: Project }} config */
   constructor({ projectConfig }) {
     this.fakeTimersModern = new ModernFakeTimers({ config: projectConfig, global: globalThis })
-    this.jest = { ...bindMethods(this.moduleMocker), ...bindMethods(this.fakeTimersModern) }
+    this.jest = {
+      ...bindMethods(this.moduleMocker),
+      ...bindMethods(this.fakeTimersModern),
+      useRealTimers: () => this.useRealTimers(),
+    }
   }
 
   setup() {
@@ -31,6 +36,16 @@ export default class Environment {
   teardown() {
     this.fakeTimersModern.useRealTimers()
     this.moduleMocker.restoreAllMocks()
+    syncBuiltinESMExports()
+  }
+
+  /**
+   * Also resets the named imports of Node's modules. A test that syncs them while timers are fake
+   * would otherwise leave every later test with a `sleep` that never resolves.
+   */
+  useRealTimers() {
+    this.fakeTimersModern.useRealTimers()
+    syncBuiltinESMExports()
   }
 
   getVmContext() {

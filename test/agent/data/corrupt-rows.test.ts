@@ -394,7 +394,6 @@ describe('streaming that is blocked by a corrupt row', () => {
   })
   afterEach(() => {
     jest.useRealTimers()
-    syncBuiltinESMExports()
   })
 
   const createClusterView = (self: string) => ({
