@@ -45,7 +45,10 @@ interface FailedStart {
   readonly lost: readonly string[]
 }
 
-/** Whether a fallback applies. One that gives up several nodes must not include a healthy one. */
+/**
+ * Whether the nodes that failed to start meet the condition of a fallback step. Any single failure
+ * is not enough, because the operator could then remove a healthy node.
+ */
 function isFallbackDue(step: AdvisedStep, failure: FailedStart | undefined): boolean {
   if (failure === undefined) return false
   const { nodes, lost } = failure

@@ -500,7 +500,8 @@ test('a voter that drains need not schedule its own replacement', async () => {
 })
 
 test('the operator forgets a node whose host has only the data directory of a removed node', async () => {
-  // n7 runs briefly with an empty disk, and then with its first disk, whose join is cancelled.
+  // n7 gets a second host ID from an empty disk, and then returns to its first disk. The join of
+  // the first host ID is cancelled, so n7 exits whenever the operator starts it.
   const scenario: RingScenario = {
     name: 'two host IDs, one removed',
     founders: 2,
