@@ -1,9 +1,8 @@
 /** Runs the example of each entry point against the built library. */
 import { beforeAll, expect, test } from '@jest/globals'
 import { transform } from 'esbuild'
-import { execFile } from 'node:child_process'
+import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
-import { promisify } from 'node:util'
 import { buildLibrary } from '../built.js'
 import { TEST_TIMEOUT_MS } from '../until.js'
 import { getExamplePath, getExpectedOutput, SUBPATHS } from './entry-points.js'
@@ -24,10 +23,16 @@ test.each(SUBPATHS.filter((subpath) => !SLOW_SUBPATHS.includes(subpath)))(
   async (subpath) => {
     const { code } = await transform(readExample(subpath), { loader: 'ts', target: 'node20' })
     // Inside the package, Node resolves the package's own name through `exports`.
-    const args = ['--input-type=module', '--eval', code]
-    const { stdout } = await promisify(execFile)(process.execPath, args, {
+    const { status, stdout, stderr } = spawnSync(process.execPath, ['--input-type=module'], {
+      input: code,
+      encoding: 'utf8',
       timeout: TEST_TIMEOUT_MS,
     })
-    expect(stdout).toMatch(getExpectedOutput(subpath))
+    // One assertion, so that a failure shows how far the example got.
+    expect({ status, stdout, stderr }).toEqual({
+      status: 0,
+      stdout: expect.stringMatching(getExpectedOutput(subpath)),
+      stderr: expect.any(String),
+    })
   },
 )
