@@ -1,5 +1,6 @@
 /** Tests `createMembership` among gossip-only members, on real sockets. */
 import { describe, expect, test } from '@jest/globals'
+import { once } from 'node:events'
 import { createMembership, MembershipError } from '../../../src/entry/gossip.js'
 import type { MembershipOptions } from '../../../src/entry/gossip.js'
 import { encodeJoinToken } from '../../../src/agent/keys/join-token.js'
@@ -37,6 +38,16 @@ describe('a membership', () => {
     await until(() => a.events.at(-1) === 'failure c')
     expect(listNames(a)).toEqual(['a'])
     expect([listNames(b), listNames(c)]).toEqual([[], []])
+  })
+
+  test('reports a member as left if it leaves before its seed has responded', async () => {
+    const a = await startMember('a')
+    const b = await startMember('b', { seeds: [a.address] })
+    await once(a.membership, 'join')
+    expect(listNames(b)).toEqual(['b'])
+    await b.membership.leave()
+    await until(() => a.events.length > 1)
+    expect(a.events).toEqual(['join b', 'leave b'])
   })
 
   test('replaces its metadata, and others see the new and the previous value', async () => {
