@@ -206,6 +206,23 @@ test('a node outvoted by two skewed clocks returns to its own once both have lef
   expect(findEvents(world, 'clock.agrees').at(-1)).toMatchObject({ by: accurate.name })
 })
 
+test('skewed nodes that are known only from their leave do not outvote a node (seed 1)', () => {
+  const { world, hosts } = formCluster(1, { seed: 1 })
+  const accurate = nth(hosts, 0)
+  for (const name of ['skewed1', 'skewed2']) {
+    const skewed = world.add(name)
+    world.setClock(skewed, -3_600_000)
+    world.network.passes = () => false
+    world.start(skewed, [accurate.address])
+    world.run(100)
+    world.network.passes = () => true
+    world.tell(skewed, { kind: 'leave' })
+    world.run(5000)
+    expect(listObservedStates(world, [accurate], skewed)).toEqual(['left'])
+  }
+  expect(getGossipView(world, accurate).clocks).toEqual([])
+})
+
 test('a paused node does not mistake old timestamps in queued messages for clock skew (seed 1)', () => {
   const { world, hosts } = formCluster(3, { seed: 1 })
   const [stalled, skewed] = [nth(hosts, 1), nth(hosts, 2)]

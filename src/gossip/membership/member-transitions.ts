@@ -108,7 +108,11 @@ export class MemberTransitions {
     this.members.backdate(index, since)
     this.logEvidence(index, member.state, `reported as ${member.state} by gossip`, now)
     if (wasPresent) this.onNoLongerPresent(index, now)
-    else this.persist(index, now)
+    else {
+      // The member's own announcement of its departure also carries a clock sample.
+      this.deps.clocks.handleMemberGone(member.identity.hostId)
+      this.persist(index, now)
+    }
     if (wasPresent || (isGone(member.state) && !hadSameState && emitTombstoneEvent))
       this.emitStateEvent(index, member.state, [])
     else this.silentChanges++

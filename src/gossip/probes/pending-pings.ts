@@ -99,11 +99,6 @@ export class PendingPings {
     return this.pending.has(seq) || this.timedOut.has(seq)
   }
 
-  /** Returns the purposes of the pending pings, oldest first. */
-  listPurposes(): PingPurpose[] {
-    return Array.from(this.pending.values(), ({ purpose }) => purpose)
-  }
-
   takePending(seq: number): PendingPing | undefined {
     const ping = this.pending.get(seq)
     if (ping !== undefined) this.pending.delete(seq)
