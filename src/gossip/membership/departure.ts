@@ -1,7 +1,7 @@
 /** Selects the nodes that a leaving or draining node notifies directly. */
 import type { Address } from '../../base/machine.js'
-import type { PendingPings, PingPurpose } from '../probes/pending-pings.js'
 import { SELF, type MemberIndex, type MemberTable } from '../table/members.js'
+import type { Reconnector } from './reconnect.js'
 
 /** Further members learn of the departure through gossip. */
 const MAX_DEPARTURE_RECIPIENTS = 64
@@ -13,12 +13,13 @@ export interface DepartureRecipient {
 }
 
 /**
- * Returns the present members, followed by the nodes that have yet to ack this node's introduction.
- * Such a node admits this one as soon as the ping arrives, and would otherwise report a failure.
+ * Returns the present members, followed by the nodes that this node is still trying to reach. Such
+ * a node may already have admitted this one, whose first message is enough for that, and would
+ * otherwise report a failure.
  */
 export function listDepartureRecipients(
   members: MemberTable,
-  pendingPings: PendingPings,
+  reconnector: Reconnector,
 ): DepartureRecipient[] {
   const recipients = new Map<Address, DepartureRecipient>()
   const add = (recipient: DepartureRecipient): void => {
@@ -27,18 +28,6 @@ export function listDepartureRecipients(
   }
   for (let index = SELF + 1; index < members.end; index++)
     if (members.isPresent(index)) add({ to: members.identity(index).address, index })
-  for (const purpose of pendingPings.listPurposes()) {
-    const to = findIntroducedAddress(purpose, members)
-    if (to !== undefined) add({ to })
-  }
+  for (const to of reconnector.listAddresses()) add({ to })
   return [...recipients.values()]
-}
-
-/** Returns the target of a ping that carries this node's introduction. */
-function findIntroducedAddress(purpose: PingPurpose, members: MemberTable): Address | undefined {
-  if (purpose.kind === 'seed') return purpose.address
-  if (purpose.kind === 'unverified-member') return purpose.identity.address
-  if (purpose.kind === 'revive' && members.has(purpose.index))
-    return members.identity(purpose.index).address
-  return undefined
 }

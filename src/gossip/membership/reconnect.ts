@@ -61,6 +61,15 @@ export class Reconnector {
     return attempts.length === 0 ? undefined : this.random.pick(attempts)
   }
 
+  /** Returns the addresses of all targets: seeds, then missing members, then down members. */
+  listAddresses(): Address[] {
+    return this.listCandidates().map((attempt) => {
+      if (attempt.kind === 'seed') return attempt.address
+      if (attempt.kind === 'missing') return attempt.member.identity.address
+      return this.members.identity(attempt.index).address
+    })
+  }
+
   /**
    * Picks a random live member to query about a missing one. Returns `NO_MEMBER` if there is none.
    */

@@ -40,7 +40,7 @@ describe('a membership', () => {
     expect([listNames(b), listNames(c)]).toEqual([[], []])
   })
 
-  test('reports a member as left if it leaves before its seed has responded', async () => {
+  test('reports a member as left if it leaves before it receives the ack of its seed', async () => {
     const a = await startMember('a')
     const b = await startMember('b', { seeds: [a.address] })
     await once(a.membership, 'join')
