@@ -195,7 +195,6 @@ export const gossipBugs: readonly PlantedBug[] = [
   },
   {
     bug: 'tables that differ are never compared',
-    seed: 38,
     file: 'gossip/dissemination/anti-entropy.ts',
     right: `    this.startSync(index, 'datagram', now)`,
     wrong: ``,
