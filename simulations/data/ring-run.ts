@@ -709,8 +709,7 @@ export class RingRun {
       checks.operations.startRead(key, { level: 'QUORUM', dc: '' }),
     )
     save()
-    // A snapshot shares each node's rate limit with repair, and may take as long.
-    await world.flowUntil(() => state.saved !== undefined, REPAIR_TIMEOUT_MS, 250)
+    await this.awaitSnapshot(() => state.saved !== undefined)
     const { saved, by } = state
     if (saved === undefined || by === undefined) {
       this.reportStall('no snapshot can be taken')
@@ -725,6 +724,29 @@ export class RingRun {
       if (violation !== undefined)
         checks.reportViolation('snapshot', by, `${violation}, in a snapshot`)
     }
+  }
+
+  /**
+   * Waits for a snapshot. It shares each node's rate limit with repair, and may take as long. Hints
+   * share that limit too, so the wait is repeated as long as their backlog shrinks.
+   */
+  private async awaitSnapshot(isSaved: () => boolean): Promise<void> {
+    let backlog: number
+    do {
+      backlog = this.storedHintCount
+      if ((await this.world.flowUntil(isSaved, REPAIR_TIMEOUT_MS, 250)) !== undefined) return
+    } while (
+      this.storedHintCount < backlog &&
+      this.hasSurvivingQuorums &&
+      this.checks.exemptions.allow('a snapshot shares the rate limit with a backlog of hints')
+    )
+  }
+
+  /** The number of hints that the running nodes have yet to deliver. */
+  private get storedHintCount(): number {
+    return this.world.live
+      .flatMap(({ hostId }) => this.checks.getRowStore(hostId).missedWrites.hints?.all ?? [])
+      .reduce((sum, { count }) => sum + count, 0)
   }
 
   /** Whether all members are running and agree on the ring. */

@@ -589,3 +589,45 @@ test('the operator keeps a paused node when another node of the same advice cann
   expect(counts['data given up']).toBe(0)
   expect(run.checks.newest?.members.map(({ name }) => name)).toContain('n4')
 })
+
+test('a snapshot finishes although a backlog of hints takes most of the rate limit', async () => {
+  const clockOffsets = { n1: 38, n2: 1036, n3: 3560, n4: 2361, n9: 1550 }
+  const scenario: RingScenario = {
+    name: 'hints after full disks',
+    founders: 4,
+    tokens: 1,
+    copies: 3,
+    disk: 4,
+    nodes: listNodeNames(9).map((name, i) => ({
+      ...createNodeSpec(name),
+      startAt: i < 4 ? 0 : null,
+    })),
+    writes: 0,
+    trouble: 22_560,
+    load: {
+      clients: 4,
+      keys: 120,
+      pause: 100,
+      guards: false,
+      deletions: 8,
+      atOne: true,
+      bursts: true,
+    },
+    links: [{ link: { delay: { kind: 'uniform', from: 0.2, to: 0.8 }, loss: 0 } }],
+    steps: [
+      ...Object.entries(clockOffsets).map(([name, off]) => ({
+        at: 0,
+        act: { kind: 'wall' as const, nodes: [name], off },
+      })),
+      { at: 5969, act: { kind: 'crash', nodes: ['n3'] } },
+      { at: 10_800, act: { kind: 'start', nodes: ['n9'] } },
+      { at: 17_560, act: { kind: 'full', nodes: ['n2', 'n1', 'n4', 'n9'], span: 9000 } },
+      { at: 17_561, act: { kind: 'start', nodes: ['n3'] } },
+    ],
+    repairs: 3000,
+  }
+  const { violations, counts, excused } = await runRing(scenario, 270)
+  expect(violations).toEqual([])
+  expect(counts.snapshots).toBe(1)
+  expect(excused['a snapshot shares the rate limit with a backlog of hints']).toBe(1)
+})
