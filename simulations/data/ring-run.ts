@@ -302,7 +302,7 @@ export class RingRun {
   }
 
   /** Checks that the automatic policies finish without an operator. */
-  private async awaitPolicies({ within }: Policies): Promise<void> {
+  private async awaitPolicies({ within, ephemeral }: Policies): Promise<void> {
     const { world, checks } = this
     const unfinished = (): string[] =>
       checks.newest === undefined ? [] : checks.policies.findUnfinished(checks.newest)
@@ -311,6 +311,14 @@ export class RingRun {
       within,
       OPERATOR_INTERVAL_MS,
     )
+    // Two killed ephemeral members can be most of a committee. Their successors have no `expect`,
+    // so they bootstrap no new ring. No other policy scenario may cost the ring its quorum.
+    const mayLoseQuorum = ephemeral && (checks.newest?.committee.length ?? 0) > 0
+    if (mayLoseQuorum && unfinished().length > 0 && !this.hasVoterQuorum) {
+      checks.count('majorities lost')
+      checks.exemptions.allow('no liveness without a quorum of voters')
+      return
+    }
     for (const what of unfinished())
       checks.reportViolation(
         'policies',

@@ -631,3 +631,43 @@ test('a snapshot finishes although a backlog of hints takes most of the rate lim
   expect(counts.snapshots).toBe(1)
   expect(excused['a snapshot shares the rate limit with a backlog of hints']).toBe(1)
 })
+
+test.each([
+  { killed: ['n5'], excusedRuns: 0, members: 4 },
+  { killed: ['n4', 'n5'], excusedRuns: 1, members: 5 },
+])(
+  'killed ephemeral voters $killed must be removed only if their committee keeps its quorum',
+  async ({ killed, excusedRuns, members }) => {
+    const scenario: RingScenario = {
+      name: 'ephemeral voters killed',
+      founders: 5,
+      tokens: 4,
+      copies: 1,
+      disk: 4,
+      nodes: listNodeNames(5).map(createNodeSpec),
+      writes: 0,
+      trouble: 4000,
+      load: { clients: 0, keys: 1, pause: 1000, guards: false },
+      links: [{ link: { delay: { kind: 'uniform', from: 0.2, to: 0.8 }, loss: 0 } }],
+      policies: {
+        settings: { autoRebalance: 'false' },
+        joinerTimeout: 90_000,
+        ephemeral: true,
+        within: 120_000,
+      },
+      thresholds: {
+        membersWithoutCommittee: 3,
+        committeeSize: 3,
+        groupSize: 2,
+        summarizedMoves: 1,
+        chunkBytes: 512,
+      },
+      steps: [{ at: 3000, act: { kind: 'crash', nodes: killed } }],
+    }
+    const run = new RingRun(scenario, 320)
+    const { violations, excused } = await run.run(true)
+    expect(violations).toEqual([])
+    expect(excused['no liveness without a quorum of voters'] ?? 0).toBe(excusedRuns)
+    expect(run.checks.newest?.members).toHaveLength(members)
+  },
+)
