@@ -187,7 +187,7 @@ export class DataNode extends Node {
    * is skipped: it counts itself as down, and must not act on that.
    */
   auditRulesNow(): string | undefined {
-    return this.isPresent(this.clusterView.self) ? this.auditRules(this.process.now) : undefined
+    return this.isPresent(this.self) ? this.auditRules(this.process.now) : undefined
   }
 
   /** Whether async code has queued any work since the last step. */

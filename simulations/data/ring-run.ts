@@ -205,7 +205,11 @@ export class RingRun {
     )
     this.adviceFollower = new AdviceFollower(this.world, () => checks.count('advice followed'))
     this.traps = new Traps(this.world, (host) => checks.beforeDiskLoss(host, 'lost'))
-    this.world.onStep = (host) => checks.afterStep(host)
+    this.world.onStep = (host) => {
+      // A banned ephemeral node continues under a new host ID, by which the checks must know it.
+      host.hostId = host.node?.self ?? host.hostId
+      checks.afterStep(host)
+    }
     this.world.onTold = ({ by, event }) => {
       checks.onEvent(this.world.host(by), event)
       this.traps.onEvent(by, event)

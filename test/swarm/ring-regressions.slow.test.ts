@@ -632,6 +632,31 @@ test('a snapshot finishes although a backlog of hints takes most of the rate lim
   expect(excused['a snapshot shares the rate limit with a backlog of hints']).toBe(1)
 })
 
+/** Five ephemeral members, of which three vote. */
+const ephemeralRing: Omit<RingScenario, 'name' | 'steps' | 'trouble'> = {
+  founders: 5,
+  tokens: 4,
+  copies: 1,
+  disk: 4,
+  nodes: listNodeNames(5).map(createNodeSpec),
+  writes: 0,
+  load: { clients: 0, keys: 1, pause: 1000, guards: false },
+  links: [{ link: { delay: { kind: 'uniform', from: 0.2, to: 0.8 }, loss: 0 } }],
+  policies: {
+    settings: { autoRebalance: 'false' },
+    joinerTimeout: 90_000,
+    ephemeral: true,
+    within: 120_000,
+  },
+  thresholds: {
+    membersWithoutCommittee: 3,
+    committeeSize: 3,
+    groupSize: 2,
+    summarizedMoves: 1,
+    chunkBytes: 512,
+  },
+}
+
 test.each([
   { killed: ['n5'], excusedRuns: 0, members: 4 },
   { killed: ['n4', 'n5'], excusedRuns: 1, members: 5 },
@@ -639,29 +664,9 @@ test.each([
   'killed ephemeral voters $killed must be removed only if their committee keeps its quorum',
   async ({ killed, excusedRuns, members }) => {
     const scenario: RingScenario = {
+      ...ephemeralRing,
       name: 'ephemeral voters killed',
-      founders: 5,
-      tokens: 4,
-      copies: 1,
-      disk: 4,
-      nodes: listNodeNames(5).map(createNodeSpec),
-      writes: 0,
       trouble: 4000,
-      load: { clients: 0, keys: 1, pause: 1000, guards: false },
-      links: [{ link: { delay: { kind: 'uniform', from: 0.2, to: 0.8 }, loss: 0 } }],
-      policies: {
-        settings: { autoRebalance: 'false' },
-        joinerTimeout: 90_000,
-        ephemeral: true,
-        within: 120_000,
-      },
-      thresholds: {
-        membersWithoutCommittee: 3,
-        committeeSize: 3,
-        groupSize: 2,
-        summarizedMoves: 1,
-        chunkBytes: 512,
-      },
       steps: [{ at: 3000, act: { kind: 'crash', nodes: killed } }],
     }
     const run = new RingRun(scenario, 320)
@@ -671,3 +676,24 @@ test.each([
     expect(run.checks.newest?.members).toHaveLength(members)
   },
 )
+
+test('an ephemeral node whose join is rolled back joins under a new host ID', async () => {
+  const scenario: RingScenario = {
+    ...ephemeralRing,
+    name: 'ephemeral joiner banned',
+    copies: 2,
+    nodes: [...ephemeralRing.nodes, { ...createNodeSpec('n6'), startAt: null }],
+    trouble: 60_000,
+    steps: [
+      { at: 0, act: { kind: 'hang', nodes: ['n6'], span: 30_000 } },
+      { at: 0, act: { kind: 'start', nodes: ['n6'] } },
+      { at: 5000, act: { kind: 'crash', nodes: ['n4'] } },
+    ],
+  }
+  const run = new RingRun(scenario, 627)
+  const { violations } = await run.run(true)
+  expect(violations).toEqual([])
+  const { members = [], banned = [] } = run.checks.newest ?? {}
+  expect(members.map(({ name }) => name).sort()).toEqual(['n1', 'n2', 'n3', 'n5', 'n6'])
+  expect(banned.map(({ name }) => name).sort()).toEqual(['n4', 'n6'])
+})
