@@ -116,6 +116,12 @@ export class Connection {
     this.socket.setTimeout(CLOSE_TIMEOUT_MS, () => this.socket.destroy())
   }
 
+  /** Like `end`, but the close is not reported, because it says nothing about the peer. */
+  retire(): void {
+    this.closeReason = 'idle'
+    this.end()
+  }
+
   /** Destroys the connection, discarding unsent data. */
   destroy(): void {
     this.closeReason = 'lost'

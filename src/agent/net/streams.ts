@@ -4,10 +4,11 @@
  * close is reported. Liveness connections, which detect a peer's exit, are kept in a separate pool.
  */
 import type { Server, Socket } from 'node:net'
+import { getOrCompute } from '../../base/cache.js'
 import type { Address, StreamCloseReason, StreamHoldMode, Millis } from '../../base/machine.js'
 import { Connection } from './connection.js'
 import { formatPeerAddress, type EndpointParser } from './endpoints.js'
-import { PLAINTEXT_CIPHER, type TransportCipher } from './transport-cipher.js'
+import { PLAINTEXT_CIPHER, STALE_SOCKET_EVENT, type TransportCipher } from './transport-cipher.js'
 
 /**
  * Twice what a 1,000-node cluster needs if every node connects to one. At the limit, a connection
@@ -66,6 +67,8 @@ export class StreamTransport {
    * limit.
    */
   private readonly anonymous = new Set<Socket>()
+  /** The open sockets that this node has dialled, by peer. Their owners bound their number. */
+  private readonly dialledSockets = new Map<Address, Set<Socket>>()
   private partialFrameBytes = 0
   private readonly server: Server
   private readonly endpoints: EndpointParser
@@ -110,7 +113,25 @@ export class StreamTransport {
   /** Starts connecting through the cipher. Returns undefined if the address is unusable. */
   dial(to: Address): Socket | undefined {
     const endpoint = this.endpoints.getEndpoint(to)
-    return endpoint === null ? undefined : this.cipher.connect(endpoint)
+    if (endpoint === null) return undefined
+    const socket = this.cipher.connect(endpoint)
+    const sockets = getOrCompute(this.dialledSockets, to, () => new Set<Socket>())
+    sockets.add(socket)
+    socket.once('close', () => {
+      sockets.delete(socket)
+      if (sockets.size === 0) this.dialledSockets.delete(to)
+    })
+    return socket
+  }
+
+  /**
+   * Makes further frames and requests to a peer use new connections. A liveness connection stays,
+   * because it expects a reply and so detects a silent peer by itself.
+   */
+  retireConnections(to: Address): void {
+    this.connections.get(to)?.retire()
+    this.connections.delete(to)
+    for (const socket of this.dialledSockets.get(to) ?? []) socket.emit(STALE_SOCKET_EVENT)
   }
 
   /** `interceptor` sees the first bytes of each incoming connection and may take it over. */

@@ -60,7 +60,7 @@ export class TcpRpc implements Rpc {
   private readonly requestConnections = new Map<string, ClientConnection>()
   /** The connections of finished streams; bounded by the streams that were open at once. */
   private readonly idleStreamConnections = new Map<ClientConnection, IdleConnection>()
-  /** Connections that are unresponsive or have outdated keys, and must not be reused. */
+  /** Connections that are unresponsive or stale, and must not be reused. */
   private readonly outdatedConnections = new WeakSet<ClientConnection>()
   /** All outbound connections; bounded by `MAX_REQUEST_CONNECTIONS` plus the open streams. */
   private readonly clients = new Set<ClientConnection>()
@@ -215,7 +215,7 @@ export class TcpRpc implements Rpc {
       },
     })
     this.clients.add(client)
-    // Emitted when the connection's encryption keys are outdated.
+    // Emitted when the connection's encryption keys are outdated, or the peer has a new instance.
     socket.once(STALE_SOCKET_EVENT, replace)
     return client
   }
