@@ -35,7 +35,12 @@ import type { RowStore } from './row-store.js'
 import { collectSnapshotRows, type SnapshotRows } from './snapshot-rows.js'
 import { SimulatedAgentStorage } from './virtual-engine.js'
 import type { VirtualProcess } from './virtual-process.js'
-import { VirtualStorage, VirtualWal, type EngineLimits } from './virtual-storage.js'
+import {
+  createDiskFullError,
+  VirtualStorage,
+  VirtualWal,
+  type EngineLimits,
+} from './virtual-storage.js'
 import type { ObservedDataPlane } from './observed-data-plane.js'
 
 /** The number of ranges streamed at a time, as in an agent. */
@@ -189,6 +194,7 @@ export class SimulatedRowServices {
           repairTimes: createRepairTimes(random.fork('times'), deps.repairInterval),
         }),
         getStoredBytes: () => 0,
+        getDiskFullError: () => (rows.diskFullFaults > 0 ? createDiskFullError() : undefined),
         sendCommand: (command) => this.command(command),
         log: () => undefined,
         reportFinding: ({ code }) => {

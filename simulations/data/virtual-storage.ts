@@ -59,6 +59,10 @@ export interface StorageDelays {
 /** Each disk's last failed write, until it takes effect. */
 const failedWrites = new WeakMap<RowStore, readonly Change[]>()
 
+export function createDiskFullError(): StorageError {
+  return new StorageError('full', 'The disk is full.', 'Free some space.')
+}
+
 export class VirtualStorage implements Storage {
   private readonly rows: RowStore
   private readonly delays: StorageDelays
@@ -90,7 +94,7 @@ export class VirtualStorage implements Storage {
     if (this.rows.diskFullFaults > 0) {
       this.observer.count('rows refused')
       failedWrites.set(this.rows, changes)
-      throw new StorageError('full', 'The disk is full.', 'Free some space.')
+      throw createDiskFullError()
     }
     if (changes.some(({ key }) => key.length > this.keyBytes))
       throw new StorageError('failed', 'A key is too long.', 'Write shorter keys.')

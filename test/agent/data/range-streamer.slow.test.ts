@@ -322,7 +322,25 @@ test('streaming reports a full disk, waits, and loses no row', async () => {
     'the full disk to be reported',
   )
   expect(target.completedMoves).toEqual([])
+  expect(streamer.progress()).toMatchObject([{ fraction: 0, bytes: 0, secondsLeft: null }])
   full = false
+  await until(() => target.completedMoves.length === 1, 'streaming to complete')
+  expect(await target.readAllRows()).toEqual(rowsInRange(rows))
+})
+
+test('no row is fetched while the disk is known to be full', async () => {
+  const [target, source] = [await cluster.add('y'), await cluster.add('c')]
+  const rows = createRows(500)
+  await source.writeRows(rows)
+  target.diskFullError = new StorageError('full', 'The disk is full.', 'Free disk space.')
+  const streamer = target.createStreamer()
+  streamer.startMove(createStreamEffect())
+  await until(
+    () => target.completedMoves.length > 0 || streamer.progress()[0]?.causes?.length === 1,
+  )
+  expect(streamer.progress()).toMatchObject([{ causes: ['full'], fraction: 0 }])
+  expect(target.rpc.traffic.bytesIn).toBe(0)
+  target.diskFullError = undefined
   await until(() => target.completedMoves.length === 1, 'streaming to complete')
   expect(await target.readAllRows()).toEqual(rowsInRange(rows))
 })

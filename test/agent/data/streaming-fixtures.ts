@@ -24,7 +24,7 @@ import { VersionedStore } from '../../../src/features/kv/core/store/versioned-st
 import { MemoryStorage } from '../../../src/features/kv/core/memory-storage.js'
 import type { StreamChunk } from '../../../src/base/rpc.js'
 import { encodeRowEntry } from '../../../src/features/kv/core/row.js'
-import type { Entry, Storage } from '../../../src/base/storage.js'
+import type { Entry, Storage, StorageError } from '../../../src/base/storage.js'
 import type { Logged, Position, Wal } from '../../../src/features/kv/core/wal.js'
 
 export const TEST_MOVE_ID = 'm1'
@@ -66,6 +66,7 @@ export class DataNode implements StreamingView {
   /** Called with 1 when the node starts serving a stream and with -1 when it finishes. */
   onStream: (change: number) => Promise<void> = () => Promise.resolve()
   hasLostRows = false
+  diskFullError: StorageError | undefined
   readonly featureLevel = MAX_FEATURE_LEVEL
   private readonly cluster: StreamingTestCluster
   private readonly server: Server
@@ -133,6 +134,7 @@ export class DataNode implements StreamingView {
       settings: { rate: 0, linkRate: 0, parallel: 2, ...settings },
       onMoveStreamed: (move) => this.completedMoves.push(move),
       hasLostRows: () => this.hasLostRows,
+      getDiskFullError: () => this.diskFullError,
     })
   }
 

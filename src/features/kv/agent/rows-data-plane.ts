@@ -99,6 +99,7 @@ export async function openEmbeddedDataPlane(host: Host): Promise<KvState> {
     hash: () => new BufferedHash(),
     sessionId: wallTime(),
     getStoredBytes: () => load?.publishedBytes ?? 0,
+    getDiskFullError: () => health.diskFullError,
     sendCommand: (command) => runningHost?.command(command),
     reportFinding: (finding) => {
       if (!lostRows.supersedes(finding)) runningHost?.findings.report(finding)

@@ -44,6 +44,11 @@ export class StorageHealth {
     scope.spawn(probe)
   }
 
+  /** The error of the last write or probe, if that found the disk full. */
+  get diskFullError(): StorageError | undefined {
+    return this.lastError?.trouble === 'full' ? this.lastError : undefined
+  }
+
   /** Reports, once, that the engine scans or drops only the beginning of a key range. */
   readonly onTruncatedRange = (): void => {
     if (this.truncationReported) return

@@ -10,7 +10,7 @@ import type { VersionedStore } from './store/versioned-store.js'
 import type { ClusterView } from './cluster-view.js'
 import type { Rpc, Service } from '../../../base/rpc.js'
 import type { Hash } from './digester.js'
-import type { Storage } from '../../../base/storage.js'
+import type { Storage, StorageError } from '../../../base/storage.js'
 import type { NodeCommand, NodeEvent } from '../../../cluster/node.js'
 import { encodeNumberMetadata } from './repair/cleanup-metadata.js'
 import type { Hints } from './repair/hints.js'
@@ -62,6 +62,8 @@ export interface RowServicesDeps {
   readonly repairTimes?: RepairTimes
   /** Returns the total size of the rows in bytes. */
   readonly getStoredBytes: () => number
+  /** Returns an error while the disk is known to be full. */
+  readonly getDiskFullError?: () => StorageError | undefined
   readonly sendCommand: (command: NodeCommand) => void
   readonly log: (level: 'info' | 'warn', text: string) => void
   /** Reports a finding to `murmur doctor`. */
@@ -133,6 +135,7 @@ export class RowServices {
       settings,
       isBusy,
       hasLostRows: () => cluster.hasLostRows,
+      getDiskFullError: () => deps.getDiskFullError?.(),
       onMoveStreamed: (move) => {
         log('info', `Streaming for range movement ${move} is complete on this node.`)
         sendCommand({ kind: 'copied', move })

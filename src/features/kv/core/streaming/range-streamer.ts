@@ -69,6 +69,8 @@ export interface RangeStreamerDeps extends TransferDeps {
    * purge watermark would make those rows look deleted.
    */
   readonly hasLostRows?: () => boolean
+  /** Returns an error while the local disk is known to be full. No rows are fetched meanwhile. */
+  readonly getDiskFullError?: () => StorageError | undefined
   readonly time: WorkerClock
   /** Called when all rows of a movement are durable on this node. */
   readonly onMoveStreamed: (move: string) => void
@@ -311,7 +313,7 @@ interface WaitReason {
 
 class RangeTransfer {
   readonly task: RangeStreamTask
-  /** Bytes of rows received since this process started. */
+  /** Bytes of rows stored since this process started. */
   bytes = 0
   /** Why the transfer is blocked; undefined while it is making progress. */
   waitReason: WaitReason | undefined
@@ -327,7 +329,7 @@ class RangeTransfer {
   private readonly sources: SourceSelector
   private readonly prefills: readonly Prefill[]
   private readonly pendingPrefills: Set<Prefill>
-  /** The fraction that the first pass has received from the current source, 0..1. */
+  /** The fraction that the first pass has stored from the current source, 0..1. */
   private fetchedFraction = 0
   /** The fraction that has been compared with the current source, 0..1. */
   private comparedFraction = 0
@@ -360,7 +362,7 @@ class RangeTransfer {
   }
 
   /**
-   * The completed fraction, 0..1. It is estimated from the last token received, since keys are
+   * The completed fraction, 0..1. It is estimated from the last token stored, since keys are
    * spread evenly over tokens.
    */
   get fraction(): number {
@@ -494,6 +496,8 @@ class RangeTransfer {
       return false
     }
     try {
+      const diskFullError = this.deps.getDiskFullError?.()
+      if (diskFullError !== undefined) throw diskFullError
       await transfer(address)
       this.deps.onChunk()
       this.waitReason = undefined

@@ -87,7 +87,7 @@ export interface SpanTransferDeps extends TransferDeps {
    * the span.
    */
   readonly isMoveActive: () => boolean
-  /** Called for each batch of the first pass, with its size and last key. */
+  /** Called for each stored batch of the first pass, in order, with its size and last key. */
   readonly onRows: (bytes: number, key: Uint8Array) => void
   /** Called for each batch of the second pass, with the size of the rows fetched and its last key. */
   readonly onCompared?: (bytes: number, key: Uint8Array) => void
@@ -121,6 +121,17 @@ interface PendingWrite {
   readonly done: Promise<void>
   readonly bytes: number
   readonly key: Uint8Array
+}
+
+/** Awaits a write, and reports it as progress unless the previous one has failed. */
+async function reportWhenStored(
+  write: Promise<void>,
+  previous: Promise<void> | undefined,
+  report: () => void,
+): Promise<void> {
+  await write
+  await previous
+  report()
 }
 
 /** Receives spans from the source at one address. */
@@ -177,12 +188,14 @@ export class SpanReceiver {
     try {
       for await (const { bytes, position } of this.readChunks(STREAM_ROWS_METHOD, rest)) {
         await this.throttle(bytes)
-        const done = store.mergeSorted(decodeRowBatchOrThrow(bytes))
+        const merged = store.mergeSorted(decodeRowBatchOrThrow(bytes))
+        const done = reportWhenStored(merged, pendingWrites.at(-1)?.done, () =>
+          onRows(bytes.length, position),
+        )
         // The error is thrown when the write is awaited later. Until then it must not count as
         // unhandled.
         done.catch(() => undefined)
         pendingWrites.push({ done, bytes: bytes.length, key: position })
-        onRows(bytes.length, position)
         await awaitWrites(MAX_PENDING_WRITES)
       }
       await awaitWrites(0)
