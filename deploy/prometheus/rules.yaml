@@ -184,6 +184,16 @@ groups:
           runbook: docs/runbook.md#udpblocked
           agents: '{{ $value }}'
 
+      - alert: tcp.blocked
+        expr: count by (cluster, node, grave) (murmur_findings{code="tcp.blocked"})
+        for: 5m
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}an agent cannot connect over TCP to a member that is up'
+          runbook: docs/runbook.md#tcpblocked
+          agents: '{{ $value }}'
+
       - alert: seed.foreign
         expr: count by (cluster, agent, grave) (murmur_findings{code="seed.foreign"})
         for: 5m

@@ -102,7 +102,10 @@ import { isUnauthenticatedApi } from './health/unauthenticated-api.js'
 import { watchWallClock } from './health/wall-clock-watch.js'
 import { reportRejection } from './joining/rejection.js'
 import { KeyOwners, type ProgramNode } from './key-owners.js'
+import { listDirectPeers, TCP_CHECK_INTERVAL_MS, TcpLinkCheck } from './health/tcp-link-check.js'
+import { probeTcpPort } from './net/tcp-probe.js'
 import { InternalAddresses } from './net/internal-addresses.js'
+import { retireStaleConnections } from './net/stale-connections.js'
 import { encodeJoinToken } from './keys/join-token.js'
 import type { LoadedFeatures } from './loaded-features.js'
 import { routesToSelf } from './net/identity-check.js'
@@ -194,6 +197,7 @@ export class RunningAgent implements AgentCore, Host {
   private readonly recordPause: (durationMs: Millis) => void
   private readonly connectivity: ConnectivityMonitor
   private readonly addressFamily: AddressFamilyCheck
+  private readonly tcpLinks: TcpLinkCheck
   private readonly internalAddresses: InternalAddresses
   readonly expectRing: () => void
   private startedAt = monotonic()
@@ -275,6 +279,14 @@ export class RunningAgent implements AgentCore, Host {
       canSendTo: (to) => transport.datagrams.canSendTo(to),
       findings: this.findings,
     })
+    this.tcpLinks = new TcpLinkCheck({
+      listReachableMembers: () =>
+        listDirectPeers(node).filter((member) => transport.datagrams.canSendTo(member.address)),
+      getRoute: (to) => transport.endpoints.getRoute(to),
+      testConnection: probeTcpPort,
+      findings: this.findings,
+      warn: (text) => deps.log.say('warn', text),
+    })
     this.connectivity = new ConnectivityMonitor({
       address,
       findings: this.findings,
@@ -319,7 +331,13 @@ export class RunningAgent implements AgentCore, Host {
     const { configuration, transport, api, encryption, internalAddress } = this.deps
     this.startedAt = monotonic()
     this.storageScope.deferTask(() => this.store.close())
-    transport.setReceiver(this.driver)
+    transport.setReceiver({
+      receive: (from, bytes, via) => this.driver.receive(from, bytes, via),
+      closed: (peer, why) => {
+        this.tcpLinks.handleFailedConnection(peer)
+        this.driver.closed(peer, why)
+      },
+    })
     // Published first, so that it fits into the datagram in which this node introduces itself.
     if (internalAddress !== undefined)
       this.publish(INTERNAL_ADDRESS_METADATA_KEY, Buffer.from(internalAddress))
@@ -489,6 +507,7 @@ export class RunningAgent implements AgentCore, Host {
       onClosed: (address) => this.emit('address.shut', { address }),
       onReopened: (address) => this.emit('address.opened', { address }),
     })
+    this.background.every(TCP_CHECK_INTERVAL_MS, () => this.tcpLinks.runRound())
     watchDiskConfirmation(scopes.node, this.node, this.findings)
     watchWallClock(scopes.node, (wall) => this.command({ kind: 'clock', wall }))
   }
@@ -567,8 +586,10 @@ export class RunningAgent implements AgentCore, Host {
     const affectedMoves = event.kind === 'ring.changed' ? this.updateAffectedMoves() : []
     const details = affectedMoves.length === 0 ? {} : { moves: affectedMoves }
     this.journal.emit({ ...payload, details: { ...payload.details, ...details } }, this.logEvent)
-    this.notifyFeatures(event)
+    // Features may respond to the event with a request, which must take the new route.
     this.internalAddresses.handleEvent(event, this.node.table)
+    retireStaleConnections(event, this.transport.streams)
+    this.notifyFeatures(event)
     this.addressFamily.handleEvent(event)
     reportRejection(event, this.hostId, () => this.node.record?.record, this.findings)
     switch (event.kind) {

@@ -54,6 +54,7 @@ const SELF_DETECTION_TESTS: Readonly<Record<string, readonly FindingCode[]>> = {
     'rows.engine',
   ],
   'test/agent/health/reachability.test.ts': ['bind.loopback', 'udp.blocked'],
+  'test/agent/health/tcp-link-check.test.ts': ['tcp.blocked'],
   'test/agent/net/address-family.test.ts': ['address.family'],
   'test/agent/health/disk-confirmation.test.ts': ['rows.unconfirmed'],
   'test/agent/health/process-pauses.test.ts': ['node.stalled'],

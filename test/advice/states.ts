@@ -561,6 +561,7 @@ const DESTRUCTIVE_ACTIONS = ['replace', 'join', 'murmur remove'] as const
 export const SELF_REPORTED_FINDINGS: readonly FindingCode[] = [
   ...(['bind.loopback', 'udp.blocked', 'node.stalled', 'api.open', 'address.shut'] as const),
   'address.family',
+  'tcp.blocked',
   'log.unwritable',
   ...(['keyring.refused', 'certificate.ends', 'certificate.refused', 'tokens.refused'] as const),
   ...(['rows.refused', 'rows.engine', 'rows.damaged', 'rows.lost', 'rows.old-disk'] as const),

@@ -341,6 +341,7 @@ const CASES_BY_FINDING: Readonly<
   'address.shut': 'manual',
   'bind.loopback': 'manual',
   'udp.blocked': 'manual',
+  'tcp.blocked': 'manual',
   'address.family': 'manual',
   'link.broken': 'manual',
   'member.unreached': 'manual',

@@ -11,6 +11,10 @@ import {
   getRingRecord,
   getRingView,
 } from './ring-helpers.js'
+import { FINDINGS_METADATA_KEY } from '../../src/base/metadata-keys.js'
+import { createFinding } from '../../src/cluster/reports/finding.js'
+import { encodeFindings } from '../../src/cluster/reports/findings-metadata.js'
+import { diagnoseAt } from './doctor-helpers.js'
 import { nth, findEvents } from './cluster-helpers.js'
 
 /**
@@ -63,3 +67,25 @@ test.each(['left', 'removed'] as const)(
     ).toEqual([])
   },
 )
+
+test.each(['to', 'from'])('doctor names a blocked TCP link %s a node that cannot join', (way) => {
+  const { world, n1, joiningNode } = createBlockedJoin()
+  const [reporter, { name, hostId, address }] = way === 'to' ? [n1, joiningNode] : [joiningNode, n1]
+  const getAdvice = () => diagnoseAt(world, n1).find(({ code }) => code === 'node.outside')?.steps
+  expect(getAdvice()).toMatchObject([{ do: 'wait' }])
+  const links = [{ name, hostId, address, connection: 'silent' as const }]
+  const finding = createFinding('tcp.blocked', { links })
+  const value = encodeFindings([finding], getRingRecord(n1).features)
+  world.tell(reporter, { kind: 'publish', key: FINDINGS_METADATA_KEY, value })
+  world.run(3000)
+  expect(getAdvice()).toMatchObject([{ do: 'mend' }, ...finding.steps])
+})
+
+test('a node that waits for a ring without a quorum gets the advice that restores the quorum', () => {
+  const { world, n1 } = createBlockedJoin()
+  world.crash(world.host('n2'))
+  world.run(30_000)
+  const getAdvice = (code: string) => diagnoseAt(world, n1).find((it) => it.code === code)?.steps[0]
+  expect(getAdvice('node.outside')).toMatchObject({ do: 'start' })
+  expect(getAdvice('node.outside')).toEqual(getAdvice('ring.frozen'))
+})

@@ -13,6 +13,7 @@ import { msg, remoteCommand, setting, type MessageText } from '../../base/messag
 import { withoutGossipOnly } from '../../gossip/gossip-only.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { GossipView, MemberView } from '../../gossip/view.js'
+import { adviseOnBlockedLink } from './blocked-links.js'
 import { createFinding, type Finding } from './finding.js'
 import type { UnresponsiveSeed } from './findings/ring-findings.js'
 import { hasReported } from './findings-metadata.js'
@@ -227,10 +228,11 @@ export function checkNotJoined(
   const [first] = names
   if (first === undefined) return undefined
   const [unconfirmed] = [...unconfirmedRecords].sort((a, b) => b.epoch - a.epoch)
-  if (unconfirmed === undefined)
-    return createFinding('node.outside', { reason: 'joining', members: names }, [
-      JOINS_AUTOMATICALLY,
-    ])
+  if (unconfirmed === undefined) {
+    const self = members.flatMap((member) => (member.self ? member.hostId : []))
+    const steps = adviseOnBlockedLink({ members }, self) ?? [JOINS_AUTOMATICALLY]
+    return createFinding('node.outside', { reason: 'joining', members: names }, steps)
+  }
   const areAllEphemeral = ringMembers.every(({ facts }) =>
     facts?.some(({ key }) => key === EPHEMERAL_METADATA_KEY),
   )

@@ -91,6 +91,19 @@ function describeBrokenLink({ between: [one, other], relays }: BrokenLinkEvidenc
   return `${one} and ${other} cannot reach each other${through}`
 }
 
+/** A member that is up, but to which the reporting agent cannot connect. */
+export interface BlockedTcpLink {
+  readonly name: string
+  readonly hostId: string
+  /** The address that the reporting agent uses. */
+  readonly address: Address
+  readonly connection: 'refused' | 'silent'
+}
+
+function describeBlockedTcpLink({ name, address, connection }: BlockedTcpLink): string {
+  return `${name} at ${address} (${connection === 'refused' ? 'refused' : 'timed out'})`
+}
+
 export const NETWORK_FINDINGS = {
   'bind.loopback': defineFinding<{ readonly bind: Address; readonly seed: Address }>({
     summary: 'an agent listens on loopback, but its seeds are on other hosts',
@@ -113,6 +126,17 @@ export const NETWORK_FINDINGS = {
     cause: describeUnreachableSeed,
     impact: 'The agent cannot gossip with this seed.',
     steps: fixUnreachableSeed,
+  }),
+
+  'tcp.blocked': defineFinding<{ readonly links: readonly BlockedTcpLink[] }>({
+    summary: 'an agent cannot connect over TCP to a member that is up',
+    critical: true,
+    cause: ({ links }) =>
+      `Cannot connect over TCP to ${formatList(links.map(describeBlockedTcpLink))}`,
+    impact: 'Joins, ring changes, locks and requests that need this link wait or fail.',
+    steps: ({ links }) => [
+      `Allow TCP connections from that agent's host to ${formatList(links.map(({ address }) => address))}. Every agent must be able to connect to every other`,
+    ],
   }),
 
   'seed.foreign': defineFinding<{

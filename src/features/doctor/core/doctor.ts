@@ -42,6 +42,7 @@ import {
   adviseRestart,
 } from '../../../cluster/reports/member-advice.js'
 import { addClusterFlags, FLAG_BY_STORE_KIND } from '../../../cluster/reports/start-flags.js'
+import { adviseOnBlockedLink } from '../../../cluster/reports/blocked-links.js'
 import { createRepairStatus } from '../../../cluster/reports/repair-status.js'
 import type { RingView } from '../../../cluster/reports/ring-view.js'
 import { refineKeyMismatchFinding, checkNonMembers, checkForeignRings } from './non-members.js'
@@ -150,7 +151,7 @@ function checkRing(assessment: RingAssessment): HostFinding[] {
     ...checkBlockedChanges(current, assessment),
     ...checkBlockedStreams(assessment),
     ...checkMixedStores(assessment),
-    ...checkNonMembers(view, record, ring),
+    ...checkNonMembers(view, record, ring, outage),
   ]
 }
 
@@ -353,6 +354,11 @@ function adviseSwapBack([one = '', other = '']: readonly string[]): AdvisedStep 
   )
 }
 
+const CONTINUES_AUTOMATICALLY: AdvisedStep = {
+  do: 'wait',
+  for: 'the change continues automatically',
+}
+
 function checkBlockedChanges(current: EncodedRecord, assessment: RingAssessment): Finding[] {
   const { view, ring, record, outage } = assessment
   const { down, steps, quorumLoss } = outage
@@ -372,10 +378,10 @@ function checkBlockedChanges(current: EncodedRecord, assessment: RingAssessment)
     const names = record.members
       .filter(({ hostId }) => missingAndDown.includes(hostId))
       .map((member) => getCommandLineName(record, member))
-    const resumeStep: AdvisedStep =
+    const resumeSteps: readonly AdvisedStep[] =
       names.length > 0
-        ? { do: 'start', nodes: names }
-        : { do: 'wait', for: 'the change continues automatically' }
+        ? [{ do: 'start', nodes: names }]
+        : (adviseOnBlockedLink(view, missing) ?? [CONTINUES_AUTOMATICALLY])
     const cancellation = { kind: 'cancel', move: id } as const
     // Do not suggest cancelling a movement that is already rolling back or that a recovery started,
     // nor a request that is merely queued behind another.
@@ -399,7 +405,7 @@ function checkBlockedChanges(current: EncodedRecord, assessment: RingAssessment)
     const parts = move === undefined ? [] : selectPartsOf(move, missingAndDown)
     const isPartial = parts.length < (move?.batch?.parts.length ?? 0)
     const cancelIds = isPartial ? parts.map((part) => part.id) : [id]
-    return report([resumeStep, ...(mayCancel ? cancelIds.map(createCancelStep) : [])])
+    return report([...resumeSteps, ...(mayCancel ? cancelIds.map(createCancelStep) : [])])
   })
 }
 

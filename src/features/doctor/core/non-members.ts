@@ -16,7 +16,8 @@ import {
   type RingRecord,
 } from '../../../cluster/record/record.js'
 import { getCommandLineName, listRejoinAsNewNodeSteps } from '../../../cluster/recovery-advice.js'
-import { adviseRemoteDoctor } from '../../../cluster/reports/outage.js'
+import { adviseOnBlockedLink } from '../../../cluster/reports/blocked-links.js'
+import { adviseRemoteDoctor, type Outage } from '../../../cluster/reports/outage.js'
 import { createFinding, type Finding } from '../../../cluster/reports/finding.js'
 import {
   decodeMemberFindings,
@@ -145,7 +146,12 @@ function adviseOnForeignRing(
   return [createStatusStep(from), { do: 'mend', how, when: 'listed there' }, keepBothStep]
 }
 
-export function checkNonMembers(view: GossipView, record: RingRecord, ring: RingView): Finding[] {
+export function checkNonMembers(
+  view: GossipView,
+  record: RingRecord,
+  ring: RingView,
+  outage: Outage,
+): Finding[] {
   const [storeByHost, hostsInOtherRings] = [getStoreKinds(view), findHostsInOtherRings(ring)]
   const members = new Set(record.members.flatMap(({ hostId }) => storeByHost.get(hostId) ?? []))
   const reportsNonMembership = (member: MemberView): boolean =>
@@ -179,9 +185,11 @@ export function checkNonMembers(view: GossipView, record: RingRecord, ring: Ring
         { do: 'start', nodes: [member.name] },
         { ...forget, when: 'gone' },
       ]
-    return members.has(storeByHost.get(hostId) ?? '')
-      ? [JOINS_AUTOMATICALLY]
-      : [manualStep('Restart it with the same kind of store as the members')]
+    if (!members.has(storeByHost.get(hostId) ?? ''))
+      return [manualStep('Restart it with the same kind of store as the members')]
+    // No node joins a ring without a quorum.
+    if (outage.quorumLoss === 'voters' && outage.steps.length > 0) return outage.steps
+    return adviseOnBlockedLink(view, [hostId]) ?? [JOINS_AUTOMATICALLY]
   }
   return view.members
     .filter(({ gone, hostId }) => gone === null && findRingMember(record, hostId) === undefined)
