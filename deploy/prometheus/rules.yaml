@@ -44,16 +44,6 @@ groups:
           runbook: docs/runbook.md#nodebehind
           agents: '{{ $value }}'
 
-      - alert: store.behind
-        expr: count by (cluster, node, grave) (murmur_findings{code="store.behind"})
-        for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
-        annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}an external store serves an older epoch than its agent'
-          runbook: docs/runbook.md#storebehind
-          agents: '{{ $value }}'
-
       - alert: node.outside
         expr: count by (cluster, node, grave) (murmur_findings{code="node.outside"})
         for: 1h
@@ -162,6 +152,46 @@ groups:
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}a service instance fails its health check'
           runbook: docs/runbook.md#servicefailing
+          agents: '{{ $value }}'
+
+      - alert: store.down
+        expr: count by (cluster, node, grave) (murmur_findings{code="store.down"})
+        for: 2m
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}an external store is not connected to its agent'
+          runbook: docs/runbook.md#storedown
+          agents: '{{ $value }}'
+
+      - alert: store.changed
+        expr: count by (cluster, node, grave) (murmur_findings{code="store.changed"})
+        for: 0s
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}an external store has reported another ID than before'
+          runbook: docs/runbook.md#storechanged
+          agents: '{{ $value }}'
+
+      - alert: store.behind
+        expr: count by (cluster, node, grave) (murmur_findings{code="store.behind"})
+        for: 5m
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}an external store serves an older epoch than its agent'
+          runbook: docs/runbook.md#storebehind
+          agents: '{{ $value }}'
+
+      - alert: store.no-epoch
+        expr: count by (cluster, node, grave) (murmur_findings{code="store.no-epoch"})
+        for: 5m
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}an external store reports no epoch'
+          runbook: docs/runbook.md#storeno-epoch
           agents: '{{ $value }}'
 
       - alert: bind.loopback

@@ -54,6 +54,8 @@ export const MISSED_WRITES_METADATA_KEY = reserveKey('missed', 'dataPlane')
  */
 export const EXTERNAL_STORE_METADATA_KEY = reserveKey('ownStore', 'dataPlane')
 
+/** Whether the node's external store is connected, and its address. */
+export const STORE_STATUS_METADATA_KEY = reserveKey('murmur.store', 'agent')
 /** The size of the node's data. */
 export const LOAD_METADATA_KEY = reserveKey('load', 'agent')
 /** The progress of the node's streaming. */

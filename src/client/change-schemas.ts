@@ -7,7 +7,7 @@
  * advice as text. A ring record is the cluster metadata of one epoch.
  */
 import * as v from 'valibot'
-import { build, count, liveness, reasons, steps } from './common-schemas.js'
+import { build, count, liveness, reasons, steps, store } from './common-schemas.js'
 
 const share = v.nullable(v.number())
 
@@ -102,6 +102,7 @@ const peer = v.looseObject({
   hostId: v.string(),
   address: v.nullable(v.string()),
   liveness,
+  store,
 })
 
 /** A token range: start exclusive, end inclusive. */

@@ -1,9 +1,15 @@
 /** Building blocks shared by the request and response schemas. */
 import * as v from 'valibot'
+import { STORE_STATES } from '../base/store-status.js'
 
 export const count = v.pipe(v.number(), v.integer(), v.minValue(0))
 
 export const liveness = v.picklist(['up', 'suspect', 'down'])
+
+/** A node's external store. Absent if it has none, or its agent is too old to report it. */
+export const store = v.optional(
+  v.object({ state: v.picklist(STORE_STATES), address: v.nullable(v.string()) }),
+)
 
 /** ISO 8601, UTC. */
 export const timestamp = v.pipe(v.string(), v.isoTimestamp())

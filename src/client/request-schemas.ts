@@ -125,10 +125,16 @@ const writes = v.strictObject({ writes: v.pipe(v.array(write), v.maxLength(MAX_A
 /** The result of a repair comparison: the replicas that responded to the data plane. */
 const comparison = v.strictObject({ reached: v.array(v.string()) })
 
-/** The epoch that an external data plane serves from now on. */
-const serving = v.strictObject({ epoch: v.pipe(v.number(), v.integer(), v.minValue(1)) })
-
 const text = v.pipe(v.string(), v.maxBytes(255))
+
+/** The epoch that an external store serves from now on, and its ID, address and size. */
+const serving = v.strictObject({
+  epoch: v.pipe(v.number(), v.integer(), v.minValue(1)),
+  id: v.optional(v.pipe(text, v.nonEmpty())),
+  address: v.optional(v.pipe(text, v.nonEmpty())),
+  bytes: v.optional(v.pipe(v.number(), v.safeInteger(), v.minValue(0))),
+})
+
 const seconds = v.pipe(v.number(), v.minValue(1), v.maxValue(86_400))
 
 const healthPath = v.pipe(

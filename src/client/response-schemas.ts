@@ -5,7 +5,16 @@
  * The keys are JSON fields of the API, so they are frozen.
  */
 import * as v from 'valibot'
-import { build, count, dictionary, liveness, reasons, steps, timestamp } from './common-schemas.js'
+import {
+  build,
+  count,
+  dictionary,
+  liveness,
+  reasons,
+  steps,
+  store,
+  timestamp,
+} from './common-schemas.js'
 
 const state = v.picklist(['normal', 'joining', 'leaving', 'moving', 'left'])
 
@@ -43,6 +52,7 @@ const node = v.looseObject({
   // Absent from older agents.
   tags: v.optional(dictionary(v.string(), v.string())),
   services: nodeServices,
+  store,
   build: v.nullish(build),
   since: v.nullish(v.string()),
   api: v.nullish(v.string()),
@@ -75,7 +85,13 @@ const ring = v.looseObject({
   clashes: v.array(v.looseObject({ token: v.string(), winner: v.string(), loser: v.string() })),
 })
 
-const endpoint = v.looseObject({ ...locatedNodeFields, liveness, state, services: nodeServices })
+const endpoint = v.looseObject({
+  ...locatedNodeFields,
+  liveness,
+  state,
+  services: nodeServices,
+  store,
+})
 
 const keyspaceResponse = v.looseObject({
   keyspace: v.string(),

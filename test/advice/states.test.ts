@@ -34,6 +34,7 @@ const FINDINGS_TESTED_ELSEWHERE: Readonly<Record<string, readonly FindingCode[]>
     ...(['record.doubted', 'node.behind', 'data.mixed', 'clock.refused'] as const),
   ],
   'test/world/external-store-epoch.test.ts': ['store.behind'],
+  'test/agent/data/external-store.slow.test.ts': ['store.down', 'store.changed', 'store.no-epoch'],
   'test/world/partial-partition.test.ts': ['link.broken'],
   'test/world/datacenter-names.test.ts': ['datacenter.case'],
   'test/world/datacenter-removal.test.ts': ['ring.recovering'],

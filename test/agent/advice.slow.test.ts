@@ -381,6 +381,9 @@ const CASES_BY_FINDING: Readonly<
   'locks.resting': 'manual',
   'data.mixed': 'manual',
   'store.behind': 'manual',
+  'store.down': 'manual',
+  'store.changed': 'manual',
+  'store.no-epoch': 'manual',
   'rows.unconfirmed': 'manual',
   'ring.recovering': 'manual',
 }

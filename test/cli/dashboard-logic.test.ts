@@ -40,6 +40,7 @@ import {
   simpleStrategy,
 } from '../../src/ring/replication.js'
 import { FakeContext, sendJson, withServer } from './fake-context.js'
+import { computeRangeArcs } from '../../src/features/dashboard/page/ring/range-arcs.js'
 
 const finding = (code: string, what: string, grave = false): DoctorResponse['findings'][number] => {
   return { code, grave, what, next: 'Do it.' }
@@ -468,4 +469,28 @@ test("the keyspace form rejects invalid replication with the CLI's error message
       .request({ values: { replication }, isRiskAccepted: false }).problem
   for (const invalid of ['3', 'dc1=3=4', '']) expect(getProblem(invalid)).toMatch(/dc1=3,dc2=2/)
   for (const valid of ['SIMPLE:3', ' dc1 = 3, dc2=2']) expect(getProblem(valid)).toBeUndefined()
+})
+
+test.each([
+  [['up', 'up', 'up'], 'healthy'],
+  [['up', 'up', 'down'], 'under-replicated'],
+  [['up', 'rejected', 'down'], 'unavailable'],
+] as const)('a range whose agents are up and whose stores are %j is %s', (states, expected) => {
+  const nodes = states.map((state, i) => {
+    const identity = { hostId: `id${i}`, name: `n${i}`, dc: 'dc1', rack: 'rack1' }
+    return {
+      ...identity,
+      liveness: 'up',
+      state: 'normal',
+      store: { state, address: null },
+    } as const
+  })
+  const response = {
+    ...{ keyspace: 'shop', replication: 'dc1=3', replicationFrom: 'record', epoch: 2 },
+    ...{ waitingFor: [], nodes: [] },
+    ranges: [
+      { range: ['0', '0'] as [string, string], replicas: nodes.map(({ hostId }) => hostId) },
+    ],
+  }
+  expect(computeRangeArcs(response, nodes)).toMatchObject([{ state: expected }])
 })

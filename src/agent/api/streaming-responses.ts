@@ -8,6 +8,7 @@ import type { HostId } from '../../gossip/identity.js'
 import type { Range } from '../../ring/range.js'
 import { formatToken } from '../../ring/token.js'
 import type { ApiSources } from './sources.js'
+import { findMemberStore } from '../../cluster/reports/store-metadata.js'
 
 export function toStreamingResponse({ move, epoch, tasks }: PendingStream, sources: ApiSources) {
   const peer = createPeerLookup(sources)
@@ -56,6 +57,7 @@ export function createPeerLookup(sources: ApiSources) {
     const member = members.get(hostId)
     const name = member?.name ?? (record === undefined ? hostId : getNodeName(record, hostId))
     const address = member?.address ?? null
-    return { name, hostId, address, liveness: member?.liveness ?? 'down' }
+    const store = member && findMemberStore(member)
+    return { name, hostId, address, liveness: member?.liveness ?? 'down', ...(store && { store }) }
   }
 }

@@ -31,6 +31,7 @@ const AGENT = {
 
 const CLUSTER = {
   members: gauge('Members that are up, suspect, down or gone (left or removed).', 'liveness'),
+  stores: gauge('External stores that are up, down or rejected.', 'state'),
   findings: gauge(
     'Current findings of the doctor command; grave="true" means critical.',
     'code',

@@ -13,6 +13,7 @@ import {
   formatStatusSummary,
   type StatusOptions,
 } from './status.js'
+import { getReplicaLiveness } from '../../base/store-status.js'
 
 export function formatStatusForOutput(
   { terminal, columns }: Pick<Output, 'terminal' | 'columns'>,
@@ -77,14 +78,15 @@ function formatWorstNodesFirst(
 }
 
 /** A sort key that puts the nodes that need attention first. */
-export function attentionRank({ liveness, state }: NodeStatus): number {
-  return liveness === 'down' ? 0 : liveness === 'suspect' ? 1 : state !== 'normal' ? 2 : 3
+export function attentionRank(node: NodeStatus): number {
+  const liveness = getReplicaLiveness(node)
+  return liveness === 'down' ? 0 : liveness === 'suspect' ? 1 : node.state !== 'normal' ? 2 : 3
 }
 
 /** For example `3 down, 90 up`. */
 function formatLivenessCounts(nodes: readonly NodeStatus[]): string {
   const count = (liveness: string): number =>
-    nodes.filter((node) => node.liveness === liveness).length
+    nodes.filter((node) => getReplicaLiveness(node) === liveness).length
   return ['down', 'suspect', 'up']
     .filter((liveness) => count(liveness) > 0)
     .map((liveness) => `${count(liveness)} ${liveness}`)

@@ -11,6 +11,7 @@ import { NO_COLOURS } from '../command-context.js'
 import { compareNatural } from '../../base/natural-order.js'
 import { formatNameList, formatWaitReasons } from './names.js'
 import { formatPaddedTable } from './table.js'
+import { getReplicaLiveness, isStoreDown } from '../../base/store-status.js'
 
 export interface StatusOptions {
   /** Names instead of addresses, like nodetool's -r. */
@@ -60,7 +61,7 @@ export function formatNodetoolStatus(
   status: ClusterStatus,
   options: Pick<StatusOptions, 'showNames' | 'isEffectiveOwnership'> & { readonly ports: boolean },
 ): string[] {
-  const nodes = status.nodes.map(({ services: _services, ...node }): NodeStatus => {
+  const nodes = status.nodes.map(({ services: _services, store: _store, ...node }): NodeStatus => {
     const host = splitAddress(node.address)?.host ?? node.address
     const address = options.ports ? node.address : host
     if (node.liveness === 'down') return { ...node, address }
@@ -102,6 +103,7 @@ export function formatNodeTable(nodes: readonly NodeStatus[], options: StatusOpt
   const { showNames, shortHostIds, hiddenColumns = [], colours = NO_COLOURS } = options
   const { showDatacenters = false, showVersions = false, showTags = false } = options
   const hasServices = nodes.some(({ services }) => services !== undefined)
+  const hasStores = nodes.some(({ store }) => store !== undefined)
   const allColumns: readonly StatusColumn[] = [
     { heading: '--', cell: formatStateLetters },
     { heading: 'Address', cell: ({ name, address }) => (showNames === true ? name : address) },
@@ -116,6 +118,7 @@ export function formatNodeTable(nodes: readonly NodeStatus[], options: StatusOpt
     { heading: 'Rack', cell: ({ rack }) => rack },
     { heading: 'Version', cell: formatVersion, isShown: showVersions },
     { heading: 'Tags', cell: ({ tags = {} }) => formatTags(tags), isShown: showTags },
+    { heading: 'Store', cell: ({ store }) => store?.state ?? '?', isShown: hasStores },
     { heading: 'Services', cell: formatServices, isShown: hasServices },
   ]
   const columns = allColumns.filter(
@@ -184,11 +187,13 @@ export function formatStatusSummary(
 ): string {
   const counts = [
     `${status.nodes.filter(isUp).length} up`,
-    ...formatNodeGroup(status, 'suspect', (node) => node.liveness === 'suspect'),
+    ...formatNodeGroup(status, 'suspect', (node) => getReplicaLiveness(node) === 'suspect'),
+    ...formatNodeGroup(status, 'with the store down', hasStoreDown),
     ...formatNodeGroup(status, 'down', isDown),
     ...formatNodeGroup(status, 'left', (node) => node.state === 'left' && node.liveness !== 'down'),
   ]
-  const hasProblem = (status.grave ?? 0) > 0 || status.nodes.some(isDown)
+  const hasProblem =
+    (status.grave ?? 0) > 0 || status.nodes.some((node) => isDown(node) || hasStoreDown(node))
   const seeDoctor = renderMessage(msg`run ${command('doctor')}`, createCommandStyle(api))
   const parts = [
     counts.join(', '),
@@ -205,7 +210,11 @@ function formatWaiting({ waitingFor }: ClusterStatus): string {
 }
 
 function isUp(node: NodeStatus): boolean {
-  return node.liveness === 'up' && node.state !== 'left'
+  return getReplicaLiveness(node) === 'up' && node.state !== 'left'
+}
+
+function hasStoreDown(node: NodeStatus): boolean {
+  return isStoreDown(node) && node.state !== 'left'
 }
 
 function isDown(node: NodeStatus): boolean {

@@ -45,7 +45,7 @@ export interface Endpoints extends ReplicaReportHeader {
 /** A replica of a key, and its state. */
 export type Endpoint = Pick<
   NodeStatus,
-  'hostId' | 'name' | 'address' | 'dc' | 'rack' | 'liveness' | 'state' | 'services'
+  'hostId' | 'name' | 'address' | 'dc' | 'rack' | 'liveness' | 'state' | 'services' | 'store'
 >
 
 export function createEndpointsReport(
@@ -109,6 +109,16 @@ export function findWriteReplicas(
 
 /** Picks the fields of a node's status that an endpoint shows. */
 export function toEndpoint(node: NodeStatus): Endpoint {
-  const { hostId, name, address, dc, rack, liveness, state, services } = node
-  return { hostId, name, address, dc, rack, liveness, state, ...(services && { services }) }
+  const { hostId, name, address, dc, rack, liveness, state, services, store } = node
+  return {
+    hostId,
+    name,
+    address,
+    dc,
+    rack,
+    liveness,
+    state,
+    ...(services && { services }),
+    ...(store && { store }),
+  }
 }

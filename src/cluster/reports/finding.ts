@@ -13,9 +13,11 @@ import { NETWORK_FINDINGS } from './findings/network-findings.js'
 import { NODE_FINDINGS } from './findings/node-findings.js'
 import { RING_FINDINGS } from './findings/ring-findings.js'
 import { SECURITY_FINDINGS } from './findings/security-findings.js'
+import { STORE_FINDINGS } from './findings/store-findings.js'
 
 const DECLARED_FINDINGS = {
   ...NODE_FINDINGS,
+  ...STORE_FINDINGS,
   ...NETWORK_FINDINGS,
   ...RING_FINDINGS,
   ...DATA_FINDINGS,

@@ -27,6 +27,7 @@ import type { HostId } from '../../gossip/identity.js'
 import type { GossipView, MemberView } from '../../gossip/view.js'
 import { hasFeature } from '../record/features.js'
 import { getFixedImpact, type Finding, type FindingCode } from './finding.js'
+import { findDownStores } from './store-metadata.js'
 
 const MAX_FINDINGS = 12
 /** The most bytes that all findings of a node may take. Twelve without details take fewer. */
@@ -141,9 +142,12 @@ export function hasReported(member: Pick<MemberView, 'facts'>, ...codes: string[
   return decodeMemberFindings(member).some(({ code }) => codes.includes(code))
 }
 
-/** Running nodes that report that they reject writes. They count towards no quorum of replicas. */
+/**
+ * Running nodes that report that they reject writes, or that their external store is down. They
+ * count towards no quorum of replicas.
+ */
 export function findWriteRejectingNodes(view: Pick<GossipView, 'members'>): ReadonlySet<HostId> {
-  return findReporters(view, 'rows.refused')
+  return new Set([...findReporters(view, 'rows.refused'), ...findDownStores(view)])
 }
 
 /** Running nodes that report that they do not vote on locks. They may still vote on the ring. */

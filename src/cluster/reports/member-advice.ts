@@ -3,10 +3,10 @@
  * replica and a vote, and a restarted member serves no rows until a majority of the voters has
  * responded. Both are therefore advised only once the cluster can do without the member.
  */
-import type { AdvisedStep } from '../../base/advice.js'
+import { manualStep, type AdvisedStep } from '../../base/advice.js'
 import type { HostId } from '../../gossip/identity.js'
 import { findRingMember, getNodeName, type RingRecord } from '../record/record.js'
-import { getCommandLineName } from '../recovery-advice.js'
+import { getCommandLineName, listStepsToAbandonJoin } from '../recovery-advice.js'
 import { adviseDiskRepair, type Outage } from './outage.js'
 import { computeBestCaseQuorumLoss, adviseReplacement } from './quorum-loss.js'
 
@@ -23,6 +23,30 @@ export function adviseDiskReplacement(
     return [{ do: 'stop', node: member.name }, ...replacementSteps]
   const nonVoting = [...outage.nonVoting].filter((each) => each !== hostId)
   return [createKeepRunningStep(record, [hostId, ...nonVoting]), ...advisePrerequisites(outage)]
+}
+
+/** Returns the steps for a member whose external store has reported another ID than before. */
+export function adviseOnChangedStore(
+  record: RingRecord,
+  outage: Outage,
+  hostId: HostId,
+): readonly AdvisedStep[] {
+  const member = findRingMember(record, hostId)
+  const node = getNodeName(record, hostId)
+  const restore = manualStep(
+    `Start the store of ${node} with the data that it had. Do not use a backup`,
+  )
+  if (member === undefined) return [restore]
+  const replacementSteps =
+    member.state === 'joining'
+      ? listStepsToAbandonJoin(record, member, 'disk gone')
+      : adviseReplacement(record, outage, member)
+  if (replacementSteps === undefined)
+    return [
+      restore,
+      manualStep(`If that data is lost, bring the other replicas back. Then replace ${node}`),
+    ]
+  return [restore, { do: 'stop', node, why: 'if that data is lost' }, ...replacementSteps]
 }
 
 /**

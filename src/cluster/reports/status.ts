@@ -23,6 +23,8 @@ import { resolveKnownRing, type KnownRing } from './known-ring.js'
 import type { RingView } from './ring-view.js'
 import { listMemberServices, type ServiceInstance } from './service-metadata.js'
 import { listJoiningNodes, listRingWaits, listChangesInFlight, type Waiting } from './waiting.js'
+import { findMemberStore } from './store-metadata.js'
+import type { StoreStatus } from '../../base/store-status.js'
 
 /** A node's state in the ring. */
 export type NodeState = 'normal' | 'joining' | 'leaving' | 'moving' | 'left'
@@ -59,6 +61,8 @@ export interface NodeStatus {
   readonly build?: BuildInfo | null | undefined
   /** The services that run next to the node's agent. Absent if there are none. */
   readonly services?: readonly Pick<ServiceInstance, 'name' | 'state'>[] | undefined
+  /** The node's external store. Absent if it has none, or its agent is too old to report it. */
+  readonly store?: StoreStatus | undefined
 }
 
 /**
@@ -97,7 +101,7 @@ export function createClusterStatus(
   const current = ring?.current ?? undefined
   const waitingFor = view.members.flatMap((member) => listGossipWaits(view, member))
   if (ring !== undefined && current !== undefined)
-    waitingFor.push(...listRingWaits(view.self, ring, current))
+    waitingFor.push(...listRingWaits(view, ring, current))
   // Add these generic reasons only if there is no more specific one.
   if (ring !== undefined && waitingFor.length === 0)
     waitingFor.push(...listJoiningNodes(view, ring))
@@ -156,6 +160,7 @@ function createNodeStatus(
   record: RingRecord | undefined,
 ): NodeStatus {
   const ringMember = record && findRingMember(record, member.hostId)
+  const store = findMemberStore(member)
   return {
     hostId: member.hostId,
     name: member.name,
@@ -173,6 +178,7 @@ function createNodeStatus(
     tags: decodeTags(member.facts),
     build: findBuild(member),
     ...summarizeServices(member),
+    ...(store && { store }),
   }
 }
 

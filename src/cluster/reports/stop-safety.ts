@@ -33,6 +33,8 @@ import { findPartialPartition, type PartialPartition } from './partial-partition
 import { findNonVotingMembers } from './quorum-loss.js'
 import type { RingView } from './ring-view.js'
 import { listClusterServices, type ServiceInstance } from './service-metadata.js'
+import { findDownStores } from './store-metadata.js'
+import { describeDownStores } from './findings/store-findings.js'
 
 /** A reason why a node should not stop. `what` describes the consequence. */
 export interface StopObjection {
@@ -104,9 +106,13 @@ export function computeFailureTolerance(
     ...nonVoting,
     ...unhealthy.map(({ hostId }) => hostId),
   ])
-  const unhealthySummary = formatList(
-    unhealthy.map(({ name, node, state }) => `${name} on ${node} is ${state}`),
+  const storesDown = [...findDownStores(view)].flatMap(
+    (hostId) => findRingMember(record, hostId)?.name ?? [],
   )
+  const unhealthySummary = formatList([
+    ...unhealthy.map(({ name, node, state }) => `${name} on ${node} is ${state}`),
+    ...(storesDown.length === 0 ? [] : [describeDownStores(storesDown)]),
+  ])
   const serving = new Set([...available].filter((hostId) => !notServing.has(hostId)))
   const voting = new Set([...available].filter((hostId) => !nonVoting.has(hostId)))
   const pastStartupGrace = up.filter(

@@ -8,6 +8,7 @@ import { formatMoveLabel } from '../plan/stages.js'
 import type { EncodedRecord } from '../record/record-codec.js'
 import { findBannedNode, findRingMember, getNodeName } from '../record/record.js'
 import type { RingView } from './ring-view.js'
+import { listBlockedChanges } from './blocked-changes.js'
 
 /** A node that a change waits for. */
 export interface Waiting {
@@ -22,10 +23,11 @@ export interface Waiting {
  * range movements.
  */
 export function listRingWaits(
-  self: HostId,
+  view: GossipView,
   ring: RingView,
   { record, digest }: EncodedRecord,
 ): Waiting[] {
+  const { self } = view
   const createWait = (hostId: HostId, reason: string): Waiting => {
     return { name: getNodeName(record, hostId), hostId, for: reason }
   }
@@ -38,7 +40,7 @@ export function listRingWaits(
     ...behind.map(({ hostId }) => createWait(hostId, `epoch ${record.epoch}`)),
     ...(newest > record.epoch ? [createWait(self, `epoch ${newest}`)] : []),
     ...(ring.frozen ? [createWait(self, quorumReason)] : []),
-    ...ring.blockedChanges.flatMap(({ why, missing }) =>
+    ...listBlockedChanges(view, ring).flatMap(({ why, missing }) =>
       (missing.length === 0 ? [self] : missing).map((hostId) => createWait(hostId, why)),
     ),
   ]

@@ -10,6 +10,7 @@ import {
   withoutFullStop,
   type NodeEvidence,
 } from './definition.js'
+import { describeDownStores } from './store-findings.js'
 
 const TEST_DISK = 'Test the disk, including whether it keeps writes that it has reported as synced'
 
@@ -61,6 +62,8 @@ export interface KeyspaceAvailability extends RangeCounts {
   readonly atRisk: number
   readonly down: readonly string[]
   readonly rejectingWrites: readonly string[]
+  /** Running nodes whose external store is down. Absent if there are none. */
+  readonly storesDown?: readonly string[]
 }
 
 export const DATA_FINDINGS = {
@@ -75,10 +78,11 @@ export const DATA_FINDINGS = {
   'ranges.unavailable': defineFinding<KeyspaceAvailability>({
     summary: 'some ranges have no quorum of replicas',
     critical: true,
-    cause: ({ keyspace, unavailable, total, down, rejectingWrites }) => {
+    cause: ({ keyspace, unavailable, total, down, rejectingWrites, storesDown }) => {
       const reasons = [
         ...(down.length === 0 ? [] : [`${withVerb(down)} down`]),
         ...(rejectingWrites.length === 0 ? [] : [`${withVerb(rejectingWrites)} rejecting writes`]),
+        ...(storesDown === undefined ? [] : [describeDownStores(storesDown)]),
       ]
       return `Keyspace ${keyspace}: ${unavailable} of ${total} ranges have no quorum because ${reasons.join(' and ')}`
     },

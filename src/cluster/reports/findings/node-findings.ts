@@ -95,17 +95,6 @@ export const NODE_FINDINGS = {
     ],
   }),
 
-  'store.behind': defineFinding<
-    NodeEvidence & { readonly servingEpoch: number; readonly epoch: number }
-  >({
-    summary: 'an external store serves an older epoch than its agent',
-    critical: false,
-    cause: ({ node, servingEpoch, epoch }) =>
-      `The store of ${node} serves epoch ${servingEpoch}; its agent is at epoch ${epoch}`,
-    impact: 'Range movements may wait for this store.',
-    steps: () => ['If the store does not catch up, check its log and restart it'],
-  }),
-
   'node.outside': defineFinding<NonMember>({
     summary: 'a node is not a member of the ring',
     critical: false,

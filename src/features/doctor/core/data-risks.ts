@@ -36,6 +36,7 @@ import {
   type RingRecord,
 } from '../../../cluster/record/record.js'
 import type { RingView } from '../../../cluster/reports/ring-view.js'
+import { findDownStores } from '../../../cluster/reports/store-metadata.js'
 
 export function checkDataRisks(
   record: RingRecord,
@@ -45,7 +46,7 @@ export function checkDataRisks(
   downSince?: RingView['downSince'],
 ): HostFinding[] {
   return [
-    ...checkRangeAvailability(record, outage),
+    ...checkRangeAvailability(record, outage, view),
     ...checkMissedWrites(record, outage, view, now),
     ...checkReplicationFactors(record),
     ...checkPendingAutoReplace(record, outage, view, now, downSince),
@@ -58,11 +59,16 @@ const WAIT_FOR_STREAMING = waitStep(
   msg`their ranges are being streamed to other nodes. ${command('moves')} shows the progress`,
 )
 
-/** Reports ranges that are under-replicated because nodes are down or reject writes. */
-function checkRangeAvailability(record: RingRecord, outage: Outage): Finding[] {
+/** Reports ranges that are under-replicated because nodes or stores are down or reject writes. */
+function checkRangeAvailability(record: RingRecord, outage: Outage, view: GossipView): Finding[] {
   const { down, rejectingWrites } = outage
-  const upButRejecting = new Set([...rejectingWrites].filter((hostId) => !down.has(hostId)))
-  const absent = new Set([...down, ...upButRejecting])
+  const storesDown = new Set(
+    [...findDownStores(view)].filter((hostId) => findRingMember(record, hostId)),
+  )
+  const upButRejecting = new Set(
+    [...rejectingWrites].filter((hostId) => !down.has(hostId) && !storesDown.has(hostId)),
+  )
+  const absent = new Set([...down, ...rejectingWrites])
   if (absent.size === 0) return []
   const getNames = (hostIds: ReadonlySet<HostId>): string[] =>
     [...hostIds].map((hostId) => getNodeName(record, hostId))
@@ -77,6 +83,7 @@ function checkRangeAvailability(record: RingRecord, outage: Outage): Finding[] {
       ...(datacenters && { datacenters }),
       down: getNames(down),
       rejectingWrites: getNames(upButRejecting),
+      ...(storesDown.size > 0 && { storesDown: getNames(storesDown) }),
     }
     const code = counts.unavailable === 0 ? 'ranges.degraded' : 'ranges.unavailable'
     return [createFinding(code, evidence, [step, ...laterSteps])]

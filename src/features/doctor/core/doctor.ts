@@ -46,6 +46,9 @@ import { adviseOnBlockedLink } from '../../../cluster/reports/blocked-links.js'
 import { createRepairStatus } from '../../../cluster/reports/repair-status.js'
 import type { RingView } from '../../../cluster/reports/ring-view.js'
 import { refineKeyMismatchFinding, checkNonMembers, checkForeignRings } from './non-members.js'
+import { checkExternalStores } from './external-stores.js'
+import { listBlockedChanges } from '../../../cluster/reports/blocked-changes.js'
+import { adviseStoreStart } from '../../../cluster/reports/findings/store-findings.js'
 
 const DAY_MS = 86_400_000
 const HOUR_MS = 3_600_000
@@ -143,7 +146,7 @@ function checkRing(assessment: RingAssessment): HostFinding[] {
     ...checkOverdueRepairs(view, record, outage, now),
     ...checkDownNodes(assessment),
     ...checkLaggingNodes(current, ring),
-    ...checkLaggingStores(assessment),
+    ...checkExternalStores(record, outage, view, ring),
     ...checkUnconfirmedRecords(assessment),
     ...checkDuplicateNames(assessment),
     ...checkDatacenterNames(record),
@@ -227,17 +230,6 @@ function checkLaggingNodes({ record, digest }: EncodedRecord, ring: RingView): H
       const evidence = { node: getNodeName(record, hostId), epoch, ringEpoch: record.epoch }
       return { ...createFinding('node.behind', evidence), hostId }
     })
-}
-
-/** Reports external stores that serve by an older ring record than their node has. */
-function checkLaggingStores({ ring, record }: RingAssessment): Finding[] {
-  return ring.peers.flatMap((peer): Finding[] => {
-    const { hostId, served, epoch } = peer
-    if (!peer.present || peer.clusterId !== ring.clusterId || served === null) return []
-    if (served >= epoch || findRingMember(record, hostId) === undefined) return []
-    const node = getNodeName(record, hostId)
-    return [createFinding('store.behind', { node, servingEpoch: served, epoch })]
-  })
 }
 
 /** Reports ring records that a node has sent but that too few of their voters confirm. */
@@ -366,7 +358,8 @@ function checkBlockedChanges(current: EncodedRecord, assessment: RingAssessment)
   const startable = steps.flatMap((step) =>
     step.do === 'start' && step.at === undefined ? step.nodes : [],
   )
-  return ring.blockedChanges.map(({ id, why, missing, next, behind, steps: ownSteps = [] }) => {
+  return listBlockedChanges(view, ring).map((blocked) => {
+    const { id, why, missing, next, behind, storesDown, steps: ownSteps = [] } = blocked
     const move = record.moves.find((other) => other.id === id)
     const intent = ring.pendingRequests.find((other) => other.id === id)
     const change = move
@@ -381,7 +374,9 @@ function checkBlockedChanges(current: EncodedRecord, assessment: RingAssessment)
     const resumeSteps: readonly AdvisedStep[] =
       names.length > 0
         ? [{ do: 'start', nodes: names }]
-        : (adviseOnBlockedLink(view, missing) ?? [CONTINUES_AUTOMATICALLY])
+        : storesDown === undefined
+          ? (adviseOnBlockedLink(view, missing) ?? [CONTINUES_AUTOMATICALLY])
+          : [adviseStoreStart(storesDown)]
     const cancellation = { kind: 'cancel', move: id } as const
     // Do not suggest cancelling a movement that is already rolling back or that a recovery started,
     // nor a request that is merely queued behind another.

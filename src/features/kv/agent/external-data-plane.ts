@@ -8,20 +8,30 @@ import type { KvState } from './kv-sources.js'
 import { machineClock } from '../../../agent/system/clock.js'
 import { RepairNow } from '../core/repair/repair-now.js'
 import { RepairService, type RepairResponder } from '../core/repair/repair-service.js'
-import { publishStoreKind, startRepairReports } from './metadata-reports.js'
+import { LoadReporter, publishStoreKind, startRepairReports } from './metadata-reports.js'
 import { Repairer } from '../core/repair/repairer.js'
 import { createNodeRpc } from '../../../agent/rpc/node-rpc.js'
 import { ServiceRouter } from '../../../base/service-router.js'
 import type { Host } from '../../../agent/feature.js'
+import { StoreConnection } from './store-connection.js'
+import { encodeStoreStatus } from '../../../cluster/reports/store-metadata.js'
+import { STORE_STATUS_METADATA_KEY } from '../../../base/metadata-keys.js'
+import { getStreamingGossipInterval } from '../../../cluster/changes/streaming-throttle.js'
 
-export function openExternalDataPlane(host: Host): KvState {
+export async function openExternalDataPlane(host: Host): Promise<KvState> {
   const { node, transport, address, storageScope: scope } = host
-  const { cluster, dc } = host.configuration
+  const { cluster, dc, dataDir } = host.configuration
+  /** Both are set by `connect`. Until then the node is not running, and takes no commands. */
+  let runningHost: Host | undefined
+  let load: LoadReporter | undefined
+  const publishStore = (): void => {
+    runningHost?.publish(STORE_STATUS_METADATA_KEY, encodeStoreStatus(storeConnection.status))
+    if (storeConnection.bytes !== undefined) load?.publishIfChanged(storeConnection.bytes)
+  }
+  const storeConnection = await StoreConnection.open(dataDir, publishStore)
   const rpc = createNodeRpc(node, transport, cluster, address)
   transport.streams.setInterceptor((socket, first) => rpc.claim(socket, first))
   const clusterView = new ExternalStoreView(node, node.self, dc)
-  /** Set by `connect`. Until then the node is not running, and takes no commands. */
-  let runningHost: Host | undefined
   const store: ExternalStore = new ExternalStore({
     cluster: clusterView,
     sendCommand: (command) => runningHost?.command(command),
@@ -41,8 +51,8 @@ export function openExternalDataPlane(host: Host): KvState {
     rpc,
     store: { readWatermarks: () => Promise.resolve(replica.watermarks) },
     responder,
-    // The external store's size and load are unknown. Repair adapts by halving any segment that
-    // takes too long.
+    // How fast the external store compares its data is unknown. Repair adapts by halving any
+    // segment that takes too long.
     getStoredBytes: () => 0,
     isBusy: () => false,
     time: machineClock,
@@ -57,7 +67,11 @@ export function openExternalDataPlane(host: Host): KvState {
     return rpc.close()
   })
   return {
-    stores: { externalStore: replica, triggerRepair: (name) => repairNow.triggerRepair(name) },
+    stores: {
+      externalStore: replica,
+      storeConnection,
+      triggerRepair: (name) => repairNow.triggerRepair(name),
+    },
     onEvent: (event) => store.handleEvent(event),
     dataPlane: {
       isExternal: true,
@@ -74,6 +88,13 @@ export function openExternalDataPlane(host: Host): KvState {
         runningHost = host
         startRepairReports(host, () => ({ keyspaces: repairer.progress, hints: [] }))
         repairer.start()
+        const loadSources = {
+          measureSize: () => Promise.resolve(storeConnection.bytes),
+          listKeyspaces: () => [],
+          getGossipInterval: () => getStreamingGossipInterval(clusterView.record),
+        }
+        load = new LoadReporter(scope, loadSources, (key, value) => host.publish(key, value))
+        publishStore()
         publishStoreKind(host, 'own')
       },
     },

@@ -6,7 +6,7 @@
  * stream reflects current state, not history. A store receives all pending tasks when it connects,
  * so it misses none but may see duplicates after a reconnect. A store that takes part in repair
  * also receives `promise` and `raise`. Those are not repeated: an interrupted repair round starts
- * again.
+ * again. The store counts as connected while it has such a stream open.
  */
 import type { ServerResponse } from 'node:http'
 import type { Millis } from '../../../base/machine.js'
@@ -26,6 +26,11 @@ import { StreamSet } from '../../../agent/api/stream-set.js'
 import { errorResponse } from '../../../agent/api/error-response.js'
 import type { StoreRepairOrder } from '../core/repair/store-replica.js'
 import type { KvSources } from './kv-sources.js'
+import type { StoreReport } from './store-connection.js'
+import { adviseOnChangedStore } from '../../../cluster/reports/member-advice.js'
+import { assessOutage } from '../../../cluster/reports/outage.js'
+import { addClusterFlags } from '../../../cluster/reports/start-flags.js'
+import { errorMessage } from '../../../base/error-details.js'
 
 /** How long to wait for the epoch that a store reports to reach the agent's disk. */
 const EPOCH_PERSIST_TIMEOUT_MS: Millis = 5000
@@ -37,21 +42,33 @@ const TASK_POLL_INTERVAL_MS: Millis = 5000
 
 export function createExternalStoreHandlers(sources: KvSources) {
   const stores = new StreamSet(sources.scope, MAX_UNSENT_BYTES, MAX_STORE_SUBSCRIBERS)
+  const isRejected = (): boolean => sources.storeConnection?.isRejected === true
+  const unlessRejected = <T>(respond: () => T): T | HttpResponse =>
+    isRejected() ? rejectChangedStore(sources) : respond()
   const handlers = {
     'GET /v1/moves/events': ({ query, response }) => {
       if (stores.isFull) {
         const message = `The limit of ${MAX_STORE_SUBSCRIBERS} subscribers to range movement events has been reached.`
         return errorResponse(503, 'events.full', message, 'Close one of the existing streams.')
       }
-      streamStoreTasks(response, stores, sources, query.repair === 'true')
+      if (isRejected()) stores.openStream(response, ': the store is rejected\n\n', () => undefined)
+      else streamStoreTasks(response, stores, sources, query.repair === 'true')
       return ALREADY_SENT
     },
-    'PUT /v1/store': ({ body }) => setServedEpoch(sources, body.epoch),
-    'DELETE /v1/store': () => setServedEpoch(sources, null),
-    'POST /v1/moves/:id/copied': ({ params }) => acknowledgeStreaming(sources, params.id),
-    'POST /v1/drops/:epoch/dropped': ({ params }) => acknowledgeCleanup(sources, params.epoch),
+    'PUT /v1/store': ({ body: { epoch, ...report } }) => {
+      const wasRejected = isRejected()
+      sources.storeConnection?.checkId(report.id)
+      // The store reconnects, and then gets either all of its tasks or none.
+      if (isRejected() !== wasRejected) stores.close()
+      return unlessRejected(() => setServedEpoch(sources, epoch, report))
+    },
+    'DELETE /v1/store': () => setServedEpoch(sources, null, {}),
+    'POST /v1/moves/:id/copied': ({ params }) =>
+      unlessRejected(() => acknowledgeStreaming(sources, params.id)),
+    'POST /v1/drops/:epoch/dropped': ({ params }) =>
+      unlessRejected(() => acknowledgeCleanup(sources, params.epoch)),
     'POST /v1/repair/:round/compared': ({ params, body }) =>
-      acknowledgeRepairRound(sources, params.round, body.reached),
+      unlessRejected(() => acknowledgeRepairRound(sources, params.round, body.reached)),
   } satisfies Partial<Handlers>
   return { handlers, close: () => stores.close() }
 }
@@ -84,11 +101,13 @@ function streamStoreTasks(
   const unsubscribe = sources.journal.subscribe(({ event }) => {
     if (event.startsWith('ring.')) sendUpdates()
   })
+  const disconnect = sources.storeConnection?.connect()
   let unsubscribeFromRepair: (() => void) | undefined
   stores.openStream(response, ': range movements of this node\n\n', () => {
     stopPolling()
     unsubscribe()
     unsubscribeFromRepair?.()
+    disconnect?.()
   })
   sendUpdates()
   if (includeRepair)
@@ -122,11 +141,24 @@ function acknowledgeStreaming(sources: KvSources, move: string): HttpResponse {
   )
 }
 
+function rejectChangedStore(sources: KvSources): HttpResponse {
+  const message =
+    'The ID of the store differs from the one that it reported first: it has lost its data, or belongs to another node.'
+  const [view, ring] = [sources.view(), sources.ring()]
+  const record = ring.current?.record
+  const steps = record && adviseOnChangedStore(record, assessOutage(record, view, ring), view.self)
+  return errorResponse(409, 'store.changed', message, addClusterFlags(steps ?? [], view))
+}
+
 /**
- * Records the epoch at which the store serves requests. The response waits until the epoch is on
- * disk, because the store must not use it earlier.
+ * Records the epoch at which the store serves requests, and what it reports about itself. The
+ * response waits until both are on disk, because the store must not serve earlier.
  */
-async function setServedEpoch(sources: KvSources, epoch: number | null): Promise<HttpResponse> {
+async function setServedEpoch(
+  sources: KvSources,
+  epoch: number | null,
+  report: StoreReport,
+): Promise<HttpResponse> {
   if (sources.externalStore === undefined) {
     const message = 'This agent has no external data store.'
     return errorResponse(
@@ -153,11 +185,15 @@ async function setServedEpoch(sources: KvSources, epoch: number | null): Promise
         next,
       )
     }
-    if (await within(stored.promise, EPOCH_PERSIST_TIMEOUT_MS)) return new HttpResponse(204)
+    const persisted = Promise.all([stored.promise, sources.storeConnection?.accept(report)]).catch(
+      (error: unknown) =>
+        sources.log.say('warn', `Cannot write the ID of the store: ${errorMessage(error)}`),
+    )
+    if (await within(persisted, EPOCH_PERSIST_TIMEOUT_MS)) return new HttpResponse(204)
   } finally {
     unsubscribe()
   }
-  const message = 'The agent has not yet written the epoch to disk.'
+  const message = 'The agent has not yet written the report to disk.'
   return errorResponse(
     503,
     'store.failed',

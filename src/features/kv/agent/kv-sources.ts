@@ -5,6 +5,7 @@ import type { RepairNow } from '../core/repair/repair-now.js'
 import type { StoreReplica } from '../core/repair/store-replica.js'
 import type { KeyValue } from '../core/requests/key-value.js'
 import type { Snapshots } from '../core/streaming/snapshots.js'
+import type { StoreConnection } from './store-connection.js'
 
 export interface RowStores {
   /** Absent without --kv. */
@@ -13,6 +14,8 @@ export interface RowStores {
   readonly snapshots?: Snapshots | undefined
   /** The external store that this agent serves. Absent without --own-data. */
   readonly externalStore?: StoreReplica | undefined
+  /** The connection of that store. Absent without --own-data. */
+  readonly storeConnection?: StoreConnection | undefined
   /** Starts repair ahead of schedule. Absent if the agent stores no rows. */
   readonly triggerRepair?: RepairNow['triggerRepair'] | undefined
 }

@@ -128,7 +128,7 @@ export class LoadReporter {
     return sizes
   }
 
-  private publishIfChanged(bytes: number, keyspaces: KeyspaceSizes): void {
+  publishIfChanged(bytes: number, keyspaces: KeyspaceSizes = new Map()): void {
     const { publishedBytes, publishedKeyspaces } = this
     const hasChanged =
       shouldPublishLoad(publishedBytes, bytes) ||

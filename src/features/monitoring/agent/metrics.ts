@@ -19,6 +19,8 @@ import { collectFindings } from '../../../agent/api/ring-reports.js'
 import type { AgentSources } from '../../../agent/feature.js'
 import type { MetricReporter, MetricSample } from '../../../agent/system/counter.js'
 import { LATENCY_BUCKETS_MS, type Throughput } from '../../../agent/api/throughput.js'
+import { findMemberStore } from '../../../cluster/reports/store-metadata.js'
+import { STORE_STATES } from '../../../base/store-status.js'
 
 export const METRICS_CONTENT_TYPE = Registry.PROMETHEUS_CONTENT_TYPE
 
@@ -182,6 +184,16 @@ function reportAgentMetrics(report: MetricReporter, sources: AgentSources, view:
   report(
     'members',
     Object.entries(countByLiveness).map(([liveness, value]) => [{ liveness }, value]),
+  )
+  const stores = view.members
+    .filter(({ gone }) => gone === null)
+    .flatMap((member) => findMemberStore(member) ?? [])
+  report(
+    'stores',
+    (stores.length === 0 ? [] : STORE_STATES).map((state) => [
+      { state },
+      stores.filter((store) => store.state === state).length,
+    ]),
   )
   report('health_score', view.health)
   report('ready', sources.readiness().ready ? 1 : 0)

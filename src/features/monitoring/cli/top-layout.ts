@@ -30,6 +30,7 @@ import { formatTable } from '../../../cli/layout/table.js'
 import { formatClockTime } from '../../../cli/layout/time.js'
 import type { WatchedCluster } from '../../../cli/layout/cluster-watcher.js'
 import type { ClusterStatus } from '../../../cluster/reports/status.js'
+import { getReplicaLiveness } from '../../../base/store-status.js'
 
 /** The data that is fetched in addition to the status. */
 export interface TopDetails {
@@ -136,7 +137,7 @@ function renderHeadline(
 function formatSummary(status: ClusterStatus, { agentAddress, error }: WatchedCluster): string {
   const nodes = listPresentNodes(status)
   const counts = ['up', 'suspect', 'down'].flatMap((liveness) => {
-    const count = nodes.filter((node) => node.liveness === liveness).length
+    const count = nodes.filter((node) => getReplicaLiveness(node) === liveness).length
     return count > 0 || liveness === 'up' ? `${count} ${liveness}` : []
   })
   const ring = status.epoch === null ? 'no ring' : `epoch ${status.epoch}`

@@ -3,6 +3,7 @@ import { useRef } from 'preact/hooks'
 import { formatBytes } from '../../../../base/quantity.js'
 import { storesData, type DashboardView } from '../live/view.js'
 import { formatOptionalBytes } from '../format.js'
+import { getReplicaLiveness } from '../../../../base/store-status.js'
 
 type RequestStats = DashboardView['traffic']['reads']
 
@@ -15,7 +16,7 @@ export function FiguresPanel({ view }: { readonly view: DashboardView }) {
     doctor: { ranges },
   } = view
   const present = status.nodes.filter(({ state }) => state !== 'left')
-  const up = present.filter(({ liveness }) => liveness === 'up').length
+  const up = present.filter((node) => getReplicaLiveness(node) === 'up').length
   const load = present.reduce((sum, node) => sum + (node.load ?? 0), 0)
   const gossip = useRate(traffic.bytes.gossip, view)
   const rows = useRate(traffic.bytes.rows, view)

@@ -8,6 +8,7 @@ import { storesData, type ViewNode, type DashboardView } from '../live/view.js'
 import { groupByRack, type Rack } from '../ring/sectors.js'
 import { NodeDetail } from './node-detail.js'
 import { Table, type TableColumn } from '../table.js'
+import { getReplicaLiveness, isStoreDown } from '../../../../base/store-status.js'
 
 interface NodesPanelProps {
   readonly view: DashboardView
@@ -83,11 +84,11 @@ interface RackRowsProps extends NodesPanelProps {
 function RackRows({ query, showsRackName, isCollapsible, ...rest }: RackRowsProps) {
   const { rack, view, unsafeToStop, selectedHostId, onSelect } = rest
   const [isOpen, setOpen] = useState(false)
-  const isShown = ({ name, address, liveness, state, hostId }: ViewNode): boolean =>
+  const isShown = ({ name, address, state, hostId, ...replica }: ViewNode): boolean =>
     query === ''
       ? !isCollapsible ||
         isOpen ||
-        liveness !== 'up' ||
+        getReplicaLiveness(replica) !== 'up' ||
         state !== 'normal' ||
         hostId === selectedHostId
       : name.includes(query) || address.startsWith(query)
@@ -171,7 +172,7 @@ function formatRackName({ dc, rack }: Rack): string {
 }
 
 function formatUpCount({ nodes }: Rack): string {
-  const up = nodes.filter(({ liveness }) => liveness === 'up').length
+  const up = nodes.filter((node) => getReplicaLiveness(node) === 'up').length
   return up === nodes.length ? `${up} up` : `${up} of ${nodes.length} up`
 }
 
@@ -186,11 +187,14 @@ interface NodeRowProps {
 function NodeRow({ node, view, isUnsafeToStop, isSelected, onSelect }: NodeRowProps) {
   const { hostId, name, liveness, state, since, load, owns, address } = node
   const canStop = liveness === 'down' ? '' : isUnsafeToStop ? 'no' : 'yes'
-  const stateText = state === 'normal' ? liveness : `${liveness}, ${state}`
-  const when = since ? `for ${formatCoarseDuration(view.time - Date.parse(since))}` : ''
+  const health = isStoreDown(node) ? `store ${node.store?.state}` : liveness
+  const stateText = state === 'normal' ? health : `${health}, ${state}`
+  // `since` concerns the agent, not its store.
+  const when =
+    since && !isStoreDown(node) ? `for ${formatCoarseDuration(view.time - Date.parse(since))}` : ''
   return (
     <>
-      <tr class={`${liveness}${isSelected ? ' chosen' : ''}`}>
+      <tr class={`${getReplicaLiveness(node)}${isSelected ? ' chosen' : ''}`}>
         <th scope="row">
           <button
             type="button"

@@ -162,7 +162,7 @@ export function getNodesAt(
   now: readonly DrawnNode[],
 ): readonly DrawnNode[] {
   const areMembers = ranges !== undefined && ranges.epoch !== null
-  return (ranges?.nodes ?? now).flatMap((node) => {
+  return (ranges?.nodes ?? now).flatMap(({ store: _currentStore, ...node }) => {
     const seen = livenesses.get(node.hostId) ?? node.liveness
     const isAbsent = seen === 'unknown' || seen === 'gone'
     if (isAbsent && !areMembers) return []

@@ -5,6 +5,7 @@ import { formatRequestError } from '../live/api.js'
 import { useApi } from '../live/use-api.js'
 import { AgentMessage } from '../message.js'
 import { RowVersions } from './row-versions.js'
+import { getReplicaLiveness } from '../../../../base/store-status.js'
 
 interface KeyFormProps {
   readonly keyspaces: readonly string[]
@@ -71,6 +72,7 @@ export function KeyForm({ keyspaces, keyspace, time, onKeyspace, onFound }: KeyF
   )
 }
 
-function formatEndpoint({ name, liveness }: EndpointsResponse['endpoints'][number]): string {
+function formatEndpoint({ name, ...replica }: EndpointsResponse['endpoints'][number]): string {
+  const liveness = getReplicaLiveness(replica)
   return liveness === 'up' ? name : `${name} (${liveness})`
 }

@@ -1,6 +1,7 @@
 /** The token ranges as arcs of the inner circle, with the replication state of each. */
 import type { RangesResponse } from '../../../../client/response-schemas.js'
 import type { DrawnNode } from './sectors.js'
+import { getReplicaLiveness } from '../../../../base/store-status.js'
 
 export interface RingArc {
   /** A fraction of a turn, like `to`. The range that wraps around the ring ends above 1. */
@@ -26,7 +27,7 @@ export function computeRangeArcs(
 ): RingArc[] {
   // Without a keyspace the replicas are hypothetical, so no range is under-replicated.
   const hasKeyspace = response?.replicationFrom === 'record'
-  const downNodes = hasKeyspace ? nodes.filter(({ liveness }) => liveness === 'down') : []
+  const downNodes = hasKeyspace ? nodes.filter((node) => getReplicaLiveness(node) === 'down') : []
   const down = new Set(downNodes.map(({ hostId }) => hostId))
   return (response?.ranges ?? []).map(({ range, replicas }) => {
     const [from, right] = [tokenToTurn(range[0]), tokenToTurn(range[1])]

@@ -9,6 +9,7 @@ import { createArcPath, formatPoint, pointAt, toPolar } from './circle.js'
 import { groupByRack, layOutSectors, type NodeSector, type DrawnNode } from './sectors.js'
 import { abbreviateNames } from './short-names.js'
 import { mergeAdjacentArcs, sumOwnership, type RingArc } from './range-arcs.js'
+import { getReplicaLiveness } from '../../../../base/store-status.js'
 
 export interface RingProps {
   /** In pixels; the picture is as high as it is wide. */
@@ -109,7 +110,7 @@ export function RingPicture(props: RingProps) {
 /** The node count in the centre. It is hidden while lines to replicas cross it. */
 function CentreLabel({ nodes }: Pick<RingProps, 'nodes'>) {
   const present = nodes.filter(({ state }) => state !== 'left')
-  const up = present.filter(({ liveness }) => liveness === 'up').length
+  const up = present.filter((node) => getReplicaLiveness(node) === 'up').length
   return (
     <g class="middle" text-anchor="middle">
       <text y={2}>{up === present.length ? up : `${up} of ${present.length}`}</text>
@@ -135,7 +136,8 @@ function NodeArc({ sector, name, radius, isHighlighted, onSelect }: NodeArcProps
   const [x, y] = pointAt(middle, radius + OUTER_STROKE_PX / 2 + 8)
   const anchor = Math.abs(x) < radius / 8 ? 'middle' : x < 0 ? 'end' : 'start'
   const path = createArcPath(from + gap, to - gap, radius)
-  const state = node.liveness === 'up' ? node.state : node.liveness
+  const liveness = getReplicaLiveness(node)
+  const state = liveness === 'up' ? node.state : liveness
   return (
     <g class={`node ${state}${isHighlighted ? ' lit' : ''}`} onClick={() => onSelect(node.hostId)}>
       <path d={path} stroke-width={OUTER_STROKE_PX} />
@@ -265,7 +267,7 @@ function ReplicaLines({ markedArc, markedTurn, sectors, inner, outer }: Replicas
 /** Describes the diagram for screen readers. */
 function describeRing(nodes: readonly DrawnNode[], arcs: readonly RingArc[]): string {
   const present = nodes.filter(({ state }) => state !== 'left')
-  const down = present.filter(({ liveness }) => liveness === 'down').map(({ name }) => name)
+  const down = present.filter((node) => getReplicaLiveness(node) === 'down').map(({ name }) => name)
   const underReplicated = arcs.filter(({ state }) => state !== 'healthy').length
   return [
     `Ring of ${present.length} nodes and ${arcs.length} ranges`,

@@ -7,7 +7,10 @@ import { groupBy } from '../../../../base/group-by.js'
 import type { NodeResponse } from '../../../../client/response-schemas.js'
 
 /** A node in the diagram, in its current or a past state. */
-export type DrawnNode = Pick<NodeResponse, 'hostId' | 'name' | 'dc' | 'rack' | 'liveness' | 'state'>
+export type DrawnNode = Pick<
+  NodeResponse,
+  'hostId' | 'name' | 'dc' | 'rack' | 'liveness' | 'state' | 'store'
+>
 
 /** The part of the circle that a node occupies. */
 export interface NodeSector {

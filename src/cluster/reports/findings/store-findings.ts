@@ -1,0 +1,50 @@
+/** Findings about external stores. */
+import { manualStep, type AdvisedStep } from '../../../base/advice.js'
+import { formatList } from '../../../base/format-list.js'
+import { defineFinding, withVerb, type NodeEvidence } from './definition.js'
+
+/** `the store of n1 is down`, `the stores of n1 and n2 are down`. */
+export function describeDownStores(nodes: readonly string[]): string {
+  return `the ${nodes.length === 1 ? 'store' : 'stores'} of ${withVerb(nodes)} down`
+}
+
+export function adviseStoreStart(nodes: readonly string[]): AdvisedStep {
+  return manualStep(`Start the store of ${formatList(nodes)} with its data, or check its log`)
+}
+
+export const STORE_FINDINGS = {
+  'store.down': defineFinding<NodeEvidence>({
+    summary: 'an external store is not connected to its agent',
+    critical: false,
+    cause: ({ node }) => `The store of ${node} is not connected to its agent`,
+    impact: 'The replica counts as down, and range movements may wait for it.',
+    steps: ({ node }) => [adviseStoreStart([node])],
+  }),
+
+  'store.changed': defineFinding<NodeEvidence>({
+    summary: 'an external store has reported another ID than before',
+    critical: true,
+    cause: ({ node }) =>
+      `The store of ${node} has another ID than before: it has lost its data, or belongs to another node`,
+    impact: 'The agent rejects the store, and the replica counts as down.',
+  }),
+
+  'store.behind': defineFinding<
+    NodeEvidence & { readonly servingEpoch: number; readonly epoch: number }
+  >({
+    summary: 'an external store serves an older epoch than its agent',
+    critical: false,
+    cause: ({ node, servingEpoch, epoch }) =>
+      `The store of ${node} serves epoch ${servingEpoch}; its agent is at epoch ${epoch}`,
+    impact: 'Range movements may wait for this store.',
+    steps: () => ['If the store does not catch up, check its log and restart it'],
+  }),
+
+  'store.no-epoch': defineFinding<NodeEvidence>({
+    summary: 'an external store reports no epoch',
+    critical: false,
+    cause: ({ node }) => `The store of ${node} reports no epoch`,
+    impact: 'Range movements do not wait for this store, so acknowledged writes can be lost.',
+    steps: () => ['Make the store check epochs, and report each one with PUT /v1/store'],
+  }),
+}

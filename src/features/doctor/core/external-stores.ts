@@ -1,0 +1,40 @@
+/** Findings about external stores that are disconnected, rejected, or not at the current epoch. */
+import { getStoreKinds } from '../../../cluster/changes/streaming-metadata.js'
+import { findRingMember, type RingRecord } from '../../../cluster/record/record.js'
+import { createFinding, type Finding } from '../../../cluster/reports/finding.js'
+import { adviseOnChangedStore } from '../../../cluster/reports/member-advice.js'
+import type { Outage } from '../../../cluster/reports/outage.js'
+import type { RingView } from '../../../cluster/reports/ring-view.js'
+import { findMemberStore } from '../../../cluster/reports/store-metadata.js'
+import { isLiveMember } from '../../../gossip/member-status.js'
+import type { GossipView } from '../../../gossip/view.js'
+
+/** Returns at most one finding per store: the one that explains the others. */
+export function checkExternalStores(
+  record: RingRecord,
+  outage: Outage,
+  view: GossipView,
+  ring: RingView,
+): Finding[] {
+  const storeKinds = getStoreKinds(view)
+  const peers = new Map(ring.peers.map((peer) => [peer.hostId, peer]))
+  return view.members.filter(isLiveMember).flatMap((member): Finding[] => {
+    const { hostId } = member
+    const node = findRingMember(record, hostId)?.name
+    if (node === undefined) return []
+    const state = findMemberStore(member)?.state
+    if (state === 'down') return [createFinding('store.down', { node })]
+    if (state === 'rejected')
+      return [
+        createFinding('store.changed', { node }, adviseOnChangedStore(record, outage, hostId)),
+      ]
+    const peer = peers.get(hostId)
+    if (peer?.present !== true || peer.clusterId !== ring.clusterId) return []
+    const { served, epoch } = peer
+    if (served === null)
+      return storeKinds.get(hostId) === 'own' ? [createFinding('store.no-epoch', { node })] : []
+    return served < epoch
+      ? [createFinding('store.behind', { node, servingEpoch: served, epoch })]
+      : []
+  })
+}

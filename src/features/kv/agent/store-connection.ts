@@ -1,0 +1,105 @@
+/**
+ * What an agent knows about its external store: whether it is connected, its ID and its address.
+ *
+ * The first ID is persisted in the data directory. A store with another ID has lost its data or
+ * belongs to another node. It is rejected, because quorums would count its responses for rows that
+ * it does not have.
+ */
+import { join } from 'node:path'
+import * as v from 'valibot'
+import { readFileIfExists, replaceFile, syncDirectory } from '../../../agent/disk/atomic-file.js'
+import { OperatorError } from '../../../agent/failure.js'
+import { tryParseJson } from '../../../base/json.js'
+import type { StoreStatus } from '../../../base/store-status.js'
+
+const STORE_FILE = 'store.json'
+
+const StoreIdentitySchema = v.object({
+  id: v.nullable(v.string()),
+  address: v.nullable(v.string()),
+})
+type StoreIdentity = v.InferOutput<typeof StoreIdentitySchema>
+
+/** What a store may report about itself. */
+export interface StoreReport {
+  readonly id?: string | undefined
+  readonly address?: string | undefined
+  readonly bytes?: number | undefined
+}
+
+export class StoreConnection {
+  /** Whether the last ID that was reported differs from the first. */
+  isRejected = false
+  /** The size of the store's data, if it has reported one since the agent started. */
+  bytes: number | undefined
+  private readonly directory: string
+  private readonly onChange: () => void
+  private identity: StoreIdentity
+  private persisted: StoreIdentity
+  /** The last write of the file. Writes run one at a time. */
+  private lastWrite: Promise<unknown> = Promise.resolve()
+  private subscriptions = 0
+
+  /**
+   * @param onChange called when `status` or `bytes` may have changed
+   * @throws {OperatorError} data.damaged
+   */
+  static async open(directory: string, onChange: () => void): Promise<StoreConnection> {
+    const path = join(directory, STORE_FILE)
+    const content = await readFileIfExists(path)
+    const stored = content ? tryParseJson(content.toString()) : { id: null, address: null }
+    if (v.is(StoreIdentitySchema, stored)) return new StoreConnection(directory, stored, onChange)
+    throw new OperatorError(
+      'data.damaged',
+      `The file ${path}, which holds the ID of the external store, is corrupt.`,
+      'Check that the store still has its data, and then delete the file.',
+    )
+  }
+
+  private constructor(directory: string, identity: StoreIdentity, onChange: () => void) {
+    this.directory = directory
+    this.identity = identity
+    this.persisted = identity
+    this.onChange = onChange
+  }
+
+  get status(): StoreStatus {
+    const state = this.isRejected ? 'rejected' : this.subscriptions > 0 ? 'up' : 'down'
+    return { state, address: this.identity.address }
+  }
+
+  /** Counts the store as connected until the returned function is called. */
+  connect(): () => void {
+    this.subscriptions++
+    this.onChange()
+    return () => {
+      this.subscriptions--
+      this.onChange()
+    }
+  }
+
+  /** Updates `isRejected`. A report without an ID is no evidence, and leaves it as it is. */
+  checkId(id: string | undefined): void {
+    if (id === undefined) return
+    this.isRejected = id !== (this.identity.id ?? id)
+    this.onChange()
+  }
+
+  /** Takes a report whose ID has been checked. Resolves when its ID and address are durable. */
+  accept({ id, address, bytes }: StoreReport): Promise<void> {
+    this.identity = { id: id ?? this.identity.id, address: address ?? this.identity.address }
+    this.bytes = bytes ?? this.bytes
+    this.onChange()
+    const write = this.lastWrite.then(() => this.persist())
+    this.lastWrite = write.catch(() => undefined)
+    return write
+  }
+
+  private async persist(): Promise<void> {
+    const { identity, persisted, directory } = this
+    if (identity.id === persisted.id && identity.address === persisted.address) return
+    await replaceFile(join(directory, STORE_FILE), `${JSON.stringify(identity)}\n`)
+    await syncDirectory(directory)
+    this.persisted = identity
+  }
+}
