@@ -69,7 +69,10 @@ export interface AgentCore {
   readonly node: NodeReader
   /** Returns the monotonic time that the methods of `node` take as an argument. */
   now(): number
-  /** Submits a command to the node. Returns the reason if it is rejected, otherwise undefined. */
+  /**
+   * Submits a command to the node. Returns the reason if it is rejected, otherwise undefined.
+   * `publish` is rejected for the metadata keys that the agent uses itself.
+   */
   command(command: NodeCommand): string | undefined
   /** Calls `listener` for every later event. Returns a function that unsubscribes. */
   subscribe(listener: Listener): () => void

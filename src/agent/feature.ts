@@ -26,6 +26,7 @@ import type { TransportCipher } from './net/transport-cipher.js'
 import type { AgentTransport } from './net/transport.js'
 import type { Counter, MetricReporter } from './system/counter.js'
 import type { Scope } from './system/scope.js'
+import type { ReservedKey } from '../base/metadata-keys.js'
 
 /** What a feature's `index.ts` exports as `feature`. Every member is optional. */
 export interface Feature<State extends FeatureState = FeatureState> {
@@ -104,10 +105,13 @@ export interface Host extends StartupContext {
   /** The problems that this agent gossips about itself. */
   readonly findings: LocalFindings
   readonly isStopping: boolean
-  /** Submits a command to the node. Returns the reason if it is rejected, otherwise undefined. */
+  /**
+   * Submits a command to the node. Returns the reason if it is rejected, otherwise undefined.
+   * Applications call this too, so it rejects reserved metadata keys; `sources.command` does not.
+   */
   command(command: NodeCommand): string | undefined
   /** Sets or deletes a metadata entry of this node. Returns the reason if it is rejected. */
-  publish(key: string, value: Uint8Array | null): string | undefined
+  publish(key: ReservedKey, value: Uint8Array | null): string | undefined
   subscribe(listener: Listener): () => void
   /** @param about the member that the event concerns; by default, this node */
   emit<Name extends EventName>(

@@ -10,6 +10,8 @@ import {
   INTERNAL_ADDRESS_METADATA_KEY,
   RING_METADATA_KEY,
   SCHEME_METADATA_KEY,
+  checkApplicationKey,
+  type ReservedKey,
 } from '../base/metadata-keys.js'
 import {
   createAdvice,
@@ -247,7 +249,7 @@ export class RunningAgent implements AgentCore, Host {
     this.journal = new Journal(localNode, wallTime)
     this.findings = new LocalFindings(
       scopes.node,
-      (command) => this.command(command),
+      (command) => this.submitCommand(command)?.reason,
       (found) =>
         encodeFindings(
           found.map((each) => this.adaptFindingSteps(each)),
@@ -362,12 +364,14 @@ export class RunningAgent implements AgentCore, Host {
   }
 
   command(command: NodeCommand): string | undefined {
+    const reserved = command.kind === 'publish' ? checkApplicationKey(command.key) : undefined
+    if (reserved !== undefined) return reserved
     const rejection = this.submitCommand(command)
     return rejection && formatRejection(rejection)
   }
 
-  publish(key: string, value: Uint8Array | null): string | undefined {
-    return this.command({ kind: 'publish', key, value })
+  publish(key: ReservedKey, value: Uint8Array | null): string | undefined {
+    return this.submitCommand({ kind: 'publish', key, value })?.reason
   }
 
   private submitCommand(command: NodeCommand): AdvisedRejection | undefined {

@@ -1,21 +1,37 @@
 /**
- * Declares every gossip metadata key that the agent itself publishes. These keys have a separate
- * quota, so application metadata can never prevent a node from joining, voting or being repaired.
- * The keys of all features are declared here, because every member applies the quotas to its peers'
- * metadata, whichever features it runs itself.
+ * Declares every gossip metadata key that the agent itself publishes. An application can neither set
+ * nor delete them. They have a separate quota, so application metadata can never prevent a node from
+ * joining, voting or being repaired. The keys of optional features are declared here too, because
+ * peers interpret a key whichever features its node runs.
  */
 
 /**
  * What depends on a key: the ring protocol, the data planes of other nodes, or only reports and
- * other features of the agent. The API does not let an application overwrite the first two.
+ * other features of the agent.
  */
 export type MetadataKeyRole = 'ring' | 'dataPlane' | 'agent'
 
 const rolesByKey = new Map<string, MetadataKeyRole>()
 
-function reserveKey(key: string, role: MetadataKeyRole): string {
+/** A key that `reserveKey` has declared. A feature can publish no other. */
+export type ReservedKey = string & { readonly isReserved: true }
+
+export function reserveKey(key: string, role: MetadataKeyRole): ReservedKey {
   rolesByKey.set(key, role)
-  return key
+  // oxlint-disable-next-line typescript/consistent-type-assertions -- the only source of the type
+  return key as ReservedKey
+}
+
+const OWNERS: Readonly<Record<MetadataKeyRole, string>> = {
+  ring: 'the ring protocol',
+  dataPlane: 'the data plane',
+  agent: 'the agent',
+}
+
+/** Returns why an application must not set or delete a key, or undefined if it may. */
+export function checkApplicationKey(key: string): string | undefined {
+  const role = rolesByKey.get(key)
+  return role && `the metadata key ${key} is reserved for ${OWNERS[role]}`
 }
 
 /** The role of each key below. All other keys belong to applications. */

@@ -2,7 +2,7 @@
  * The handlers of the kernel's routes in `client/routes.ts`; features handle the others. Handlers
  * run after the request has been authorized and its parameters and body validated.
  */
-import { RESERVED_METADATA_KEYS } from '../../base/metadata-keys.js'
+import { checkApplicationKey } from '../../base/metadata-keys.js'
 import { command, msg, setting } from '../../base/message.js'
 import { toSentence } from '../../base/sentence.js'
 import { ROLES } from '../../client/route.js'
@@ -166,19 +166,13 @@ function handleStop(
 }
 
 function publishMetadata(sources: ApiSources, key: string, value: Uint8Array | null): HttpResponse {
-  const storesRows = sources.dataPlane() !== undefined
-  const role = RESERVED_METADATA_KEYS.get(key)
-  if (role === 'ring' || (storesRows && role === 'dataPlane')) {
-    const message = `The metadata key ${key} is reserved for the agent.`
-    return errorResponse(409, 'fact.refused', message, `Use another key, such as tag.${key}.`)
-  }
-  // Allowed for backward compatibility. It is harmless as long as the agent does not publish this
-  // key itself.
-  if (role !== undefined)
-    sources.log.say(
-      'warn',
-      `A client set the metadata key ${key}, which the agent ` +
-        'also uses and may overwrite. Use another key.',
+  const reserved = checkApplicationKey(key)
+  if (reserved !== undefined)
+    return errorResponse(
+      409,
+      'fact.refused',
+      toSentence(reserved),
+      `Use another key, such as tag.${key}.`,
     )
   const rejection = sources.command({ kind: 'publish', key, value })
   if (rejection === undefined) return new HttpResponse(204)

@@ -37,6 +37,7 @@ import { bootstrapRing, hostIdFor, withKeyspace } from '../../cluster/fixture.js
 import { FakeVoters } from '../locks/fake-voters.js'
 import { until } from '../../until.js'
 import { REQUEST_STATE_TEXTS } from '../../../src/cluster/changes/request-texts.js'
+import { RESERVED_METADATA_KEYS } from '../../../src/base/metadata-keys.js'
 
 const START_TIME_MS = Date.UTC(2026, 10, 23, 12, 0, 0)
 
@@ -368,33 +369,34 @@ test('/metrics reports members, counters, traffic and events without double coun
 })
 
 test('/v1/facts sets and deletes metadata, and returns the reason for a rejection', async () => {
-  expect((await sendRequest('/v1/facts/load', { method: 'PUT', body: 'x y' })).status).toBe(204)
-  expect((await sendRequest('/v1/facts/load', { method: 'DELETE' })).status).toBe(204)
+  expect((await sendRequest('/v1/facts/role', { method: 'PUT', body: 'x y' })).status).toBe(204)
+  expect((await sendRequest('/v1/facts/role', { method: 'DELETE' })).status).toBe(204)
   expect(commands).toEqual([
-    { kind: 'publish', key: 'load', value: Buffer.from('x y') },
-    { kind: 'publish', key: 'load', value: null },
+    { kind: 'publish', key: 'role', value: Buffer.from('x y') },
+    { kind: 'publish', key: 'role', value: null },
   ])
   rejectionReason = 'the facts of this node would take 70000 bytes, its quota is 65536'
-  expect(await sendRequest('/v1/facts/load', { method: 'PUT', body: 'x' })).toMatchObject({
+  expect(await sendRequest('/v1/facts/role', { method: 'PUT', body: 'x' })).toMatchObject({
     status: 413,
     body: { error: { code: 'fact.refused', message: rejectionReason } },
   })
 })
 
-test('/v1/facts rejects reserved keys and accepts other keys', async () => {
-  for (const key of ['tokens', 'ring', 'keeps'])
-    expect(await sendRequest(`/v1/facts/${key}`, { method: 'PUT', body: 'x' })).toMatchObject({
-      status: 409,
-      body: { error: { code: 'fact.refused', message: expect.stringContaining(key) } },
-    })
-  expect((await sendRequest('/v1/facts/ring', { method: 'DELETE' })).status).toBe(409)
-  expect(commands).toEqual([])
-  expect((await sendRequest('/v1/facts/current', { method: 'PUT', body: 'x' })).status).toBe(204)
-})
+test.each([...RESERVED_METADATA_KEYS.keys()])(
+  '/v1/facts neither sets nor deletes the reserved key %s',
+  async (key) => {
+    for (const request of [{ method: 'PUT', body: 'x' }, { method: 'DELETE' }])
+      expect(await sendRequest(`/v1/facts/${key}`, request)).toMatchObject({
+        status: 409,
+        body: { error: { code: 'fact.refused', message: expect.stringContaining(key) } },
+      })
+    expect(commands).toEqual([])
+  },
+)
 
 test('a body over the size limit gives 413 and runs no command', async () => {
   const body = Buffer.alloc(1024 * 1024 + 1)
-  expect((await sendRequest('/v1/facts/load', { method: 'PUT', body })).status).toBe(413)
+  expect((await sendRequest('/v1/facts/role', { method: 'PUT', body })).status).toBe(413)
   expect(commands).toEqual([])
 })
 

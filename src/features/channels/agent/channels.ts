@@ -6,7 +6,7 @@
  * at most once: a message without a response may have arrived, and is never resent. If the
  * link between them is broken, messages go through a third member (`channel-relay.ts`).
  */
-import { APPLICATION_METADATA_KEY } from '../../../base/metadata-keys.js'
+import { APPLICATION_METADATA_KEY, type ReservedKey } from '../../../base/metadata-keys.js'
 import { describeValue } from '../../../base/describe-value.js'
 import type { Millis } from '../../../base/machine.js'
 import {
@@ -108,7 +108,7 @@ export interface ChannelsDeps extends ChannelRouterDeps {
   /** Returns the value of a metadata key for every live member, including this agent. */
   getMetadata(key: string): ReadonlyMap<HostId, Uint8Array>
   /** @returns the reason if the entry was rejected */
-  publish(key: string, value: Uint8Array | null): string | undefined
+  publish(key: ReservedKey, value: Uint8Array | null): string | undefined
   subscribe(listener: Listener): () => void
   warn(text: string): void
 }

@@ -34,7 +34,7 @@ export async function openExternalDataPlane(host: Host): Promise<KvState> {
   const clusterView = new ExternalStoreView(node, node.self, dc)
   const store: ExternalStore = new ExternalStore({
     cluster: clusterView,
-    sendCommand: (command) => runningHost?.command(command),
+    sendCommand: (command) => runningHost?.sources.command(command),
     segments: () => repairer.segments,
     onReconnected: (peer) => repairer.onReplicaReturned(peer),
     wallTime: Date.now,

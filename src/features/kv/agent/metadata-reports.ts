@@ -7,6 +7,7 @@ import {
   REPAIR_METADATA_KEY,
   STORE_KIND_METADATA_KEY,
   STREAMING_METADATA_KEY,
+  type ReservedKey,
 } from '../../../base/metadata-keys.js'
 import type { Millis } from '../../../base/machine.js'
 import type { Span } from '../../../base/storage.js'
@@ -32,7 +33,7 @@ import { monotonic } from '../../../agent/system/clock.js'
 import type { Scope } from '../../../agent/system/scope.js'
 import { getKeyspaceSpan } from '../core/row.js'
 
-type Publish = (key: string, value: Uint8Array) => void
+type Publish = (key: ReservedKey, value: Uint8Array) => void
 type ReportingHost = Pick<Host, 'storageScope' | 'publish' | 'log'>
 
 const REPAIR_REPORT_INTERVAL_MS = 5000

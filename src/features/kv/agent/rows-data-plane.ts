@@ -100,7 +100,7 @@ export async function openEmbeddedDataPlane(host: Host): Promise<KvState> {
     sessionId: wallTime(),
     getStoredBytes: () => load?.publishedBytes ?? 0,
     getDiskFullError: () => health.diskFullError,
-    sendCommand: (command) => runningHost?.command(command),
+    sendCommand: (command) => runningHost?.sources.command(command),
     reportFinding: (finding) => {
       if (!lostRows.supersedes(finding)) runningHost?.findings.report(finding)
     },
@@ -139,7 +139,7 @@ export async function openEmbeddedDataPlane(host: Host): Promise<KvState> {
     if (staleRepairTarget !== undefined) reportStaleDisk()
     lostRows.start(host.findings, () => services.recoverLostRows())
     health.start(scope, host.findings, () => rawStorage.probe())
-    missedLog.connect((command) => host.command(command))
+    missedLog.connect((command) => host.sources.command(command))
     keyValue.corruptRows.reportFinding = (finding) => host.findings.report(finding)
     const loadSources = {
       measureSize: (span?: Span) => rawStorage.size(span),

@@ -2,7 +2,11 @@
  * Manages a running agent's keys: watches the keyring file, updates the cipher, and gossips the
  * encryption mode and key labels. Imported only if a keyring is configured.
  */
-import { ENCRYPTION_METADATA_KEY, NEXT_KEY_METADATA_KEY } from '../../../base/metadata-keys.js'
+import {
+  ENCRYPTION_METADATA_KEY,
+  NEXT_KEY_METADATA_KEY,
+  type ReservedKey,
+} from '../../../base/metadata-keys.js'
 import { splitAddress } from '../../../base/address.js'
 import type { Address, Millis } from '../../../base/machine.js'
 import { createFinding, describeFinding } from '../../../cluster/reports/finding.js'
@@ -255,7 +259,7 @@ export class Encryption implements TransportEncryption {
     return formatEncryptionState(this.describeKeyring(this.keyring))
   }
 
-  private publish(key: string, value: Uint8Array | null): void {
+  private publish(key: ReservedKey, value: Uint8Array | null): void {
     this.host?.publish(key, value)
     for (const state of this.host?.sources.features.states ?? []) state.onKeysChanged?.()
   }

@@ -8,7 +8,11 @@
  * this way.
  */
 import { createCipheriv, createDecipheriv, randomBytes } from 'node:crypto'
-import { KEY_OFFER_METADATA_KEY, findMetadataValue } from '../../../base/metadata-keys.js'
+import {
+  KEY_OFFER_METADATA_KEY,
+  findMetadataValue,
+  type ReservedKey,
+} from '../../../base/metadata-keys.js'
 import type { Millis } from '../../../base/machine.js'
 import { isFailedGossipOnly } from '../../../gossip/gossip-only.js'
 import type { HostId } from '../../../gossip/identity.js'
@@ -40,7 +44,7 @@ export interface KeyRotationDeps {
   readonly view: () => GossipView
   /** The ring's members, or undefined if this agent knows no ring. */
   readonly ring: () => readonly HostId[] | undefined
-  readonly publish: (key: string, value: Uint8Array | null) => void
+  readonly publish: (key: ReservedKey, value: Uint8Array | null) => void
   readonly write: (keys: Keys) => Promise<void>
 }
 

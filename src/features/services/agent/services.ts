@@ -6,6 +6,7 @@ import { isIP } from 'node:net'
 import {
   SERVICES_METADATA_KEY,
   UNHEALTHY_SERVICES_METADATA_KEY,
+  type ReservedKey,
 } from '../../../base/metadata-keys.js'
 import { createFinding } from '../../../cluster/reports/finding.js'
 import { splitAddress } from '../../../base/address.js'
@@ -51,7 +52,7 @@ export interface LocalServicesDeps {
   address(): Address
   /** The setting `factQuota`. */
   quota(): number
-  publish(key: string, value: Uint8Array | null): void
+  publish(key: ReservedKey, value: Uint8Array | null): void
   /** Whether any instance of the service is up in the cluster. */
   isUp(name: string): boolean
   readonly findings: FindingReporter

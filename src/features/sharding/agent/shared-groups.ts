@@ -2,7 +2,7 @@
  * Manages the shared groups that the local application has joined: publishes them in gossip
  * metadata, tracks the other participants, and routes requests between participants.
  */
-import { SHARES_METADATA_KEY } from '../../../base/metadata-keys.js'
+import { SHARES_METADATA_KEY, type ReservedKey } from '../../../base/metadata-keys.js'
 import type { Address } from '../../../base/machine.js'
 import type { Service } from '../../../base/rpc.js'
 import {
@@ -45,7 +45,7 @@ export interface ShareHost extends Omit<GroupHost, 'send' | 'refreshOwners'> {
    * Sets or deletes a metadata entry of this agent.
    * @returns the reason if the entry was rejected
    */
-  publish(key: string, value: Uint8Array | null): string | undefined
+  publish(key: ReservedKey, value: Uint8Array | null): string | undefined
   /** Epoch milliseconds by the clocks of most members. */
   time(): number
   /** Subscribes to all events for the lifetime of the agent. */
