@@ -17,6 +17,7 @@ const figures = [
   'detection --nodes 50 --crash tenth',
   'loss --nodes 30',
   'stall --nodes 48 --stalled 12 --stop 8192 --span 60000',
+  'noise --compare swim,lifeguard',
   'flipflop --nodes 50 --faulty 10 --fault egress',
   'partition --nodes 30 --compare swim',
   'churn --nodes 30 --compare swim',

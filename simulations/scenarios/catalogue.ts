@@ -6,6 +6,7 @@ import { detectionScenario } from './detection.js'
 import { flipflopScenario } from './flipflop.js'
 import { lossScenario } from './loss.js'
 import type { NamedScenario } from './named.js'
+import { noiseScenario } from './noise.js'
 import { partitionScenario } from './partition.js'
 import { rollingRestartScenario } from './rolling.js'
 import { smallClusterScenario } from './small.js'
@@ -18,6 +19,7 @@ export const namedScenarios: readonly NamedScenario[] = [
   detectionScenario,
   lossScenario,
   stallScenario,
+  noiseScenario,
   flipflopScenario,
   partitionScenario,
   churnScenario,

@@ -16,6 +16,7 @@ export type ScenarioName =
   | 'detection'
   | 'loss'
   | 'stall'
+  | 'noise'
   | 'flipflop'
   | 'partition'
   | 'churn'

@@ -99,6 +99,7 @@ test('ScenarioName lists exactly the built-in scenarios', () => {
     detection: 0,
     loss: 0,
     stall: 0,
+    noise: 0,
     flipflop: 0,
     partition: 0,
     churn: 0,
