@@ -91,12 +91,12 @@ export const protocolVariants: readonly ProtocolVariant[] = [
   },
   {
     name: 'no-phi-accusation',
-    description: 'murmur, but a high phi alone raises no suspicion',
+    description: 'murmur, but a late heartbeat raises no suspicion',
     settings: { phiAccuses: false },
   },
   {
     name: 'no-edges',
-    description: 'murmur without monitored peers, and so without phi',
+    description: 'murmur without monitored peers, and so without heartbeats',
     settings: { edges: 0 },
   },
 ]

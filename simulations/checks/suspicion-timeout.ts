@@ -33,7 +33,8 @@ export class SuspicionTimeoutCheck implements Check {
       fault.kind === 'drift' ? fault.rate : 1,
     )
     const fastest = rates.reduce((most, rate) => Math.max(most, rate), 1)
-    this.minSuspicionMs = (context.settings.suspicionFactor * 1000) / fastest
+    const { suspicionFactor, phiThreshold } = context.settings
+    this.minSuspicionMs = (suspicionFactor * (phiThreshold / 8) * 1000) / fastest
     // If a proxy closed a stream, the crash wait may have started before the process exited.
     const breaksConnections = context.scenario.steps.some(
       ({ fault }) => fault.kind === 'refuse' && fault.breaks,

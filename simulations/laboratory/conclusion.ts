@@ -56,7 +56,7 @@ export function describeTradeOffs(results: Results): string[] {
     tradeOffs.push(
       `Trade-off: murmur marked impaired (paused or badly connected) nodes down more often, ` +
         `${cite('troubledCalledDown')}${later}. The short suspicion timeout that detects crashes ` +
-        'quickly also catches these nodes. To tolerate longer pauses, raise suspicionFactor.',
+        'quickly also catches these nodes. To tolerate longer pauses, raise phiThreshold.',
     )
   }
   if (excess('detectionLastMs') < 0 && excess('steadyBytesPerSecond') > 0) {

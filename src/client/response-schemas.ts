@@ -240,6 +240,10 @@ const gossipMember = v.looseObject({
   self: v.boolean(),
   tokenCount: v.optional(count),
   rtt: v.optional(v.nullable(v.number())),
+  /** Set if the member has been irregular: how many ms longer than others it may be silent. */
+  extraTolerance: v.optional(v.number()),
+  /** Set if the agent has marked the member down: what decided that. */
+  downReason: v.optional(v.string()),
   since: v.optional(timestamp),
   observers: v.optional(v.array(v.string())),
 })

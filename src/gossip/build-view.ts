@@ -2,6 +2,8 @@
 import type { Millis } from '../base/machine.js'
 import type { ClockView, GossipView, Liveness, MemberView } from './view.js'
 import type { Counters } from './counters.js'
+import type { SilenceHistory } from './detector/silence-history.js'
+import type { Suspicions } from './detector/suspicions.js'
 import type { AntiEntropy } from './dissemination/anti-entropy.js'
 import { isGossipOnly } from './identity.js'
 import type { LocalMember } from './membership/local-member.js'
@@ -36,6 +38,8 @@ interface ViewDeps {
   readonly wallTime: WallTime
   readonly monitoredPeers: MonitoredPeers
   readonly rtt: RttEstimator
+  readonly suspicions: Suspicions
+  readonly silences: SilenceHistory
 }
 
 export function buildGossipView(deps: ViewDeps, cluster: string, now: Millis): GossipView {
@@ -85,7 +89,8 @@ function buildMemberView(
   observers: readonly MemberIndex[],
   now: Millis,
 ): MemberView {
-  const { members, monitoredPeers, rtt, wallTime } = deps
+  const { members, monitoredPeers, suspicions, silences, rtt, wallTime } = deps
+  const extraTolerance = silences.extraTolerance(index, now)
   const identity = members.identity(index)
   const { hostId, name, address, dc, rack, generation, tokenCount } = identity
   const { liveness, gone, facts } = buildHostView(members, index)
@@ -101,7 +106,8 @@ function buildMemberView(
     incarnation: members.incarnation(index),
     tokenCount,
     ...(isGossipOnly(identity) && { gossipOnly: true }),
-    phi: monitoredPeers.getAccrual(index)?.phi(now) ?? null,
+    phi: suspicions.phi(index, now) ?? monitoredPeers.getAccrual(index)?.phi(now) ?? null,
+    ...(extraTolerance > 0 && { extraTolerance }),
     rtt: rtt.getMean(index),
     since: wallTime.at(members.since(index)),
     version: members.metadataVersion(index),

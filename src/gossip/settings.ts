@@ -21,7 +21,7 @@ const featureSwitches = {
     name: 'phiSuspicion',
     kind: 'flag',
     default: true,
-    why: 'For experiments. If false, only a failed probe raises a suspicion, never a high phi.',
+    why: 'For experiments. If false, only a failed probe raises a suspicion, never a late heartbeat.',
   },
   nacks: {
     kind: 'flag',
@@ -148,7 +148,7 @@ export const gossipSettings = {
     default: 500,
     min: 1,
     max: 60000,
-    why: 'Upper limit of the direct probe timeout.',
+    why: 'Upper limit of the direct probe timeout, after which indirect probes start.',
   },
   lagCap: {
     name: 'slowMemberTimeout',
@@ -158,9 +158,8 @@ export const gossipSettings = {
     min: 0,
     max: 600000,
     why:
-      'A member that usually responds later than maxProbeTimeout gets its usual response time, ' +
-      'up to this limit, before it is suspected or marked down. This prevents flapping under ' +
-      'overload.',
+      'Upper limit of the extra time that phi gives a member that has been slow or irregular. ' +
+      'Longer silences are outages, and are not learned. 0 gives every member the same time.',
   },
   relayWait: {
     name: 'indirectProbeTimeout',
@@ -181,8 +180,8 @@ export const gossipSettings = {
     max: 16,
     fraction: true,
     why:
-      'A silent member is suspected when the probability that a live member stays silent so ' +
-      'long falls to 10^-phi (Hayashibara 2004).',
+      'A suspected member is marked down when the phi of its silence reaches this. The tolerated ' +
+      'silence is proportional to it: raise it to 12 on a noisy network, on every node.',
   },
   phiWindow: {
     kind: 'number',
@@ -190,7 +189,7 @@ export const gossipSettings = {
     default: 64,
     min: 4,
     max: 1024,
-    why: 'Number of heartbeat intervals kept for each monitored peer.',
+    why: 'Number of heartbeat intervals (monitorPeriod) from which phi learns how regular a member is.',
   },
   phiFloor: {
     name: 'phiMinStdDev',
@@ -222,9 +221,8 @@ export const gossipSettings = {
     max: 100,
     fraction: true,
     why:
-      'The minimum suspicion timeout is this times max(1, log10 N) seconds for N members. It ' +
-      'makes up most of the detection time, and is the longest pause that a member survives ' +
-      'without being marked down.',
+      'The phi of a regular member reaches 8 after a confirmed suspicion has lasted this times ' +
+      'max(1, log10 N) seconds, for N members. Profiles set it; tune phiThreshold instead.',
   },
   suspicionRange: {
     name: 'suspicionMaxFactor',

@@ -20,8 +20,13 @@ export interface MemberView {
   readonly tokenCount: number
   /** Set if the member takes part in gossip only, and is not an agent. */
   readonly gossipOnly?: true
-  /** The member's current phi, or null if this node does not monitor it. */
+  /**
+   * For a suspect, the phi of its silence, which marks it down at the threshold. Otherwise the phi
+   * of its next heartbeat, or null if this node does not monitor it.
+   */
   readonly phi: number | null
+  /** Set if the member has been irregular: how much longer than others it may be silent. */
+  readonly extraTolerance?: Millis
   /** The smoothed round-trip time, or null if none has been measured. */
   readonly rtt: Millis | null
   /** Time of the last change of state, in epoch milliseconds. */

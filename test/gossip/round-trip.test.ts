@@ -51,19 +51,19 @@ describe('the ack timeout', () => {
 describe('the lag of a member', () => {
   test('is 0 while its acks arrive within the timeout cap', () => {
     const estimator = new RttEstimator(settings, new MemberLifetime())
-    expect(estimator.slowMemberAllowance(1)).toBe(0)
+    expect(estimator.timeBeyondCap(1)).toBe(0)
     for (let i = 0; i < 20; i++) estimator.addSample(1, 400)
-    expect(estimator.slowMemberAllowance(1)).toBe(0)
+    expect(estimator.timeBeyondCap(1)).toBe(0)
   })
 
   test('tracks late acks up to the lag cap, and returns to 0 when acks are timely again', () => {
     const estimator = new RttEstimator(settings, new MemberLifetime())
     for (let i = 0; i < 50; i++) estimator.addSample(1, 5000)
-    expect(estimator.slowMemberAllowance(1)).toBeCloseTo(4520, 0)
+    expect(estimator.timeBeyondCap(1)).toBeCloseTo(4500 + deviationsForPhi(8) * 10, 0)
     for (let i = 0; i < 50; i++) estimator.addSample(1, 60_000)
-    expect(estimator.slowMemberAllowance(1)).toBe(20_000)
+    expect(estimator.timeBeyondCap(1)).toBe(20_000)
     for (let i = 0; i < 60; i++) estimator.addSample(1, 20)
-    expect(estimator.slowMemberAllowance(1)).toBe(0)
+    expect(estimator.timeBeyondCap(1)).toBe(0)
   })
 })
 

@@ -63,6 +63,13 @@ describe('the suspicion timeout', () => {
     )
   })
 
+  test('is proportional to the phi threshold', () => {
+    const timeouts = [4, 8, 12, 16].map((phiThreshold) =>
+      suspicionTimeout({ ...settings, phiThreshold }, 10, 3),
+    )
+    expect(timeouts.map(Math.round)).toEqual([700, 1400, 2100, 2800])
+  })
+
   test('expects no more confirmations than the cluster can provide', () => {
     expect([1, 2, 3, 4, 5, 100].map((n) => expectedConfirmations(settings, n))).toEqual([
       0, 0, 1, 2, 2, 2,
@@ -72,9 +79,9 @@ describe('the suspicion timeout', () => {
   })
 })
 
-function startSuspicion(now: number, present = 30, lag = 0): Suspicions {
-  const suspicions = new Suspicions(settings, { slowMemberAllowance: () => lag })
-  suspicions.start(MEMBER_INDEX, now)
+function startSuspicion(now: number, present = 30, extraTolerance = 0): Suspicions {
+  const suspicions = new Suspicions(settings)
+  suspicions.start(MEMBER_INDEX, now, extraTolerance)
   suspicions.addAccuser(MEMBER_INDEX, { by: 1, phi: 9 })
   suspicions.updateDeadline(MEMBER_INDEX, present, 1)
   return suspicions
@@ -144,12 +151,31 @@ describe('a suspicion', () => {
     )
   })
 
-  test("is extended by the member's ack lag", () => {
+  test("is extended by the member's extra tolerance", () => {
     const timeoutMs = Math.round(suspicionTimeout(settings, 30, 1))
     expect(collectDueActions(startSuspicion(0, 30, 7000)).at(-1)).toEqual([
       timeoutMs + 7000,
       'timeout',
     ])
+  })
+
+  test('times out exactly when its phi reaches the threshold', () => {
+    const threshold = fc.integer({ min: 1, max: 16 })
+    const extra = fc.nat(20_000)
+    fc.assert(
+      fc.property(
+        threshold,
+        extra,
+        fc.integer({ min: 2, max: 1000 }),
+        (phiThreshold, extraMs, size) => {
+          const suspicions = new Suspicions({ ...settings, phiThreshold, checkGap: 0 })
+          suspicions.start(MEMBER_INDEX, 500, extraMs)
+          suspicions.updateDeadline(MEMBER_INDEX, size, 1)
+          expect(suspicions.phi(MEMBER_INDEX, 500)).toBe(0)
+          expect(suspicions.phi(MEMBER_INDEX, suspicions.wakeAt)).toBeCloseTo(phiThreshold, 6)
+        },
+      ),
+    )
   })
 
   test('gets a grace period and new checks if a final check is acked', () => {
@@ -187,10 +213,7 @@ describe('a suspicion', () => {
   })
 
   test('skips the final checks if checkGap is 0', () => {
-    const suspicions = new Suspicions(
-      { ...settings, checkGap: 0 },
-      { slowMemberAllowance: () => 0 },
-    )
+    const suspicions = new Suspicions({ ...settings, checkGap: 0 })
     suspicions.start(MEMBER_INDEX, 0)
     suspicions.addAccuser(MEMBER_INDEX, { by: 1, phi: 9 })
     suspicions.updateDeadline(MEMBER_INDEX, 2, 1)

@@ -3,16 +3,31 @@ import { RING_METADATA_KEY, findMetadataValue } from '../../base/metadata-keys.j
 import { decodeRingState } from '../../cluster/ring-metadata.js'
 import type { PeerView } from '../../cluster/reports/ring-view.js'
 import { readUtf8 } from '../../base/utf8.js'
-import type { MetadataEntryView, GossipView, MemberView } from '../../gossip/view.js'
+import type { HostId } from '../../gossip/identity.js'
+import type { Evidence, MetadataEntryView, GossipView, MemberView } from '../../gossip/view.js'
 
 const PRINTABLE = /^[^\p{Cc}]*$/u
 
 /** @param peers their epochs may be later than those in the metadata, which a large ring rarely updates */
-export function createGossipTable(view: GossipView, peers: readonly PeerView[] = []) {
+export function createGossipTable(
+  view: GossipView,
+  peers: readonly PeerView[] = [],
+  getEvidence: (hostId: HostId) => readonly Evidence[] = () => [],
+) {
   const { cluster, self, started, health, differing, seeds, members } = view
   const digest = view.digest.toString(16).padStart(8, '0')
   const peersById = new Map(peers.map((peer) => [peer.hostId, peer]))
-  const memberJson = members.map((member) => toMemberJson(member, peersById.get(member.hostId)))
+  const memberJson = members.map((member) => {
+    const { hostId, liveness, gone } = member
+    const isDown = liveness === 'down' && gone === null
+    const decision = isDown
+      ? getEvidence(hostId).findLast(({ kind }) => kind === 'down')
+      : undefined
+    return {
+      ...toMemberJson(member, peersById.get(hostId)),
+      ...(decision && { downReason: decision.detail }),
+    }
+  })
   return { cluster, self, started, digest, health, differing, seeds, members: memberJson }
 }
 

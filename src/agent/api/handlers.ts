@@ -70,7 +70,8 @@ export function createKernelRoutes(
     'GET /v1/config': () => createConfigReport(sources),
     'GET /v1/settings': () => ({ settings: sources.settings.list() }),
     'GET /v1/repair': () => createRepairReport(sources),
-    'GET /v1/gossip': () => createGossipTable(sources.view(), sources.ring().peers),
+    'GET /v1/gossip': () =>
+      createGossipTable(sources.view(), sources.ring().peers, (hostId) => sources.evidence(hostId)),
     'GET /v1/info': () => createInfoReport(sources),
     'GET /v1/traffic': () => createTrafficReport(sources, throughput),
     'GET /v1/explain/:node': ({ params }) => serveExplanation(params.node, sources),

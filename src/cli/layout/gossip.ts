@@ -85,3 +85,16 @@ export function formatFailureDetector(table: GossipTable): string[] {
     ...others.map(({ address, phi }) => line(address, phi === null ? '?' : phi.toFixed(8))),
   ]
 }
+
+/** One line for each node that is down, suspected, or tolerated for longer than the others. */
+export function formatDetectorNotes(table: GossipTable): string[] {
+  return sortByAddress(table).flatMap(({ name, gone, liveness, downReason, extraTolerance }) => {
+    if (gone !== null) return []
+    if (liveness === 'down') return [`${name} is down${downReason ? `: ${downReason}` : ''}.`]
+    if (liveness === 'suspect')
+      return [`${name} is suspected, and will be marked down if its phi reaches the threshold.`]
+    if (extraTolerance === undefined) return []
+    const seconds = (extraTolerance / 1000).toFixed(1)
+    return [`${name} has been irregular, and may be silent for ${seconds} s longer than others.`]
+  })
+}

@@ -8,7 +8,7 @@ import { followUntilStopped, MISSED_EVENTS_WARNING } from '../client/follow.js'
 import { renderEventAdvice } from '../client/command-style.js'
 import { formatEventLine } from '../layout/event.js'
 import { parseDisplayEvent } from '../layout/event-text.js'
-import { formatFailureDetector, formatGossipInfo } from '../layout/gossip.js'
+import { formatDetectorNotes, formatFailureDetector, formatGossipInfo } from '../layout/gossip.js'
 import { formatInfo } from '../layout/info.js'
 import {
   drawRingStrip,
@@ -181,7 +181,10 @@ export async function printFailureDetector(
   options: QueryOptions,
   context: CommandContext,
 ): Promise<void> {
-  await fetchAndPrint('GET /v1/gossip', {}, options, context, formatFailureDetector)
+  const table = await fetchAndPrint('GET /v1/gossip', {}, options, context, formatFailureDetector)
+  if (options.json) return
+  // The notes go to stderr, because scripts expect only nodetool's two columns.
+  for (const note of formatDetectorNotes(escapeDeep(table))) printLine(context.err, note)
 }
 
 /** Prints events as they arrive, until Ctrl-C. */

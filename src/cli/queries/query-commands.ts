@@ -156,8 +156,9 @@ function defineInfoCommands(program: Command, context: CommandContext): void {
 
 const PHI_NOTES = `
 Phi measures how unlikely the current silence of a live node would be: 1 means one time in ten,
-and 8 almost never. Each node is monitored by a few others. Phi is ? for a node that this agent
-does not monitor.
+and 8 almost never. A suspected node is marked down when its phi reaches --phi-threshold. Phi is ?
+for other nodes that this agent does not monitor. Notes on stderr say why a node is down, and which
+nodes are tolerated for longer because they have been irregular.
 
 Examples:
   murmur failuredetector

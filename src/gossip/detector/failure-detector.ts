@@ -1,8 +1,8 @@
 /**
  * Suspicion and refutation (SWIM section 4.2). This node suspects a member after a failed probe or
- * when phi exceeds the threshold, and gossips the suspicion. The member refutes it with a higher
- * incarnation. Otherwise two final pings are sent just before the timeout, and the member is marked
- * down if neither is acked. `suspicions.ts` computes the timeout and keeps the timers.
+ * an overdue heartbeat, and gossips the suspicion. The member refutes it with a higher incarnation.
+ * Otherwise it is marked down when the phi of its silence reaches the threshold, unless it acks one
+ * of two final pings. `suspicions.ts` computes that time and keeps the timers.
  *
  * Gossip alone can raise or clear a suspicion. Unlike in SWIM, it cannot mark a member down or
  * bring it back up. For example, if B gossips that C is down, A forwards the report but marks C
@@ -29,6 +29,7 @@ import type { MissingMembers } from '../table/missing-members.js'
 import type { UnverifiedMembers } from '../table/unverified-members.js'
 import type { TombstoneCollector } from '../table/tombstones.js'
 import type { Accusation, MemberUpdate, MemberIntroduction } from '../wire/member-update.js'
+import type { SilenceHistory } from './silence-history.js'
 import type { Suspicions } from './suspicions.js'
 
 interface FailureDetectorSettings {
@@ -55,6 +56,7 @@ interface FailureDetectorDeps {
   readonly transitions: MemberTransitions
   readonly rumors: RumorQueue
   readonly suspicions: Suspicions
+  readonly silences: SilenceHistory
   readonly prober: Prober
   readonly unverifiedMembers: UnverifiedMembers
   readonly missing: MissingMembers
@@ -200,7 +202,9 @@ export class FailureDetector {
     accusation: Accusation,
     now: Millis,
   ): void {
-    this.suspicions.start(index, now)
+    const { silences } = this.deps
+    silences.beginSilence(index, now)
+    this.suspicions.start(index, now, silences.extraTolerance(index, now))
     this.suspicions.addAccuser(index, accusation)
     this.deps.transitions.markSuspect(index, incarnation, accusation, now)
     this.deps.counters.add('suspicions')
@@ -244,7 +248,7 @@ export class FailureDetector {
       counters.add('verdicts.postponed')
       return suspicions.postpone(index, now, ISOLATED_RECHECK_MS)
     }
-    const detail = 'the suspicion was not refuted, and two final pings went unanswered'
+    const detail = `${suspicions.describePhi(index, now)}, and two final pings went unanswered`
     this.markDown(index, incarnation, suspicions.accusers(index), now, detail)
   }
 
@@ -299,6 +303,7 @@ export class FailureDetector {
   ): void {
     if (this.members.state(index) !== 'alive') this.deps.counters.add('revived')
     this.monitoredPeers.getAccrual(index)?.resetSilence(now)
+    this.deps.silences.endSilence(index, now)
     this.suspicions.clear(index)
     this.deps.transitions.markAlive(index, incarnation, now, detail)
   }
@@ -363,7 +368,7 @@ export class FailureDetector {
       index,
       { kind: 'revive', index },
       now,
-      rtt.probeTimeout(index) + rtt.slowMemberAllowance(index),
+      rtt.probeTimeout(index) + rtt.timeBeyondCap(index),
     )
     if (sent) suspicions.pendingRevivals.add(index)
   }
@@ -397,27 +402,25 @@ export class FailureDetector {
     rumors.spreadUrgently(index)
     if (this.settings.checkGap === 0) return this.acceptDownReport(index, update, now)
     const purpose = { kind: 'verify', index, report: update } as const
-    const sent = prober.pingOnce(index, purpose, now, this.verificationTimeout(index, update))
+    const sent = prober.pingOnce(index, purpose, now, this.verificationTimeout(index, update, now))
     if (!sent) suspicions.verifying.delete(index)
   }
 
   /**
    * The timeout of the ping that verifies a down report. All members ping the accused at once, so
-   * it is allowed its usual response time, unless an accuser has crash proof or the member
-   * announced its shutdown. A report without accusers is no proof: it may come from the disk of a
-   * node that was partitioned before it restarted.
+   * it is allowed its usual response time or silence, unless an accuser has crash proof or the
+   * member announced its shutdown. A report without accusers is no proof: it may come from the disk
+   * of a node that was partitioned before it restarted.
    */
-  private verificationTimeout(index: MemberIndex, { accusers }: MemberUpdate): Millis {
+  private verificationTimeout(index: MemberIndex, { accusers }: MemberUpdate, now: Millis): Millis {
     const { checkGap } = this.settings
     const isProved =
       this.suspicions.announcedShutdown.has(index) ||
       accusers.some(({ phi }) => phi === PHI_CRASH_PROOF)
     if (isProved) return checkGap
-    const { rtt, health } = this.deps
-    return Math.max(
-      checkGap,
-      rtt.probeTimeout(index) * health.multiplier + rtt.slowMemberAllowance(index),
-    )
+    const { rtt, health, silences } = this.deps
+    const extraTime = Math.max(rtt.timeBeyondCap(index), silences.extraTolerance(index, now))
+    return Math.max(checkGap, rtt.probeTimeout(index) * health.multiplier + extraTime)
   }
 
   /**
@@ -452,6 +455,7 @@ export class FailureDetector {
   ): void {
     this.suspicions.clear(index)
     this.deps.prober.cancelProbe(index)
+    this.deps.silences.forget(index)
     this.deps.transitions.markGone(index, state, since, now)
     if (state === 'left') this.retireOrScheduleTombstone(index, since, now)
   }

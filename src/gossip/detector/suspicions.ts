@@ -2,19 +2,24 @@
  * The active suspicions and their timers. `failure-detector.ts` decides when a suspicion starts and
  * ends; this file computes when its final pings and its timeout are due.
  *
- * The timeout follows Lifeguard (section IV-B). It starts at a maximum and shrinks with each
- * independent confirmation, towards a minimum that grows with log N. It counts from the first
- * suspicion; repeats from the same accuser neither restart nor shorten it.
+ * A suspicion times out when the phi of the member's silence reaches the threshold. This phi grows
+ * in proportion to the silence, as in Cassandra, so twice the threshold tolerates twice the
+ * silence. It grows more slowly for a member that has been irregular (`silence-history.ts`).
+ *
+ * For a regular member, the rate follows Lifeguard (section IV-B). The timeout starts at a maximum
+ * and shrinks with each independent confirmation, towards a minimum that grows with log N. It
+ * counts from the first suspicion; repeats from the same accuser neither restart nor shorten it.
  */
+import { assertDefined } from '../../base/assert.js'
 import { NEVER, type Millis } from '../../base/machine.js'
 import { ln, log10 } from '../../base/math.js'
 import type { AccuserSource } from '../dissemination/message-sender.js'
-import { PHI_CRASH_PROOF } from '../probes/phi.js'
-import type { RttEstimator } from '../probes/round-trip.js'
+import { PHI_CRASH_PROOF, saturatePhi } from '../probes/phi.js'
 import type { MemberIndex } from '../table/members.js'
 import { MAX_ACCUSERS, type Accusation, type MemberUpdate } from '../wire/member-update.js'
 
 interface SuspicionSettings {
+  readonly phiThreshold: number
   readonly suspicionFactor: number
   /** Setting `suspicionMaxFactor`: the maximum timeout as a multiple of the minimum. */
   readonly suspicionRange: number
@@ -34,9 +39,12 @@ const SMALL_CLUSTER_MAX_FACTOR = 3
  */
 const GRACE_PERIOD_MS: Millis = 1000
 
+/** The phi that a regular member reaches after `suspicionFactor` seconds in a small cluster. */
+const REFERENCE_PHI = 8
+
 // ANCHOR: suspicion-time
 /**
- * The time from the first suspicion until the member is marked down.
+ * The time from the first suspicion until the phi of a regular member reaches the threshold.
  * @param present alive and suspected members, including this node
  * @param accusers independent accusers so far, at least 1
  */
@@ -45,7 +53,8 @@ export function suspicionTimeout(
   present: number,
   accusers: number,
 ): Millis {
-  const minTimeout = settings.suspicionFactor * Math.max(1, log10(Math.max(1, present))) * 1000
+  const seconds = settings.suspicionFactor * (settings.phiThreshold / REFERENCE_PHI)
+  const minTimeout = seconds * Math.max(1, log10(Math.max(1, present))) * 1000
   const range =
     present <= SMALL_CLUSTER_SIZE
       ? Math.min(SMALL_CLUSTER_MAX_FACTOR, settings.suspicionRange)
@@ -68,6 +77,10 @@ export function expectedConfirmations(settings: SuspicionSettings, present: numb
 
 interface Suspicion {
   readonly startedAt: Millis
+  /** How much longer than a regular member this one may be silent. */
+  readonly extraTolerance: Millis
+  /** The silence at which phi reaches the threshold. */
+  timeout: Millis
   /** Distinct accusers; bounded by `MAX_ACCUSERS`. */
   readonly accusers: Accusation[]
   /** 0, 1 or 2. */
@@ -96,7 +109,6 @@ interface SuspicionLimits extends SuspicionSettings {
  */
 export class Suspicions implements AccuserSource {
   private readonly settings: SuspicionLimits
-  private readonly rtt: Pick<RttEstimator, 'slowMemberAllowance'>
   /** Bounded by the present members. */
   private readonly active = new Map<MemberIndex, Suspicion>()
   private earliestActionAt: Millis = NEVER
@@ -118,9 +130,8 @@ export class Suspicions implements AccuserSource {
    */
   readonly announcedShutdown = new Set<MemberIndex>()
 
-  constructor(settings: SuspicionLimits, rtt: Pick<RttEstimator, 'slowMemberAllowance'>) {
+  constructor(settings: SuspicionLimits) {
     this.settings = settings
-    this.rtt = rtt
   }
 
   has(index: MemberIndex): boolean {
@@ -136,15 +147,41 @@ export class Suspicions implements AccuserSource {
     return this.active.get(index)?.accusers ?? this.downAccusers.get(index) ?? []
   }
 
+  /** The phi of a suspect's silence, or undefined if the member is not suspected. */
+  phi(index: MemberIndex, now: Millis): number | undefined {
+    const suspicion = this.active.get(index)
+    if (suspicion === undefined) return undefined
+    const { startedAt, timeout } = suspicion
+    return saturatePhi((this.settings.phiThreshold * (now - startedAt)) / timeout)
+  }
+
+  /** Describes a suspect's phi and what it is based on, for the evidence log. */
+  describePhi(index: MemberIndex, now: Millis): string {
+    const { startedAt, extraTolerance } = assertDefined(this.active.get(index), 'a suspicion')
+    const [phi, threshold] = [this.phi(index, now) ?? 0, this.settings.phiThreshold]
+    const silence = `${formatSeconds(now - startedAt)} without a refutation`
+    const learned =
+      extraTolerance > 0
+        ? `, of which its recent silences allowed ${formatSeconds(extraTolerance)}`
+        : ''
+    return `phi reached ${phi.toFixed(1)} (threshold ${threshold}) after ${silence}${learned}`
+  }
+
   /** Returns another node's down report that is being forwarded while this node verifies it. */
   getUnverifiedReport(index: MemberIndex): MemberUpdate | undefined {
     return this.verifying.get(index)
   }
 
-  start(index: MemberIndex, now: Millis): void {
+  start(index: MemberIndex, now: Millis, extraTolerance: Millis = 0): void {
     this.downAccusers.delete(index)
-    const times = { startedAt: now, notBefore: now, deadline: NEVER, nextActionAt: NEVER }
-    this.active.set(index, { ...times, accusers: [], finalPingsSent: 0 })
+    const times = {
+      startedAt: now,
+      notBefore: now,
+      timeout: NEVER,
+      deadline: NEVER,
+      nextActionAt: NEVER,
+    }
+    this.active.set(index, { ...times, extraTolerance, accusers: [], finalPingsSent: 0 })
   }
 
   /**
@@ -175,7 +212,8 @@ export class Suspicions implements AccuserSource {
     if (suspicion === undefined) return
     const time =
       suspicionTimeout(this.settings, present, suspicion.accusers.length) * healthMultiplier
-    const timeout = time + this.rtt.slowMemberAllowance(index)
+    const timeout = time + suspicion.extraTolerance
+    suspicion.timeout = timeout
     suspicion.deadline = Math.max(suspicion.startedAt + timeout, suspicion.notBefore)
     if (suspicion.finalPingsSent === 0) this.scheduleFinalPings(suspicion)
   }
@@ -267,4 +305,8 @@ export class Suspicions implements AccuserSource {
     suspicion.nextActionAt = now + this.settings.checkGap
     return 'final-ping'
   }
+}
+
+function formatSeconds(duration: Millis): string {
+  return `${(duration / 1000).toFixed(1)} s`
 }

@@ -8,7 +8,7 @@ import { assert } from '../../base/assert.js'
 import type { Millis } from '../../base/machine.js'
 import { exp, ln } from '../../base/math.js'
 
-const LN10 = 2.302585092994046
+export const LN10 = 2.302585092994046
 
 /** The largest phi that the wire format can carry. Higher values would add no information. */
 export const MAX_PHI = 25.5
@@ -21,6 +21,11 @@ export const PHI_CRASH_PROOF = 25.4
 
 /** A computed phi above this is reported as the maximum. */
 const PHI_SATURATION = 25.3
+
+/** Limits a phi to what the wire format can carry, and keeps it clear of `PHI_CRASH_PROOF`. */
+export function saturatePhi(phi: number): number {
+  return phi > PHI_SATURATION ? MAX_PHI : phi
+}
 
 /**
  * Phi for a silence that exceeds the mean by `y` standard deviations: -log10 of the normal

@@ -202,7 +202,7 @@ export class Prober {
     const timeout = this.settings.relayWait * this.health.multiplier
     const relays = this.pickRelays(index, target)
     probe.stage = 'indirect'
-    probe.deadline = now + timeout + this.rtt.slowMemberAllowance(index)
+    probe.deadline = now + timeout + this.rtt.timeBeyondCap(index)
     probe.pendingRelays = relays
     if (this.settings.streamPing)
       this.messageSender.send({ kind: 'ping', seq, target }, { to: address, via: 'stream', index })

@@ -1,7 +1,7 @@
 /**
- * Smoothed round-trip times (Jacobson 1988), per member and pooled over all members. A probe times
- * out when the phi of its delay, given these estimates, reaches the threshold. The timeout is
- * clamped between a minimum and a maximum.
+ * Smoothed round-trip times (Jacobson 1988), per member and pooled over all members. An ack is
+ * overdue when the phi of its delay, given these estimates, reaches the threshold. Relays are asked
+ * after `maxProbeTimeout` at the latest, but a probe does not fail before its ack is overdue.
  */
 import type { MemberLifetime } from '../../base/member-lifetime.js'
 import type { Millis } from '../../base/machine.js'
@@ -28,15 +28,11 @@ const MAX_TRACKED_MEMBERS = 1024
 /** The minimum assumed deviation, which covers scheduler jitter on an idle machine. */
 const MIN_DEVIATION_MS: Millis = 10
 
-/** A member's slow responses are assumed to take the mean plus this many deviations. */
-const SLOW_RESPONSE_DEVIATIONS = 2
-
 /**
- * A sample is capped at this multiple of the member's slow response time, or at twice `ackCap` if
- * that is larger. A single pause of either process should not make the member look permanently
- * slow.
+ * A sample is capped at this multiple of the overdue delay, or of `ackCap` if that is larger. A
+ * single pause of either process should not make the member look permanently slow.
  */
-const OUTLIER_FACTOR = 4
+const OUTLIER_FACTOR = 2
 
 interface RttEstimate {
   mean: Millis
@@ -71,10 +67,7 @@ export class RttEstimator {
     const recoveredAt = this.recoveredAt.get(index)
     if (recoveredAt !== undefined && sentAt < recoveredAt) return
     this.recoveredAt.delete(index)
-    const maxSample = Math.max(
-      2 * this.settings.ackCap,
-      OUTLIER_FACTOR * this.slowResponseTime(index),
-    )
+    const maxSample = OUTLIER_FACTOR * Math.max(this.settings.ackCap, this.overdueDelay(index))
     this.addSample(index, Math.min(now - sentAt, maxSample))
   }
 
@@ -102,21 +95,15 @@ export class RttEstimator {
 
   /** How long to wait for a direct ack. */
   probeTimeout(index: MemberIndex): Millis {
-    const { mean, deviation } = this.getEstimate(index)
-    if (mean === 0) return this.settings.ackPrior
-    const timeout = mean + this.deviations * deviation
-    return Math.min(this.settings.ackCap, Math.max(this.settings.ackFloor, timeout))
+    const { ackFloor, ackPrior, ackCap } = this.settings
+    if (this.getEstimate(index).mean === 0) return ackPrior
+    return Math.min(ackCap, Math.max(ackFloor, this.overdueDelay(index)))
   }
 
-  /**
-   * Extra time beyond `ackCap` that an overloaded member needs to respond. 0 for a member that
-   * responds normally.
-   */
-  slowMemberAllowance(index: MemberIndex): Millis {
-    return Math.min(
-      this.settings.lagCap,
-      Math.max(0, this.slowResponseTime(index) - this.settings.ackCap),
-    )
+  /** How long after `ackCap` an ack becomes overdue. 0 for a member that responds normally. */
+  timeBeyondCap(index: MemberIndex): Millis {
+    const { lagCap, ackCap } = this.settings
+    return Math.min(lagCap, Math.max(0, this.overdueDelay(index) - ackCap))
   }
 
   /** The phi of an ack that has been outstanding for the given time. */
@@ -125,9 +112,10 @@ export class RttEstimator {
     return computePhi((silence - mean) / deviation)
   }
 
-  private slowResponseTime(index: MemberIndex): Millis {
+  /** The delay at which the phi of an ack reaches the threshold. */
+  private overdueDelay(index: MemberIndex): Millis {
     const { mean, deviation } = this.getEstimate(index)
-    return mean + SLOW_RESPONSE_DEVIATIONS * deviation
+    return mean + this.deviations * deviation
   }
 
   private getEstimate(index: MemberIndex): { mean: Millis; deviation: Millis } {

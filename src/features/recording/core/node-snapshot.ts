@@ -11,6 +11,7 @@ import { writeSnapshot, type SnapshotClasses } from '../../../base/snapshot.js'
 import { Counters } from '../../../gossip/counters.js'
 import { CrashDetector } from '../../../gossip/detector/crash-detector.js'
 import { FailureDetector } from '../../../gossip/detector/failure-detector.js'
+import { SilenceHistory } from '../../../gossip/detector/silence-history.js'
 import { Suspicions } from '../../../gossip/detector/suspicions.js'
 import { NodeMetadata } from '../../../gossip/dissemination/node-metadata.js'
 import { MessageSender, RumorWriter } from '../../../gossip/dissemination/message-sender.js'
@@ -177,6 +178,7 @@ export const nodeClasses: SnapshotClasses = {
   SeedList,
   SessionTable,
   Slots,
+  SilenceHistory,
   Suspicions,
   TagIndex,
   TokenBucket,

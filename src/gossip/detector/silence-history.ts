@@ -1,0 +1,84 @@
+/**
+ * Learns how irregular each member is, from its recent silences. A silence lasts from a suspicion
+ * until the member proves to be alive. Suspicions and refutations are gossiped, so every node
+ * learns about every member, and not only about the peers that it monitors.
+ *
+ * Silences are modelled as exponentially distributed, as in Cassandra: phi = silence / (mean ×
+ * ln 10). The mean is taken over the last `phiWindow` heartbeat periods, of which those without a
+ * suspicion count as 0.
+ */
+import type { Millis } from '../../base/machine.js'
+import type { MemberLifetime } from '../../base/member-lifetime.js'
+import { LN10 } from '../probes/phi.js'
+import type { MemberIndex } from '../table/members.js'
+
+interface SilenceSettings {
+  readonly phiThreshold: number
+  readonly phiWindow: number
+  /** Setting `monitorPeriod`: the interval between heartbeats. */
+  readonly edgePeriod: Millis
+  /** Setting `slowMemberTimeout`: limits the extra time, and the silences that are learned. */
+  readonly lagCap: Millis
+}
+
+interface Silence {
+  readonly duration: Millis
+  readonly endedAt: Millis
+}
+
+export class SilenceHistory {
+  private readonly settings: SilenceSettings
+  /** When each current silence began, less `pausedFor` at that time; bounded by the members. */
+  private readonly silentSince: Map<MemberIndex, Millis>
+  /** Oldest first; bounded by `phiWindow` for each member. */
+  private readonly silences: Map<MemberIndex, readonly Silence[]>
+  /** The total length of this process's pauses, which are no member's silence. */
+  private pausedFor: Millis = 0
+
+  /** @param untilRestart a restarted member is a new process, so it starts without a history */
+  constructor(settings: SilenceSettings, untilRestart: MemberLifetime<MemberIndex>) {
+    this.settings = settings
+    this.silentSince = untilRestart.createMap()
+    this.silences = untilRestart.createMap()
+  }
+
+  beginSilence(index: MemberIndex, now: Millis): void {
+    this.silentSince.set(index, now - this.pausedFor)
+  }
+
+  /**
+   * Records that a suspected or down member is alive. A silence that no history could make this
+   * node tolerate is an outage, and is left out.
+   */
+  endSilence(index: MemberIndex, now: Millis): void {
+    const since = this.silentSince.get(index)
+    if (since === undefined) return
+    this.silentSince.delete(index)
+    const duration = now - this.pausedFor - since
+    if (duration > this.settings.lagCap) return
+    const silences = [...this.listRecent(index, now), { duration, endedAt: now }]
+    this.silences.set(index, silences.slice(-this.settings.phiWindow))
+  }
+
+  /** How much later phi reaches the threshold because of the member's recent silences. */
+  extraTolerance(index: MemberIndex, now: Millis): Millis {
+    const { phiThreshold, phiWindow, lagCap } = this.settings
+    const total = this.listRecent(index, now).reduce((sum, { duration }) => sum + duration, 0)
+    return Math.min(lagCap, phiThreshold * LN10 * (total / phiWindow))
+  }
+
+  /** Drops the history of a member that left or was banned. */
+  forget(index: MemberIndex): void {
+    this.silentSince.delete(index)
+    this.silences.delete(index)
+  }
+
+  compensateForPause(duration: Millis): void {
+    this.pausedFor += duration
+  }
+
+  private listRecent(index: MemberIndex, now: Millis): readonly Silence[] {
+    const windowStart = now - this.settings.phiWindow * this.settings.edgePeriod
+    return this.silences.get(index)?.filter(({ endedAt }) => endedAt > windowStart) ?? []
+  }
+}
