@@ -18,10 +18,18 @@ export class AdviceFollower {
   private operator: SimulatedOperator | undefined
   /** Bounded by the run. */
   private readonly followedAdvice = new Set<string>()
+  /** The nodes that the operator cannot start; bounded by the hosts. */
+  private readonly lostForGood = new Set<HostId>()
 
   constructor(world: World, onFollowed: () => void) {
     this.world = world
     this.onFollowed = onFollowed
+  }
+
+  /** Makes it impossible to start the nodes that are down now. */
+  giveUpCrashedHosts(): void {
+    for (const { node, hostId, startCount } of this.world.hosts)
+      if (node === undefined && startCount > 0) this.lostForGood.add(hostId)
   }
 
   /** The findings that still require action, critical ones first. */
@@ -41,12 +49,12 @@ export class AdviceFollower {
    * starts over.
    */
   async followNextFinding(): Promise<void> {
-    const { world, followedAdvice } = this
+    const { world, followedAdvice, lostForGood } = this
     const agent = world.live.find(({ node }) => node?.record !== undefined) ?? world.live[0]
     if (agent === undefined) return
     if (this.operator?.host.node === undefined)
       this.operator = new SimulatedOperator(
-        { world, hosts: world.hosts, applyManualFix: () => resetClocks(world) },
+        { world, hosts: world.hosts, lostForGood, applyManualFix: () => applyManualFixes(world) },
         agent,
         (at, argv) => Promise.resolve(runCommand(world, at, argv)),
       )
@@ -69,9 +77,21 @@ function isActionable({ do: action, when }: Finding['steps'][number]): boolean {
   return action !== 'wait' && action !== 'keep' && when !== 'late'
 }
 
-/** The only manual fix needed after the fault phase is to correct the clocks. */
-function resetClocks(world: World): void {
+/**
+ * Two manual fixes are needed after the fault phase: to correct the clocks, and to restart a
+ * replacement as an additional node if the member that it was to replace has been removed.
+ */
+function applyManualFixes(world: World): void {
   for (const host of world.hosts) if (host.startCount > 0) world.setClock(host, 0)
+  for (const host of world.live) {
+    const { members = [], banned = [] } = host.node?.record?.record ?? {}
+    const isTargetGone = banned.some(({ name, hostId }) => [name, hostId].includes(host.replaces))
+    if (!isTargetGone || [...members, ...banned].some(({ hostId }) => hostId === host.hostId))
+      continue
+    world.crash(host)
+    host.replaces = ''
+    world.start(host, world.seedsOf(host))
+  }
 }
 
 /**

@@ -7,6 +7,7 @@ import { Random } from '../../src/base/random.js'
 import { drawBatches, isBatchSeed } from './draw-batches.js'
 import { withClockSkew } from './draw-clocks.js'
 import { withDatacenterLoss } from './draw-datacenter-loss.js'
+import { drawDeadNodes, isDeadNodeSeed } from './draw-dead-nodes.js'
 import type { LinkOverride } from '../links.js'
 import type { PlannedNode } from '../scenario.js'
 import { withAbsence } from './draw-absence.js'
@@ -98,6 +99,7 @@ function drawWithDefaultThresholds(seed: number): RingScenario {
   if (isPolicySeed(random.fork('policy run'))) return drawPolicies(seed)
   const revision = pickRevisionScenario(random.fork('revisions'))
   if (revision !== undefined) return drawRevisions(seed, revision)
+  if (isDeadNodeSeed(seed)) return drawDeadNodes(seed)
   if (isBatchSeed(seed)) return withDatacenterFaults(drawBatches(seed), random)
   const size = random.pick(SCENARIO_SIZES)
   const founders = random.pick(size.founders)

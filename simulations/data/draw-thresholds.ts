@@ -11,6 +11,9 @@ const MEMBERS_WITHOUT_COMMITTEE = 3
 export function withLowThresholds(scenario: RingScenario, random: Random): RingScenario {
   // A record that is full of settings has no room for the thresholds.
   if (random.int(ONE_IN_SCENARIOS) > 0 || scenario.past?.settings !== undefined) return scenario
+  // Crashes that are planned for other voters could cost a small committee its quorum for good.
+  if (scenario.staysDead === true && scenario.nodes.some(({ tieBreaker }) => tieBreaker))
+    return scenario
   const thresholds = {
     membersWithoutCommittee: MEMBERS_WITHOUT_COMMITTEE,
     committeeSize: random.pick([3, 3, 5]),
@@ -18,5 +21,5 @@ export function withLowThresholds(scenario: RingScenario, random: Random): RingS
     summarizedMoves: random.pick([0, 1, 1]),
     chunkBytes: random.pick([128, 512]),
   }
-  return { ...scenario, thresholds }
+  return { thresholds, ...scenario }
 }

@@ -12,6 +12,7 @@ import { getRemovedHosts, NO_AUTHOR, type ChangeRequest } from '../../src/cluste
 import type { Ballot } from '../../src/cluster/changes/message.js'
 import type { RingMessage } from '../../src/cluster/changes/message.js'
 import { listMoveParts } from '../../src/cluster/record/batch.js'
+import { hasFeature } from '../../src/cluster/record/features.js'
 import { digestHex } from '../../src/cluster/record/digest.js'
 import { decodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import type { RecordDigest } from '../../src/cluster/record/digest.js'
@@ -197,8 +198,8 @@ function formatBallotKey(epoch: number, { round, proposer }: Ballot): string {
 }
 
 /**
- * Returns the joining nodes whose join a proposal cancels without an operator's request. Excludes
- * joins that cannot finish because another member is being removed; they end with that removal.
+ * Returns the joining nodes that a proposal bans without an operator's request. Below feature level
+ * 6, this excludes those whose join cannot finish because another member is being removed.
  */
 function findAbandonedJoiners(
   proposer: VirtualHost,
@@ -224,6 +225,7 @@ function findAbandonedJoiners(
       proposer.node?.isPresent(hostId) === false
     const isDoomed =
       joiners.length > 0 &&
+      !hasFeature(record.features, 'joinRetry') &&
       needsLostNode(record, move.whole, isGone) &&
       exemptions.allow('a join is cancelled because it needs a node that is being removed')
     return isDoomed ? [] : joiners

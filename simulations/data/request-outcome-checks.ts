@@ -56,7 +56,8 @@ export class RequestOutcomeChecks {
   recordWithdrawal(host: VirtualHost, changeKind: string, code: RequestEndCode): void {
     if (changeKind === 'join' && code.startsWith('cancel'))
       this.cancelled.set(host, host.startCount)
-    this.recordRejection(host)
+    // A node whose join the voters have rolled back must ask again, unless it is banned.
+    if (code !== 'rolled-back') this.recordRejection(host)
   }
 
   recordRejection(host: VirtualHost): void {

@@ -36,6 +36,7 @@ import { MissedWriteChecks, type RunningDisks } from './missed-write-checks.js'
 import type { ClientObserver } from './clients.js'
 import { decodeClientValue, KEYSPACE } from './keyspace.js'
 import { createLossPredicate, findAbandonedReplicas } from './data-loss.js'
+import { CommandEffectChecks } from './command-effect-checks.js'
 import { RemovalChecks } from './removal-checks.js'
 import { ClientHistory } from './history.js'
 import { OperationHistory } from './operation-history.js'
@@ -95,6 +96,7 @@ export class RingChecks implements ClientObserver, ReplicaStates {
   private readonly missedWrites = new MissedWriteChecks()
   private readonly requestChecks = new RequestOutcomeChecks()
   private readonly requestOrder = new RequestOrder(this.exemptions)
+  private readonly commandEffects = new CommandEffectChecks(this.exemptions)
   private readonly work = new WorkBudget()
   readonly policies: PolicyChecks
   /** Whether no operator intervenes, see `Policies`. */
@@ -260,6 +262,7 @@ export class RingChecks implements ClientObserver, ReplicaStates {
     const intent = host.node?.ringView().localRequests.find((own) => own.id === id)
     if (intent === undefined) return
     this.requestChecks.recordRequest(host, intent)
+    this.commandEffects.recordRequest(host, intent)
     this.requestOrder.recordSubmission(intent, this.now())
     // Cancelling a request creates another request, which is expected as well.
     this.chainChecks.requestCheck.recordOperatorRequest(createRequestCancellation(intent).id)
@@ -593,6 +596,9 @@ export class RingChecks implements ClientObserver, ReplicaStates {
     this.policies.checkRemovals(parent.record, encoded.record, this.now())
     if (this.isUnattended) this.policies.checkJoins(encoded.record)
     this.reportOrder(this.requestOrder.checkRecord(parent.record, encoded.record, this.hosts()))
+    const [host] = this.hosts()
+    for (const what of this.commandEffects.findViolations(parent, encoded.record, this.hosts()))
+      if (host !== undefined) this.reportViolation('dry run', host, what)
     return this.removals.findViolations(parent, encoded, (id) =>
       this.chainChecks.requestCheck.wasCancelled(id, parent.record),
     )

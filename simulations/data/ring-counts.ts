@@ -107,6 +107,8 @@ export type RingCheckName =
   | 'connections'
   | 'deletion'
   | 'downtime'
+  /** A command does not do what its dry run said, or a refused one has an effect. */
+  | 'dry run'
   /** The ring does not survive the loss of one of three datacenters, or heal after its return. */
   | 'failover'
   /** A purge watermark is above a row that its replica lacks. */
@@ -136,6 +138,8 @@ export type RingCheckName =
   | 'served'
   | 'snapshot'
   | 'tokens'
+  /** A dead voter is not replaced, or a change waits for good without a remedy. */
+  | 'waits'
   /** The ring does not reflect an operator's last request. */
   | 'wishes'
   | 'work'

@@ -57,6 +57,7 @@ import { applyRowFault, isRowFault } from './row-faults.js'
 import type { SnapshotRows } from './snapshot-rows.js'
 import { VirtualPromises } from './virtual-promises.js'
 import { Traps } from './traps.js'
+import { checkWaits } from './wait-checks.js'
 
 export interface RingOutcome extends Omit<RunOutcome, 'counts' | 'measures'> {
   readonly counts: RingCounts
@@ -247,6 +248,7 @@ export class RingRun {
       return this.createOutcome(null)
     }
     await this.checkProgressWithDeadNode()
+    if (scenario.staysDead === true) await this.checkWaitsForDeadNodes()
     const agreedAfter = await this.runRecoveryPhase()
     if (agreedAfter !== null && scenario.failover === true) {
       this.isWaiting = true
@@ -470,13 +472,28 @@ export class RingRun {
       )
   }
 
+  /** Checks the waits that remain, and that following the doctor ends them. */
+  private async checkWaitsForDeadNodes(): Promise<void> {
+    const { world, checks } = this
+    this.adviceFollower.giveUpCrashedHosts()
+    await checkWaits(world, checks)
+    if (this.scenario.advised !== true || this.shouldStop || !this.hasVoterQuorum) return
+    await this.followDoctor()
+    const isDone = (): boolean =>
+      isRingConverged(world) &&
+      world.live.every(({ node }) => node?.ringView().pendingRequests.length === 0)
+    if ((await world.flowUntil(isDone, CONVERGENCE_TIMEOUT_MS, 1000)) !== undefined) return
+    const what = `the doctor's advice does not end a wait: ${formatBlockedChanges(world)}`
+    checks.reportViolation('waits', world.host('n1'), what)
+  }
+
   /** @returns the time until all live nodes agreed; null if they never did */
   private async runRecoveryPhase(): Promise<Millis | null> {
     const { world, checks } = this
     const from = world.now
     this.isRecoveryPhase = true
     correctClocks(world)
-    this.restartCrashedHosts()
+    if (this.scenario.staysDead !== true) this.restartCrashedHosts()
     let agreed = false
     const isSettled = (): boolean =>
       isRingConverged(world, (record, move) => isBlockedForGood(world, record, move))

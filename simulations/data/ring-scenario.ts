@@ -168,6 +168,8 @@ export interface RingScenario {
    * given time.
    */
   readonly absent?: { readonly node: string; readonly within: Millis }
+  /** Whether crashed nodes stay dead in the recovery phase, instead of being restarted. */
+  readonly staysDead?: boolean
   /** Whether a datacenter fails once all else is checked. Locks and ring changes must survive. */
   readonly failover?: boolean
   /** Whether a datacenter is lost for good and removed, once everything else is checked. */

@@ -184,6 +184,8 @@ export const ringScenarioSchema = v.strictObject({
   failover: v.exactOptional(flag),
   /** Whether a datacenter is lost for good and removed at the very end. */
   removesDatacenter: v.exactOptional(flag),
+  /** Whether crashed nodes stay dead in the recovery phase. */
+  staysDead: v.exactOptional(flag),
   advised: v.exactOptional(flag),
   afterwards: v.exactOptional(v.array(v.variant('kind', rowFaults), 'must be a list of acts')),
   /** Nodes that start on an older build, and when each is upgraded. */

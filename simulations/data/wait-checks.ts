@@ -1,0 +1,69 @@
+/**
+ * Checks what a ring does by itself while crashed nodes stay dead and no operator acts:
+ *
+ * - A dead ring voter is replaced if its datacenter has a live member that does not vote.
+ * - The doctor's advice on a change that still waits is more than to wait, or the change is queued
+ *   behind one with such advice.
+ *
+ * The recovery phase then shows that the advice, or the removal of the dead nodes, ends every wait.
+ */
+import type { Millis } from '../../src/base/machine.js'
+import { listMoveParts } from '../../src/cluster/record/batch.js'
+import type { RingRecord } from '../../src/cluster/record/record.js'
+import type { Finding } from '../../src/cluster/reports/finding.js'
+import { diagnose } from '../../src/features/doctor/core/doctor.js'
+import type { VirtualHost } from '../host.js'
+import type { World } from '../world.js'
+import { hasVoterQuorum } from './operator-cleanup.js'
+import type { RingChecks } from './ring-checks.js'
+
+/** A ring whose record has not changed for this long has done all that it will do by itself. */
+const QUIET_MS: Millis = 40_000
+/** A ring that keeps changing is reported by the checks of the recovery phase. */
+const MAX_QUIET_PERIODS = 5
+
+export async function checkWaits(world: World, checks: RingChecks): Promise<void> {
+  for (let i = 0, before; i < MAX_QUIET_PERIODS && before !== checks.newest; i++) {
+    before = checks.newest
+    await world.flow(QUIET_MS)
+  }
+  const record = checks.newest
+  const host = world.live.find(({ node }) => node?.record?.record.epoch === record?.epoch)
+  if (record === undefined || host === undefined) return
+  if (!hasVoterQuorum(world, record)) {
+    checks.exemptions.allow('no liveness without a quorum of voters')
+    return
+  }
+  for (const what of [...findUnreplacedVoters(world, record), ...findHopelessWaits(world, host)])
+    checks.reportViolation('waits', host, what)
+}
+
+function findUnreplacedVoters({ live }: World, { members, committee }: RingRecord): string[] {
+  const running = members.filter(({ hostId }) => live.some((host) => host.hostId === hostId))
+  const successors = running.filter((it) => it.state === 'normal' && !committee.includes(it.hostId))
+  return members
+    .filter((member) => committee.includes(member.hostId) && !running.includes(member))
+    .filter(({ dc }) => successors.some((successor) => successor.dc === dc))
+    .map(({ name }) => `${name} is dead and still a voter, although it has a live successor`)
+}
+
+function findHopelessWaits({ now }: World, { node }: VirtualHost): string[] {
+  if (node?.record === undefined) return []
+  const ring = node.ringView()
+  const findings = diagnose(node.view(now), ring, node.time(now))
+  const parts = listMoveParts(node.record.record)
+  const hasRemedy = (id: string): boolean =>
+    findings.some(
+      (finding) => 'id' in finding.evidence && finding.evidence.id === id && isActionable(finding),
+    )
+  const changeIds = [...ring.pendingRequests.map(({ id }) => id), ...parts.map((it) => it.whole.id)]
+  return changeIds.flatMap((id) => {
+    const { behind = id, why = 'unknown' } = ring.blockedChanges.find((it) => it.id === id) ?? {}
+    return hasRemedy(behind) ? [] : `${id} waits for good (${why}), and the doctor has no remedy`
+  })
+}
+
+/** Giving the change up does not count. */
+function isActionable({ steps }: Finding<string>): boolean {
+  return steps.some((step) => step.do !== 'wait' && step.when !== 'unwanted')
+}
