@@ -1,5 +1,5 @@
 /**
- * The four requests that are encoded as a change of kind `cancel`, so that planners of every
+ * The five requests that are encoded as a change of kind `cancel`, so that planners of every
  * released version can decide them.
  *
  * | name         | made by     | effect                                              |
@@ -7,6 +7,7 @@
  * | abort        | an operator | rolls back a movement for good                      |
  * | cancellation | any agent   | ends a request that no record has decided yet       |
  * | rollback     | the voters  | rolls back a movement, whose request is resubmitted |
+ * | postponement | the voters  | a rollback without a ban: see `plan/join-retry.ts`  |
  * | exemption    | an operator | keeps autoReplace from removing a down node         |
  *
  * A request's `wish` is the change that it asks for. A record's `settled` lists its recent
@@ -14,6 +15,7 @@
  */
 import type { HostId } from '../../gossip/identity.js'
 import { ANY_EPOCH, createChangeRequest, NO_AUTHOR, type ChangeRequest } from '../change-request.js'
+import { createVoterPostponement } from '../plan/join-retry.js'
 import { hasFeature } from '../record/features.js'
 import type { RingRecord } from '../record/record.js'
 
@@ -66,10 +68,15 @@ export function createVoterRollback(move: string): ChangeRequest {
   return createChangeRequest(NO_AUTHOR, ANY_EPOCH, 0, { kind: 'cancel', move })
 }
 
-/** Whether the record lists the voters' rollback of a movement as applied. */
+/** Whether this is the ID of the voters' rollback or postponement of a movement. */
+export function isVoterRollback(id: string, move: string): boolean {
+  return id === createVoterRollback(move).id || id === createVoterPostponement(move).id
+}
+
+/** Whether the record lists the voters' rollback or postponement of a movement as applied. */
 export function isRolledBackByVoters({ settled }: RingRecord, move: string): boolean {
-  const { id } = createVoterRollback(move)
-  return settled.some((decision) => decision.id === id && decision.outcome === 'done')
+  const ids = [createVoterRollback(move).id, createVoterPostponement(move).id]
+  return settled.some(({ id, outcome }) => ids.includes(id) && outcome === 'done')
 }
 
 // ---- Exemption ----

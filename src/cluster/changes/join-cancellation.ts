@@ -9,9 +9,11 @@ import type { Peers } from '../peers.js'
 import { indexAcks, EMPTY_PLANNER_INPUTS } from '../plan/plan.js'
 import { cannotCompleteWithout, getJoiningHosts } from '../plan/stages.js'
 import { listMoveParts } from '../record/batch.js'
-import { findNamedNode, getNodeName, type RingRecord } from '../record/record.js'
+import { hasFeature } from '../record/features.js'
+import { findNamedNode, getNodeName, type Move, type RingRecord } from '../record/record.js'
 import type { RingSettings } from '../ring-settings.js'
 import { createVoterRollback } from './cancel-requests.js'
+import { predictRemovalRejection } from './removal-prediction.js'
 
 /** Upper bound on how far apart two voters detect the same failure. */
 export const DETECTION_SPREAD_MS: Millis = 30_000
@@ -22,13 +24,22 @@ interface VoterView {
   readonly settings: Pick<RingSettings, 'silentFor' | 'joinerPatience'>
 }
 
-/** The absent members that pending requests would remove or replace. */
+/** The absent members that pending requests will remove or replace. */
 export function findMembersPendingRemoval(
+  record: RingRecord,
   pending: readonly ChangeRequest[],
   peers: Peers,
 ): Set<HostId> {
-  const hostIds = pending.flatMap(({ wish: change }) => getRemovedHosts(change))
+  const hostIds = pending
+    .filter((request) => predictRemovalRejection(record, request) === undefined)
+    .flatMap(({ wish: change }) => getRemovedHosts(change))
   return new Set(hostIds.filter((hostId) => !peers.isPresent(hostId)))
+}
+
+/** Whether a movement adds a node that may ask again, if it is rolled back for these removals. */
+export function isPostponable(record: RingRecord, move: Move, gone: ReadonlySet<HostId>): boolean {
+  const [joiner] = getJoiningHosts(move)
+  return hasFeature(record.features, 'joinRetry') && joiner !== undefined && !gone.has(joiner)
 }
 
 /**
@@ -60,9 +71,10 @@ export function findObjectionToCancel(
 
   // The join may also be in the way of a removal. The requester may lack acknowledgements that this
   // voter has, so none are assumed.
-  const pendingRemoval = findMembersPendingRemoval(pending, peers)
+  const pendingRemoval = findMembersPendingRemoval(record, pending, peers)
   if (
     isByVoters &&
+    !isPostponable(record, move, pendingRemoval) &&
     cannotCompleteWithout(record, move.whole, pendingRemoval, indexAcks(EMPTY_PLANNER_INPUTS))
   )
     return undefined

@@ -95,6 +95,8 @@ export class JoinRule {
     const isMember = findRingMember(context.record, this.self) !== undefined
     this.wasMember ||= isMember
     this.wakeAt = NEVER
+    // If the voters postpone this node's join, it asks again without delay.
+    if (isMember) this.joinAt = 0
     this.desiredRequests = isMember ? [] : this.buildJoinRequests(context)
     return this.desiredRequests
   }

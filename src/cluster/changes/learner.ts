@@ -32,6 +32,7 @@ import { RetryTimer, RETRY_SLOWDOWN_FACTOR } from '../../base/timers.js'
 import { expandRecordDeltas } from './delta-messages.js'
 import type { RingMessageHeader, RingMessageOf } from './message.js'
 import type { Peers } from '../peers.js'
+import { listsAllBansSince } from '../plan/stages.js'
 import { NO_DIGEST, type RecordDigest } from '../record/digest.js'
 import { decodeRecord, type EncodedRecord } from '../record/record-codec.js'
 import {
@@ -291,7 +292,7 @@ export class Learner {
     const newest = records.at(-1)?.record
     if (newest !== undefined && newest.features > this.features)
       return this.reportUnsupportedLevel(newest)
-    if (newest !== undefined && !this.isNamedIn(newest)) this.disableIfFormerMember(records)
+    if (newest !== undefined && !this.isNamedIn(newest)) this.disableIfFormerMember(records, newest)
     const conflict = this.log.append(records)
     if (conflict !== undefined) this.outbox.emit({ kind: 'ring.conflict', ...conflict, by: from })
   }
@@ -305,12 +306,19 @@ export class Learner {
    * left long ago, but such a node's own disk still has a record that names it. The decision is
    * persisted before the newer record.
    */
-  private disableIfFormerMember(records: readonly EncodedRecord[]): void {
+  private disableIfFormerMember(records: readonly EncodedRecord[], newest: RingRecord): void {
     const { current } = this.log
-    const newest = records.at(-1)?.record.epoch ?? 0
     const knownRecords = [...(current === undefined ? [] : [current]), ...records]
     // A delayed response may contain records from before this node joined.
-    if (!knownRecords.some(({ record }) => record.epoch < newest && this.isNamedIn(record))) return
+    const last = knownRecords
+      .map(({ record }) => record)
+      .filter((record) => record.epoch < newest.epoch && this.isNamedIn(record))
+      .sort((a, b) => a.epoch - b.epoch)
+      .at(-1)
+    if (last === undefined) return
+    // A node that has left the ring without a ban is one whose join the voters have postponed.
+    const wasJoining = findRingMember(last, this.self)?.state === 'joining'
+    if (wasJoining && listsAllBansSince(newest, last.epoch)) return
     const reason =
       'this node was decommissioned or removed long ago, and its host ID cannot rejoin the ring'
     this.acceptor.stopVotingPermanently(reason)

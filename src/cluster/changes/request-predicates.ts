@@ -12,7 +12,7 @@ import {
 } from '../change-request.js'
 import { findMoveParts, listMoveParts } from '../record/batch.js'
 import type { RingRecord } from '../record/record.js'
-import { createVoterRollback, isCancelled } from './cancel-requests.js'
+import { isCancelled, isVoterRollback } from './cancel-requests.js'
 
 /**
  * Whether a request is decided, cancelled, older than the record's `horizon`, or a cancellation
@@ -87,7 +87,7 @@ export function isAutomatic({
     case 'replace':
       return change.by.hostId === author
     case 'cancel':
-      return id === createVoterRollback(change.move).id
+      return isVoterRollback(id, change.move)
     case 'understand':
       return true
     case 'remove':

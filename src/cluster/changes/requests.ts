@@ -21,7 +21,7 @@
  * - `request-history.ts` remembers and reports those that ended without a decision.
  * - `request-commands.ts` handles an operator's commands, and `request-outcomes.ts` a new record.
  * - `removal-requests.ts` has the rules that apply only to removals and replacements.
- * - `cancel-requests.ts` defines the four requests that are encoded as `cancel`.
+ * - `cancel-requests.ts` defines the five requests that are encoded as `cancel`.
  */
 import type { RingDeps } from './ring-deps.js'
 import type { Millis } from '../../base/machine.js'

@@ -389,9 +389,9 @@ export class VoterHighWaterMarks {
     if (this.highest.size > record.members.length + MAX_NON_MEMBERS)
       for (const hostId of this.highest.keys())
         if (!findRingMember(record, hostId)) this.highest.delete(hostId)
-    // Non-voters of a large ring do not gossip their epochs, so a restarted voter could not learn
-    // that of a dead one again.
-    const persistsAll = usesMemberGroups(record) && isVoter(record, self)
+    // The disk of a non-voter can be stale too. In a large ring only the voters remember all
+    // members, which spares thousands of nodes a long list.
+    const persistsAll = !usesMemberGroups(record) || isVoter(record, self)
     const entries = (persistsAll ? record.members : getRingVoters(record)).flatMap(({ hostId }) => {
       const current = this.highest.get(hostId)
       return current === undefined ? [] : [{ hostId, ...current }]

@@ -477,6 +477,11 @@ export function sortUnique(hostIds: readonly HostId[]): HostId[] {
  */
 export const MAX_BANNED_NODES = 1000
 
+/** Whether a record is known to have pruned no ban that is later than this epoch. */
+export function listsAllBansSince({ banned }: RingRecord, epoch: number): boolean {
+  return banned.length < MAX_BANNED_NODES || banned.some((node) => node.epoch <= epoch)
+}
+
 /**
  * Returns the record after a movement has completed: joining nodes become normal members, and
  * departed nodes are banned.
@@ -513,7 +518,7 @@ const BAN_REASON_BY_MOVE_KIND: Partial<Record<Move['kind'], BannedNode['as']>> =
 
 /**
  * Returns the record as if the movement had never started, except that its joining nodes are
- * banned: the data that they streamed will miss all later writes.
+ * banned, so that they do not ask again. `join-retry.ts` has the exception.
  */
 export function revertMove(record: RingRecord, move: Move): RingRecord {
   const joiningHosts = getJoiningHosts(move)
@@ -543,7 +548,12 @@ function banAll(
 ): readonly BannedNode[] {
   const epoch = record.epoch + 1
   const fresh = hostIds.map((hostId) => ({ hostId, name: getNodeName(record, hostId), as, epoch }))
-  const kept = record.banned.filter(({ hostId }) => !hostIds.includes(hostId))
+  return addBans(record, fresh)
+}
+
+/** Returns a record's bans with further ones, pruned to `MAX_BANNED_NODES`. */
+export function addBans(record: RingRecord, fresh: readonly BannedNode[]): readonly BannedNode[] {
+  const kept = record.banned.filter(({ hostId }) => fresh.every((node) => node.hostId !== hostId))
   const all = [...kept, ...fresh]
   // A node pruned from the list still knows from its own disk that it must not rejoin; see
   // `Learner`.
@@ -612,20 +622,25 @@ export function cannotCompleteWithout(
 }
 
 /**
- * Returns the absent lock voters that a leave waits for, since a majority must copy the registers
- * first.
+ * Returns the absent lock voters that the leave of a lock voter waits for. A majority of the new
+ * voters must first copy the registers from a majority of the previous ones.
  */
 function findRequiredAbsentLockVoters(
   record: RingRecord,
-  { kind }: Move,
+  { kind, nodes }: Move,
   isAbsent: (hostId: HostId) => boolean,
   acks: AckLookup,
 ): HostId[] {
   const handover = getLockHandoverId(record)
-  if (kind !== 'leave' || handover === undefined) return []
-  const lockVoters = record.locks?.voters ?? []
-  const absent = lockVoters.filter(
-    (hostId) => isAbsent(hostId) && !acks.hasStreamed(handover, hostId),
-  )
-  return lockVoters.length - absent.length < majority(lockVoters.length) ? absent : []
+  if (kind !== 'leave' || handover === undefined || record.locks === null) return []
+  if (!nodes.some((hostId) => isNeededForLocks(record, hostId))) return []
+  const { voters, before } = record.locks
+  const pending = voters.filter((hostId) => !acks.hasStreamed(handover, hostId))
+  if (voters.length - pending.length >= majority(voters.length)) return []
+  const ifNoMajority = (group: readonly HostId[], absent: HostId[]): HostId[] =>
+    group.length - absent.length < majority(group.length) ? absent : []
+  return [
+    ...ifNoMajority(voters, pending.filter(isAbsent)),
+    ...ifNoMajority(before, before.filter(isAbsent)),
+  ]
 }

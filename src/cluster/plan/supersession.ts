@@ -91,6 +91,12 @@ export function repeatsMove(change: RingChange, move: Move, record: RingRecord):
   return hashRequestedChange(change, record) === hashMoveChange(move)
 }
 
+/** Whether the record has decided an operator's cancellation of a movement, since this epoch. */
+export function wasCancelledSince({ settled }: RingRecord, move: Move, since: number): boolean {
+  const subject = hashMoveChange(move)
+  return settled.some(({ epoch, effect }) => epoch >= since && effect?.subject === subject)
+}
+
 /** Whether the ring already is, or is becoming, what the request asks for. */
 function isRedundant({ id, wish: change }: ChangeRequest, record: RingRecord): boolean {
   const parts = listMoveParts(record)

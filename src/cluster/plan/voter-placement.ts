@@ -7,6 +7,9 @@
  * Datacenters of 5, 1 and 1 members get one voter each, because three of five would be in the
  * first.
  *
+ * With two datacenters, one must hold the majority. The larger one does, so that the loss of a small
+ * standby site never stops the main one.
+ *
  * Only a member that is up becomes a voter. A voter that is down keeps its vote until a request
  * replaces it, and voters otherwise change only if that strictly improves the spread.
  */
@@ -22,6 +25,8 @@ export interface PlacementRequest {
   readonly incumbents: readonly HostId[]
   /** An odd number. */
   readonly maxVoters: number
+  /** The larger of two datacenters, which gets the odd vote. */
+  readonly majorityDatacenter?: string | undefined
   readonly isDown: (hostId: HostId) => boolean
   /** A record digest, which breaks ties between candidates. */
   readonly seed: string
@@ -36,7 +41,7 @@ export function placeVoters(request: PlacementRequest): readonly HostId[] {
   const best = selectVoters([...new Set([...current, ...live])], request)
   const hasLiveMajority =
     best.filter(({ hostId }) => !isDown(hostId)).length >= majority(best.length)
-  if (mayStay && !(hasLiveMajority && isBetterSpread(best, current))) return incumbents
+  if (mayStay && !(hasLiveMajority && isBetterSpread(best, current, request))) return incumbents
   const chosen = hasLiveMajority ? best : selectVoters(live.length > 0 ? live : candidates, request)
   return chosen.map(({ hostId }) => hostId).sort()
 }
@@ -67,11 +72,11 @@ function selectVoters(pool: readonly RecordMember[], request: PlacementRequest):
 /**
  * Picks up to `maxVoters` members, each from the datacenter and then the rack with the fewest picks
  * so far. Every prefix of the result is therefore spread as evenly as possible too. Ties go to
- * members that are up, then to incumbents.
+ * the larger of two datacenters, then to members that are up, then to incumbents.
  */
 function pickEvenly(
   pool: readonly RecordMember[],
-  { incumbents, maxVoters, isDown, seed }: PlacementRequest,
+  { incumbents, maxVoters, majorityDatacenter, isDown, seed }: PlacementRequest,
 ): RecordMember[] {
   const getPreference = ({ hostId }: RecordMember): string =>
     isDown(hostId) ? 'down' : incumbents.includes(hostId) ? 'incumbent' : 'up'
@@ -85,7 +90,8 @@ function pickEvenly(
   const getCrowding = ({ dc, rack }: RecordMember): number => {
     const inDatacenter = picked.filter((voter) => voter.dc === dc)
     const inRack = inDatacenter.filter((voter) => voter.rack === rack)
-    return inDatacenter.length * maxVoters + inRack.length
+    const turn = 2 * inDatacenter.length + (dc === majorityDatacenter ? 0 : 1)
+    return turn * maxVoters + inRack.length
   }
   while (picked.length < maxVoters && remaining.length > 0) {
     const crowding = remaining.map(getCrowding)
@@ -96,15 +102,21 @@ function pickEvenly(
 }
 
 /**
- * Compares by survival of a datacenter's loss, then by the number of voters, then by the spread
- * over datacenters and over racks. This is a strict order, so repeated placement cannot oscillate.
+ * Compares by survival of a datacenter's loss, then by the number of voters, then by whether the
+ * larger of two datacenters has the majority, then by the spread over datacenters and over racks.
+ * This is a strict order, so repeated placement cannot oscillate.
  */
-function isBetterSpread(a: readonly RecordMember[], b: readonly RecordMember[]): boolean {
+function isBetterSpread(
+  a: readonly RecordMember[],
+  b: readonly RecordMember[],
+  { majorityDatacenter }: PlacementRequest,
+): boolean {
   const sumOfSquares = (counts: readonly number[]): number =>
     counts.reduce((sum, n) => sum + n * n, 0)
   const computeCosts = (voters: readonly RecordMember[]): number[] => [
     survivesDatacenterLoss(voters) ? 0 : 1,
     -voters.length,
+    voters.filter(({ dc }) => dc === majorityDatacenter).length >= majority(voters.length) ? 0 : 1,
     sumOfSquares(countBy(voters, ({ dc }) => dc)),
     sumOfSquares(countBy(voters, ({ dc, rack }) => JSON.stringify([dc, rack]))),
   ]

@@ -12,7 +12,7 @@ import { formatChangeLabel } from '../../../cluster/change-request.js'
 import { listStreamProgress, getStoreKinds } from '../../../cluster/changes/streaming-metadata.js'
 import { findLostLockQuorum } from '../../../cluster/plan/committee.js'
 import { listReplicaCounts } from '../../../cluster/plan/layout.js'
-import { formatMoveLabel } from '../../../cluster/plan/stages.js'
+import { findRequiredAbsentNodes, formatMoveLabel } from '../../../cluster/plan/stages.js'
 import { selectPartsOf, toMoveId } from '../../../cluster/record/batch.js'
 import type { EncodedRecord } from '../../../cluster/record/record-codec.js'
 import {
@@ -42,6 +42,9 @@ import {
   adviseRestart,
 } from '../../../cluster/reports/member-advice.js'
 import { addClusterFlags, FLAG_BY_STORE_KIND } from '../../../cluster/reports/start-flags.js'
+import type { HostId } from '../../../gossip/identity.js'
+import { NO_ABANDONED_NODES } from '../../../cluster/plan/step.js'
+import type { BlockedChange } from '../../../cluster/plan/plan.js'
 import { adviseOnBlockedLink } from '../../../cluster/reports/blocked-links.js'
 import { createRepairStatus } from '../../../cluster/reports/repair-status.js'
 import type { RingView } from '../../../cluster/reports/ring-view.js'
@@ -359,7 +362,8 @@ function checkBlockedChanges(current: EncodedRecord, assessment: RingAssessment)
     step.do === 'start' && step.at === undefined ? step.nodes : [],
   )
   return listBlockedChanges(view, ring).map((blocked) => {
-    const { id, why, missing, next, behind, storesDown, steps: ownSteps = [] } = blocked
+    const { id, why, next, behind, storesDown, steps: ownSteps = [] } = blocked
+    const missing = listAwaitedMembers(blocked, record, down)
     const move = record.moves.find((other) => other.id === id)
     const intent = ring.pendingRequests.find((other) => other.id === id)
     const change = move
@@ -396,12 +400,36 @@ function checkBlockedChanges(current: EncodedRecord, assessment: RingAssessment)
     const needsRecovery =
       quorumLoss === 'voters' || !names.every((name) => startable.includes(name))
     if (steps.length > 0 && needsRecovery) return report(steps)
+    // Replacements of several lost members can each need the others. Removing them together works.
+    const removeAll = steps.find((step) => step.do === 'run' && step.when === 'all gone')
+    if (intent?.wish.kind === 'replace' && names.length > 0 && removeAll !== undefined)
+      return report([{ do: 'start', nodes: startable }, removeAll, createCancelStep(id)])
     // In a batch, only the parts of the nodes that are down need to be cancelled.
     const parts = move === undefined ? [] : selectPartsOf(move, missingAndDown)
     const isPartial = parts.length < (move?.batch?.parts.length ?? 0)
     const cancelIds = isPartial ? parts.map((part) => part.id) : [id]
     return report([...resumeSteps, ...(mayCancel ? cancelIds.map(createCancelStep) : [])])
   })
+}
+
+/**
+ * The planner names the members that a movement waits for next. If those are up, they may in turn
+ * need members that are down: the sources of their rows, or the previous lock voters.
+ */
+function listAwaitedMembers(
+  { id, missing }: BlockedChange,
+  record: RingRecord,
+  down: ReadonlySet<HostId>,
+): readonly HostId[] {
+  const move = record.moves.find((other) => other.id === id)
+  const isDown = (hostId: HostId): boolean => down.has(hostId)
+  if (move === undefined || down.size === 0 || missing.some(isDown)) return missing
+  const required = findRequiredAbsentNodes(record, move, isDown, {
+    getAppliedEpoch: () => move.since,
+    hasStreamed: (_, hostId) => !missing.includes(hostId),
+    abandoned: NO_ABANDONED_NODES,
+  })
+  return [...missing, ...required]
 }
 
 function createCancelStep(id: string): AdvisedStep {
