@@ -164,6 +164,34 @@ describe('the planner', () => {
     },
   )
 
+  test.each([
+    { large: 3, small: 2 },
+    { large: 4, small: 3 },
+    { large: 12, small: 3 },
+    { large: 60, small: 5 },
+  ])('$large members in one rack outvote $small in several racks', ({ large, small }) => {
+    const level = FEATURE_LEVELS.largerDatacenterMajority
+    // The names change the record's digest, which breaks ties.
+    for (let offset = 1; offset <= 10; offset++) {
+      const nodes = Array.from({ length: large + small }, (_, i) =>
+        createJoiningNode(`n${offset + i}@${i < large ? 'main/r' : `standby/r${i}`}`, 1, level),
+      )
+      const { record } = createFirstRecord(nodes, 0)
+      const lockVoters = nodes.filter(({ hostId }) => record.locks?.voters.includes(hostId))
+      for (const voters of [getRingVoters(record), lockVoters])
+        expect(voters.filter(({ dc }) => dc === 'main').length).toBeGreaterThan(voters.length / 2)
+    }
+  })
+
+  test('a dead voter without a successor is dropped from a large committee, from level 6', () => {
+    const replaceAt = (level: number) => {
+      const nodes = listNodeSpecs([56, 2, 2]).map((spec) => createJoiningNode(spec, 1, level))
+      const change = { kind: 'replaceVoters', hostIds: [hostIdFor('n57')] } as const
+      return planOutcome(createFirstRecord(nodes, 0), change).kind
+    }
+    expect([replaceAt(5), replaceAt(6)]).toEqual(['waits', 'done'])
+  })
+
   test('chooses a committee from the members that are up, and moves it when the rest return', () => {
     const specs = listNodeSpecs([26, 24], 6)
     const secondDatacenter = specs.slice(26).map((spec) => createNode(spec).hostId)
