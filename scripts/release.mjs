@@ -237,7 +237,7 @@ function writeHelp(share) {
     `.TH MURMUR 1 "" "Murmuration ${manifest.version}"`,
     '.SH NAME',
     `murmur \\- ${escapeTroff(manifest.description)}`,
-    ...['.SH COMMANDS', '.nf', escapeTroff(cliOutput('--help')), '.fi'],
+    ...['.SH COMMANDS', '.nf', escapeTroff(cliOutput('help', '--all')), '.fi'],
     ...['.SH MURMUR AGENT', '.nf', escapeTroff(cliOutput('agent', '--help-all')), '.fi'],
   ]
   writeFileSync(join(share, 'murmur.1'), `${page.join('\n')}\n`)

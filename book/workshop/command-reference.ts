@@ -45,7 +45,8 @@ function listDescendants(parent: Command): Command[] {
 
 function listSubcommands(parent: Command): Command[] {
   const visible = parent.createHelp().visibleCommands(parent)
-  return visible.filter((command) => command.name() !== 'help')
+  // Leaves out the `help` that Commander adds to each group of subcommands.
+  return visible.filter((command) => parent.commands.includes(command))
 }
 
 function fullName(command: Command): string {

@@ -3,7 +3,7 @@ import type { Command } from 'commander'
 import type { CommandContext } from './command-context.js'
 import type { QueryOptions } from './query-command.js'
 
-/** The headings under which `murmur --help` lists the commands, in order. */
+/** The headings under which `murmur help --all` lists the commands, in order. */
 export const HELP_GROUPS = [
   'Run',
   'Inspect and operate',

@@ -1,6 +1,6 @@
 /**
- * Suggests the murmur equivalent when a user types, out of habit, a command of nodetool, serf or
- * etcdctl, or names the agent before the command as those tools do.
+ * Suggests the murmur equivalent when a user types, out of habit, a command of nodetool, serf,
+ * consul or etcdctl, or names the agent before the command as those tools do.
  */
 import { Command, type ParseOptions } from 'commander'
 import { command as commandPart, msg, remoteCommand, type MessageText } from '../base/message.js'
@@ -19,8 +19,18 @@ const REMOVE: Equivalent = {
       ${commandPart('forget NODE')}`,
 }
 
+const STOP: Equivalent = {
+  commandLine: 'drain NODE',
+  note: 'the agent stops, and keeps its identity for a restart',
+}
+
+const KEY_STATUS: Equivalent = {
+  commandLine: 'key status',
+  note: 'to change keys, edit the keyring on each host',
+}
+
 const TAG_SET: Equivalent = { commandLine: 'tag set KEY=VALUE' }
-const NODES: Equivalent = { commandLine: 'status -r' }
+const NODES: Equivalent = { commandLine: 'status' }
 const NO_EQUIVALENT: Equivalent = { commandLine: '' }
 
 /**
@@ -31,10 +41,7 @@ const EQUIVALENT_TABLE: Readonly<Record<string, Equivalent>> = {
   // nodetool
   removenode: REMOVE,
   assassinate: REMOVE,
-  stopdaemon: {
-    commandLine: 'drain NODE',
-    note: 'the agent stops, and keeps its identity for a restart',
-  },
+  stopdaemon: STOP,
   move: { commandLine: 'rebalance', note: 'tokens are chosen automatically' },
   netstats: { commandLine: 'moves' },
   compactionstats: { commandLine: 'moves', note: 'it shows streaming progress' },
@@ -68,8 +75,33 @@ const EQUIVALENT_TABLE: Readonly<Record<string, Equivalent>> = {
   event: NO_EQUIVALENT,
   query: NO_EQUIVALENT,
   keygen: { commandLine: 'key new FILE' },
-  keys: { commandLine: 'key status', note: 'to change keys, edit the keyring on each host' },
+  keys: KEY_STATUS,
   reachability: { commandLine: 'health --all' },
+  // consul, which shares several commands with serf
+  catalog: { commandLine: 'services' },
+  'catalog nodes': NODES,
+  'catalog datacenters': NODES,
+  maint: {
+    commandLine: 'service drain ID',
+    note: msg`undo it with ${commandPart('service resume ID')}`,
+  },
+  operator: { commandLine: 'describecluster', note: 'it lists the voters; there is no leader' },
+  'operator autopilot': { commandLine: 'doctor' },
+  reload: {
+    commandLine: 'config set NAME VALUE',
+    note: 'SIGHUP reloads keys, API tokens and certificates; other settings need a restart',
+  },
+  validate: { commandLine: 'agent --check --config FILE' },
+  keyring: KEY_STATUS,
+  acl: { commandLine: 'access new FILE NAME' },
+  debug: { commandLine: 'doctor' },
+  'snapshot inspect': { commandLine: 'snapshot list FILE' },
+  exec: NO_EQUIVALENT,
+  connect: NO_EQUIVALENT,
+  intention: NO_EQUIVALENT,
+  // Common guesses
+  stop: STOP,
+  backup: { commandLine: 'snapshot save FILE' },
   // etcdctl, and common guesses for listing nodes
   nodes: NODES,
   member: NODES,
@@ -126,7 +158,7 @@ function suggestEquivalent(args: readonly string[]): MessageText {
   const match = findEquivalent(args)
   const name = match?.name ?? args[0] ?? ''
   if (match === undefined || match.words === '')
-    return msg`murmur has no equivalent of \`${name}\`. See ${commandPart('--help')} for all
+    return msg`murmur has no equivalent of \`${name}\`. See ${commandPart('help --all')} for all
       commands.`
   const note = match.note === undefined ? '' : msg` (${match.note})`
   return msg`Instead of \`${name}\`, use ${commandPart(match.words)}${note}.`
@@ -170,10 +202,26 @@ export class MurmurProgram extends Command {
   }
 
   override async parseAsync(args?: readonly string[], options?: ParseOptions): Promise<this> {
-    const sentence = checkLeadingHostFlags(args ?? [], this) ?? checkLeadingFlags(args ?? [], this)
+    const words = args ?? []
+    const sentence =
+      checkLeadingHostFlags(words, this) ??
+      checkLeadingFlags(words, this) ??
+      checkConsulServices(words)
     if (sentence !== undefined) throw usageError(sentence)
     return super.parseAsync(args, options)
   }
+}
+
+/**
+ * Returns the hint for consul's `services register FILE` and `services deregister -id=ID`. They
+ * cannot be hidden subcommands, because `murmur services NAME` must work for every name.
+ */
+function checkConsulServices([first, verb, next = '']: readonly string[]): MessageText | undefined {
+  const isConsulArgument = /^([^-]|-\w\w)/.test(next)
+  if (first !== 'services' || !isConsulArgument) return undefined
+  if (verb !== 'register' && verb !== 'deregister') return undefined
+  const words = verb === 'register' ? 'service add NAME:PORT' : 'service remove ID'
+  return msg`Instead of \`services ${verb}\`, use ${commandPart(words)}.`
 }
 
 /**
@@ -183,6 +231,7 @@ const CONNECTION_FLAGS: ReadonlyMap<string, 'host' | 'port' | 'login' | 'api'> =
   ['--api', 'api'],
   ['--endpoints', 'api'],
   ['-rpc-addr', 'api'],
+  ['-http-addr', 'api'],
   ['-h', 'host'],
   ['--host', 'host'],
   ['-p', 'port'],

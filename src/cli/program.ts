@@ -11,22 +11,11 @@ import { addChangeCommands, addReportCommands } from './changes/change-commands.
 import { COMPLETION_EXAMPLES } from './completion-examples.js'
 import { HELP_GROUPS, type CommandGroups } from './feature-commands.js'
 import { addForeignCommands, MurmurProgram } from './foreign-commands.js'
+import { addHelp } from './help.js'
 import { addQueryCommands } from './queries/query-commands.js'
 import { addSimulateCommand } from './simulate-command.js'
 import type { CommandContext } from './command-context.js'
 import { addTokenCommand } from './token.js'
-
-const EXAMPLES = `
-Examples:
-  murmur local up                 start five agents on this machine (--watch for a live view)
-  murmur status                   list the nodes and their state
-  murmur local kill n3            crash a node
-  murmur explain n3               show who detected the failure, when and why
-  murmur agent --name db1 --bind 10.0.0.1:7946 --seeds 10.0.0.2:7946,10.0.0.3:7946
-
-Commands contact the agent given by --api HOST:PORT or MURMUR_API; by default, the local cluster in
-./.murmur, or else 127.0.0.1:7980. Exit codes: 0 success, 1 failure, 2 usage error.
-`
 
 const EXPLAIN_SUBJECTS = featureCommands.flatMap(({ explainSubject }) => explainSubject ?? [])
 
@@ -44,11 +33,9 @@ const KERNEL_COMMANDS: CommandGroups = {
 
 export function buildProgram(context: CommandContext): Command {
   const program = createBaseProgram(context, new MurmurProgram('murmur'))
-  program
-    .description(
-      'A leaderless cluster manager: membership, failure detection, a token ring and locks.',
-    )
-    .addHelpText('after', EXAMPLES)
+  program.description(
+    'A leaderless cluster manager: membership, failure detection, a ring and locks.',
+  )
   // Later features are closer to the user, so each heading lists their commands first.
   const featureGroups = featureCommands.map(({ groups = {} }) => groups).reverse()
   const contributors = [KERNEL_COMMANDS, ...featureGroups]
@@ -58,7 +45,7 @@ export function buildProgram(context: CommandContext): Command {
       addCommands(program, context)
   }
   addForeignCommands(program)
-  program.helpCommand('help [command]', 'show help for a command')
+  addHelp(program, context)
   return program
 }
 

@@ -20,11 +20,32 @@ type SettingsTable = Readonly<Record<string, Setting>>
 
 const AGENT_SETTINGS: SettingsTable = { ...coreAgentSettings, ...gossipSettings, ...ringSettings }
 
+const MAIN_KEYS = [
+  'name',
+  'new',
+  'join',
+  'dataDir',
+  'bind',
+  'dc',
+  'rack',
+  'kv',
+  'api',
+  'tokensFile',
+] as const
+const MAIN_SETTINGS: SettingsTable = Object.fromEntries(
+  MAIN_KEYS.map((key) => [key, coreAgentSettings[key]]),
+)
+const OTHER_AGENT_SETTINGS: SettingsTable = Object.fromEntries(
+  Object.entries(coreAgentSettings).filter(([key]) => !(key in MAIN_SETTINGS)),
+)
+
 export function renderSettings(format: { readonly markdown?: true; readonly json?: true }): string {
   if (format.json) return `${JSON.stringify({ ...AGENT_SETTINGS, ...clusterSettings }, null, 2)}\n`
   return format.markdown
     ? renderSettingsPage()
-    : [coreAgentSettings, gossipSettings, ringSettings].map(renderPlainText).join('\n')
+    : [MAIN_SETTINGS, OTHER_AGENT_SETTINGS, gossipSettings, ringSettings]
+        .map(renderPlainText)
+        .join('\n')
 }
 
 function renderPlainText(table: SettingsTable): string {
@@ -52,12 +73,17 @@ export function renderSettingsPage(): string {
 
 Each agent setting is a key in the \`--config\` file (\`dataDir\`), an environment variable
 (\`MURMUR_DATA_DIR\`) and a flag of ${command('agent').text} (\`--data-dir\`). Flags override variables, and
-variables override the file. The library takes the same keys as the file. Most clusters need only the
-first table.
+variables override the file. The library takes the same keys as the file.
 
-## Agent
+## Main settings
 
-${renderAgentTable(coreAgentSettings)}
+Most clusters need only these ten.
+
+${renderAgentTable(MAIN_SETTINGS)}
+
+## Other agent settings
+
+${renderAgentTable(OTHER_AGENT_SETTINGS)}
 
 ${command('config set NAME VALUE --node NODE').text} changes ${live} on a running
 agent, until it restarts.

@@ -20,6 +20,6 @@ Examples:
 export function addSimulateCommand(program: Command): void {
   program
     .command('simulate')
-    .description("run the agent's protocol code in a simulated network with faults")
+    .description("run the agent's protocols in a simulated, faulty network")
     .addHelpText('after', NOTES)
 }

@@ -50,6 +50,7 @@ const node = v.looseObject({
   tokens: count,
   owns: v.nullable(v.number()),
   // Absent from older agents.
+  ownsEffective: v.nullish(v.number()),
   tags: v.optional(dictionary(v.string(), v.string())),
   services: nodeServices,
   store,

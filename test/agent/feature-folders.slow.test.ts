@@ -122,7 +122,9 @@ test.each([
   async ({ name, command }) => {
     deleteFeature(name)
     await buildAndJoinRing()
-    expect(await runNode('dist/murmur.js', '--help')).not.toMatch(new RegExp(`^ +${command} `, 'm'))
+    expect(await runNode('dist/murmur.js', 'help', '--all')).not.toMatch(
+      new RegExp(`^ +${command} `, 'm'),
+    )
   },
 )
 

@@ -122,13 +122,21 @@ describe('ring', () => {
 
   test('--draw prints one row per node, sorted by name, at terminal width', () => {
     const down = { ...node(10, ['9223372036854775807']), liveness: 'down', owns: 0.5 } as const
-    expect(drawRingStrip(createRingResponse([{ ...node(2, ['0']), owns: 0.5 }, down]), 36)).toEqual(
-      [
-        'n2  │█████████         │  50.0%',
-        'n10 │         █████████│  50.0% down',
-        '     -2^63         2^63',
-      ],
-    )
+    const lines = drawRingStrip(createRingResponse([{ ...node(2, ['0']), owns: 0.5 }, down]), 39)
+    expect(lines.slice(0, 4)).toEqual([
+      '            lowest     highest  Primary',
+      'n2         │█████████         │   50.0%',
+      'n10 (down) │         █████████│   50.0%',
+      '',
+    ])
+    expect(lines.slice(4).join(' ')).toMatch(/█.*▄.*▁/)
+    expect(lines.filter((line) => line.length > 39)).toEqual([])
+  })
+
+  test('--draw shows the effective ownership beside the share that it draws', () => {
+    const nodes = [node(1, ['0']), node(2, ['9223372036854775807'])]
+    const ring = createRingResponse(nodes.map((each) => ({ ...each, ownsEffective: 1 })))
+    expect(drawRingStrip(ring, 80)[1]).toMatch(/│ +50\.0% +100\.0%$/)
   })
 
   test('fits 80 columns without truncating tokens', () => {

@@ -5,6 +5,8 @@
 import { describe, expect, jest, test } from '@jest/globals'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
+import { FOREIGN_COMMANDS } from '../../src/cli/foreign-commands.js'
+import { buildProgram } from '../../src/cli/program.js'
 import { runCli } from '../../src/cli/run.js'
 import { until } from '../until.js'
 import {
@@ -130,7 +132,7 @@ describe('commands against an agent', () => {
       expect(await runCommand(['explain', 'n9', '--api', address])).toEqual({
         code: 1,
         out: '',
-        err: `murmur: No node called n9 is known here: \`murmur status -r --api ${address}\` lists the node names.\n`,
+        err: `murmur: No node called n9 is known here: \`murmur status --api ${address}\` lists the node names.\n`,
       })
     }))
 
@@ -290,21 +292,15 @@ describe('usage errors', () => {
 })
 
 describe('commands and flags from nodetool, Serf, Consul and etcdctl', () => {
-  const names = ['removenode', 'assassinate', 'netstats', 'tpstats', 'getseeds', 'getendpoints']
-  const others = ['members', 'monitor', 'force-leave', 'nodes', 'tags', 'get', 'endpoint']
+  const hinted = [...FOREIGN_COMMANDS].filter(([, { commandLine }]) => commandLine !== '')
 
-  test.each([...names, ...others])('%s suggests an existing murmur command', async (name) => {
-    const { code, out, err } = await runCommand([name])
+  test.each(hinted)('%s suggests an existing murmur command', async (name, { commandLine }) => {
+    const { code, out, err } = await runCommand(name.split(' '))
     expect({ code, out }).toEqual({ code: 2, out: '' })
-    const [, words = ''] = /^murmur: `[\w-]+` is `murmur ([^`]+)` here/.exec(err) ?? []
-    const [command = '', sub = ''] = words.split(' ')
-    const help = await runCommand([
-      command,
-      ...(['kv', 'tag'].includes(command) ? [sub] : []),
-      '--help',
-    ])
-    expect(help.code).toBe(0)
-    expect(help.out).toContain(`Usage: murmur ${command}`)
+    expect(err).toContain(`\`murmur ${commandLine}\``)
+    const [words = ''] = /^[a-z]+( [a-z][a-z-]*)?/.exec(commandLine) ?? []
+    const help = await runCommand(['help', ...words.split(' ')])
+    expect(help.out).toContain(`Usage: murmur ${words}`)
   })
 
   test('the suggestion includes the node that was named', async () => {
@@ -326,7 +322,7 @@ describe('commands and flags from nodetool, Serf, Consul and etcdctl', () => {
     ['--api n2 lock a -- echo hi', 'lock a --api n2 -- echo hi'],
     ['--api n2 status -r', 'status -r --api n2'],
     ['--endpoints=10.0.0.1:7980,10.0.0.2:7980 del a', 'kv delete KEYSPACE KEY --api 10.0.0.1:7980'],
-    ['-rpc-addr=10.0.0.1:7980 members', 'status -r --api 10.0.0.1:7980'],
+    ['-rpc-addr=10.0.0.1:7980 members', 'status --api 10.0.0.1:7980'],
   ]
   test.each(misplacedAddressCases)('murmur %s suggests the --api form', async (input, words) => {
     const { code, out, err } = await runCommand(input.split(' '))
@@ -346,6 +342,7 @@ describe('commands and flags from nodetool, Serf, Consul and etcdctl', () => {
     expect((await runCommand(['snapshot', 'status', 'x'])).err).toContain(
       '`murmur snapshot list FILE`',
     )
+    expect((await runCommand(['services', 'register', 'web.json'])).err).toContain('service add')
     expect((await runCommand(['lease', 'grant', '5'])).err).toContain('no equivalent of `lease`')
   })
 
@@ -362,12 +359,33 @@ describe('commands and flags from nodetool, Serf, Consul and etcdctl', () => {
   })
 
   test('foreign commands are not listed in the help', async () => {
-    const { out } = await runCommand(['--help'])
+    const { out } = await runCommand(['help', '--all'])
     expect(out).not.toMatch(/removenode|force-leave/)
   })
 })
 
 describe('help and version', () => {
+  test('--help lists twelve commands in 40 lines of 80 columns', async () => {
+    const { code, out } = await runCommand(['--help'])
+    const lines = out.trimEnd().split('\n')
+    expect(code).toBe(0)
+    expect(lines.length).toBeLessThanOrEqual(40)
+    expect(lines.filter((line) => line.length > 80)).toEqual([])
+    expect(lines.filter((line) => /^ {2}[a-z]/.test(line))).toHaveLength(12)
+    expect(await runCommand(['help'])).toEqual({ code, out, err: '' })
+  })
+
+  test('`help --all` lists every command, and `help COMMAND` describes it', async () => {
+    const { out } = await runCommand(['help', '--all'])
+    const names = buildProgram(new FakeContext()).commands.map((command) => command.name())
+    for (const name of names.filter((each) => !FOREIGN_COMMANDS.has(each))) {
+      expect(out).toContain(`\n  ${name} `)
+      expect((await runCommand(['help', name])).out).toContain(`Usage: murmur ${name}`)
+    }
+    const nested = await runCommand(['help', 'keyspace', 'create'])
+    expect(nested).toEqual(await runCommand(['keyspace', 'create', '--help']))
+  })
+
   test('`help COMMAND` succeeds as `COMMAND --help` does', async () => {
     expect(await runCommand(['help', 'status'])).toEqual(await runCommand(['status', '--help']))
     expect((await runCommand(['help', 'statsu'])).code).toBe(2)

@@ -21,9 +21,9 @@ describe('status', () => {
       'Status=Up/Down',
       '|/ State=Normal/Leaving/Joining/Moving',
       '--  Address         Load        Tokens  Owns (effective)  ' +
-        'Host ID                               Rack ',
-      `UN  127.0.0.1:7946  512 bytes   16      66.7%             ${makeHostId('1')}  rack1`,
-      `DN  127.0.0.1:7947  101.12 KiB  16      33.3%             ${makeHostId('2')}  rack1`,
+        'Host ID                               Rack   Name',
+      `UN  127.0.0.1:7946  512 bytes   16      66.7%             ${makeHostId('1')}  rack1  n1  `,
+      `DN  127.0.0.1:7947  101.12 KiB  16      33.3%             ${makeHostId('2')}  rack1  n2  `,
       '',
       'Cluster demo: 1 up, 1 down (n2); run `murmur doctor`',
     ])
@@ -32,9 +32,9 @@ describe('status', () => {
   test('prints ? for Owns and Load before there is a ring', () => {
     const [, , , , head, row] = formatStatus(clusterStatus([nodeStatus(1)]))
     expect(head).toBe(
-      '--  Address         Load  Tokens  Owns  Host ID                               Rack ',
+      '--  Address         Load  Tokens  Owns  Host ID                               Rack   Name',
     )
-    expect(row).toBe(`UN  127.0.0.1:7946  ?     16      ?     ${makeHostId('1')}  rack1`)
+    expect(row).toBe(`UN  127.0.0.1:7946  ?     16      ?     ${makeHostId('1')}  rack1  n1  `)
   })
 
   test('abbreviates liveness as U, ? or D, and state as N, L, J or M', () => {
@@ -73,16 +73,29 @@ describe('status', () => {
     expect(new Set(rows.map((row) => row.length)).size).toBe(1)
   })
 
-  test('can print names instead of addresses, and short host IDs', () => {
+  test('can list nodes by name, and print short host IDs', () => {
     const lines = formatStatus(clusterStatus([nodeStatus(10), nodeStatus(2)]), {
       showNames: true,
       shortHostIds: true,
     })
     expect(lines.slice(4, 7)).toEqual([
-      '--  Address  Load  Tokens  Owns  Host ID   Rack ',
-      'UN  n2       ?     16      ?     22222222  rack1',
-      'UN  n10      ?     16      ?     10101010  rack1',
+      '--  Name  Load  Tokens  Owns  Host ID   Rack   Address       ',
+      'UN  n2    ?     16      ?     22222222  rack1  127.0.0.1:7947',
+      'UN  n10   ?     16      ?     10101010  rack1  127.0.0.1:7955',
     ])
+  })
+
+  test.each([
+    { ownsEffective: undefined, cell: '25.0%', isEffective: false, hasNote: false },
+    { ownsEffective: 0.75, cell: '75.0%', isEffective: true, hasNote: false },
+    { ownsEffective: null, cell: '?', isEffective: false, hasNote: true },
+  ])('shows $cell for an effective ownership of $ownsEffective', ({ ownsEffective, ...shown }) => {
+    const lines = formatStatus(clusterStatus([nodeStatus(1, { owns: 0.25, ownsEffective })]))
+    expect({
+      cell: lines[5]?.split(/ +/)[4],
+      isEffective: lines[4]?.includes('(effective)'),
+      hasNote: lines.some((line) => line.startsWith('Note:')),
+    }).toEqual(shown)
   })
 
   test('lists nodes that left only in the summary, and only while they run', () => {
@@ -146,10 +159,16 @@ describe('status on a terminal', () => {
     }
   })
 
+  test('shows address and name side by side in 80 columns', () => {
+    const node = { address: '192.168.100.100:7946', name: 'orders-db-01', load: 103547 }
+    const status = clusterStatus([nodeStatus(1, { ...node, ownsEffective: 1 })])
+    expect(formatFittedStatus(status, {}, 80)[5]).toMatch(/^UN +192\S+ +orders-db-01 .* 100\.0% /)
+  })
+
   test('prints the full table on a wide terminal, and the exact layout to a pipe', () => {
     const status = clusterStatus(nodes)
     const fullTable = formatStatus(status)
-    const trimmed = fullTable.map((line) => line.trimEnd())
+    const trimmed = formatStatus(status, { secondLabel: 'beside' }).map((line) => line.trimEnd())
     expect(formatStatusForOutput({ terminal: true, columns: 200 }, status, {})).toEqual(trimmed)
     expect(formatStatusForOutput({ terminal: false, columns: 40 }, status, {})).toEqual(fullTable)
   })

@@ -94,7 +94,7 @@ function addMemberCommands(program: Command, context: CommandContext): void {
   addChangeCommand(
     program,
     'decommission',
-    "stream a live node's data to others, then remove and stop it",
+    "stream a live node's data away, then remove and stop it",
   )
     .argument('[nodes...]', 'names or host IDs (default: the contacted agent)')
     .option('--force', 'proceed even if fewer nodes or racks than replicas remain')

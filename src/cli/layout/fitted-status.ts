@@ -1,7 +1,7 @@
 /**
  * Fits `status` to the terminal. Columns are dropped one by one. If height is short, healthy nodes
  * are dropped first, so dead nodes and the summary line remain. Piped output is not fitted: scripts
- * get nodetool's table.
+ * get nodetool's columns first.
  */
 import type { ClusterStatus, NodeStatus } from '../../cluster/reports/status.js'
 import type { Output } from '../command-context.js'
@@ -36,13 +36,17 @@ export function formatFittedStatus(
   return [...formatWorstNodesFirst(status, options, columns, rows - last.length - 1), '', ...last]
 }
 
-/** Successively narrower layouts. The host ID goes first, as `status -r --json` has it too. */
-const NARROWING_STEPS: readonly Pick<StatusOptions, 'shortHostIds' | 'hiddenColumns'>[] = [
+/** Successively narrower layouts. The host ID goes first, as `status --json` has it too. */
+const NARROWING_STEPS: readonly Pick<
+  StatusOptions,
+  'shortHostIds' | 'hiddenColumns' | 'secondLabel'
+>[] = [
   {},
   { shortHostIds: true },
   { hiddenColumns: ['Host ID'] },
   { hiddenColumns: ['Host ID', 'Tokens'] },
   { hiddenColumns: ['Host ID', 'Tokens', 'Load'] },
+  { hiddenColumns: ['Host ID', 'Tokens', 'Load'], secondLabel: 'hidden' },
 ]
 
 function fitToWidth(
@@ -52,7 +56,7 @@ function fitToWidth(
 ): string[] {
   let lines: string[] = []
   for (const step of NARROWING_STEPS) {
-    lines = draw({ ...options, ...step }).map((line) => line.trimEnd())
+    lines = draw({ ...options, secondLabel: 'beside', ...step }).map((line) => line.trimEnd())
     if (lines.every((line) => visibleLength(line) <= columns)) return lines
   }
   return lines.map((line) => clip(line, columns))

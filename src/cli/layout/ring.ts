@@ -12,6 +12,7 @@ import type {
 } from '../../client/response-schemas.js'
 import { compareNatural } from '../../base/natural-order.js'
 import { formatNameList } from './names.js'
+import { formatOwnershipNote, formatShare, getShownShare } from './ownership.js'
 import { formatLoad, formatStateLetters } from './status.js'
 import { renderStrip } from './strip.js'
 import { formatTable } from './table.js'
@@ -75,6 +76,7 @@ export function formatRing(ring: RingResponse, showNames = false, columns = Infi
     '',
     ...tables,
     ...(hasVnodes ? [...VNODE_WARNING, ''] : []),
+    ...formatOwnershipNote(ring.nodes),
     ...wrapParagraph(formatSummary(ring), columns),
     ...formatTokenProblems(ring),
   ]
@@ -101,8 +103,9 @@ function listTokenRows(nodes: readonly RingNode[]): TokenRow[] {
     .sort((a, b) => (a.position < b.position ? -1 : 1))
 }
 
-function formatNodeCells({ rack, liveness, state, load, owns }: RingNode): string[] {
-  const share = owns === null ? '?' : `${(owns * 100).toFixed(2)}%`
+function formatNodeCells(node: RingNode): string[] {
+  const { rack, liveness, state, load } = node
+  const share = formatShare(getShownShare(node), 2)
   return [rack, STATUS[liveness], STATES[state], formatLoad(load), share]
 }
 
@@ -133,19 +136,16 @@ function formatTokenProblems({ waitingFor, clashes, nodes }: RingResponse): stri
   ]
 }
 
-export function drawRingStrip({ nodes }: RingResponse, columns: number): string[] {
+export function drawRingStrip({ nodes, keyspace }: RingResponse, columns: number): string[] {
   const assignments = nodes.map(({ hostId, dc, rack, tokens }) => {
     const parsedTokens = tokens.flatMap((text) => parseToken(text) ?? [])
     return { id: hostId, dc, rack, tokens: parsedTokens }
   })
-  const showNames = new Map(nodes.map(({ hostId, name }) => [hostId, name]))
-  const notes = new Map(
-    nodes.map(({ hostId, owns, liveness }) => {
-      const share = owns === null ? '?' : `${(owns * 100).toFixed(1)}%`
-      return [hostId, `${share.padStart(6)}${liveness === 'up' ? '' : ` ${liveness}`}`]
-    }),
-  )
-  return renderStrip(Ring.of(assignments), columns, showNames, notes)
+  const details = nodes.map(({ hostId, name, liveness, owns, ownsEffective }) => {
+    const label = liveness === 'up' ? name : `${name} (${liveness})`
+    return [hostId, { label, stores: keyspace === null ? ownsEffective : owns }] as const
+  })
+  return renderStrip(Ring.of(assignments), columns, new Map(details))
 }
 
 export function formatEndpoints({ endpoints }: EndpointsResponse): string[] {

@@ -10,19 +10,25 @@ import type { Colours } from '../command-context.js'
 import { NO_COLOURS } from '../command-context.js'
 import { compareNatural } from '../../base/natural-order.js'
 import { formatNameList, formatWaitReasons } from './names.js'
+import { formatOwnershipNote, formatShare, getShownShare, hasEffectiveShares } from './ownership.js'
 import { formatPaddedTable } from './table.js'
 import { getReplicaLiveness, isStoreDown } from '../../base/store-status.js'
 
 export interface StatusOptions {
-  /** Names instead of addresses, like nodetool's -r. */
+  /** Whether nodes are listed by name instead of address, like nodetool's -r. */
   readonly showNames?: boolean
+  /**
+   * Where the other one of name and address stands. The default, after the rack, leaves nodetool's
+   * columns in place for scripts.
+   */
+  readonly secondLabel?: 'beside' | 'after-rack' | 'hidden'
   /** Only the first eight digits of host ids, for narrow terminals. */
   readonly shortHostIds?: boolean
   /** Headings of the columns to omit. */
   readonly hiddenColumns?: readonly string[]
   /** Whether there is a column for the datacenter. */
   readonly showDatacenters?: boolean
-  /** Whether ownership refers to one keyspace and includes replicas. */
+  /** Whether `owns` includes replicas, as it does if a keyspace was requested. */
   readonly isEffectiveOwnership?: boolean
   /** Selects the nodes to list. The default is all nodes that have not left. */
   readonly filter?: ((node: NodeStatus) => boolean) | undefined
@@ -50,7 +56,8 @@ const LEGEND = ['Status=Up/Down', '|/ State=Normal/Leaving/Joining/Moving']
 export function formatStatus(status: ClusterStatus, options: StatusOptions = {}): string[] {
   const table = formatDatacenterTables(status, options)
   const none = table.length === 0 && options.filter !== undefined ? ['No node matches.'] : []
-  return [...none, ...table, '', formatStatusSummary(status, options)]
+  const note = formatOwnershipNote(status.nodes)
+  return [...none, ...table, '', ...note, formatStatusSummary(status, options)]
 }
 
 /**
@@ -63,11 +70,13 @@ export function formatNodetoolStatus(
 ): string[] {
   const nodes = status.nodes.map(({ services: _services, store: _store, ...node }): NodeStatus => {
     const host = splitAddress(node.address)?.host ?? node.address
-    const address = options.ports ? node.address : host
+    const address = options.showNames ? node.name : options.ports ? node.address : host
     if (node.liveness === 'down') return { ...node, address }
     return { ...node, address, liveness: 'up', load: node.load ?? 0 }
   })
-  return [...formatDatacenterTables({ ...status, nodes }, options), '']
+  const layout: StatusOptions = { ...options, showNames: false, secondLabel: 'hidden' }
+  const tables = formatDatacenterTables({ ...status, nodes }, layout)
+  return [...tables, '', ...formatOwnershipNote(nodes)]
 }
 
 /** One table per datacenter, separated by blank lines, all with the same column widths. */
@@ -98,24 +107,31 @@ interface StatusColumn {
   readonly isShown?: boolean
 }
 
+const NAME_COLUMN: StatusColumn = { heading: 'Name', cell: ({ name }) => name }
+const ADDRESS_COLUMN: StatusColumn = { heading: 'Address', cell: ({ address }) => address }
+
 /** Returns the heading line and one line per node. */
 export function formatNodeTable(nodes: readonly NodeStatus[], options: StatusOptions): string[] {
   const { showNames, shortHostIds, hiddenColumns = [], colours = NO_COLOURS } = options
   const { showDatacenters = false, showVersions = false, showTags = false } = options
   const hasServices = nodes.some(({ services }) => services !== undefined)
   const hasStores = nodes.some(({ store }) => store !== undefined)
+  const { secondLabel = 'after-rack', isEffectiveOwnership = false } = options
+  const [first, second] = showNames ? [NAME_COLUMN, ADDRESS_COLUMN] : [ADDRESS_COLUMN, NAME_COLUMN]
   const allColumns: readonly StatusColumn[] = [
     { heading: '--', cell: formatStateLetters },
-    { heading: 'Address', cell: ({ name, address }) => (showNames === true ? name : address) },
+    first,
+    { ...second, isShown: secondLabel === 'beside' },
     { heading: 'Load', cell: ({ load }) => formatLoad(load) },
     { heading: 'Tokens', cell: ({ tokens }) => String(tokens) },
     {
-      heading: options.isEffectiveOwnership === true ? 'Owns (effective)' : 'Owns',
-      cell: ({ owns }) => (owns === null ? '?' : `${(owns * 100).toFixed(1)}%`),
+      heading: isEffectiveOwnership || hasEffectiveShares(nodes) ? 'Owns (effective)' : 'Owns',
+      cell: (node) => formatShare(getShownShare(node)),
     },
     { heading: 'Host ID', cell: ({ hostId }) => (shortHostIds ? hostId.slice(0, 8) : hostId) },
     { heading: 'Datacenter', cell: ({ dc }) => dc, isShown: showDatacenters },
     { heading: 'Rack', cell: ({ rack }) => rack },
+    { ...second, isShown: secondLabel === 'after-rack' },
     { heading: 'Version', cell: formatVersion, isShown: showVersions },
     { heading: 'Tags', cell: ({ tags = {} }) => formatTags(tags), isShown: showTags },
     { heading: 'Store', cell: ({ store }) => store?.state ?? '?', isShown: hasStores },

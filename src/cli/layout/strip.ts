@@ -2,41 +2,75 @@
  * Draws the ring for a terminal as a horizontal strip from the lowest token to the highest, with
  * one row per node. The taller a block, the more of that part of the ring the node owns.
  */
+import { at } from '../../base/assert.js'
+import { getOwnership } from '../../ring/ownership.js'
+import { getPlacement } from '../../ring/placement.js'
+import { simpleStrategy } from '../../ring/replication.js'
 import type { Ring } from '../../ring/ring.js'
 import { renderOwnershipChart } from '../../ring/terminal-chart.js'
 import { compareNatural } from '../../base/natural-order.js'
-import { padToWidth, visibleLength } from '../terminal/clip.js'
+import { padToWidth, visibleLength, wrapParagraph } from '../terminal/clip.js'
+import { formatShare } from './ownership.js'
 
 /** Nodes beyond this number are only counted. */
 const MAX_ROWS = 40
 /** Widest drawing of the ring, in characters: a wider one is no easier to read. */
 const MAX_COLUMNS = 96
+const MIN_COLUMNS = 16
+/** The width of a column of percentages, with the space before it. */
+const SHARE_WIDTH = ' Primary'.length
 
-/**
- * @param names the label of each member, by ID; the default is the ID
- * @param notes text to the right of a member's row, by ID
- */
+interface MemberDetails {
+  readonly label: string
+  /** The fraction of all keys of which the member has a replica, if that is known. */
+  readonly stores?: number | null | undefined
+}
+
+/** @param details by member ID; the default label is the ID */
 export function renderStrip(
   ring: Ring,
   columns: number,
-  names: ReadonlyMap<string, string>,
-  notes: ReadonlyMap<string, string> = new Map(),
+  details: ReadonlyMap<string, MemberDetails> = new Map(),
 ): string[] {
-  const labels = ring.members.map(({ id }) => names.get(id) ?? id)
-  const widest = Math.max(0, ...labels.map(visibleLength))
-  const suffixes = ring.members.map(({ id }) => (notes.has(id) ? ` ${notes.get(id)}` : ''))
-  const margins = widest + 3 + Math.max(0, ...suffixes.map(visibleLength))
-  const width = Math.max(Math.min(columns - margins, MAX_COLUMNS), 16)
-  const rows = renderOwnershipChart(ring, width).map((row, i) => ({
-    name: labels[i] ?? '',
-    row,
-    suffix: suffixes[i] ?? '',
-  }))
-  const shown = rows.sort((a, b) => compareNatural(a.name, b.name)).slice(0, MAX_ROWS)
+  const { primary } = getOwnership(getPlacement(ring, simpleStrategy(1)))
+  const members = ring.members.map(({ id }): MemberDetails => details.get(id) ?? { label: id })
+  const hasStores = members.some(({ stores }) => typeof stores === 'number')
+  const formatShares = (...cells: readonly [primary: string, stores: string]): string =>
+    cells
+      .slice(0, hasStores ? 2 : 1)
+      .map((cell) => cell.padStart(SHARE_WIDTH))
+      .join('')
+  const headings = formatShares('Primary', 'Stores')
+  const widest = Math.max(0, ...members.map(({ label }) => visibleLength(label)))
+  const margins = widest + ' ││'.length + headings.length
+  const width = Math.max(Math.min(columns - margins, MAX_COLUMNS), MIN_COLUMNS)
+  const rows = renderOwnershipChart(ring, width).map((blocks, i) => {
+    const { label, stores = null } = at(members, i)
+    const shares = formatShares(formatShare(at(primary, i)), formatShare(stores))
+    return { label, line: `${padToWidth(label, widest)} │${blocks}│${shares}` }
+  })
+  const shown = rows.sort((a, b) => compareNatural(a.label, b.label)).slice(0, MAX_ROWS)
   const hidden = rows.length - shown.length
   return [
-    ...shown.map(({ name, row, suffix }) => `${padToWidth(name, widest)} │${row}│${suffix}`),
-    `${' '.repeat(widest)}  -2^63${'2^63'.padStart(width - 5)}`,
+    `${' '.repeat(widest)}  ${formatAxis(width)} ${headings}`,
+    ...shown.map(({ line }) => line),
     ...(hidden > 0 ? [`and ${hidden} more nodes`] : []),
+    '',
+    ...createLegend(width, hasStores).flatMap((text) => wrapParagraph(text, columns)),
+  ]
+}
+
+function formatAxis(width: number): string {
+  const [left, right] = width < 30 ? ['lowest', 'highest'] : ['lowest token', 'highest token']
+  return left + right.padStart(width - left.length)
+}
+
+function createLegend(width: number, hasStores: boolean): string[] {
+  return [
+    'Every key hashes to a token. The ring of all tokens is drawn as a line, and ' +
+      "each row marks the ranges for which that node is a key's primary replica.",
+    `A column is 1/${width} of the ring. The node has: █ all of it, ▄ half, ▁ a little.`,
+    "Primary: the node's share of the ring.",
+    ...(hasStores ? ['Stores: the share of all keys that it holds, counting every replica.'] : []),
   ]
 }

@@ -4,7 +4,12 @@
 import { Option, type Command } from 'commander'
 import { addNodetoolCommand } from './nodetool-command.js'
 import type { EventOptions, StatusCommandOptions } from './queries.js'
-import { KEYSPACE_HELP, replicationOption, addRingCommands } from './ring-commands.js'
+import {
+  KEYSPACE_HELP,
+  OWNERSHIP_HELP,
+  replicationOption,
+  addRingCommands,
+} from './ring-commands.js'
 import { stateOption, tagOption } from './selection.js'
 import type { StopOptions } from './stopping.js'
 import type { CommandContext } from '../command-context.js'
@@ -34,7 +39,7 @@ function defineStatusCommand(program: Command, context: CommandContext): void {
   defineQueryCommand(program, 'status', 'list the nodes with their state, load and ownership')
     .argument('[keyspace]', KEYSPACE_HELP)
     .addOption(replicationOption())
-    .option('-r, --resolve-ip', 'show node names instead of addresses')
+    .option('-r, --resolve-ip', 'list nodes by name instead of address')
     .option('--versions', 'show the version of each node')
     .addOption(tagOption())
     .addOption(stateOption())
@@ -50,9 +55,9 @@ The layout extends nodetool status. The first letter is U (up), D (down) or ? (s
 last line summarizes the whole cluster, whatever --tag and --state select. "Settled" means that
 all nodes agree and no change is pending. If there is a problem, run murmur doctor.
 
-Owns is the share of the ring that a node's tokens cover. With KEYSPACE it is the effective
-ownership, which counts all replicas. With --versions, ? marks a node that reports no version,
-such as one running 0.1.0. --tag and --state can be repeated.
+${OWNERSHIP_HELP}
+
+With --versions, ? marks a node that reports no version. --tag and --state can be repeated.
 
 Examples:
   murmur status

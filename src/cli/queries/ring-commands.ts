@@ -11,6 +11,10 @@ const loadQueries = () => import('./queries.js')
 
 export const KEYSPACE_HELP = 'show effective ownership in this keyspace, counting all replicas'
 
+export const OWNERSHIP_HELP = `Owns is the effective ownership: the share of all keys of which a node has a replica. If the
+keyspaces differ in replication, it is ? unless you name one. Before the first keyspace exists, it
+is the share of the ring that the node's tokens cover.`
+
 /** The flag for the replication factor to assume if the keyspace does not exist. */
 export function replicationOption(): Option {
   const description = 'replication factor to assume: 3 (per datacenter), dc1=3,dc2=2 or simple:3'
@@ -67,8 +71,9 @@ Examples:
 
 const RING_NOTES = `
 The layout matches nodetool ring, with one line per token. In a narrow terminal the columns are
-compacted. Owns is the share of the ring that a node's tokens cover. With KEYSPACE it is the
-effective ownership, which counts all replicas.
+compacted.
+
+${OWNERSHIP_HELP}
 ${REPLICATION_NOTES}
 Examples:
   murmur ring

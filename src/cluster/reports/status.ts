@@ -8,8 +8,9 @@ import type { HostId, Identity } from '../../gossip/identity.js'
 import { decodeTags } from '../../gossip/tags.js'
 import type { GossipView, Liveness, MemberView } from '../../gossip/view.js'
 import { getOwnership } from '../../ring/ownership.js'
-import { getPlacement } from '../../ring/placement.js'
-import { simpleStrategy } from '../../ring/replication.js'
+import { getPlacement, type Placement } from '../../ring/placement.js'
+import { describeReplication, simpleStrategy, withoutZeroFactors } from '../../ring/replication.js'
+import type { Ring } from '../../ring/ring.js'
 import { getKeyspacePlacement, type Keyspace } from '../keyspace.js'
 import { getMemberLoad } from '../changes/load-metadata.js'
 import {
@@ -53,6 +54,11 @@ export interface NodeStatus {
    * that it replicates. Null if its tokens are not known.
    */
   readonly owns: number | null
+  /**
+   * The fraction of the ring that the node replicates in every keyspace, or in the requested one.
+   * Null if the keyspaces differ in replication, and absent if there are none.
+   */
+  readonly ownsEffective?: number | null | undefined
   /**
    * Tags that operators gave the node. Absent in responses from agents that are too old for tags.
    */
@@ -137,13 +143,9 @@ export function listNodeStatuses(
   { ring, current }: KnownRing,
   keyspace?: Keyspace,
 ): readonly NodeStatus[] {
-  const placement =
-    keyspace === undefined
-      ? getPlacement(ring, simpleStrategy(1))
-      : getKeyspacePlacement(ring, keyspace)
-  const { primary, effective } = getOwnership(placement)
-  const shares = keyspace === undefined ? primary : effective
-  const owns = new Map(ring.members.map(({ id }, i) => [id, at(shares, i)]))
+  const placement = keyspace && getKeyspacePlacement(ring, keyspace)
+  const owns = getShares(placement ?? getPlacement(ring, simpleStrategy(1)))
+  const effective = placement ? owns : getCommonShares(ring, current?.record)
   const gossiped = new Set(view.members.map(({ hostId }) => hostId))
   const others = current?.record.members.filter(({ hostId }) => !gossiped.has(hostId)) ?? []
   const all = [
@@ -151,7 +153,33 @@ export function listNodeStatuses(
     ...others.map((member) => ({ ...member, ...UNSEEN_MEMBER_DEFAULTS })),
   ]
   all.sort((a, b) => (a.hostId < b.hostId ? -1 : 1))
-  return all.map((member) => createNodeStatus(member, owns, current?.record))
+  return all.map((member) => ({
+    ...createNodeStatus(member, owns, current?.record),
+    ...(effective !== undefined && {
+      ownsEffective: effective && (effective.get(member.hostId) ?? 0),
+    }),
+  }))
+}
+
+/** Returns the fraction of the ring that each member replicates. */
+function getShares(placement: Placement): ReadonlyMap<HostId, number> {
+  const { effective } = getOwnership(placement)
+  return new Map(placement.ring.members.map(({ id }, i) => [id, at(effective, i)]))
+}
+
+/**
+ * Returns the effective ownership that holds for all keyspaces. As in Cassandra, there is one only
+ * if they have the same strategy and factors: otherwise null, and undefined without keyspaces.
+ */
+function getCommonShares(
+  ring: Ring,
+  record: RingRecord | undefined,
+): ReadonlyMap<HostId, number> | null | undefined {
+  const replications = record?.keyspaces.map((each) => withoutZeroFactors(each.replication)) ?? []
+  const [first] = replications
+  if (first === undefined) return undefined
+  const isCommon = new Set(replications.map(describeReplication)).size === 1
+  return isCommon ? getShares(getPlacement(ring, first)) : null
 }
 
 function createNodeStatus(

@@ -65,7 +65,7 @@ function addLocalCommand(program: Command, context: CommandContext): void {
 }
 
 function defineUpCommand(local: Command, context: CommandContext): void {
-  addSubcommand(local, 'up', 'start a cluster and run it until Ctrl-C')
+  addSubcommand(local, 'up', 'run a trial cluster on this machine until Ctrl-C')
     .option('-n, --nodes <N>', 'number of agents (default: as last time, or 5)', parseAgentCount)
     .option('--base-port <P>', 'gossip port of n1 (default: as last time, or 7946)', parseBasePort)
     .option('-d, --detach', 'return once the cluster has formed, and leave it running')

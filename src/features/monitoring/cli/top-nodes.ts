@@ -2,6 +2,7 @@
 import type { ClusterStatus, NodeStatus } from '../../../cluster/reports/status.js'
 import type { Colours } from '../../../cli/command-context.js'
 import { compareNatural } from '../../../base/natural-order.js'
+import { formatShare, getShownShare } from '../../../cli/layout/ownership.js'
 import { formatPhi } from '../../../cli/layout/phi.js'
 import { attentionRank } from '../../../cli/layout/fitted-status.js'
 import { formatLoad, colourStateLetters, formatStateLetters } from '../../../cli/layout/status.js'
@@ -21,7 +22,7 @@ const descendingBy =
 export const SORT_ORDERS = {
   s: { name: 'state', compare: (a, b) => attentionRank(a) - attentionRank(b) },
   n: { name: 'name', compare: byName },
-  o: { name: 'owns', compare: descendingBy(({ owns }) => owns) },
+  o: { name: 'owns', compare: descendingBy(getShownShare) },
   l: { name: 'load', compare: descendingBy(({ load }) => load) },
   p: { name: 'phi', compare: descendingBy(({ phi }) => phi) },
 } as const satisfies Readonly<
@@ -67,7 +68,7 @@ export function formatTopNodes(
   const cells = shown.map((node) => [
     formatStateLetters(node),
     node.name,
-    node.owns === null ? '?' : `${(node.owns * 100).toFixed(1)}%`,
+    formatShare(getShownShare(node)),
     formatLoad(node.load),
     formatPhi(node.phi),
     ...(showLocation ? [locations.get(node.hostId) ?? ''] : []),

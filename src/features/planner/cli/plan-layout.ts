@@ -83,7 +83,7 @@ function formatFlows(plan: Plan, sizes?: DataSizes): string[] {
 }
 
 function formatStrip({ ring }: Placement, columns: number): string {
-  return joinLines(renderStrip(ring, columns, new Map()))
+  return joinLines(renderStrip(ring, columns))
 }
 
 function formatWarnings(warnings: readonly PlacementWarning[]): string {
