@@ -84,6 +84,16 @@ groups:
           runbook: docs/runbook.md#logunwritable
           agents: '{{ $value }}'
 
+      - alert: settings.conflict
+        expr: count by (cluster, node, grave) (murmur_findings{code="settings.conflict"})
+        for: 5m
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}the gossip settings of a node contradict each other'
+          runbook: docs/runbook.md#settingsconflict
+          agents: '{{ $value }}'
+
       - alert: name.shared
         expr: count by (cluster, node, grave) (murmur_findings{code="name.shared"})
         for: 1h

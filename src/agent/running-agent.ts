@@ -30,6 +30,7 @@ import { listMoveParts } from '../cluster/record/batch.js'
 import { findBannedNode, findRingMember, type BannedNode } from '../cluster/record/record.js'
 import { encodeBuild } from '../cluster/reports/build-info.js'
 import { createFinding, type Finding, type FindingEvidence } from '../cluster/reports/finding.js'
+import { findSettingConflicts } from '../gossip/setting-conflicts.js'
 import { encodeFindings } from '../cluster/reports/findings-metadata.js'
 import {
   checkForeignSeeds,
@@ -353,6 +354,8 @@ export class RunningAgent implements AgentCore, Host {
     // Older versions allowed an open API without `apiOpen`.
     if (isUnauthenticatedApi(this.api, configuration) && !configuration.apiOpen)
       this.findings.report(createFinding('api.open', { address: this.api }))
+    const conflicts = findSettingConflicts(configuration.gossip).map((each) => each.description)
+    if (conflicts.length > 0) this.findings.report(createFinding('settings.conflict', { conflicts }))
     if (this.deps.bootstrapObstacle !== undefined) this.findings.report(this.deps.bootstrapObstacle)
     if (this.deps.opened.hasLostWrites) this.findings.report(STATE_LOST)
     else if (this.deps.opened.hasZeroedTail) this.findings.report(STATE_LOG_ZEROED)

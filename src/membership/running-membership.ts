@@ -15,6 +15,7 @@ import type { GossipCommand } from '../gossip/command.js'
 import type { GossipEvent } from '../gossip/event.js'
 import { Gossip } from '../gossip/gossip.js'
 import { GOSSIP_ONLY_TOKENS, type HostId } from '../gossip/identity.js'
+import { findSettingConflicts } from '../gossip/setting-conflicts.js'
 import type { GossipSettings } from '../gossip/settings.js'
 import type { GossipView } from '../gossip/view.js'
 import { MembershipError } from './error.js'
@@ -105,6 +106,8 @@ export class RunningMembership extends EventEmitter<MembershipEvents> implements
       view: () => this.gossip.view(readBothClocks().now),
       warn: (warning) => this.warn(warning),
     })
+    for (const { description } of findSettingConflicts(this.settings))
+      this.warn({ code: 'settings.conflict', message: `${description}.` })
     this.transport.setReceiver(this.driver)
     this.driver.command({ kind: 'seeds', addresses: [], unresolved: hasSeeds })
     this.driver.command({ kind: 'start' })

@@ -563,6 +563,7 @@ export const SELF_REPORTED_FINDINGS: readonly FindingCode[] = [
   'address.family',
   'tcp.blocked',
   'log.unwritable',
+  'settings.conflict',
   ...(['keyring.refused', 'certificate.ends', 'certificate.refused', 'tokens.refused'] as const),
   ...(['rows.refused', 'rows.engine', 'rows.damaged', 'rows.lost', 'rows.old-disk'] as const),
   ...(['locks.old-disk', 'databases.full', 'database.unwritable', 'service.failing'] as const),

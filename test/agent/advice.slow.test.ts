@@ -348,6 +348,7 @@ const CASES_BY_FINDING: Readonly<
   'member.suspected': 'manual',
   'node.stalled': 'manual',
   'log.unwritable': 'manual',
+  'settings.conflict': 'manual',
   'api.open': 'manual',
   'seed.foreign': 'manual',
   'program.too-old': 'manual',

@@ -1,6 +1,7 @@
 /** Tests that the default gossip settings and every profile are valid and consistent. */
 import { describe, expect, test } from '@jest/globals'
 import { resolveSettings } from '../../src/base/settings.js'
+import { findSettingConflicts } from '../../src/gossip/setting-conflicts.js'
 import { gossipSettings, createGossipSettings } from '../../src/gossip/settings.js'
 
 const declared = Object.entries(gossipSettings)
@@ -45,5 +46,23 @@ describe('gossip profiles', () => {
     expect(() => createGossipSettings('lan', { edges: 99, relays: -1 })).toThrow(
       /edges: 99.*relays: -1/,
     )
+  })
+})
+
+describe('contradicting gossip settings', () => {
+  test.each(['lan', 'calm', 'wan'] as const)('do not occur in %s with a threshold of 4 to 16', (profile) => {
+    for (const phiThreshold of [4, 8, 16])
+      expect(findSettingConflicts(createGossipSettings(profile, { phiThreshold }))).toEqual([])
+  })
+
+  test.each([
+    [{ minProbeTimeout: 600, initialProbeTimeout: 600 }, ['minProbeTimeout maxProbeTimeout', 'initialProbeTimeout maxProbeTimeout']],
+    [{ initialProbeTimeout: 100 }, ['minProbeTimeout initialProbeTimeout']],
+    [{ inlineMetadataBytes: 1024, maxDatagramBytes: 512 }, ['inlineMetadataBytes maxDatagramBytes']],
+    [{ verifyTimeout: 701 }, ['verifyTimeout phiThreshold suspicionFactor']],
+    [{ gossipPeriod: 1000, phiThreshold: 4 }, ['gossipPeriod phiThreshold suspicionFactor']],
+  ])('%j are accepted and reported', (overrides, expected) => {
+    const conflicts = findSettingConflicts(createGossipSettings('lan', overrides))
+    expect(conflicts.map(({ settings }) => settings.join(' '))).toEqual(expected)
   })
 })

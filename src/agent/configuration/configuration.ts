@@ -12,6 +12,7 @@ import { acceptedNames, environmentName, flagName, indexByKey } from '../../base
 import { resolveSettings, resolveOverrides, getEnvironmentVariable } from '../../base/settings.js'
 import type { SettingProblem, Setting, SettingValues } from '../../base/settings.js'
 import { ringSettings, type RingSettings } from '../../cluster/ring-settings.js'
+import { findSettingConflicts } from '../../gossip/setting-conflicts.js'
 import { gossipSettings, createGossipSettings, type GossipSettings } from '../../gossip/settings.js'
 import type { AgentSettings, RuntimeKeys, RuntimeText, UsualSettings } from './agent-settings.js'
 import { readConfigurationFile, type ReadFile } from './configuration-file.js'
@@ -113,6 +114,8 @@ export async function loadConfiguration(sources: Sources): Promise<Loaded> {
       msg`Other hosts cannot reach the advertised address ${configuration.advertise}. Set
         ${setting('advertise')} to an address of this host.`.text,
     )
+  for (const { description } of findSettingConflicts(configuration.gossip))
+    warnings.push(`${description}.`)
   return { kind: 'settled', configuration, warnings, misread: Object.fromEntries(misread) }
 }
 

@@ -76,6 +76,12 @@ describe('a membership', () => {
     expect(b.events[0]).toBe('join a')
   })
 
+  test('starts with contradicting gossip settings, and warns of them', async () => {
+    const a = await startMember('a', { gossip: { initialProbeTimeout: 600 } })
+    await until(() => a.warningCodes.length > 0)
+    expect(a.warningCodes).toEqual(['settings.conflict'])
+  })
+
   test('warns of a seed in another cluster, and rejects `joined` when it stops', async () => {
     const a = await startMember('a', { cluster: 'one' })
     const b = await startMember('b', { cluster: 'two', seeds: [a.address] })

@@ -133,6 +133,14 @@ export const NODE_FINDINGS = {
     ],
   }),
 
+  'settings.conflict': defineFinding<{ readonly conflicts: readonly string[] }>({
+    summary: 'the gossip settings of a node contradict each other',
+    critical: false,
+    cause: ({ conflicts }) => `Settings contradict each other: ${conflicts.join('; ')}`,
+    impact: 'At least one of these settings does not have its documented effect.',
+    steps: () => ['Correct the settings, and restart the agent'],
+  }),
+
   'name.shared': defineFinding<NodeEvidence & { readonly hostIds: readonly HostId[] }>({
     summary: 'several members have the same name',
     critical: false,
