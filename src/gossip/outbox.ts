@@ -5,7 +5,7 @@
 import type { Address, Channel, Effect, StreamHoldMode, Ticket } from '../base/machine.js'
 import type { GossipEvent } from './event.js'
 
-const NO_EFFECTS: readonly Effect<GossipEvent>[] = []
+export const NO_EFFECTS: readonly Effect<GossipEvent>[] = []
 
 export class Outbox {
   /** Bounded by the effects of one step; drained after each. */

@@ -107,6 +107,21 @@ describe('autoReplace', () => {
     expect(listBans()).toEqual([])
   })
 
+  test('does not count a pause as downtime if a command is the first input after it', () => {
+    const { world, n1, n4, stop, listBans } = createRing(AUTO_REPLACE)
+    stop(n4)
+    for (const host of world.live) world.stall(host, 10 * MINUTE)
+    const since = world.now
+    world.run(10 * MINUTE - 1)
+    for (const host of world.live) world.tell(host, { kind: 'behind', epoch: 0, by: n1.hostId })
+    expect(world.live.flatMap((host) => getRingView(host).localRequests)).toEqual([])
+    expect(findEvents(world, 'node.stalled', since)).toHaveLength(3)
+    world.run(MINUTE)
+    expect(listBans()).toEqual([])
+    world.run(5 * MINUTE)
+    expect(listBans()).toEqual(['n4 removed'])
+  })
+
   test.each([1, 80])(
     'removes a node that died in a power cut of %i h, also if all voters restart again',
     (hours) => {
