@@ -8,7 +8,11 @@ import { formatClusterSettings, formatMoves } from '../../src/cli/layout/changes
 import type { MovesResponse } from '../../src/client/change-schemas.js'
 import { formatEventLine } from '../../src/cli/layout/event.js'
 import { parseDisplayEvent } from '../../src/cli/layout/event-text.js'
-import { formatFailureDetector, formatGossipInfo } from '../../src/cli/layout/gossip.js'
+import {
+  formatDetectorNotes,
+  formatFailureDetector,
+  formatGossipInfo,
+} from '../../src/cli/layout/gossip.js'
 import { formatInfo } from '../../src/cli/layout/info.js'
 import { formatReplicas } from '../../src/cli/layout/replicas.js'
 import { findSuspicionReports, formatExplanation } from '../../src/cli/layout/explanation.js'
@@ -103,6 +107,21 @@ test('failuredetector prints fixed-width columns, eight decimals, and ? for unmo
     '       9:1,     12.12345679',
     '10.0.0.2:7946,               ?',
     '10.0.0.10:7946,      0.25000000',
+  ])
+})
+
+test('failuredetector has a note for each node that is down, suspected or irregular', () => {
+  const members = [
+    member(1),
+    member(2, { liveness: 'down', downReason: 'the reason' }),
+    member(3, { liveness: 'suspect' }),
+    member(4, { extraTolerance: 2340 }),
+    member(5, { liveness: 'down', gone: 'left' }),
+  ]
+  expect(formatDetectorNotes({ members })).toEqual([
+    expect.stringMatching(/^n2 .*the reason/),
+    expect.stringMatching(/^n3 /),
+    expect.stringMatching(/^n4 .*2\.3 s/),
   ])
 })
 

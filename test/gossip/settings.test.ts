@@ -50,15 +50,24 @@ describe('gossip profiles', () => {
 })
 
 describe('contradicting gossip settings', () => {
-  test.each(['lan', 'calm', 'wan'] as const)('do not occur in %s with a threshold of 4 to 16', (profile) => {
-    for (const phiThreshold of [4, 8, 16])
-      expect(findSettingConflicts(createGossipSettings(profile, { phiThreshold }))).toEqual([])
-  })
+  test.each(['lan', 'calm', 'wan'] as const)(
+    'do not occur in %s with a threshold of 4 to 16',
+    (profile) => {
+      for (const phiThreshold of [4, 8, 16])
+        expect(findSettingConflicts(createGossipSettings(profile, { phiThreshold }))).toEqual([])
+    },
+  )
 
   test.each([
-    [{ minProbeTimeout: 600, initialProbeTimeout: 600 }, ['minProbeTimeout maxProbeTimeout', 'initialProbeTimeout maxProbeTimeout']],
+    [
+      { minProbeTimeout: 600, initialProbeTimeout: 600 },
+      ['minProbeTimeout maxProbeTimeout', 'initialProbeTimeout maxProbeTimeout'],
+    ],
     [{ initialProbeTimeout: 100 }, ['minProbeTimeout initialProbeTimeout']],
-    [{ inlineMetadataBytes: 1024, maxDatagramBytes: 512 }, ['inlineMetadataBytes maxDatagramBytes']],
+    [
+      { inlineMetadataBytes: 1024, maxDatagramBytes: 512 },
+      ['inlineMetadataBytes maxDatagramBytes'],
+    ],
     [{ verifyTimeout: 701 }, ['verifyTimeout phiThreshold suspicionFactor']],
     [{ gossipPeriod: 1000, phiThreshold: 4 }, ['gossipPeriod phiThreshold suspicionFactor']],
   ])('%j are accepted and reported', (overrides, expected) => {
