@@ -114,7 +114,8 @@ describe('autoReplace', () => {
     const since = world.now
     world.run(10 * MINUTE - 1)
     for (const host of world.live) world.tell(host, { kind: 'behind', epoch: 0, by: n1.hostId })
-    expect(world.live.flatMap((host) => getRingView(host).localRequests)).toEqual([])
+    // A request to remove n4 would be published as metadata, even if it were withdrawn at once.
+    expect(findEvents(world, 'member.facts', since)).toEqual([])
     expect(findEvents(world, 'node.stalled', since)).toHaveLength(3)
     world.run(MINUTE)
     expect(listBans()).toEqual([])
