@@ -232,7 +232,10 @@ function readdress<M extends Machine<C, E>, C, E extends MachineEvent>(
 ): void {
   const wasRunning = host.node !== undefined
   kernel.crash(host)
-  kernel.move(host, nextNetworkAddress(host.address))
+  // After a swap, the next address may be in use. A host that finds all 16 taken keeps its own.
+  let address = nextNetworkAddress(host.address)
+  while ((kernel.network.at(address) ?? host) !== host) address = nextNetworkAddress(address)
+  kernel.move(host, address)
   if (wasRunning) start(host)
 }
 

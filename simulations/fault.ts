@@ -2,6 +2,7 @@
  * The steps of a scenario as plain data, so that they can be drawn from a seed, stored in files and
  * shrunk.
  */
+import { at } from '../src/base/assert.js'
 import type { Millis } from '../src/base/machine.js'
 import { encodeUtf8 } from '../src/base/utf8.js'
 import type { NodeCommand } from '../src/cluster/node.js'
@@ -33,7 +34,13 @@ interface WallClockFault {
   readonly off: Millis
 }
 
-export type Fault = WallClockFault | Disturbance | NodeCommandStep
+/** Each host takes the address of the next, and the last that of the first. Running ones restart. */
+interface AddressSwap {
+  readonly kind: 'swap'
+  readonly nodes: readonly string[]
+}
+
+export type Fault = WallClockFault | AddressSwap | Disturbance | NodeCommandStep
 
 export interface FaultStep {
   readonly at: Millis
@@ -42,9 +49,9 @@ export interface FaultStep {
 
 /** Schedules the steps, at times counted from the start of the simulation. */
 export function scheduleFaults(world: World, steps: readonly FaultStep[]): void {
-  for (const { at, fault } of steps) {
-    world.after(at - world.now, () => {
-      injectFault(world, fault)
+  for (const step of steps) {
+    world.after(step.at - world.now, () => {
+      injectFault(world, step.fault)
     })
   }
 }
@@ -63,6 +70,8 @@ export function injectFault(world: World, fault: Fault): void {
       return fault.nodes.forEach((name) => {
         world.setClock(world.host(name), fault.off)
       })
+    case 'swap':
+      return swapAddresses(world, fault.nodes)
     case 'publish':
       return sendCommand([fault.node], {
         kind: 'publish',
@@ -76,4 +85,16 @@ export function injectFault(world: World, fault: Fault): void {
     default:
       return injectDisturbance(world, fault, (host) => world.start(host, world.seedsOf(host)))
   }
+}
+
+function swapAddresses(world: World, names: readonly string[]): void {
+  const hosts = [...new Set(names)].map((name) => world.host(name))
+  const running = hosts.filter(({ node }) => node !== undefined)
+  const addresses = hosts.map(({ address }) => address)
+  for (const host of hosts) world.crash(host)
+  for (const [i, host] of hosts.entries()) {
+    host.address = at(addresses, (i + 1) % hosts.length)
+    world.network.attach(host)
+  }
+  for (const host of running) world.start(host, world.seedsOf(host))
 }

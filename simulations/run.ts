@@ -6,7 +6,7 @@
 import type { Millis } from '../src/base/machine.js'
 import type { Check, Violation } from './checks/check.js'
 import type { CheckContext } from './checks/check-context.js'
-import { isConverged, findLiveNodes } from './checks/agreement.js'
+import { isConverged, findLiveClusters } from './checks/agreement.js'
 import { Inspector } from './checks/inspector.js'
 import { gossipChecks } from './checks/properties.js'
 import { RunTally, type RunCounts } from './checks/tally.js'
@@ -150,7 +150,7 @@ export class GossipRun {
 
   private prepare(): void {
     const { world, scenario } = this
-    const hosts = scenario.nodes.map(({ name, dc, rack }) => world.add(name, { dc, rack }))
+    const hosts = scenario.nodes.map(({ name, ...location }) => world.add(name, location))
     const initialHosts = hosts.filter((_, i) => scenario.nodes[i]?.startAt === 0)
     if (scenario.settled === true) world.settle(initialHosts, this.options.onSetup)
     for (const { name, startAt } of scenario.nodes) {
@@ -187,7 +187,7 @@ export class GossipRun {
   }
 
   private isConverged(): boolean {
-    return isConverged(findLiveNodes(this.world.hosts))
+    return findLiveClusters(this.world.hosts).every(isConverged)
   }
 
   private shouldContinue(): boolean {

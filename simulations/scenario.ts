@@ -15,6 +15,10 @@ export interface PlannedNode {
   readonly startAt: Millis | null
   /** Whether the node has no tokens. Only ring-change scenarios have such nodes. */
   readonly tieBreaker?: boolean
+  /** Whether the host runs the membership library instead of an agent. */
+  readonly gossipOnly?: boolean
+  /** The names of its seeds. Nodes with the same list form a cluster. By default, the first nodes. */
+  readonly seeds?: readonly string[]
 }
 
 export interface Scenario {

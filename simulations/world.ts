@@ -10,6 +10,7 @@ import { createGossipSettings, type GossipSettings, type Profile } from '../src/
 import type { PresetMember } from '../src/gossip/membership/preset-members.js'
 import type { VirtualHost } from './host.js'
 import { Kernel } from './kernel.js'
+import { LibraryNode } from './library-node.js'
 import type { Link, LinkOverride } from './links.js'
 
 export interface WorldOptions {
@@ -58,8 +59,9 @@ export class World extends Kernel<Node, NodeCommand, NodeEvent> {
     })
   }
 
-  /** Starts a host's node from the state on its disk. */
+  /** Starts a host's node from the state on its disk. A gossip-only member always starts as new. */
   start(host: VirtualHost, seeds: readonly Address[] = []): Node {
+    if (host.isGossipOnly) this.loseDisk(host)
     return this.begin(host, [{ kind: 'seeds', addresses: seeds }, { kind: 'start' }])
   }
 
@@ -111,9 +113,11 @@ export class World extends Kernel<Node, NodeCommand, NodeEvent> {
     )
   }
 
-  /** Returns a host's configured seeds: the first other hosts, at their current addresses. */
+  /** Returns the current addresses of a host's seeds, which by default are the first other hosts. */
   seedsOf(host: VirtualHost): Address[] {
-    const others = this.hosts.filter((other) => other !== host).slice(0, SEED_COUNT)
+    const others = this.hosts
+      .filter((other) => other !== host && (host.seedNames?.includes(other.name) ?? true))
+      .slice(0, SEED_COUNT)
     return others.map(({ address }) => address)
   }
 }
@@ -136,7 +140,10 @@ function createNode(
   const cluster = host.cluster ?? common.cluster
   const gossipState = restoreGossipState(host.disk, cluster)
   const ring = restoreRing(host.disk)
-  return common.make(
+  const make: SharedNodeOptions['make'] = host.isGossipOnly
+    ? (options) => new LibraryNode(options, now)
+    : common.make
+  return make(
     {
       settings: common.settings,
       cluster,

@@ -65,7 +65,10 @@ const allowedImportsByLayer: Readonly<Record<string, readonly string[]>> = {
   // compile there.
   'src/features/dashboard/page': ['src/base', 'src/client', 'src/cli/layout'],
   'src/compose': [...AGENT_LAYERS, 'src/features'],
-  simulations: [...CORE_LAYERS, 'simulations/data', 'src/features/kv/core'],
+  simulations: [
+    ...[...CORE_LAYERS, 'simulations/data', 'src/features/kv/core'],
+    ...['member-machine', 'member-list'].map((file) => `src/membership/${file}.ts`),
+  ],
   // The ring swarm loads the key-value store, and follows the doctor's advice.
   'simulations/data': [
     ...CORE_LAYERS,

@@ -1,7 +1,8 @@
 /**
- * Checks at the end of a run that all live nodes agree: every member table lists exactly the live
+ * Checks at the end of a run that all live nodes of a cluster agree: every member table lists exactly the live
  * nodes as alive, with their latest metadata, and all tables have the same digest.
  */
+import { groupBy } from '../../src/base/group-by.js'
 import type { Node } from '../../src/cluster/node.js'
 import { SELF, type MemberIndex, type ReadonlyMemberTable } from '../../src/gossip/table/members.js'
 import type { HostId } from '../../src/gossip/identity.js'
@@ -25,7 +26,10 @@ export class AgreementCheck implements Check {
   }
 
   onEnd(hosts: readonly VirtualHost[]): void {
-    const liveNodes = findLiveNodes(hosts)
+    for (const liveNodes of findLiveClusters(hosts)) this.checkCluster(liveNodes)
+  }
+
+  private checkCluster(liveNodes: readonly LiveNode[]): void {
     const [first, ...others] = liveNodes
     if (first === undefined) return
     const byHostId = indexByHostId(liveNodes)
@@ -48,6 +52,16 @@ export class AgreementCheck implements Check {
 
 export function findLiveNodes(hosts: readonly VirtualHost[]): LiveNode[] {
   return hosts.flatMap((host) => (isRunning(host.node) ? [{ host, table: host.node.table }] : []))
+}
+
+/** Returns the live nodes of each cluster. */
+export function findLiveClusters(hosts: readonly VirtualHost[]): LiveNode[][] {
+  return [...groupBy(findLiveNodes(hosts), ({ host }) => getClusterKey(host)).values()]
+}
+
+/** Equal for the hosts of one cluster, which are those with the same seeds. */
+export function getClusterKey({ seedNames = [] }: VirtualHost): string {
+  return seedNames.toSorted().join()
 }
 
 function isRunning(node: Node | undefined): node is Node {

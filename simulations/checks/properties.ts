@@ -16,6 +16,8 @@ import { ResurrectionCheck } from './resurrection.js'
 import { SelfStateCheck } from './self-state.js'
 import { MessageStormCheck } from './storm.js'
 import { LocalHealthCheck } from './local-health.js'
+import { MemberEventsCheck } from './member-events.js'
+import { SeparationCheck } from './separation.js'
 import { WireCheck } from './wire.js'
 
 export const gossipChecks: readonly ((context: CheckContext) => Check)[] = [
@@ -34,5 +36,7 @@ export const gossipChecks: readonly ((context: CheckContext) => Check)[] = [
   (context) => new MessageStormCheck(context),
   (context) => new LocalHealthCheck(context),
   (context) => new TableAuditCheck(context),
+  (context) => new SeparationCheck(context),
   (context) => new AgreementCheck(context),
+  (context) => new MemberEventsCheck(context),
 ]

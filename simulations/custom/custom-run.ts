@@ -216,7 +216,8 @@ export class CustomProtocolRun implements MeasurableRun {
           seeds.splice(0, SEED_COUNT, ...this.getSeeds(name)),
         )
       case 'ban':
-        throw new ProtocolError("the scenario has a ban, which only murmur's protocol supports")
+      case 'swap':
+        throw new ProtocolError(`the scenario has a ${fault.kind}, which only murmur's protocol supports`)
       case 'wall':
         // These protocols have no wall clock.
         return

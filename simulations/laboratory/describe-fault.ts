@@ -38,6 +38,8 @@ function describeEffect(fault: Fault): string {
       return `${conjugate(fault.nodes, 'starts', 'start')} again${DISK_PHRASES[fault.disk]}`
     case 'readdress':
       return conjugate(fault.nodes, 'gets another address', 'get other addresses')
+    case 'swap':
+      return `${formatList(fault.nodes)} swap their addresses`
     case 'ban':
       return `${fault.by} bans ${fault.node} as ${fault.as}`
     case 'publish':

@@ -147,6 +147,7 @@ const commandSteps = [
     as: v.optional(banKind, 'removed'),
     by: name,
   }),
+  describedVariant('swap', 'the nodes exchange their addresses, and restart', { nodes }),
   describedVariant('publish', 'the node publishes a metadata value', {
     node: name,
     key: text,

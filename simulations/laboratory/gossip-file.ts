@@ -43,7 +43,8 @@ export function parseGossipScenario(value: unknown, defaultName: string): Gossip
     }
   const nodes = expandNodes(parsed.output.nodes)
   const problems = [
-    ...validateNodeNames(nodes, listNodeReferences(parsed.output)),
+    ...validateNodeNames(nodes, listNodeReferences(parsed.output, nodes)),
+    ...validateGossipOnly(parsed.output, nodes),
     ...validateChurn(parsed.output),
     ...validateSettings(parsed.output),
   ]
@@ -53,8 +54,11 @@ export function parseGossipScenario(value: unknown, defaultName: string): Gossip
   return { kind: 'scenario', buildScenario: scenarioOf }
 }
 
-/** Returns the node names used in steps and links, with their paths. */
-function listNodeReferences({ steps, links }: GossipScenarioFile) {
+/** Returns the node names used in seeds, steps and links, with their paths. */
+function listNodeReferences({ steps, links }: GossipScenarioFile, nodes: readonly PlannedNode[]) {
+  const seedReferences = nodes.flatMap(({ seeds }, i) =>
+    seeds === undefined ? [] : [{ path: `nodes.${i}`, names: toNodeReferences('seeds', seeds) }],
+  )
   const stepReferences = steps.map(({ fault }, i) => ({
     path: `steps.${i}.fault`,
     names:
@@ -64,7 +68,7 @@ function listNodeReferences({ steps, links }: GossipScenarioFile) {
     path: `links.${i}`,
     names: [...toNodeReferences('from', from), ...toNodeReferences('to', to)],
   }))
-  return [...stepReferences, ...linkReferences]
+  return [...seedReferences, ...stepReferences, ...linkReferences]
 }
 
 /**
@@ -82,6 +86,13 @@ export function listDatacenterWarnings({ nodes, links }: Scenario): string[] {
         return `links.${i}.between: no node is in the datacenter ${name}, ${hint}`
       }),
   )
+}
+
+/** A formed cluster is preloaded with one table of agents. */
+function validateGossipOnly({ settled }: GossipScenarioFile, nodes: readonly PlannedNode[]): FileProblem[] {
+  const isUsed = nodes.some(({ gossipOnly, seeds }) => gossipOnly === true || seeds !== undefined)
+  const message = 'cannot be combined with nodes that have gossipOnly or seeds'
+  return settled && isUsed ? [{ path: 'settled', message }] : []
 }
 
 function validateChurn({ steps }: GossipScenarioFile): FileProblem[] {

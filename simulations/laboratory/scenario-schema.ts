@@ -17,7 +17,19 @@ export const plannedNode = v.strictObject({
 })
 
 const MAX_NODES = 20_000
-const nodeList = v.pipe(v.array(plannedNode), v.minLength(1, 'must not be empty'))
+const gossipNode = v.strictObject({
+  ...plannedNode.entries,
+  gossipOnly: v.exactOptional(
+    v.pipe(
+      v.boolean('must be true or false'),
+      v.description('Whether the node runs the membership library instead of an agent.'),
+    ),
+  ),
+  seeds: v.exactOptional(
+    v.pipe(names, v.description('Nodes with the same seeds form a cluster.')),
+  ),
+})
+const nodeList = v.pipe(v.array(gossipNode), v.minLength(1, 'must not be empty'))
 const count = integerInRange(1, MAX_NODES, 'must be a number of nodes, or a list of named nodes')
 const nodeSpread = v.strictObject({
   count,

@@ -29,6 +29,7 @@ function listImpairedByFault(fault: Fault): readonly string[] {
     case 'lossy':
     case 'disk':
     case 'readdress':
+    case 'swap':
       return fault.nodes
     case 'cut':
     case 'flipflop':

@@ -10,6 +10,7 @@ import type { Delay } from '../delay.js'
 import type { FaultStep } from '../fault.js'
 import type { LinkOverride } from '../links.js'
 import type { PlannedNode, Scenario } from '../scenario.js'
+import { addChurn } from './draw-churn.js'
 import { drawRefusals } from './draw-refusals.js'
 import { FAULT_KINDS, drawFault, type FaultDrawState, type FaultKind } from './draw-fault.js'
 
@@ -38,6 +39,9 @@ const IDLE_CPU_SHARES = [0.2, 0.4, 0.4]
 /** The first hosts are seeds, and so must be running at the end. */
 const SEED_COUNT = 4
 
+/** The fraction of scenarios that have gossip-only members. */
+const CHURN_SHARE = 0.4
+
 export function drawScenario(seed: number): Scenario {
   const random = Random.from(seed).fork('scenario')
   const profile = random.pick(['lan', 'lan', 'lan', 'lan', 'calm', 'wan'] as const)
@@ -46,7 +50,7 @@ export function drawScenario(seed: number): Scenario {
   const steps = drawSteps(random.fork('steps'), nodes, trouble)
   const names = nodes.map(({ name }) => name)
   const refusals = drawRefusals(random.fork('refusals'), names, steps, trouble)
-  return {
+  const scenario = {
     name: `swarm-${seed}`,
     nodes,
     links: drawLinks(random.fork('links'), nodes),
@@ -55,6 +59,8 @@ export function drawScenario(seed: number): Scenario {
     trouble: trouble + 1000,
     calm: CONVERGENCE_TIMEOUT_MS[profile],
   }
+  const churn = random.fork('churn')
+  return churn.between(0, 1) < CHURN_SHARE ? addChurn(churn, scenario, SEED_COUNT, trouble) : scenario
 }
 
 function drawNodes(random: Random): PlannedNode[] {

@@ -80,7 +80,9 @@ async function removeNodes(scenario: Scenario, fails: Fails): Promise<Scenario> 
 }
 
 function restrictToNodes(scenario: Scenario, names: readonly string[]): Scenario {
-  const nodes = scenario.nodes.filter(({ name }) => names.includes(name))
+  // Seeds stay, because a cluster cannot form without them.
+  const seeds = scenario.nodes.flatMap((node) => node.seeds ?? [])
+  const nodes = scenario.nodes.filter(({ name }) => names.includes(name) || seeds.includes(name))
   const steps = scenario.steps.flatMap(({ at, fault }): FaultStep[] => {
     const rest = restrictFault(fault, names)
     return rest === undefined ? [] : [{ at, fault: rest }]

@@ -1,5 +1,5 @@
 /**
- * Runs the gossip state machine on the agent's driver and sockets, without a ring, a disk or an API.
+ * Runs a member's state machine on the agent's driver and sockets, without a ring, a disk or an API.
  * The member has no tokens, which tells agents that it will never join their ring.
  */
 import { EventEmitter } from 'node:events'
@@ -11,18 +11,16 @@ import { readBothClocks } from '../agent/system/clock.js'
 import { deferred, within } from '../agent/system/deferred.js'
 import { assertDefined } from '../base/assert.js'
 import type { Address, Millis } from '../base/machine.js'
-import type { GossipCommand } from '../gossip/command.js'
-import type { GossipEvent } from '../gossip/event.js'
-import { Gossip } from '../gossip/gossip.js'
-import { GOSSIP_ONLY_TOKENS, type HostId } from '../gossip/identity.js'
+import type { HostId } from '../gossip/identity.js'
 import { findSettingConflicts } from '../gossip/setting-conflicts.js'
 import type { GossipSettings } from '../gossip/settings.js'
 import type { GossipView } from '../gossip/view.js'
 import { MembershipError } from './error.js'
 import { generateHostId } from './host-id.js'
-import { MemberList, type ClusterMember } from './member-list.js'
+import type { ClusterMember, MemberListChange } from './member-list.js'
+import { MemberMachine, type MemberCommand, type MemberEvent } from './member-machine.js'
 import type { Membership, MembershipEvents } from './membership.js'
-import { planMetadataUpdates, type MemberMetadata } from './metadata.js'
+import type { MemberMetadata } from './metadata.js'
 import { resolveSeeds, type ResolvedOptions } from './options.js'
 import { toWarning, type MembershipWarning } from './warnings.js'
 import type { Scope } from '../agent/system/scope.js'
@@ -59,10 +57,9 @@ export class RunningMembership extends EventEmitter<MembershipEvents> implements
   private readonly settings: GossipSettings
   private readonly transport: AgentTransport
   private readonly encryption: MemberEncryption | undefined
-  private readonly gossip: Gossip
-  private readonly driver: Driver<GossipCommand, GossipEvent>
+  private readonly machine: MemberMachine
+  private readonly driver: Driver<MemberCommand, MemberEvent>
   private readonly seeds: SeedLookup
-  private readonly memberList: MemberList
   private readonly scope: Scope
   private readonly hasJoined = deferred<undefined>()
   /** Resolved when the leave has been announced, or the member has stopped. */
@@ -84,17 +81,14 @@ export class RunningMembership extends EventEmitter<MembershipEvents> implements
     const name = options.name === '' ? address : options.name
     const identity = { cluster, hostId, name, address, dc, rack }
     const { wall, now } = readBothClocks()
-    const environment = { settings, restored: null, wall, random }
-    this.gossip = new Gossip({ ...identity, ...GOSSIP_ONLY_TOKENS, ...environment }, now)
-    this.driver = new Driver(this.gossip, {
+    this.machine = new MemberMachine({ ...identity, settings, wall, random }, now)
+    this.driver = new Driver(this.machine, {
       send: (to, bytes) => transport.datagrams.send(to, bytes),
       stream: (to, bytes, hold) => transport.streams.send(to, bytes, hold),
       // Nothing needs to be stored, because this host ID is never used again.
       persist: (ticket) => queueMicrotask(() => this.driver.stored(ticket, true)),
       event: (event) => this.handleEvent(event),
     })
-    this.memberList = new MemberList(this.gossip)
-    this.memberList.refresh(this.hostId)
     this.seeds = this.createSeedLookup(deps)
     watchWallClock(this.scope, (time) => this.driver.command({ kind: 'clock', wall: time }))
   }
@@ -103,7 +97,7 @@ export class RunningMembership extends EventEmitter<MembershipEvents> implements
   start(hasSeeds: boolean): void {
     this.encryption?.start({
       publish: (key, value) => this.driver.command({ kind: 'publish', key, value }),
-      view: () => this.gossip.view(readBothClocks().now),
+      view: () => this.machine.gossip.view(readBothClocks().now),
       warn: (warning) => this.warn(warning),
     })
     for (const { description } of findSettingConflicts(this.settings))
@@ -116,19 +110,16 @@ export class RunningMembership extends EventEmitter<MembershipEvents> implements
   }
 
   get self(): ClusterMember {
-    return assertDefined(this.memberList.get(this.hostId), 'the local member')
+    return assertDefined(this.machine.list.get(this.hostId), 'the local member')
   }
 
   members(): ClusterMember[] {
-    return this.phase === 'stopped' ? [] : this.memberList.toArray()
+    return this.phase === 'stopped' ? [] : this.machine.list.toArray()
   }
 
   setMetadata(metadata: MemberMetadata): void {
     this.throwIfNotRunning()
-    const current = this.gossip.getMetadata(this.hostId)
-    for (const update of planMetadataUpdates(current, metadata, this.settings.factQuota))
-      this.driver.command({ kind: 'publish', ...update })
-    this.memberList.refresh(this.hostId)
+    this.driver.command({ kind: 'set-metadata', metadata })
   }
 
   addSeeds(seeds: readonly string[]): void {
@@ -168,8 +159,9 @@ export class RunningMembership extends EventEmitter<MembershipEvents> implements
       throw new MembershipError('member.stopped', 'This member has left or stopped.')
   }
 
-  private handleEvent(event: GossipEvent): void {
-    if ('member' in event) this.refreshMember(event.member.hostId)
+  private handleEvent(event: MemberEvent): void {
+    if (event.kind === 'list.changed') return this.emitChange(event.change)
+    if ('member' in event) this.encryption?.handleMemberChange()
     const warning = toWarning(event)
     if (warning !== undefined) this.warn(warning)
     if (event.kind === 'self.left') this.hasLeft.resolve(undefined)
@@ -177,11 +169,7 @@ export class RunningMembership extends EventEmitter<MembershipEvents> implements
     if (event.kind === 'identity.conflict') this.fail(`${event.address} uses the same host ID`)
   }
 
-  private refreshMember(hostId: HostId): void {
-    this.encryption?.handleMemberChange()
-    if (hostId === this.hostId) return
-    const change = this.memberList.refresh(hostId)
-    if (change === undefined) return
+  private emitChange(change: MemberListChange): void {
     this.hasJoined.resolve(undefined)
     // Listeners run after the current step, so that one that throws cannot disturb the protocol.
     process.nextTick(() => {
