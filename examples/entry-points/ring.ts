@@ -1,24 +1,22 @@
-/** Places keys on a ring of three nodes, then computes how much data a fourth node takes over. */
-import {
-  allocateTokens,
-  computeTransfers,
-  Placement,
-  Ring,
-  simpleStrategy,
-} from 'murmuration-cluster/ring'
+/** Three members route a key to the same owner, whatever the order in which they met. */
+import { createMembership, type Membership } from 'murmuration-cluster/gossip'
+import { hashRing } from 'murmuration-cluster/ring'
 
-const replication = simpleStrategy(2)
-
-function addNode(ring: Ring, id: string): Ring {
-  const joiner = { id, dc: 'dc1', rack: 'rack1' }
-  return ring.with({ ...joiner, tokens: allocateTokens(ring, replication, { joiner }) })
+/** Returns a function from a key to the name of its owner. */
+function createRouter(cluster: Membership): (key: string) => string | undefined {
+  const buildRing = () => hashRing(cluster.members().map(({ name }) => name))
+  let ring = buildRing()
+  for (const event of ['join', 'leave', 'failure'] as const)
+    cluster.on(event, () => (ring = buildRing()))
+  return (key) => ring.ownerOfKey(key)?.id
 }
 
-const ring = ['a', 'b', 'c'].reduce(addNode, Ring.of([]))
-const before = new Placement(ring, replication)
-const replicas = before.replicasOfKey('user:17').map(({ id }) => id)
-console.log(`user:17 is stored on ${replicas.join(' and ')}`)
+await using a = await createMembership({ name: 'a', bind: '127.0.0.1:0' })
+const seeds = [a.self.address]
+await using b = await createMembership({ name: 'b', bind: '127.0.0.1:0', seeds })
+await b.joined
+await using c = await createMembership({ name: 'c', bind: '127.0.0.1:0', seeds })
+await c.joined
 
-const after = new Placement(addNode(ring, 'd'), replication)
-const fraction = computeTransfers(before, after).reduce((sum, { share }) => sum + share, 0)
-console.log(`d receives ${Math.round(fraction * 100)}% of the keys`)
+for (const cluster of [a, b, c])
+  console.log(`${cluster.self.name} routes user:17 to ${createRouter(cluster)('user:17')}`)

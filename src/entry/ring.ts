@@ -5,6 +5,7 @@
  * @module murmuration-cluster/ring
  */
 export { Ring } from '../ring/ring.js'
+export { hashRing } from '../ring/hash-ring.js'
 export type { Member, TokenAssignment } from '../ring/member.js'
 export { formatToken, parseToken, tokenOf } from '../ring/token.js'
 export type { Token } from '../ring/token.js'

@@ -21,7 +21,7 @@ const EXPECTED_OUTPUT: Readonly<Record<string, RegExp>> = {
   './client': /^ada is up\n$/,
   './socket.io': /^the other server says: hello\n$/,
   './gossip': /^bob joined\nbob is now a cache\nmembers: ada, bob\nbob left\n$/,
-  './ring': /^user:17 is stored on [abc] and [abc]\nd receives (4[5-9]|5[0-5])% of the keys\n$/,
+  './ring': /^a routes user:17 to ([abc])\nb routes user:17 to \1\nc routes user:17 to \1\n$/,
   './storage': /^fruit\/apple = green\nfruit\/cherry = red\n$/,
   './data-plane': /^colour = blue\n$/,
   './testing': /pass [1-9]\d*\n. fail 0\n/,

@@ -1,0 +1,29 @@
+/** Consistent hashing for members that agree on a member list, but on no history of joins. */
+import { DEFAULT_RACK } from './member.js'
+import { Ring } from './ring.js'
+import { tokenOf } from './token.js'
+
+/**
+ * A member's share of the keys then has a standard deviation of about 9%. Changing this number or
+ * the hashed text would make two versions disagree on the owners of keys.
+ */
+const TOKENS_PER_MEMBER = 128
+
+/**
+ * Builds a ring in which each member's tokens depend only on its ID. The same IDs give the same ring
+ * in any order, and adding or removing a member moves only that member's keys. A repeated ID counts
+ * once. All members are in the datacenter `dc1` and the rack `rack1`.
+ *
+ * @example
+ *   hashRing(cluster.members().map(({ address }) => address)).ownerOfKey('user:17')?.id
+ */
+export function hashRing(ids: Iterable<string>): Ring {
+  return Ring.of(
+    [...new Set(ids)].map((id) => ({
+      id,
+      dc: 'dc1',
+      rack: DEFAULT_RACK,
+      tokens: Array.from({ length: TOKENS_PER_MEMBER }, (_, i) => tokenOf(`${id}#${i}`)),
+    })),
+  )
+}
