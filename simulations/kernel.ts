@@ -184,7 +184,7 @@ export class Kernel<M extends Machine<C, E>, C, E extends MachineEvent> {
   begin(host: VirtualHost<M>, commands: readonly C[]): M {
     host.resetForStart()
     // The label seeds the generator, so rewording it would change every run.
-    const random = this.random.fork(`${host.address} life ${host.startCount}`)
+    const random = this.random.fork(`${addressForIndex(host.index)} life ${host.startCount}`)
     const node = this.options.birth(host, host.clock.at(this.nowMicros), random)
     host.node = node
     for (const command of commands) this.tell(host, command)
@@ -204,7 +204,10 @@ export class Kernel<M extends Machine<C, E>, C, E extends MachineEvent> {
 
   /** Wipes a host's disk, and with it the identity, so that the host restarts as a new node. */
   loseDisk(host: VirtualHost<M>): void {
-    host.changeDisk(this.drawHostId(`${host.address} after life ${host.startCount}`), new Map())
+    host.changeDisk(
+      this.drawHostId(`${addressForIndex(host.index)} after life ${host.startCount}`),
+      new Map(),
+    )
   }
 
   /** Changes a host's address. Messages to the old address are lost from now on. */

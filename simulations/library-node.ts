@@ -9,8 +9,12 @@ import { Node, type NodeCommand, type NodeEvent, type NodeOptions } from '../src
 import type { QueueStats } from '../src/gossip/gossip.js'
 import type { ReadonlyMemberTable } from '../src/gossip/table/members.js'
 import type { GossipView } from '../src/gossip/view.js'
-import type { MemberListChange } from '../src/membership/member-list.js'
-import { MemberMachine, type MemberEvent } from '../src/membership/member-machine.js'
+import type { ClusterMember, MemberListChange } from '../src/membership/member-list.js'
+import {
+  MemberMachine,
+  type MemberCommand,
+  type MemberEvent,
+} from '../src/membership/member-machine.js'
 
 type Effects = readonly Effect<NodeEvent>[]
 
@@ -18,6 +22,8 @@ export class LibraryNode extends Node {
   readonly machine: MemberMachine
   /** The member events that the application has received; bounded by the run. */
   readonly listChanges: MemberListChange[] = []
+  /** What `members()` returned when `joined` resolved. */
+  membersAtJoin: readonly ClusterMember[] | undefined
 
   constructor(options: NodeOptions, now: Millis) {
     super(options, now)
@@ -32,10 +38,15 @@ export class LibraryNode extends Node {
   override command(command: NodeCommand, now: Millis): Effects {
     const { kind } = command
     if (kind === 'start' || kind === 'seeds' || kind === 'leave' || kind === 'clock')
-      return this.takeApplicationEvents(this.machine.command(command, now))
+      return this.run(command, now)
     if (kind !== 'publish') return []
     const metadata = command.value === null ? {} : { [command.key]: readUtf8(command.value) ?? '' }
-    return this.takeApplicationEvents(this.machine.command({ kind: 'set-metadata', metadata }, now))
+    return this.run({ kind: 'set-metadata', metadata }, now)
+  }
+
+  /** Runs a command of the library. */
+  run(command: MemberCommand, now: Millis): Effects {
+    return this.takeApplicationEvents(this.machine.command(command, now))
   }
 
   override stored(ticket: Ticket, ok: boolean, now: Millis): Effects {
@@ -79,8 +90,9 @@ export class LibraryNode extends Node {
     return effects.flatMap((effect): Effects => {
       if (effect.kind !== 'event') return [effect]
       const { event } = effect
-      if (event.kind !== 'list.changed') return [{ kind: 'event', event }]
-      this.listChanges.push(event.change)
+      if (event.kind === 'list.changed') this.listChanges.push(event.change)
+      else if (event.kind === 'list.complete') this.membersAtJoin = this.machine.list.toArray()
+      else return [{ kind: 'event', event }]
       return []
     })
   }

@@ -144,6 +144,16 @@ groups:
           runbook: docs/runbook.md#clockrefused
           agents: '{{ $value }}'
 
+      - alert: members.full
+        expr: count by (cluster, node, grave) (murmur_findings{code="members.full"})
+        for: 5m
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}the member table of a node is full'
+          runbook: docs/runbook.md#membersfull
+          agents: '{{ $value }}'
+
       - alert: program.too-old
         expr: count by (cluster, agent, grave) (murmur_findings{code="program.too-old"})
         for: 5m

@@ -1,7 +1,7 @@
 /** The ground truth of a run. The checks compare the nodes' member tables with it. */
-import type { Millis } from '../../src/base/machine.js'
+import type { Address, Millis } from '../../src/base/machine.js'
 import type { MetadataEntry, MetadataSet } from '../../src/gossip/wire/metadata-set.js'
-import type { Identity, InstanceId } from '../../src/gossip/identity.js'
+import type { HostId, Identity, InstanceId } from '../../src/gossip/identity.js'
 import { NO_METADATA } from '../../src/gossip/wire/metadata-set.js'
 import { SELF } from '../../src/gossip/table/members.js'
 import type { VirtualHost } from '../host.js'
@@ -30,9 +30,16 @@ export class GroundTruth implements Check {
   private readonly instances = new Map<InstanceId, NodeInstance>()
   /** The last instance of each host, by its index; bounded by the hosts. */
   private readonly latest: NodeInstance[] = []
+  /** Bounded by the addresses of the run. */
+  private readonly lastHostIdAt = new Map<Address, HostId>()
 
   findInstance(instanceId: InstanceId): NodeInstance | undefined {
     return this.instances.get(instanceId)
+  }
+
+  /** Whether another host ID has since started at the instance's address. */
+  hasSuccessor({ identity }: NodeInstance): boolean {
+    return this.lastHostIdAt.get(identity.address) !== identity.hostId
   }
 
   /** The instance that runs on a host now, if there is one. */
@@ -97,6 +104,7 @@ export class GroundTruth implements Check {
       endedAt: null,
     }
     this.instances.set(identity.tag, instance)
+    this.lastHostIdAt.set(identity.address, identity.hostId)
     return instance
   }
 }

@@ -47,9 +47,12 @@ export class MemberEventsCheck implements Check {
         const { hostId: id, name, address, dc, rack } = table.identity(SELF)
         return { id, name, address, dc, rack, metadata: decodeTags(table.metadata(SELF)) }
       })
-      for (const { host } of liveNodes)
-        if (host.node instanceof LibraryNode)
-          this.compare(host, host.node.machine.list.toArray(), running)
+      for (const { host } of liveNodes) {
+        if (!(host.node instanceof LibraryNode)) continue
+        this.compare(host, host.node.machine.list.toArray(), running)
+        if (running.length > 1 && host.node.membersAtJoin === undefined)
+          this.context.report(host, 'has not resolved `joined`')
+      }
     }
   }
 
@@ -59,9 +62,15 @@ export class MemberEventsCheck implements Check {
     expected: readonly ClusterMember[],
   ): void {
     const serialize = (members: readonly ClusterMember[]): string =>
-      members.map((member) => JSON.stringify(member)).sort().join()
+      members
+        .map((member) => JSON.stringify(member))
+        .sort()
+        .join()
     const formatNames = (members: readonly ClusterMember[]): string =>
-      members.map(({ id, name }) => `${name} (${id.slice(0, 8)})`).sort().join(', ')
+      members
+        .map(({ id, name }) => `${name} (${id.slice(0, 8)})`)
+        .sort()
+        .join(', ')
     if (serialize(listed) !== serialize(expected))
       this.context.report(host, `lists ${formatNames(listed)} instead of ${formatNames(expected)}`)
   }

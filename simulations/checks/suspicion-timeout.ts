@@ -4,7 +4,7 @@
  * be declared down sooner, but not before a quick restart could have completed.
  */
 import type { Millis } from '../../src/base/machine.js'
-import type { InstanceId } from '../../src/gossip/identity.js'
+import { isGossipOnly, type InstanceId } from '../../src/gossip/identity.js'
 import { SELF } from '../../src/gossip/table/members.js'
 import { isPresent } from '../../src/gossip/precedence.js'
 import type { VirtualHost } from '../host.js'
@@ -95,7 +95,9 @@ export class SuspicionTimeoutCheck implements Check {
 
   private isDead(instance: NodeInstance | undefined, now: Millis): boolean {
     if (instance === undefined || this.context.truth.isAlive(instance)) return false
-    const { host, startCount, lastStepAt } = instance
+    const { host, startCount, lastStepAt, identity } = instance
+    // A gossip-only member cannot restart, so there is nothing to wait for once it has a successor.
+    if (isGossipOnly(identity) && this.context.truth.hasSuccessor(instance)) return true
     return (
       now - (host.startCount === startCount ? host.diedAt : lastStepAt) >= this.minCrashWaitMs - 1
     )

@@ -2,7 +2,7 @@
  * Checks that a node drops a tombstone only once all members have it. Otherwise a member without
  * it, even one that is currently down, could resurrect the dead member.
  */
-import type { InstanceId } from '../../src/gossip/identity.js'
+import { isGossipOnly, type InstanceId } from '../../src/gossip/identity.js'
 import { restoreGossipState } from '../../src/gossip/table/persisted-state.js'
 import { SELF, type ReadonlyMemberTable } from '../../src/gossip/table/members.js'
 import { isGone } from '../../src/gossip/precedence.js'
@@ -20,6 +20,8 @@ export class TombstoneCollectionCheck implements Check {
 
   onChange({ host, change: { before, after } }: MemberChange): void {
     if (after !== null || before === null || host.node === undefined) return
+    // Each node forgets a gossip-only member on its own. No rumor can admit it again.
+    if (isGossipOnly(before.identity)) return
     const { tag, name } = before.identity
     const { table } = host.node
     for (let index = SELF + 1; index < table.end; index++) {

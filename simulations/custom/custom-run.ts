@@ -217,7 +217,9 @@ export class CustomProtocolRun implements MeasurableRun {
         )
       case 'ban':
       case 'swap':
-        throw new ProtocolError(`the scenario has a ${fault.kind}, which only murmur's protocol supports`)
+        throw new ProtocolError(
+          `the scenario has a ${fault.kind}, which only murmur's protocol supports`,
+        )
       case 'wall':
         // These protocols have no wall clock.
         return

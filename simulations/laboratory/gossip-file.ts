@@ -89,7 +89,10 @@ export function listDatacenterWarnings({ nodes, links }: Scenario): string[] {
 }
 
 /** A formed cluster is preloaded with one table of agents. */
-function validateGossipOnly({ settled }: GossipScenarioFile, nodes: readonly PlannedNode[]): FileProblem[] {
+function validateGossipOnly(
+  { settled }: GossipScenarioFile,
+  nodes: readonly PlannedNode[],
+): FileProblem[] {
   const isUsed = nodes.some(({ gossipOnly, seeds }) => gossipOnly === true || seeds !== undefined)
   const message = 'cannot be combined with nodes that have gossipOnly or seeds'
   return settled && isUsed ? [{ path: 'settled', message }] : []

@@ -25,9 +25,7 @@ const gossipNode = v.strictObject({
       v.description('Whether the node runs the membership library instead of an agent.'),
     ),
   ),
-  seeds: v.exactOptional(
-    v.pipe(names, v.description('Nodes with the same seeds form a cluster.')),
-  ),
+  seeds: v.exactOptional(v.pipe(names, v.description('Nodes with the same seeds form a cluster.'))),
 })
 const nodeList = v.pipe(v.array(gossipNode), v.minLength(1, 'must not be empty'))
 const count = integerInRange(1, MAX_NODES, 'must be a number of nodes, or a list of named nodes')

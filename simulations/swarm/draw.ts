@@ -60,7 +60,9 @@ export function drawScenario(seed: number): Scenario {
     calm: CONVERGENCE_TIMEOUT_MS[profile],
   }
   const churn = random.fork('churn')
-  return churn.between(0, 1) < CHURN_SHARE ? addChurn(churn, scenario, SEED_COUNT, trouble) : scenario
+  return churn.between(0, 1) < CHURN_SHARE
+    ? addChurn(churn, scenario, SEED_COUNT, trouble)
+    : scenario
 }
 
 function drawNodes(random: Random): PlannedNode[] {

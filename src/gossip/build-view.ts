@@ -6,12 +6,14 @@ import type { SilenceHistory } from './detector/silence-history.js'
 import type { Suspicions } from './detector/suspicions.js'
 import type { AntiEntropy } from './dissemination/anti-entropy.js'
 import { isGossipOnly } from './identity.js'
+import type { FullTables } from './membership/full-tables.js'
 import type { LocalMember } from './membership/local-member.js'
 import type { SeedList } from './membership/seeds.js'
 import type { MonitoredPeers } from './probes/monitored-peers.js'
 import type { LocalHealth } from './probes/local-health.js'
 import type { RttEstimator } from './probes/round-trip.js'
 import type { ClusterClock } from './table/cluster-clock.js'
+import type { PastInstances } from './table/past-instances.js'
 import type { RejectedMembers } from './table/rejected-members.js'
 import type { WallTime } from './table/wall-time.js'
 import {
@@ -32,6 +34,8 @@ interface ViewDeps {
   readonly antiEntropy: AntiEntropy
   readonly health: LocalHealth
   readonly seeds: SeedList
+  readonly fullTables: FullTables
+  readonly pastInstances: PastInstances
   readonly counters: Counters
   readonly clocks: ClusterClock
   readonly rejectedMembers: RejectedMembers
@@ -52,6 +56,7 @@ export function buildGossipView(deps: ViewDeps, cluster: string, now: Millis): G
       views.push(buildMemberView(deps, index, observers?.get(index) ?? [], now))
   }
   views.sort((a, b) => (a.hostId < b.hostId ? -1 : 1))
+  const fullTable = deps.fullTables.find(now)
   return {
     cluster,
     self: members.identity(SELF).hostId,
@@ -62,6 +67,7 @@ export function buildGossipView(deps: ViewDeps, cluster: string, now: Millis): G
     health: health.score,
     clocks: buildClockViews(deps),
     seeds: seeds.views(),
+    ...(fullTable && { fullTable }),
     counters: counters.snapshot(),
   }
 }
@@ -109,7 +115,7 @@ function buildMemberView(
     phi: suspicions.phi(index, now) ?? monitoredPeers.getAccrual(index)?.phi(now) ?? null,
     ...(extraTolerance > 0 && { extraTolerance }),
     rtt: rtt.getMean(index),
-    since: wallTime.at(members.since(index)),
+    since: wallTime.at(deps.pastInstances.getChangeTime(index, now)),
     version: members.metadataVersion(index),
     facts,
     observers: observers.map((other) => members.identity(other).hostId),

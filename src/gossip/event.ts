@@ -103,9 +103,14 @@ export type GossipEvent =
   | { readonly kind: 'member.refused'; readonly member: Identity; readonly ahead: Millis }
   /**
    * The member table is full, so this member was not added. Not emitted again until another member
-   * has been added.
+   * has been added. If `by` is set, the table of that peer is full, and the member is this node.
    */
-  | { readonly kind: 'members.full'; readonly member: Identity; readonly membersMax: number }
+  | {
+      readonly kind: 'members.full'
+      readonly member: Identity
+      readonly membersMax: number
+      readonly by?: Address
+    }
   /** The local health score changed. It ranges from 0 (healthy) to 8. */
   | { readonly kind: 'health.changed'; readonly score: number }
   /** This process was paused or overloaded, and missed a deadline by this long. */

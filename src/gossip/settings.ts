@@ -426,7 +426,7 @@ export const gossipSettings = {
     min: 1,
     max: 1000000,
     why:
-      'Maximum number of members, including those that left. Further nodes are rejected unless ' +
+      'Maximum number of members, including agents that left. Further nodes are rejected unless ' +
       'another member has admitted them; no member is evicted.',
   },
   factQuota: {
@@ -437,8 +437,8 @@ export const gossipSettings = {
     min: 1024,
     max: 1048576,
     why:
-      'Maximum size of the metadata that one node publishes, keys included. A deleted key ' +
-      'counts until the next restart.',
+      'Maximum size of the metadata that one node publishes, keys included. On agents, a deleted key ' +
+      'counts until a restart.',
   },
   factInline: {
     name: 'inlineMetadataBytes',

@@ -74,7 +74,16 @@ export interface GossipView {
   /** Wall clocks that differ from the median by more than a minute, sorted by host ID. */
   readonly clocks: readonly ClockView[]
   readonly seeds: readonly SeedView[]
+  /** Set if this node's member table is full, or that of a peer which therefore rejects it. */
+  readonly fullTable?: FullTableView
   readonly counters: Readonly<Record<string, number>>
+}
+
+/** A member table that has reached its limit. */
+export interface FullTableView {
+  /** The name of this node, or the address of the peer. */
+  readonly node: string
+  readonly maxMembers: number
 }
 
 export interface ClockView {

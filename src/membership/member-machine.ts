@@ -20,6 +20,8 @@ export type MemberEvent =
   | GossipEvent
   /** The entry of another member in the member list has changed. */
   | { readonly kind: 'list.changed'; readonly change: MemberListChange }
+  /** The member list has everything that the seeds knew. Emitted once. */
+  | { readonly kind: 'list.complete' }
 
 type Effects = readonly Effect<MemberEvent>[]
 
@@ -28,6 +30,7 @@ export class MemberMachine implements Machine<MemberCommand, MemberEvent> {
   readonly list: MemberList
   private readonly hostId: HostId
   private readonly metadataQuota: number
+  private isListComplete = false
 
   constructor(
     options: Omit<GossipOptions, 'tokenCount' | 'tokenDigest' | 'restored'>,
@@ -36,48 +39,63 @@ export class MemberMachine implements Machine<MemberCommand, MemberEvent> {
     this.gossip = new Gossip({ ...options, ...GOSSIP_ONLY_TOKENS, restored: null }, now)
     this.hostId = options.hostId
     this.metadataQuota = options.settings.factQuota
-    this.list = new MemberList(this.gossip)
-    this.list.refresh(this.hostId)
+    this.list = new MemberList(this.gossip, this.hostId, now)
   }
 
   receive(from: Address, bytes: Uint8Array, via: Channel, now: Millis): Effects {
-    return this.finishStep(this.gossip.receive(from, bytes, via, now))
+    return this.finishStep(this.gossip.receive(from, bytes, via, now), now)
   }
 
+  /** @throws {MembershipError} if the metadata of `set-metadata` is rejected, which changes nothing */
   command(command: MemberCommand, now: Millis): Effects {
-    if (command.kind !== 'set-metadata') return this.finishStep(this.gossip.command(command, now))
-    const current = this.gossip.getMetadata(this.hostId)
-    return this.finishStep(
-      planMetadataUpdates(current, command.metadata, this.metadataQuota).flatMap((update) =>
-        this.gossip.command({ kind: 'publish', ...update }, now),
-      ),
-    )
+    const effects =
+      command.kind === 'set-metadata'
+        ? this.setMetadata(command.metadata, now)
+        : this.gossip.command(command, now)
+    return this.finishStep(effects, now)
   }
 
   stored(ticket: Ticket, ok: boolean, now: Millis): Effects {
-    return this.finishStep(this.gossip.stored(ticket, ok, now))
+    return this.finishStep(this.gossip.stored(ticket, ok, now), now)
   }
 
   closed(peer: Address, reason: StreamCloseReason, now: Millis): Effects {
-    return this.finishStep(this.gossip.closed(peer, reason, now))
+    return this.finishStep(this.gossip.closed(peer, reason, now), now)
   }
 
   wake(now: Millis): Effects {
-    return this.finishStep(this.gossip.wake(now))
+    return this.finishStep(this.gossip.wake(now), now)
   }
 
   get wakeAt(): Millis {
-    return this.gossip.wakeAt
+    return Math.min(this.gossip.wakeAt, this.list.wakeAt)
   }
 
-  private finishStep(effects: readonly Effect<GossipEvent>[]): Effects {
-    const all: Effect<MemberEvent>[] = [...effects]
-    for (const effect of effects) {
-      if (effect.kind !== 'event' || !('member' in effect.event)) continue
-      const change = this.list.refresh(effect.event.member.hostId)
-      if (change !== undefined && change.member.id !== this.hostId)
-        all.push({ kind: 'event', event: { kind: 'list.changed', change } })
+  private setMetadata(metadata: MemberMetadata, now: Millis): Effect<GossipEvent>[] {
+    const { gossip } = this
+    const current = gossip.getMetadata(this.hostId)
+    const { discardedKeys, updates } = planMetadataUpdates(current, metadata, this.metadataQuota)
+    return [
+      ...(discardedKeys.size > 0 ? gossip.compactMetadata(discardedKeys, now) : []),
+      ...updates.flatMap((update) => gossip.command({ kind: 'publish', ...update }, now)),
+    ]
+  }
+
+  /** Updates the member list from the events of a step, and adds the resulting effects. */
+  private finishStep(gossipEffects: readonly Effect<GossipEvent>[], now: Millis): Effects {
+    const { gossip, list } = this
+    const mentioned = gossipEffects.flatMap((effect) =>
+      effect.kind === 'event' && 'member' in effect.event ? [effect.event.member.hostId] : [],
+    )
+    for (const hostId of new Set(mentioned)) list.refresh(hostId, now)
+    const effects: Effect<MemberEvent>[] = [...gossipEffects]
+    for (const change of list.takeChanges(now))
+      effects.push({ kind: 'event', event: { kind: 'list.changed', change } })
+    for (const hostId of list.takeDuePings(now)) effects.push(...gossip.checkRunning(hostId, now))
+    if (!this.isListComplete && gossip.initialSync?.isComplete === true && !list.isSettling(now)) {
+      this.isListComplete = true
+      effects.push({ kind: 'event', event: { kind: 'list.complete' } })
     }
-    return all
+    return effects
   }
 }

@@ -7,7 +7,8 @@ import type { MembershipWarning } from './warnings.js'
 
 /**
  * The events of a `Membership`, with their arguments. Member events are about other members only.
- * When one is emitted, `members()` already reflects it.
+ * When one is emitted, `members()` already reflects it. If a member restarts with the same name or
+ * address, the old instance fails or leaves before the new one joins.
  */
 export interface MembershipEvents {
   /** A member is new, or has recovered from a failure. Its metadata may follow in an update. */
@@ -28,8 +29,8 @@ export interface Membership extends EventEmitter<MembershipEvents>, AsyncDisposa
   /** The local member. */
   readonly self: ClusterMember
   /**
-   * Resolves once another member is known, or at once if there is no seed other than this member.
-   * Rejects if the member stops first. Seeds are retried without a time limit.
+   * Resolves once `members()` has every reachable member that the seeds know, with its metadata, or at
+   * once if there is no seed other than this member. Rejects if the member stops first. Seeds are retried without a time limit.
    */
   readonly joined: Promise<void>
   /**

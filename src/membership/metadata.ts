@@ -1,8 +1,7 @@
 /** Translates a member's metadata object into updates of its gossiped tags. */
-import { RESERVED_METADATA_KEYS } from '../base/metadata-keys.js'
 import { describeValue } from '../base/describe-value.js'
 import { encodeUtf8 } from '../base/utf8.js'
-import { decodeTags, TAG_KEY_PATTERN, TAG_METADATA_PREFIX } from '../gossip/tags.js'
+import { TAG_KEY_PATTERN, TAG_METADATA_PREFIX } from '../gossip/tags.js'
 import { MAX_METADATA_VALUE_BYTES } from '../gossip/wire/member-update.js'
 import { findMetadataEntry, metadataEntrySize, metadataSize } from '../gossip/wire/metadata-set.js'
 import type { MetadataEntry, MetadataSet } from '../gossip/wire/metadata-set.js'
@@ -18,9 +17,17 @@ export type MemberMetadata = Readonly<Record<string, string>>
 /** A value of null deletes the entry. */
 type EntryUpdate = Pick<MetadataEntry, 'key' | 'value'>
 
+/** The steps that replace a member's tags. */
+interface MetadataPlan {
+  /** Entries to discard first, if the quota cannot hold the deleted keys any longer. */
+  readonly discardedKeys: ReadonlySet<string>
+  /** Gossip accepts each of them if they are applied in order. */
+  readonly updates: readonly EntryUpdate[]
+}
+
 /**
- * Returns the updates that replace the current tags with `metadata`. Gossip accepts each of them if
- * they are applied in order, so a change is either rejected here or applied completely.
+ * Plans the replacement of the current tags with `metadata`. A change is either rejected here,
+ * whatever the current tags are, or applied completely.
  *
  * @param quota the limit on the metadata's size, in bytes
  * @throws {MembershipError} metadata.invalid or metadata.too-large
@@ -29,30 +36,37 @@ export function planMetadataUpdates(
   current: MetadataSet,
   metadata: MemberMetadata,
   quota: number,
-): EntryUpdate[] {
+): MetadataPlan {
   if (!isPlainObject(metadata))
     throw createInvalidError(`expected an object, not ${describeValue(metadata)}`)
-  const deletions = Object.keys(decodeTags(current))
-    .filter((name) => !Object.hasOwn(metadata, name))
-    .map((name) => ({ key: TAG_METADATA_PREFIX + name, value: null }))
   const writes = Object.entries(metadata).map(([name, value]) => encodeTag(name, value))
-  const updates: EntryUpdate[] = [...deletions, ...writes]
+  const size = computeSize(writes)
+  if (size > quota)
+    throw new MembershipError(
+      'metadata.too-large',
+      `The metadata would take ${size} bytes; the limit (gossip.maxMetadataBytes) is ${quota}.`,
+    )
+  const writtenKeys = new Set(writes.map(({ key }) => key))
+  const deletions = current
+    .filter(({ key }) => key.startsWith(TAG_METADATA_PREFIX) && !writtenKeys.has(key))
+    .map(({ key }) => ({ key, value: null }))
+  const fits = size + computeSize(deletions) <= quota
+  const updates: EntryUpdate[] = fits ? [...deletions, ...writes] : writes
 
   const computeGrowth = (update: EntryUpdate): number => {
     const previous = findMetadataEntry(current, update.key)
     const previousSize = previous === undefined ? 0 : metadataEntrySize(previous)
     return metadataEntrySize({ ...update, version: 0 }) - previousSize
   }
-  const currentSize = metadataSize(current.filter(({ key }) => !RESERVED_METADATA_KEYS.has(key)))
-  const size = updates.reduce((sum, update) => sum + computeGrowth(update), currentSize)
-  if (size > quota)
-    throw new MembershipError(
-      'metadata.too-large',
-      `The metadata would take ${size} bytes, including deleted keys; ` +
-        `the limit (gossip.maxMetadataBytes) is ${quota}.`,
-    )
-  // Shrinking entries go first, so that no intermediate state exceeds the quota.
-  return updates.sort((a, b) => computeGrowth(a) - computeGrowth(b))
+  return {
+    discardedKeys: new Set(fits ? [] : deletions.map(({ key }) => key)),
+    // Shrinking entries go first, so that no intermediate state exceeds the quota.
+    updates: updates.sort((a, b) => computeGrowth(a) - computeGrowth(b)),
+  }
+}
+
+function computeSize(updates: readonly EntryUpdate[]): number {
+  return metadataSize(updates.map((update) => ({ ...update, version: 0 })))
 }
 
 function encodeTag(name: string, text: unknown): EntryUpdate {

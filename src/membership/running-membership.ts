@@ -161,6 +161,7 @@ export class RunningMembership extends EventEmitter<MembershipEvents> implements
 
   private handleEvent(event: MemberEvent): void {
     if (event.kind === 'list.changed') return this.emitChange(event.change)
+    if (event.kind === 'list.complete') return this.hasJoined.resolve(undefined)
     if ('member' in event) this.encryption?.handleMemberChange()
     const warning = toWarning(event)
     if (warning !== undefined) this.warn(warning)
@@ -170,7 +171,6 @@ export class RunningMembership extends EventEmitter<MembershipEvents> implements
   }
 
   private emitChange(change: MemberListChange): void {
-    this.hasJoined.resolve(undefined)
     // Listeners run after the current step, so that one that throws cannot disturb the protocol.
     process.nextTick(() => {
       if (this.phase === 'stopped') return

@@ -26,7 +26,9 @@ function describeProblem(event: GossipEvent): string | undefined {
     case 'member.refused':
       return `${event.member.name} is ignored, because it started with a clock far in the future.`
     case 'members.full':
-      return `${event.member.name} is ignored, because gossip.maxMembers is ${event.membersMax}.`
+      return event.by === undefined
+        ? `${event.member.name} is ignored, because gossip.maxMembers is ${event.membersMax}.`
+        : `${event.by} does not admit this member, because its maxMembers is ${event.membersMax}. Retrying.`
     default:
       return undefined
   }

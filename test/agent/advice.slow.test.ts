@@ -365,6 +365,7 @@ const CASES_BY_FINDING: Readonly<
   'settings.differ': 'manual',
   'clock.differs': 'manual',
   'clock.refused': 'manual',
+  'members.full': 'manual',
   'encryption.partial': 'manual',
   'key.rotation': 'manual',
   'key.unknown': 'manual',

@@ -151,6 +151,9 @@ export function encodeMessage(sent: Message): Uint8Array {
     if (sent.wallClock + sent.clusterTime > 0) out.u48(sent.wallClock)
     if (sent.clusterTime > 0) out.u48(sent.clusterTime)
   })
+  writeSection(out, SECTION.tableFull, () => {
+    if (sent.memberLimit !== undefined) out.varint(sent.memberLimit)
+  })
   return out.take()
 }
 

@@ -92,6 +92,21 @@ describe('reconnect attempts', () => {
     const values = [...counts.values()]
     expect(Math.max(...values) / Math.min(...values)).toBeLessThan(1.5)
   })
+
+  test.each([4, 40, 400])(
+    'reach the latest failure in a third of the cases after %d crashes',
+    (crashes) => {
+      const members = createMemberTable(crashes + 2)
+      for (let index = 1; index < members.end; index++) members.set(index, 'down', 0, index)
+      const fixture = createFixture(members)
+      fixture.reconnect.start(1000)
+      const targets = collectAttempts(fixture, 400_000).map((each) => 'index' in each && each.index)
+      expect(targets.filter((index) => index === crashes + 1).length).toBeGreaterThan(
+        targets.length / 3,
+      )
+      expect(new Set(targets).size).toBeGreaterThan(crashes / 2)
+    },
+  )
 })
 
 describe('missing members', () => {

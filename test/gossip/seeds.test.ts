@@ -101,7 +101,8 @@ describe('the seed list', () => {
 
   test('retries addresses from an old view until a member is known there, or they stay silent long after joining', () => {
     const { seeds, outbox } = createSeeds(A)
-    for (const address of [B, C, A, LOCAL_ADDRESS]) seeds.addFallback(address)
+    for (const address of [B, C, A, LOCAL_ADDRESS])
+      seeds.addFallback(createTestIdentity(9, { address }))
     expect(seeds.listUnjoined()).toEqual([A, C])
     expect(seeds.views()).toHaveLength(2)
     for (let tries = 0; tries < 1000; tries++) seeds.handleTimeout(C)

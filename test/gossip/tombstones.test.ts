@@ -45,26 +45,6 @@ function acknowledgeByAll(members: MemberTable): void {
   for (let index = SELF + 1; index < members.end; index++) members.recordAgreement(index)
 }
 
-describe('a member that has been down for the minimum age', () => {
-  test.each([
-    { kind: 'a gossip-only member', tokenCount: 0, expected: [[MIN_AGE_MS + 1234, 3]] },
-    { kind: 'an agent', tokenCount: 16, expected: [] },
-  ])('is abandoned only if it has no tokens: $kind', ({ tokenCount, expected }) => {
-    const { members, tombstones } = createWithTombstone(3)
-    const identity = createTestIdentity(3, { tokenCount })
-    members.add({ identity, state: 'down', incarnation: 0 }, 1234)
-    const abandoned: [time: number, index: MemberIndex][] = []
-    for (let now = tombstones.wakeAt; now <= 2 * MIN_AGE_MS; now = tombstones.wakeAt) {
-      for (const index of tombstones.listAbandoned(now)) {
-        members.set(index, 'left', 0, now)
-        abandoned.push([now, index])
-      }
-      tombstones.takeDroppable(now)
-    }
-    expect(abandoned).toEqual(expected)
-  })
-})
-
 describe('a tombstone', () => {
   test('is kept for the minimum age even if every member has acknowledged it', () => {
     const { members, tombstones } = createWithTombstone()

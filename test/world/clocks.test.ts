@@ -206,7 +206,7 @@ test('a node outvoted by two skewed clocks returns to its own once both have lef
   expect(findEvents(world, 'clock.agrees').at(-1)).toMatchObject({ by: accurate.name })
 })
 
-test('skewed nodes that are known only from their leave do not outvote a node (seed 1)', () => {
+test('skewed nodes whose only message is their leave are ignored, and do not outvote a node (seed 1)', () => {
   const { world, hosts } = formCluster(1, { seed: 1 })
   const accurate = nth(hosts, 0)
   for (const name of ['skewed1', 'skewed2']) {
@@ -218,7 +218,7 @@ test('skewed nodes that are known only from their leave do not outvote a node (s
     world.network.passes = () => true
     world.tell(skewed, { kind: 'leave' })
     world.run(5000)
-    expect(listObservedStates(world, [accurate], skewed)).toEqual(['left'])
+    expect(listObservedStates(world, [accurate], skewed)).toEqual(['unknown'])
   }
   expect(getGossipView(world, accurate).clocks).toEqual([])
 })

@@ -117,7 +117,7 @@ test('a seed whose round trip exceeds ackCap is still joined (seed 1)', () => {
   expect(getGossipView(world, nth(hosts, 1)).seeds).toMatchObject([{ state: 'joined' }])
 })
 
-test('with a full member table, a responding seed is shown as refused, and members.full is emitted once (seed 1)', () => {
+test('with a full member table, a responding seed is shown as refused, and members.full is emitted once for each side (seed 1)', () => {
   const world = new World({ seed: 1, settings: { membersMax: 1 } })
   const [full, seed] = [world.add('full'), world.add('seed')]
   world.start(full, [seed.address])
@@ -129,5 +129,6 @@ test('with a full member table, a responding seed is shown as refused, and membe
   ])
   expect(findEvents(world, 'members.full').filter(({ by }) => by === 'full')).toMatchObject([
     { event: { member: { name: 'seed' }, membersMax: 1 } },
+    { event: { member: { name: 'full' }, membersMax: 1, by: seed.address } },
   ])
 })

@@ -79,7 +79,11 @@ export const EVENT_DEFINITIONS = {
   },
   'members.full': {
     level: 'warn',
-    details: ({ member, membersMax }) => ({ ...memberDetails(member), membersMax }),
+    details: ({ member, membersMax, by }) => ({
+      ...memberDetails(member),
+      membersMax,
+      ...(by !== undefined && { rejectedBy: by }),
+    }),
   },
   'member.left': { level: 'info', details: ({ member }) => memberDetails(member) },
   'member.removed': {

@@ -15,7 +15,7 @@
 import type { Millis } from '../../base/machine.js'
 import type { Counters } from '../counters.js'
 import { RUMOR_CONTENT, type RumorQueue } from '../dissemination/rumors.js'
-import type { Identity, Incarnation } from '../identity.js'
+import { isGossipOnly, type HostId, type Identity, type Incarnation } from '../identity.js'
 import type { MemberTransitions } from '../membership/member-transitions.js'
 import { isBanned, isGone, isPresent, supersedes } from '../precedence.js'
 import type { MonitoredPeers } from '../probes/monitored-peers.js'
@@ -93,6 +93,8 @@ export class FailureDetector {
   /** Cached from the dependencies, like `suspicions`, because every ack uses both. */
   private readonly monitoredPeers: MonitoredPeers
   private readonly suspicions: Suspicions
+  /** When the last ping of `checkPredecessor` to each member times out. */
+  private readonly predecessorPingEnds: Map<MemberIndex, Millis>
 
   constructor(settings: FailureDetectorSettings, deps: FailureDetectorDeps) {
     this.settings = settings
@@ -100,6 +102,7 @@ export class FailureDetector {
     this.members = deps.members
     this.monitoredPeers = deps.monitoredPeers
     this.suspicions = deps.suspicions
+    this.predecessorPingEnds = deps.members.untilRestart.createMap()
   }
 
   // Local detection of unresponsive members.
@@ -550,6 +553,7 @@ export class FailureDetector {
   }
 
   private admit(introduction: MemberIntroduction, now: Millis): void {
+    if (this.checkPredecessor(introduction.identity, now)) return
     this.forgetInstance(introduction.identity)
     const rumorCount = this.deps.unverifiedMembers.remove(introduction.identity.tag)
     const index = this.deps.transitions.admit(introduction.identity, introduction.incarnation, now)
@@ -559,6 +563,35 @@ export class FailureDetector {
       this.deps.rumors.forget(index)
     else this.deps.rumors.countDuplicate(index, rumorCount)
     this.updateDeadlines()
+  }
+
+  /**
+   * Pings the gossip-only member, if any, that is present at the address of a new member. The new one
+   * answers in its place, which ends the old one and then admits the new one.
+   * @returns whether there is such a member
+   */
+  private checkPredecessor({ address, hostId }: Identity, now: Millis): boolean {
+    const index = this.members.indexOfGossipOnlyAt(address)
+    if (index === NO_MEMBER || this.members.identity(index).hostId === hostId) return false
+    if (now < (this.predecessorPingEnds.get(index) ?? -Infinity)) return true
+    const timeout = this.settings.probePeriod
+    this.predecessorPingEnds.set(index, now + timeout)
+    this.deps.prober.pingOnce(index, { kind: 'final-ping', index }, now, timeout)
+    return true
+  }
+
+  /**
+   * Handles a ping that another instance answered. A gossip-only member cannot move or restart, so it
+   * is marked down at once.
+   * @param responder undefined if it did not introduce itself
+   */
+  handleAddressReused(index: MemberIndex, responder: HostId | undefined, now: Millis): void {
+    const { members } = this
+    if (!members.isPresent(index)) return
+    const identity = members.identity(index)
+    if (!isGossipOnly(identity) || identity.hostId === responder) return
+    const detail = 'another process responds at its address'
+    this.markDown(index, members.incarnation(index), [], now, detail)
   }
 
   /**

@@ -325,6 +325,9 @@ export class RumorWriter {
     const unverifiedReport = this.accusers.getUnverifiedReport(index)
     if (unverifiedReport !== undefined) return writeMemberUpdate(out, unverifiedReport)
     const state = this.members.state(index)
+    // Only an introduction shows that the tombstone has expired.
+    if (state === 'left' && this.members.isPastInstance(index))
+      return this.writeIntroduction(out, index)
     const disputed = state === 'suspect' || state === 'down'
     writeMemberUpdate(out, {
       about: this.members.instanceId(index),

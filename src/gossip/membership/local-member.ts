@@ -21,8 +21,9 @@ import {
 import type { EvidenceLog } from '../table/evidence.js'
 import { isOwnGenerationPlausible, isPlausibleGeneration } from '../table/generation.js'
 import type { LocalHealth } from '../probes/local-health.js'
-import { createIdentity, type Identity } from '../identity.js'
+import { createIdentity, isGossipOnly, type Identity } from '../identity.js'
 import { SELF, type MemberTable } from '../table/members.js'
+import { EXPIRED_TOMBSTONE_AGE_MS } from '../table/past-instances.js'
 import type { Outbox } from '../outbox.js'
 import { isBanned, isPresent } from '../precedence.js'
 import { RUMOR_CONTENT, type RumorQueue } from '../dissemination/rumors.js'
@@ -226,7 +227,21 @@ export class LocalMember {
     const { members, rumors } = this.deps
     members.set(SELF, state, members.incarnation(SELF), now)
     rumors.spread(SELF, RUMOR_CONTENT.state)
+    if (state === 'left') this.handleLeave(now)
     return true
+  }
+
+  /**
+   * Tombstones are dropped without waiting for a node that has left. Its stored members are therefore
+   * marked as stale, or it could bring back a member that the others have forgotten.
+   */
+  private handleLeave(now: Millis): void {
+    const { members, outbox } = this.deps
+    outbox.persist(GOSSIP_STORAGE_KEYS.lastSeenAt, encodeStoredNumber(0))
+    this.nextLastSeenWriteAt = now
+    if (!isGossipOnly(members.identity(SELF))) return
+    members.backdate(SELF, now - EXPIRED_TOMBSTONE_AGE_MS)
+    members.retire(SELF)
   }
 
   finishDeparture(now: Millis): void {

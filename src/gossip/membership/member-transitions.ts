@@ -15,7 +15,7 @@ import type { Accuser } from '../event.js'
 import type { ClusterClock } from '../table/cluster-clock.js'
 import type { EvidenceLog } from '../table/evidence.js'
 import type { WallTime } from '../table/wall-time.js'
-import type { Identity, Incarnation } from '../identity.js'
+import { isGossipOnly, type Identity, type Incarnation } from '../identity.js'
 import type { MemberStore } from '../table/member-store.js'
 import {
   NO_MEMBER,
@@ -26,7 +26,7 @@ import {
 } from '../table/members.js'
 import type { MissingMembers } from '../table/missing-members.js'
 import type { Outbox } from '../outbox.js'
-import { isBanned, isGone, type MemberState } from '../precedence.js'
+import { isBanned, isGone, isPresent, type MemberState } from '../precedence.js'
 import { PHI_CRASH_PROOF } from '../probes/phi.js'
 import type { ProbeOrder } from '../probes/probe-order.js'
 import type { RttEstimator } from '../probes/round-trip.js'
@@ -38,7 +38,7 @@ export interface MemberTransitionsDeps {
   readonly rumors: RumorQueue
   readonly outbox: Outbox
   readonly store: MemberStore
-  readonly missing: Pick<MissingMembers, 'has'>
+  readonly missing: Pick<MissingMembers, 'has' | 'forget'>
   readonly evidence: EvidenceLog
   readonly probeOrder: ProbeOrder
   readonly monitoredPeers: MonitoredPeers
@@ -55,12 +55,15 @@ export interface MemberTransitionsDeps {
  */
 const MAX_BANS = 1_000_000
 
+/** Further past instances count against the member limit, which keeps the table bounded. */
+const MAX_UNCOUNTED_PAST_INSTANCES = 100_000
+
 export class MemberTransitions {
   private readonly deps: MemberTransitionsDeps
   private readonly members: MemberTable
   private readonly membersMax: number
   /** Whether the most recent new member was rejected for lack of capacity. */
-  private isFull = false
+  private wasRejected = false
   /** When the table last changed. Anti-entropy waits for it to be stable. */
   changedAt: Millis = 0
   /** Counts the changes that emit no event, because the member was absent before and after. */
@@ -116,7 +119,9 @@ export class MemberTransitions {
     if (wasPresent || (isGone(member.state) && !hadSameState && emitTombstoneEvent))
       this.emitStateEvent(index, member.state, [])
     else this.silentChanges++
-    this.deps.rumors.spread(index, RUMOR_CONTENT.introduction)
+    // Passing on a past instance would teach it to nodes that have already forgotten it.
+    if (wasPresent || !this.members.isPastInstance(index) || member.state !== 'down')
+      this.deps.rumors.spread(index, RUMOR_CONTENT.introduction)
     return index
   }
 
@@ -225,11 +230,11 @@ export class MemberTransitions {
     this.silentChanges++
   }
 
-  /**
-   * Removes a tombstone that has reached the minimum age and that all members have acknowledged.
-   */
+  /** Removes a tombstone or a past instance that need not be remembered any longer. */
   dropTombstone(index: MemberIndex, now: Millis): void {
-    this.deps.store.remove(this.members.identity(index).hostId, now)
+    const { hostId } = this.members.identity(index)
+    this.deps.store.remove(hostId, now)
+    this.deps.missing.forget(hostId)
     this.deps.rumors.forget(index)
     this.deps.monitoredPeers.forget(index)
     this.members.drop(index)
@@ -276,24 +281,39 @@ export class MemberTransitions {
   }
 
   private add(member: KnownMember, now: Millis): MemberIndex {
-    const { membersMax, isFull: wasFull } = this
-    this.isFull = !this.hasCapacity(member)
-    if (!this.isFull) return this.members.add(member, now)
-    if (!wasFull)
+    const { membersMax, wasRejected } = this
+    this.wasRejected = !this.hasCapacity(member)
+    if (!this.wasRejected) return this.members.add(member, now)
+    if (!wasRejected)
       this.deps.outbox.event({ kind: 'members.full', member: member.identity, membersMax })
     return NO_MEMBER
   }
 
   /**
-   * Bans are permanent, so they do not count against the member limit; otherwise they would
-   * eventually fill the table. A missing member that other nodes have admitted may exceed the
-   * limit, because no tombstone can be dropped to free a slot while it is missing.
+   * A missing member that other nodes have admitted may exceed the limit, because no tombstone can
+   * be dropped to free a slot while it is missing.
    */
   private hasCapacity({ identity, state }: KnownMember): boolean {
     const { members, membersMax } = this
-    const capacity = this.deps.missing.has(identity.hostId) ? 2 * membersMax : membersMax
-    const bans = members.count('removed') + members.count('replaced')
-    return isBanned(state) ? bans < MAX_BANS : members.size - bans < capacity
+    if (isBanned(state)) return this.banCount < MAX_BANS
+    const isPastInstance = isGossipOnly(identity) && !isPresent(state)
+    if (isPastInstance && members.pastInstanceCount < MAX_UNCOUNTED_PAST_INSTANCES) return true
+    return this.usedSlots < (this.deps.missing.has(identity.hostId) ? 2 * membersMax : membersMax)
+  }
+
+  /** Whether the member limit has been reached. */
+  get isFull(): boolean {
+    return this.usedSlots >= this.membersMax
+  }
+
+  /** Bans and past instances do not count, because they would eventually fill any table. */
+  private get usedSlots(): number {
+    const { size, pastInstanceCount } = this.members
+    return size - this.banCount - Math.min(pastInstanceCount, MAX_UNCOUNTED_PAST_INSTANCES)
+  }
+
+  private get banCount(): number {
+    return this.members.count('removed') + this.members.count('replaced')
   }
 
   private onJoined(index: MemberIndex, now: Millis): void {

@@ -2,6 +2,9 @@
  * Schedules pings to down members, unresponsive seeds and members known from a previous run, at a
  * constant cluster-wide rate. One contact across a healed partition is enough; anti-entropy does
  * the rest.
+ *
+ * The members that went down last are pinged most often. They are the ones behind a partition,
+ * whereas earlier failures are mostly crashes, whose number must not slow the healing.
  */
 import { NEVER, type Address, type Millis } from '../../base/machine.js'
 import type { Random } from '../../base/random.js'
@@ -18,6 +21,9 @@ import type { UnverifiedMember } from '../table/unverified-members.js'
 
 /** Limits the rate of a single node in small clusters. */
 const MIN_ATTEMPT_INTERVAL_MS: Millis = 250
+
+/** The fraction of the pings to down members whose target is chosen regardless of its age. */
+const UNIFORM_FRACTION = 0.25
 
 export type ReconnectAttempt =
   /** A member that is marked down. */
@@ -57,17 +63,20 @@ export class Reconnector {
   takeDueAttempt(now: Millis): ReconnectAttempt | undefined {
     if (now < this.nextAttemptAt) return undefined
     this.nextAttemptAt = now + this.interval * this.random.between(0.5, 1.5)
-    const attempts = this.listCandidates()
-    return attempts.length === 0 ? undefined : this.random.pick(attempts)
+    const [absent, down] = [this.listSeedsAndMissing(), this.listDownMembers()]
+    if (down.length > 0 && (absent.length === 0 || this.random.int(2) === 0))
+      return { kind: 'member', index: this.pickDownMember(down) }
+    return absent.length === 0 ? undefined : this.random.pick(absent)
   }
 
   /** Returns the addresses of all targets: seeds, then missing members, then down members. */
   listAddresses(): Address[] {
-    return this.listCandidates().map((attempt) => {
-      if (attempt.kind === 'seed') return attempt.address
-      if (attempt.kind === 'missing') return attempt.member.identity.address
-      return this.members.identity(attempt.index).address
-    })
+    return [
+      ...this.listSeedsAndMissing().map((attempt) =>
+        attempt.kind === 'seed' ? attempt.address : attempt.member.identity.address,
+      ),
+      ...this.listDownMembers().map((index) => this.members.identity(index).address),
+    ]
   }
 
   /**
@@ -85,17 +94,34 @@ export class Reconnector {
     return Math.max(MIN_ATTEMPT_INTERVAL_MS, (this.members.present / this.clusterRate) * 1000)
   }
 
-  private listCandidates(): ReconnectAttempt[] {
-    const attempts: ReconnectAttempt[] = this.seeds
-      .listUnjoined()
-      .map((address) => ({ kind: 'seed', address }))
-    for (const member of this.missing.pruneAndListToPing())
-      attempts.push({ kind: 'missing', member })
-    if (this.members.count('down') === 0) return attempts
-    for (let index = SELF + 1; index < this.members.end; index++) {
-      if (this.members.has(index) && this.members.state(index) === 'down')
-        attempts.push({ kind: 'member', index })
+  /** Prefers the n-th latest failure with probability 1 / (n (n + 1)), however many precede it. */
+  private pickDownMember(down: readonly MemberIndex[]): MemberIndex {
+    const { members, random } = this
+    if (random.between(0, 1) < UNIFORM_FRACTION) return random.pick(down)
+    const rank = Math.floor(1 / (1 - random.between(0, 1)))
+    const since = down.map((index) => members.since(index)).sort((a, b) => b - a)[rank - 1]
+    return random.pick(
+      down.filter((index) => since === undefined || members.since(index) === since),
+    )
+  }
+
+  private listSeedsAndMissing(): Exclude<ReconnectAttempt, { kind: 'member' }>[] {
+    return [
+      ...this.seeds.listUnjoined().map((address) => ({ kind: 'seed', address }) as const),
+      ...this.missing.pruneAndListToPing().map((member) => ({ kind: 'missing', member }) as const),
+    ]
+  }
+
+  /** Omits past instances whose successor is present at the same address. */
+  private listDownMembers(): MemberIndex[] {
+    const { members } = this
+    const down: MemberIndex[] = []
+    if (members.count('down') === 0) return down
+    for (let index = SELF + 1; index < members.end; index++) {
+      if (!members.has(index) || members.state(index) !== 'down') continue
+      const successor = members.indexOfGossipOnlyAt(members.identity(index).address)
+      if (successor === NO_MEMBER || !members.isPastInstance(index)) down.push(index)
     }
-    return attempts
+    return down
   }
 }

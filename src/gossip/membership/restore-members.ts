@@ -2,7 +2,7 @@
  * Restores the member table from a previous run. Tombstones and down members are restored directly;
  * members that were alive are pinged first. If the node was down for longer than the minimum
  * tombstone age, it may have missed departures, so it restores only addresses and bans. The same
- * applies if its clock was set back, because the downtime is then unknown.
+ * applies if its clock was set back, because the downtime is then unknown, and if it had left.
  */
 import type { Millis } from '../../base/machine.js'
 import type { StoredMember, RestoredGossipState } from '../table/persisted-state.js'
@@ -45,7 +45,7 @@ export function restoreMembers(
     } else restoreInactiveMember(member, deps, now)
   }
   for (const { identity, state } of [...stale].sort(compareByLastAlive))
-    deps.seeds.addFallback(identity.address, state === 'left')
+    deps.seeds.addFallback(identity, state === 'left')
   return stale.map(({ identity }) => identity.hostId)
 }
 

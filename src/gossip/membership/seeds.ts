@@ -3,7 +3,7 @@
  * holds fallbacks: addresses from a member table that is too old to trust.
  */
 import type { Address } from '../../base/machine.js'
-import type { Identity, InstanceId } from '../identity.js'
+import { NO_INSTANCE, type Identity, type InstanceId } from '../identity.js'
 import { readInternalAddress } from '../internal-address.js'
 import { NO_MEMBER, SELF, type MemberTable } from '../table/members.js'
 import type { Outbox } from '../outbox.js'
@@ -38,6 +38,8 @@ interface Seed {
    * are not reported.
    */
   readonly hadLeft: boolean
+  /** For a fallback, the host tag of the member that had the address. Otherwise `NO_INSTANCE`. */
+  readonly target: InstanceId
   tries: number
   /** The instance that last responded at this address, or 0. */
   instanceId: InstanceId
@@ -79,6 +81,7 @@ export class SeedList {
     const configured = wanted.map((address) => ({
       ...(this.find(address) ?? createSeed(address)),
       isFallback: false,
+      target: NO_INSTANCE,
     }))
     const fallbacks = this.seeds.filter(
       ({ isFallback, address }) => isFallback && !wanted.includes(address),
@@ -87,10 +90,22 @@ export class SeedList {
   }
 
   /** Adds the last known address of a member from a stale member table. */
-  addFallback(address: Address, hadLeft = false): void {
+  addFallback({ address, hostTag }: Identity, hadLeft = false): void {
     const canAdd = this.seeds.length < MAX_SEEDS && address !== this.ownAddress
     if (!canAdd || this.find(address) !== undefined) return
-    this.seeds.push({ ...createSeed(address), isFallback: true, hadLeft })
+    this.seeds.push({ ...createSeed(address), isFallback: true, hadLeft, target: hostTag })
+  }
+
+  isFallbackHost(hostTag: InstanceId): boolean {
+    return this.seeds.some(({ target }) => target === hostTag)
+  }
+
+  /**
+   * Returns the target for a ping to a seed, or undefined if the address is none. Any node may
+   * respond for a configured seed, but only the former member for a fallback.
+   */
+  findTarget(address: Address): InstanceId | undefined {
+    return this.find(address)?.target
   }
 
   /** Returns the addresses at which no present member has responded. */
@@ -195,6 +210,7 @@ function createSeed(address: Address): Seed {
     address,
     isFallback: false,
     hadLeft: false,
+    target: NO_INSTANCE,
     tries: 0,
     instanceId: 0,
     foreignUntil: 0,

@@ -38,6 +38,8 @@ export type PingPurpose =
   /** Repeats an unanswered `revive` through a relay. */
   | { readonly kind: 'relayed-revive'; readonly identity: Identity }
   | { readonly kind: 'seed'; readonly address: Address }
+  /** Finds out whether a present member was still running at `sentAt`. */
+  | { readonly kind: 'running'; readonly identity: Identity; readonly sentAt: Millis }
   /** Sent on behalf of another node, which waits for `relayed` or `nack`. */
   | {
       readonly kind: 'ping-req'
@@ -97,6 +99,10 @@ export class PendingPings {
   /** Whether a ping with this sequence number is pending or timed out recently. */
   wasSent(seq: number): boolean {
     return this.pending.has(seq) || this.timedOut.has(seq)
+  }
+
+  findPurpose(seq: number): PingPurpose | undefined {
+    return this.pending.get(seq)?.purpose
   }
 
   takePending(seq: number): PendingPing | undefined {

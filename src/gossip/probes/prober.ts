@@ -273,6 +273,11 @@ export class Prober {
     }
   }
 
+  /** Returns the member that a probe in flight is for, or `NO_MEMBER`. */
+  findTarget(seq: number): MemberIndex {
+    return this.probes[this.findProbePosition(seq)]?.index ?? NO_MEMBER
+  }
+
   /** Removes and returns a probe, regardless of its outcome. */
   removeProbe(seq: number): Probe | undefined {
     const position = this.findProbePosition(seq)
@@ -370,7 +375,9 @@ export class Prober {
   ): void {
     const isKnown = from.index !== NO_MEMBER
     const isWrongInstance =
-      ping.target !== NO_INSTANCE && ping.target !== this.members.ownInstanceId
+      ping.target !== NO_INSTANCE &&
+      ping.target !== this.members.ownInstanceId &&
+      ping.target !== this.members.identity(SELF).hostTag
     this.messageSender.send(
       { kind: isWrongInstance ? 'wrong-instance' : 'ack', seq: ping.seq },
       {

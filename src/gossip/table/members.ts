@@ -3,7 +3,8 @@
  * anti-entropy. It is plain storage and applies no protocol rules. Index 0 is this node.
  *
  * An entry holds one instance of a host: a host ID in one generation. A tombstone is the entry of a
- * member that left or was banned. It is "retired" once it no longer counts towards the hash.
+ * member that left or was banned. It is "retired" once it no longer counts towards the hash. A
+ * past instance is a gossip-only member that is down or has left (see `past-instances.ts`).
  */
 import { MemberLifetime } from '../../base/member-lifetime.js'
 import { type Random, scramble } from '../../base/random.js'
@@ -15,6 +16,7 @@ import { NO_METADATA, type MetadataSet } from '../wire/metadata-set.js'
 import {
   NO_INSTANCE,
   getHostTag,
+  isGossipOnly,
   type HostId,
   type Identity,
   type Incarnation,
@@ -64,6 +66,7 @@ export type ReadonlyMemberTable = Readonly<
 
 const ALIVE = getStateCode('alive')
 const SUSPECT = getStateCode('suspect')
+const DOWN = getStateCode('down')
 const LEFT = getStateCode('left')
 /** Flag in an entry's state byte that excludes the entry from anti-entropy. */
 const RETIRED_FLAG = 0x80
@@ -73,6 +76,8 @@ const STATE_MASK = 0x07
 export class MemberTable {
   /** The number of entries, including down members and tombstones. */
   size = 0
+  /** How many of the entries are past instances. */
+  pastInstanceCount = 0
   /** The table hash: the sum of the hashes of all entries. */
   digest = 0
   /**
@@ -95,10 +100,12 @@ export class MemberTable {
    */
   private changes: TableChange[] | null = null
 
-  /** Bounded by twice `membersMax`, plus the bans. */
+  /** Bounded by twice `membersMax`, plus the bans and the past instances. */
   private readonly columns = new MemberColumns()
   private readonly byInstance = new TagIndex(this.columns, 'tag')
   private readonly byHost = new TagIndex(this.columns, 'hostTag')
+  /** The first present gossip-only member at each address; bounded by the table. */
+  private readonly gossipOnlyByAddress = new Map<Address, MemberIndex>()
   /**
    * For each member, 1 + the last revision at which its table hash matched this node's, or 0 if
    * never. Only needed while there are `left` tombstones to acknowledge.
@@ -205,6 +212,11 @@ export class MemberTable {
     return index >= 0 && this.identity(index).hostId === identity.hostId ? index : NO_MEMBER
   }
 
+  /** Returns the present gossip-only member at an address, or `NO_MEMBER`. */
+  indexOfGossipOnlyAt(address: Address): MemberIndex {
+    return this.gossipOnlyByAddress.get(address) ?? NO_MEMBER
+  }
+
   /** Returns the present members that have one of the names or one of the addresses. */
   findByNameOrAddress(names: ReadonlySet<string>, addresses: ReadonlySet<Address>): Identity[] {
     return this.columns
@@ -225,6 +237,12 @@ export class MemberTable {
 
   isPresent(index: MemberIndex): boolean {
     return this.has(index) && this.stateCode(index) <= SUSPECT
+  }
+
+  /** Whether the entry is a gossip-only member that is down or has left. */
+  isPastInstance(index: MemberIndex): boolean {
+    const code = this.stateCode(index)
+    return (code === DOWN || code === LEFT) && this.has(index) && isGossipOnly(this.identity(index))
   }
 
   /** Whether the entry is present and still holds this instance. */
@@ -267,7 +285,7 @@ export class MemberTable {
     this.byInstance.add(index)
     this.byHost.add(index)
     this.size++
-    this.adjustCount(member.state, 1)
+    this.countEntry(index, 1)
     this.addToDigest(index, this.hash(index))
     this.recordChange(index, null)
     return index
@@ -319,6 +337,7 @@ export class MemberTable {
     this.agreements?.set(index, 0)
     this.untilRestart.end(index)
     this.byInstance.delete(this.instanceId(index))
+    this.countEntry(index, -1)
     this.columns.setIdentity(index, member.identity)
     this.byInstance.add(index)
     this.columns.setMetadata(index, NO_METADATA, 0)
@@ -330,6 +349,7 @@ export class MemberTable {
   set(index: MemberIndex, state: MemberState, incarnation: Incarnation, now: Millis): void {
     const before = this.snapshotIfTracking(index)
     const hash = this.hash(index)
+    this.countEntry(index, -1)
     this.writeState(index, state, incarnation, now)
     this.rehash(index, hash)
     this.recordChange(index, before)
@@ -341,14 +361,10 @@ export class MemberTable {
     incarnation: Incarnation,
     now: Millis,
   ): void {
-    const before = this.state(index)
-    if (before !== state) {
-      this.adjustCount(before, -1)
-      this.adjustCount(state, 1)
-      this.columns.setSince(index, now)
-    }
+    if (this.state(index) !== state) this.columns.setSince(index, now)
     this.columns.setCode(index, getStateCode(state))
     this.columns.setIncarnation(index, incarnation)
+    this.countEntry(index, 1)
   }
 
   setMetadata(index: MemberIndex, metadata: MetadataSet, version: number): void {
@@ -365,14 +381,17 @@ export class MemberTable {
     this.columns.setSince(index, since)
   }
 
-  /** Removes an entry, which must be a tombstone that all members have acknowledged. */
+  /** Removes an entry, which must be a past instance or a tombstone that all have acknowledged. */
   drop(index: MemberIndex): void {
-    assert(isGone(this.state(index)), 'only tombstones are dropped')
+    assert(
+      isGone(this.state(index)) || this.isPastInstance(index),
+      'only tombstones and past instances are dropped',
+    )
     const before = this.snapshotIfTracking(index)
     this.untilForgotten.end(this.identity(index).hostId)
     this.untilIndexFreed.end(index)
     this.addToDigest(index, -this.hash(index))
-    this.adjustCount(this.state(index), -1)
+    this.countEntry(index, -1)
     this.byInstance.delete(this.instanceId(index))
     this.byHost.delete(this.identity(index).hostTag)
     this.columns.setIdentity(index, undefined)
@@ -429,8 +448,10 @@ export class MemberTable {
     this.columns.setCode(index, this.stateCode(index))
   }
 
+  /** A gossip-only member is also retired while it is down, because each node drops it on its own. */
   isRetired(index: MemberIndex): boolean {
-    return (this.columns.code(index) & RETIRED_FLAG) !== 0
+    const code = this.columns.code(index)
+    return (code & RETIRED_FLAG) !== 0 || (code === DOWN && this.isPastInstance(index))
   }
 
   /** The member's state and incarnation, packed into one number for anti-entropy. */
@@ -527,8 +548,16 @@ export class MemberTable {
     this.revision++
   }
 
-  private adjustCount(state: MemberState, delta: number): void {
-    this.counts[getStateCode(state)] = this.count(state) + delta
+  /** Adds an entry to the counts and to the index by address, or takes it out of them. */
+  private countEntry(index: MemberIndex, delta: 1 | -1): void {
+    const code = this.stateCode(index)
+    this.counts[code] = (this.counts[code] ?? 0) + delta
+    if (this.isPastInstance(index)) this.pastInstanceCount += delta
+    const identity = this.identity(index)
+    if (code > SUSPECT || index === SELF || !isGossipOnly(identity)) return
+    const holder = this.indexOfGossipOnlyAt(identity.address)
+    if (delta > 0 && holder === NO_MEMBER) this.gossipOnlyByAddress.set(identity.address, index)
+    if (delta < 0 && holder === index) this.gossipOnlyByAddress.delete(identity.address)
   }
 }
 
@@ -540,6 +569,11 @@ export class MemberTable {
 export function encodeStateVersion(state: MemberState, incarnation: Incarnation): number {
   if (isGone(state)) return getStateCode(state)
   return STATE_MASK + 1 + incarnation * 2 + (state === 'down' ? 1 : 0)
+}
+
+/** Whether a number from `encodeStateVersion` stands for an alive or suspected member. */
+export function isPresentStateVersion(stateVersion: number): boolean {
+  return stateVersion > STATE_MASK && stateVersion % 2 === 0
 }
 
 /**

@@ -4,7 +4,8 @@
  * network outage can reform without seeds. No tombstone is dropped while any member is missing,
  * because that member may still consider the departed node alive.
  */
-import type { HostId, Identity, Incarnation } from '../identity.js'
+import { BoundedMap } from '../../base/bounded-map.js'
+import { isGossipOnly, type HostId, type Identity, type Incarnation } from '../identity.js'
 import { NO_MEMBER, type MemberTable } from './members.js'
 import type { UnverifiedMember } from './unverified-members.js'
 
@@ -23,6 +24,11 @@ export class MissingMembers {
    * since entered the table are removed lazily.
    */
   private readonly entries = new Map<HostId, MissingMember>()
+  /**
+   * The gossip-only members known from rumors. They block no tombstone, because one that fails is
+   * forgotten everywhere and would stay missing forever.
+   */
+  private readonly rumoredGossipOnly = new BoundedMap<HostId, true>(MAX_RUMORED_MEMBERS)
 
   constructor(members: MemberTable) {
     this.members = members
@@ -36,6 +42,7 @@ export class MissingMembers {
   /** Adds a member that gossip reports as present. */
   addFromRumor(identity: Identity, incarnation: Incarnation): void {
     const { hostId, generation } = identity
+    if (isGossipOnly(identity)) return this.rumoredGossipOnly.set(hostId, true)
     const current = this.entries.get(hostId)
     if (current === undefined && this.entries.size >= MAX_RUMORED_MEMBERS) return
     if (current !== undefined && current.identity.generation >= generation) return
@@ -49,7 +56,15 @@ export class MissingMembers {
   }
 
   has(hostId: HostId): boolean {
-    return this.find(hostId) !== undefined
+    return (
+      (this.entries.has(hostId) || this.rumoredGossipOnly.has(hostId)) && !this.isInTable(hostId)
+    )
+  }
+
+  /** Called when a member's entry is dropped from the table. */
+  forget(hostId: HostId): void {
+    this.entries.delete(hostId)
+    this.rumoredGossipOnly.delete(hostId)
   }
 
   /**

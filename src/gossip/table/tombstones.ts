@@ -4,10 +4,11 @@
  * hash serves as the acknowledgement, so no extra packets are needed. Bans are never dropped.
  *
  * At the minimum age a tombstone is first retired: it no longer counts towards the table hash, so
- * nodes that have dropped it still match those that have not.
+ * nodes that have dropped it still match those that have not. For a gossip-only member,
+ * `past-instances.ts` then takes over.
  */
 import { NEVER, type Millis } from '../../base/machine.js'
-import { isGossipOnly, type InstanceId } from '../identity.js'
+import type { InstanceId } from '../identity.js'
 import type { MemberStore } from './member-store.js'
 import { SELF, type MemberTable, type MemberIndex } from './members.js'
 import type { MissingMembers } from './missing-members.js'
@@ -69,26 +70,6 @@ export class TombstoneCollector {
   }
 
   /**
-   * Returns the gossip-only members that have been down for the minimum age, if a scan is due. The
-   * caller marks them as left. Their host IDs never return, so they would otherwise fill the table
-   * and block the collection of every tombstone.
-   */
-  listAbandoned(now: Millis): MemberIndex[] {
-    const abandoned: MemberIndex[] = []
-    if (now < this.nextScanAt) return abandoned
-    for (let index: MemberIndex = SELF + 1; index < this.members.end; index++)
-      if (this.isFailedGossipOnly(index) && now >= this.members.since(index) + this.minAge)
-        abandoned.push(index)
-    return abandoned
-  }
-
-  private isFailedGossipOnly(index: MemberIndex): boolean {
-    const { members } = this
-    if (!members.has(index) || members.state(index) !== 'down') return false
-    return isGossipOnly(members.identity(index))
-  }
-
-  /**
    * Retires the tombstones that have reached the minimum age, and returns those that may be dropped
    * now.
    */
@@ -97,11 +78,10 @@ export class TombstoneCollector {
     this.nextScanAt = now + this.scanInterval
     const dropped: MemberIndex[] = []
     for (let index: MemberIndex = SELF + 1; index < this.members.end; index++) {
-      // All nodes abandon a member at the same moment, so that their tables stay equal.
-      if (this.isFailedGossipOnly(index)) this.scheduleRetirement(this.members.since(index), now)
       if (!this.members.has(index) || this.members.state(index) !== 'left')
         this.revisions.delete(index)
-      else if (this.checkTombstone(index, now)) dropped.push(index)
+      else if (this.checkTombstone(index, now) && !this.members.isPastInstance(index))
+        dropped.push(index)
     }
     for (const index of dropped) this.revisions.delete(index)
     return dropped

@@ -12,13 +12,15 @@ const MAX_PINGS_IN_FLIGHT = 64
 
 /** A member is forgotten after this many unanswered pings. */
 const MAX_PING_ATTEMPTS = 8
+/** The attempts before the first one through a relay. */
+const DIRECT_ATTEMPTS = 4
 
 /**
  * Whether the next ping goes through a relay. Two of the later attempts do, because in a partial
  * partition the member responds only to others.
  */
 export function shouldUseRelay(tries: number): boolean {
-  return tries === 4 || tries === MAX_PING_ATTEMPTS - 1
+  return tries === DIRECT_ATTEMPTS || tries === MAX_PING_ATTEMPTS - 1
 }
 
 export interface UnverifiedMember {
@@ -78,6 +80,12 @@ export class UnverifiedMembers {
     this.inFlight.delete(instanceId)
     if (member === undefined || member.tries + 1 >= MAX_PING_ATTEMPTS) return
     this.waiting.set(instanceId, { ...member, tries: member.tries + 1 })
+  }
+
+  /** Whether a member is being verified, and has not yet failed to respond through a relay. */
+  mayRespond(instanceId: InstanceId): boolean {
+    const member = this.inFlight.get(instanceId) ?? this.waiting.get(instanceId)
+    return member !== undefined && member.tries <= DIRECT_ATTEMPTS
   }
 
   /** Whether members are waiting and another ping may be sent. */

@@ -63,6 +63,7 @@ export const SECTION = {
   memberDigests: 4,
   fetchRequests: 5,
   clock: 6,
+  tableFull: 7,
 } as const
 
 /** The fixed header. See `Message` for the meaning of the fields. */
@@ -204,6 +205,7 @@ interface Sections {
   fetchRequests: readonly FetchRequest[]
   wallClock: number
   clusterTime: number
+  memberLimit?: number
 }
 
 function readBody(input: Reader, kind: MessageBody['kind']): MessageBody {
@@ -268,6 +270,9 @@ function readSection(
         about: reader.u48(),
         afterVersion: readBoundedNumber(reader),
       }))
+      return
+    case SECTION.tableFull:
+      sections.memberLimit = readBoundedNumber(input)
       return
     case SECTION.clock:
       sections.wallClock = input.u48()

@@ -17,6 +17,7 @@ import type { Rumor } from './member-update.js'
 import type { Incarnation, InstanceId } from '../identity.js'
 
 export type MessageBody =
+  /** The target is an instance ID, a host tag for any generation, or `NO_INSTANCE` for any node. */
   | { readonly kind: 'ping'; readonly seq: number; readonly target: InstanceId }
   | { readonly kind: 'ack'; readonly seq: number }
   | {
@@ -91,6 +92,8 @@ export interface Message {
   readonly wallClock: number
   /** The sender's estimate of the cluster time if its own clock is skewed, and otherwise 0. */
   readonly clusterTime: number
+  /** The sender's `maxMembers`, if it has rejected the receiver because its table is full. */
+  readonly memberLimit?: number
 }
 
 export interface MemberDigestSection {

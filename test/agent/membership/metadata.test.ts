@@ -2,38 +2,51 @@
 import { expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { Random } from '../../../src/base/random.js'
-import { Gossip } from '../../../src/gossip/gossip.js'
 import { createGossipSettings } from '../../../src/gossip/settings.js'
 import { decodeTags } from '../../../src/gossip/tags.js'
 import { MembershipError } from '../../../src/membership/error.js'
-import { planMetadataUpdates } from '../../../src/membership/metadata.js'
+import { MemberMachine } from '../../../src/membership/member-machine.js'
 import { createTestIdentity } from '../../gossip/fixture.js'
 
 const QUOTA_BYTES = 1024
+const LONG_KEYS = Array.from({ length: 20 }, (_, i) => `${'k'.repeat(50)}${i}`)
 const value = fc.nat(600).map((length) => 'x'.repeat(length))
-const metadata = fc.dictionary(fc.constantFrom('a', 'b', 'c', 'ring', '__proto__'), value)
+const metadata = fc.dictionary(
+  fc.constantFrom('a', 'b', 'c', 'ring', '__proto__', ...LONG_KEYS),
+  value,
+  { maxKeys: 5 },
+)
 
-test('gossip accepts every planned metadata update, and ends with exactly the new tags', () => {
+function createMachine(): MemberMachine {
+  const settings = createGossipSettings('lan', { maxMetadataBytes: QUOTA_BYTES })
+  const environment = { settings, wall: 1e12, random: Random.from(1), cluster: 'test' }
+  return new MemberMachine({ ...createTestIdentity(0), ...environment }, 0)
+}
+
+function isAccepted(machine: MemberMachine, change: Record<string, string>): boolean {
+  try {
+    machine.command({ kind: 'set-metadata', metadata: change }, 0)
+    return true
+  } catch (error) {
+    if (!(error instanceof MembershipError)) throw error
+    return false
+  }
+}
+
+test('whether metadata is accepted depends only on itself, and it replaces all earlier tags', () => {
   const outcomes = { applied: 0, rejected: 0 }
-  const property = fc.property(fc.array(metadata, { maxLength: 8 }), (changes) => {
-    const identity = createTestIdentity(0)
-    const settings = createGossipSettings('lan', { maxMetadataBytes: QUOTA_BYTES })
-    const environment = { settings, restored: null, wall: 1e12, random: Random.from(1) }
-    const gossip = new Gossip({ ...identity, ...environment, cluster: 'test' }, 0)
-    const read = () => gossip.getMetadata(identity.hostId)
+  const property = fc.property(fc.array(metadata, { minLength: 8 }), (changes) => {
+    const machine = createMachine()
+    let expected = {}
     for (const change of changes) {
-      try {
-        for (const update of planMetadataUpdates(read(), change, QUOTA_BYTES))
-          gossip.command({ kind: 'publish', ...update }, 0)
-      } catch (error) {
-        if (!(error instanceof MembershipError)) throw error
-        outcomes.rejected++
-        continue
-      }
-      outcomes.applied++
-      expect(new Map(Object.entries(decodeTags(read())))).toEqual(new Map(Object.entries(change)))
+      const isApplied = isAccepted(machine, change)
+      expect(isApplied).toBe(isAccepted(createMachine(), change))
+      outcomes[isApplied ? 'applied' : 'rejected']++
+      if (isApplied) expected = change
+      const tags = decodeTags(machine.gossip.getMetadata(createTestIdentity(0).hostId))
+      expect(new Map(Object.entries(tags))).toEqual(new Map(Object.entries(expected)))
     }
   })
-  fc.assert(property, { seed: 1 })
+  fc.assert(property, { seed: 1, numRuns: 40 })
   expect(Math.min(outcomes.applied, outcomes.rejected)).toBeGreaterThan(10)
 })

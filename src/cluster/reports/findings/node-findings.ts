@@ -218,6 +218,14 @@ export const NODE_FINDINGS = {
     ],
   }),
 
+  'members.full': defineFinding<NodeEvidence & { readonly maxMembers: number }>({
+    summary: 'the member table of a node is full',
+    critical: false,
+    cause: ({ node, maxMembers }) => `${node} has reached its limit of ${maxMembers} members`,
+    impact: 'No further agent or gossip-only member can join.',
+    steps: () => [msg`Raise ${setting('membersMax')} on every agent and gossip-only member`],
+  }),
+
   'program.too-old': defineFinding<{
     readonly requiredLevel: number
     readonly supportedLevel: number

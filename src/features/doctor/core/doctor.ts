@@ -88,6 +88,7 @@ export function diagnose(gossipView: GossipView, ring: RingView, now: number): F
     ...checkBrokenLinks(view),
     // Clocks and keys also concern gossip-only members.
     ...checkClocks(gossipView),
+    ...(view.fullTable ? [createFinding('members.full', view.fullTable)] : []),
     ...checkEncryption(gossipView, record, outage),
     ...selfReported.filter(({ code }) => code !== 'locks.resting'),
     // All lock voters report the same grace period.

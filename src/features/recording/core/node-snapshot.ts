@@ -18,10 +18,13 @@ import { MessageSender, RumorWriter } from '../../../gossip/dissemination/messag
 import { TokenBucket, GossipRounds, RumorQueue } from '../../../gossip/dissemination/rumors.js'
 import { AntiEntropy } from '../../../gossip/dissemination/anti-entropy.js'
 import { Gossip } from '../../../gossip/gossip.js'
+import { FullTables } from '../../../gossip/membership/full-tables.js'
+import { InitialSync } from '../../../gossip/membership/initial-sync.js'
 import { LocalMember } from '../../../gossip/membership/local-member.js'
 import { Reconnector } from '../../../gossip/membership/reconnect.js'
 import { MemberTransitions } from '../../../gossip/membership/member-transitions.js'
 import { SeedList } from '../../../gossip/membership/seeds.js'
+import { StrangerFilter } from '../../../gossip/membership/strangers.js'
 import { Outbox } from '../../../gossip/outbox.js'
 import { BrokenLinks } from '../../../gossip/probes/broken-links.js'
 import { PendingPings } from '../../../gossip/probes/pending-pings.js'
@@ -40,6 +43,7 @@ import { MemberStore } from '../../../gossip/table/member-store.js'
 import { MemberTable } from '../../../gossip/table/members.js'
 import { MissingMembers } from '../../../gossip/table/missing-members.js'
 import { CopyOnWritePages } from '../../../gossip/table/pages.js'
+import { PastInstances } from '../../../gossip/table/past-instances.js'
 import { RejectedMembers } from '../../../gossip/table/rejected-members.js'
 import { MemberPage, MemberColumns } from '../../../gossip/table/member-columns.js'
 import { UnverifiedMembers } from '../../../gossip/table/unverified-members.js'
@@ -112,8 +116,10 @@ export const nodeClasses: SnapshotClasses = {
   EvidenceLog,
   FailureDetector,
   FragmentTransport,
+  FullTables,
   Gossip,
   GossipRounds,
+  InitialSync,
   IntegerColumn,
   IntervalWindow,
   IsolationGuard,
@@ -146,6 +152,7 @@ export const nodeClasses: SnapshotClasses = {
   ObservedDecisions,
   OnlineRecovery,
   Outbox,
+  PastInstances,
   Peers,
   PendingPings,
   PendingRequests,
@@ -179,6 +186,7 @@ export const nodeClasses: SnapshotClasses = {
   SessionTable,
   Slots,
   SilenceHistory,
+  StrangerFilter,
   Suspicions,
   TagIndex,
   TokenBucket,
