@@ -42,6 +42,27 @@ export function findAbandonedReplicas(
   return [...removed, ...skipped]
 }
 
+/**
+ * Returns the nodes that a finished rollback did not wait for, because they are being removed with
+ * data loss, each with the epoch that it lacks. No row is given up by that.
+ */
+export function findReplicasSkippedByRollback(
+  parent: RingRecord,
+  record: RingRecord,
+  mayBeUnaware: (hostId: HostId, epoch: number) => boolean,
+): (readonly [HostId, epoch: number])[] {
+  const isStillRollingBack = (id: string): boolean =>
+    record.moves.some((move) => move.id === id && move.stage === 'back')
+  return parent.moves
+    .filter(({ id, stage }) => stage === 'back' && !isStillRollingBack(id))
+    .flatMap((move) =>
+      listMovedRanges(parent, move)
+        .flatMap(({ before, after }) => [...before, ...after])
+        .filter(({ id }) => mayBeUnaware(id, move.since))
+        .map(({ id }) => [id, move.since] as const),
+    )
+}
+
 /** @param parent the last record under which the abandoned nodes were replicas */
 export function createLossPredicate(
   parent: RingRecord,

@@ -35,7 +35,11 @@ import {
 import { MissedWriteChecks, type RunningDisks } from './missed-write-checks.js'
 import type { ClientObserver } from './clients.js'
 import { decodeClientValue, KEYSPACE } from './keyspace.js'
-import { createLossPredicate, findAbandonedReplicas } from './data-loss.js'
+import {
+  createLossPredicate,
+  findAbandonedReplicas,
+  findReplicasSkippedByRollback,
+} from './data-loss.js'
 import { CommandEffectChecks } from './command-effect-checks.js'
 import { RemovalChecks } from './removal-checks.js'
 import { ClientHistory } from './history.js'
@@ -120,6 +124,8 @@ export class RingChecks implements ClientObserver, ReplicaStates {
   private dataLossEpoch = 0
   /** Nodes whose rows an operator has given up; bounded by the disks of the run. */
   private readonly abandoned = new Set<HostId>()
+  /** The epoch of a rollback that did not wait for a node; bounded by the disks of the run. */
+  private readonly skippedEpochs = new Map<HostId, number>()
 
   constructor(hosts: () => readonly VirtualHost[], now: () => Millis, dcs: readonly string[]) {
     this.hosts = hosts
@@ -557,6 +563,8 @@ export class RingChecks implements ClientObserver, ReplicaStates {
     const node = host?.node
     // An abandoned node may serve until it learns of its removal, see `checkAuthoritative`.
     if (host === undefined || this.abandoned.has(hostId)) return false
+    if ((this.confirmedEpochs.get(hostId) ?? 0) < (this.skippedEpochs.get(hostId) ?? 0))
+      return false
     // A node that is down will resume with the latest record it had. This holds even for a stale
     // disk, because the node consults its peers first.
     if (!(node instanceof DataNode)) {
@@ -605,12 +613,12 @@ export class RingChecks implements ClientObserver, ReplicaStates {
   }
 
   private detectAcceptedDataLoss(record: RingRecord, parent: RingRecord): void {
-    const abandoned = findAbandonedReplicas(
-      parent,
-      record,
-      (id, epoch) =>
-        this.removals.wasRemovedWithDataLoss(id) && (this.confirmedEpochs.get(id) ?? 0) < epoch,
-    )
+    const mayBeUnaware = (id: HostId, epoch: number): boolean =>
+      this.removals.wasRemovedWithDataLoss(id) && (this.confirmedEpochs.get(id) ?? 0) < epoch
+    const skipped = findReplicasSkippedByRollback(parent, record, mayBeUnaware)
+    if (skipped.length > 0) this.exemptions.allow('a rollback skips nodes whose data is given up')
+    for (const [hostId, epoch] of skipped) this.skippedEpochs.set(hostId, epoch)
+    const abandoned = findAbandonedReplicas(parent, record, mayBeUnaware)
     if (abandoned.length === 0) return
     this.counts['data given up']++
     this.dataLossEpoch = record.epoch
