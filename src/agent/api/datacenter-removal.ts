@@ -3,23 +3,16 @@ import type * as v from 'valibot'
 import { formatSteps, toApiStep, type AdvisedStep } from '../../base/advice.js'
 import { formatList } from '../../base/format-list.js'
 import { command, msg } from '../../base/message.js'
-import { compareNatural } from '../../base/natural-order.js'
 import { toSentence } from '../../base/sentence.js'
 import type { requestSchemas } from '../../client/request-schemas.js'
+import { planDatacenterRemoval } from '../../cluster/changes/datacenter-removal.js'
 import {
-  omitDatacenters,
-  planDatacenterRemoval,
-  type DatacenterRemovalPlan,
-} from '../../cluster/changes/datacenter-removal.js'
-import { listSurvivors } from '../../cluster/changes/online-recovery.js'
-import { computeKeyspaceLosses } from '../../cluster/changes/recovery.js'
+  previewDatacenterRemoval,
+  type DatacenterRemovalPreview,
+} from '../../cluster/changes/datacenter-removal-preview.js'
 import { createCommandStep } from '../../cluster/plan/step.js'
-import { formatMoveLabel, getJoiningHosts } from '../../cluster/plan/stages.js'
-import { listNodeNames, type RingRecord } from '../../cluster/record/record.js'
 import { findNonVotingMembers } from '../../cluster/reports/quorum-loss.js'
-import type { HostId } from '../../gossip/identity.js'
 import { isLiveMember } from '../../gossip/member-status.js'
-import { formatReplicationOption } from '../../ring/replication.js'
 import { resolveRingMember } from './changes.js'
 import { errorResponse, noRingResponse } from './error-response.js'
 import { HttpResponse } from './http-response.js'
@@ -57,7 +50,7 @@ export function serveDatacenterRemoval(body: RemovalBody, sources: ApiSources): 
     const status = plan.code === 'datacenter.unknown' ? 404 : 409
     return errorResponse(status, plan.code, toSentence(plan.why), plan.steps)
   }
-  const description = describePlan(plan, datacenters, record)
+  const description = withAdvice(previewDatacenterRemoval(plan, datacenters, record))
   if (body.dry) return new HttpResponse(200, description)
   if (!body.acceptDataLoss)
     return errorResponse(
@@ -80,39 +73,11 @@ export function serveDatacenterRemoval(body: RemovalBody, sources: ApiSources): 
   return new HttpResponse(202, description)
 }
 
-function describePlan(
-  { isRecovery, lost }: DatacenterRemovalPlan,
-  datacenters: readonly string[],
-  record: RingRecord,
-) {
-  const getNames = (hostIds: readonly HostId[]): string[] =>
-    listNodeNames(record, hostIds).sort(compareNatural)
-  const survivors = listSurvivors(record, lost)
-  const losses = computeKeyspaceLosses(record, lost)
-  const keyspaces = record.keyspaces.map(({ replication }, index) => {
-    const after = omitDatacenters(replication, datacenters, survivors)
-    return {
-      ...losses[index],
-      before: formatReplicationOption(replication),
-      after: after === undefined ? null : formatReplicationOption(after),
-    }
-  })
-  const rolledBack = isRecovery ? record.moves : []
-  const steps = keyspaces.flatMap(({ keyspace = '', after }): AdvisedStep[] =>
+function withAdvice(preview: DatacenterRemovalPreview) {
+  const steps = preview.keyspaces.flatMap(({ keyspace = '', after }): AdvisedStep[] =>
     after === null
       ? [createCommandStep('because it has no other datacenter', 'keyspace', 'drop', keyspace)]
       : [],
   )
-  return {
-    datacenters,
-    recovery: isRecovery,
-    nodes: getNames(lost),
-    keyspaces,
-    rolledBack: rolledBack.map((move) => formatMoveLabel(record, move)),
-    cancelledJoins: getNames(
-      rolledBack.flatMap(getJoiningHosts).filter((id) => !lost.includes(id)),
-    ),
-    next: formatSteps(steps) || null,
-    steps: steps.map(toApiStep),
-  }
+  return { ...preview, next: formatSteps(steps) || null, steps: steps.map(toApiStep) }
 }
