@@ -1,9 +1,15 @@
 /** Datacenter removals with rows, under the checkers of the ring swarm. */
 import { expect, test } from '@jest/globals'
+import { locateRow } from '../../simulations/data/data-loss.js'
+import { DataNode } from '../../simulations/data/data-node.js'
+import { KEYSPACE } from '../../simulations/data/keyspace.js'
 import { removeDatacenter } from '../../simulations/data/removal-episode.js'
 import { RingRun } from '../../simulations/data/ring-run.js'
 import type { RingScenario } from '../../simulations/data/ring-scenario.js'
 import type { VirtualHost } from '../../simulations/host.js'
+import { encodeUtf8 } from '../../src/base/utf8.js'
+import { MIN_HLC_TIME } from '../../src/features/kv/core/hybrid-clock.js'
+import type { KeyValue } from '../../src/features/kv/core/requests/key-value.js'
 
 const DETECTION_MS = 15_000
 
@@ -62,3 +68,48 @@ test('a rollback does not wait for a lost datacenter that has most replicas, and
   expect(excused['a rollback skips nodes whose data is given up']).toBe(1)
   expect(run.checks.newest?.members).toHaveLength(2)
 })
+
+test.each([
+  { level: 'QUORUM', remote: 3 },
+  { level: 'LOCAL_QUORUM', remote: 1 },
+] as const)(
+  'after a removal, every replica has the $level writes that only one survivor held',
+  async ({ level, remote }) => {
+    const datacenters = ['dc1', 'dc1', 'dc1', ...Array<string>(remote).fill('dc2')]
+    const run = createRun(datacenters, { load: { clients: 0, keys: 1, pause: 1000 }, trouble: 0 })
+    await run.run(true)
+    const { world, checks } = run
+    const survivors = listHostsIn(run, 'dc1')
+    const away = survivors.slice(1)
+    const keys = Array.from({ length: 40 }, (_, i) => `key${i}`)
+    const countRows = ({ hostId }: VirtualHost): number =>
+      keys.filter((key) => {
+        const row = checks.newest && locateRow(checks.newest, key)
+        return row !== undefined && checks.getRowStore(hostId).get(row.key) !== null
+      }).length
+
+    for (const host of away) world.crash(host)
+    await world.flow(DETECTION_MS)
+    const outcomes: string[] = []
+    const write = async (keyValue: KeyValue, key: string): Promise<void> => {
+      const row = { keyspace: KEYSPACE, key: encodeUtf8(key), value: encodeUtf8('new') }
+      const result = await keyValue.put({ ...row, level, seen: MIN_HLC_TIME }, 2000)
+      outcomes.push(result.kind === 'ended' ? result.outcome.kind : result.kind)
+    }
+    for (const key of keys)
+      world.drive(world.host('n4'), (node, now) =>
+        node instanceof DataNode ? node.coordinate((store) => void write(store, key), now) : [],
+      )
+    await world.flow(3000)
+    for (const host of listHostsIn(run, 'dc2')) world.crash(host)
+    for (const host of away) world.start(host, world.seedsOf(host))
+    await world.flow(DETECTION_MS)
+    expect(outcomes).toEqual(keys.map(() => 'written'))
+    expect(survivors.map(countRows)).toEqual([40, 0, 0])
+
+    removeDatacenter(world, world.host('n1'), 'dc2')
+    await world.flowUntil(() => checks.newest?.members.length === 3, 60_000, 250)
+    expect(survivors.map(countRows)).toEqual([40, 40, 40])
+    expect(checks.violations).toEqual([])
+  },
+)

@@ -467,7 +467,7 @@ export function planStreamTasks(record: RingRecord, move: Move, self: HostId): R
     oldReplicas: readonly Member[],
   ): RangeStreamTask =>
     move.loseData && hasFeature(record.features, 'datacenterFencing')
-      ? addOverlapQuorum(task, oldReplicas, move)
+      ? addOverlapQuorum(task, oldReplicas)
       : task
   return record.keyspaces.flatMap((keyspace) => {
     const imported = hasFeature(record.features, 'streamOnce')
@@ -577,19 +577,17 @@ function createRefillTask(keyspace: RecordKeyspace, refill: Refill, move: Move):
 }
 
 /**
- * Makes a task merge enough replicas to overlap every QUORUM write, if a quorum of the old replicas
- * survives. A majority in each datacenter is too few once a whole datacenter is lost: of five
- * replicas, the two lost ones and a single survivor may have acknowledged a write or fencing token.
+ * Makes a task of a movement with data loss merge enough survivors to find the writes that they
+ * hold. A majority in each datacenter is too few once a whole datacenter is lost: of five replicas,
+ * the two lost ones and a single survivor may have acknowledged a write or fencing token.
+ *
+ * A new replica overlaps every QUORUM write, as far as the survivors can. A remaining replica merges
+ * all the others, which are refilled too and so must be up anyway. It then also gets the writes that
+ * the lost datacenter acknowledged by itself.
  */
-function addOverlapQuorum(
-  task: RangeStreamTask,
-  oldReplicas: readonly Member[],
-  move: Move,
-): RangeStreamTask {
-  const survivorCount = oldReplicas.filter((member) => isSurvivor(member, move)).length
-  if (survivorCount < majority(oldReplicas.length)) return task
-  // The target of a refill is an old replica itself, and counts as merged.
-  const needed = oldReplicas.length - majority(oldReplicas.length) + (task.refills === true ? 0 : 1)
+function addOverlapQuorum(task: RangeStreamTask, oldReplicas: readonly Member[]): RangeStreamTask {
+  const overlap = task.refills === true ? Infinity : countQuorumOverlap(oldReplicas.length)
+  const needed = Math.min(overlap, task.others.length)
   const merged = task.quorums.reduce((sum, quorum) => sum + quorum.needed, 0)
   if (merged >= needed) return task
   return { ...task, quorums: [...task.quorums, { of: task.others, needed }] }
