@@ -99,6 +99,8 @@ function formatCommand(command: NodeCommand): string {
       return `command intend ${command.wish.kind}`
     case 'recover':
       return `command recover without ${command.lost.join(' ')}`
+    case 'omitDatacenters':
+      return `command omit datacenters ${command.datacenters.join(' ')}`
     case 'withdraw':
       return `command withdraw ${command.id}`
     case 'copied':

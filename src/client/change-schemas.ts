@@ -43,9 +43,9 @@ export const datacenterRemovalSchema = v.looseObject({
       withoutQuorum: v.number(),
     }),
   ),
-  /** The range movements that a recovery rolls back. */
+  /** The range movements that are rolled back. */
   rolledBack: v.array(v.string()),
-  /** The joining nodes of those movements. They can join again only with an empty disk. */
+  /** The joining nodes of those movements that can join again only with an empty disk. */
   cancelledJoins: v.array(v.string()),
   next: v.nullable(v.string()),
   steps,

@@ -17,6 +17,9 @@ import type { RingEvent } from './ring-event.js'
 const MIN_WRITE_RETRY_MS: Millis = 1000
 const MAX_WRITE_RETRY_MS: Millis = 10_000
 
+/** A recipient that is reached only at the fallback address. */
+export const UNKNOWN_HOST: HostId = ''
+
 interface Write {
   readonly ticket: Ticket
   readonly key: string
@@ -39,6 +42,8 @@ export type RingTask =
   | { readonly kind: 'publish'; readonly key: string; readonly value: Uint8Array | null }
   /** Notifies gossip that the record bans a host ID. */
   | { readonly kind: 'ban'; readonly hostId: HostId; readonly as: 'removed' | 'replaced' }
+  /** A recovery has removed this node, which must stop. */
+  | { readonly kind: 'removed' }
 
 /** A successful write, which also completes all earlier writes of the same key. */
 export interface CompletedWrite {
@@ -73,6 +78,15 @@ export class RingOutbox {
   /** @param fallbackAddress the recipient's address, used if gossip does not know it yet */
   send(to: HostId, body: RingMessageBody, fallbackAddress: Address = ''): void {
     this.tasks.push({ kind: 'send', to, fallbackAddress, body })
+  }
+
+  /** Sends to a node of another ring, whose current address gossip does not know. */
+  sendToAddress(address: Address, body: RingMessageBody): void {
+    this.send(UNKNOWN_HOST, body, address)
+  }
+
+  reportRemoval(): void {
+    this.tasks.push({ kind: 'removed' })
   }
 
   emit(event: RingEvent): void {

@@ -88,6 +88,7 @@ export class ChunkedMessages {
     head: RingMessageHeader,
     from: Address,
     now: Millis,
+    sender = head.sender,
   ): void {
     const body = this.incoming.get(digest) ?? {
       bytes: new Uint8Array(size),
@@ -99,7 +100,7 @@ export class ChunkedMessages {
     body.senders.set(head.sender, { head, from })
     if (now - body.lastUsedAt < this.stallTimeout) return
     body.lastUsedAt = now
-    this.outbox.send(head.sender, { kind: 'fetchChunk', digest, offset: body.receivedBytes }, from)
+    this.outbox.send(sender, { kind: 'fetchChunk', digest, offset: body.receivedBytes }, from)
   }
 
   handleFetch(

@@ -2,9 +2,13 @@
 import { compareNatural } from '../../base/natural-order.js'
 import type { HostId } from '../../gossip/identity.js'
 import { formatReplicationOption } from '../../ring/replication.js'
-import { formatMoveLabel, getJoiningHosts } from '../plan/stages.js'
-import { listNodeNames, type RingRecord } from '../record/record.js'
+import { replicationAfter } from '../plan/layout.js'
+import { EMPTY_PLANNER_INPUTS, indexAcks } from '../plan/plan.js'
+import { cannotCompleteWithout, formatMoveLabel, getJoiningHosts } from '../plan/stages.js'
+import { splitMove } from '../record/batch.js'
+import { listNodeNames, type Move, type RingRecord } from '../record/record.js'
 import { omitDatacenters, type DatacenterRemovalPlan } from './datacenter-removal.js'
+import { isPostponable } from './join-cancellation.js'
 import { listSurvivors } from './online-recovery.js'
 import { computeKeyspaceLosses } from './recovery.js'
 
@@ -20,23 +24,38 @@ export function previewDatacenterRemoval(
     listNodeNames(record, hostIds).sort(compareNatural)
   const survivors = listSurvivors(record, lost)
   const losses = computeKeyspaceLosses(record, lost)
-  const keyspaces = record.keyspaces.map(({ replication }, index) => {
-    const after = omitDatacenters(replication, datacenters, survivors)
+  const gone = new Set(lost)
+  const rolledBack = record.moves.filter((move) => isRecovery || isInTheWay(record, move, gone))
+  const alteration = record.moves.find(
+    (move) => move.alters !== null && move.stage !== 'back' && !rolledBack.includes(move),
+  )
+  const keyspaces = record.keyspaces.map((keyspace, index) => {
+    const { replication } = keyspace
+    const altered = alteration ? replicationAfter(alteration, keyspace) : replication
+    const after = omitDatacenters(altered, datacenters, survivors)
     return {
       ...losses[index],
       before: formatReplicationOption(replication),
       after: after === undefined ? null : formatReplicationOption(after),
     }
   })
-  const rolledBack = isRecovery ? record.moves : []
+  const banned = rolledBack
+    .flatMap(splitMove)
+    .filter((part) => isRecovery || !isPostponable(record, part, gone))
+    .flatMap(getJoiningHosts)
   return {
     datacenters,
     recovery: isRecovery,
     nodes: getNames(lost),
     keyspaces,
     rolledBack: rolledBack.map((move) => formatMoveLabel(record, move)),
-    cancelledJoins: getNames(
-      rolledBack.flatMap(getJoiningHosts).filter((id) => !lost.includes(id)),
-    ),
+    cancelledJoins: getNames(banned.filter((hostId) => !gone.has(hostId))),
   }
+}
+
+/** Whether the voters roll a movement back, so that these nodes can be removed. */
+function isInTheWay(record: RingRecord, move: Move, gone: ReadonlySet<HostId>): boolean {
+  if (move.stage === 'back') return false
+  // A node that had acknowledged this stage before it was lost may let the movement complete.
+  return cannotCompleteWithout(record, move, gone, indexAcks(EMPTY_PLANNER_INPUTS))
 }

@@ -1,8 +1,8 @@
 /**
- * Plans the removal of datacenters that are permanently lost: their nodes leave the ring, and then
- * the keyspaces stop naming them. If a quorum of the ring voters survives, these are ordinary ring
- * changes. Otherwise the nodes leave through `online-recovery.ts`. The plan contains only what is
- * still to do, so an interrupted removal can be planned again.
+ * Plans the removal of datacenters that are permanently lost. Their nodes leave the ring by an
+ * ordinary ring change if a quorum of the ring voters survives, and otherwise through
+ * `online-recovery.ts`. In both cases `keyspace-follow-up.ts` then alters the keyspaces. The plan
+ * contains only what is still to do, so an interrupted removal can be planned again.
  */
 import { manualStep, type AdvisedStep } from '../../base/advice.js'
 import { formatList } from '../../base/format-list.js'
@@ -30,6 +30,7 @@ type KeyspaceAlteration = Extract<RingChange, { kind: 'alter' }>
 /** The node commands by which a removal is carried out. */
 type RemovalCommand =
   | { readonly kind: 'intend'; readonly wish: RingChange }
+  | { readonly kind: 'omitDatacenters'; readonly datacenters: readonly string[] }
   | {
       readonly kind: 'recover'
       readonly lost: readonly HostId[]
@@ -58,7 +59,7 @@ export interface DatacenterRemovalPlan {
   readonly isRecovery: boolean
   /** The members that leave the ring, sorted. */
   readonly lost: readonly HostId[]
-  /** What the planning node has to execute. Empty if everything is already under way. */
+  /** What the planning node has to execute. It stops at the first rejection. */
   readonly commands: readonly RemovalCommand[]
 }
 
@@ -107,11 +108,10 @@ export function planDatacenterRemoval(
   const unavailable = remaining.filter((voter) => !isAvailable(voter, context))
   if (remaining.length - unavailable.length < majority(voters.length))
     return rejectForUnavailable(unavailable, 'the ring has no quorum', request, record)
-  const changes = [
-    ...listNodeRemovals(record, namedIds),
-    ...listKeyspaceAlterations(record, datacenters, namedIds),
+  const commands: RemovalCommand[] = [
+    ...listNodeRemovals(record, namedIds).map((wish) => ({ kind: 'intend', wish }) as const),
+    { kind: 'omitDatacenters', datacenters },
   ]
-  const commands = changes.map((wish) => ({ kind: 'intend', wish }) as const)
   return { kind: 'plan', isRecovery: false, lost: namedIds, commands }
 }
 
@@ -124,16 +124,12 @@ function listNodeRemovals({ moves }: RingRecord, members: readonly HostId[]): Ri
   return hostIds.length === 0 ? [] : [{ kind: 'remove', hostIds, loseData: true }]
 }
 
-/**
- * Returns the changes that take the datacenters out of each keyspace that has other replicas.
- * @param lost members that are about to leave the ring
- */
+/** Returns the changes that take the datacenters out of each keyspace that has other replicas. */
 export function listKeyspaceAlterations(
   record: RingRecord,
   datacenters: readonly string[],
-  lost: readonly HostId[] = [],
 ): KeyspaceAlteration[] {
-  const survivors = listSurvivors(record, lost)
+  const survivors = listSurvivors(record, [])
   return record.keyspaces.flatMap(({ name, replication: before }): KeyspaceAlteration[] => {
     const replication = omitDatacenters(before, datacenters, survivors)
     return replication === before || replication === undefined

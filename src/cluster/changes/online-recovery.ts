@@ -12,6 +12,9 @@
  *    into its own, takes over a newer record, and replies once that is on disk.
  * 3. A node to which every survivor has reported its own state builds the recovered record and
  *    adopts it. The others receive it from any survivor.
+ * 4. A node of the recovered ring sends its record to every node of another ring that contacts it.
+ *    A receiver that the recovery has removed fences itself for good, and stops. One that was still
+ *    waiting to join adopts the record.
  *
  * There are no ballots, because a node's state only grows, the recovered record is a function of
  * that state, and a fenced node listens only to its own survivors. Once all survivors have reported
@@ -21,7 +24,7 @@
  *
  * Every survivor is fenced before the recovered record exists, so no node acts in both rings, and
  * the lease grace period of the new lock voters starts after the survivors' last renewal. Lost
- * members that still run can continue the old ring among themselves.
+ * members that still run can continue the old ring among themselves until they reach a survivor.
  *
  * Any fenced node finishes the recovery, also after a restart. `test/cluster/recovery-model.test.ts`
  * checks these rules.
@@ -33,6 +36,7 @@ import { encodeRecoveryFence, ringKeys, type RecoveryFence } from '../durable-ri
 import { sortUnique } from '../plan/stages.js'
 import { decodeRecord, type EncodedRecord } from '../record/record-codec.js'
 import {
+  findNamedNode,
   findRingMember,
   isEligibleVoter,
   type RecordMember,
@@ -101,6 +105,7 @@ export class OnlineRecovery {
   private isInitiator = false
   /** Whether this node has built the recovered record, and must send it to the other survivors. */
   private mustBroadcast = false
+  private hasReportedRemoval = false
   /** Cached, because the data plane consults it for each request. Bounded by the members. */
   private excluded: ReadonlySet<HostId> = new Set()
 
@@ -122,6 +127,11 @@ export class OnlineRecovery {
     return this.fence?.clusterId === this.deps.log.clusterId
   }
 
+  /** Whether another ring has continued without this node. */
+  private get isRemoved(): boolean {
+    return this.lost.includes(this.self)
+  }
+
   /** The members that the recovery in progress removes; empty if there is none. */
   get lost(): readonly HostId[] {
     return (this.isFenced ? this.fence?.lost : undefined) ?? []
@@ -133,13 +143,13 @@ export class OnlineRecovery {
   }
 
   /**
-   * Whether this node must serve no rows until it has the recovered record. That record rolls a
-   * movement back without the barrier of the stage `back`, so a read from the new replicas could
-   * miss a write that went only to the old ones.
+   * Whether this node must serve no rows, because it was removed or until it has the recovered
+   * record. That record rolls a movement back without the barrier of the stage `back`, so a read
+   * from the new replicas could miss a write that went only to the old ones.
    */
   get suspendsRows(): boolean {
     const moves = (this.isFenced ? this.deps.log.current?.record.moves : undefined) ?? []
-    return moves.some(({ stage }) => stage === 'read-new')
+    return this.isRemoved || moves.some(({ stage }) => stage === 'read-new')
   }
 
   /** Whether a recovery, in progress or completed, has cut this node off from a member. */
@@ -167,9 +177,9 @@ export class OnlineRecovery {
   handleMessage(head: RingMessageHeader, body: RecoveryMessage, from: Address, now: Millis): void {
     const { log, learner, acceptor } = this.deps
     const { sender, epoch, digest } = head
+    if (head.clusterId !== log.clusterId) return this.handleMessageOfOtherRing(sender, body, from)
     // The sender retries, so nothing is lost while a record is being written.
     if (log.isWriting || !this.isSurvivor(sender)) return
-    if (head.clusterId !== log.clusterId) return this.handleMessageOfOtherRing(sender, body, from)
     // A stale disk may have lost an earlier fence, so the operator must remove this node too.
     if (acceptor.isDiskStale || body.lost.length === 0 || body.lost.includes(this.self)) return
     if (!this.isFenced) this.pollTimer.restart(now)
@@ -180,23 +190,40 @@ export class OnlineRecovery {
     if (record !== undefined && log.isNewer(record)) learner.learnRecords([record], sender)
   }
 
+  /** Sends this node's record to a node of another ring, if a recovery may have ended that ring. */
+  announceTo(address: Address): void {
+    const { current } = this.deps.log
+    if (current !== undefined && current.record.generation > 0)
+      this.deps.outbox.sendToAddress(address, createAnnouncement(current))
+  }
+
   /** Handles a message between a node that has the recovered record and one that does not. */
   private handleMessageOfOtherRing(sender: HostId, body: RecoveryMessage, from: Address): void {
-    const { log, learner, outbox } = this.deps
-    const { current } = log
-    if (current === undefined) return
+    const current = this.deps.log.current?.record
     const received = body.record === null ? undefined : decodeRecord(body.record)
-    if (received !== undefined && this.canAdopt(received.record, current.record))
-      learner.learnRecords([received], sender)
-    else if (!body.isReply && current.record.generation > 0)
-      outbox.send(sender, createAnnouncement(current), from)
+    if (current !== undefined && received !== undefined && succeeds(received.record, current))
+      this.handleRecoveredRecord(received, current, sender)
+    else if (!body.isReply) this.announceTo(from)
   }
 
   /** The sender's ring may have advanced since the recovery, so any of its records will do. */
-  private canAdopt(received: RingRecord, current: RingRecord): boolean {
-    const member = findRingMember(received, this.self)
-    const isRecovered = received.generation > current.generation && received.epoch > current.epoch
-    return this.isFenced && isRecovered && member !== undefined && isEligibleVoter(member)
+  private handleRecoveredRecord(
+    received: EncodedRecord,
+    current: RingRecord,
+    sender: HostId,
+  ): void {
+    const { log, learner } = this.deps
+    const isFullMember = (record: RingRecord): boolean =>
+      listSurvivors(record, []).some(({ hostId }) => hostId === this.self)
+    const canAppend = log.isNewer(received) && log.findConflict([received]) === undefined
+    if (isFullMember(received.record)) {
+      if (this.isFenced && this.isSurvivor(sender) && canAppend && !log.isWriting)
+        learner.learnRecords([received], sender)
+    } else if (findNamedNode(received.record, this.self) !== undefined || isFullMember(current))
+      this.extendFence([this.self])
+    // This node was waiting to join. It cannot switch if it has followed the lost side too far.
+    else if (canAppend) learner.learnRecords([received], sender)
+    else if (!log.isWriting) this.extendFence([this.self])
   }
 
   private extendFence(added: readonly HostId[]): void {
@@ -230,7 +257,12 @@ export class OnlineRecovery {
 
   /** Replies to requests, and then completes the recovery or polls the other survivors. */
   tick(now: Millis): void {
-    const { log, learner } = this.deps
+    const { log, learner, outbox } = this.deps
+    // The fence comes first, so that the node stops again after a restart without a link.
+    if (this.isRemoved && this.isFencePersisted && !this.hasReportedRemoval) {
+      this.hasReportedRemoval = true
+      outbox.reportRemoval()
+    }
     if (!this.canReport || log.current === undefined) return
     for (const [hostId, address] of this.unanswered) this.sendReport(hostId, address, true)
     this.unanswered.clear()
@@ -254,7 +286,7 @@ export class OnlineRecovery {
 
   /** A node reports only a state that is on its disk. */
   private get canReport(): boolean {
-    return this.isFenced && this.isFencePersisted && !this.deps.log.isWriting
+    return this.isFenced && !this.isRemoved && this.isFencePersisted && !this.deps.log.isWriting
   }
 
   private sendReport(to: HostId, address: Address, isReply: boolean): void {
@@ -289,7 +321,18 @@ export class OnlineRecovery {
   }
 }
 
-/** Creates the message that carries a record of the recovered ring to a fenced survivor. */
+/**
+ * Whether a record of another ring stems from a recovery of the ring of `current`. Unrelated rings
+ * have no host ID in common. Two sides that have removed each other have the same generation.
+ */
+function succeeds(received: RingRecord, current: RingRecord): boolean {
+  return (
+    received.generation > current.generation &&
+    current.members.some(({ hostId }) => findNamedNode(received, hostId) !== undefined)
+  )
+}
+
+/** Creates the message that carries a record of the recovered ring to a node of the old one. */
 function createAnnouncement({ bytes }: EncodedRecord): RecoveryMessage {
   return { kind: 'recovery', lost: [], record: bytes, isReply: true }
 }

@@ -338,6 +338,7 @@ test('every command of a node can be recorded', () => {
       kind: 'intend',
       wish: { kind: 'create', name: 'shop', replication: networkTopologyStrategy({ dc1: 3 }) },
     },
+    omitDatacenters: { kind: 'omitDatacenters', datacenters: ['dc2'] },
     recover: { kind: 'recover', lost: ['x'], datacenters: ['dc2'] },
     withdraw: { kind: 'withdraw', id: 'x' },
     copied: { kind: 'copied', move: 'x' },

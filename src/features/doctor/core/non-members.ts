@@ -142,6 +142,12 @@ function adviseOnForeignRing(
   )
   const soleFounder = findSoleFounder(record)
   if (soleFounder !== undefined) return [...adviseRejoinFormerRing(soleFounder, from), keepBothStep]
+  // The old ring lists this host too, so that would not show a wrong data directory.
+  if (record.generation > 0)
+    return [
+      { do: 'wait', for: 'an agent from before the recovery stops, or joins this ring by itself' },
+      keepBothStep,
+    ]
   const how = `restart ${self} with its own data directory: it is using one from another cluster`
   return [createStatusStep(from), { do: 'mend', how, when: 'listed there' }, keepBothStep]
 }

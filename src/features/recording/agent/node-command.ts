@@ -69,6 +69,7 @@ const nodeCommandSchema = v.variant('kind', [
     lost: v.array(v.string()),
     datacenters: v.array(v.string()),
   }),
+  v.object({ kind: v.literal('omitDatacenters'), datacenters: v.array(v.string()) }),
   v.object({ kind: v.literal('withdraw'), id: v.string() }),
   v.object({ kind: v.literal('copied'), move: v.string() }),
   v.object({ kind: v.literal('served'), epoch: v.nullable(v.number()) }),

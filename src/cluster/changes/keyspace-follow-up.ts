@@ -1,0 +1,75 @@
+/**
+ * The second half of a datacenter removal, with or without a ring quorum: once its nodes have left
+ * the ring, the keyspaces stop naming it. Requested any earlier, those changes would outlive a
+ * removal that is cancelled or withdrawn, and take the replicas from a healthy datacenter.
+ *
+ * The agent that received the command persists the datacenters, because streaming can take hours.
+ */
+import { getRemovedHosts, type RingChange } from '../change-request.js'
+import { encodeDatacenters, ringKeys } from '../durable-ring.js'
+import { sortUnique } from '../plan/stages.js'
+import type { RingRecord } from '../record/record.js'
+import type { RingOutbox } from '../ring-outbox.js'
+import { listKeyspaceAlterations } from './datacenter-removal.js'
+import { isSameChange } from './request-predicates.js'
+import type { ChangeRequests } from './requests.js'
+
+interface KeyspaceFollowUpDeps {
+  readonly outbox: RingOutbox
+  readonly requests: Pick<ChangeRequests, 'local' | 'pending'>
+}
+
+export class KeyspaceFollowUp {
+  private readonly deps: KeyspaceFollowUpDeps
+  /** Bounded by the datacenters of the ring. */
+  private datacenters: readonly string[]
+
+  constructor(deps: KeyspaceFollowUpDeps, restored: readonly string[]) {
+    this.deps = deps
+    this.datacenters = restored
+  }
+
+  add(datacenters: readonly string[]): void {
+    this.persist(sortUnique([...this.datacenters, ...datacenters]))
+  }
+
+  /**
+   * Submits the changes that are due, and forgets a datacenter whose removal has ended.
+   * @param submit requests a change of the ring
+   */
+  advance(record: RingRecord, submit: (change: RingChange) => void): void {
+    if (this.datacenters.length === 0) return
+    const removed = this.listNodesBeingRemoved(record)
+    const members = record.members.filter(({ dc }) => this.datacenters.includes(dc))
+    const staying = members.filter(({ hostId }) => !removed.includes(hostId))
+    this.persist(this.datacenters.filter((dc) => staying.every((member) => member.dc !== dc)))
+    // A replication change in progress determines which replicas are left.
+    if (members.length > staying.length || record.moves.some(({ alters }) => alters !== null))
+      return
+    const { local } = this.deps.requests
+    for (const change of listKeyspaceAlterations(record, this.datacenters)) {
+      if (local.undecided.some(({ wish }) => isSameChange(wish, change))) continue
+      // The rest follows once the first requests are decided.
+      if (!local.hasCapacityFor(change)) return
+      submit(change)
+    }
+    this.persist([])
+  }
+
+  /** A removal that the voters roll back stays among the local requests, and is submitted again. */
+  private listNodesBeingRemoved({ moves }: RingRecord): string[] {
+    const { local, pending } = this.deps.requests
+    const requests = [...local.tracked.map(({ request }) => request), ...pending.all]
+    return [
+      ...moves.flatMap(({ kind, nodes }) => (kind === 'remove' ? nodes : [])),
+      ...requests.flatMap(({ wish: change }) => getRemovedHosts(change)),
+    ]
+  }
+
+  private persist(datacenters: readonly string[]): void {
+    if (datacenters.length === this.datacenters.length) return
+    this.datacenters = datacenters
+    const bytes = datacenters.length === 0 ? null : encodeDatacenters(datacenters)
+    this.deps.outbox.persist(ringKeys.removedDatacenters, bytes)
+  }
+}
