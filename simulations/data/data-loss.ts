@@ -8,6 +8,8 @@ import { getReplicaPlan, type ReplicaPlan } from '../../src/cluster/plan/replica
 import { getKeyspaceLabel, type RingRecord } from '../../src/cluster/record/record.js'
 import { decodeRowLocation, encodeRowKey } from '../../src/features/kv/core/row.js'
 import type { HostId } from '../../src/gossip/identity.js'
+import { majority } from '../checks/quorums.js'
+import type { ClientHistory } from './history.js'
 import { KEYSPACE } from './keyspace.js'
 import { listMovedRanges } from './moved-ranges.js'
 import type { IsLost } from './operation-history.js'
@@ -80,6 +82,52 @@ export function createLossPredicate(
         replicas.hasSeenVersion(id, row.key, version),
     )
   }
+}
+
+/** An acknowledged write, with the replicas outside a lost datacenter that have it. */
+export interface SurvivingWrite {
+  readonly name: string
+  readonly version: Uint8Array
+  readonly holders: readonly HostId[]
+}
+
+/** Returns the newest such write to each row of which the datacenter has a replica. */
+export function listSurvivingWrites(
+  record: RingRecord,
+  lostDc: string,
+  history: Pick<ClientHistory, 'keys' | 'listAckedVersions'>,
+  replicas: Pick<ReplicaStates, 'hasSeenVersion'>,
+): SurvivingWrite[] {
+  return [...history.keys].flatMap((name) => {
+    const row = locateRow(record, name)
+    const members = row?.plan.reads.members ?? []
+    if (row === undefined || members.every(({ dc }) => dc !== lostDc)) return []
+    const writes = history.listAckedVersions(name).map((version) => {
+      const holders = members
+        .filter(({ id, dc }) => dc !== lostDc && replicas.hasSeenVersion(id, row.key, version))
+        .map(({ id }) => id)
+      return { name, version, holders }
+    })
+    return writes.findLast(({ holders }) => holders.length > 0) ?? []
+  })
+}
+
+/**
+ * Returns the writes that a QUORUM read can miss after the removal, although one of their holders
+ * is still a replica. The level of the write does not matter: its other replicas may all be lost.
+ */
+export function findUnreadableWrites(
+  record: RingRecord,
+  writes: readonly SurvivingWrite[],
+  replicas: Pick<ReplicaStates, 'hasSeenVersion'>,
+): SurvivingWrite[] {
+  return writes.filter(({ name, version, holders }) => {
+    const row = locateRow(record, name)
+    const members = row?.plan.reads.members ?? []
+    if (row === undefined || members.every(({ id }) => !holders.includes(id))) return false
+    const lacking = members.filter(({ id }) => !replicas.hasSeenVersion(id, row.key, version))
+    return lacking.length >= majority(members.length)
+  })
 }
 
 /** Returns the storage key and the replicas of a client's key; undefined without its keyspace. */

@@ -17,6 +17,7 @@ import { withLongDeadNode } from './draw-long-dead-node.js'
 import { withPartialPartition } from './draw-partial-partition.js'
 import { drawPolicies, isPolicySeed } from './draw-policies.js'
 import { withPrelude } from './draw-prelude.js'
+import { drawRemoval, isRemovalSeed } from './draw-removal.js'
 import { withRemoteStreaming } from './draw-remote-streaming.js'
 import { withRepair } from './draw-repair.js'
 import { withOperationalFaults } from './draw-operational-faults.js'
@@ -101,6 +102,7 @@ function drawWithDefaultThresholds(seed: number): RingScenario {
   if (revision !== undefined) return drawRevisions(seed, revision)
   if (isDeadNodeSeed(seed)) return drawDeadNodes(seed)
   if (isBatchSeed(seed)) return withDatacenterFaults(drawBatches(seed), random)
+  if (isRemovalSeed(random.fork('removal run'))) return drawRemoval(seed)
   const size = random.pick(SCENARIO_SIZES)
   const founders = random.pick(size.founders)
   const nodes = drawNodes(random.fork('nodes'), founders)

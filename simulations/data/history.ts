@@ -207,6 +207,11 @@ export class ClientHistory {
     return this.lowerBounds.get(key)?.get('quorum')?.at(-1)
   }
 
+  /** The versions of a row that were acknowledged at any level, oldest first. */
+  listAckedVersions(key: string): readonly Uint8Array[] {
+    return this.acked.get(key) ?? []
+  }
+
   get keys(): IterableIterator<string> {
     return this.lowerBounds.keys()
   }

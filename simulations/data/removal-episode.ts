@@ -1,28 +1,36 @@
 /**
- * Loses a datacenter for good, and removes it as operators do. The episode draws a ring change in
- * progress, two operators at once, a survivor that crashes half way, and a lost side that keeps
- * running and returns. Its checks add to those that already observe the world.
+ * Loses a datacenter, and removes it as operators do. The episode draws address changes, survivors
+ * that miss the last writes, a ring change or joins in progress, two operators at once, a survivor
+ * that crashes half way, a cancellation, and a lost side that keeps running and returns. Its checks
+ * add to those that already observe the world.
  */
 import type { Millis } from '../../src/base/machine.js'
 import type { Random } from '../../src/base/random.js'
 import type { RingChange } from '../../src/cluster/change-request.js'
 import { planDatacenterRemoval } from '../../src/cluster/changes/datacenter-removal.js'
+import { previewDatacenterRemoval } from '../../src/cluster/changes/datacenter-removal-preview.js'
 import { ringKeys } from '../../src/cluster/durable-ring.js'
 import { hasFeature } from '../../src/cluster/record/features.js'
 import { findBannedNode, findRingMember, type RingRecord } from '../../src/cluster/record/record.js'
 import { listReplicationFactors, networkTopologyStrategy } from '../../src/ring/replication.js'
+import { Exemptions } from '../checks/exemptions.js'
+import { injectFault } from '../fault.js'
 import type { VirtualHost } from '../host.js'
 import type { World } from '../world.js'
+import { LostSide, RUNNING_NOTICE_MS } from './lost-side.js'
+import { findDeviations, findLostReplicas, type DryRun } from './removal-outcome.js'
 
 export interface EpisodeResult {
-  /** Whether the datacenter took the ring quorum with it. */
-  readonly isRecovery: boolean
+  /** `recovered` if the datacenter took the ring quorum with it; `kept` if it returned in time. */
+  readonly outcome: 'removed' | 'recovered' | 'kept'
   readonly violations: readonly string[]
 }
 
 /** Clients that run from before the loss until the datacenter is removed. */
 export interface EpisodeClients {
   start(mayCoordinate: (host: VirtualHost) => boolean): void
+  /** Called at the moment of the loss. */
+  onLoss(dc: string): void
   stop(): void
 }
 
@@ -30,6 +38,9 @@ const OPERATOR_INTERVAL_MS: Millis = 3000
 /** Clients write for this long before the loss, so that some writes have not reached all replicas. */
 const CLIENT_LEAD_MS: Millis = 2000
 const RETURN_RETRY_MS: Millis = 50
+const RESTART_TIMEOUT_MS: Millis = 30_000
+/** Covers the discovery of new nodes, and the window in which joins are collected into a batch. */
+const JOIN_START_TIMEOUT_MS: Millis = 10_000
 const REMOVAL_TIMEOUT_MS: Millis = 180_000
 /** Covers the lease grace period after a reset of the lock state. */
 const LOCK_TIMEOUT_MS: Millis = 90_000
@@ -37,22 +48,28 @@ const LOCK_NAME = 'episode'
 /** Above the request IDs of other lock clients. */
 const FIRST_CLAIM = 1_000_000
 
-/** Runs the operator's command on a host. @returns whether it started or continued a recovery */
-export function removeDatacenter(world: World, host: VirtualHost, dc: string): boolean {
+/**
+ * Runs the operator's dry run and then the command on a host.
+ * @returns undefined if the removal is rejected
+ */
+export function removeDatacenter(world: World, host: VirtualHost, dc: string): DryRun | undefined {
   const { node } = host
-  if (node?.record === undefined) return false
+  if (node?.record === undefined) return undefined
+  const { record } = node.record
   const plan = planDatacenterRemoval(
     { datacenters: [dc], alsoRemove: [] },
     {
-      record: node.record.record,
+      record,
       isUp: (hostId) => node.isPresent(hostId),
       hasUnusableDisk: (hostId) => node.isMute(hostId),
       fenced: node.ringView().recovery?.lost ?? [],
     },
   )
-  if (plan.kind === 'rejected') return false
+  if (plan.kind === 'rejected') return undefined
+  const preview = previewDatacenterRemoval(plan, [dc], record)
   for (const command of plan.commands) world.tell(host, command)
-  return node.ringView().recovery !== undefined
+  const isRejected = plan.isRecovery && node.ringView().recovery === undefined
+  return isRejected ? undefined : { record, preview }
 }
 
 /** Whether a host is running, has had its disk confirmed as current, and may vote on locks. */
@@ -86,61 +103,148 @@ export function runRemovalEpisode(
   world: World,
   random: Random,
   clients?: EpisodeClients,
+  exemptions = new Exemptions(),
 ): Promise<EpisodeResult> {
-  return new RemovalEpisode(world, random).run(clients)
+  return new RemovalEpisode(world, random, exemptions).run(clients)
 }
 
 class RemovalEpisode {
   private readonly world: World
   private readonly random: Random
+  private readonly exemptions: Exemptions
   private readonly initial: RingRecord
   private readonly dc: string
-  private readonly lost: readonly VirtualHost[]
+  private readonly lost: LostSide
   /** The members of the other datacenters, without those whose decommission has completed. */
   private survivors: readonly VirtualHost[]
+  /** The nodes that the episode has started in the other datacenters. */
+  private joiners: readonly VirtualHost[] = []
+  /** The joiners that have had a record of the initial ring in which they are members. */
+  private readonly admittedByOldRing = new Set<VirtualHost>()
   private readonly violations = new Set<string>()
   /** The fencing tokens granted to survivors, in order. */
   private readonly tokens: number[] = []
   private holder: string | undefined
   private recoveredId: string | undefined
-  private isRecovery = false
+  /** The dry run of the command that took effect. */
+  private dryRun: DryRun | undefined
+  /** Which nodes the clients use as coordinators. */
+  private mayCoordinate: (host: VirtualHost) => boolean = () => true
 
-  constructor(world: World, random: Random) {
+  constructor(world: World, random: Random, exemptions: Exemptions) {
     this.world = world
     this.random = random
+    this.exemptions = exemptions
     const [initial] = world.live.flatMap(({ node }) => node?.record?.record ?? [])
     if (initial === undefined) throw new Error('the episode needs a ring')
     this.initial = initial
     const members = world.live.filter(({ hostId }) => findRingMember(initial, hostId))
     this.dc = random.pick(members).dc
-    this.lost = members.filter(({ dc }) => dc === this.dc)
+    const lost = members.filter(({ dc }) => dc === this.dc)
+    this.lost = new LostSide(world, lost, exemptions, (what) => this.violations.add(what))
     this.survivors = members.filter(({ dc }) => dc !== this.dc)
   }
 
   async run(clients: EpisodeClients | undefined): Promise<EpisodeResult> {
-    const { world, random } = this
+    const { random, lost } = this
     this.observe()
+    if (random.int(4) === 0) await this.changeAddresses()
     await this.acquireLock(random.pick(this.survivors), FIRST_CLAIM)
-    let isLost = false
+    clients?.start((host) => this.mayCoordinate(host))
+    await this.prepareLoss(clients !== undefined)
+    lost.cutOff()
+    if (random.int(2) === 0) lost.crash()
     // Once a datacenter is lost, its clients move to the survivors.
-    clients?.start((host) => !isLost || this.survivors.includes(host))
-    await world.flow(clients === undefined ? 0 : CLIENT_LEAD_MS)
-    await this.startRingChange()
-    this.loseDatacenter()
-    isLost = true
+    this.mayCoordinate = (host) => !lost.hosts.includes(host)
+    clients?.onLoss(this.dc)
+    const isKept = await this.operate()
+    clients?.stop()
+    const isRecovery = this.recoveredId !== undefined
+    if (!isKept && this.violations.size === 0) await this.checkRemoval(isRecovery)
+    const outcome = isKept ? 'kept' : isRecovery ? 'recovered' : 'removed'
+    return { outcome, violations: [...this.violations] }
+  }
+
+  /**
+   * Runs the command until it takes effect. Some operators go on repeating it.
+   * @returns whether the removal was given up in time, so that the datacenter stays
+   */
+  private async operate(): Promise<boolean> {
+    const { world, random } = this
+    const keepsRepeating = random.int(3) === 0
     const deadline = world.now + REMOVAL_TIMEOUT_MS
     while (!this.isRemoved && world.now < deadline && this.violations.size === 0) {
-      const { survivors } = this
-      const operators = random.sample(survivors, Math.min(survivors.length, random.pick([1, 2])))
-      const started = operators.filter((host) => removeDatacenter(world, host, this.dc))
-      if (started.length > 0 && !this.isRecovery) this.disturbRecovery()
-      this.isRecovery ||= started.length > 0
+      const { survivors, hasTakenEffect } = this
+      const count = hasTakenEffect && !keepsRepeating ? 0 : random.pick([1, 2])
+      const operators = random.sample(survivors, Math.min(survivors.length, count))
+      const [dryRun] = operators.flatMap((host) => removeDatacenter(world, host, this.dc) ?? [])
+      const isFirst = dryRun !== undefined && this.dryRun === undefined
+      if (!hasTakenEffect) this.dryRun = dryRun ?? this.dryRun
+      if (isFirst && !dryRun.preview.recovery && random.int(3) === 0) {
+        if (await this.giveUpRemoval(dryRun, operators)) return true
+      } else if (isFirst) this.disturbRemoval(dryRun.preview.recovery)
       await world.flow(OPERATOR_INTERVAL_MS)
     }
-    clients?.stop()
     if (!this.isRemoved) this.violations.add(`datacenter ${this.dc} was not removed`)
-    else if (this.isRecovery) await this.acquireLock(random.pick(this.survivors), FIRST_CLAIM + 1)
-    return { isRecovery: this.isRecovery, violations: [...this.violations] }
+    return false
+  }
+
+  /** Whether a survivor is fenced, or has a record that removes the lost nodes. */
+  private get hasTakenEffect(): boolean {
+    return this.survivors.some(({ disk, node }) => {
+      const record = node?.record?.record
+      if (record === undefined || disk.has(ringKeys.recoveryFence)) return record !== undefined
+      const isRemoving = record.moves.some(({ kind }) => kind === 'remove')
+      return isRemoving || record.members.every(({ dc }) => dc !== this.dc)
+    })
+  }
+
+  /**
+   * Brings the datacenter back, usually after the operators have cancelled the removal.
+   * @returns whether that was in time
+   */
+  private async giveUpRemoval(dryRun: DryRun, operators: readonly VirtualHost[]): Promise<boolean> {
+    const { world, random, lost } = this
+    await world.flow(random.pick([0, 300, 1000]))
+    for (const host of random.int(4) > 0 ? operators : []) {
+      const moves = host.node?.record?.record.moves ?? []
+      const requests = host.node?.ringView().localRequests ?? []
+      const removals = [...moves, ...requests.map(({ id, wish: { kind } }) => ({ id, kind }))]
+      for (const { id, kind } of removals)
+        if (kind === 'remove')
+          world.tell(host, { kind: 'intend', wish: { kind: 'cancel', move: id } })
+    }
+    await world.flow(random.pick([0, OPERATOR_INTERVAL_MS]))
+    lost.reconnect()
+    await world.flow(RUNNING_NOTICE_MS)
+    await world.flowUntil(() => this.stableRecord !== undefined, REMOVAL_TIMEOUT_MS, 250)
+    const outcome = this.stableRecord
+    if (outcome === undefined || !lost.hosts.every(({ hostId }) => findRingMember(outcome, hostId)))
+      return false
+    for (const what of findLostReplicas(dryRun, outcome, this.dc)) this.violations.add(what)
+    return true
+  }
+
+  /** Checks the ring against the dry run, and that no node stays behind in the old ring. */
+  private async checkRemoval(isRecovery: boolean): Promise<void> {
+    const { world, random, dryRun, stableRecord, violations } = this
+    if (dryRun !== undefined && stableRecord !== undefined)
+      for (const what of findDeviations(dryRun, stableRecord)) violations.add(what)
+    if (isRecovery) await this.acquireLock(random.pick(this.survivors), FIRST_CLAIM + 1)
+    await this.lost.returnAfterRemoval((host) => this.askForLock(host, FIRST_CLAIM + 2))
+    const isOutside = ({ node, hostId }: VirtualHost): boolean => {
+      const record = this.stableRecord
+      return node !== undefined && !(record && findRingMember(record, hostId))
+    }
+    await world.flowUntil(() => !this.joiners.some(isOutside), REMOVAL_TIMEOUT_MS, 250)
+    for (const host of this.joiners) {
+      if (isOutside(host)) violations.add(`${host.name} runs, but does not join the newest ring`)
+      if (host.node !== undefined || dryRun?.preview.cancelledJoins.includes(host.name)) continue
+      const wasWaiting = dryRun !== undefined && !findRingMember(dryRun.record, host.hostId)
+      if (wasWaiting && this.admittedByOldRing.has(host))
+        this.exemptions.allow('a node begins to join the old ring after the dry run')
+      else violations.add(`${host.name} has stopped, but the dry run omits it`)
+    }
   }
 
   private observe(): void {
@@ -149,13 +253,19 @@ class RemovalEpisode {
       onStep(host)
       this.dropDepartedSurvivors(host)
       this.checkRecoveredRecord(host)
+      const record = host.node?.record?.record
+      const isOldRing = record?.generation === this.initial.generation
+      if (isOldRing && this.joiners.includes(host) && findRingMember(record, host.hostId))
+        this.admittedByOldRing.add(host)
     }
     this.world.onTold = (emitted) => {
       onTold(emitted)
       const { by, event } = emitted
       if (!('claim' in event) || event.claim < FIRST_CLAIM) return
-      if (event.kind === 'lock.lost') this.holder = undefined
+      if (event.kind === 'lock.lost' && by === this.holder) this.holder = undefined
       if (event.kind !== 'lock.granted') return
+      const host = this.world.host(by)
+      if (this.lost.hosts.includes(host)) return this.lost.handleSuccess(host, 'is granted a lock')
       if (this.holder !== undefined) this.violations.add(`${by} and ${this.holder} hold one lock`)
       if (event.token <= (this.tokens.at(-1) ?? 0)) this.violations.add('a fencing token fell')
       this.holder = by
@@ -163,18 +273,51 @@ class RemovalEpisode {
     }
   }
 
+  private askForLock(host: VirtualHost, claim: number): void {
+    this.world.tell(host, { kind: 'lock.acquire', claims: [{ claim, name: LOCK_NAME, note: '' }] })
+  }
+
   private async acquireLock(host: VirtualHost, claim: number): Promise<void> {
     const { world, tokens } = this
     const before = tokens.length
-    world.tell(host, { kind: 'lock.acquire', claims: [{ claim, name: LOCK_NAME, note: '' }] })
+    this.askForLock(host, claim)
     if ((await world.flowUntil(() => tokens.length > before, LOCK_TIMEOUT_MS, 250)) === undefined)
       this.violations.add(`${host.name} was granted no lock`)
   }
 
-  /** Sometimes starts a range movement, and lets it run to a random stage. */
+  /** Restarts one member after another at a new address, so that the record has only old ones. */
+  private async changeAddresses(): Promise<void> {
+    const { world } = this
+    const members = [...this.survivors, ...this.lost.hosts]
+    const isSettled = (host: VirtualHost): boolean =>
+      isHealthy(host) &&
+      members.every(({ hostId, address }) => host.node?.addressOf(hostId) === address)
+    for (const { name } of members) {
+      injectFault(world, { kind: 'readdress', nodes: [name] })
+      await world.flowUntil(() => members.every(isSettled), RESTART_TIMEOUT_MS, 250)
+    }
+  }
+
+  /** Lets the loss hit a ring change, joins, or survivors that lack the latest writes. */
+  private async prepareLoss(hasClients: boolean): Promise<void> {
+    const { world, random } = this
+    const situation = random.pick(['change', 'joins', hasClients ? 'missed writes' : 'change'])
+    if (situation === 'missed writes') {
+      const away = random.sample(this.survivors, this.survivors.length - 1)
+      world.network.passes = (from, to) => away.includes(from) === away.includes(to)
+      // The hints for those survivors are then lost with the datacenter.
+      this.mayCoordinate = (host) => this.lost.hosts.includes(host)
+    }
+    await world.flow(hasClients ? CLIENT_LEAD_MS : 0)
+    if (situation === 'change') await this.startRingChange()
+    if (situation === 'joins') await this.startJoins()
+  }
+
+  /** Starts a range movement or changes a setting, and lets that run to a random stage. */
   private async startRingChange(): Promise<void> {
-    const { world, random, initial, lost, survivors } = this
-    const owners = [...lost, ...survivors].filter(({ isTieBreaker }) => !isTieBreaker)
+    const { world, random, initial } = this
+    const members = [...this.lost.hosts, ...this.survivors]
+    const owners = members.filter(({ isTieBreaker }) => !isTieBreaker)
     const factors = owners.map(({ dc }) => [dc, random.pick([1, 2])] as const)
     const replication = networkTopologyStrategy(Object.fromEntries(factors))
     const changes: RingChange[] = [
@@ -182,24 +325,33 @@ class RemovalEpisode {
       { kind: 'rebalance', bar: 1001 },
       ...initial.keyspaces.map(({ name }) => ({ kind: 'alter', name, replication }) as const),
     ]
-    const host = random.pick([...lost, ...survivors])
-    world.tell(host, { kind: 'intend', wish: random.pick(changes) })
-    const epoch = initial.epoch + random.int(3)
+    world.tell(random.pick(members), { kind: 'intend', wish: random.pick(changes) })
+    await this.awaitEpoch(world.live, initial.epoch + random.int(3), OPERATOR_INTERVAL_MS)
+  }
+
+  /** Starts one node or a batch, and lets them wait for their turn or reach a random stage. */
+  private async startJoins(): Promise<void> {
+    const { world, random, initial } = this
+    const owners = this.survivors.filter(({ isTieBreaker }) => !isTieBreaker)
+    if (owners.length === 0) return
+    const seeds = this.survivors.map(({ address }) => address)
+    this.joiners = Array.from({ length: random.pick([1, 2]) }, (_, i) =>
+      world.add(`new${i + 1}`, { dc: random.pick(owners).dc }),
+    )
+    for (const host of this.joiners) world.start(host, seeds)
+    await this.awaitEpoch(this.joiners, initial.epoch + random.int(3), JOIN_START_TIMEOUT_MS)
+  }
+
+  private async awaitEpoch(hosts: readonly VirtualHost[], epoch: number, timeout: Millis) {
     const hasEpoch = ({ node }: VirtualHost): boolean => (node?.record?.record.epoch ?? 0) >= epoch
-    await world.flowUntil(() => world.live.some(hasEpoch), OPERATOR_INTERVAL_MS, 1)
+    await this.world.flowUntil(() => hosts.some(hasEpoch), timeout, 1)
   }
 
-  private loseDatacenter(): void {
-    const { world, lost } = this
-    world.network.passes = (from, to) => lost.includes(from) === lost.includes(to)
-    if (this.random.int(2) === 0) for (const host of lost) world.crash(host)
-  }
-
-  /** Schedules the crash of a survivor and the return of the lost side. */
-  private disturbRecovery(): void {
+  /** Schedules the crash of a survivor and, during a recovery, the return of the lost side. */
+  private disturbRemoval(isRecovery: boolean): void {
     const { world, random } = this
     const victim = random.pick(this.survivors)
-    const crashAfter = random.between(0, random.pick([2, 10, 300]))
+    const crashAfter = random.between(0, random.pick([2, 10, 300, 2000]))
     const downtime = random.pick([100, 3000, 15_000])
     if (random.int(4) > 0)
       world.after(crashAfter, () => {
@@ -207,18 +359,14 @@ class RemovalEpisode {
         if (this.holder === victim.name) this.holder = undefined
         world.after(downtime, () => void world.start(victim, world.seedsOf(victim)))
       })
-    world.after(random.pick([0, 1000, 20_000]), () => this.returnLostSide())
+    if (isRecovery && random.int(3) > 0)
+      world.after(random.pick([0, 1000, 20_000]), () => this.returnLostSide())
   }
 
   /** Waits for a fence on some disk. Before that, a crash would simply cancel the removal. */
   private returnLostSide(): void {
-    const { world, lost, survivors } = this
-    if (!survivors.some(({ disk }) => disk.has(ringKeys.recoveryFence))) {
-      world.after(RETURN_RETRY_MS, () => this.returnLostSide())
-      return
-    }
-    world.network.passes = () => true
-    for (const host of lost) if (host.node === undefined) world.start(host, world.seedsOf(host))
+    if (this.survivors.some(({ disk }) => disk.has(ringKeys.recoveryFence))) this.lost.reconnect()
+    else this.world.after(RETURN_RETRY_MS, () => this.returnLostSide())
   }
 
   /** A decommission that was requested before the episode may complete in the old ring. */
@@ -234,7 +382,8 @@ class RemovalEpisode {
   private checkRecoveredRecord(host: VirtualHost): void {
     const record = host.node?.record?.record
     if (record === undefined || record.generation === this.initial.generation) return
-    if (this.lost.includes(host)) this.violations.add(`${host.name} is lost, but in the new ring`)
+    if (this.lost.hosts.includes(host))
+      this.violations.add(`${host.name} is lost, but in the new ring`)
     if ((this.recoveredId ?? record.clusterId) !== record.clusterId)
       this.violations.add('the survivors have formed two rings')
     if (this.recoveredId !== undefined) return
@@ -243,17 +392,23 @@ class RemovalEpisode {
       if (!disk.has(ringKeys.recoveryFence)) this.violations.add(`${name} is still in the old ring`)
   }
 
-  /** Whether all survivors have one stable record, which does not mention the datacenter. */
-  private get isRemoved(): boolean {
+  /** The record of all survivors, if they have the same one and it has no movement. */
+  private get stableRecord(): RingRecord | undefined {
     const records = this.survivors.map(({ node }) => node?.record)
     const [first] = records
-    if (first === undefined || records.some((each) => each?.digest !== first.digest)) return false
-    const { members, keyspaces, moves } = first.record
+    const isAgreed = records.every((each) => each?.digest === first?.digest)
+    return isAgreed && first?.record.moves.length === 0 ? first.record : undefined
+  }
+
+  /** Whether the survivors have a stable record that does not mention the datacenter. */
+  private get isRemoved(): boolean {
+    if (this.stableRecord === undefined) return false
+    const { members, keyspaces } = this.stableRecord
     // A keyspace in no other datacenter is left as it is.
     const isNamed = keyspaces.some(({ replication }) => {
       const datacenters = listReplicationFactors(replication).map(([dc]) => dc)
       return datacenters.includes(this.dc) && members.some(({ dc }) => datacenters.includes(dc))
     })
-    return moves.length === 0 && !isNamed && members.every(({ dc }) => dc !== this.dc)
+    return !isNamed && members.every(({ dc }) => dc !== this.dc)
   }
 }

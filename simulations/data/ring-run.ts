@@ -38,10 +38,11 @@ import {
   removeLostMembers,
 } from './operator-cleanup.js'
 import { SimulatedClients } from './clients.js'
+import { findUnreadableWrites, listSurvivingWrites, type SurvivingWrite } from './data-loss.js'
 import { checkFailover, checkHealthAfterFailover } from './failover-check.js'
 import { decodeClientValue, KEYSPACE } from './keyspace.js'
 import { playPrelude } from './prelude.js'
-import { canRunRemovalEpisode, runRemovalEpisode } from './removal-episode.js'
+import { canRunRemovalEpisode, runRemovalEpisode, type EpisodeClients } from './removal-episode.js'
 import { RingChecks } from './ring-checks.js'
 import { DataNode, type DataNodeOptions } from './data-node.js'
 import {
@@ -98,6 +99,11 @@ const MAX_REPAIR_ROUND_MS: Millis = 30_000
 const MAX_WRITE_RESPONSE_MS: Millis = 10_000
 /** A removal takes up to minutes, which would be too slow to simulate under the heaviest loads. */
 const MIN_REMOVAL_CLIENT_PAUSE_MS: Millis = 250
+const COUNT_BY_REMOVAL_OUTCOME = {
+  removed: 'datacenters removed',
+  recovered: 'rings recovered online',
+  kept: 'removals given up',
+} as const
 const LOST_RANGE_EXEMPTION = 'the final checks of rows need a majority in every range'
 /** A short grace period before obsolete ranges are deleted exposes premature deletions. */
 const FAST_CLEANUP_SETTINGS = withDefaults(ringSettings, { dropGrace: 1000 })
@@ -555,12 +561,24 @@ export class RingRun {
       return
     }
     this.isWaiting = true
-    const result = await runRemovalEpisode(world, Random.from(this.seed).fork('removal'), {
+    let surviving: readonly SurvivingWrite[] = []
+    const episodeClients: EpisodeClients = {
       start: (mayCoordinate) => clients.resume(MIN_REMOVAL_CLIENT_PAUSE_MS, mayCoordinate),
+      onLoss: (dc) => {
+        if (checks.newest)
+          surviving = listSurvivingWrites(checks.newest, dc, checks.history, checks)
+      },
       stop: () => clients.stop(),
-    })
-    checks.count(result.isRecovery ? 'rings recovered online' : 'datacenters removed')
-    for (const what of result.violations) checks.reportViolation('removal', world.host('n1'), what)
+    }
+    const random = Random.from(this.seed).fork('removal')
+    const result = await runRemovalEpisode(world, random, episodeClients, checks.exemptions)
+    checks.count(COUNT_BY_REMOVAL_OUTCOME[result.outcome])
+    const isGone = result.outcome !== 'kept' && result.violations.length === 0
+    const unreadable =
+      isGone && checks.newest ? findUnreadableWrites(checks.newest, surviving, checks) : []
+    const misses = unreadable.map(({ name }) => `QUORUM can miss ${name}, which a survivor holds`)
+    for (const what of [...result.violations, ...misses])
+      checks.reportViolation('removal', world.host('n1'), what)
     if (checks.violations.length === 0) await this.checkAllRowsReadable('QUORUM')
   }
 

@@ -1,6 +1,6 @@
 /** Bootstraps a simulated ring that spans several datacenters. */
 import type { VirtualHost } from '../../simulations/host.js'
-import { World } from '../../simulations/world.js'
+import { World, type WorldOptions } from '../../simulations/world.js'
 import { getRingEpoch } from './ring-helpers.js'
 
 export interface DatacenterCluster {
@@ -12,9 +12,10 @@ export interface DatacenterCluster {
 export function bootstrapDatacenters(
   sizes: Readonly<Record<string, number>>,
   seed = 1,
+  options: Partial<WorldOptions> = {},
 ): DatacenterCluster {
   const datacenters = Object.entries(sizes).flatMap(([dc, size]) => Array<string>(size).fill(dc))
-  const world = new World({ seed, expect: datacenters.length })
+  const world = new World({ ...options, seed, expect: datacenters.length })
   const hosts = datacenters.map((dc, index) => world.add(`n${index + 1}`, { dc }))
   for (const host of hosts) world.start(host, world.seedsOf(host))
   if (world.until(() => hosts.every((host) => getRingEpoch(host) > 0), 20_000) === undefined)

@@ -1,11 +1,10 @@
 /** The removal of a permanently lost datacenter, with and without a surviving ring quorum. */
 import { expect, test } from '@jest/globals'
-import { removeDatacenter, runRemovalEpisode } from '../../simulations/data/removal-episode.js'
+import { removeDatacenter } from '../../simulations/data/removal-episode.js'
 import type { VirtualHost } from '../../simulations/host.js'
 import { serveChange } from '../../src/agent/api/changes.js'
 import { serveDatacenterRemoval } from '../../src/agent/api/datacenter-removal.js'
 import { assertDefined } from '../../src/base/assert.js'
-import { Random } from '../../src/base/random.js'
 import { planDatacenterRemoval } from '../../src/cluster/changes/datacenter-removal.js'
 import { getKeyspaceLabel } from '../../src/cluster/record/record.js'
 import { diagnose } from '../../src/features/doctor/core/doctor.js'
@@ -14,7 +13,6 @@ import { findRoundRejection } from '../../src/features/kv/core/repair/round-admi
 import { computeRepairSegments } from '../../src/features/kv/core/repair/segment.js'
 import { formatReplicationOption, networkTopologyStrategy } from '../../src/ring/replication.js'
 import { createVirtualAgentSources } from '../agent/virtual-agent.js'
-import { seeds } from '../soak.js'
 import { getGossipView, nth } from './cluster-helpers.js'
 import { bootstrapDatacenters, type DatacenterCluster } from './datacenter-helpers.js'
 import { LockClients } from './lock-clients.js'
@@ -30,8 +28,8 @@ import {
 
 const DETECTION_MS = 15_000
 
-function createCluster(sizes: Readonly<Record<string, number>>, seed = 1): DatacenterCluster {
-  const cluster = bootstrapDatacenters(sizes, seed)
+function createCluster(sizes: Readonly<Record<string, number>>): DatacenterCluster {
+  const cluster = bootstrapDatacenters(sizes)
   const { world } = cluster
   const replication = networkTopologyStrategy(sizes)
   submitChange(world, nth(world.hosts, 0), { kind: 'create', name: 'shop', replication })
@@ -42,21 +40,6 @@ function createCluster(sizes: Readonly<Record<string, number>>, seed = 1): Datac
 function listFindingCodes({ world }: DatacenterCluster, host: VirtualHost): string[] {
   return diagnose(getGossipView(world, host), getRingView(host), 0).map(({ code }) => code)
 }
-
-const TOPOLOGIES: readonly Readonly<Record<string, number>>[] = [
-  { dc1: 2, dc2: 2 },
-  { dc1: 3, dc2: 3 },
-  { dc1: 2, dc2: 3 },
-  { dc1: 2, dc2: 1, dc3: 1 },
-]
-
-test.each(seeds(...Array.from({ length: 200 }, (_, index) => index + 4)))(
-  'a lost datacenter is removed despite concurrent operators, crashes and its return (seed %i)',
-  async (seed) => {
-    const { world } = createCluster(nth(TOPOLOGIES, seed % TOPOLOGIES.length), seed)
-    expect((await runRemovalEpisode(world, Random.from(seed))).violations).toEqual([])
-  },
-)
 
 test.each([
   { sizes: { dc1: 2, dc2: 2 }, after: 'dc1=2', generation: 1 },
@@ -87,7 +70,7 @@ test('a fenced survivor lends the returning side no quorum, and waits for a surv
   partitionHosts(world, hostsIn('dc1'))
   world.run(DETECTION_MS)
   world.crash(second)
-  expect(removeDatacenter(world, first, 'dc2')).toBe(true)
+  expect(removeDatacenter(world, first, 'dc2')?.preview.recovery).toBe(true)
 
   world.run(100)
   world.crash(first)
@@ -182,7 +165,7 @@ test('a fenced survivor rejects the repair rounds and handovers of a lost member
   for (const host of hostsIn('dc2')) world.crash(host)
   world.run(DETECTION_MS)
   world.crash(second)
-  expect(removeDatacenter(world, first, 'dc2')).toBe(true)
+  expect(removeDatacenter(world, first, 'dc2')?.preview.recovery).toBe(true)
 
   const cluster = new ClusterView(assertDefined(first.node, 'a node'), first.hostId, 'dc1')
   const { epoch, keyspaces } = getRingRecord(first)
