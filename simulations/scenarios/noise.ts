@@ -17,7 +17,7 @@ const MIN_DELAY_PERIOD_MS: Millis = 2000
 
 export const noiseScenario = defineScenario({
   name: 'noise',
-  question: 'are irregular nodes tolerated, and how fast is a dead host detected?',
+  question: 'are irregular nodes tolerated, and dead hosts detected?',
   figure: 'alarms',
   measures: ['troubledCalledDown', 'detectionMedianMs', 'falseAlarms'],
   settings: ['phiThreshold', 'phiWindow', 'lagCap'],
@@ -27,15 +27,13 @@ export const noiseScenario = defineScenario({
       kind: 'choice',
       default: 'pauses',
       choices: ['pauses', 'jitter'],
-      why:
-        'What a sixth of the nodes suffer: pauses of about 2.5 s every 10 to 30 s, or a ' +
-        'heavy-tailed delay, with a median of 200 ms, on all that they send.',
+      why: 'What a sixth of the nodes suffer.',
     },
     victim: {
       kind: 'choice',
       default: 'regular',
       choices: ['regular', 'noisy'],
-      why: 'Which kind of host loses power at the end.',
+      why: 'Which host finally dies.',
     },
     span: {
       kind: 'number',

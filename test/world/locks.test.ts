@@ -94,7 +94,7 @@ test('a holder whose session expired during a pause emits lock.lost at once, eve
   } as const
   const effects = assertDefined(holder.node, 'it runs').command(invalidCommand, world.now)
   const events = effects.flatMap((effect) => (effect.kind === 'event' ? [effect.event.kind] : []))
-  expect(events.sort()).toEqual(['command.refused', 'lock.lost'])
+  expect(events.sort()).toEqual(['command.refused', 'health.changed', 'lock.lost', 'node.stalled'])
 })
 
 test.each(['while it runs', 'before a restart'])(
