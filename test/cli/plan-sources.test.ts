@@ -151,3 +151,35 @@ test.each([
     message: expect.stringContaining(`line ${line} `),
   })
 })
+
+const STATUS_HEADER = '--  Address  Load  Tokens  Owns  Host ID  Rack'
+const RING_HEADER = 'Address  Rack  Status  State  Load  Owns  Token'
+
+test('plan reads a node with any two state letters', async () => {
+  const letters = 'ABCDEFGHIJKLMNOPQRSTUVWXYZ?'.split('')
+  const rows = letters.map(
+    (letter, i) => `${letter}${letters.at(-i)}  10.0.0.${i}  ?  1  ?  id  r1`,
+  )
+  expect(await planOwnership([STATUS_HEADER, ...rows].join('\n'))).toHaveLength(letters.length)
+})
+
+test.each([
+  { table: 'in colour', text: `\u001b[1m${RING_HEADER}\u001b[0m\na  r1  Up  Normal  ?  ?  5` },
+  { table: 'with another state', text: `${RING_HEADER}\na  Rack One  Excluded  Stopped  ?  ?  5` },
+  {
+    table: 'by name',
+    text: '--  Name  Load  Tokens  Owns  Host ID  Rack  Address\nUN  a  ?  1  ?  id  r1  b:1',
+  },
+])('plan reads a table $table', async ({ text }) => {
+  expect(await planOwnership(text)).toMatchObject([{ name: 'a', tokens: 1 }])
+})
+
+test.each([
+  {
+    fault: 'an unknown column',
+    text: `Datacenter: eu\n${RING_HEADER}  Zone\na  r1  Up  Normal  ?  ?  5  z`,
+  },
+  { fault: 'no header', text: 'Datacenter: eu\nUN  10.0.0.1  1 MiB  16  ?  id  r1' },
+])('plan names the line of a table with $fault', async ({ text }) => {
+  await expect(planOwnership(text)).rejects.toThrow(/: line 2 .*header/)
+})

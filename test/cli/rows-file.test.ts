@@ -3,11 +3,13 @@
  * warnings.
  */
 import { afterAll, describe, expect, test } from '@jest/globals'
+import fc from 'fast-check'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { gzipSync } from 'node:zlib'
+import { createLineReport } from '../../src/features/kv/cli/rows/line-counts.js'
 import type { FileOptions } from '../../src/features/kv/cli/rows/options.js'
 import { openRowsFile } from '../../src/features/kv/cli/rows/rows-file.js'
 import { FakeContext } from './fake-context.js'
@@ -477,3 +479,51 @@ describe('an unreadable import file', () => {
     await expect(openRowsFile('none.csv', {}, context)).rejects.toThrow(/not found: .*none\.csv/)
   })
 })
+
+describe('an export of cqlsh on Python 3.10 or later', () => {
+  const values = ['a 3" pipe', 'one, two', 'two\nlines', 'C:\\temp', '{"q": "say \\"hi\\""}', '']
+  const toCell = (value: string): string => {
+    const text = value.replaceAll('\\', '\\\\').replaceAll('\n', '\\n').replace(/[\\"]/g, '\\$&')
+    return text.includes(',') ? `"${text}"` : text
+  }
+  const content = values.map((value, i) => `${i},${toCell(value)}\r\n`).join('')
+
+  test('has its original values with --double-escapes', async () => {
+    const { rows } = await parseFile('a.csv', content, { doubleEscapes: true })
+    expect(rows.map(([, value]) => value)).toEqual(values)
+  })
+
+  test.each([{}, { escapes: true }])('is rejected as ambiguous with the flags %j', (options) =>
+    expect(parseFile('a.csv', content, options)).rejects.toThrow(/line 4 .*--double-escapes/),
+  )
+
+  test('is decoded once with --no-double-escapes', async () => {
+    const { rows } = await parseFile('a.csv', content, { escapes: true, doubleEscapes: false })
+    expect(rows[3]).toEqual(['3', 'C:\\\\temp'])
+  })
+})
+
+test('every line of a file is counted once, under what became of it', () =>
+  fc.assert(
+    fc.asyncProperty(
+      fc.array(fc.constantFrom('a,1', 'b,2', '', ',', ',3', 'c,"x\ny"'), { maxLength: 12 }),
+      fc.constantFrom('\n', '\r\n'),
+      async (records, end) => {
+        const context = new FakeContext()
+        context.input = Readable.from([Buffer.from(['key,value', ...records, ''].join(end))])
+        const file = await openRowsFile('-', { header: true, delimiter: ',' }, context)
+        const keys = new Set<string>()
+        for await (const batch of file.rows) for (const { key } of batch) keys.add(key)
+        const count = (pattern: RegExp): number =>
+          records.filter((each) => pattern.test(each)).length
+        expect(createLineReport(file.lines, keys.size)).toEqual({
+          read: 1 + records.length + count(/\n/),
+          header: 1,
+          blank: count(/^,?$/),
+          withoutKey: count(/^,3/),
+          continued: count(/\n/),
+          repeatedKey: count(/^\w/) - keys.size,
+        })
+      },
+    ),
+  ))

@@ -23,7 +23,7 @@ const FILE_NOTES = `
 In a .csv or .tsv file, the first column is the key and the rest of the line is the value, without
 enclosing quotes. In any other file, each line is a key and its line number is the value. Empty lines
 are skipped. If a key occurs twice, the last line wins. If the format is ambiguous, the command prints
-its assumption, and the flag that overrides it, before it writes.
+its assumption, and the flag that overrides it, before it writes. The result accounts for every line.
 
 Examples:
   murmur kv import shop prices.csv --header --columns name,price
@@ -105,6 +105,8 @@ function addFileSubcommand(kv: Command, name: string, description: string): Comm
     .option('--delimiter <CHARACTER>', 'column separator; none for a list of keys')
     .option('--escapes', 'decode \\t, \\n and \\\\, as exported by Cassandra, PostgreSQL and MySQL')
     .option('--no-escapes', 'treat backslashes as ordinary characters')
+    .option('--double-escapes', 'decode them twice, as exported by cqlsh on Python 3.10 or later')
+    .option('--no-double-escapes', 'decode them at most once')
     .option('--encoding <NAME>', 'file encoding other than UTF-8 or UTF-16, such as windows-1252')
 }
 

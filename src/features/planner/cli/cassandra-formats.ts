@@ -3,6 +3,7 @@
  * `nodetool ring` or `nodetool status`, which `murmur` prints too, and
  * `cassandra-topology.properties`.
  */
+import { stripVTControlCharacters } from 'node:util'
 import { parseToken } from '../../../ring/token.js'
 
 export interface ImportedNode {
@@ -29,12 +30,16 @@ export class LineError extends Error {
 const DATACENTER_LINE = /^Datacenter: (.*)$/
 const RING_HEADER = /^Address\s.*\bStatus\s+State\b.*\bToken$/
 /** A long rack name touches the status, and a narrow table has no load. */
-const RING_ROW = /^(\S.*?)(?:Up|Down|\?)\s+(?:Normal|Joining|Leaving|Moving)\s.*?(-?\d+)$/
-const STATUS_HEADER = /^--\s+Address\s.*\bTokens\s.*\bHost ID\s+Rack\b/
-const STATUS_ROW = /^[UD?][NLJM]\s+(\S+)\s.*?\s(\d+)\s+(?:[\d.,]+ ?%|\?)\s+\S+\s+(\S+(?: \S+)*)/
+const RING_ROW = /^(\S.*?)(?:Up|Down|\?|(?<=\s)[A-Z][a-z]+)\s+[A-Z][a-z]+\s+(?=[\d?-]).*?(-?\d+)$/
+const STATUS_HEADER = /^--\s+(?:Address|Name)\s.*\bTokens\s.*\bHost ID\s+Rack\b/
+/** The state letters are not interpreted, and ScyllaDB and DSE have more than Cassandra. */
+const STATUS_ROW = /^[A-Z?]{2}\s+(\S+)\s.*?\s(\d+)\s+(?:[\d.,]+ ?%|\?)\s+\S+\s+(\S+(?: \S+)*)/
 /** If every node has one token, `nodetool status` prints the token instead of their number. */
 const SINGLE_TOKEN_HEADER = /^--\s+Address\s.*\bHost ID\s+Token\s+Rack\b/
-const SINGLE_TOKEN_ROW = /^[UD?][NLJM]\s+(\S+)\s.*?[%?]\s+\S+\s+(-?\d+)\s+(\S+(?: \S+)*)/
+const SINGLE_TOKEN_ROW = /^[A-Z?]{2}\s+(\S+)\s.*?[%?]\s+\S+\s+(-?\d+)\s+(\S+(?: \S+)*)/
+/** The columns that each table needs, for error messages. */
+const RING_COLUMNS = 'Address, Rack, Status, State, Load, Owns, Token'
+const STATUS_COLUMNS = '--, Address, Load, Tokens, Owns, Host ID, Rack'
 /** Java's properties: the key ends at an unescaped `=`, `:` or space. */
 const PROPERTY_LINE = /^((?:\\.|[^\s=:\\])+)\s*[=:\s]\s*([^:]+):([^:]+)$/
 
@@ -43,13 +48,30 @@ const PROPERTY_LINE = /^((?:\\.|[^\s=:\\])+)\s*[=:\s]\s*([^:]+):([^:]+)$/
  * @throws {LineError}
  */
 export function parseCassandraText(text: string): ImportedRing | undefined {
-  const lines = text.split('\n').map((line) => line.trim())
+  const lines = stripVTControlCharacters(text)
+    .split('\n')
+    .map((line) => line.trim())
   if (lines.some((line) => RING_HEADER.test(line))) return parseRingTable(lines)
   if (lines.some((line) => STATUS_HEADER.test(line))) return parseStatusTable(lines, STATUS_HEADER)
   if (lines.some((line) => SINGLE_TOKEN_HEADER.test(line)))
     return parseStatusTable(lines, SINGLE_TOKEN_HEADER)
   const firstEntry = lines.find((line) => !isPropertiesComment(line)) ?? ''
-  return /^[\w.\\:-]+\s*=\s*[^:=]+:/.test(firstEntry) ? parseProperties(lines) : undefined
+  if (/^[\w.\\:-]+\s*=\s*[^:=]+:/.test(firstEntry)) return parseProperties(lines)
+  rejectUnknownTable(lines)
+  return undefined
+}
+
+/** @throws {LineError} if the text has parts of a table, whose header was not recognized */
+function rejectUnknownTable(lines: readonly string[]): void {
+  const header = lines.findIndex((line) => /\bAddress\b.*\b(Rack|Load|Tokens?)\b/i.test(line))
+  if (header >= 0) {
+    const columns = /\bState\b/i.test(lines[header] ?? '') ? RING_COLUMNS : STATUS_COLUMNS
+    throw new LineError(header, `is not a known header; expected only the columns ${columns}`)
+  }
+  const row = lines.findIndex((line) =>
+    [RING_ROW, STATUS_ROW, SINGLE_TOKEN_ROW].some((pattern) => pattern.test(line)),
+  )
+  if (row >= 0) throw new LineError(row, 'is a row of a table whose header line is missing')
 }
 
 interface TableLine {
@@ -92,7 +114,7 @@ function parseRingTable(lines: readonly string[]): ImportedRing {
     const [, name, rack] =
       /^(.+?)\s{2,}(.+)$/.exec(location.trim()) ?? /^(\S+)\s(.+)$/.exec(location.trim()) ?? []
     if (name === undefined || rack === undefined)
-      throw new LineError(index, 'is not a row of a ring')
+      throw new LineError(index, `is not a row of a ring; expected ${RING_COLUMNS}`)
     checkToken(token, index)
     const key = JSON.stringify([name, dc, rack])
     const node = nodes.get(key) ?? { name, dc, rack, tokens: [] }
@@ -113,7 +135,10 @@ function parseStatusTable(lines: readonly string[], header: RegExp): ImportedRin
   const nodes = [...listTableLines(lines, header, row)].map(({ index, text, dc }) => {
     const [, name, tokenColumn = '', rack] = row.exec(text) ?? []
     if (name === undefined || rack === undefined)
-      throw new LineError(index, 'is not a row of a node')
+      throw new LineError(
+        index,
+        'is not a row of a node; expected a value for each column of the header',
+      )
     if (!hasCounts) checkToken(tokenColumn, index)
     return { name, dc, rack, tokens: hasCounts ? Number(tokenColumn) : [tokenColumn] }
   })

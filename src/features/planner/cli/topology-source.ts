@@ -118,8 +118,10 @@ function parseJson(text: string, name: string): unknown {
     json = JSON.parse(text)
   } catch (error) {
     throw usageError(
-      `${name} is not JSON: ${errorAsOneLine(error)}${describeInvisibleSpace(text)}. Nor is it ` +
-        'the output of nodetool ring or status, or a cassandra-topology.properties.',
+      /^\s*[[{/]/.test(text)
+        ? `${name} is not JSON: ${errorAsOneLine(error)}${describeInvisibleSpace(text)}.`
+        : `${name} has no known format. Expected a topology in JSON, the output of nodetool ring ` +
+            `or status, or a cassandra-topology.properties${describeInvisibleSpace(text)}.`,
     )
   }
   if (isTooDeep(json)) throw usageError(`${name} is not a valid topology: ${TOO_DEEP_MESSAGE}.`)

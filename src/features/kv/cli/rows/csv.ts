@@ -64,7 +64,7 @@ const ESCAPABLE_CHARACTERS = [...Object.keys(ESCAPES), 'x', 'N', '"', '\\', '\n'
 /** How database exports write NULL. */
 const NULL_CELL = '\\N'
 
-function unescapeCell(cell: string): string {
+export function unescapeCell(cell: string): string {
   if (cell === NULL_CELL) return ''
   return cell.replace(
     /\\(?:x([0-9a-f]{2})|([^]))/g,
@@ -97,6 +97,26 @@ export function detectEscapes(text: string, delimiter: string): 'yes' | 'no' | '
   )
     ? 'maybe'
     : 'no'
+}
+
+/**
+ * Guesses from one record whether its file was escaped twice: `no` if anything was escaped less often,
+ * `yes` if a backslash was, `maybe` if only letters were, and undefined without evidence.
+ *
+ * @param cells the record's cells, unescaped once
+ */
+export function detectDoubleEscapes(
+  text: string,
+  cells: readonly Cell[],
+): 'yes' | 'no' | 'maybe' | undefined {
+  const listEscaped = (each: string): string[] =>
+    [...each.matchAll(/\\([^]?)/g)].map(([, character = '']) => character)
+  const inner = cells.flatMap((cell) => listEscaped(cell.text))
+  const hasSingle =
+    /[\n\t]/.test(text) || listEscaped(text).some((character) => /\w/.test(character))
+  if (hasSingle || inner.some((character) => !/[\\nrtx]/.test(character))) return 'no'
+  if (inner.length === 0) return undefined
+  return inner.includes('\\') ? 'yes' : 'maybe'
 }
 
 /**

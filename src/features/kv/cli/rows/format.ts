@@ -54,7 +54,7 @@ export function detectFormat(
     rest,
     declaredDelimiter === undefined ? options : { delimiter: declaredDelimiter, ...options },
   )
-  const hasEscapes = options.escapes ?? false
+  const hasEscapes = options.escapes ?? options.doubleEscapes === true
   const rows = parseRecords(rest, { delimiter, hasEscapes }).map(({ text, number }) => {
     const cells = delimiter === undefined ? [] : parseCells(text, { delimiter, hasEscapes })
     return { number, names: cells.map((cell) => cell.text.trim()) }

@@ -38,7 +38,7 @@ export async function* splitLines(
     if (rest.length > MAX_LINE_LENGTH)
       throw new CommandFailure(`${name} has a line that exceeds the maximum row size.`)
   }
-  yield [toLine(rest)]
+  if (rest !== '') yield [toLine(rest)]
 }
 
 /**

@@ -19,6 +19,12 @@ import { CommandFailure, usageError } from '../../../../cli/failure.js'
 import { createProgress } from '../../../../cli/terminal/progress.js'
 import type { CommandContext } from '../../../../cli/command-context.js'
 import { resolveTargetUrl } from '../../../../cli/client/target.js'
+import {
+  createLineReport,
+  formatLineReport,
+  formatRepeatedKeyWarning,
+  type LineReport,
+} from './line-counts.js'
 import type { FileOptions, KvOptions } from './options.js'
 import { openRowsFile, type FileRow, type RowsFile } from './rows-file.js'
 import { tokenOf } from '../../../../ring/token.js'
@@ -83,10 +89,12 @@ export async function importFile(
   printNotices(found, context)
   const { rows, failed } = await loader.processFile(found, 'put')
   const written = rows - failed.length
+  const lines = createLineReport(found.lines, rows)
   loader.print(
-    { rows, written, failed: failuresToJson(failed) },
-    `${written} of ${rows} rows written.`,
+    { rows, written, lines, failed: failuresToJson(failed) },
+    [`${written} of ${rows} rows written.`, ...formatLineReport(lines, rows)].join('\n'),
   )
+  warnOfRepeatedKeys(lines, context)
   if (failed.length > 0) throw new CommandFailure(formatFailures(failed, 'Run the import again.'))
 }
 
@@ -117,8 +125,10 @@ export async function verifyFile(
   const earlier = mismatches.keys('legacy')
   const mismatchCount = missing.length + different.length
   const found = rows - mismatchCount - failed.length
-  const lines = [
+  const lines = createLineReport(opened.lines, rows)
+  const report = [
     `${found} of ${rows} rows match, read at ${options.level}.`,
+    ...formatLineReport(lines, rows),
     ...formatKeyList('missing', missing),
     ...formatKeyList('different', different),
     ...formatKeyList(
@@ -127,9 +137,10 @@ export async function verifyFile(
     ),
   ]
   loader.print(
-    { rows, found, missing, different, earlier, failed: failuresToJson(failed) },
-    lines.join('\n'),
+    { rows, found, missing, different, earlier, lines, failed: failuresToJson(failed) },
+    report.join('\n'),
   )
+  warnOfRepeatedKeys(lines, context)
   if (failed.length > 0) throw new CommandFailure(formatFailures(failed))
   if (mismatchCount === 0) return
   printNotices(opened, context)
@@ -139,6 +150,11 @@ export async function verifyFile(
 /** Prints to stderr the assumptions that were made about the file's format. */
 function printNotices({ name, notices }: RowsFile, { err }: CommandContext): void {
   for (const notice of notices) err.write(`${name}: ${notice}\n`)
+}
+
+function warnOfRepeatedKeys(lines: LineReport, { err }: CommandContext): void {
+  const warning = formatRepeatedKeyWarning(lines)
+  if (warning !== undefined) err.write(`${warning}\n`)
 }
 
 type RowResultHandler = (row: FileRow, result: RowResult) => void
@@ -167,7 +183,7 @@ export class BulkLoader {
 
   /** Writes or reads all rows of a file, a few batches at a time. */
   async processFile(
-    file: RowsFile,
+    file: Pick<RowsFile, 'name' | 'size' | 'rows'>,
     operation: 'put' | 'get',
     onResult: RowResultHandler = () => undefined,
     onBatchDone: BatchHandler = () => Promise.resolve(),

@@ -20,6 +20,8 @@ export interface FileOptions {
   readonly delimiter?: string
   /** Whether a backslash escapes what follows it, as in the exports of databases. */
   readonly escapes?: boolean
+  /** Whether the escapes were escaped again, as by cqlsh on Python 3.10 or later. */
+  readonly doubleEscapes?: boolean
   /** A name of the WHATWG Encoding Standard, such as windows-1252. */
   readonly encoding?: string
 }

@@ -11,12 +11,13 @@ import {
   decodeTextFile as wholeText,
 } from '../../../../client/text-file.js'
 import type { CommandContext } from '../../../../cli/command-context.js'
-import { parseCells, CsvRecordReader } from './csv.js'
+import { parseCells, unescapeCell, CsvRecordReader } from './csv.js'
 import { detectFormat, isBlank, parseRecords, type FileFormat } from './format.js'
+import type { LineCounts } from './line-counts.js'
 import { splitLines, type Line } from './lines.js'
 import type { FileOptions } from './options.js'
 import { openSource, type ByteSource } from './source.js'
-import { FileSurvey } from './survey.js'
+import { DOUBLE_ESCAPES_ADVICE, FileSurvey } from './survey.js'
 import { usageError } from '../../../../cli/failure.js'
 
 export interface FileRow {
@@ -37,7 +38,11 @@ export interface RowsFile {
   readonly notices: readonly string[]
   /** The rows, grouped by the chunks in which the file is read. */
   readonly rows: AsyncIterable<readonly FileRow[]>
+  /** Complete once all rows have been read. */
+  readonly lines: Readonly<LineCounts>
 }
+
+type RowFormat = FileFormat & { readonly hasDoubleEscapes: boolean }
 
 const FIRST_TWO_COLUMNS = [0, 1] as const
 
@@ -52,6 +57,8 @@ export async function openRowsFile(
   options: FileOptions,
   context: CommandContext,
 ): Promise<RowsFile> {
+  if (options.doubleEscapes === true && options.escapes === false)
+    throw usageError('--double-escapes cannot be combined with --no-escapes.')
   const rawSource = await openSource(file, context)
   const source = options.encoding === undefined ? normalizeMixedEncoding(rawSource) : rawSource
   const encoding = (options.encoding ?? detectEncoding(source.head)).toLowerCase()
@@ -71,13 +78,27 @@ export async function openRowsFile(
   const isEscaping = options.escapes === undefined && first[1].hasEscapes
   const [format, survey] = isEscaping ? await runSurvey({ ...options, escapes: true }) : first
   const { name, isRereadable } = source
+  // The same bytes are a valid export of an older cqlsh, so a guess could store wrong values.
+  const ambiguousLine = survey.findDoubleEscapes('yes')
+  if (ambiguousLine !== undefined && options.doubleEscapes === undefined)
+    throw usageError(
+      `${name}: line ${ambiguousLine} seems to be escaped twice. ${DOUBLE_ESCAPES_ADVICE}`,
+    )
   const columns =
     format.columns ?? (isRereadable && survey.isPadded ? FIRST_TWO_COLUMNS : undefined)
+  const lines = { read: 0, data: 0, header: 0, blank: 0, withoutKey: 0, continued: 0 }
   return {
     name,
+    lines,
     size: isRereadable ? survey.rows : undefined,
     notices: survey.notices(sample, { ...format, columns }, options),
-    rows: readRows(source, encoding, { ...format, columns }, file),
+    rows: readRows(
+      source,
+      encoding,
+      { ...format, columns, hasDoubleEscapes: options.doubleEscapes === true },
+      file,
+      lines,
+    ),
   }
 }
 
@@ -129,17 +150,25 @@ async function* readRecords(
 async function* readRows(
   source: ByteSource,
   encoding: string,
-  format: FileFormat,
+  format: RowFormat,
   file: string,
+  counts: LineCounts,
 ): AsyncGenerator<readonly FileRow[], void> {
   const hasBom = hasUtf8Bom(source.head)
   for await (const records of readRecords(source, encoding, format)) {
     const rows: FileRow[] = []
     for (const record of records) {
-      if (record.number <= format.skippedLines || isBlank(record, format)) continue
-      const [key, value] = parseRow(record, format)
-      if (key !== '')
-        rows.push({ key, value, parseAsLegacy: () => parseLegacyRow(file, record, hasBom) })
+      const breaks = countLineBreaks(record.text)
+      counts.read += 1 + breaks
+      counts.continued += breaks
+      if (isBlank(record, format)) counts.blank++
+      else if (record.number <= format.skippedLines) counts.header++
+      else {
+        const [key, value] = parseRow(record, format)
+        counts[key === '' ? 'withoutKey' : 'data']++
+        if (key !== '')
+          rows.push({ key, value, parseAsLegacy: () => parseLegacyRow(file, record, hasBom) })
+      }
     }
     yield rows
   }
@@ -147,10 +176,12 @@ async function* readRows(
 
 function parseRow(
   { text, number }: Line,
-  { delimiter, hasEscapes, columns }: FileFormat,
+  { delimiter, hasEscapes, hasDoubleEscapes, columns }: RowFormat,
 ): readonly [string, string] {
   if (delimiter === undefined) return [text.trim(), String(number)]
-  const cells = parseCells(text, { delimiter, hasEscapes })
+  const cells = parseCells(text, { delimiter, hasEscapes }).map((cell) =>
+    hasDoubleEscapes ? { ...cell, text: unescapeCell(cell.text) } : cell,
+  )
   if (columns !== undefined) {
     const [key, value] = columns.map((at) => (at === undefined ? '' : (cells[at]?.text ?? '')))
     return [key ?? '', value ?? '']

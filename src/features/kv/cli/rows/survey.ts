@@ -3,7 +3,7 @@
  * format, so that the user can be shown each assumption and the flag that overrides it.
  */
 import { truncateText, escapeText } from '../../../../base/escape-text.js'
-import { parseCells, detectEscapes } from './csv.js'
+import { parseCells, detectDoubleEscapes, detectEscapes } from './csv.js'
 import { isBlank, findAlternativeDelimiters, type FileFormat } from './format.js'
 import type { Line } from './lines.js'
 import type { FileOptions } from './options.js'
@@ -42,6 +42,8 @@ export class FileSurvey {
   private readonly leadingRows: LeadingRow[] = []
   /** The distinct results of `detectEscapes` so far; at most three. */
   private readonly escapeHints = new Set<'yes' | 'no' | 'maybe'>()
+  /** The first line for each result of `detectDoubleEscapes`. */
+  private readonly doubleEscapeHints = new Map<'yes' | 'no' | 'maybe', number>()
   /**
    * For a list of keys: how many lines look like configuration, like JSON, and like table rules.
    */
@@ -69,6 +71,10 @@ export class FileSurvey {
     const cells = parseCells(record.text, { delimiter, hasEscapes })
     const escapes = detectEscapes(record.text, delimiter)
     if (escapes !== undefined) this.escapeHints.add(escapes)
+    // cqlsh writes CSV. Tabs are the delimiter of PostgreSQL and MySQL, which escape once.
+    const double = hasEscapes && delimiter !== '\t' && detectDoubleEscapes(record.text, cells)
+    if (double && !this.doubleEscapeHints.has(double))
+      this.doubleEscapeHints.set(double, record.number)
     if (this.rows <= MAX_LEADING_ROWS)
       this.leadingRows.push({ line: record.number, cells: cells.map(({ text }) => text) })
     if ((cells[this.format.columns?.[0] ?? 0]?.text ?? '') === '') this.hasEmptyKey = true
@@ -91,6 +97,11 @@ export class FileSurvey {
     return this.escapeHints.has('yes') && !this.escapeHints.has('no')
   }
 
+  /** Returns the first line with this evidence of double escapes, unless another contradicts it. */
+  findDoubleEscapes(evidence: 'yes' | 'maybe'): number | undefined {
+    return this.doubleEscapeHints.has('no') ? undefined : this.doubleEscapeHints.get(evidence)
+  }
+
   /** Describes each assumption about the format, with the flag that overrides it. */
   notices(sample: readonly Line[], format: FileFormat, options: FileOptions): readonly string[] {
     const { delimiter, columns, isHeaderKnown, skippedLines, titleRows } = format
@@ -109,6 +120,8 @@ export class FileSurvey {
       if (this.format.hasEscapes) notices.push(ESCAPES_NOTICE)
       else if (!this.escapeHints.has('no') || this.escapeHints.has('yes'))
         notices.push(LITERAL_BACKSLASHES_NOTICE)
+    if (options.doubleEscapes === undefined && this.findDoubleEscapes('maybe') !== undefined)
+      notices.push(`decoding escapes once. ${DOUBLE_ESCAPES_ADVICE}`)
     if (this.maxCells > 2 && columns === undefined)
       notices.push(
         `found up to ${this.maxCells} columns; using the first as the key and the rest of the line ` +
@@ -134,6 +147,8 @@ export class FileSurvey {
   }
 }
 
+export const DOUBLE_ESCAPES_ADVICE =
+  'Use --double-escapes for an export of cqlsh on Python 3.10 or later, otherwise --no-double-escapes.'
 const QUERY_RESULT_NOTICE =
   'this looks like a formatted query result; treating each line as a key. Export it as CSV, for example with ' +
   '`psql --csv` or COPY, or use --delimiter none to silence this notice.'

@@ -52,7 +52,7 @@ export async function restoreSnapshot(
   const wanted = filterRows(rows, keyspace, (found) => (truncation = found))
   for await (const group of groupByKeyspace(wanted)) {
     const loader = new BulkLoader(group.keyspace, options, context)
-    const source = { name: file, size: undefined, notices: [], rows: group.rows }
+    const source = { name: file, size: undefined, rows: group.rows }
     const summary = await loader.processFile(source, 'put')
     written += summary.rows - summary.failed.length
     for (const each of summary.failed) failed.push(each)
