@@ -1,6 +1,6 @@
 """Builds the Linux archive, .deb and .rpm of a release.
 
-    python3 scripts/linux.py CONTENT NODE FOLDER VERSION PROCESSOR [WHEEL LICENCES]
+    python3 scripts/linux.py [--only=archive|deb|rpm] CONTENT NODE FOLDER VERSION PROCESSOR [WHEEL LICENCES]
 
 CONTENT is the output of deploy/pack.sh, with completion scripts and a manual page in share/. NODE
 is an npm package with the Node binary for PROCESSOR, x64 or arm64. The archive runs from any
@@ -26,7 +26,9 @@ import zipfile
 
 from content import FIXED_DATE, files
 
-content, node, folder, version, processor, *musl = sys.argv[1:]
+arguments = sys.argv[1:]
+formats = [arguments.pop(0).split("=")[1]] if arguments[0].startswith("--only=") else ["archive", "deb", "rpm"]
+content, node, folder, version, processor, *musl = arguments
 debian, redhat = {"x64": ("amd64", "x86_64"), "arm64": ("arm64", "aarch64")}[processor]
 name = f"murmur-{version}-linux-{processor}"
 time = calendar.timegm(FIXED_DATE)
@@ -305,10 +307,12 @@ def write_archive(top, entries, links={}):
     write(f"{top}.tar.gz", [create_tarball(((f"{top}/{path}", data) for path, data in entries), links)])
 
 
-write_archive(name, glibc_files())
+if "archive" in formats:
+    write_archive(name, glibc_files())
 if musl:
     write_archive(f"{name}-musl", *musl_files(*musl))
-write(f"murmur_{version}_{debian}.deb", build_deb())
-if shutil.which("rpmbuild"):
+if "deb" in formats:
+    write(f"murmur_{version}_{debian}.deb", build_deb())
+if "rpm" in formats and shutil.which("rpmbuild"):
     data = create_package_tarball(package_files("site-functions"))
     build_rpm(data, os.path.join(folder, f"murmur-{version}-1.{redhat}.rpm"))
