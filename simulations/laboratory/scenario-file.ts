@@ -1,4 +1,5 @@
 /** Reads a scenario file in YAML or JSON, of any kind: gossip, ring changes or locks. */
+import { escapeText } from '../../src/base/escape-text.js'
 import { basename, extname, resolve } from 'node:path'
 import { errorMessage } from '../../src/base/error-details.js'
 import { findClosestName } from '../../src/base/closest-name.js'
@@ -32,7 +33,8 @@ export async function readScenarioFile(file: string, cwd: string): Promise<Loade
   )
   if (text.trim() === '') throw usageError(`${file} is empty.`)
   const value = parseDocument(text, file)
-  const defaultName = basename(file, extname(file))
+  // The name is printed, and becomes a cell of CSV, in which a leading `=` would start a formula.
+  const defaultName = basename(file, extname(file)).replace(/^[=+@-]|[\p{C}\p{Zl}\p{Zp}]/gu, '_')
   const parsed: GossipFileResult | RingFileResult | LockFileResult = isRingScenario(value)
     ? parseRingScenario(value, defaultName)
     : isLockScenario(value)
@@ -42,10 +44,10 @@ export async function readScenarioFile(file: string, cwd: string): Promise<Loade
   const { problems } = parsed
   const lines = problems
     .slice(0, MAX_PRINTED_PROBLEMS)
-    .map(({ path, message }) => `  ${path}: ${message}`)
+    .map(({ path, message }) => escapeText(`  ${path}: ${message}`))
   if (problems.length > lines.length) lines.push(`  and ${problems.length - lines.length} more`)
   const count = `${problems.length} problem${problems.length === 1 ? '' : 's'}`
-  throw usageError(`${file} has ${count}:\n${lines.join('\n')}`)
+  throw usageError(`${escapeText(file)} has ${count}:\n${lines.join('\n')}`)
 }
 
 function parseDocument(text: string, file: string): unknown {

@@ -2,6 +2,7 @@
  * `--show messages`: selects the messages of a simulated run that are printed before its outcome.
  */
 import { InvalidArgumentError, Option, type Command } from 'commander'
+import { escapeText } from '../../src/base/escape-text.js'
 import type { TranscriptFilter } from '../transcript.js'
 
 export interface ShowOptions {
@@ -43,7 +44,7 @@ export function toTranscriptFilter({
 }
 
 export function formatTranscript(lines: readonly string[]): string {
-  return lines.length === 0 ? '' : `${lines.join('\n')}\n\n`
+  return lines.length === 0 ? '' : `${lines.map(escapeText).join('\n')}\n\n`
 }
 
 function parseTimeRange(text: string): NonNullable<TranscriptFilter['during']> {

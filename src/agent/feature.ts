@@ -160,6 +160,8 @@ export interface DataPlaneHooks extends DataPlaneStatus {
 
 /** Provided by the feature that protects the agent's API and its traffic. */
 export interface SecurityProvider {
+  /** @throws {OperatorError} if the tokens file would keep the agent from starting */
+  checkTokensFile(path: string): Promise<void>
   openAccessControl(startup: StartupContext): Promise<AccessControl>
   openCertificate(startup: StartupContext): Promise<Certificate>
   openEncryption(startup: StartupContext): Promise<TransportEncryption>

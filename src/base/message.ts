@@ -139,7 +139,19 @@ function renderPart(part: MessagePart, style: MessageStyle): string {
 
 /** Formats the arguments after `murmur` as a command line in backticks. */
 export function formatCommandLine(args: readonly string[]): string {
-  return `\`${['murmur', ...args].map(quoteArgument).join(' ')}\``
+  return `\`${['murmur', ...separateNodeNames(args)].map(quoteArgument).join(' ')}\``
+}
+
+/** Commands that take node names, and have no flag with a single hyphen. */
+const NODE_COMMANDS = /^(decommission|drain|explain|forget|leave|remove|replace)$/
+
+/** Moves the node names after `--` if one of them would be read as a flag, as `-n3` would. */
+function separateNodeNames(args: readonly string[]): readonly string[] {
+  const [name = '', ...rest] = args
+  const firstFlag = rest.findIndex((word) => word.startsWith('--'))
+  const nodes = firstFlag < 0 ? rest : rest.slice(0, firstFlag)
+  if (!NODE_COMMANDS.test(name) || !nodes.some((node) => node.startsWith('-'))) return args
+  return [name, ...rest.slice(nodes.length), '--', ...nodes]
 }
 
 /** A path under the home directory stays unquoted, so that the shell expands its tilde. */

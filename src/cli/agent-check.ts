@@ -17,6 +17,7 @@ import { resolveSeed, systemResolver, type Resolver } from '../agent/net/seeds.j
 import { resolveHost } from '../agent/net/sockets.js'
 import { usesDefaultBind } from '../agent/joining/local-discovery.js'
 import { hasBootstrapOptions, resolveBootstrapOptions } from '../agent/joining/bootstrap-options.js'
+import { checkSecurityFiles } from '../compose/security-files.js'
 import { joinAddress } from '../base/address.js'
 
 /**
@@ -33,7 +34,7 @@ const LEFT_RING_NOTE =
 
 /**
  * Returns the output lines of `--check`.
- * @throws {OperatorError} if a hostname cannot be resolved
+ * @throws {OperatorError} if a hostname cannot be resolved, or a file of keys or tokens is unusable
  */
 export async function formatAgentCheck(
   initial: Configuration,
@@ -42,6 +43,7 @@ export async function formatAgentCheck(
 ): Promise<string[]> {
   const notes = [...warnings, ...(usesDefaultBind(initial) ? [AUTO_PORTS_NOTE] : [])]
   const configuration = await withJoinCode(initial, notes)
+  await checkSecurityFiles(initial)
   const { name, cluster, dc, rack, tokens, bind, seeds, config, dataDir } = configuration
   if (hasLeftMarker(dataDir)) notes.push(LEFT_RING_NOTE)
   const [host, port] = splitValidAddress(bind)

@@ -6,6 +6,7 @@ import { runAgentProcess } from '../compose/agent-process.js'
 import { loadConfiguration } from '../agent/configuration/configuration.js'
 import { readBoundedFile } from '../agent/configuration/configuration-file.js'
 import { renderErrorForOrigins } from '../agent/configuration/origins.js'
+import { redactSecrets } from '../base/secrets.js'
 import { CommandFailure, usageError } from './failure.js'
 import type { CommandContext } from './command-context.js'
 
@@ -32,7 +33,7 @@ export async function startAgent(
         throw renderErrorForOrigins(loaded.configuration.origins, error)
       },
     )
-    context.out.write(`${lines.join('\n')}\n`)
+    context.out.write(`${redactSecrets(lines.join('\n'))}\n`)
     return false
   }
   // LevelDB sets no mode for its files: with this umask only this user can read them.

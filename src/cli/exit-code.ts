@@ -1,6 +1,7 @@
 /** Converts the outcome of a command to an exit code and, on failure, a message on stderr. */
 import { CommanderError } from 'commander'
-import { command, joinMessages, msg, type MessageText } from '../base/message.js'
+import { command, joinMessages, msg, renderMessage, type MessageText } from '../base/message.js'
+import { redactSecrets } from '../base/secrets.js'
 import { OperatorError } from '../agent/failure.js'
 import { AgentUnreachable, CommandFailure, EXIT_FAILURE, EXIT_USAGE } from './failure.js'
 import { printLine, type CommandContext } from './command-context.js'
@@ -18,7 +19,8 @@ export async function runToExitCode(
     return 0
   } catch (error) {
     const { message, exitCode } = classifyError(await addRestartAdvice(error, context))
-    if (message !== '') printLine(context.err, msg`murmur: ${message}`)
+    const text = redactSecrets(renderMessage(message, context.err.style))
+    if (message !== '') printLine(context.err, `murmur: ${text}`)
     return exitCode
   }
 }

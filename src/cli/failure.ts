@@ -3,6 +3,7 @@
  * code: 1 for a failure, 2 for a usage error.
  */
 import { command, msg, type MessageText } from '../base/message.js'
+import { redactSecrets } from '../base/secrets.js'
 
 export const EXIT_FAILURE = 1
 export const EXIT_USAGE = 2
@@ -63,5 +64,5 @@ export function usageError(message: MessageText): CommandFailure {
  */
 export function formatBugReport(error: unknown): string {
   const problem = error instanceof Error ? (error.stack ?? error.message) : String(error)
-  return `murmur: internal error. Please report it with the following lines.\n${problem}\n`
+  return `murmur: internal error. Please report it with the following lines.\n${redactSecrets(problem)}\n`
 }

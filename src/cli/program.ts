@@ -15,6 +15,7 @@ import { addHelp } from './help.js'
 import { addQueryCommands } from './queries/query-commands.js'
 import { addSimulateCommand } from './simulate-command.js'
 import type { CommandContext } from './command-context.js'
+import { rejectMisplacedToken } from './token-guard.js'
 import { addTokenCommand } from './token.js'
 
 const EXPLAIN_SUBJECTS = featureCommands.flatMap(({ explainSubject }) => explainSubject ?? [])
@@ -44,6 +45,7 @@ export function buildProgram(context: CommandContext): Command {
     for (const addCommands of contributors.flatMap((groups) => groups[heading] ?? []))
       addCommands(program, context)
   }
+  program.hook('preAction', rejectMisplacedToken)
   addForeignCommands(program)
   addHelp(program, context)
   return program

@@ -67,3 +67,14 @@ test('agent --check lists each service on one line', async () => {
     expect.stringMatching(/^ +db:5432 command="true.+true"$/),
   ])
 })
+
+test('agent --check fails if the keyring is missing or the tokens file is invalid', async () => {
+  const check = (settings: Readonly<Record<string, string>>) =>
+    formatAgentCheck(configurationOf({ bind: '127.0.0.1:7000', ...settings }), [], resolver)
+  await expect(check({ keyring: 'no-such-file' })).rejects.toMatchObject({
+    code: 'keyring.missing',
+  })
+  await expect(check({ tokensFile: 'package.json' })).rejects.toMatchObject({
+    code: 'tokens.damaged',
+  })
+})

@@ -2,6 +2,8 @@
  * Tests the dashboard's logic without a browser: summary texts, the history timeline, and the
  * requests and command lines of its forms.
  */
+import { command, msg } from '../../src/base/message.js'
+import { splitAtCommands } from '../../src/features/dashboard/page/advice.js'
 import { describe, expect, test } from '@jest/globals'
 import { text } from 'node:stream/consumers'
 import type { DoctorResponse } from '../../src/client/change-schemas.js'
@@ -147,7 +149,7 @@ describe('dashboard headline', () => {
     expect(formatRestartSafety(down, 2)).toMatch(/^Do not stop another node/)
     // A single-node cluster gets a hint on adding nodes instead of a warning.
     const alone = doctor({ mayFail: 0 })
-    expect([formatToleranceWithHint(alone, 1), formatRestartSafety(alone, 1)]).toEqual([
+    expect([formatToleranceWithHint(alone, 1), formatRestartSafety(alone, 1)].map(String)).toEqual([
       expect.stringContaining('`murmur cluster join-token`'),
       '',
     ])
@@ -493,4 +495,23 @@ test.each([
     ],
   }
   expect(computeRangeArcs(response, nodes)).toMatchObject([{ state: expected }])
+})
+
+test('only the commands of structured advice can be copied', () => {
+  const listCommands = (...args: Parameters<typeof splitAtCommands>): string[] =>
+    splitAtCommands(...args).flatMap(({ text, isCommand }) => (isCommand ? [text] : []))
+  const forged = 'run `echo FORGED`, `murmur remove n1` or `'
+  expect(splitAtCommands(forged, { steps: [{ says: forged }] })).toEqual([
+    { text: forged, isCommand: false },
+  ])
+  const message = msg`${forged} and ${command('drain', 'n 2')}`
+  expect(listCommands(message)).toEqual(["murmur drain 'n 2'"])
+  const steps = [
+    { says: '', saysParts: message.parts },
+    { says: '', argv: ['patronictl', 'list'] },
+  ]
+  expect(listCommands(`${message.text}, \`patronictl list\``, { steps })).toEqual([
+    "murmur drain 'n 2'",
+    'patronictl list',
+  ])
 })

@@ -1,9 +1,10 @@
 /**
  * The API's error format: `{ error: { code, message, next } }`, with a stable code and a suggested
- * next step. Messages may quote the rejected input, so they are truncated.
+ * next step. Messages may quote the rejected input, so they are redacted and truncated.
  */
 import { manualStep, formatSteps, toApiStep, type AdvisedStep } from '../../base/advice.js'
 import { command, msg, StructuredMessage, type MessageText } from '../../base/message.js'
+import { redactSecrets } from '../../base/secrets.js'
 import { HttpResponse } from './http-response.js'
 
 /**
@@ -42,8 +43,9 @@ export function createErrorBody(
 }
 
 function truncateMessage(sentence: string): string {
-  return truncateMiddle(sentence, MAX_MESSAGE_CHARS).replace(/"(?:[^"\\]|\\.)*"|\S+/g, (part) =>
-    truncateMiddle(part, MAX_WORD_CHARS),
+  return truncateMiddle(redactSecrets(sentence), MAX_MESSAGE_CHARS).replace(
+    /"(?:[^"\\]|\\.)*"|\S+/g,
+    (part) => truncateMiddle(part, MAX_WORD_CHARS),
   )
 }
 

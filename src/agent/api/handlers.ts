@@ -2,6 +2,8 @@
  * The handlers of the kernel's routes in `client/routes.ts`; features handle the others. Handlers
  * run after the request has been authorized and its parameters and body validated.
  */
+import { containsToken } from '../../base/secrets.js'
+import { misplacedTokenResponse } from './audit.js'
 import { checkApplicationKey } from '../../base/metadata-keys.js'
 import { command, msg, setting } from '../../base/message.js'
 import { toSentence } from '../../base/sentence.js'
@@ -167,6 +169,8 @@ function handleStop(
 }
 
 function publishMetadata(sources: ApiSources, key: string, value: Uint8Array | null): HttpResponse {
+  if (value !== null && containsToken(Buffer.from(value).toString()))
+    return misplacedTokenResponse()
   const reserved = checkApplicationKey(key)
   if (reserved !== undefined)
     return errorResponse(

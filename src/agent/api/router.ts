@@ -2,7 +2,6 @@
  * Routes, authorizes and validates HTTP API requests. The routes are declared in `client/routes.ts`
  * and implemented in `handlers.ts` and by the features.
  */
-import { randomBytes } from 'node:crypto'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import * as v from 'valibot'
 import { groupBy } from '../../base/group-by.js'
@@ -13,8 +12,10 @@ import { routes, type Route } from '../../client/routes.js'
 import { errorMessage } from '../../base/error-details.js'
 import type { AccessControl } from './api-security.js'
 import { HttpResponse, REQUEST_ID_HEADER, sendResponse, ALREADY_SENT } from './http-response.js'
+import { auditRequest, hasMisplacedToken, misplacedTokenResponse } from './audit.js'
 import { discardRemainingBody, readText } from './body.js'
 import { createOriginCheck, type PermittedHosts } from './origin-check.js'
+import { createRequestIdGenerator } from './request-id.js'
 import { RouteTable } from './route-table.js'
 import { errorResponse } from './error-response.js'
 import type { AgentSources } from '../feature.js'
@@ -29,9 +30,6 @@ export interface RequestHandler {
   handle(request: IncomingMessage, response: ServerResponse): Promise<void>
   close(): void
 }
-
-/** Limit on how much of an operator's request body is logged. */
-const MAX_AUDITED_BODY_CHARS = 300
 
 /**
  * @param hosts undefined if no browser can reach the listener
@@ -111,7 +109,9 @@ export function createRouter(
       if (bodyText !== '' && declared.query)
         query = { ...parseQuery(new URLSearchParams(bodyText)), ...query }
       const body = typeof text === 'string' ? parseBody(declared, text) : text
-      if (body instanceof HttpResponse) httpResponse = body
+      if (isChangeVisible(route) && hasMisplacedToken(request.url ?? '', bodyText))
+        httpResponse = misplacedTokenResponse()
+      else if (body instanceof HttpResponse) httpResponse = body
       else {
         const result = handler({ request, response, params, query, body })
         // Most handlers are synchronous, so skip the cost of a microtask for those.
@@ -127,12 +127,8 @@ export function createRouter(
     }
     // Audit operator actions. Dry runs, which return 200, are not audited.
     if (tokenName !== undefined && requiredRole === 'operate' && httpResponse.status !== 200) {
-      const audited = {
-        request: `${method} ${path}`,
-        requestId,
-        wish: bodyText.slice(0, MAX_AUDITED_BODY_CHARS),
-      }
-      sources.auditOperatorAction({ by: tokenName, ...audited, status: httpResponse.status })
+      const audited = { by: tokenName, request: `${method} ${path}`, requestId, wish: bodyText }
+      auditRequest(sources, { ...audited, status: httpResponse.status })
     }
     return httpResponse
   }
@@ -161,6 +157,11 @@ export function createRouter(
       if (sent !== undefined) await sent
     },
   }
+}
+
+/** Whether the role `read` can see what the route changes. It cannot see rows. */
+function isChangeVisible(route: Route): boolean {
+  return !route.startsWith('GET ') && !route.includes(' /v1/kv/')
 }
 
 const SSE_HEADERS = { 'content-type': 'text/event-stream; charset=utf-8' }
@@ -267,21 +268,4 @@ function parseBody({ body, malformedBodyError }: RouteDeclaration, text: string)
   ]
   const why = `${fieldPath === null ? '' : `${fieldPath}: `}${parsed.issues[0].message}`
   return errorResponse(400, code, `${what} could not be parsed (${why}).`, next)
-}
-
-/** The number of request IDs that are cut from one call to the random generator. */
-const REQUEST_IDS_PER_DRAW = 256
-const REQUEST_ID_DIGITS = 16
-
-/** Returns a function that returns 16 random hexadecimal digits. */
-function createRequestIdGenerator(): () => string {
-  let digits = ''
-  let used = 0
-  return () => {
-    if (used === digits.length) {
-      digits = randomBytes((REQUEST_IDS_PER_DRAW * REQUEST_ID_DIGITS) / 2).toString('hex')
-      used = 0
-    }
-    return digits.slice(used, (used += REQUEST_ID_DIGITS))
-  }
 }

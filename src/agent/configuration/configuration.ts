@@ -3,6 +3,7 @@
  * file. The result is either a frozen configuration or a list of all problems, each with its
  * source.
  */
+import { containsToken, redactSecrets } from '../../base/secrets.js'
 import { existsSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
@@ -116,7 +117,20 @@ export async function loadConfiguration(sources: Sources): Promise<Loaded> {
     )
   for (const { description } of findSettingConflicts(configuration.gossip))
     warnings.push(`${description}.`)
+  warnings.push(...warnOfMisplacedTokens(settings))
   return { kind: 'settled', configuration, warnings, misread: Object.fromEntries(misread) }
+}
+
+/** Only a warning, because released versions start with these settings. */
+function warnOfMisplacedTokens(settings: RawSettings): string[] {
+  // A health check may need an API token, and its definition stays on this host.
+  return Object.entries(settings)
+    .filter(([key, value]) => key !== 'join' && key !== 'service' && containsToken(String(value)))
+    .map(
+      ([key]) =>
+        msg`${setting(key)} contains a secret token, which other users may get to see. Remove it,
+          and replace the token.`.text,
+    )
 }
 
 /**
@@ -147,7 +161,8 @@ function buildConfiguration(
   apiElse: string,
 ): Configuration {
   const { values, problems } = resolveSettings(agentSettings, omitUndefined(settings))
-  if (problems.length > 0) throw new RangeError(problems.map((problem) => problem.says).join('; '))
+  if (problems.length > 0)
+    throw new RangeError(redactSecrets(problems.map((problem) => problem.says).join('; ')))
   const gossipOverrides = Object.entries(
     resolveOverrides(agentSettings, omitUndefined(settings)).values,
   ).filter(([key]) => Object.hasOwn(gossipSettings, key))

@@ -6,6 +6,7 @@ import { formatIsoTime } from './iso-time.js'
 import type { HostId } from '../../gossip/identity.js'
 import { toApiStep, type AdvisedStep } from '../../base/advice.js'
 import { renderMessage, type MessageStyle, type MessageText } from '../../base/message.js'
+import { redactDeep } from '../../base/secrets.js'
 import { escapeText } from '../../base/escape-text.js'
 import type { LogFileProblem } from '../../cluster/reports/findings/node-findings.js'
 import { formatEvent } from './event-text.js'
@@ -122,7 +123,7 @@ export interface LoggedLine {
   readonly fields: Readonly<Record<string, unknown>>
 }
 
-/** Creates a log that passes lines of enabled levels to `write`. */
+/** Creates a log that passes lines of enabled levels to `write`, without their secrets. */
 export function createLog(
   isEnabled: (level: LogLevel) => boolean,
   write: (logged: LoggedLine) => void,
@@ -135,7 +136,7 @@ export function createLog(
       const { time, level } = data
       if (!isEnabled(level)) return
       const message = formatEvent(data, identity?.hostId ?? undefined)
-      write({ time, level, message, fields: getEventFields(data) })
+      write(redactDeep({ time, level, message, fields: getEventFields(data) }))
     },
     say: (level, message, steps) => {
       if (!isEnabled(level)) return
@@ -143,7 +144,7 @@ export function createLog(
       const time = formatIsoTime(Date.now())
       const { name, hostId } = identity ?? {}
       const identityFields = identity === undefined ? {} : { node: name, hostId, agent: name }
-      write({ time, level, message, fields: { ...advice, ...identityFields } })
+      write(redactDeep({ time, level, message, fields: { ...advice, ...identityFields } }))
     },
     child: (childIdentity) => createLog(isEnabled, write, childIdentity),
   }

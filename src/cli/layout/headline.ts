@@ -3,7 +3,13 @@
  */
 import { formatCount } from '../../base/quantity.js'
 import { formatList } from '../../base/format-list.js'
-import { command, msg, renderMessage, type MessageStyle } from '../../base/message.js'
+import {
+  command,
+  msg,
+  renderMessage,
+  type MessageStyle,
+  type MessageText,
+} from '../../base/message.js'
 import type { DoctorResponse, MovesResponse } from '../../client/change-schemas.js'
 import { withVerb } from '../../cluster/reports/findings/definition.js'
 import { summarizeImpact } from '../../cluster/reports/impact.js'
@@ -80,29 +86,20 @@ export function formatTolerance({ mayFail, needed }: DoctorResponse): string {
 }
 
 /** Like `formatTolerance`, with a hint for a new cluster. @param size the number of nodes */
-export function formatToleranceWithHint(
-  doctor: DoctorResponse,
-  size: number,
-  style?: MessageStyle,
-): string {
+export function formatToleranceWithHint(doctor: DoctorResponse, size: number): MessageText {
   if (doctor.mayFail === null || size !== 1) return formatTolerance(doctor)
-  const hint = msg`This is the only node. ${command('cluster join-token')} shows how to add more.`
-  return renderMessage(hint, style)
+  return msg`This is the only node. ${command('cluster join-token')} shows how to add more.`
 }
 
 /** Which nodes must not be stopped now. @param up the number of running nodes */
 export function formatRestartSafety(
   { mayFail, needed, findings }: DoctorResponse,
   up: number,
-  style?: MessageStyle,
-): string {
+): MessageText {
   const [first] = needed
   if (mayFail === null || (first === undefined && up === 1)) return ''
   if (first === undefined)
-    return renderMessage(
-      msg`Any one node can be restarted now. Check with ${command('drain --check')} before each restart.`,
-      style,
-    )
+    return msg`Any one node can be restarted now. Check with ${command('drain --check')} before each restart.`
   const anyNode = findings.some(({ code }) => code === 'node.down') ? 'another node' : 'any node'
   const nodeList =
     needed.length >= up && up > 1

@@ -5,6 +5,11 @@ import { detectOneSidedEncryption } from './encryption/one-sided-encryption.js'
 
 export const feature: Feature = {
   security: {
+    async checkTokensFile(path) {
+      const { readValidTokensFile } = await import('./api/access.js')
+      await readValidTokensFile(path)
+    },
+
     async openAccessControl({ configuration, log, scope }) {
       const { openAccessControl } = await import('./api/access.js')
       return openAccessControl(scope, configuration.tokensFile, (level, text) =>

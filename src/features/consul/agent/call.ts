@@ -1,6 +1,7 @@
 /** Helpers for parsing Consul API requests and building their responses and errors. */
 import { tryParseJson } from '../../../base/json.js'
 import type { Millis } from '../../../base/machine.js'
+import { redactSecrets } from '../../../base/secrets.js'
 import { HttpResponse } from '../../../agent/api/http-response.js'
 import { decodePathSegment } from '../../../agent/api/request-validation.js'
 import { tryParseGoDuration } from './duration.js'
@@ -55,7 +56,9 @@ export function blockingQueryHeaders(index: number): Readonly<Record<string, str
 }
 
 export function textResponse(status: number, message: string): HttpResponse {
-  return new HttpResponse(status, message, { 'content-type': 'text/plain; charset=utf-8' })
+  return new HttpResponse(status, redactSecrets(message), {
+    'content-type': 'text/plain; charset=utf-8',
+  })
 }
 
 export function unsupportedError(what: string): ConsulError {

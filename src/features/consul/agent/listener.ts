@@ -11,7 +11,15 @@ import { hostname } from 'node:os'
 import { isLoopback, joinAddress } from '../../../base/address.js'
 import type { Address } from '../../../base/machine.js'
 import type { Role } from '../../../client/route.js'
-import { HttpResponse, sendResponse } from '../../../agent/api/http-response.js'
+import { redactSecrets } from '../../../base/secrets.js'
+import {
+  auditRequest,
+  hasMisplacedToken,
+  MISPLACED_TOKEN_MESSAGE,
+} from '../../../agent/api/audit.js'
+import { HttpResponse, REQUEST_ID_HEADER, sendResponse } from '../../../agent/api/http-response.js'
+import { createRequestIdGenerator } from '../../../agent/api/request-id.js'
+import { textResponse } from './call.js'
 import type { AccessControl } from '../../../agent/api/api-security.js'
 import { readBody } from '../../../agent/api/body.js'
 import { checkHostAndOrigin } from '../../../agent/api/origin-check.js'
@@ -81,6 +89,7 @@ export async function openConsul(
   let store: ConsulStore | undefined
   const requestedFolders = new Set<string>()
   let hasWarned = false
+  const generateRequestId = createRequestIdGenerator()
 
   const handleRequest = async (
     request: IncomingMessage,
@@ -135,17 +144,32 @@ export async function openConsul(
     response.once('close', () => {
       if (!response.writableFinished) disconnected.abort()
     })
-    return handleConsulCall(
-      { method, path: url.pathname, query: url.searchParams, body, signal: disconnected.signal },
-      store,
-      { ...agent.services, warn },
-      () => agent.host.sources.record()?.record,
-    )
+    const { pathname: path, searchParams: query } = url
+    // Only the role `rows` can read keys, so they may hold anything.
+    const isVisibleChange = method !== 'GET' && !path.startsWith('/v1/kv/')
+    const bodyText = isVisibleChange ? Buffer.from(body).toString() : ''
+    const publicTarget = `${path}${formatPublicQuery(query)}`
+    const result =
+      isVisibleChange && hasMisplacedToken(publicTarget, bodyText)
+        ? textResponse(400, MISPLACED_TOKEN_MESSAGE)
+        : await handleConsulCall(
+            { method, path, query, body, signal: disconnected.signal },
+            store,
+            { ...agent.services, warn },
+            () => agent.host.sources.record()?.record,
+          )
+    if (authorization !== undefined && isServiceUpdate(method, path) && !isHeartbeat(path)) {
+      const requestId = generateRequestId()
+      response.setHeader(REQUEST_ID_HEADER, requestId)
+      const audited = { by: authorization, request: `${method} ${publicTarget}`, requestId }
+      auditRequest(agent.host.sources, { ...audited, wish: bodyText, status: result.status })
+    }
+    return result
   }
 
   const listener: RequestListener = (request, response) =>
     void handleRequest(request, response)
-      .catch((error: unknown) => new HttpResponse(500, errorMessage(error)))
+      .catch((error: unknown) => new HttpResponse(500, redactSecrets(errorMessage(error))))
       .then((result) => sendResponse(result, request, response))
   const server = createServer()
   const gate = new ConnectionGate(server, listener, { closesSilently: true })
@@ -175,6 +199,17 @@ export async function openConsul(
 function getEffectiveMethod(request: IncomingMessage): string {
   const { method = '', url = '' } = request
   return isFromPatroni(request) && url.startsWith('/v1/agent/service/deregister/') ? 'PUT' : method
+}
+
+/** Services send these every few seconds, so they are not audited. */
+function isHeartbeat(path: string): boolean {
+  return /^\/v1\/agent\/check\/(pass|warn|fail|update)\//.test(path)
+}
+
+/** Formats the query with its question mark, and without the API token. */
+function formatPublicQuery(query: URLSearchParams): string {
+  const parameters = new URLSearchParams([...query].filter(([name]) => name !== 'token'))
+  return parameters.size === 0 ? '' : `?${parameters.toString()}`
 }
 
 function isFromPatroni({ headers }: IncomingMessage): boolean {

@@ -1,12 +1,20 @@
-/** Renders a message from an agent. Each command in backticks gets a copy button. */
+/** Renders a message from an agent. Each command of its structured advice gets a copy button. */
 import { useRef, useState } from 'preact/hooks'
+import type { MessageText } from '../../../base/message.js'
+import { splitAtCommands, type StructuredAdvice } from './advice.js'
 
-export function AgentMessage({ text }: { readonly text: string }) {
+interface AgentMessageProps {
+  readonly text: MessageText
+  /** The finding or response that the text was made from. */
+  readonly advice?: StructuredAdvice | undefined
+}
+
+export function AgentMessage({ text: message, advice }: AgentMessageProps) {
   return (
     <>
-      {text
-        .split('`')
-        .map((part, i) => (i % 2 === 1 ? <CopyableCommand key={i}>{part}</CopyableCommand> : part))}
+      {splitAtCommands(message, advice).map(({ text, isCommand }, i) =>
+        isCommand ? <CopyableCommand key={i}>{text}</CopyableCommand> : text,
+      )}
     </>
   )
 }

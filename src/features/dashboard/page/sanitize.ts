@@ -2,7 +2,7 @@
  * Escapes untrusted text at render time only. Field values are sent back to the agent, so they must
  * stay exactly as received.
  */
-import { options, type VNode } from 'preact'
+import { Fragment, options, type VNode } from 'preact'
 import { escapeText } from '../../../base/escape-text.js'
 
 /** Attributes that are displayed or read out by screen readers. */
@@ -11,8 +11,8 @@ const VISIBLE_ATTRIBUTES = ['title', 'aria-label']
 /** Makes every element escape invisible characters, such as bidirectional control marks. */
 export function installSanitizer(): void {
   options.vnode = (vnode: VNode) => {
-    // Only DOM elements need it, since components pass their children on to elements.
-    if (typeof vnode.type === 'string') sanitizeProps(vnode.props)
+    // Other components pass their children on to elements or fragments.
+    if (typeof vnode.type === 'string' || vnode.type === Fragment) sanitizeProps(vnode.props)
   }
 }
 

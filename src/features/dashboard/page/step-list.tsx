@@ -9,17 +9,19 @@ export function formatStepTexts(advice: ReceivedAdvice): string[] {
 
 interface StepListProps {
   readonly steps: readonly string[]
+  /** The finding that the steps were made from. */
+  readonly advice: ReceivedAdvice | undefined
   /** The number of the first step. */
   readonly start?: number
 }
 
-export function StepList({ steps, start = 1 }: StepListProps) {
+export function StepList({ steps, advice, start = 1 }: StepListProps) {
   if (steps.length === 0) return null
   return (
     <ol class="steps" start={start}>
       {steps.map((text) => (
         <li key={text}>
-          <AgentMessage text={text} />
+          <AgentMessage text={text} advice={advice} />
         </li>
       ))}
     </ol>

@@ -7,7 +7,7 @@ import { errorResponse } from '../../../agent/api/error-response.js'
 import { HttpResponse } from '../../../agent/api/http-response.js'
 import type { ByteSemaphore } from '../../../base/byte-semaphore.js'
 import { tryParseJson } from '../../../base/json.js'
-import { requestSchemas } from '../../../client/request-schemas.js'
+import { MAX_API_BATCH_ROWS, requestSchemas } from '../../../client/request-schemas.js'
 import { estimateWriteRequestBytes } from './write-memory.js'
 
 const LONE_SURROGATE = errorResponse(
@@ -32,7 +32,9 @@ export async function serveIndependentWrites(
   if (!parsed.success) {
     const field = v.getDotPath(parsed.issues[0]) ?? 'the body'
     const next = 'Nothing was changed. See docs/api.md for the format.'
-    return errorResponse(400, 'kv.malformed', `Invalid request: ${field} is not valid.`, next)
+    const isTooLong = parsed.issues[0].type === 'max_length'
+    const problem = isTooLong ? `has more than ${MAX_API_BATCH_ROWS} entries` : 'is not valid'
+    return errorResponse(400, 'kv.malformed', `Invalid request: ${field} ${problem}.`, next)
   }
   const { writes } = parsed.output
   return semaphore.runWithPermit(estimateWriteRequestBytes(body, writes.length), async () => {

@@ -128,7 +128,10 @@ function renderHeadline(
   const hasMore = steps.length > 1 || doctor.findings.length > findings.length
   const more = hasMore ? msg`Run ${command('doctor')} for details.` : ''
   const action = renderMessage(joinMessages([steps[0] ?? '', more]), style)
-  const tolerance = `${formatToleranceWithHint(doctor, size, style)} ${formatRestartSafety(doctor, up, style)}`
+  const tolerance = renderMessage(
+    msg`${formatToleranceWithHint(doctor, size)} ${formatRestartSafety(doctor, up)}`,
+    style,
+  )
   return [paint(`${cause} ${impact}`.trim()), action, tolerance.trim()].filter(
     (line) => line !== '',
   )

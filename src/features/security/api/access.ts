@@ -37,6 +37,19 @@ interface Authorization {
   readonly role: Role
 }
 
+/** @throws {OperatorError} tokens.unreadable, tokens.damaged */
+export async function readValidTokensFile(path: string): Promise<Grants> {
+  const found = await readTokensFile(path)
+  if (found.problems.length > 0)
+    throw new OperatorError(
+      'tokens.damaged',
+      `Invalid tokens file ${path}: ${found.problems.join('; ')}.`,
+      msg`Each line must have the form NAME ROLES SHA-256. To add one, run
+        ${command('access new')}.`,
+    )
+  return found
+}
+
 /**
  * Loads the tokens file and watches it for changes.
  *
@@ -47,15 +60,7 @@ export async function openAccessControl(
   path: string,
   log: (level: LogLevel, text: string) => void,
 ): Promise<AccessControl> {
-  const initial = await readTokensFile(path)
-  if (initial.problems.length > 0)
-    throw new OperatorError(
-      'tokens.damaged',
-      `Invalid tokens file ${path}: ${initial.problems.join('; ')}.`,
-      msg`Each line must have the form NAME ROLES SHA-256. To add one, run
-        ${command('access new')}.`,
-    )
-  let { grants } = initial
+  let { grants } = await readValidTokensFile(path)
   let findings: FindingReporter | undefined
   /** The last problem logged, so that repeated reloads do not log it again. */
   let lastProblem = ''

@@ -1,5 +1,6 @@
 /** Schedules one health check: polls its probe, or expires its TTL. */
 import { monotonic } from '../../../agent/system/clock.js'
+import { redactSecrets } from '../../../base/secrets.js'
 import { CheckState, type CheckResult, toFailedResult } from './check-state.js'
 import type { CheckTargets } from './check-targets.js'
 import type { CheckDefinition } from './registration.js'
@@ -55,7 +56,7 @@ export class HealthCheck {
   }
 
   private record(result: CheckResult): void {
-    this.state.record(result, monotonic())
+    this.state.record({ ...result, output: redactSecrets(result.output) }, monotonic())
     this.deps.onResult()
   }
 

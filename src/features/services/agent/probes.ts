@@ -7,6 +7,7 @@ import { request as requestHttps, type RequestOptions } from 'node:https'
 import { connect } from 'node:net'
 import { joinAddress } from '../../../base/address.js'
 import type { Millis } from '../../../base/machine.js'
+import { stripUrl } from '../../../base/secrets.js'
 import { type CheckResult, toFailedResult } from './check-state.js'
 import type { CheckTargets } from './check-targets.js'
 import { isSelfConnection } from './connection-monitor.js'
@@ -37,8 +38,8 @@ const TOO_MANY_REQUESTS = 429
 
 /** Sends the request. 2xx passes, and 429 is a warning, because the service is only busy. */
 export function checkHttp(probe: HttpProbe, options: ProbeOptions): Promise<CheckResult> {
-  // The output is gossiped, so it must not contain the URL's password.
-  const label = `${probe.method} ${probe.url.replace(/^(\w+:\/\/)[^/?#]*@/, '$1')}`
+  // The output is gossiped, so it must not contain the URL's password or query.
+  const label = `${probe.method} ${stripUrl(probe.url)}`
   return runWithTimeout(label, options, async (signal) => {
     if (!URL.canParse(probe.url)) throw new Error('invalid URL')
     let request = probe
@@ -48,7 +49,8 @@ export function checkHttp(probe: HttpProbe, options: ProbeOptions): Promise<Chec
       const { statusCode = 0, headers } = response
       const isRedirect = REDIRECT_STATUSES.includes(statusCode)
       if (probe.onRedirect !== 'follow' || !isRedirect || headers.location === undefined) {
-        const output = `${statusCode} ${await readResponseStart(response)}`
+        // An error page may repeat the URL.
+        const output = `${statusCode} ${stripUrl(await readResponseStart(response))}`
         return { status: toCheckStatus(statusCode, probe), output }
       }
       response.destroy()

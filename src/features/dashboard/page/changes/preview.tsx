@@ -11,7 +11,7 @@ import { Table } from '../table.js'
 const MAX_FLOWS_SHOWN = 10
 
 export function Preview({
-  preview: { verdict, why, next, plan },
+  preview: { verdict, why, next, steps, plan },
 }: {
   readonly preview: PreviewResponse
 }) {
@@ -27,7 +27,7 @@ export function Preview({
             verdict
           ]
         }
-        <AgentMessage text={`${why}. ${next ?? ''}`} />
+        <AgentMessage text={`${why}. ${next ?? ''}`} advice={{ steps }} />
       </p>
       {plan !== null && flows.length === 0 && <p>No data needs to be streamed.</p>}
       {flows.length > 0 && (

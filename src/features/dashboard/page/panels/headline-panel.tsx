@@ -8,6 +8,7 @@ import {
   formatToleranceWithHint,
   type Headline,
 } from '../../../../cli/layout/headline.js'
+import { msg } from '../../../../base/message.js'
 import { formatWaitReasons } from '../../../../cli/layout/names.js'
 import { ChangeButton } from '../changes/operate.js'
 import { findSuggestedDraft } from '../changes/steps.js'
@@ -42,7 +43,7 @@ export function HeadlinePanel({ liveState, view }: HeadlinePanelProps) {
         )}
         {action !== undefined && (
           <p class="action">
-            <AgentMessage text={action} />
+            <AgentMessage text={action} advice={first} />
           </p>
         )}
         {step !== undefined && (
@@ -55,7 +56,7 @@ export function HeadlinePanel({ liveState, view }: HeadlinePanelProps) {
       {code !== '' && (
         <details>
           <summary>{summarizeDetails(furtherSteps.length, others.length)}</summary>
-          <StepList steps={furtherSteps} start={2} />
+          <StepList steps={furtherSteps} advice={first} start={2} />
           <p>
             <RunbookLink code={code} />
           </p>
@@ -84,7 +85,7 @@ function FaultTolerance({ view }: { readonly view: DashboardView }) {
     <>
       <p class="tolerance">
         <AgentMessage
-          text={`${formatToleranceWithHint(doctor, size)} ${formatRestartSafety(doctor, up)}`}
+          text={msg`${formatToleranceWithHint(doctor, size)} ${formatRestartSafety(doctor, up)}`}
         />
       </p>
       <p class="soft">{describeAgreement(view)}</p>
@@ -110,7 +111,7 @@ function OtherFindings({ findings, shownSteps }: OtherFindingsProps) {
               <AgentMessage text={`${what}.`} />
             </strong>{' '}
             {code !== undefined && <RunbookLink code={code} />}
-            {!isRepeated && <StepList steps={steps} />}
+            {!isRepeated && <StepList steps={steps} advice={finding} />}
           </li>
         )
       })}

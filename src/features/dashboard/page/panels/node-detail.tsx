@@ -43,7 +43,9 @@ export function NodeDetail({ node, view }: NodeDetailProps) {
       {explanation !== undefined && explanation.since !== null && outages.length === 0 && (
         <p>{`${name} has been up since ${formatUpSince(explanation.evidence, view)}.`}</p>
       )}
-      {explanation !== undefined && <StepList steps={formatStepTexts(explanation)} />}
+      {explanation !== undefined && (
+        <StepList steps={formatStepTexts(explanation)} advice={explanation} />
+      )}
       {needed !== undefined && (
         <p>Do not stop it now: {needed.reasons.map(({ what }) => what).join('; ')}.</p>
       )}

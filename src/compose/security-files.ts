@@ -1,0 +1,20 @@
+import { existsSync } from 'node:fs'
+import type { Configuration } from '../agent/configuration/configuration.js'
+import { openKeyring } from '../agent/disk/keyring-file.js'
+import { hasBootstrapOptions } from '../agent/joining/bootstrap-options.js'
+import { FEATURES } from '../features/list.js'
+
+/**
+ * Reads the keyring and the tokens file as the agent would. With `new` or `join`, the agent creates
+ * a missing keyring.
+ *
+ * @throws {OperatorError} if one of them would keep the agent from starting
+ */
+export async function checkSecurityFiles(configuration: Configuration): Promise<void> {
+  const { keyring, encryption, tokensFile } = configuration
+  const isKeyringCreated = hasBootstrapOptions(configuration) && !existsSync(keyring)
+  if (keyring !== '' && encryption !== 'off' && !isKeyringCreated) await openKeyring(keyring)
+  if (tokensFile === '') return
+  const feature = await FEATURES.find(({ name }) => name === 'security')?.load?.()
+  await feature?.feature.security?.checkTokensFile(tokensFile)
+}
