@@ -23,8 +23,6 @@ export function defineQueryCommand(parent: Command, name: string, description: s
   return parent
     .command(name)
     .description(description)
-    .addOption(
-      new Option('--api <HOST:PORT>', 'the agent to query: an address, a URL or a local node name'),
-    )
+    .addOption(apiOption())
     .addOption(jsonOption())
 }

@@ -3,6 +3,7 @@
 # shellcheck source=lib.sh
 . "$(dirname "$0")/lib.sh"
 cd "$CHECKOUT"
+check 'one package for this machine builds' eval "$(doc_command docs/install.md 'npm run package')"
 check 'the release builds' eval "$(doc_command docs/install.md 'npm run release')"
 rebuild_matches() {
   rm -rf "$WORK/again" && copy_source "$WORK/again" && cp -a node_modules "$WORK/again/" &&
