@@ -32,6 +32,7 @@ import { drawPersistentSlowdown, drawDisturbance } from './draw-disturbances.js'
 import { drawRequestScenario, pickRequestScenario } from './draw-requests.js'
 import type { RingAction, OperatorRequest, RingScenario, RingStep } from './ring-scenario.js'
 import { drawRevisions, pickRevisionScenario } from './draw-revisions.js'
+import { withWeightChanges } from './draw-weights.js'
 
 const NODE_COUNT = 9
 /** In one in this many runs, the operator follows the doctor's advice. */
@@ -152,7 +153,7 @@ function drawWithDefaultThresholds(seed: number): RingScenario {
     random.fork('full shutdown'),
   )
   return {
-    ...withDatacenterFaults(restarted, random),
+    ...withWeightChanges(withDatacenterFaults(restarted, random), random.fork('weights')),
     ...(random.fork('advice').int(FOLLOW_DOCTOR_ONE_IN) === 0 && { advised: true }),
   }
 }

@@ -32,6 +32,7 @@ export type OperatorRequest =
   | { readonly kind: 'decommission'; readonly node: string; readonly force: boolean }
   | { readonly kind: 'remove'; readonly node: string; readonly loseData: boolean }
   | { readonly kind: 'rebalance' }
+  | { readonly kind: 'reweight'; readonly node: string; readonly weight: number }
   /** Cancels the join or leave of `node`, or else the first movement in the agent's record. */
   | { readonly kind: 'cancel'; readonly node?: string }
   /** Cancels the first request of an operator that the node knows. */
@@ -190,6 +191,7 @@ const OPERATOR_CHANGE_KINDS: ReadonlySet<string> = new Set<RingChange['kind']>([
   'leave',
   'remove',
   'rebalance',
+  'reweight',
   'create',
   'drop',
   'alter',
@@ -248,6 +250,10 @@ function toRingChange(world: World, request: OperatorRequest, by: string): RingC
     }
     case 'rebalance':
       return { kind: 'rebalance', bar: 1010 }
+    case 'reweight': {
+      const { hostId } = world.host(request.node)
+      return { kind: 'reweight', hostId, weight: Math.round(request.weight * 1000) }
+    }
     case 'cancel': {
       const moves = world.host(by).node?.record?.record.moves ?? []
       const hostId = request.node === undefined ? undefined : world.host(request.node).hostId

@@ -18,6 +18,7 @@ const requests = [
   v.strictObject({ kind: v.literal('decommission'), node: name, force: v.optional(flag, false) }),
   v.strictObject({ kind: v.literal('remove'), node: name, loseData: v.optional(flag, false) }),
   v.strictObject({ kind: v.literal('rebalance') }),
+  v.strictObject({ kind: v.literal('reweight'), node: name, weight: v.number('must be a number') }),
   v.strictObject({ kind: v.literal('cancel'), node: v.exactOptional(name) }),
   v.strictObject({ kind: v.literal('cancel intent') }),
   v.strictObject({ kind: v.literal('cancel join'), node: name }),

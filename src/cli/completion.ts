@@ -17,7 +17,7 @@ import { callAgent } from './client/api.js'
 import { resolveTargetUrl } from './client/target.js'
 
 const COMMANDS_WITH_AGENT_ARGUMENT = [
-  ...['leave', 'drain', 'decommission', 'remove', 'forget'],
+  ...['leave', 'drain', 'decommission', 'remove', 'forget', 'reweight'],
   ...['local kill', 'local restart'],
 ]
 

@@ -18,3 +18,5 @@ export const secondsParser = (min = 0, max = 1e6) =>
   createRangeParser('seconds', min, max, Number.isFinite)
 export const integerParser = (min: number, max: number) =>
   createRangeParser('an integer', min, max, Number.isInteger)
+export const numberParser = (min: number, max: number) =>
+  createRangeParser('a number', min, max, Number.isFinite)

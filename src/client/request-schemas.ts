@@ -5,6 +5,7 @@
  */
 import * as v from 'valibot'
 import { dictionary } from './common-schemas.js'
+import { MAX_NODE_WEIGHT, MIN_NODE_WEIGHT } from '../base/node-weight.js'
 
 const replicationFactors = dictionary(v.string(), v.union([v.number(), v.string()]))
 const flag = v.optional(v.boolean(), false)
@@ -48,6 +49,13 @@ const change = v.variant('kind', [
     kind: v.literal('rebalance'),
     /** The highest acceptable ratio of a node's ownership to the mean of its rack. */
     bar: v.optional(v.pipe(v.number(), v.minValue(1.001), v.maxValue(10)), 1.05),
+    dry: flag,
+  }),
+  v.strictObject({
+    kind: v.literal('reweight'),
+    node: v.string(),
+    /** The node's share of its rack's data, relative to a node with the default number of tokens. */
+    weight: v.pipe(v.number(), v.minValue(MIN_NODE_WEIGHT), v.maxValue(MAX_NODE_WEIGHT)),
     dry: flag,
   }),
   v.strictObject({ kind: v.literal('cancel'), id: v.string(), dry: flag }),

@@ -48,6 +48,7 @@ const node = v.looseObject({
   phi: v.nullable(v.number()),
   load: v.nullable(v.number()),
   tokens: count,
+  weight: v.optional(v.number()),
   owns: v.nullable(v.number()),
   // Absent from older agents.
   ownsEffective: v.nullish(v.number()),

@@ -118,6 +118,8 @@ export const RingChange = union({
    * installed.
    */
   understand: { hostId, features: count },
+  /** Gives a member a new weight, in thousandths, and rebalances the ring for it. */
+  reweight: { hostId, weight: count },
 })
 export type RingChange = Infer<typeof RingChange>
 
@@ -212,6 +214,7 @@ const CHANGE_NOUNS: Record<RingChange['kind'], string> = {
   remove: 'removal of',
   replace: 'replacement of',
   rebalance: 'rebalance',
+  reweight: 'weight change of',
   cancel: 'cancellation of',
   create: 'creation of keyspace',
   drop: 'drop of keyspace',
@@ -237,6 +240,7 @@ function listChangeSubjects(change: RingChange, record: RingRecord | undefined):
     case 'join':
       return [change.who.name]
     case 'leave':
+    case 'reweight':
       return [getNodeName(record, change.hostId)]
     case 'remove':
     case 'replace':

@@ -157,6 +157,7 @@ const ringChange: fc.Arbitrary<RingChange> = fc.oneof(
   }),
   fc.record({ kind: fc.constant('replace'), hostId, by: joiningNode, loseData: fc.boolean() }),
   fc.record({ kind: fc.constant('rebalance'), bar: count }),
+  fc.record({ kind: fc.constant('reweight'), hostId, weight: count }),
   fc.record({ kind: fc.constant('cancel'), move: id }),
   fc.record({ kind: fc.constant('create'), name, replication }),
   fc.record({ kind: fc.constant('drop'), name }),

@@ -211,7 +211,7 @@ const movesRanges: ActionFilter = (act, { nodes }) => {
 const changesRing: ActionFilter = (act) =>
   act.kind === 'start' ||
   act.kind === 'replace' ||
-  isRequestOfKind(act, ['decommission', 'remove', 'rebalance', 'alter'])
+  isRequestOfKind(act, ['decommission', 'remove', 'rebalance', 'reweight', 'alter'])
 
 function isRequestOfKind(act: RingAction, kinds: readonly string[]): boolean {
   return act.kind === 'ask' && kinds.includes(act.request.kind)

@@ -8,6 +8,9 @@ import { command, joinMessages, msg, setting, type MessageText } from '../../bas
 import type { RestoredRing } from '../../cluster/durable-ring.js'
 import {
   findRingMember,
+  isTieBreaker,
+  matchesTokenSetting,
+  tokenCountToWeight,
   type RecordMember,
   weightToTokenCount,
 } from '../../cluster/record/record.js'
@@ -50,20 +53,15 @@ export function checkPlacementUnchanged(
   const previous = manifest?.place
   const member = restored && record && findRingMember(record.record, restored.hostId)
   if (!member || previous === undefined) return
-  const recorded = getMemberPlacement(member)
-  const changed = PLACEMENT_SETTINGS.filter(
-    (key) => configured[key] !== previous[key] && configured[key] !== recorded[key],
+  const changed = listMismatches(configured, member).filter(
+    (key) => configured[key] !== previous[key],
   )
   if (changed.length === 0) return
-  const owner = record.record.members.find((other) => {
-    const placement = getMemberPlacement(other)
-    return (
-      other.address === address &&
-      PLACEMENT_SETTINGS.every((key) => configured[key] === placement[key])
-    )
-  })
+  const owner = record.record.members.find(
+    (other) => other.address === address && listMismatches(configured, other).length === 0,
+  )
   throw owner === undefined
-    ? placementChangedError(configured, recorded, changed)
+    ? placementChangedError(configured, member, changed)
     : swappedDirectoriesError(member, owner)
 }
 
@@ -78,22 +76,32 @@ function swappedDirectoriesError({ name }: RecordMember, owner: RecordMember): O
   )
 }
 
-function getMemberPlacement({ dc, rack, weight }: RecordMember): NodePlacement {
-  return { dc, rack, tokens: weightToTokenCount(weight) }
+function listMismatches(configured: NodePlacement, member: RecordMember): (keyof NodePlacement)[] {
+  return PLACEMENT_SETTINGS.filter((key) =>
+    key === 'tokens'
+      ? !matchesTokenSetting(member, configured.tokens)
+      : configured[key] !== member[key],
+  )
 }
 
 function placementChangedError(
   configured: NodePlacement,
-  recorded: NodePlacement,
+  member: RecordMember,
   changed: readonly (keyof NodePlacement)[],
 ): OperatorError {
+  const recorded = { ...member, tokens: member.tokens.length || weightToTokenCount(member.weight) }
   const flags = (placement: NodePlacement): MessageText =>
     joinMessages(changed.map((key) => setting(key, placement[key])))
+  const weight = tokenCountToWeight(configured.tokens) / 1000
+  const isWeightChange = changed.join() === 'tokens' && weight > 0 && !isTieBreaker(member)
+  const change = isWeightChange
+    ? msg`To change its share of the data, then run ${command('reweight', member.name, weight)}.`
+    : msg`To change the value, run ${command('decommission')} first, then start the node with an empty
+        data directory and without ${setting('new')}.`
   return new OperatorError(
     'place.changed',
     msg`This node joined the ring with ${flags(recorded)}, but was started with ${flags(configured)}.`,
-    msg`Start it with ${flags(recorded)}. To change the value, run ${command('decommission')} first,
-      then start the node with an empty data directory and without ${setting('new')}.`,
+    msg`Start it with ${flags(recorded)}. ${change}`,
   )
 }
 

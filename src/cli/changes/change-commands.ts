@@ -11,6 +11,8 @@ import type { SettingOptions } from './agent-settings.js'
 import type { ChangeOptions } from './changes.js'
 import type { DatacenterRemovalOptions } from './datacenter-removal.js'
 import type { RecoverOptions } from './recover.js'
+import { MAX_NODE_WEIGHT, MIN_NODE_WEIGHT } from '../../base/node-weight.js'
+import { numberParser } from '../numbers.js'
 
 type RemovalOptions = ChangeOptions & { readonly acceptDataLoss?: true }
 
@@ -172,6 +174,16 @@ function addMovementCommands(program: Command, context: CommandContext): void {
       "highest ratio of a node's ownership to its rack's mean (default 1.05)",
     ).argParser(parseMaxImbalance),
   )
+  addChangeCommand(program, 'reweight', "change a node's share of the data")
+    .argument('<node>', 'name, host ID or address')
+    .argument(
+      '<weight>',
+      'its new weight; a node with 16 tokens starts with 1',
+      numberParser(MIN_NODE_WEIGHT, MAX_NODE_WEIGHT),
+    )
+    .action((node: string, weight: number, options: ChangeOptions) =>
+      changeRing({ kind: 'reweight', node, weight }, options, context),
+    )
   addChangeCommand(program, 'cancel', 'roll back a range movement, or cancel a pending change')
     .argument('<id>', 'ID of the movement or request, as listed by murmur moves')
     .action((id: string, options: ChangeOptions) =>

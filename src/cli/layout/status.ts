@@ -13,6 +13,7 @@ import { formatNameList, formatWaitReasons } from './names.js'
 import { formatOwnershipNote, formatShare, getShownShare, hasEffectiveShares } from './ownership.js'
 import { formatPaddedTable } from './table.js'
 import { getReplicaLiveness, isStoreDown } from '../../base/store-status.js'
+import { tokenCountToWeight } from '../../cluster/record/record.js'
 
 export interface StatusOptions {
   /** Whether nodes are listed by name instead of address, like nodetool's -r. */
@@ -68,7 +69,7 @@ export function formatNodetoolStatus(
   status: ClusterStatus,
   options: Pick<StatusOptions, 'showNames' | 'isEffectiveOwnership'> & { readonly ports: boolean },
 ): string[] {
-  const nodes = status.nodes.map(({ services: _services, store: _store, ...node }): NodeStatus => {
+  const nodes = status.nodes.map(({ services: _services, store: _store, weight: _weight, ...node }): NodeStatus => {
     const host = splitAddress(node.address)?.host ?? node.address
     const address = options.showNames ? node.name : options.ports ? node.address : host
     if (node.liveness === 'down') return { ...node, address }
@@ -134,6 +135,11 @@ export function formatNodeTable(nodes: readonly NodeStatus[], options: StatusOpt
     { ...second, isShown: secondLabel === 'after-rack' },
     { heading: 'Version', cell: formatVersion, isShown: showVersions },
     { heading: 'Tags', cell: ({ tags = {} }) => formatTags(tags), isShown: showTags },
+    {
+      heading: 'Weight',
+      cell: formatWeight,
+      isShown: nodes.some(({ weight }) => weight !== undefined),
+    },
     { heading: 'Store', cell: ({ store }) => store?.state ?? '?', isShown: hasStores },
     { heading: 'Services', cell: formatServices, isShown: hasServices },
   ]
@@ -151,6 +157,10 @@ export function formatNodeTable(nodes: readonly NodeStatus[], options: StatusOpt
 function formatVersion({ build }: NodeStatus): string {
   if (build === undefined || build === null) return '?'
   return build.commit === null ? build.version : `${build.version}+${build.commit.slice(0, 8)}`
+}
+
+function formatWeight({ weight, tokens }: NodeStatus): string {
+  return String(weight ?? tokenCountToWeight(tokens) / 1000)
 }
 
 /** For example `web db (failing)`. */

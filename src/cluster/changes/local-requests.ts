@@ -91,16 +91,16 @@ export class LocalRequests {
   }
 
   /**
-   * Adds a request, superseding this agent's earlier requests for the same setting or keyspace
-   * replication.
+   * Adds a request, superseding this agent's earlier requests for the same setting, weight or
+   * keyspace replication.
    */
   add(request: ChangeRequest, now: Millis): void {
     if (containsRequest(this.undecided, request)) return
     const outdated = this.undecided.filter((other) => isOverwrittenBy(other.wish, request.wish))
     const kept = this.entries.filter((entry) => !outdated.includes(entry.request))
     this.replaceTracked([...kept, { request, state: 'asked', since: now }])
-    // A ballot for a superseded request may be in flight. A setting gets the later value anyway,
-    // but a movement must be rolled back.
+    // A ballot for a superseded request may be in flight. A setting or a weight gets the later
+    // value anyway, but a replication change must be rolled back.
     this.history.rememberCancelled(outdated.filter(({ wish: change }) => change.kind === 'alter'))
     for (const other of outdated) this.history.reportEnded(other, 'superseded', now)
   }

@@ -42,6 +42,7 @@ const RESUBMITTABLE_KINDS: ReadonlySet<string> = new Set<RingChange['kind']>([
   'leave',
   'remove',
   'rebalance',
+  'reweight',
   'alter',
 ])
 

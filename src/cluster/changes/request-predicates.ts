@@ -56,18 +56,19 @@ export function isSameChange(a: RingChange, b: RingChange): boolean {
   )
 }
 
-/** Whether two changes concern the same setting or the same keyspace. */
+/** Whether two changes concern the same setting, keyspace or weight. */
 export function hasSameSubject(a: RingChange, b: RingChange): boolean {
+  if (a.kind === 'reweight' && b.kind === 'reweight') return a.hostId === b.hostId
   const isAlike = (a.kind === 'configure') === (b.kind === 'configure')
   return isAlike && 'name' in a && 'name' in b && a.name === b.name
 }
 
 /**
- * Whether the change `later` assigns the same setting, or the same keyspace's replication, as the
+ * Whether the change `later` assigns the same setting, weight or keyspace's replication as the
  * earlier change.
  */
 export function isOverwrittenBy(change: RingChange, later: RingChange): boolean {
-  const isValue = change.kind === 'configure' || change.kind === 'alter'
+  const isValue = ['configure', 'alter', 'reweight'].includes(change.kind)
   return isValue && change.kind === later.kind && hasSameSubject(change, later)
 }
 

@@ -3,7 +3,7 @@
  */
 import type { AdvisedStep } from '../../base/advice.js'
 import type { HostId } from '../../gossip/identity.js'
-import { allocateTokens, DEFAULT_TOKENS } from '../../ring/allocate.js'
+import { allocateTokens } from '../../ring/allocate.js'
 import type { Token } from '../../ring/token.js'
 import type { JoiningNode } from '../change-request.js'
 import {
@@ -17,6 +17,7 @@ import {
   getRingVoters,
   isEligibleVoter,
   isTieBreaker,
+  tokenCountToWeight,
   weightToTokenCount,
 } from '../record/record.js'
 import { getCommandLineName, listRejoinAsNewNodeSteps } from '../recovery-advice.js'
@@ -301,7 +302,7 @@ export function checkAdmission(
 /** Its weight is the node's token count relative to the default, in thousandths. */
 export function createJoiningMember(joiner: JoiningNode): RecordMember {
   const { hostId, name, address, dc, rack, features } = joiner
-  const weight = Math.round((joiner.tokens * 1000) / DEFAULT_TOKENS)
+  const weight = tokenCountToWeight(joiner.tokens)
   return { hostId, name, address, dc, rack, weight, state: 'joining', tokens: [], features }
 }
 

@@ -72,7 +72,7 @@ function toImbalanceRatio(maxImbalance: number): number {
 }
 
 /** Returns the members whose tokens a pass changes, each with its complete new token list. */
-function listChangedMemberTokens({ ring, moves }: Rebalance): MemberTokens[] {
+export function listChangedMemberTokens({ ring, moves }: Rebalance): MemberTokens[] {
   const changed = new Set(moves.map(({ id }) => id))
   const assignments = ring.claims().filter(({ id }) => changed.has(id))
   return assignments.map(({ id, tokens }) => ({

@@ -179,7 +179,15 @@ export function findGroupsWithoutQuorum(record: RingRecord, move: Move): Replica
 }
 
 /** The values that identify a movement in a reason. */
-export function getMoveValues(record: RingRecord, { kind, nodes, by, alters }: Move): MoveValues {
+export function getMoveValues(record: RingRecord, move: Move): MoveValues {
+  const { kind, nodes, by, alters, reweights } = move
+  if (reweights !== undefined)
+    return {
+      kind: 'reweight',
+      nodes: [getNodeName(record, reweights.hostId)],
+      by: '',
+      keyspace: '',
+    }
   const keyspace = alters?.name ?? ''
   return { kind, nodes: listNodeNames(record, nodes), by: by && getNodeName(record, by), keyspace }
 }
@@ -189,6 +197,7 @@ export function getMoveValues(record: RingRecord, { kind, nodes, by, alters }: M
  */
 export function formatMoveLabel(record: RingRecord, move: Move): string {
   const names = formatNodeNames(record, move.nodes)
+  if (move.reweights !== undefined) return `reweight ${getNodeName(record, move.reweights.hostId)}`
   if (move.kind === 'rebalance') return 'rebalance'
   if (move.alters !== null) return `alter ${move.alters.name}`
   return move.by === ''
@@ -215,7 +224,8 @@ function findBlockingMove(record: RingRecord, move: Move): Move | undefined {
 }
 
 function listMoveNodes(move: Move): string[] {
-  return [...move.nodes, ...getJoiningHosts(move), ...move.tokens.map(({ hostId }) => hostId)]
+  const changed = move.reweights === undefined ? move.tokens : [...move.tokens, move.reweights]
+  return [...move.nodes, ...getJoiningHosts(move), ...changed.map(({ hostId }) => hostId)]
 }
 
 /**
@@ -494,7 +504,9 @@ export function completeMove(record: RingRecord, move: Move): RingRecord {
     if (departing.includes(member.hostId)) return []
     const tokens = newTokens.get(member.hostId)
     const state = getJoiningHosts(move).includes(member.hostId) ? 'normal' : member.state
-    return [tokens === undefined ? member : { ...member, state, tokens }]
+    const moved = tokens === undefined ? member : { ...member, state, tokens }
+    const { reweights } = move
+    return [reweights?.hostId === member.hostId ? { ...moved, weight: reweights.weight } : moved]
   })
   const banned = as === undefined ? record.banned : banAll(record, departing, as)
   const keyspaces = record.keyspaces.map((keyspace) => {

@@ -108,6 +108,11 @@ function isRedundant({ id, wish: change }: ChangeRequest, record: RingRecord): b
       return planDropKeyspace(record, change.name).kind === 'void'
     case 'alter':
       return planAlterKeyspace(record, id, change.name, change.replication).kind === 'void'
+    case 'reweight':
+      return (
+        findRingMember(record, change.hostId)?.weight === change.weight &&
+        parts.every(({ reweights }) => reweights?.hostId !== change.hostId)
+      )
     case 'configure':
       return planSettingChange(record, change.name, change.value).kind === 'void'
     default:
@@ -161,14 +166,17 @@ function isByOperator({ author, stamp }: ChangeRequest): boolean {
 
 // The strings that are hashed below end up in records, so they must not change.
 
-/** Identifies the keyspace or the setting that a request changes. */
+/** Identifies the keyspace, the setting or the weight that a request changes. */
 function hashSubject(change: RingChange): string | undefined {
+  if (change.kind === 'reweight') return hash(`weight ${change.hostId}`)
   if (!('name' in change)) return undefined
   return hash(`${change.kind === 'configure' ? 'setting' : 'keyspace'} ${change.name}`)
 }
 
 /** Identifies what a range movement does, regardless of which request started it. */
-function hashMoveChange({ kind, nodes, alters }: Pick<Move, 'kind' | 'nodes' | 'alters'>): string {
+function hashMoveChange(move: Pick<Move, 'kind' | 'nodes' | 'alters' | 'reweights'>): string {
+  const { kind, nodes, alters, reweights } = move
+  if (reweights !== undefined) return hash(`reweight ${reweights.hostId} ${reweights.weight}`)
   const target = alters === null ? [] : [alters.name, describeReplication(alters.replication)]
   return hash([kind, ...nodes, ...target].join(' '))
 }
@@ -184,6 +192,8 @@ function hashRequestedChange(change: RingChange, record: RingRecord): string | u
     }
     case 'rebalance':
       return hashMoveChange({ kind: 'rebalance', nodes: [], alters: null })
+    case 'reweight':
+      return hashMoveChange({ kind: 'rebalance', nodes: [], alters: null, reweights: change })
     case 'alter':
       return hashMoveChange({ kind: 'alter', nodes: [], alters: { ...change, born: 0 } })
     default:

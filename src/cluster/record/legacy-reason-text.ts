@@ -21,6 +21,7 @@ export function encodeLegacyReason(
 ): string {
   assert(reason.code !== 'request.superseded', 'only level 5 rejects superseded requests')
   assert(reason.code !== 'ring-voters.changed', 'only level 5 records a change of ring voters')
+  assert(!isReweightReason(reason), 'only level 6 changes weights')
   const sentence = outcome === 'done' ? render(reason) : `${outcome}: ${render(reason)}`
   if (sentence.length <= MAX_SENTENCE_LENGTH) return sentence
   return truncateWithEllipsis(record, sentence, MAX_SENTENCE_LENGTH - 3)
@@ -37,8 +38,14 @@ export function decodeLegacyReason(sentence: string): {
   return { outcome: 'done', text: sentence }
 }
 
+type ReweightCode = Extract<ReasonCode, `reweight.${string}`>
+
+function isReweightReason(reason: PlanReason): reason is PlanReason<ReweightCode> {
+  return reason.code.startsWith('reweight.')
+}
+
 /** The codes that the planner produces at levels 1 to 4. */
-type LegacyCode = Exclude<ReasonCode, 'request.superseded' | 'ring-voters.changed'>
+type LegacyCode = Exclude<ReasonCode, ReweightCode | 'request.superseded' | 'ring-voters.changed'>
 
 function render<C extends LegacyCode>(reason: PlanReason<C> & { readonly code: C }): string {
   return TEXTS[reason.code](reason)

@@ -4,6 +4,7 @@
 import { formatCount } from '../../base/quantity.js'
 import { validateClusterSetting } from '../cluster-settings.js'
 import type { PlanReason, ReasonCode, ReasonTexts } from './reason.js'
+import { MAX_NODE_WEIGHT, MIN_NODE_WEIGHT } from '../../base/node-weight.js'
 
 /** A reason as a clause: without a capital letter and without a full stop. */
 export function describeReason<C extends ReasonCode>(
@@ -26,6 +27,8 @@ export function describeMovement({ kind, nodes, by, keyspace }: MoveValues): str
       return `removal of ${names}`
     case 'replace':
       return `replacement of ${names} by ${by}`
+    case 'reweight':
+      return `weight change of ${names}`
     case 'alter':
       return `replication change of keyspace ${keyspace}`
     default:
@@ -91,6 +94,18 @@ const TEXTS: ReasonTexts = {
   'rebalance.no-improvement': () => 'no token moves were found that improve the balance',
   'rebalance.no-moves': ({ from }) =>
     `no token moves were found that reduce the imbalance of ${from.toFixed(3)}`,
+
+  'reweight.started': ({ node, from, to, isTargetMet, start }) =>
+    describeStart({ start }, `weight change of ${node} from ${from} to ${to}`) +
+    (isTargetMet ? '' : `; ${node} gets only part of the way to its new share`),
+  'reweight.unchanged': ({ node, to }) => `${node} already has the weight ${to}`,
+  'reweight.out-of-range': ({ to }) =>
+    `a weight must be from ${MIN_NODE_WEIGHT} to ${MAX_NODE_WEIGHT}, not ${to}`,
+  'reweight.alone-in-rack': ({ node }) =>
+    `weights divide the data of a rack among its nodes, and ${node} is alone in its rack`,
+  'reweight.no-moves': ({ node, to }) =>
+    `no token moves were found that bring ownership closer to a weight of ${to} for ${node}`,
+  'reweight.tie-breaker': ({ node }) => `${node} is a tie-breaker, which stores no data`,
 
   'keyspace.created': ({ keyspace, replication }) =>
     `keyspace ${keyspace} created with ${replication}`,

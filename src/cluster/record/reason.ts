@@ -29,6 +29,8 @@ const REBALANCE_VALUES = {
   to: 'number',
   isTargetMet: 'boolean',
 } as const
+/** Weights are multiples of a default node's. */
+const REWEIGHT_VALUES = { node: 'string', from: 'number', to: 'number' } as const
 /** `dc` is empty for SimpleStrategy. */
 const SHORTAGE_VALUES = {
   keyspace: 'string',
@@ -85,6 +87,13 @@ export const REASON_VALUES = {
   'rebalance.within-target': { imbalance: 'number', target: 'number' },
   'rebalance.no-improvement': {},
   'rebalance.no-moves': REBALANCE_VALUES,
+
+  'reweight.started': { ...REWEIGHT_VALUES, isTargetMet: 'boolean', ...START_VALUES },
+  'reweight.unchanged': REWEIGHT_VALUES,
+  'reweight.out-of-range': REWEIGHT_VALUES,
+  'reweight.alone-in-rack': REWEIGHT_VALUES,
+  'reweight.no-moves': REWEIGHT_VALUES,
+  'reweight.tie-breaker': { node: 'string' },
 
   'keyspace.created': { keyspace: 'string', replication: 'string' },
   'keyspace.dropped': { keyspace: 'string' },

@@ -16,6 +16,7 @@ import { getMemberLoad } from '../changes/load-metadata.js'
 import {
   findBannedNode,
   findRingMember,
+  tokenCountToWeight,
   type RecordMember,
   type RingRecord,
 } from '../record/record.js'
@@ -49,6 +50,8 @@ export interface NodeStatus {
   /** The data size in bytes that the node has published, or null if it has not. */
   readonly load: number | null
   readonly tokens: number
+  /** The node's weight. Present only if it differs from what its token count implies. */
+  readonly weight?: number | undefined
   /**
    * Fraction of the ring, 0..1: the ranges of the node's own tokens or, for a keyspace, all ranges
    * that it replicates. Null if its tokens are not known.
@@ -207,7 +210,14 @@ function createNodeStatus(
     build: findBuild(member),
     ...summarizeServices(member),
     ...(store && { store }),
+    ...describeWeight(ringMember),
   }
+}
+
+function describeWeight(member: RecordMember | undefined): Pick<NodeStatus, 'weight'> {
+  if (member === undefined || member.tokens.length === 0) return {}
+  const isInitial = member.weight === tokenCountToWeight(member.tokens.length)
+  return isInitial ? {} : { weight: member.weight / 1000 }
 }
 
 function summarizeServices(member: StatusMember): Pick<NodeStatus, 'services'> {

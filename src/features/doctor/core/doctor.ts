@@ -20,6 +20,7 @@ import {
   findRingMember,
   getNodeName,
   type RingRecord,
+  matchesTokenSetting,
   weightToTokenCount,
   getRingVoters,
 } from '../../../cluster/record/record.js'
@@ -311,7 +312,9 @@ function checkSettingMismatches({ view, record, outage }: RingAssessment): Findi
       { setting: 'rack', configured: rack, inRing: recorded.rack },
       { setting: 'tokens', configured: tokenCount, inRing: weightToTokenCount(recorded.weight) },
     ]
-    const mismatches = settings.filter(({ configured, inRing }) => configured !== inRing)
+    const mismatches = settings.filter(({ setting, configured, inRing }) =>
+      setting === 'tokens' ? !matchesTokenSetting(recorded, tokenCount) : configured !== inRing,
+    )
     if (mismatches.length === 0) return []
     const flags = mismatches.flatMap(({ setting, inRing }) => [`--${setting}`, String(inRing)])
     const other = view.members.find((each) => isSwapped(record, member, each))

@@ -35,6 +35,7 @@ const ringChangeSchema = v.variant('kind', [
     loseData: v.boolean(),
   }),
   v.object({ kind: v.literal('rebalance'), bar: v.number() }),
+  v.object({ kind: v.literal('reweight'), hostId: v.string(), weight: v.number() }),
   v.object({ kind: v.literal('cancel'), move: v.string() }),
   v.object({ kind: v.literal('create'), name: v.string(), replication: replicationSchema }),
   v.object({ kind: v.literal('drop'), name: v.string() }),

@@ -1,0 +1,134 @@
+/**
+ * Plans a change of a member's weight, as a rebalance for the new weight. The movement carries the
+ * weight, and the member gets it only when the movement completes, so a cancellation undoes both.
+ */
+import { assertDefined, at } from '../../base/assert.js'
+import type { HostId } from '../../gossip/identity.js'
+import { getWeight } from '../../ring/member.js'
+import { getOwnership } from '../../ring/ownership.js'
+import { getEffectiveLocation, getPlacement, type Placement } from '../../ring/placement.js'
+import { DEFAULT_MAX_IMBALANCE } from '../../ring/rebalance.js'
+import { FEATURE_LEVELS, hasFeature } from '../record/features.js'
+import {
+  findRingMember,
+  getNodeName,
+  isTieBreaker,
+  isValidWeight,
+  type MemberWeight,
+  type RecordMember,
+  type RingRecord,
+} from '../record/record.js'
+import { getAllocationReplication, getTokenRing } from './layout.js'
+import { createMove } from './membership.js'
+import { computeRebalancePass, listChangedMemberTokens } from './rebalancing.js'
+import { checkRebalanceFits } from './record-size.js'
+import { startMove, withMember } from './stages.js'
+import {
+  createCommandStep,
+  deferChange,
+  noEffect,
+  rejectWithReason,
+  type RequestDecision,
+} from './step.js'
+
+/** A node has its new share once it is this close to it, as a fraction of that share. */
+const MAX_DEVIATION = 0.1
+/** A pass that brings the node less close than this is not worth streaming. */
+const MIN_IMPROVEMENT = 0.001
+
+export function planReweight(
+  record: RingRecord,
+  id: string,
+  { hostId, weight }: MemberWeight,
+): RequestDecision {
+  const node = getNodeName(record, hostId)
+  if (!hasFeature(record.features, 'weightChanges')) {
+    const levels = { required: FEATURE_LEVELS.weightChanges, level: record.features }
+    return rejectWithReason(
+      { code: 'setting.needs-level', setting: 'reweight', ...levels },
+      createCommandStep('once all agents are upgraded', 'config', 'upgrade'),
+    )
+  }
+  const member = findRingMember(record, hostId)
+  if (member === undefined)
+    return rejectWithReason(
+      { code: 'node.not-member', node },
+      createCommandStep('to list the members', 'status'),
+    )
+  if (isTieBreaker(member))
+    return rejectWithReason(
+      { code: 'reweight.tie-breaker', node },
+      'Decommission it, and add it again with tokens.',
+    )
+  const values = { node, from: member.weight / 1000, to: weight / 1000 }
+  if (!isValidWeight(weight))
+    return rejectWithReason({ code: 'reweight.out-of-range', ...values }, 'Use another weight.')
+  const isChanging = record.moves.some(({ reweights }) => reweights?.hostId === hostId)
+  if (weight === member.weight && !isChanging)
+    return noEffect({ code: 'reweight.unchanged', ...values })
+  // This also waits for a member that is joining or leaving.
+  const [first] = record.moves
+  if (first !== undefined) return deferChange({ code: 'wait.moves-in-progress' }, first.id)
+  return startReweight(record, id, member, weight)
+}
+
+function startReweight(
+  record: RingRecord,
+  id: string,
+  member: RecordMember,
+  weight: number,
+): RequestDecision {
+  const { hostId } = member
+  const values = { node: member.name, from: member.weight / 1000, to: weight / 1000 }
+  const reweighted = withMember(record, { ...member, weight })
+  const replication = getAllocationReplication(record, [])
+  const before = assessShare(getPlacement(getTokenRing(reweighted), replication), hostId)
+  if (before.rackSize === 1)
+    return rejectWithReason(
+      { code: 'reweight.alone-in-rack', ...values },
+      'Add a node to its rack first.',
+    )
+  // A pass only limits the fullest nodes. A node grows only if the others may exceed their shares
+  // by much less than usual, because it lacks the sum of all that they keep.
+  const scale = weight > member.weight ? before.weightFraction : 1
+  const maxImbalance = 1000 + Math.round((DEFAULT_MAX_IMBALANCE - 1) * scale * 1000)
+  const pass = computeRebalancePass(reweighted, maxImbalance)
+  const after = assessShare(getPlacement(pass.ring, replication), hostId)
+  const isImproved = after.deviation < before.deviation - MIN_IMPROVEMENT
+  const isTargetMet = (isImproved ? after : before).deviation <= MAX_DEVIATION
+  if (!isImproved && !isTargetMet)
+    return rejectWithReason(
+      { code: 'reweight.no-moves', ...values },
+      'Add a node, or lower the replication factor. No node holds two replicas of a range.',
+    )
+  const tokens = isImproved ? listChangedMemberTokens(pass) : []
+  const move = { ...createMove(record, id, 'rebalance', []), tokens, reweights: { hostId, weight } }
+  return (
+    checkRebalanceFits(record, tokens) ??
+    startMove(record, move, (start) => ({
+      code: 'reweight.started',
+      ...values,
+      isTargetMet,
+      start,
+    }))
+  )
+}
+
+/** Compares what a member owns with the part of its rack's data to which its weight entitles it. */
+function assessShare(placement: Placement, hostId: HostId) {
+  const { effective } = getOwnership(placement)
+  const nodes = placement.ring.members.map((member, i) => ({
+    ...getEffectiveLocation(member, placement.replication),
+    id: member.id,
+    weight: getWeight(member),
+    share: at(effective, i),
+  }))
+  const node = assertDefined(
+    nodes.find(({ id }) => id === hostId),
+    'a member with tokens',
+  )
+  const rack = nodes.filter(({ dc, rack }) => dc === node.dc && rack === node.rack)
+  const weightFraction = node.weight / rack.reduce((sum, { weight }) => sum + weight, 0)
+  const fairShare = weightFraction * rack.reduce((sum, { share }) => sum + share, 0)
+  return { rackSize: rack.length, weightFraction, deviation: Math.abs(node.share / fairShare - 1) }
+}
