@@ -69,12 +69,14 @@ export function formatNodetoolStatus(
   status: ClusterStatus,
   options: Pick<StatusOptions, 'showNames' | 'isEffectiveOwnership'> & { readonly ports: boolean },
 ): string[] {
-  const nodes = status.nodes.map(({ services: _services, store: _store, weight: _weight, ...node }): NodeStatus => {
-    const host = splitAddress(node.address)?.host ?? node.address
-    const address = options.showNames ? node.name : options.ports ? node.address : host
-    if (node.liveness === 'down') return { ...node, address }
-    return { ...node, address, liveness: 'up', load: node.load ?? 0 }
-  })
+  const nodes = status.nodes.map(
+    ({ services: _services, store: _store, weight: _weight, ...node }): NodeStatus => {
+      const host = splitAddress(node.address)?.host ?? node.address
+      const address = options.showNames ? node.name : options.ports ? node.address : host
+      if (node.liveness === 'down') return { ...node, address }
+      return { ...node, address, liveness: 'up', load: node.load ?? 0 }
+    },
+  )
   const layout: StatusOptions = { ...options, showNames: false, secondLabel: 'hidden' }
   const tables = formatDatacenterTables({ ...status, nodes }, layout)
   return [...tables, '', ...formatOwnershipNote(nodes)]

@@ -2,6 +2,7 @@
 import { manualStep, type AdvisedStep } from '../../../base/advice.js'
 import { formatList } from '../../../base/format-list.js'
 import { defineFinding, withVerb, type NodeEvidence } from './definition.js'
+import { compareNatural } from '../../../base/natural-order.js'
 
 /** `the store of n1 is down`, `the stores of n1 and n2 are down`. */
 export function describeDownStores(nodes: readonly string[]): string {
@@ -9,7 +10,12 @@ export function describeDownStores(nodes: readonly string[]): string {
 }
 
 export function adviseStoreStart(nodes: readonly string[]): AdvisedStep {
-  return manualStep(`Start the store of ${formatList(nodes)} with its data, or check its log`)
+  const names = formatList([...nodes].sort(compareNatural))
+  return manualStep(
+    nodes.length === 1
+      ? `Start the store of ${names} with its data, or check its log`
+      : `Start the stores of ${names} with their data, or check their logs`,
+  )
 }
 
 export const STORE_FINDINGS = {
@@ -18,7 +24,6 @@ export const STORE_FINDINGS = {
     critical: false,
     cause: ({ node }) => `The store of ${node} is not connected to its agent`,
     impact: 'The replica counts as down, and range movements may wait for it.',
-    steps: ({ node }) => [adviseStoreStart([node])],
   }),
 
   'store.changed': defineFinding<NodeEvidence>({

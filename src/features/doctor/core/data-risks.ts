@@ -37,6 +37,7 @@ import {
 } from '../../../cluster/record/record.js'
 import type { RingView } from '../../../cluster/reports/ring-view.js'
 import { findDownStores } from '../../../cluster/reports/store-metadata.js'
+import { adviseStoreStart } from '../../../cluster/reports/findings/store-findings.js'
 
 export function checkDataRisks(
   record: RingRecord,
@@ -75,7 +76,10 @@ function checkRangeAvailability(record: RingRecord, outage: Outage, view: Gossip
   return record.keyspaces.flatMap((keyspace): Finding[] => {
     const counts = countKeyspaceRanges(record, keyspace, absent)
     if (counts.underReplicated === 0) return []
-    const [step = WAIT_FOR_STREAMING, ...laterSteps] = adviseQuorumRecovery(record, outage)
+    const [step = WAIT_FOR_STREAMING, ...laterSteps] =
+      storesDown.size === absent.size
+        ? [adviseStoreStart(getNames(storesDown))]
+        : adviseQuorumRecovery(record, outage)
     const datacenters = assessDatacenters(record, keyspace, absent)
     const evidence = {
       keyspace: keyspace.name,

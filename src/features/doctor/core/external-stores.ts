@@ -5,9 +5,10 @@ import { createFinding, type Finding } from '../../../cluster/reports/finding.js
 import { adviseOnChangedStore } from '../../../cluster/reports/member-advice.js'
 import type { Outage } from '../../../cluster/reports/outage.js'
 import type { RingView } from '../../../cluster/reports/ring-view.js'
-import { findMemberStore } from '../../../cluster/reports/store-metadata.js'
+import { findDownStores, findMemberStore } from '../../../cluster/reports/store-metadata.js'
 import { isLiveMember } from '../../../gossip/member-status.js'
 import type { GossipView } from '../../../gossip/view.js'
+import { adviseStoreStart } from '../../../cluster/reports/findings/store-findings.js'
 
 /** Returns at most one finding per store: the one that explains the others. */
 export function checkExternalStores(
@@ -18,12 +19,17 @@ export function checkExternalStores(
 ): Finding[] {
   const storeKinds = getStoreKinds(view)
   const peers = new Map(ring.peers.map((peer) => [peer.hostId, peer]))
+  // All findings get the same steps, so that they are shown as one problem.
+  const downNames = [...findDownStores(view)].flatMap(
+    (id) => findRingMember(record, id)?.name ?? [],
+  )
+  const startSteps = [adviseStoreStart(downNames)]
   return view.members.filter(isLiveMember).flatMap((member): Finding[] => {
     const { hostId } = member
     const node = findRingMember(record, hostId)?.name
     if (node === undefined) return []
     const state = findMemberStore(member)?.state
-    if (state === 'down') return [createFinding('store.down', { node })]
+    if (state === 'down') return [createFinding('store.down', { node }, startSteps)]
     if (state === 'rejected')
       return [
         createFinding('store.changed', { node }, adviseOnChangedStore(record, outage, hostId)),
