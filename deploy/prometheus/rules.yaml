@@ -24,6 +24,16 @@ groups:
           runbook: docs/runbook.md#nodedown
           agents: '{{ $value }}'
 
+      - alert: datacenter.down
+        expr: count by (cluster, node, grave) (murmur_findings{code="datacenter.down"})
+        for: 2m
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}all members of a datacenter are down'
+          runbook: docs/runbook.md#datacenterdown
+          agents: '{{ $value }}'
+
       - alert: node.expiring
         expr: count by (cluster, node, grave) (murmur_findings{code="node.expiring"})
         for: 5m

@@ -11,6 +11,7 @@ import type { HostId } from '../../src/gossip/identity.js'
 import type { VirtualHost } from '../host.js'
 import type { World } from '../world.js'
 import { SimulatedOperator } from './advised-operator.js'
+import { removeDatacenter } from './removal-episode.js'
 
 export class AdviceFollower {
   private readonly world: World
@@ -109,6 +110,11 @@ function runCommand(world: World, at: VirtualHost, argv: readonly string[]): str
   }
   if (command === 'cluster' && nameOrId === 'bootstrap') {
     world.tell(at, { kind: 'found' })
+    return ''
+  }
+  if (command === 'datacenter') {
+    const datacenters = argv.slice(3).filter((arg) => !arg.startsWith('--'))
+    if (!argv.includes('--dry-run')) removeDatacenter(world, at, ...datacenters)
     return ''
   }
   const change = parseChangeCommand(world, at, argv.slice(1))

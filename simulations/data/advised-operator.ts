@@ -91,7 +91,9 @@ export class SimulatedOperator {
       if (step.do === 'start') failure = this.startNodes(step)
       else await this.executeStep(step)
       previousAction = step.do
-      if (step.do !== 'start' && UNRECOVERABLE_CONDITIONS.has(step.when)) failure = undefined
+      const isDryRun = step.do === 'run' && step.argv.includes('--dry-run')
+      if (step.do !== 'start' && !isDryRun && UNRECOVERABLE_CONDITIONS.has(step.when))
+        failure = undefined
     }
   }
 

@@ -52,12 +52,16 @@ const FIRST_CLAIM = 1_000_000
  * Runs the operator's dry run and then the command on a host.
  * @returns undefined if the removal is rejected
  */
-export function removeDatacenter(world: World, host: VirtualHost, dc: string): DryRun | undefined {
+export function removeDatacenter(
+  world: World,
+  host: VirtualHost,
+  ...datacenters: string[]
+): DryRun | undefined {
   const { node } = host
   if (node?.record === undefined) return undefined
   const { record } = node.record
   const plan = planDatacenterRemoval(
-    { datacenters: [dc], alsoRemove: [] },
+    { datacenters, alsoRemove: [] },
     {
       record,
       isUp: (hostId) => node.isPresent(hostId),
@@ -66,7 +70,7 @@ export function removeDatacenter(world: World, host: VirtualHost, dc: string): D
     },
   )
   if (plan.kind === 'rejected') return undefined
-  const preview = previewDatacenterRemoval(plan, [dc], record)
+  const preview = previewDatacenterRemoval(plan, datacenters, record)
   for (const command of plan.commands) world.tell(host, command)
   const isRejected = plan.isRecovery && node.ringView().recovery === undefined
   return isRejected ? undefined : { record, preview }

@@ -183,6 +183,17 @@ export function listStepsToAbandonJoin(
   return move === undefined ? [] : [{ do: 'run', argv: ['murmur', 'cancel', move.id], when }]
 }
 
+/** Returns the steps that bring members back with their data. */
+export function listRestartSteps(nodes: readonly string[], quorumLoss: QuorumLoss): AdvisedStep[] {
+  return [
+    { do: 'start', nodes },
+    { do: 'reconnect', nodes, when: 'running' },
+    // A node that sees no majority may itself be partitioned, while the others are healthy and
+    // changing the ring.
+    ...(quorumLoss === 'voters' ? [createRejoinStep(nodes.length)] : []),
+  ]
+}
+
 function listStepsForFullMembers(
   record: RingRecord,
   lost: readonly RecordMember[],
@@ -190,15 +201,10 @@ function listStepsForFullMembers(
 ): AdvisedStep[] {
   if (lost.length === 0) return []
   const names = lost.map((each) => getCommandLineName(record, each))
-  const start: AdvisedStep = { do: 'start', nodes: names }
-  const reconnect: AdvisedStep = { do: 'reconnect', nodes: names, when: 'running' }
-  // A node that sees no majority may itself be partitioned, while the others are healthy and
-  // changing the ring.
+  const restartSteps = listRestartSteps(names, quorumLoss)
   if (quorumLoss === 'voters')
     return [
-      start,
-      reconnect,
-      createRejoinStep(lost.length),
+      ...restartSteps,
       { do: 'read', section: 'ring.frozen', when: lost.length === 1 ? 'gone' : 'most gone' },
     ]
   const replaceable = lost.find((each) => !isBeingDecommissioned(record, each))
@@ -210,7 +216,7 @@ function listStepsForFullMembers(
     ...(lost.length > 1 ? { when: 'all gone' } : replaceSteps.length === 0 && { when: 'gone' }),
     loses: names,
   }
-  return [start, reconnect, ...replaceSteps, remove]
+  return [...restartSteps, ...replaceSteps, remove]
 }
 
 function listReplaceSteps(

@@ -38,7 +38,7 @@ const FINDINGS_TESTED_ELSEWHERE: Readonly<Record<string, readonly FindingCode[]>
   'test/agent/data/external-store.slow.test.ts': ['store.down', 'store.changed', 'store.no-epoch'],
   'test/world/partial-partition.test.ts': ['link.broken'],
   'test/world/datacenter-names.test.ts': ['datacenter.case'],
-  'test/world/datacenter-removal.test.ts': ['ring.recovering'],
+  'test/world/datacenter-removal.test.ts': ['ring.recovering', 'datacenter.down'],
   'test/world/clocks.test.ts': ['clock.differs'],
   'test/agent/data/corrupt-rows.test.ts': ['copy.waits'],
   'test/cluster/repair-status.test.ts': ['copies.unproved'],

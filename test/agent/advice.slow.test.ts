@@ -320,6 +320,7 @@ const CASES_BY_FINDING: Readonly<
   ],
   'copy.waits': 'movement.waits',
   'copies.unproved': 'node.down',
+  'datacenter.down': 'node.down',
   'ring.uneven': [
     {
       cause: 'half of eight have left',

@@ -41,6 +41,7 @@ const DELAYS: ReadonlyMap<string, string> = new Map(
     'ranges.unavailable': '1m',
     'keyspace.few-nodes': '1h',
     'node.down': '2m',
+    'datacenter.down': '2m',
     'store.down': '2m',
     'store.changed': '0s',
     'node.outside': '1h',

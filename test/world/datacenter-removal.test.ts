@@ -15,6 +15,7 @@ import { formatReplicationOption, networkTopologyStrategy } from '../../src/ring
 import { createVirtualAgentSources } from '../agent/virtual-agent.js'
 import { getGossipView, nth } from './cluster-helpers.js'
 import { bootstrapDatacenters, type DatacenterCluster } from './datacenter-helpers.js'
+import { diagnoseAt } from './doctor-helpers.js'
 import { LockClients } from './lock-clients.js'
 import {
   getRingRecord,
@@ -129,6 +130,38 @@ test('doctor advises the keyspace alter that is left after the nodes of a datace
   expect(finding?.steps[0]).toMatchObject({
     argv: ['murmur', 'keyspace', 'alter', 'shop', '--replication', 'dc1=2'],
   })
+})
+
+test.each([
+  { dc1: 2, dc2: 2 },
+  { dc1: 3, dc2: 2 },
+])('doctor reports dc2 of %j as one problem, whose commands resolve it', (sizes) => {
+  const { world, hostsIn } = createCluster(sizes)
+  const first = nth(hostsIn('dc1'), 0)
+  for (const host of hostsIn('dc2')) world.crash(host)
+  world.run(DETECTION_MS)
+
+  const findings = diagnoseAt(world, first)
+  const [finding, ...others] = findings.filter(({ code }) => code === 'datacenter.down')
+  expect(others).toEqual([])
+  expect(new Set(findings.map(({ next }) => next)).size).toBe(1)
+  expect(finding?.steps.slice(-2)).toMatchObject([
+    { argv: ['murmur', 'datacenter', 'remove', 'dc2', '--dry-run'] },
+    { argv: ['murmur', 'datacenter', 'remove', 'dc2', '--accept-data-loss'] },
+  ])
+
+  removeDatacenter(world, first, 'dc2')
+  world.run(DETECTION_MS)
+  const remaining = diagnoseAt(world, first).map(({ code }) => code)
+  expect(remaining.filter((code) => code.endsWith('.down'))).toEqual([])
+})
+
+test('doctor does not report a datacenter as down while one of its members is up', () => {
+  const cluster = createCluster({ dc1: 2, dc2: 2 })
+  cluster.world.crash(nth(cluster.hostsIn('dc2'), 0))
+  cluster.world.run(DETECTION_MS)
+  const codes = listFindingCodes(cluster, nth(cluster.hostsIn('dc1'), 0))
+  expect(codes.filter((code) => code.endsWith('.down'))).toEqual(['node.down'])
 })
 
 test('a removal is rejected unless the datacenter is known and down, and the survivors suffice', () => {

@@ -47,14 +47,19 @@ function formatProblem(findings: readonly Finding[], url: string, format: TextFo
   if (first === undefined) return []
   const impact = summarizeImpact(findings)
   const steps = formatSteps(first, format)
+  const datacenter = findings.find((each) => each.code === 'datacenter.down')
+  // A datacenter's finding names its nodes.
+  const causes = findings.filter((each) => datacenter === undefined || each.code !== 'node.down')
   // Unless a finding is critical, link to the runbook section on a down node, which has the
   // procedure.
   const { code } =
-    (first.grave ? undefined : findings.find((each) => each.code === 'node.down')) ?? first
+    datacenter ??
+    (first.grave ? undefined : findings.find((each) => each.code === 'node.down')) ??
+    first
   return [
     ...(impact === '' ? [] : wrapParagraph(impact, columns, 'Impact: ')),
     'Cause:',
-    ...findings.flatMap((each) =>
+    ...causes.flatMap((each) =>
       wrapParagraph(
         `${each.what}${each.code === undefined ? '' : ` (${each.code})`}`,
         columns,

@@ -43,6 +43,7 @@ import {
   adviseReplacement,
   type ImpairedMembers,
 } from './quorum-loss.js'
+import { adviseOnDownDatacenters, findDownDatacenters } from './lost-datacenters.js'
 import { findHostsInOtherRings } from './no-ring.js'
 import type { RingView } from './ring-view.js'
 import { addClusterFlags } from './start-flags.js'
@@ -334,8 +335,21 @@ function adviseRestartOrReplace(
       return adviseOnLostDisk(record, each, other, quorumLoss)
     }),
     ...(quorumLoss === 'voters' && successors.size > 0 ? [READ_QUORUM_LOSS_RUNBOOK] : []),
-    ...listRecoverySteps(record, others, quorumLoss),
+    ...adviseOnAbsentMembers(record, others, quorumLoss),
   ]
+}
+
+/** Advises on whole datacenters if the members make up just those, and otherwise on each member. */
+function adviseOnAbsentMembers(
+  record: RingRecord,
+  absent: readonly HostId[],
+  quorumLoss: QuorumLoss,
+): AdvisedStep[] {
+  const datacenters = findDownDatacenters(record, new Set(absent), quorumLoss)
+  const covered = datacenters.flatMap(({ members }) => members).length
+  return covered > 0 && covered === absent.length
+    ? adviseOnDownDatacenters(record, datacenters, quorumLoss)
+    : listRecoverySteps(record, absent, quorumLoss)
 }
 
 /** Names the successor by address if it has the same name as the member, as after a lost disk. */

@@ -69,6 +69,13 @@ export const NODE_FINDINGS = {
     impact: 'A node that is down serves no requests and does not vote.',
   }),
 
+  'datacenter.down': defineFinding<{ readonly dc: string; readonly nodes: readonly string[] }>({
+    summary: 'all members of a datacenter are down',
+    critical: false,
+    cause: ({ dc, nodes }) => `datacenter ${dc} is down (${formatList(nodes)})`,
+    impact: 'Requests that need the replicas of that datacenter fail.',
+  }),
+
   'node.expiring': defineFinding<NodeEvidence & { readonly secondsLeft: number }>({
     summary: 'a member that is down will soon be removed by autoReplace',
     critical: false,

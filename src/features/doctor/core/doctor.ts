@@ -4,6 +4,7 @@ import { createAdvice, manualStep, type Advice, type AdvisedStep } from '../../.
 import { findCaseVariants } from '../../../base/datacenter-names.js'
 import { formatList } from '../../../base/format-list.js'
 import { groupBy } from '../../../base/group-by.js'
+import { compareNatural } from '../../../base/natural-order.js'
 import { withoutGossipOnly } from '../../../gossip/gossip-only.js'
 import { findInternalAddressUsedBy } from '../../../gossip/internal-address.js'
 import type { GossipView, MemberView } from '../../../gossip/view.js'
@@ -34,6 +35,10 @@ import {
   getSelfReportedFindings,
 } from '../../../cluster/reports/findings-metadata.js'
 import { checkMissingRing, checkForeignSeeds } from '../../../cluster/reports/no-ring.js'
+import {
+  adviseOnDownDatacenters,
+  findDownDatacenters,
+} from '../../../cluster/reports/lost-datacenters.js'
 import { checkBrokenLinks } from '../../../cluster/reports/partial-partition.js'
 import { STALE_DISK_CODES } from '../../../cluster/reports/quorum-loss.js'
 import { getCommandLineName, getDisplayName } from '../../../cluster/recovery-advice.js'
@@ -204,7 +209,8 @@ export function checkOverdueRepairs(
   })
 }
 
-function checkDownNodes({ view, record, outage: { down, steps } }: RingAssessment): Finding[] {
+function checkDownNodes({ view, record, outage }: RingAssessment): Finding[] {
+  const { down, steps, quorumLoss } = outage
   const self = view.members.find((member) => member.self)
   const nodes = record.members
     .filter(({ hostId, state }) => down.has(hostId) && state !== 'lost')
@@ -223,7 +229,20 @@ function checkDownNodes({ view, record, outage: { down, steps } }: RingAssessmen
   const check = `If a node is running, check its internal address: ${formatList(addresses)}`
   const allSteps =
     addresses.length === 0 ? steps : [...steps.slice(0, 1), manualStep(check), ...steps.slice(1)]
-  return nodes.map((evidence) => createFinding('node.down', evidence, allSteps))
+  const datacenters = findDownDatacenters(record, down, quorumLoss)
+  // If other members are down too, the common steps do not remove the datacenter.
+  const datacenterSteps =
+    datacenters.flatMap(({ members }) => members).length === nodes.length
+      ? allSteps
+      : adviseOnDownDatacenters(record, datacenters, quorumLoss)
+  return [
+    ...datacenters.map(({ dc, members }) => {
+      const names = members.map(({ name }) => name).sort(compareNatural)
+      return createFinding('datacenter.down', { dc, nodes: names }, datacenterSteps)
+    }),
+    // Alerts and scripts look for these, also in a datacenter that is down.
+    ...nodes.map((evidence) => createFinding('node.down', evidence, allSteps)),
+  ]
 }
 
 /** Reports present nodes whose ring record is older than this node's. */
