@@ -1,7 +1,8 @@
 /**
  * Checks what a ring does by itself while crashed nodes stay dead and no operator acts:
  *
- * - A dead ring voter is replaced if its datacenter has a live member that does not vote.
+ * - A dead voter is replaced if its datacenter has a live member outside its group of voters. Lock
+ *   voters can hand over only while they have a quorum.
  * - The doctor's advice on a change that still waits is more than to wait, or the change is queued
  *   behind one with such advice.
  *
@@ -9,16 +10,19 @@
  */
 import type { Millis } from '../../src/base/machine.js'
 import { listMoveParts } from '../../src/cluster/record/batch.js'
+import { hasFeature } from '../../src/cluster/record/features.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
 import type { Finding } from '../../src/cluster/reports/finding.js'
 import { diagnose } from '../../src/features/doctor/core/doctor.js'
+import type { HostId } from '../../src/gossip/identity.js'
+import { majority } from '../checks/quorums.js'
 import type { VirtualHost } from '../host.js'
 import type { World } from '../world.js'
 import { hasVoterQuorum } from './operator-cleanup.js'
 import type { RingChecks } from './ring-checks.js'
 
 /** A ring whose record has not changed for this long has done all that it will do by itself. */
-const QUIET_MS: Millis = 40_000
+const QUIET_MS: Millis = 75_000
 /** A ring that keeps changing is reported by the checks of the recovery phase. */
 const MAX_QUIET_PERIODS = 5
 
@@ -38,13 +42,22 @@ export async function checkWaits(world: World, checks: RingChecks): Promise<void
     checks.reportViolation('waits', host, what)
 }
 
-function findUnreplacedVoters({ live }: World, { members, committee }: RingRecord): string[] {
-  const running = members.filter(({ hostId }) => live.some((host) => host.hostId === hostId))
-  const successors = running.filter((it) => it.state === 'normal' && !committee.includes(it.hostId))
-  return members
-    .filter((member) => committee.includes(member.hostId) && !running.includes(member))
-    .filter(({ dc }) => successors.some((successor) => successor.dc === dc))
-    .map(({ name }) => `${name} is dead and still a voter, although it has a live successor`)
+function findUnreplacedVoters({ live }: World, record: RingRecord): string[] {
+  const { members, committee, locks, features } = record
+  const isRunning = (hostId: HostId): boolean => live.some((host) => host.hostId === hostId)
+  const running = members.filter(({ hostId, state }) => state === 'normal' && isRunning(hostId))
+  const findIn = (voters: readonly HostId[], group: string): string[] =>
+    members
+      .filter(({ hostId }) => voters.includes(hostId) && !isRunning(hostId))
+      .filter(({ dc }) => running.some((it) => it.dc === dc && !voters.includes(it.hostId)))
+      .map(({ name }) => `${name} is dead and still a ${group} voter, although it has a successor`)
+  const canHandOver =
+    locks !== null &&
+    hasFeature(features, 'lockVoterReplacement') &&
+    [locks.voters, locks.before].every(
+      (group) => group.length === 0 || group.filter(isRunning).length >= majority(group.length),
+    )
+  return [...findIn(committee, 'ring'), ...(canHandOver ? findIn(locks.voters, 'lock') : [])]
 }
 
 function findHopelessWaits({ now }: World, { node }: VirtualHost): string[] {

@@ -103,7 +103,7 @@ export const RingChange = union({
   /** Creates a keyspace. `drop` deletes one, and `alter` changes its replication. */
   create: { name, replication },
   drop: { name },
-  /** Replaces committee members that are down. Requested automatically. */
+  /** Replaces committee members or lock voters that are down. Requested automatically. */
   replaceVoters: { hostIds },
   alter: { name, replication },
   /** Changes a cluster setting. The value '' restores the default. */
@@ -220,7 +220,7 @@ const CHANGE_NOUNS: Record<RingChange['kind'], string> = {
   drop: 'drop of keyspace',
   alter: 'replication change of keyspace',
   configure: 'change of setting',
-  replaceVoters: 'replacement of ring voters',
+  replaceVoters: 'replacement of voters',
   upgrade: 'feature level upgrade',
   understand: 'feature level report',
 }

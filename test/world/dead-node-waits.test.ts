@@ -128,6 +128,31 @@ test.each([
   waitForRingRecord(world, [operator], ({ members }) => members.length === 4, 120_000)
 })
 
+test('lock voters that die one at a time are replaced, and a held lock stays held', () => {
+  const { world, hosts } = bootstrapCluster(9, { seed: 1 })
+  world.run(5000)
+  const listVoters = (): VirtualHost[] =>
+    hosts.filter(({ hostId }) => getRingRecord(nth(world.live, 0)).locks?.voters.includes(hostId))
+  const holder = nth(
+    hosts.filter((host) => !listVoters().includes(host)),
+    0,
+  )
+  const acquire = (claim: number): void =>
+    world.tell(holder, { kind: 'lock.acquire', claims: [{ claim, name: `l${claim}`, note: '' }] })
+  acquire(1)
+  for (const victim of listVoters().slice(0, 3)) {
+    world.crash(victim)
+    world.run(40_000)
+    expect(listVoters()).toContain(victim)
+    world.run(35_000)
+    expect(listVoters().filter(({ node }) => node !== undefined)).toHaveLength(5)
+  }
+  acquire(2)
+  world.run(2000)
+  expect(findEvents(world, 'lock.granted')).toHaveLength(2)
+  expect(findEvents(world, 'lock.lost')).toEqual([])
+})
+
 test('the stale disk of a non-voter is detected after a restart of the whole ring', () => {
   const { world, hostsIn } = bootstrapDatacenters({ dc1: 5, dc2: 1, dc3: 1 })
   const first = nth(world.hosts, 0)
