@@ -58,6 +58,7 @@ import { applyRowFault, isRowFault } from './row-faults.js'
 import type { SnapshotRows } from './snapshot-rows.js'
 import { VirtualPromises } from './virtual-promises.js'
 import { Traps } from './traps.js'
+import { checkNewAddress } from './new-address-check.js'
 import { checkWaits } from './wait-checks.js'
 
 export interface RingOutcome extends Omit<RunOutcome, 'counts' | 'measures'> {
@@ -256,6 +257,8 @@ export class RingRun {
     await this.checkProgressWithDeadNode()
     if (scenario.staysDead === true) await this.checkWaitsForDeadNodes()
     const agreedAfter = await this.runRecoveryPhase()
+    if (scenario.staysDead === true && checks.violations.length === 0 && this.isFullyConverged)
+      await checkNewAddress(world, checks, clients)
     if (agreedAfter !== null && scenario.failover === true) {
       this.isWaiting = true
       await checkFailover(world, checks)
