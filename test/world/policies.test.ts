@@ -46,6 +46,11 @@ function listStartedMovements(world: World) {
   )
 }
 
+/** Lists all that the ring has recorded, except that it has replaced a dead lock voter. */
+function listChanges(world: World) {
+  return listRecordedReasons(world).filter(({ code }) => !code.startsWith('lock-voters.chang'))
+}
+
 describe('with autoReplace, nodes that are down', () => {
   test('are removed after the timeout, in one change if they failed together', () => {
     const { world, hosts, listLive } = createConfiguredRing(1, AUTO_REPLACE)
@@ -65,10 +70,11 @@ describe('with autoReplace, nodes that are down', () => {
 
   test('are kept if a range would lose a majority of its replicas', () => {
     const { world, hosts, listLive } = createConfiguredRing(2, AUTO_REPLACE)
-    const before = getRingEpoch(nth(hosts, 0))
+    const before = listChanges(world)
     for (const host of hosts.slice(0, 3)) world.crash(host)
     world.run(400_000)
-    expect(listLive().map(getRingEpoch)).toEqual(listLive().map(() => before))
+    expect(listChanges(world)).toEqual(before)
+    expect(new Set(listLive().map(getRingEpoch)).size).toBe(1)
   })
 
   test('are kept, without a new record, if their datacenter would lose its majority', () => {
@@ -94,14 +100,15 @@ describe('with autoReplace, nodes that are down', () => {
   test('are kept if they return before the timeout, even repeatedly', () => {
     const { world, hosts } = createConfiguredRing(3, AUTO_REPLACE, { nodes: 4 })
     const flapping = nth(hosts, 3)
-    const before = getRingEpoch(flapping)
+    const before = listChanges(world)
     for (let i = 0; i < 4; i++) {
       world.crash(flapping)
       world.run(200_000)
       world.start(flapping, world.seedsOf(flapping))
       world.run(20_000)
     }
-    expect(hosts.map(getRingEpoch)).toEqual(hosts.map(() => before))
+    expect(listChanges(world)).toEqual(before)
+    expect(new Set(hosts.map(getRingEpoch)).size).toBe(1)
   })
 
   test('are kept after their removal is cancelled, until they restart and fail again', () => {
@@ -135,10 +142,10 @@ describe('with autoReplace, nodes that are down', () => {
 test('without autoReplace, dead nodes stay in the ring', () => {
   const withoutAutoReplace = { autoReplaceAfter: '300', autoRebalance: 'false' }
   const { world, hosts } = createConfiguredRing(5, withoutAutoReplace, { nodes: 4 })
-  const before = getRingEpoch(nth(hosts, 0))
+  const before = listChanges(world)
   world.crash(nth(hosts, 3))
   world.run(400_000)
-  expect(getRingEpoch(nth(hosts, 0))).toBe(before)
+  expect(listChanges(world)).toEqual(before)
 })
 
 describe('automatic rebalancing after nodes leave', () => {
@@ -179,9 +186,9 @@ describe('automatic rebalancing after nodes leave', () => {
     })
     const [first, last] = [nth(stay, 0), nth(stay, 3)]
     const expectNoChange = (): void => {
-      const before = getRingEpoch(first)
+      const before = listChanges(world)
       world.run(100_000)
-      expect(getRingEpoch(first)).toBe(before)
+      expect(listChanges(world)).toEqual(before)
     }
     expectNoChange()
     world.crash(last)
