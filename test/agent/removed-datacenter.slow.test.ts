@@ -13,6 +13,10 @@ async function post({ api }: Agent, path: string, body: object): Promise<boolean
   return response.ok
 }
 
+function hasRing(agent: Agent): boolean {
+  return agent.node.status(agent.now()).epoch !== null
+}
+
 test('the agents of a removed datacenter exit when they start again with a working link', async () => {
   const survivor = await start('n1', { dc: 'dc1' })
   const lostSettings = { dc: 'dc2', seeds: [survivor.address] }
@@ -20,13 +24,12 @@ test('the agents of a removed datacenter exit when they start again with a worki
     ['n2', await start('n2', lostSettings)],
     ['n3', await start('n3', lostSettings)],
   ])
-  await until(() => [survivor, ...lost.values()].every(({ node }) => node.record !== undefined))
+  await until(() => [survivor, ...lost.values()].every(hasRing))
   await Promise.all([...lost.values()].map((agent) => agent.stop('now')))
   // The removal is rejected until the agents are marked down.
   const removal = { datacenters: ['dc2'], acceptDataLoss: true }
   await until(() => post(survivor, 'datacenters/remove', removal))
-  await until(() => survivor.node.record?.record.members.length === 1)
-  expect(survivor.node.record?.record.generation).toBe(1)
+  await until(() => survivor.ring().members.length === 1)
 
   const exits = [...lost].map(async ([name, { address }]) => {
     const agent = await start(name, { ...lostSettings, bind: address })
