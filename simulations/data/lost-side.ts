@@ -4,6 +4,7 @@
  */
 import type { Millis } from '../../src/base/machine.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
+import { findBannedNode } from '../../src/cluster/record/record.js'
 import { MIN_HLC_TIME } from '../../src/features/kv/core/hybrid-clock.js'
 import type { Exemptions } from '../checks/exemptions.js'
 import type { VirtualHost } from '../host.js'
@@ -66,7 +67,7 @@ export class LostSide {
     const until = Math.max(...this.deadlines.values())
     this.reconnect()
     hosts.forEach(askForLock)
-    const listRunning = (): VirtualHost[] => hosts.filter(({ node }) => node !== undefined)
+    const listRunning = (): VirtualHost[] => hosts.filter(isRunning)
     while (listRunning().length > 0 && world.now < until + RUNNING_NOTICE_MS) {
       for (const host of listRunning()) this.write(host)
       await world.flow(REQUEST_INTERVAL_MS)
@@ -93,4 +94,10 @@ export class LostSide {
       }, now)
     })
   }
+}
+
+/** An agent stops once its decommission has completed, but the simulator lets that node run on. */
+function isRunning({ node, hostId }: VirtualHost): boolean {
+  const record = node?.record?.record
+  return node !== undefined && (record && findBannedNode(record, hostId))?.as !== 'left'
 }

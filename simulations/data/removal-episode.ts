@@ -223,7 +223,8 @@ class RemovalEpisode {
     await world.flow(RUNNING_NOTICE_MS)
     await world.flowUntil(() => this.stableRecord !== undefined, REMOVAL_TIMEOUT_MS, 250)
     const outcome = this.stableRecord
-    if (outcome === undefined || !lost.hosts.every(({ hostId }) => findRingMember(outcome, hostId)))
+    if (outcome === undefined) return false
+    if (lost.hosts.some(({ hostId }) => findBannedNode(outcome, hostId)?.as === 'removed'))
       return false
     for (const what of findLostReplicas(dryRun, outcome, this.dc)) this.violations.add(what)
     return true
