@@ -51,13 +51,6 @@ const change = v.variant('kind', [
     bar: v.optional(v.pipe(v.number(), v.minValue(1.001), v.maxValue(10)), 1.05),
     dry: flag,
   }),
-  v.strictObject({
-    kind: v.literal('reweight'),
-    node: v.string(),
-    /** The node's share of its rack's data, relative to a node with the default number of tokens. */
-    weight: v.pipe(v.number(), v.minValue(MIN_NODE_WEIGHT), v.maxValue(MAX_NODE_WEIGHT)),
-    dry: flag,
-  }),
   v.strictObject({ kind: v.literal('cancel'), id: v.string(), dry: flag }),
   v.strictObject({
     kind: v.literal('create'),
@@ -82,6 +75,13 @@ const change = v.variant('kind', [
     kind: v.literal('upgrade'),
     /** The target feature level. The default is the highest that the receiving agent supports. */
     features: v.optional(v.pipe(v.number(), v.integer(), v.minValue(1))),
+    dry: flag,
+  }),
+  v.strictObject({
+    kind: v.literal('reweight'),
+    node: v.string(),
+    /** The node's share of its rack's data, relative to a node with the default number of tokens. */
+    weight: v.pipe(v.number(), v.minValue(MIN_NODE_WEIGHT), v.maxValue(MAX_NODE_WEIGHT)),
     dry: flag,
   }),
 ])

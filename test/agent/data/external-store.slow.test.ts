@@ -84,6 +84,8 @@ async function startRing() {
   return nodes
 }
 
+const about = (code: string, ...nodes: string[]): string[] => nodes.map((node) => `${code} ${node}`)
+
 /** Waits until the findings about stores, as `code node`, are exactly these. */
 async function untilStoreFindings(agent: Agent, expected: readonly string[]): Promise<void> {
   await until(async () => {
@@ -105,13 +107,13 @@ test('a replica whose store disconnects counts as down in every report, until it
   const nodes = await startRing()
   const [n1, n2, n3] = nodes
   const stores = await Promise.all(nodes.map(connectStore))
-  await untilStoreFindings(n1, ['store.no-epoch n1', 'store.no-epoch n2', 'store.no-epoch n3'])
+  await untilStoreFindings(n1, about('store.no-epoch', 'n1', 'n2', 'n3'))
   for (const node of nodes) expect((await report(node)).status).toBe(204)
   await untilStoreFindings(n1, [])
   expect(await getDoctor(n1)).toMatchObject({ mayFail: 1, ranges: { underReplicated: 0 } })
 
   for (const store of stores.slice(1)) store.disconnect()
-  await untilStoreFindings(n1, ['store.down n2', 'store.down n3'])
+  await untilStoreFindings(n1, about('store.down', 'n2', 'n3'))
   const doctor = await getDoctor(n1)
   expect(doctor).toMatchObject({ well: false, mayFail: 0, ranges: { total: 48, unavailable: 48 } })
   expect(doctor.findings).toContainEqual(
@@ -212,7 +214,7 @@ test('a store with another ID is rejected, with the advice to replace the node',
   expect(await report(n2)).toMatchObject(rejection)
   for (const path of ['/v1/moves/any/copied', '/v1/drops/1/dropped'])
     expect(await send(n2, 'POST', path)).toMatchObject(rejection)
-  await untilStoreFindings(n1, ['store.changed n2'])
+  await untilStoreFindings(n1, about('store.changed', 'n2'))
   expect(await getDoctor(n1)).toMatchObject({ well: false, ranges: { underReplicated: 48 } })
   expect((await getStatus(n1)).nodes.find(({ name }) => name === 'n2')).toMatchObject({
     load: null,
