@@ -352,6 +352,7 @@ test('a write whose hint is lost in a crash of its coordinator may wait for repa
 test('a node whose decommission completes just before a recovery is not a survivor', async () => {
   const scenario: RingScenario = {
     name: 'decommission before a recovery',
+    features: 5,
     founders: 4,
     tokens: 1,
     copies: 3,
@@ -505,6 +506,7 @@ test('the operator forgets a node whose host has only the data directory of a re
   // the first host ID is cancelled, so n7 exits whenever the operator starts it.
   const scenario: RingScenario = {
     name: 'two host IDs, one removed',
+    features: 5,
     founders: 2,
     nodes: [
       { name: 'n1', dc: 'dc1', rack: 'rack3', startAt: 0 },
@@ -666,6 +668,7 @@ test.each([
     const scenario: RingScenario = {
       ...ephemeralRing,
       name: 'ephemeral voters killed',
+      features: 5,
       trouble: 4000,
       steps: [{ at: 3000, act: { kind: 'crash', nodes: killed } }],
     }
@@ -681,6 +684,7 @@ test('an ephemeral node whose join is rolled back joins under a new host ID', as
   const scenario: RingScenario = {
     ...ephemeralRing,
     name: 'ephemeral joiner banned',
+    features: 5,
     copies: 2,
     nodes: [...ephemeralRing.nodes, { ...createNodeSpec('n6'), startAt: null }],
     trouble: 60_000,

@@ -383,7 +383,11 @@ test('a rollback proceeds without a dead old replica once data loss is accepted'
   waitForReadStage(world)
   crashAndDetect(world, n2)
   expect(listMovementKinds(world)).toContain('leave')
+  // With two replicas this removal is refused, so only a cancel starts the rollback.
   submitChange(world, n1, removeChange(n2))
+  world.run(10_000)
+  expect(getRingRecord(n1).moves).toMatchObject([{ stage: 'read-new' }])
+  submitChange(world, n1, { kind: 'cancel', move: nth(getRingRecord(n1).moves, 0).id })
   world.run(10_000)
   expect(getRingRecord(n1).moves).toMatchObject([{ stage: 'back' }])
   expect(getRingView(n1).blockedChanges[0]?.next).toMatch(formatDataLossCommand('n2'))
@@ -391,7 +395,7 @@ test('a rollback proceeds without a dead old replica once data loss is accepted'
   waitForRingRecord(
     world,
     hosts.slice(2, 4),
-    (record) => listRingMembers(record).join() === 'n1,n3,n4',
+    (record) => listRingMembers(record).join() === 'n1,n3,n4,n5',
     60_000,
   )
 })
