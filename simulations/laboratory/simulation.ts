@@ -1,4 +1,6 @@
 /** `murmur simulate`: builds a plan from the options, runs it, and outputs the measurements. */
+import { escapeText } from '../../src/base/escape-text.js'
+import { shellQuote } from '../../src/base/shell-quote.js'
 import { Random } from '../../src/base/random.js'
 import { flagName } from '../../src/base/settings.js'
 import { DEFAULT_VARIANT } from '../configurations.js'
@@ -122,9 +124,9 @@ export async function simulateFile(
   const { buildScenario } = loaded
   const scenario = buildScenario(options.seeds?.at(0) ?? options.seed)
   for (const text of listDatacenterWarnings(scenario))
-    context.err.write(`murmur: ${file}: ${text}\n`)
+    context.err.write(`murmur: ${escapeText(`${file}: ${text}`)}\n`)
   const description = {
-    question: `${file}, ${scenario.steps.length} steps`,
+    question: `${escapeText(file)}, ${scenario.steps.length} steps`,
     figure: 'tables',
     measures: FILE_MEASURES,
     options: [['nodes', String(scenario.nodes.length)]],
@@ -333,5 +335,5 @@ function formatReproCommand(
     ...(compare === undefined ? [] : [`--compare ${compare}`]),
     ...(protocols === undefined ? [] : [`--protocols ${protocols}`]),
   ]
-  return `murmur simulate ${name} ${flags.join(' ')}`
+  return `murmur simulate ${shellQuote(escapeText(name))} ${flags.join(' ')}`
 }

@@ -527,3 +527,16 @@ test('every line of a file is counted once, under what became of it', () =>
       },
     ),
   ))
+
+test.each([
+  { oddity: 'spaces after the commas', content: '1, a\n2, b\n', options: {}, notice: /space/ },
+  {
+    oddity: 'a closing fence',
+    content: 'id,n\n1,2\n```\n',
+    options: { columns: 'id,n' },
+    notice: /^line 3 /,
+  },
+])('a file with $oddity gets a notice', async ({ content, options, notice }) => {
+  const { notices } = await parseFile('a.csv', content, options)
+  expect(notices).toEqual([expect.stringMatching(notice)])
+})

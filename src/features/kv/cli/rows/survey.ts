@@ -38,6 +38,10 @@ export class FileSurvey {
   private hasEmptyKey = false
   /** The first row with a single cell. In a multi-column table it may be a title. */
   private firstSingleCellRow: Line | undefined
+  /** The first row that ends before the value column of --columns, such as a remark. */
+  private firstShortRow: Line | undefined
+  /** How many rows have a space after the first delimiter. */
+  private spacedRows = 0
   /** Bounded by `MAX_LEADING_ROWS`. */
   private readonly leadingRows: LeadingRow[] = []
   /** The distinct results of `detectEscapes` so far; at most three. */
@@ -81,6 +85,8 @@ export class FileSurvey {
     this.minCells = Math.min(this.minCells, cells.length)
     this.maxCells = Math.max(this.maxCells, cells.length)
     if (cells.length === 1) this.firstSingleCellRow ??= record
+    if (cells.length <= (this.format.columns?.[1] ?? 0)) this.firstShortRow ??= record
+    if (record.text[cells[1]?.from ?? -1] === ' ') this.spacedRows++
     const last = cells.findLastIndex(({ text }) => text !== '')
     this.filledColumns = Math.max(this.filledColumns, last + 1)
   }
@@ -135,6 +141,16 @@ export class FileSurvey {
       notices.push(
         `line ${singleCellRow.number} (${quoteCells([singleCellRow.text])}) has only one column; treating it as a key ` +
           'without a value. Use --columns with two column names to start below their header.',
+      )
+    if (this.firstShortRow !== undefined)
+      notices.push(
+        `line ${this.firstShortRow.number} (${quoteCells([this.firstShortRow.text])}) ends before the value ` +
+          'column; treating its value as empty. Delete the line if it is not data.',
+      )
+    if (this.rows > 1 && this.spacedRows === this.rows)
+      notices.push(
+        'every line has a space after the delimiter; keeping it as part of the cell. Remove the ' +
+          'spaces if they are not data.',
       )
     const skippedRows = titleRows === 1 ? 'the row above it' : `the ${titleRows} rows above it`
     if (titleRows > 0)
