@@ -49,8 +49,6 @@ export interface DataNodeOptions {
   readonly latency: () => Millis
   readonly engine: EngineLimits
   readonly random: Random
-  /** Whether the host runs an older build, without repair. */
-  readonly isOlderBuild: boolean
   /** Returns the current mean interval between repair rounds; undefined if repair is disabled. */
   readonly repairInterval: (() => Millis) | undefined
   /** Set if an external store holds the rows. */

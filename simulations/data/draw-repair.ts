@@ -85,16 +85,13 @@ function drawDiskFaults(
   return canLoseRows ? [old, lost] : [old]
 }
 
-/**
- * Picks initial members that start on an older build. Picks none if rows are fenced, which that
- * build does not support.
- */
+/** Picks initial members that start at the feature level of the previous release. */
 function drawOlderBuilds(
   random: Random,
-  { load, trouble }: RingScenario,
+  { trouble }: RingScenario,
   names: readonly string[],
 ): Pick<RingScenario, 'released'> {
-  if (load.guards === true || random.int(3) > 0) return {}
+  if (random.int(3) > 0) return {}
   const some = random.sample(names, 1 + random.int(names.length))
   return {
     released: some.map((name) => ({ name, until: Math.round(random.between(500, trouble)) })),

@@ -8,7 +8,7 @@ import { assertDefined } from '../../src/base/assert.js'
 import type { Millis } from '../../src/base/machine.js'
 import { withDefaults } from '../../src/base/settings.js'
 import { ringKeys } from '../../src/cluster/durable-ring.js'
-import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
+import { MAX_FEATURE_LEVEL, PREVIOUS_RELEASE_LEVEL } from '../../src/cluster/record/features.js'
 import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import { ringSettings } from '../../src/cluster/ring-settings.js'
 import { Random } from '../../src/base/random.js'
@@ -173,7 +173,6 @@ export class RingRun {
           latency: () => Math.max(scenario.disk, host.maxExtraWriteLatency),
           engine: scenario.engine ?? {},
           random: random.fork(`${host.name} ${startCount}`),
-          isOlderBuild: this.olderBuilds.has(host.name),
           repairInterval: this.repairInterval,
           externalStore: this.externalStoreOptions,
           count: (what: RingCount, amount?: number) => checks.count(what, amount),
@@ -189,7 +188,9 @@ export class RingRun {
           markRunnable: () => this.promises.markRunnable(host.name, () => this.flush(host)),
         }
         const expect = this.founders.has(options.hostId) ? scenario.founders : 0
-        const features = this.olderBuilds.has(host.name) ? 1 : this.features
+        const features = this.olderBuilds.has(host.name)
+          ? Math.min(PREVIOUS_RELEASE_LEVEL, this.features)
+          : this.features
         const { joinerTimeout = FAST_CLEANUP_SETTINGS.joinerPatience, ephemeral = false } =
           scenario.policies ?? {}
         const timeouts = { ...FAST_CLEANUP_SETTINGS, joinerPatience: joinerTimeout }

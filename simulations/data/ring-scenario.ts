@@ -182,7 +182,7 @@ export interface RingScenario {
    * with the next fault.
    */
   readonly afterwards?: readonly RowFault[]
-  /** Initial members that run an older build, without repair, until the given time. */
+  /** Initial members that support only the previous release's feature level until the given time. */
   readonly released?: readonly { readonly name: string; readonly until: Millis }[]
 }
 

@@ -16,12 +16,7 @@ import type { WriteOrigin, WriteResult } from '../../src/features/kv/core/store/
 import { VersionedStore, type Removal } from '../../src/features/kv/core/store/versioned-store.js'
 import type { ClusterView } from '../../src/features/kv/core/cluster-view.js'
 import { decodeRowLocation } from '../../src/features/kv/core/row.js'
-import {
-  UNKNOWN_SERVICE_CODE,
-  ServiceRejection,
-  type Rpc,
-  type Service,
-} from '../../src/base/rpc.js'
+import type { Rpc } from '../../src/base/rpc.js'
 import type { Entry, Storage } from '../../src/base/storage.js'
 import type { NodeCommand, NodeEvent } from '../../src/cluster/node.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
@@ -63,9 +58,6 @@ const ENGINE_LATENCY_FRACTION = 1 / 4
 /** The mean number of lookups after which a host's row cache is emptied. */
 const LOOKUPS_PER_EVICTION = [4, 32, 1000]
 
-/** The RPC methods that a build without repair does not have. */
-const REPAIR_METHODS = /^(repair|hints|hasten)\//
-
 export interface SimulatedRowServicesDeps {
   readonly process: VirtualProcess
   readonly cluster: ClusterView
@@ -77,8 +69,6 @@ export interface SimulatedRowServicesDeps {
   readonly engine: EngineLimits
   /** The host's start count. */
   readonly startCount: number
-  /** Whether the host runs an older build, without repair. */
-  readonly isOlderBuild: boolean
   /** Returns the current mean interval between repair rounds; undefined if repair is disabled. */
   readonly repairInterval: (() => Millis) | undefined
   readonly sendCommand: (command: NodeCommand) => void
@@ -245,8 +235,8 @@ export class SimulatedRowServices {
   }
 
   private startRepair({ repairer }: RowServices): void {
-    const { repairInterval, isOlderBuild, process, random, rows } = this.deps
-    if (repairInterval === undefined || isOlderBuild) return
+    const { repairInterval, process, random, rows } = this.deps
+    if (repairInterval === undefined) return
     repairer.start()
     scheduleRepairRounds(
       repairer,
@@ -290,10 +280,10 @@ export class SimulatedRowServices {
   /** Wraps the RPC layer to record streaming sources and writes in flight. */
   private createObservedRpc(): Rpc {
     const { sources } = this
-    const { isOlderBuild, process, rows } = this.deps
+    const { process, rows } = this.deps
     const { rpc } = process
     return {
-      serve: (service) => rpc.serve(isOlderBuild ? withoutRepairMethods(service) : service),
+      serve: (service) => rpc.serve(service),
       ask: (...args) => rows.missedWrites.call(rpc, ...args),
       close: () => rpc.close(),
       open: (to, method, body, options) => {
@@ -337,18 +327,6 @@ class ObservedStore extends VersionedStore {
   override put(entry: Entry, origin?: WriteOrigin): Promise<WriteResult> {
     const result = super.put(entry, origin)
     return origin === 'client' ? this.missedWrites.trackWrite(this.self, result) : result
-  }
-}
-
-function withoutRepairMethods(service: Service): Service {
-  const createRejection = (): ServiceRejection =>
-    new ServiceRejection(UNKNOWN_SERVICE_CODE, 'this build is older')
-  return {
-    answer: (method, ...rest) =>
-      REPAIR_METHODS.test(method)
-        ? Promise.reject(createRejection())
-        : service.answer(method, ...rest),
-    stream: (...args) => service.stream(...args),
   }
 }
 
