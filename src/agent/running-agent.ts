@@ -32,6 +32,7 @@ import { encodeBuild } from '../cluster/reports/build-info.js'
 import { createFinding, type Finding, type FindingEvidence } from '../cluster/reports/finding.js'
 import { findSettingConflicts } from '../gossip/setting-conflicts.js'
 import { encodeFindings } from '../cluster/reports/findings-metadata.js'
+import { describeUnsupportedUpgrade } from '../cluster/reports/upgrade-path.js'
 import {
   checkForeignSeeds,
   checkMissingRing,
@@ -333,6 +334,8 @@ export class RunningAgent implements AgentCore, Host {
   start(): void {
     const { configuration, transport, api, encryption, internalAddress } = this.deps
     this.startedAt = monotonic()
+    const upgradeWarning = describeUnsupportedUpgrade(this.node.record?.record, this.hostId)
+    if (upgradeWarning !== undefined) this.log.say('warn', upgradeWarning)
     this.storageScope.deferTask(() => this.store.close())
     transport.setReceiver({
       receive: (from, bytes, via) => this.driver.receive(from, bytes, via),
