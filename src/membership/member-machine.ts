@@ -31,6 +31,8 @@ export class MemberMachine implements Machine<MemberCommand, MemberEvent> {
   private readonly hostId: HostId
   private readonly metadataQuota: number
   private isListComplete = false
+  /** Gossip cannot announce a leave until it has stored a new generation, as after compaction. */
+  private isLeaveDeferred = false
 
   constructor(
     options: Omit<GossipOptions, 'tokenCount' | 'tokenDigest' | 'restored'>,
@@ -48,6 +50,10 @@ export class MemberMachine implements Machine<MemberCommand, MemberEvent> {
 
   /** @throws {MembershipError} if the metadata of `set-metadata` is rejected, which changes nothing */
   command(command: MemberCommand, now: Millis): Effects {
+    if (command.kind === 'leave' && this.gossip.localMember.phase === 'starting') {
+      this.isLeaveDeferred = true
+      return []
+    }
     const effects =
       command.kind === 'set-metadata'
         ? this.setMetadata(command.metadata, now)
@@ -56,7 +62,10 @@ export class MemberMachine implements Machine<MemberCommand, MemberEvent> {
   }
 
   stored(ticket: Ticket, ok: boolean, now: Millis): Effects {
-    return this.finishStep(this.gossip.stored(ticket, ok, now), now)
+    const effects = this.finishStep(this.gossip.stored(ticket, ok, now), now)
+    if (!this.isLeaveDeferred) return effects
+    this.isLeaveDeferred = false
+    return [...effects, ...this.command({ kind: 'leave' }, now)]
   }
 
   closed(peer: Address, reason: StreamCloseReason, now: Millis): Effects {

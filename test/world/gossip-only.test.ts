@@ -256,6 +256,19 @@ test('metadata with ever new keys can be set indefinitely, and peers keep the un
   expect(listChanges.at(-1)?.member.metadata).toEqual(createMetadata(20))
 })
 
+test('a leave is announced if it directly follows a change that discards deleted keys', () => {
+  const { world, seed, hosts } = formMembers(2, { seed: 15, settings: { factQuota: 1024 } })
+  const member = nth(hosts, 1)
+  setMetadata(world, member, { ['a'.repeat(60)]: '' })
+  world.run(1000)
+  takeEvents(seed)
+  setMetadata(world, member, { b: 'x'.repeat(990) })
+  world.tell(member, { kind: 'leave' })
+  world.run(5000)
+  expect(findEvents(world, 'self.reborn')).toHaveLength(1)
+  expect(takeEvents(seed).at(-1)).toBe('leave m1')
+})
+
 test('a node that left does not bring back a member whose tombstone expired while it was isolated', () => {
   const { world, hosts } = formCluster(3, { seed: 14, settings: { tombstoneFloor: 30_000 } })
   const [first, second, third] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2)]
