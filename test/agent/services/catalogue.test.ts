@@ -117,3 +117,16 @@ test('a change of one member does not reread the others', async () => {
   const memberIndexes = new Set(read.mock.calls.flat())
   expect([...memberIndexes]).toEqual([node.table.indexOfHost(world.host('n2').hostId)])
 })
+
+test('a failed gossip-only member is listed as down until it is forgotten', () => {
+  const { world, catalogue } = createFixture()
+  const findMember = () => catalogue.nodes.find(({ name }) => name === 'app')
+  const app = world.add('app', { gossipOnly: true })
+  world.start(app, [world.host('n1').address])
+  world.run(2000)
+  world.crash(app)
+  world.run(10_000)
+  expect(findMember()).toMatchObject({ isDown: true })
+  world.run(360_000)
+  expect(findMember()).toBeUndefined()
+})

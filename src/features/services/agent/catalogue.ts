@@ -49,6 +49,8 @@ export interface CatalogueNode extends Pick<
 /** The catalogue for one state of the member table. */
 interface CatalogueSnapshot {
   readonly digest: number
+  /** The digest does not cover failed gossip-only members. */
+  readonly size: number
   readonly all: readonly DetailedServiceInstance[]
   readonly nodes: readonly CatalogueNode[]
   /** Keyed by lowercase service name. */
@@ -158,8 +160,8 @@ export class Catalogue {
 
   private getSnapshot(): CatalogueSnapshot {
     const { node } = this.host
-    const { digest } = node.table
-    if (this.snapshot?.digest === digest) return this.snapshot
+    const { digest, size } = node.table
+    if (this.snapshot?.digest === digest && this.snapshot.size === size) return this.snapshot
     const view = node.view(monotonic())
     const members = view.members.filter(({ gone }) => gone === null)
     const groups = [...groupBy(members, (each) => each.dc.toLowerCase()), ['', members] as const]
@@ -178,7 +180,7 @@ export class Catalogue {
       isSelf: member.self,
       maintenance: getMemberHealth(member).nodeMaintenance,
     }))
-    return (this.snapshot = { digest, all, nodes, byName, hosts, self })
+    return (this.snapshot = { digest, size, all, nodes, byName, hosts, self })
   }
 
   private emitChanges(): void {
