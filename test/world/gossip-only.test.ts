@@ -71,6 +71,7 @@ describe('past instances of a gossip-only member', () => {
       expect(world.live.map(({ node }) => node?.table.size)).toEqual([4, 4, 4, 4])
       expect([...agent.disk.keys()].filter((key) => key.startsWith('member/'))).toHaveLength(3)
       expect(findEvents(world, 'members.full')).toEqual([])
+      expect(findEvents(world, 'member.left').filter(({ by }) => by === 'n1')).toHaveLength(10)
     },
   )
 
@@ -85,14 +86,15 @@ describe('past instances of a gossip-only member', () => {
     expect(members.map(({ name }) => name).sort()).toEqual(['n1', 'n2'])
   })
 
-  test('that were only partitioned rejoin through a seed, and are never reported as left', () => {
+  test('that were only partitioned rejoin through a seed, and their peers see no leave', () => {
     const { world, seed, hosts } = formMembers(4, { seed: 3, settings: { tombstoneFloor: 20_000 } })
     injectFault(world, { kind: 'partition', sides: [['m2', 'm3']], span: MINUTE_MS })
     world.run(MINUTE_MS)
     expect(seed.node?.table.size).toBe(2)
     world.run(10_000)
     for (const host of hosts) expect(listNames(host)).toEqual(['m0', 'm1', 'm2', 'm3'])
-    expect(findEvents(world, 'member.left')).toEqual([])
+    expect(hosts.flatMap(takeEvents).filter((event) => event.startsWith('leave'))).toEqual([])
+    expect(findEvents(world, 'self.reborn')).toEqual([])
   })
 })
 

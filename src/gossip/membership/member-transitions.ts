@@ -230,9 +230,13 @@ export class MemberTransitions {
     this.silentChanges++
   }
 
-  /** Removes a tombstone or a past instance that need not be remembered any longer. */
+  /**
+   * Removes a tombstone or a past instance that need not be remembered any longer. A failed one is
+   * reported as left, which tells listeners to forget it too.
+   */
   dropTombstone(index: MemberIndex, now: Millis): void {
     const { hostId } = this.members.identity(index)
+    if (this.members.state(index) === 'down') this.emitStateEvent(index, 'left', [])
     this.deps.store.remove(hostId, now)
     this.deps.missing.forget(hostId)
     this.deps.rumors.forget(index)
