@@ -4,8 +4,7 @@
  */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdir, mkdtemp, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
+import { mkdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { loadEngine } from '../../agent/load-engine.js'
@@ -29,18 +28,13 @@ import { StorageError, ALL_KEYS, type Engine } from '../../../../base/storage.js
 import type { CommandContext } from '../../../../cli/command-context.js'
 import { CommandFailure, EXIT_FAILURE, usageError } from '../../../../cli/failure.js'
 import { getSelfInvocation } from '../../../../cli/self-invocation.js'
+import { createContractDirectory, formatRuleResult, type RuleResult } from '../contract-run.js'
 
 export interface ContractOptions {
   readonly keyBytes: number
   readonly json?: boolean
   /** Internal: the directory in which this process writes until its parent kills it. */
   readonly untilKilled?: string
-}
-
-interface RuleResult {
-  readonly rule: string
-  /** How the engine violated the rule, or null if it passed. */
-  readonly problem: string | null
 }
 
 /**
@@ -63,11 +57,7 @@ export async function testEngine(
   { json = false, keyBytes }: ContractOptions,
   context: CommandContext,
 ): Promise<void> {
-  const directory = await mkdtemp(join(tmpdir(), 'murmur-contract-')).catch((error: unknown) => {
-    throw usageError(
-      `Cannot create a temporary directory (${errorMessage(error)}). Set TMPDIR to a writable directory.`,
-    )
-  })
+  const directory = await createContractDirectory()
   const stop = new AbortController()
   const removeStopHandler = context.onStop(() => stop.abort())
   try {
@@ -165,10 +155,6 @@ export async function writeUntilKilled(
     context.out.write(`\n${BATCH_ACK_PREFIX}${number}\n`)
   }
   removeStopHandler()
-}
-
-function formatRuleResult({ rule, problem }: RuleResult): string {
-  return problem === null ? `PASS  It ${rule}.` : `FAIL  It ${rule}: ${problem}.`
 }
 
 /** @throws {CommandFailure} if the engine holds rows, which the tests would delete */

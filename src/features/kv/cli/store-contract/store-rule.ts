@@ -1,0 +1,22 @@
+/** The form of a rule that an external store must follow. */
+import type { TestCluster } from './test-cluster.js'
+
+/** The headings of docs/own-data.md that state the rules. */
+type ManualSection =
+  | 'test-your-store'
+  | 'compute-a-keys-token'
+  | 'route-requests-by-epoch'
+  | 'report-the-serving-epoch'
+  | 'copy'
+  | 'over'
+  | 'drop'
+
+export interface StoreRule {
+  /** A stable identifier, for scripts. */
+  readonly code: string
+  /** Completes the sentence "It ...". */
+  readonly name: string
+  readonly section: ManualSection
+  /** Continues from the state in which the previous rule left the cluster. */
+  run(cluster: TestCluster): Promise<void>
+}

@@ -1,0 +1,165 @@
+/** One node of the test cluster: an agent, the store under test, and the proxy between them. */
+import { mkdirSync } from 'node:fs'
+import { request } from 'node:http'
+import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
+import { getSelfInvocation } from '../../../../cli/self-invocation.js'
+import { Client } from '../../../../client/client.js'
+import { AgentProxy } from './agent-proxy.js'
+import type { PortBlock } from './port-block.js'
+import { ProcessGroup } from './process-group.js'
+
+export const TEST_KEYSPACE = 'contract'
+
+/** Ring changes are sped up. Failure detection keeps its defaults, which suit a busy machine. */
+const FAST_RING_FLAGS = ['--gossip-period', '50', '--proposer-delay', '100', '--cleanup-delay', '0']
+
+export interface TestEnvironment {
+  /** The shell command that starts a store. */
+  readonly command: string
+  readonly cwd: string
+  readonly env: NodeJS.ProcessEnv
+  /** Holds the logs and the data directories. */
+  readonly directory: string
+  readonly ports: PortBlock
+  readonly signal: AbortSignal
+}
+
+export class TestNode {
+  readonly name: string
+  readonly gossipAddress: string
+  readonly storePort: number
+  /** Talks to the agent directly. */
+  readonly agent: Client
+  readonly proxy: AgentProxy
+  hostId = ''
+  /** Whether the node is being decommissioned, so that its processes may exit. */
+  isLeaving = false
+  /** The outcome of the last failed request to the store, for error messages. */
+  lastFailure = 'none'
+
+  private readonly environment: TestEnvironment
+  private readonly apiAddress: string
+  private readonly proxyPort: number
+  private readonly peerPort: number
+  private readonly processes = new Map<'agent' | 'store', ProcessGroup>()
+
+  constructor(name: string, environment: TestEnvironment) {
+    const { ports } = environment
+    this.name = name
+    this.environment = environment
+    this.gossipAddress = `127.0.0.1:${ports.take()}`
+    this.apiAddress = `127.0.0.1:${ports.take()}`
+    this.proxyPort = ports.take()
+    this.storePort = ports.take()
+    this.peerPort = ports.take()
+    this.agent = new Client({ agents: this.apiAddress })
+    this.proxy = new AgentProxy(this.apiAddress)
+  }
+
+  get isStoreRunning(): boolean {
+    return this.processes.has('store')
+  }
+
+  /** Returns a process that has ended although the test did not kill it. */
+  findUnexpectedExit(): { kind: 'agent' | 'store'; reason: string; log: string } | undefined {
+    for (const [kind, { exitReason }] of this.isLeaving ? [] : this.processes)
+      if (exitReason !== undefined) return { kind, reason: exitReason, log: this.getLogPath(kind) }
+    return undefined
+  }
+
+  async startAgent(flags: readonly string[]): Promise<void> {
+    const { directory, env } = this.environment
+    await this.proxy.listen(this.proxyPort)
+    const { program, args } = getSelfInvocation()
+    const agentArgs = [
+      ...['agent', '--external-data', '--name', this.name, '--bind', this.gossipAddress],
+      ...['--api', this.apiAddress, '--data-dir', join(directory, `${this.name}-agent`)],
+      ...['--service', `store:${this.storePort}`, ...FAST_RING_FLAGS, ...flags],
+    ]
+    const options = { cwd: directory, env, log: this.getLogPath('agent') }
+    this.processes.set('agent', new ProcessGroup(program, [...args, ...agentArgs], options))
+  }
+
+  startStore(): void {
+    const { command, cwd, directory } = this.environment
+    const env = {
+      ...this.environment.env,
+      MURMUR_API: `127.0.0.1:${this.proxyPort}`,
+      STORE_KEYSPACE: TEST_KEYSPACE,
+      STORE_DIR: join(directory, `${this.name}-store`),
+      STORE_PORT: String(this.storePort),
+      STORE_PEER_PORT: String(this.peerPort),
+    }
+    mkdirSync(env.STORE_DIR, { recursive: true })
+    const options = { cwd, env, log: this.getLogPath('store') }
+    this.processes.set('store', new ProcessGroup('/bin/sh', ['-c', command], options))
+  }
+
+  signalStore(name: 'SIGSTOP' | 'SIGCONT'): void {
+    this.processes.get('store')?.signal(name)
+  }
+
+  async kill(kind: 'agent' | 'store'): Promise<void> {
+    const group = this.processes.get(kind)
+    this.processes.delete(kind)
+    await group?.kill()
+  }
+
+  async close(): Promise<void> {
+    await Promise.all([this.kill('store'), this.kill('agent')])
+    this.proxy.close()
+  }
+
+  /**
+   * Writes through this store as the coordinator.
+   * @param value null deletes the row
+   * @returns whether the write was acknowledged
+   */
+  async tryWrite(key: string, value: string | null, timeoutMs: number): Promise<boolean> {
+    const method = value === null ? 'DELETE' : 'PUT'
+    const path = `/rows/${encodeURIComponent(key)}`
+    const { status } = await this.send(method, path, timeoutMs, value ?? undefined)
+    return status >= 200 && status < 300
+  }
+
+  /**
+   * Reads from a quorum (`rows`), or from this store alone (`local`).
+   * @returns null if there is no such row; undefined if the read failed
+   */
+  async tryRead(
+    scope: 'rows' | 'local',
+    key: string,
+    timeoutMs: number,
+  ): Promise<string | null | undefined> {
+    const { status, body } = await this.send(
+      'GET',
+      `/${scope}/${encodeURIComponent(key)}`,
+      timeoutMs,
+    )
+    if (status === 404) return null
+    return status === 200 ? body : undefined
+  }
+
+  /** The status is 0 if there was no response. */
+  private async send(method: string, path: string, timeout: number, payload?: string) {
+    const { signal } = this.environment
+    const options = { host: '127.0.0.1', port: this.storePort, method, path, agent: false }
+    const response = await new Promise<{ status: number; body: string }>((resolve, reject) => {
+      const outgoing = request({ ...options, timeout, signal }, (reply) => {
+        text(reply).then((body) => resolve({ status: reply.statusCode ?? 0, body }), reject)
+      })
+      outgoing.on('timeout', () => outgoing.destroy(new Error('no response')))
+      outgoing.on('error', reject).end(payload)
+    }).catch((error: unknown) => ({ status: 0, body: String(error) }))
+    signal.throwIfAborted()
+    const { status, body } = response
+    const outcome = status === 0 ? body : `status ${status}`
+    if (status === 0 || status >= 300) this.lastFailure = `${method} ${path}: ${outcome}`
+    return response
+  }
+
+  private getLogPath(kind: 'agent' | 'store'): string {
+    return join(this.environment.directory, `${this.name}-${kind}.log`)
+  }
+}
