@@ -52,6 +52,7 @@ const allowedImportsByLayer: Readonly<Record<string, readonly string[]>> = {
   'src/ring': ['src/base'],
   'src/cluster': ['src/base', 'src/gossip', 'src/ring'],
   'src/client': ['src/base'],
+  'src/store': ['src/base', 'src/ring', 'src/client'],
   'src/agent': [...CORE_LAYERS, 'src/client'],
   'src/membership': [...CORE_LAYERS, 'src/agent'],
   // The CLI starts the composed agent, and asks one module for the commands of all features.

@@ -28,7 +28,7 @@ const Manifest = v.object({
 
 /** What `tsc` writes to dist/. */
 const LIBRARY_FILES =
-  /^(\.library|index\..*|agent|base|client|cluster|entry|gossip|membership|ring)$/
+  /^(\.library|index\..*|agent|base|client|cluster|entry|gossip|membership|ring|store)$/
 
 const read = (path: string): string => readFileSync(path, 'utf8')
 const folder = mkdtempSync(join(tmpdir(), 'murmur-package-'))

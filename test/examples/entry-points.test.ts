@@ -8,7 +8,7 @@ import { TEST_TIMEOUT_MS } from '../until.js'
 import { getExamplePath, getExpectedOutput, SUBPATHS } from './entry-points.js'
 
 /** These examples start full agents or a simulation. `entry-points.slow.test.ts` runs them too. */
-const SLOW_SUBPATHS = ['.', './client', './socket.io', './simulate']
+const SLOW_SUBPATHS = ['.', './client', './socket.io', './simulate', './store']
 
 const readExample = (subpath: string): string => readFileSync(getExamplePath(subpath), 'utf8')
 

@@ -23,6 +23,7 @@ const EXPECTED_OUTPUT: Readonly<Record<string, RegExp>> = {
   './gossip': /^bob joined\nbob is now a cache\nmembers: ada, bob\nbob left\n$/,
   './ring': /^a routes user:17 to ([abc])\nb routes user:17 to \1\nc routes user:17 to \1\n$/,
   './storage': /^fruit\/apple = green\nfruit\/cherry = red\n$/,
+  './store': /^colour = blue\n$/,
   './data-plane': /^colour = blue\n$/,
   './testing': /pass [1-9]\d*\n. fail 0\n/,
   './core': /^ada found bob, and bob found ada\n$/,

@@ -1,0 +1,11 @@
+/**
+ * Turns your own storage into a replicated store beside an agent with `--external-data`. You supply
+ * scan, merge and delete, and a transport. The library does tokens, routes, epochs, quorums,
+ * streaming and cleanup.
+ *
+ * @module murmuration-cluster/store
+ */
+export { ReplicatedStore } from '../store/replicated-store.js'
+export type { ReplicatedStoreOptions } from '../store/replicated-store.js'
+export { NoQuorumError } from '../store/coordinator.js'
+export type { RowStorage, StoreRow, StoreTransport, TokenInterval } from '../store/row-storage.js'

@@ -1,0 +1,21 @@
+/** Tokens as integers, and ring ranges as intervals that storage can scan. */
+import { formatToken, tokenOf } from '../ring/token.js'
+import type { TokenInterval } from './row-storage.js'
+
+export const WHOLE_RING: TokenInterval = { first: -(2n ** 63n), last: 2n ** 63n - 1n }
+
+/** @throws {TypeError} if the key has no UTF-8 encoding, so that storage could confuse it with another */
+export function computeKeyToken(key: string): bigint {
+  if (/\p{Surrogate}/u.test(key)) throw new TypeError('The key has a lone surrogate.')
+  return BigInt(formatToken(tokenOf(key)))
+}
+
+/** Splits the range (left, right] where it wraps around the ring. */
+export function toIntervals(range: readonly [string, string]): TokenInterval[] {
+  const [left, right] = [BigInt(range[0]), BigInt(range[1])]
+  if (left < right) return [{ first: left + 1n, last: right }]
+  return [
+    { first: WHOLE_RING.first, last: right },
+    { first: left + 1n, last: WHOLE_RING.last },
+  ].filter(({ first, last }) => first <= last)
+}
