@@ -1,0 +1,3 @@
+module murmuration/store
+
+go 1.22
