@@ -8,6 +8,7 @@ import { join } from 'node:path'
 import { assertDefined } from '../../../src/base/assert.js'
 import { callAgent, parseApiUrl } from '../../../src/cli/client/api.js'
 import { runCli } from '../../../src/cli/run.js'
+import { Client } from '../../../src/client/index.js'
 import type { Agent } from '../../../src/compose/agent.js'
 import { FakeContext } from '../../cli/fake-context.js'
 import { until } from '../../until.js'
@@ -17,6 +18,7 @@ const { base, agents, start } = setUpAgentFixture({
   api: '127.0.0.1:0',
   ownData: true,
   rankDelay: 100,
+  dropGrace: 0,
 })
 const subscriptions: AbortController[] = []
 
@@ -247,4 +249,26 @@ test('the ID and the address of a store survive a restart of its agent', async (
   await agents.pop()?.stop('now')
   writeFileSync(join(base, 'n1', 'store.json'), '{"id":')
   await expect(startNode('n1', 1)).rejects.toMatchObject({ code: 'data.damaged' })
+})
+
+test('stores that confirm the rounds of repair are all told to raise their floors', async () => {
+  const nodes = await startRing()
+  const subscription = new AbortController()
+  subscriptions.push(subscription)
+  const raised = new Set<string>()
+  const following = nodes.map(async (agent) => {
+    const client = new Client({ agents: agent.api })
+    await report(agent)
+    for await (const task of client.copies({ signal: subscription.signal, repair: true })) {
+      if (task.kind === 'drop') await send(agent, 'POST', `/v1/drops/${task.epoch}/dropped`)
+      if (task.kind === 'raise') raised.add(agent.name)
+      if (task.kind !== 'promise') continue
+      const reached = task.replicas.map(({ hostId }) => hostId)
+      await send(agent, 'POST', `/v1/repair/${task.round}/compared`, { reached })
+    }
+  })
+  await until(() => raised.size === nodes.length)
+  subscription.abort()
+  await Promise.all(following)
+  expect([...raised].sort()).toEqual(['n1', 'n2', 'n3'])
 })
