@@ -95,7 +95,7 @@ async function runRules(
   const rules = [...STABLE_RING_RULES, ...createJoinRules(), ...DEPARTURE_RULES]
   const results: StoreRuleResult[] = []
   if (!isJson)
-    out.write(`Testing ${rules.length} rules on a local cluster. This takes up to two minutes.\n`)
+    out.write(`Testing ${rules.length} rules on a local cluster. This takes about two minutes.\n`)
   for (const rule of rules) {
     const result = await runRule(rule, cluster)
     results.push(result)
