@@ -22,6 +22,7 @@ import {
 import { describeValue } from '../base/describe-value.js'
 import type { Address, Millis, Ticket } from '../base/machine.js'
 import { msg, setting, type MessageText } from '../base/message.js'
+import { toSentence } from '../base/sentence.js'
 import { warnOnce } from '../client/warn-once.js'
 import { getCustomSettings, type CustomSettings } from '../cluster/cluster-settings.js'
 import { isLockEvent } from '../cluster/locks/lock-event.js'
@@ -97,9 +98,8 @@ import { createPauseReporter } from './health/process-pauses.js'
 import {
   computeReadiness,
   isLivePeer,
-  NOT_READY_JOINING,
-  NOT_READY_LOCK_GRACE,
-  READY_WITH_DISK_UNCONFIRMED,
+  listSeedProblems,
+  type NotReadyReason,
   type Readiness,
 } from './health/readiness.js'
 import { isUnauthenticatedApi } from './health/unauthenticated-api.js'
@@ -688,8 +688,9 @@ export class RunningAgent implements AgentCore, Host {
   /** Resolves `joined` once a peer has been up, or if there is no seed to wait for. */
   private resolveJoinedIfDue(): void {
     if (this.hasJoined || this.isJoining) return
-    // Readiness needs a view of all members, so it is not recomputed once the agent has joined.
-    this.hasJoined = this.hadPeer || (this.areSeedsResolved && this.getReadiness().ready)
+    const isActive = this.node.running && !this.isStopping && this.banEntry === undefined
+    this.hasJoined =
+      this.hadPeer || (this.areSeedsResolved && isActive && this.listSeedProblems().length === 0)
     if (this.hasJoined) this.becameMember.resolve(undefined)
   }
 
@@ -789,13 +790,26 @@ export class RunningAgent implements AgentCore, Host {
   }
 
   private getReadiness(): Readiness {
-    const { isStopping: stopping, banReason: banned } = this
-    // Fast path that avoids the member view, which costs more than the rest of the request.
-    if (this.hadPeer && this.node.running && !stopping && banned === undefined)
-      return { ready: true, reasons: [] }
-    const view = this.connectivity.view()
-    const joined = this.hadPeer || view.members.some(isLivePeer)
-    return computeReadiness({ stopping, view, seeds: this.seeds.list(), joined, banned })
+    const { node } = this
+    const record = node.record?.record
+    const isMember = record !== undefined && findRingMember(record, this.hostId) !== undefined
+    const outside = this.findings.get('node.outside')
+    return computeReadiness({
+      isStopping: this.isStopping,
+      hasStarted: node.running,
+      banned: this.banReason,
+      rejected: outside && toSentence(outside.what),
+      seedProblems: this.listSeedProblems(),
+      ringSize: isMember ? record.members.length : 0,
+      uptimeMs: monotonic() - this.startedAt,
+      isInLockGrace: node.hasQuietLocks(monotonic()),
+      isTakingItsPlace: this.isJoining || node.isTakingOver,
+      isDiskUnconfirmed: node.isAwaitingDiskConfirmation,
+    })
+  }
+
+  private listSeedProblems(): readonly NotReadyReason[] {
+    return this.hadPeer ? [] : listSeedProblems(this.seeds.list(), this.connectivity.view())
   }
 
   private createSeedLookup(): SeedLookup {
@@ -833,13 +847,7 @@ export class RunningAgent implements AgentCore, Host {
       evidence: (hostId) => this.node.evidence(hostId),
       getConnectResult: (hostId) => this.connectivity.getConnectResult(hostId),
       lockTtl: configuration.lockTtl,
-      readiness: () => {
-        const readiness = this.getReadiness()
-        if (!readiness.ready) return readiness
-        if (this.node.hasQuietLocks(monotonic())) return NOT_READY_LOCK_GRACE
-        if (this.isJoining || this.node.isTakingOver) return NOT_READY_JOINING
-        return this.node.isAwaitingDiskConfirmation ? READY_WITH_DISK_UNCONFIRMED : readiness
-      },
+      readiness: () => this.getReadiness(),
       heldLocks: () => this.findHook('getHeldLocks')?.() ?? { count: 0, names: [] },
       journal: this.journal,
       log,

@@ -93,22 +93,23 @@ describe('health --all', () => {
     expect(err).toContain('3 of 4 agents not healthy (n2, n3, n4)')
   })
 
-  test("falls back to gossip, with a note, if an agent's API listens only on loopback", async () => {
+  test("does not call an agent healthy whose API listens only on its host's loopback", async () => {
     const remoteMember = {
       node: nodeStatus(3, { address: '10.0.0.3:7946' }),
       api: '127.0.0.1:7980',
     }
     const { code, out } = await runHealthAll(READY, [remoteMember], ' --json')
-    expect(code).toBe(0)
+    expect(code).toBe(1)
     const [, , third] = JSON.parse(out) as unknown[]
     const says = expect.stringMatching(/^up according to gossip; .* only on loopback/)
     expect(third).toMatchObject({
       name: 'n3',
       hostId: makeHostId('3'),
       api: null,
-      healthy: true,
+      healthy: false,
       says,
     })
+    expect((await runHealthAll(READY, [remoteMember])).out).toMatch(/^n3 +- +unknown /m)
   })
 })
 

@@ -65,6 +65,10 @@ export class LocalFindings {
     this.publishTimer.start(PUBLISH_DELAY_MS)
   }
 
+  get(code: FindingCode): Finding | undefined {
+    return this.active.get(code)
+  }
+
   clear(code: FindingCode): void {
     if (this.active.delete(code)) this.publishTimer.start(PUBLISH_DELAY_MS)
   }

@@ -1,4 +1,8 @@
-/** Computes whether an agent is ready and, if not, the reasons. */
+/**
+ * The definition of readiness, for `/readyz`, `murmur health`, the health file and the metric
+ * `murmur_ready`. An external store has no part in it, because the store may wait for its agent.
+ */
+import type { Millis } from '../../base/machine.js'
 import { isLiveMember } from '../../gossip/member-status.js'
 import { describeUnresponsiveSeed } from '../../cluster/reports/findings/ring-findings.js'
 import type { GossipView, MemberView } from '../../gossip/view.js'
@@ -19,87 +23,96 @@ export interface Readiness {
 type SeedResolution = Pick<SeedState, 'seed' | 'addresses' | 'problem'>
 
 export interface ReadinessInputs {
-  readonly stopping: boolean
-  readonly view: GossipView
-  readonly seeds: readonly SeedResolution[]
-  /**
-   * Whether a peer was ever up. An agent that has joined once stays ready, even if it is alone
-   * later.
-   */
-  readonly joined: boolean
+  readonly isStopping: boolean
+  readonly hasStarted: boolean
   /** If the ring has banned this node, the reason. A banned node can never own ranges again. */
   readonly banned: string | undefined
+  /** If this node's join was rejected or cancelled, the reason. */
+  readonly rejected: string | undefined
+  /** Why the seeds have not led to a peer. Empty once a peer has been up, even if it is down now. */
+  readonly seedProblems: readonly NotReadyReason[]
+  /** The number of members of this node's ring, or 0 if it is a member of none. */
+  readonly ringSize: number
+  readonly uptimeMs: Millis
+  readonly isInLockGrace: boolean
+  /** Whether it fetches its first ring record, replaces a member, or is an ephemeral non-member. */
+  readonly isTakingItsPlace: boolean
+  readonly isDiskUnconfirmed: boolean
 }
 
 /**
- * The agent works, but does not vote on locks yet. Stopping another voter now could cost the
- * quorum.
+ * How long a restarted member looks for a peer before it is ready without one. In a rolling
+ * restart, the next node must not stop before this one has found the others.
  */
-export const NOT_READY_LOCK_GRACE: Readiness = {
-  ready: false,
-  reasons: [
-    {
-      code: 'locks.quiet',
-      message:
-        'Not voting on locks for a few seconds after a restart, until peers confirm that the local disk is not stale.',
-    },
-  ],
+export const PEER_SEARCH_MS: Millis = 5000
+
+interface NodeState {
+  readonly ready: boolean
+  /** Returns the state's reasons or warnings, or none if the node is not in this state. */
+  readonly match: (node: ReadinessInputs) => readonly NotReadyReason[]
 }
 
-/**
- * An ephemeral agent has not joined yet, or an agent has not finished taking the place of a member.
- * A redeploy that stops the next node now may cost the ring its quorum.
- */
-export const NOT_READY_JOINING: Readiness = {
-  ready: false,
-  reasons: [{ code: 'ring.joining', message: 'The node has not taken its place in the ring yet.' }],
+/** The first state that matches decides. A node that matches none is ready. */
+const NODE_STATES: readonly NodeState[] = [
+  { ready: false, match: (node) => when(node.isStopping, 'stopping') },
+  { ready: false, match: (node) => when(!node.hasStarted, 'starting') },
+  { ready: false, match: (node) => withMessage('node.banned', node.banned) },
+  { ready: false, match: (node) => withMessage('node.outside', node.rejected) },
+  { ready: false, match: (node) => (needsPeer(node) ? node.seedProblems : []) },
+  // Stopping another node in these two states could cost the locks or the ring their quorum.
+  { ready: false, match: (node) => when(node.isInLockGrace, 'locks.quiet') },
+  { ready: false, match: (node) => when(node.isTakingItsPlace, 'ring.joining') },
+  // These two states end when peers start. An ordered start of a stopped cluster starts them only
+  // once this node is ready.
+  { ready: true, match: (node) => when(node.isDiskUnconfirmed, 'rows.unconfirmed') },
+  { ready: true, match: (node) => (node.ringSize > 1 ? node.seedProblems : []) },
+]
+
+const MESSAGES = {
+  stopping: 'The agent is stopping.',
+  starting: 'The agent has not stored its generation yet.',
+  'locks.quiet':
+    'Not voting on locks for a few seconds after a restart, until peers confirm that the local disk is not stale.',
+  'ring.joining': 'The node has not taken its place in the ring yet.',
+  'rows.unconfirmed':
+    'Not serving rows after a restart, until enough peers confirm that the local disk is not stale.',
+} as const
+
+export function computeReadiness(node: ReadinessInputs): Readiness {
+  for (const { ready, match } of NODE_STATES) {
+    const reasons = match(node)
+    if (reasons.length > 0)
+      return ready ? { ready, reasons: [], warnings: reasons } : { ready, reasons }
+  }
+  return { ready: true, reasons: [] }
 }
 
-/**
- * The agent stores rows, but may not serve them yet. It counts as ready, because it waits for its
- * peers, and an ordered start of the whole cluster starts those only once this agent is ready.
- */
-export const READY_WITH_DISK_UNCONFIRMED: Readiness = {
-  ready: true,
-  reasons: [],
-  warnings: [
-    {
-      code: 'rows.unconfirmed',
-      message:
-        'Not serving rows after a restart, until enough peers confirm that the local disk is not stale.',
-    },
-  ],
+function needsPeer({ ringSize, uptimeMs }: ReadinessInputs): boolean {
+  return ringSize === 0 || (ringSize > 1 && uptimeMs < PEER_SEARCH_MS)
 }
 
-export function computeReadiness(inputs: ReadinessInputs): Readiness {
-  const reasons = listNotReadyReasons(inputs)
-  return { ready: reasons.length === 0, reasons }
+function when(applies: boolean, code: keyof typeof MESSAGES): readonly NotReadyReason[] {
+  return applies ? [{ code, message: MESSAGES[code] }] : []
+}
+
+function withMessage(code: string, message: string | undefined): readonly NotReadyReason[] {
+  return message === undefined ? [] : [{ code, message }]
 }
 
 export function isLivePeer(member: MemberView): boolean {
   return !member.self && isLiveMember(member)
 }
 
-function listNotReadyReasons({
-  stopping,
-  view,
-  seeds,
-  joined,
-  banned,
-}: ReadinessInputs): readonly NotReadyReason[] {
-  if (stopping) return [{ code: 'stopping', message: 'The agent is stopping.' }]
-  if (!view.started) {
-    return [{ code: 'starting', message: 'The agent has not stored its generation yet.' }]
-  }
-  if (banned !== undefined) return [{ code: 'node.banned', message: banned }]
-  return joined ? [] : seeds.flatMap((seed) => listSeedProblems(seed, view))
+/** Explains why the seeds have not led to a peer. Empty if a peer is up. */
+export function listSeedProblems(
+  seeds: readonly SeedResolution[],
+  view: GossipView,
+): readonly NotReadyReason[] {
+  return view.members.some(isLivePeer) ? [] : seeds.flatMap((seed) => describeSeed(seed, view))
 }
 
-/**
- * Explains why a seed has not led to a peer. A seed with neither addresses nor a problem is this
- * agent itself.
- */
-function listSeedProblems(
+/** A seed with neither addresses nor a problem is this agent itself. */
+function describeSeed(
   { seed, addresses, problem }: SeedResolution,
   view: GossipView,
 ): readonly NotReadyReason[] {

@@ -5,7 +5,8 @@
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
 import { createSocket } from 'node:dgram'
 import { createServer } from 'node:net'
-import { computeReadiness, type ReadinessInputs } from '../../../src/agent/health/readiness.js'
+import type { GossipView } from '../../../src/gossip/view.js'
+import { listSeedProblems } from '../../../src/agent/health/readiness.js'
 import { SeedLookup } from '../../../src/agent/net/seeds.js'
 import { bindSockets, type BoundSockets } from '../../../src/agent/net/sockets.js'
 import { AgentTransport } from '../../../src/agent/net/transport.js'
@@ -204,7 +205,7 @@ test('a name that stops resolving keeps its last addresses', async () => {
   lookup.stop()
 })
 
-const view: ReadinessInputs['view'] = {
+const view: GossipView = {
   cluster: 'blue',
   self: '',
   started: true,
@@ -220,51 +221,28 @@ const view: ReadinessInputs['view'] = {
   counters: {},
 }
 
-const idleAgent: ReadinessInputs = {
-  stopping: false,
-  view,
-  seeds: [],
-  joined: false,
-  banned: undefined,
-}
-
-test('an agent without seeds is ready once it has started', () => {
-  expect(computeReadiness(idleAgent).ready).toBe(true)
-  expect(
-    computeReadiness({ ...idleAgent, view: { ...view, started: false } }).reasons[0]?.code,
-  ).toBe('starting')
-})
-
-test('an agent that is stopping is not ready', () => {
-  expect(computeReadiness({ ...idleAgent, stopping: true }).reasons[0]?.code).toBe('stopping')
-})
-
-test('an agent whose only seed is itself is ready', () => {
+test('a seed that is the agent itself is no problem', () => {
   const seeds = [{ seed: 'self.example:1', addresses: [], problem: undefined }]
-  expect(computeReadiness({ ...idleAgent, seeds }).ready).toBe(true)
+  expect(listSeedProblems(seeds, view)).toEqual([])
 })
 
-test('readiness lists each failing seed with its reason until the agent has joined', () => {
+test('each failing seed is listed with its reason', () => {
   const seeds = [
     { seed: '10.0.0.1:1', addresses: ['10.0.0.1:1'], problem: undefined },
     { seed: 'two.example:1', addresses: ['10.0.0.2:1'], problem: undefined },
     { seed: 'gone.example:1', addresses: [], problem: 'DNS lookup failed (ENOTFOUND)' },
   ]
-  expect(computeReadiness({ ...idleAgent, seeds })).toEqual({
-    ready: false,
-    reasons: [
-      { code: 'seed.silent', message: 'Seed 10.0.0.1:1 does not respond (3 tries).' },
-      {
-        code: 'seed.foreign',
-        message: 'Seed two.example:1 at 10.0.0.2:1 does not belong to the cluster blue.',
-      },
-      {
-        code: 'seed.unresolvable',
-        message: expect.stringMatching(/gone\.example:1.*ENOTFOUND/),
-      },
-    ],
-  })
-  expect(computeReadiness({ ...idleAgent, seeds, joined: true }).ready).toBe(true)
+  expect(listSeedProblems(seeds, view)).toEqual([
+    { code: 'seed.silent', message: 'Seed 10.0.0.1:1 does not respond (3 tries).' },
+    {
+      code: 'seed.foreign',
+      message: 'Seed two.example:1 at 10.0.0.2:1 does not belong to the cluster blue.',
+    },
+    {
+      code: 'seed.unresolvable',
+      message: expect.stringMatching(/gone\.example:1.*ENOTFOUND/),
+    },
+  ])
 })
 
 test('an unresolvable SRV target does not affect the other targets', async () => {

@@ -1,0 +1,66 @@
+/** Checks the definition of readiness for every combination of its inputs. */
+import { expect, test } from '@jest/globals'
+import {
+  computeReadiness,
+  PEER_SEARCH_MS,
+  type ReadinessInputs,
+} from '../../../src/agent/health/readiness.js'
+
+const VALUES: { readonly [Name in keyof ReadinessInputs]: readonly ReadinessInputs[Name][] } = {
+  isStopping: [false, true],
+  hasStarted: [true, false],
+  banned: [undefined, 'Removed.'],
+  rejected: [undefined, 'Wrong rack.'],
+  seedProblems: [[], [{ code: 'seed.silent', message: 'A seed is silent.' }]],
+  ringSize: [0, 1, 3],
+  uptimeMs: [PEER_SEARCH_MS - 1, PEER_SEARCH_MS],
+  isInLockGrace: [false, true],
+  isTakingItsPlace: [false, true],
+  isDiskUnconfirmed: [false, true],
+}
+
+const ALL_INPUTS = Object.entries(VALUES).reduce<object[]>(
+  (partial, [name, values]) =>
+    partial.flatMap((inputs) => values.map((value) => ({ ...inputs, [name]: value }))),
+  [{}],
+) as ReadinessInputs[]
+
+const isAlone = (node: ReadinessInputs): boolean => node.seedProblems.length > 0
+
+/** The conditions under which a node must not be ready, by precedence. */
+const NOT_READY: readonly (readonly [string, (node: ReadinessInputs) => boolean])[] = [
+  ['stopping', (node) => node.isStopping],
+  ['starting', (node) => !node.hasStarted],
+  ['node.banned', (node) => node.banned !== undefined],
+  ['node.outside', (node) => node.rejected !== undefined],
+  ['seed.silent', (node) => isAlone(node) && node.ringSize === 0],
+  ['seed.silent', (node) => isAlone(node) && node.ringSize > 1 && node.uptimeMs < PEER_SEARCH_MS],
+  ['locks.quiet', (node) => node.isInLockGrace],
+  ['ring.joining', (node) => node.isTakingItsPlace],
+]
+
+test('a node is ready unless a listed condition holds, and reports the first that does', () => {
+  expect(ALL_INPUTS).toHaveLength(1536)
+  for (const node of ALL_INPUTS) {
+    const [code] = NOT_READY.find(([, holds]) => holds(node)) ?? []
+    const { ready, reasons } = computeReadiness(node)
+    expect([node, ready, reasons.map((reason) => reason.code)]).toEqual(
+      code === undefined ? [node, true, []] : [node, false, [code]],
+    )
+  }
+})
+
+test('a ready node warns exactly if it serves no rows or has met no other member of its ring', () => {
+  for (const node of ALL_INPUTS.filter((each) => computeReadiness(each).ready)) {
+    const mustWarn = node.isDiskUnconfirmed || (isAlone(node) && node.ringSize > 1)
+    expect([node, computeReadiness(node).warnings !== undefined]).toEqual([node, mustWarn])
+  }
+})
+
+test('after the search for peers, the readiness of a ring member does not depend on them', () => {
+  const members = ALL_INPUTS.filter((node) => node.ringSize > 0 && node.uptimeMs >= PEER_SEARCH_MS)
+  for (const node of members) {
+    const withPeers = { ...node, seedProblems: [], isDiskUnconfirmed: false }
+    expect([node, computeReadiness(node).ready]).toEqual([node, computeReadiness(withPeers).ready])
+  }
+})
