@@ -424,6 +424,16 @@ groups:
           runbook: docs/runbook.md#ringuneven
           agents: '{{ $value }}'
 
+      - alert: rack.small
+        expr: count by (cluster, node, grave) (murmur_findings{code="rack.small"})
+        for: 1h
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a rack has far fewer nodes than another, so they own much more'
+          runbook: docs/runbook.md#racksmall
+          agents: '{{ $value }}'
+
       - alert: features.unused
         expr: count by (cluster, node, grave) (murmur_findings{code="features.unused"})
         for: 24h

@@ -33,6 +33,7 @@ const FINDINGS_TESTED_ELSEWHERE: Readonly<Record<string, readonly FindingCode[]>
     ...(['ring.several', 'ring.too-large', 'seed.foreign', 'program.too-old'] as const),
     ...(['record.doubted', 'node.behind', 'data.mixed', 'clock.refused'] as const),
     'members.full',
+    'rack.small',
   ],
   'test/world/external-store-epoch.test.ts': ['store.behind'],
   'test/agent/data/external-store.slow.test.ts': ['store.down', 'store.changed', 'store.no-epoch'],

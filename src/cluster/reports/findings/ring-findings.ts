@@ -224,6 +224,26 @@ export const RING_FINDINGS = {
     ],
   }),
 
+  'rack.small': defineFinding<{
+    readonly keyspace: string
+    readonly dc: string
+    readonly rack: string
+    readonly nodes: number
+    readonly largestRack: string
+    /** Ownership of a node in `rack`, relative to a node of equal weight in `largestRack`. */
+    readonly ratio: number
+  }>({
+    summary: 'a rack has far fewer nodes than another, so they own much more',
+    critical: false,
+    cause: ({ keyspace, dc, rack, nodes, largestRack, ratio }) =>
+      `Rack ${rack} in ${dc} has only ${formatCount(nodes, 'node')}. A node there owns ` +
+      `${ratio.toFixed(1)} times as much of ${keyspace} as one in ${largestRack}`,
+    impact: 'Replicas go to different racks, so the nodes of the small rack fill up first.',
+    steps: ({ rack, largestRack }) => [
+      `Add nodes to ${rack}, or decommission its nodes and add them to ${largestRack}`,
+    ],
+  }),
+
   'features.unused': defineFinding<{ readonly level: number; readonly supportedLevel: number }>({
     summary: 'all members support a higher feature level than the ring uses',
     critical: false,

@@ -3,10 +3,11 @@
  * ring.
  */
 import { manualStep, waitStep, type AdvisedStep } from '../../../base/advice.js'
+import { groupBy } from '../../../base/group-by.js'
 import { command, msg } from '../../../base/message.js'
 import type { HostId } from '../../../gossip/identity.js'
 import type { GossipView } from '../../../gossip/view.js'
-import { getImbalance } from '../../../ring/ownership.js'
+import { getImbalance, getRackOwnership } from '../../../ring/ownership.js'
 import { getPlacement } from '../../../ring/placement.js'
 import { DEFAULT_MAX_IMBALANCE } from '../../../ring/rebalance.js'
 import { formatReplicationOption } from '../../../ring/replication.js'
@@ -52,6 +53,7 @@ export function checkDataRisks(
     ...checkReplicationFactors(record),
     ...checkPendingAutoReplace(record, outage, view, now, downSince),
     ...checkRingBalance(record),
+    ...checkRackSizes(record),
   ]
 }
 
@@ -199,4 +201,29 @@ function checkRingBalance(record: RingRecord): Finding[] {
   const autoRebalanceAfterSeconds =
     autoRebalance && isWorthRebalancing(record) ? rebalancePause : null
   return [createFinding('ring.uneven', { imbalance: ratio, autoRebalanceAfterSeconds })]
+}
+
+/** Racks that grow one node at a time stay below this ratio of sizes. */
+const SMALL_RACK_SIZE_RATIO = 3
+const SMALL_RACK_OWNERSHIP_RATIO = 1.3
+
+/** Reports, once per datacenter, a rack whose few nodes own too much. No rebalance can help them. */
+function checkRackSizes(record: RingRecord): Finding[] {
+  if (record.moves.length > 0) return []
+  const findings = new Map<string, Finding>()
+  for (const { name: keyspace, replication } of record.keyspaces) {
+    const all = getRackOwnership(getPlacement(getTokenRing(record), replication))
+    for (const [dc, racks] of groupBy(all, (each) => each.dc)) {
+      const bySize = racks.toSorted((a, b) => a.nodes - b.nodes)
+      const [small, large] = [bySize[0], bySize.at(-1)]
+      if (small === undefined || large === undefined || findings.has(dc)) continue
+      const { rack, nodes } = small
+      const ratio = small.mean / large.mean
+      if (large.nodes < SMALL_RACK_SIZE_RATIO * nodes || ratio <= SMALL_RACK_OWNERSHIP_RATIO)
+        continue
+      const evidence = { keyspace, dc, rack, nodes, largestRack: large.rack, ratio }
+      findings.set(dc, createFinding('rack.small', evidence))
+    }
+  }
+  return [...findings.values()]
 }
