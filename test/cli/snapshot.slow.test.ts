@@ -27,6 +27,7 @@ import { gunzipSync, gzipSync } from 'node:zlib'
 import { runAgent, type Agent } from '../../src/compose/agent.js'
 import { configurationOf } from '../../src/agent/configuration/configuration.js'
 import { runCli } from '../../src/cli/run.js'
+import { createGrant } from '../../src/features/security/api/grants.js'
 import { MemoryStorage } from '../../src/features/kv/core/memory-storage.js'
 import { ALL_KEYS } from '../../src/base/storage.js'
 import { sample } from '../soak.js'
@@ -217,6 +218,66 @@ describe('saving a snapshot', () => {
     await expectRestoreOfEveryRow()
     await expectListOfContents()
     await expectSaveNeedsPartial()
+    const keyspaces = [{ name: 'shop', replication: { dc1: '3' } }]
+    const head = { snapshot: 1, cluster: 'old', at: '2026-03-01T08:32:12Z', epoch: 1, members: 1 }
+    const lines = [{ ...head, away: [], keyspaces, config: {} }, ['shop', 'k', 'v'], { rows: 1 }]
+    writeFileSync(
+      join(folder, 'a.snapshot'),
+      gzipSync(lines.map((each) => `${JSON.stringify(each)}\n`).join('')),
+    )
+    await expect(runOrThrow('snapshot', 'restore', 'a.snapshot')).rejects.toThrow(
+      'Nothing was restored',
+    )
+  })
+
+  test.each([
+    ['the agent has no store', { kv: false }, {}, 'rows,operate', '--kv'],
+    [
+      'a keyspace does not fit',
+      { kv: true },
+      { replication: { fra1: '3' } },
+      'rows,operate',
+      'fra1',
+    ],
+    [
+      'a setting is invalid',
+      { kv: true },
+      { config: { batchWindow: 'long' } },
+      'rows,operate',
+      'batchWindow',
+    ],
+    ['the API token may not write rows', { kv: true }, {}, 'operate', 'rows,operate'],
+  ])('a restore changes nothing if %s', async (_, store, flaw, roles, named) => {
+    const { token, line } = createGrant('alice', roles)
+    const [tokensFile, tokenFile] = [join(folder, 'tokens'), join(folder, 'token')]
+    writeFileSync(tokensFile, line)
+    writeFileSync(tokenFile, token)
+    const addresses = { bind: '127.0.0.1:0', api: '127.0.0.1:0', dataDir: join(folder, 'alone') }
+    const agent = await runAgent(configurationOf({ ...addresses, ...store, tokensFile, expect: 1 }))
+    agents.push(agent)
+    await until(() => agent.node.status(agent.now()).epoch !== null, 'a ring')
+    const { replication, config } = { replication: { dc1: '1' }, config: {}, ...flaw }
+    const keyspaces = [
+      { name: 'first', replication: { dc1: '1' } },
+      { name: 'second', replication },
+    ]
+    const head = { snapshot: 1, cluster: 'old', at: '2026-03-01T08:32:12Z', epoch: 1, members: 1 }
+    const lines = [{ ...head, away: [], keyspaces, config }, ['first', 'k', 'v'], { rows: 1 }]
+    const text = lines.map((each) => `${JSON.stringify(each)}\n`).join('')
+    writeFileSync(join(folder, 'a.snapshot'), gzipSync(text))
+    const requests: unknown[] = []
+    agent.on('ring.intended', (event) => requests.push(event))
+
+    process.env['MURMUR_TOKEN_FILE'] = tokenFile
+    const { code, context } = await runCommand(
+      'snapshot',
+      'restore',
+      'a.snapshot',
+      '--api',
+      getApi(),
+    )
+    delete process.env['MURMUR_TOKEN_FILE']
+    expect([code, context.err.text, requests]).toEqual([1, expect.stringContaining(named), []])
   })
 
   test('a snapshot records that it lacks corrupt rows, and stays readable by released CLIs', async () => {

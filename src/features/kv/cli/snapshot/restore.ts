@@ -3,12 +3,10 @@
  * and writes every row as a client would. An interrupted restore can simply be run again.
  */
 import { escapeText } from '../../../../base/escape-text.js'
-import { command, msg } from '../../../../base/message.js'
 import { waitForRing } from '../../../../cli/changes/ring-wait.js'
 import { callAgent, callAgentWithBody, validateResponse } from '../../../../cli/client/api.js'
 import { acceptedSchema } from '../../../../client/change-schemas.js'
 import { ChangeTracker } from '../../../../client/change-tracker.js'
-import type { ChangeBody } from '../../../../client/request-schemas.js'
 import type { CommandContext } from '../../../../cli/command-context.js'
 import { CommandFailure, usageError } from '../../../../cli/failure.js'
 import {
@@ -28,6 +26,7 @@ import {
   type SavedRow,
 } from './file.js'
 import type { RestoreOptions } from './options.js'
+import { checkPreconditions, type RestoreChange } from './preconditions.js'
 
 export async function restoreSnapshot(
   file: string,
@@ -44,13 +43,19 @@ export async function restoreSnapshot(
     )
   const url = resolveTargetUrl(options.api, context)
   const changes = await planRingChanges(url, header, keyspace)
+  let truncation: TruncatedSnapshot | undefined
+  const wanted = filterRows(rows, keyspace, (found) => (truncation = found))
+  const first = await wanted.next()
+  await checkPreconditions(url, {
+    changes: changes.map(({ change }) => change),
+    keyspaces: first.done === true ? [] : names.filter((name) => (keyspace ?? name) === name),
+    level: options.level,
+  })
   for (const remaining = [...changes]; remaining.length > 0;)
     await applyNextChanges(url, remaining, context)
   let written = 0
   const failed: FailedRow[] = []
-  let truncation: TruncatedSnapshot | undefined
-  const wanted = filterRows(rows, keyspace, (found) => (truncation = found))
-  for await (const group of groupByKeyspace(wanted)) {
+  for (const group of groupByKeyspace(first, wanted)) {
     const loader = new BulkLoader(group.keyspace, options, context)
     const source = { name: file, size: undefined, rows: group.rows }
     const summary = await loader.processFile(source, 'put')
@@ -73,7 +78,7 @@ export async function restoreSnapshot(
 interface NeededChange {
   /** The message to print once the change is complete. */
   readonly doneMessage: string
-  readonly change: ChangeBody
+  readonly change: RestoreChange
 }
 
 /**
@@ -127,27 +132,12 @@ async function applyNextChanges(
   for (const { change } of remaining.slice(0, CHANGE_BATCH_LIMITS.changes)) {
     if (bytes > CHANGE_BATCH_LIMITS.bytes) break
     bytes += Buffer.byteLength(JSON.stringify(remaining.shift()?.change))
-    const { body } = await callAgentWithBody(url, 'POST /v1/changes', { body: change }).catch(
-      (error: unknown) => {
-        throw change.kind === 'create' ? addReplicationAdvice(error, change.keyspace) : error
-      },
-    )
+    const { body } = await callAgentWithBody(url, 'POST /v1/changes', { body: change })
     requested.add(change, validateResponse(body, acceptedSchema, url, '/v1/changes').ids)
   }
   // Do not wait for unrelated changes, which may be blocked by a dead node or stream for hours.
   // Rows can be written meanwhile.
   await waitForRing(url, requested, context, { until: 'done' })
-}
-
-/**
- * Adds advice to a rejected keyspace creation. The snapshot's replication may not suit this
- * cluster, for example if it names a missing datacenter.
- */
-function addReplicationAdvice(error: unknown, keyspace: string): unknown {
-  if (!(error instanceof CommandFailure) || error.code !== 'change.refused') return error
-  const create = command('keyspace create', keyspace, '--replication', 'DC=N')
-  const sentence = msg`${error.unrendered} To use another replication factor, create the keyspace with ${create}, then run the restore again.`
-  return new CommandFailure(sentence, error.exitCode, error.code)
 }
 
 /**
@@ -176,10 +166,11 @@ interface KeyspaceRows {
 }
 
 /** Groups the rows by keyspace. The rows of a keyspace are consecutive in a snapshot. */
-async function* groupByKeyspace(
+function* groupByKeyspace(
+  first: IteratorResult<SavedRow, void>,
   rows: AsyncGenerator<SavedRow, void>,
-): AsyncGenerator<KeyspaceRows, void> {
-  let next = await rows.next()
+): Generator<KeyspaceRows, void> {
+  let next = first
   while (next.done !== true) {
     const { keyspace } = next.value
     async function* rowsOfKeyspace(): AsyncGenerator<readonly FileRow[], void> {

@@ -1,0 +1,84 @@
+/** Checks that a cluster can take a whole restore, before the restore changes anything. */
+import { STORE_KIND_METADATA_KEY } from '../../../../base/metadata-keys.js'
+import { escapeText } from '../../../../base/escape-text.js'
+import { command, msg, setting } from '../../../../base/message.js'
+import { toSentence } from '../../../../base/sentence.js'
+import { callAgent } from '../../../../cli/client/api.js'
+import { CommandFailure } from '../../../../cli/failure.js'
+import type { ChangeBody } from '../../../../client/request-schemas.js'
+
+/** The changes that a restore makes to the ring. */
+export type RestoreChange = Extract<ChangeBody, { kind: 'create' | 'alter' | 'configure' }>
+
+interface RestorePlan {
+  readonly changes: readonly RestoreChange[]
+  /** The keyspaces to write to. Empty if there are no rows. */
+  readonly keyspaces: readonly string[]
+  /** The consistency level of the writes. */
+  readonly level: string
+}
+
+/** @throws {CommandFailure} for the first precondition that does not hold */
+export async function checkPreconditions(url: string, plan: RestorePlan): Promise<void> {
+  await checkRoles(url, plan)
+  if (plan.keyspaces.length > 0) {
+    await checkStore(url)
+    if (['QUORUM', 'EACH_QUORUM', 'ALL'].includes(plan.level.toUpperCase()))
+      await checkQuorums(url, plan.keyspaces)
+  }
+  for (const change of plan.changes) await checkChange(url, change)
+}
+
+function refuse(reason: ReturnType<typeof msg>, code: string): CommandFailure {
+  return new CommandFailure(msg`Nothing was restored. ${reason}`, undefined, code)
+}
+
+async function checkRoles(url: string, { changes, keyspaces }: RestorePlan): Promise<void> {
+  const { roles } = await callAgent(url, 'GET /v1/access', {})
+  const needed = [
+    ...(keyspaces.length > 0 ? ['rows'] : []),
+    ...(changes.length > 0 ? ['operate'] : []),
+  ]
+  if (needed.every((role) => roles.some((held) => held === role))) return
+  throw refuse(msg`Use an API token with the roles ${needed.join(',')}.`, 'token.role')
+}
+
+async function checkStore(url: string): Promise<void> {
+  const { members } = await callAgent(url, 'GET /v1/gossip', {})
+  const { facts = [] } = members.find(({ self }) => self) ?? {}
+  if (facts.some(({ key, text }) => key === STORE_KIND_METADATA_KEY && text === 'kv')) return
+  throw refuse(
+    msg`The snapshot has rows, but this agent does not run the built-in store. Restart all agents
+      with ${setting('kv')}.`,
+    'kv.off',
+  )
+}
+
+async function checkQuorums(url: string, keyspaces: readonly string[]): Promise<void> {
+  const { findings } = await callAgent(url, 'GET /v1/doctor', {})
+  const unavailable = findings.find(
+    ({ code, evidence }) =>
+      code === 'ranges.unavailable' && keyspaces.some((name) => name === evidence?.['keyspace']),
+  )
+  if (unavailable === undefined) return
+  const reason = toSentence(escapeText(unavailable.what))
+  throw refuse(msg`${reason} Run ${command('doctor')}.`, 'kv.unavailable')
+}
+
+async function checkChange(url: string, change: RestoreChange): Promise<void> {
+  const preview = await callAgent(url, 'POST /v1/changes', { body: { ...change, dry: true } })
+  if (!('verdict' in preview) || (preview.verdict !== 'refused' && preview.verdict !== 'waits'))
+    return
+  const reason = toSentence(escapeText(preview.why))
+  if (preview.verdict === 'waits')
+    throw refuse(msg`${reason} Run ${command('doctor')}.`, 'change.refused')
+  if (change.kind === 'configure') throw refuse(msg`${reason}`, 'change.refused')
+  // The snapshot's replication may not suit this cluster, for example if it names a missing
+  // datacenter.
+  const create = command('keyspace create', change.keyspace, '--replication', 'DC=N')
+  throw refuse(
+    msg`${reason} To use another replication factor, create the keyspace with ${create}, then run
+      the restore again.`,
+    'change.refused',
+  )
+}
