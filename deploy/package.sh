@@ -19,7 +19,7 @@ case $1 in
     export MURMUR_API
     if [ -e /etc/murmur/ca.crt ]; then export NODE_EXTRA_CA_CERTS=/etc/murmur/ca.crt; fi
     murmur drain --if-safe --wait 60 || {
-      echo 'murmur was not upgraded: the agent cannot be stopped safely and is still running. Retry later, or stop it first with: systemctl stop murmur' >&2
+      echo 'murmur was not upgraded: the safety check failed, and the agent is still running. Fix the cause shown above, then install again.' >&2
       exit 1
     }
     : >$restart_marker

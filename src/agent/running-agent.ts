@@ -432,6 +432,7 @@ export class RunningAgent implements AgentCore, Host {
       seeds,
       key,
       ring: this.node.ringView().clusterId || undefined,
+      kv: this.configuration.kv,
     })
   }
 

@@ -209,6 +209,8 @@ async function runStartupSteps(
     for (const feature of features.enabled)
       machine = (await feature.wrapNode?.(self, startup)) ?? machine
     checkStorageSettings(configuration, opened, self.hostId, options.storage !== undefined)
+    if (api !== undefined && !configuration.ephemeral)
+      await access?.publishLocalToken(configuration.dataDir, api.address)
 
     const agent = new RunningAgent({
       ...self,

@@ -3,6 +3,7 @@ import { resolve } from 'node:path'
 import { hostname } from 'node:os'
 import type { Configuration } from '../agent/configuration/configuration.js'
 import { renderForOrigins } from '../agent/configuration/origins.js'
+import { openKeyring } from '../agent/disk/keyring-file.js'
 import { hasLeftMarker, readNodeManifest } from '../agent/disk/node-manifest.js'
 import { escapeText } from '../base/escape-text.js'
 import { errorMessage } from '../base/error-details.js'
@@ -61,6 +62,9 @@ export async function formatAgentCheck(
     ['listens at', `${joinAddress(numeric, port)}, UDP and TCP`],
     ['advertises', internal === undefined ? address : `${address}, and ${internal} within ${dc}`],
     ['API', formatApiAddress(configuration)],
+    ['authentication', describeAuthentication(configuration)],
+    ['encryption', await describeEncryption(configuration)],
+    ['store', describeStore(configuration)],
     ...found.map((text, i) => [i === 0 ? 'seeds' : '', text] as const),
     ...configuration.service.map(
       (text, i) => [i === 0 ? 'services' : '', escapeText(text)] as const,
@@ -70,7 +74,7 @@ export async function formatAgentCheck(
   ]
   return [
     'The agent would start with:',
-    ...rows.map(([what, value]) => `  ${what.padEnd(14)}${value}`),
+    ...rows.map(([what, value]) => `  ${what.padEnd(16)}${value}`),
     ...notes.map((note) => `Note: ${note}`),
     'Nothing was started.',
   ]
@@ -99,6 +103,23 @@ async function withJoinCode(initial: Configuration, notes: string[]): Promise<Co
 function formatApiAddress({ api, apiCert }: Configuration): string {
   if (api === 'off') return 'none'
   return apiCert === '' || /^(unix|https):/.test(api) ? api : `https://${api}`
+}
+
+function describeAuthentication({ tokensFile }: Configuration): string {
+  return tokensFile === '' ? 'off' : `API tokens in ${resolve(tokensFile)}`
+}
+
+async function describeEncryption({ keyring, encryption, join }: Configuration): Promise<string> {
+  if (encryption === 'off' || (keyring === '' && join === '')) return 'off'
+  // A user other than the agent's cannot read the keyring in the data directory.
+  const existing = await openKeyring(keyring).catch(() => undefined)
+  const mode = encryption === 'auto' ? (existing?.mode ?? 'require') : encryption
+  return `${mode}, keys ${keyring === '' ? 'from the join token' : `in ${resolve(keyring)}`}`
+}
+
+function describeStore({ kv, ownData, storage }: Configuration): string {
+  if (kv) return `built-in, ${storage === '' ? 'LevelDB' : storage}`
+  return ownData ? 'external' : 'none: this agent stores no rows'
 }
 
 async function describeSeed(seed: string, resolver: Resolver): Promise<string> {

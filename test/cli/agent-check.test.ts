@@ -1,10 +1,12 @@
 /** `murmur agent --check` prints what the agent would do, without starting it. */
 import { expect, test } from '@jest/globals'
-import { existsSync, mkdtempSync, rmSync } from 'node:fs'
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { configurationOf } from '../../src/agent/configuration/configuration.js'
 import { writeLeftMarker } from '../../src/agent/disk/node-manifest.js'
+import { encodeJoinToken } from '../../src/agent/keys/join-token.js'
+import { generateKey } from '../../src/agent/keys/keyring.js'
 import { formatAgentCheck } from '../../src/cli/agent-check.js'
 
 const resolver = {
@@ -20,16 +22,19 @@ test('agent --check prints addresses, resolved seeds, files and warnings, and cr
   const lines = await formatAgentCheck(configuration, ['agent.yaml is empty.'], resolver)
   expect(lines).toEqual([
     'The agent would start with:',
-    '  name          n1',
-    '  cluster       murmuration',
-    '  location      dc1, rack1, 16 tokens',
-    '  listens at    127.0.0.1:7000, UDP and TCP',
-    '  advertises    127.0.0.1:7000',
-    '  API           127.0.0.1:7980',
-    '  seeds         n2:7946 (10.0.0.2:7946)',
-    '                n3:7946 (not resolved: ENOTFOUND n3)',
-    '  configuration no file',
-    `  data          ${resolve(dataDir)}, new node`,
+    '  name            n1',
+    '  cluster         murmuration',
+    '  location        dc1, rack1, 16 tokens',
+    '  listens at      127.0.0.1:7000, UDP and TCP',
+    '  advertises      127.0.0.1:7000',
+    '  API             127.0.0.1:7980',
+    '  authentication  off',
+    '  encryption      off',
+    '  store           none: this agent stores no rows',
+    '  seeds           n2:7946 (10.0.0.2:7946)',
+    '                  n3:7946 (not resolved: ENOTFOUND n3)',
+    '  configuration   no file',
+    `  data            ${resolve(dataDir)}, new node`,
     'Note: agent.yaml is empty.',
     'Nothing was started.',
   ])
@@ -63,7 +68,7 @@ test('agent --check lists each service on one line', async () => {
   const settings: Record<string, unknown> = { service }
   const lines = await formatAgentCheck(configurationOf(settings), [], resolver)
   expect(lines.filter((line) => /web:80|db:5432/.test(line))).toEqual([
-    '  services      web:80 tag=blue',
+    '  services        web:80 tag=blue',
     expect.stringMatching(/^ +db:5432 command="true.+true"$/),
   ])
 })
@@ -78,3 +83,31 @@ test('agent --check fails if the keyring is missing or the tokens file is invali
     code: 'tokens.damaged',
   })
 })
+
+test.each([
+  [{}, 'built-in, LevelDB'],
+  [{ kv: false }, 'none'],
+  [{ ephemeral: true }, 'none'],
+  [{ externalData: true }, 'external'],
+])(
+  'with the join token of a ring that stores rows and %j, the store is %s',
+  async (more, store) => {
+    const dataDir = mkdtempSync(join(tmpdir(), 'murmur-check-'))
+    const tokensFile = join(dataDir, 'tokens')
+    writeFileSync(tokensFile, '')
+    const token = { cluster: 'c', seeds: [], key: generateKey([]), ring: 'ab', kv: true }
+    const settings = { bind: '127.0.0.1:7000', join: encodeJoinToken(token), dataDir, tokensFile }
+    try {
+      const lines = await formatAgentCheck(configurationOf({ ...settings, ...more }), [], resolver)
+      expect(lines).toEqual(
+        expect.arrayContaining([
+          `  authentication  API tokens in ${tokensFile}`,
+          `  encryption      require, keys in ${join(dataDir, 'keyring')}`,
+          expect.stringContaining(`  store           ${store}`),
+        ]),
+      )
+    } finally {
+      rmSync(dataDir, { recursive: true })
+    }
+  },
+)

@@ -8,6 +8,8 @@ import type { HttpResponse } from './http-response.js'
 export interface AccessControl {
   /** Starts reporting problems with the tokens file as findings. */
   startReporting(findings: FindingReporter): void
+  /** Writes the local token to the data directory, which must be locked. Warns if that fails. */
+  publishLocalToken(dataDir: string, api: string): Promise<void>
   /** Authorizes a request. Returns the name of its token, or an error response. */
   admit(request: IncomingMessage, response: ServerResponse, role: Role): string | HttpResponse
   /** Returns the grant for the request's bearer token, if the token is known. */

@@ -331,8 +331,8 @@ export const coreAgentSettings = {
     kind: 'flag',
     default: false,
     why:
-      'Enables the built-in replicated key-value store. Set it on all agents of a cluster or on ' +
-      'none.',
+      'Enables the built-in replicated key-value store. All agents of a cluster run it, or none. ' +
+      'A new node takes it from its join token.',
   },
   storage: {
     kind: 'text',

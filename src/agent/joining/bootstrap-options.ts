@@ -113,9 +113,20 @@ export async function resolveBootstrapOptions(requested: Configuration): Promise
     bind:
       isExplicitlySet(origins, 'bind') || staysOnLoopback ? requested.bind : ALL_INTERFACES_BIND,
     keyring,
+    kv: mayInheritStore(requested)
+      ? manifest?.keepsRows === true || (!hasRing && joinToken?.kv === true)
+      : requested.kv,
     expect: isNewCluster ? 1 : requested.expect,
   })
   return { configuration, joinToken }
+}
+
+/**
+ * Whether the settings leave the built-in store open. A new node then follows its join token. A node
+ * with a ring continues as before, because a store that is turned on later would lack its rows.
+ */
+function mayInheritStore({ origins, kv, ownData, ephemeral }: Configuration): boolean {
+  return !kv && !isExplicitlySet(origins, 'kv') && !ownData && !ephemeral
 }
 
 /**

@@ -16,6 +16,8 @@ export interface JoinToken {
   readonly key: Key
   /** A prefix of the ring's ID. Absent before bootstrap, and in tokens from older versions. */
   readonly ring?: string | undefined
+  /** Whether the ring's members run the built-in store. Only a token with `ring` records it. */
+  readonly kv?: boolean
 }
 
 /** The digit is the format version. */
@@ -28,13 +30,15 @@ const MAX_TOKEN_BYTES = 1024
 const MAX_SEEDS = 3
 /** Hexadecimal digits, so 64 bits. */
 const RING_ID_DIGITS = 16
+/** A bit of the optional byte after the ring's ID. */
+const KV_FLAG = 1
 
 /** Checks only the prefix. Any other value of `join` is treated as a file path. */
 export function isJoinToken(text: string): boolean {
   return text.startsWith(TOKEN_PREFIX)
 }
 
-export function encodeJoinToken({ cluster, seeds, key, ring }: JoinToken): string {
+export function encodeJoinToken({ cluster, seeds, key, ring, kv }: JoinToken): string {
   const out = new Writer(MAX_TOKEN_BYTES)
   const includedSeeds = seeds.slice(0, MAX_SEEDS)
   out.text(cluster)
@@ -44,6 +48,7 @@ export function encodeJoinToken({ cluster, seeds, key, ring }: JoinToken): strin
   for (const seed of includedSeeds) out.text(seed)
   // Appended last, because older versions stop reading after the addresses.
   if (ring !== undefined) out.text(ring.slice(0, RING_ID_DIGITS))
+  if (ring !== undefined && kv === true) out.u8(KV_FLAG)
   const bytes = out.take()
   return TOKEN_PREFIX + Buffer.concat([bytes, computeChecksum(bytes)]).toString('base64url')
 }
@@ -63,7 +68,9 @@ export function decodeJoinToken(text: string): JoinToken | undefined {
     reader.text(MAX_TOKEN_BYTES),
   )
   const ring = reader.remaining > 0 ? reader.text(RING_ID_DIGITS) : undefined
-  return reader.failed || id === 0 ? undefined : { cluster, seeds, key: createKey(id, key), ring }
+  const kv = reader.remaining > 0 && (reader.u8() & KV_FLAG) !== 0
+  if (reader.failed || id === 0) return undefined
+  return { cluster, seeds, key: createKey(id, key), ring, ...(kv && { kv }) }
 }
 
 /**

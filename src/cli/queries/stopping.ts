@@ -11,7 +11,9 @@ import {
   isAgentUnavailable,
   shortUrl,
   MAX_FAILED_POLLS,
+  type AgentCallOptions,
 } from '../client/api.js'
+import { withLocalToken } from '../client/local-token.js'
 import { abortableSleep } from '../../client/when-aborted.js'
 import { runAbortable, type CommandContext } from '../command-context.js'
 import { CommandFailure, usageError } from '../failure.js'
@@ -37,11 +39,9 @@ export async function stopNode(
   // An old agent would ignore the `safe` parameter and stop anyway. It lacks the route for this
   // check, so the command fails first.
   if (ifSafe) checkSafe(await waitUntilSafe(url, wait, context))
-  const { body, data } = await callAgentWithBody(
-    url,
-    `POST /v1/${mode}`,
-    ifSafe ? { safe: true } : {},
-  )
+  const requestStop = (access?: AgentCallOptions) =>
+    callAgentWithBody(url, `POST /v1/${mode}`, ifSafe ? { safe: true } : {}, access)
+  const { body, data } = await (mode === 'drain' ? withLocalToken(url, requestStop) : requestStop())
   const { reasons } = escapeDeep(data)
   const verb = mode === 'leave' ? 'leaving' : 'draining'
   const text = [
@@ -148,7 +148,7 @@ function formatReasons(response: StopSafetyResponse): string {
 
 async function fetchStopSafety(url: string): Promise<StopSafetyResponse> {
   try {
-    return await callAgent(url, 'GET /v1/drain', {})
+    return await withLocalToken(url, (access) => callAgent(url, 'GET /v1/drain', {}, access))
   } catch (error) {
     const isOld = error instanceof CommandFailure && error.code === 'route.unknown'
     throw isOld ? agentTooOldError(url) : error

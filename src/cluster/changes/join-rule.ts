@@ -27,7 +27,7 @@ import {
   type RingRecord,
 } from '../record/record.js'
 import { listRejoinAsNewNodeSteps, describeBan } from '../recovery-advice.js'
-import { describeStoreKind } from './streaming-metadata.js'
+import { adviseStoreChange, describeStoreKind } from './streaming-metadata.js'
 import { findJoinMove, previewChange } from './preview.js'
 
 import type { RuleDeps, RuleContext } from './rule-inputs.js'
@@ -388,10 +388,11 @@ export class JoinRule {
     const [first] = mismatched
     if (first === undefined) return undefined
     const names = mismatched.map(({ name }) => name).join(', ')
-    const memberStore = describeStoreKind(peers.getStoreKind(first.hostId))
+    const memberKind = peers.getStoreKind(first.hostId)
+    const memberStore = describeStoreKind(memberKind)
     return {
       reason: `this node uses ${describeStoreKind(localKind)}, but members of the ring use ${memberStore}: ${names}`,
-      steps: [{ do: 'mend', how: 'Restart it with the same storage settings as the members' }],
+      steps: [manualStep(adviseStoreChange(localKind, memberKind))],
     }
   }
 

@@ -2,6 +2,7 @@
  * Gossip metadata in which a node publishes its streaming progress, so that every agent can display
  * it.
  */
+import { msg, setting, type MessageText } from '../../base/message.js'
 import { isLiveMember } from '../../gossip/member-status.js'
 import {
   STORE_KIND_METADATA_KEY,
@@ -118,6 +119,14 @@ export function describeStoreKind(kind: string): string {
     default:
       return 'no store'
   }
+}
+
+/** Names the settings that give a node another kind of store. The kinds must differ. */
+export function adviseStoreChange(from: string, to: string): MessageText {
+  const toSetting = (kind: string): MessageText => setting(kind === 'kv' ? 'kv' : 'externalData')
+  if (from === '') return msg`Restart it with ${toSetting(to)}`
+  if (to === '') return msg`Restart it without ${toSetting(from)}, with an empty data directory`
+  return msg`Restart it with ${toSetting(to)} instead of ${toSetting(from)}, and an empty data directory`
 }
 
 export interface NodeStreamProgress extends StreamProgress {

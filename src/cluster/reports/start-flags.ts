@@ -12,6 +12,7 @@ import type { GossipView } from '../../gossip/view.js'
 import { getStoreKinds } from '../changes/streaming-metadata.js'
 import type { BannedNode } from '../record/record.js'
 import { listRejoinAsNewNodeSteps, describeBan } from '../recovery-advice.js'
+import { hasReported } from './findings-metadata.js'
 import { findEncryptionState } from './encryption-metadata.js'
 
 /** More than one seed is advised, because a seed may be down when the new agent starts. */
@@ -52,7 +53,9 @@ export function addClusterFlags(
   const self = live.find((member) => member.self)
   const known = [...(self ? [self] : []), ...live.filter((member) => !member.self)]
   const hasKeys = self !== undefined && findEncryptionState(self.facts).keys.length > 0
-  const storeFlag = FLAG_BY_STORE_KIND[getStoreKinds(view).get(view.self) ?? '']
+  // This agent may have been rejected for its kind of store.
+  const accepted = known.find((member) => !hasReported(member, 'node.outside'))
+  const storeFlag = FLAG_BY_STORE_KIND[getStoreKinds(view).get(accepted?.hostId ?? view.self) ?? '']
   // An agent that is to be stopped or replaced cannot serve as a seed.
   const stopped = steps.flatMap((step) =>
     step.do === 'stop' || step.do === 'replace' ? [step.node] : [],

@@ -169,7 +169,7 @@ test('a node without storage cannot replace a node that stores rows', async () =
   await until(() => areAllNodesNormal(3), 'bootstrap')
   await startAgent('n4', false)
   const refused = {
-    error: { code: 'change.refused', next: expect.stringContaining('same storage mode') },
+    error: { code: 'change.refused', next: expect.stringContaining('--kv') },
   }
   await until(async () => {
     const change = { kind: 'replace', node: 'n3', by: 'n4', dry: true }

@@ -15,9 +15,9 @@ import {
 } from '../../../src/agent/configuration/configuration.js'
 import { silentLog, type Log } from '../../../src/agent/events/log.js'
 import {
-  formatJoinInstructions,
-  encodeJoinToken,
   decodeJoinToken,
+  encodeJoinToken,
+  formatJoinInstructions,
 } from '../../../src/agent/keys/join-token.js'
 import { formatKeyLine, generateKey, parseKeyring } from '../../../src/agent/keys/keyring.js'
 import { resolveBootstrapOptions } from '../../../src/agent/joining/bootstrap-options.js'
@@ -70,6 +70,41 @@ test('an ephemeral agent joins with a token and stores only the keyring', async 
   await startAgent({ ...nodeSettings('b'), ephemeral: true, join: await first.joinCode() })
   await waitForRingSize(2)
   expect(readdirSync(join(base, 'b'))).toEqual(['keyring'])
+})
+
+test('a new node takes the built-in store from its join token, and keeps it without the token', async () => {
+  const first = await startAgent({ ...nodeSettings('a'), new: true, kv: true })
+  await waitForRingSize(1)
+  await startAgent({ ...nodeSettings('b'), join: await first.joinCode() })
+  await waitForRingSize(2)
+  await agents.pop()?.stop('drain')
+  const { configuration } = await resolveBootstrapOptions(configurationOf(nodeSettings('b')))
+  expect(configuration.kv).toBe(true)
+})
+
+test('a member without a store does not take one from a join token', async () => {
+  const first = await startAgent({ ...nodeSettings('a'), new: true })
+  await waitForRingSize(1)
+  const token = assertDefined(decodeJoinToken(await first.joinCode()), 'a token')
+  await agents.pop()?.stop('drain')
+  const settings = { ...nodeSettings('a'), join: encodeJoinToken({ ...token, kv: true }) }
+  expect((await resolveBootstrapOptions(configurationOf(settings))).configuration.kv).toBe(false)
+})
+
+test.each([
+  [{ kv: true }, 'kv'],
+  [{ externalData: true }, 'external-data'],
+])('a node that lacks %j is not ready, and is told the flag', async (store, flag) => {
+  const first = await startAgent({ ...nodeSettings('a'), expect: 1, ...store })
+  await waitForRingSize(1)
+  const { api } = await startAgent({
+    ...nodeSettings('b'),
+    api: '127.0.0.1:0',
+    seeds: [first.address],
+  })
+  const read = async (path: string): Promise<string> => (await fetch(`http://${api}${path}`)).text()
+  await until(async () => (await read('/v1/doctor')).includes(`Restart it with --${flag}`))
+  expect(JSON.parse(await read('/readyz'))).toMatchObject({ reasons: [{ code: 'node.outside' }] })
 })
 
 test('--new bootstraps an encrypted cluster, a token admits nodes, and key rotation revokes the token', async () => {

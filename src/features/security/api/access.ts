@@ -16,6 +16,7 @@ import type { FindingReporter } from '../../../agent/health/local-findings.js'
 import { decodeTextFile } from '../../../client/text-file.js'
 import type { Role } from '../../../client/route.js'
 import { hasRole, hashToken, parseGrants, type TokenGrant, type Grants } from './grants.js'
+import { LOCAL_REQUEST, LocalAccess } from './local-access.js'
 import type { AccessControl } from '../../../agent/api/api-security.js'
 import { createErrorBody, errorResponse } from '../../../agent/api/error-response.js'
 import { HttpResponse } from '../../../agent/api/http-response.js'
@@ -67,6 +68,8 @@ export async function openAccessControl(
   /** Responses in flight, bounded by the API's connection limit. */
   const openResponses = new Map<ServerResponse, Authorization>()
 
+  const local = new LocalAccess()
+
   /** Compares against every token, even after a match, to avoid a timing side channel. */
   const findGrant = (digest: Uint8Array): TokenGrant | undefined => {
     const [found] = grants.filter((grant) => timingSafeEqual(grant.digest, digest))
@@ -110,12 +113,26 @@ export async function openAccessControl(
   return {
     startReporting: (reporter: FindingReporter): void => void (findings = reporter),
 
+    publishLocalToken: (dataDir, api) =>
+      local.publish(scope, dataDir, api).catch((error: unknown) => {
+        log(
+          'warn',
+          `Cannot write the local token: ${errorMessage(error)}. Draining needs an API token.`,
+        )
+      }),
+
     admit: (request, response, role) => {
       const what = `${request.method ?? ''} ${(request.url ?? '').replace(/\?.*/s, '')}`
       const token = getBearerToken(request)
+      const unauthorized = (code: string, message: string): HttpResponse =>
+        createUnauthorized(code, message, local.getFile(request))
       if (token === undefined)
         return unauthorized('token.missing', `${what} requires an API token with the role ${role}.`)
-      const grant = findGrant(hashToken(token))
+      const digest = hashToken(token)
+      const localGrant = local.findGrant(request, digest)
+      if (localGrant !== undefined && (role === 'read' || what === LOCAL_REQUEST))
+        return localGrant.name
+      const grant = localGrant ?? findGrant(digest)
       if (grant === undefined)
         return unauthorized(
           'token.unknown',
@@ -134,7 +151,9 @@ export async function openAccessControl(
 
     getGrant: (request: IncomingMessage): TokenGrant | undefined => {
       const token = getBearerToken(request)
-      return token === undefined ? undefined : findGrant(hashToken(token))
+      if (token === undefined) return undefined
+      const digest = hashToken(token)
+      return local.findGrant(request, digest) ?? findGrant(digest)
     },
   }
 }
@@ -163,9 +182,12 @@ async function readTokensFile(path: string): Promise<Grants> {
   }
 }
 
-function unauthorized(code: string, message: string): HttpResponse {
+function createUnauthorized(
+  code: string,
+  message: string,
+  localTokenFile: string | undefined,
+): HttpResponse {
+  const body = { ...createErrorBody(code, message, TOKEN_ADVICE), localTokenFile }
   // RFC 6750, section 3.
-  return new HttpResponse(401, createErrorBody(code, message, TOKEN_ADVICE), {
-    'www-authenticate': 'Bearer',
-  })
+  return new HttpResponse(401, body, { 'www-authenticate': 'Bearer' })
 }

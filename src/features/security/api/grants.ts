@@ -51,9 +51,13 @@ export interface NewGrant {
 
 /** Generates a token. The caller must validate the arguments with `validateGrant` first. */
 export function createGrant(name: string, roles: string): NewGrant {
-  // The fixed prefix lets secret scanners recognize a leaked token.
-  const token = `murmur_${randomBytes(32).toString('base64url')}`
+  const token = generateToken()
   return { token, line: `${name} ${roles} ${Buffer.from(hashToken(token)).toString('hex')}` }
+}
+
+export function generateToken(): string {
+  // The fixed prefix lets secret scanners recognize a leaked token.
+  return `murmur_${randomBytes(32).toString('base64url')}`
 }
 
 export function hashToken(token: string): Uint8Array {

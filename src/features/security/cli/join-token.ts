@@ -24,6 +24,8 @@ import {
   getEncryptionRolloutFlags,
 } from '../../../cluster/reports/start-flags.js'
 import { callAgent } from '../../../cli/client/api.js'
+import { withLocalToken } from '../../../cli/client/local-token.js'
+import type { RouteInput } from '../../../client/route-types.js'
 import { printLine, type CommandContext } from '../../../cli/command-context.js'
 import { CommandFailure, usageError } from '../../../cli/failure.js'
 import { addKey } from './keyring-commands.js'
@@ -92,6 +94,11 @@ async function createClusterInvitation(
   context: CommandContext,
 ): Promise<Invitation> {
   const url = resolveTargetUrl(options.api, context)
+  // Whoever can read the keyring in the data directory can read the local token too.
+  const query = <R extends 'GET /v1/info' | 'GET /v1/gossip' | 'GET /v1/status'>(
+    route: R,
+    input: RouteInput<R>,
+  ) => withLocalToken(url, (access) => callAgent(url, route, input, access))
   const {
     name,
     hostId,
@@ -99,12 +106,13 @@ async function createClusterInvitation(
     cluster,
     keyring,
     ownKeys = true,
-  } = await callAgent(url, 'GET /v1/info', {})
-  const { members } = await callAgent(url, 'GET /v1/gossip', {})
+  } = await query('GET /v1/info', {})
+  const { members } = await query('GET /v1/gossip', {})
   const self = members.find((member) => member.hostId === hostId)
   const getMetadata = (wanted: string, member = self): string =>
     member?.facts.find(({ key }) => key === wanted)?.text ?? ''
-  const flags = [FLAG_BY_STORE_KIND[getMetadata(STORE_KIND_METADATA_KEY)] ?? []].flat()
+  const storeKind = getMetadata(STORE_KIND_METADATA_KEY)
+  const flags = [FLAG_BY_STORE_KIND[storeKind] ?? []].flat()
   if (keyring === null) {
     const args = ['--seeds', address, ...getTokenlessJoinFlags(cluster, [address]), ...flags]
     throw new CommandFailure(
@@ -112,7 +120,7 @@ async function createClusterInvitation(
  ${remoteCommand('agent', ...args)}. See docs/security.md to turn on encryption.`,
     )
   }
-  const { clusterId } = await callAgent(url, 'GET /v1/status', {})
+  const { clusterId } = await query('GET /v1/status', {})
   const encryption = parseEncryptionState(getMetadata(ENCRYPTION_METADATA_KEY))
   const key = await readPrimaryKey(keyring, name)
   if (encryption.keys[0] !== formatKeyLabel(key)) throw remoteKeyringError(keyring, name)
@@ -121,7 +129,13 @@ async function createClusterInvitation(
   // Behind NAT, a new host in the same datacenter may reach only the internal address.
   const own = [address, getMetadata(INTERNAL_ADDRESS_METADATA_KEY)].filter((each) => each !== '')
   const seeds = [...own, ...others.map((member) => member.address)]
-  const code = { cluster, seeds: [...new Set(seeds)], key, ring: clusterId ?? undefined }
+  const code = {
+    cluster,
+    seeds: [...new Set(seeds)],
+    key,
+    ring: clusterId ?? undefined,
+    kv: storeKind === 'kv',
+  }
   // An agent that requires encryption has no plaintext peers. A missing mode then only means that
   // the peer's metadata has not arrived yet.
   const modes = (encryption.mode === 'require' ? [] : others).map(
