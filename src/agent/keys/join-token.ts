@@ -16,7 +16,7 @@ export interface JoinToken {
   readonly key: Key
   /** A prefix of the ring's ID. Absent before bootstrap, and in tokens from older versions. */
   readonly ring?: string | undefined
-  /** Whether the ring's members run the built-in store. Only a token with `ring` records it. */
+  /** Whether the ring's members run the built-in store. */
   readonly kv?: boolean
 }
 
@@ -30,6 +30,8 @@ const MAX_TOKEN_BYTES = 1024
 const MAX_SEEDS = 3
 /** Hexadecimal digits, so 64 bits. */
 const RING_ID_DIGITS = 16
+/** Takes the place of a missing ID if more follows. Older versions match it with no ring. */
+const NO_RING = '-'
 /** A bit of the optional byte after the ring's ID. */
 const KV_FLAG = 1
 
@@ -47,8 +49,8 @@ export function encodeJoinToken({ cluster, seeds, key, ring, kv }: JoinToken): s
   out.u8(includedSeeds.length)
   for (const seed of includedSeeds) out.text(seed)
   // Appended last, because older versions stop reading after the addresses.
-  if (ring !== undefined) out.text(ring.slice(0, RING_ID_DIGITS))
-  if (ring !== undefined && kv === true) out.u8(KV_FLAG)
+  if (ring !== undefined || kv === true) out.text(ring?.slice(0, RING_ID_DIGITS) ?? NO_RING)
+  if (kv === true) out.u8(KV_FLAG)
   const bytes = out.take()
   return TOKEN_PREFIX + Buffer.concat([bytes, computeChecksum(bytes)]).toString('base64url')
 }
@@ -67,7 +69,8 @@ export function decodeJoinToken(text: string): JoinToken | undefined {
   const seeds = Array.from({ length: Math.min(reader.u8(), MAX_SEEDS) }, () =>
     reader.text(MAX_TOKEN_BYTES),
   )
-  const ring = reader.remaining > 0 ? reader.text(RING_ID_DIGITS) : undefined
+  const ringId = reader.remaining > 0 ? reader.text(RING_ID_DIGITS) : NO_RING
+  const ring = ringId === NO_RING ? undefined : ringId
   const kv = reader.remaining > 0 && (reader.u8() & KV_FLAG) !== 0
   if (reader.failed || id === 0) return undefined
   return { cluster, seeds, key: createKey(id, key), ring, ...(kv && { kv }) }

@@ -64,6 +64,8 @@ const readKeys = (name: string) =>
   parseKeyring(readFileSync(join(base, name, 'keyring'), 'utf8')).keys
 const waitForRingSize = (size: number): Promise<void> =>
   until(() => agents.every((agent) => agent.ring().members.length === size))
+const waitForRingRecord = (size: number): Promise<void> =>
+  until(() => agents.every(({ node }) => node.record?.record.members.length === size))
 
 test('an ephemeral agent joins with a token and stores only the keyring', async () => {
   const first = await startAgent({ ...nodeSettings('a'), new: true })
@@ -74,9 +76,8 @@ test('an ephemeral agent joins with a token and stores only the keyring', async 
 
 test('a new node takes the built-in store from its join token, and keeps it without the token', async () => {
   const first = await startAgent({ ...nodeSettings('a'), new: true, kv: true })
-  await waitForRingSize(1)
   await startAgent({ ...nodeSettings('b'), join: await first.joinCode() })
-  await waitForRingSize(2)
+  await waitForRingRecord(2)
   await agents.pop()?.stop('drain')
   const { configuration } = await resolveBootstrapOptions(configurationOf(nodeSettings('b')))
   expect(configuration.kv).toBe(true)
@@ -84,7 +85,7 @@ test('a new node takes the built-in store from its join token, and keeps it with
 
 test('a member without a store does not take one from a join token', async () => {
   const first = await startAgent({ ...nodeSettings('a'), new: true })
-  await waitForRingSize(1)
+  await waitForRingRecord(1)
   const token = assertDefined(decodeJoinToken(await first.joinCode()), 'a token')
   await agents.pop()?.stop('drain')
   const settings = { ...nodeSettings('a'), join: encodeJoinToken({ ...token, kv: true }) }
@@ -96,7 +97,7 @@ test.each([
   [{ externalData: true }, 'external-data'],
 ])('a node that lacks %j is not ready, and is told the flag', async (store, flag) => {
   const first = await startAgent({ ...nodeSettings('a'), expect: 1, ...store })
-  await waitForRingSize(1)
+  await waitForRingRecord(1)
   const { api } = await startAgent({
     ...nodeSettings('b'),
     api: '127.0.0.1:0',
