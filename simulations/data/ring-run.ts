@@ -129,7 +129,7 @@ export class RingRun {
   private readonly seed: number
   readonly world: World
   readonly checks: RingChecks
-  private readonly clients: SimulatedClients
+  readonly clients: SimulatedClients
   /**
    * The host IDs that bootstrap the ring. Any other ID joins, including that of an initial member
    * with a new disk. Bounded by the scenario.

@@ -113,3 +113,24 @@ test.each([
     expect(checks.violations).toEqual([])
   },
 )
+
+test('the external stores of a removed datacenter that boots again are never reported as up to date', async () => {
+  const run = createRun(['dc1', 'dc2', 'dc2'], { outside: 8000, repairs: 300, trouble: 1000 })
+  await run.run(true)
+  const { world, checks } = run
+  const [survivor, lost] = [world.host('n1'), listHostsIn(run, 'dc2')]
+  for (const host of lost) world.crash(host)
+  await world.flow(DETECTION_MS)
+  removeDatacenter(world, survivor, 'dc2')
+  await world.flowUntil(() => checks.newest?.members.length === 1, 60_000, 250)
+  const before = checks.quorumAckedRows
+  run.clients.resume(250, (host) => host === survivor)
+  await world.flow(3000)
+  run.clients.stop()
+  expect(checks.quorumAckedRows).not.toEqual(before)
+
+  for (const host of lost) world.start(host, world.seedsOf(host))
+  await world.flow(DETECTION_MS)
+  expect(checks.violations).toEqual([])
+  expect(world.live.map(({ name }) => name)).toEqual(['n1'])
+})

@@ -3,6 +3,9 @@ import { expect, test } from '@jest/globals'
 import { removeDatacenter } from '../../simulations/data/removal-episode.js'
 import type { VirtualHost } from '../../simulations/host.js'
 import type { World } from '../../simulations/world.js'
+import { assertDefined } from '../../src/base/assert.js'
+import { recoverRing } from '../../src/cluster/changes/recovery.js'
+import { ringKeys } from '../../src/cluster/durable-ring.js'
 import { Node } from '../../src/cluster/node.js'
 import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import { formatReplicationOption, networkTopologyStrategy } from '../../src/ring/replication.js'
@@ -103,6 +106,25 @@ test('two datacenters that have removed each other both keep running', () => {
   healPartition(world)
   world.run(45_000)
   expect(world.hosts.map((host) => getRingRecord(host).generation)).toEqual([1, 1])
+})
+
+test('a recovery on a copied data directory stops no node of the original ring', () => {
+  const { world, hostsIn } = createCluster({ dc1: 3 })
+  const original = world.host('n1')
+  const recovery = recoverRing(assertDefined(original.node?.record, 'a record'), [original.hostId])
+  if (recovery.kind !== 'recovered') throw new Error('the recovery was refused')
+  const copy = world.add('copy', { dc: 'test' })
+  copy.hostId = original.hostId
+  for (const [key, value] of original.disk) copy.disk.set(key, value)
+  copy.disk.set(ringKeys.record, recovery.encoded.bytes)
+
+  world.start(
+    copy,
+    hostsIn('dc1').map(({ address }) => address),
+  )
+  world.run(45_000)
+  expect(listRunning(world.hosts)).toEqual(['n1', 'n2', 'n3', 'copy'])
+  expect(world.hosts.map((host) => getRingRecord(host).generation)).toEqual([0, 0, 0, 1])
 })
 
 test('nodes that were waiting to join during a recovery join the recovered ring', () => {

@@ -14,7 +14,8 @@
  *    adopts it. The others receive it from any survivor.
  * 4. A node of the recovered ring sends its record to every node of another ring that contacts it.
  *    A receiver that the recovery has removed fences itself for good, and stops. One that was still
- *    waiting to join adopts the record.
+ *    waiting to join adopts the record. Neither does so while a survivor is up in its own ring as
+ *    another process: the recovery then ran on a copy of that node's disk.
  *
  * There are no ballots, because a node's state only grows, the recovered record is a function of
  * that state, and a fenced node listens only to its own survivors. Once all survivors have reported
@@ -33,6 +34,7 @@ import { NEVER, type Address, type Millis } from '../../base/machine.js'
 import { RetryTimer } from '../../base/timers.js'
 import type { HostId } from '../../gossip/identity.js'
 import { encodeRecoveryFence, ringKeys, type RecoveryFence } from '../durable-ring.js'
+import type { Peers } from '../peers.js'
 import { sortUnique } from '../plan/stages.js'
 import { decodeRecord, type EncodedRecord } from '../record/record-codec.js'
 import {
@@ -53,6 +55,7 @@ type RecoveryMessage = RingMessageOf<'recovery'>
 
 interface OnlineRecoveryDeps {
   readonly outbox: RingOutbox
+  readonly peers: Pick<Peers, 'isPresent' | 'address'>
   readonly log: RecordLog
   readonly learner: Pick<Learner, 'learnRecords'>
   readonly acceptor: Pick<RingAcceptor, 'isDiskStale'>
@@ -202,7 +205,7 @@ export class OnlineRecovery {
     const current = this.deps.log.current?.record
     const received = body.record === null ? undefined : decodeRecord(body.record)
     if (current !== undefined && received !== undefined && succeeds(received.record, current))
-      this.handleRecoveredRecord(received, current, sender)
+      this.handleRecoveredRecord(received, current, sender, from)
     else if (!body.isReply) this.announceTo(from)
   }
 
@@ -211,6 +214,7 @@ export class OnlineRecovery {
     received: EncodedRecord,
     current: RingRecord,
     sender: HostId,
+    from: Address,
   ): void {
     const { log, learner } = this.deps
     const isFullMember = (record: RingRecord): boolean =>
@@ -219,11 +223,24 @@ export class OnlineRecovery {
     if (isFullMember(received.record)) {
       if (this.isFenced && this.isSurvivor(sender) && canAppend && !log.isWriting)
         learner.learnRecords([received], sender)
-    } else if (findNamedNode(received.record, this.self) !== undefined || isFullMember(current))
+      return
+    }
+    if (this.mayStemFromCopy(received.record, sender, from)) return
+    if (findNamedNode(received.record, this.self) !== undefined || isFullMember(current))
       this.extendFence([this.self])
     // This node was waiting to join. It cannot switch if it has followed the lost side too far.
     else if (canAppend) learner.learnRecords([received], sender)
     else if (!log.isWriting) this.extendFence([this.self])
+  }
+
+  /**
+   * Whether a survivor of a recovery seems to run in this ring too. A real one has left it, so it is
+   * soon marked down, and a later announcement is accepted. Until then it is known by its address.
+   */
+  private mayStemFromCopy(recovered: RingRecord, sender: HostId, from: Address): boolean {
+    const { peers } = this.deps
+    if (peers.isPresent(sender) && peers.address(sender) === from) return false
+    return listSurvivors(recovered, []).some(({ hostId }) => peers.isPresent(hostId))
   }
 
   private extendFence(added: readonly HostId[]): void {
