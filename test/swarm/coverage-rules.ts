@@ -108,7 +108,6 @@ const UNREACHED_FUNCTIONS: Readonly<Record<string, Readonly<Record<string, reado
     ],
   },
   'They need a rare order of events': {
-    'cluster/changes/online-recovery.ts': ['handleMessageOfOtherRing', 'canAdopt'],
     'cluster/changes/ring-acceptor.ts': ['discardAcceptedValue', 'discardAccepted'],
   },
   'Drawn rings are not at feature levels 2 to 4': {
