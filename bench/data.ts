@@ -62,7 +62,6 @@ const clusterView = {
   isDown: () => false,
   canServeRows: () => true,
   hasKeyspace: () => true,
-  featureLevel: 1,
   isInOtherDatacenter: () => false,
   addressOf: () => undefined,
   findHandoverRejection: () => undefined,

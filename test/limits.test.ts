@@ -46,7 +46,7 @@ import { MAX_HOSTS_PER_REQUEST } from '../src/cluster/change-request.js'
 import { MAX_BANNED_NODES } from '../src/cluster/plan/stages.js'
 import { MAX_RECORD_LIST_LENGTH } from '../src/cluster/record/record.js'
 import { MAX_SHARED_GROUPS, MAX_SHARDS } from '../src/features/sharding/agent/shard-assignment.js'
-import { MAX_RECORD_BYTES, MAX_RING_MESSAGE_BYTES } from '../src/cluster/record/fields.js'
+import { MAX_RECORD_BYTES } from '../src/cluster/record/fields.js'
 import { MAX_HINT_BYTES_PER_REPLICA } from '../src/features/kv/core/repair/hints.js'
 import { MAX_NAME_BYTES } from '../src/gossip/identity.js'
 import { MAX_METADATA_VALUE_BYTES } from '../src/gossip/wire/member-update.js'
@@ -95,7 +95,6 @@ const limits: Readonly<Record<string, string>> = {
   'Channel response': formatBytes(MAX_RPC_PAYLOAD_BYTES),
   'Unanswered messages to one instance': formatBytes(MAX_IN_FLIGHT_BYTES),
   'Ring record': formatBytes(MAX_RECORD_BYTES),
-  'Ring record below feature level 5': formatBytes(MAX_RING_MESSAGE_BYTES),
   'Settings in the ring record': formatCount(MAX_RECORD_LIST_LENGTH),
   'Banned nodes in the ring record': formatCount(MAX_BANNED_NODES),
   'Nodes per `murmur remove`': formatCount(MAX_HOSTS_PER_REQUEST),

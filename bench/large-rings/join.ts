@@ -7,7 +7,7 @@
  *
  *     npm run bench:large-rings                      # 100 and 1,000 members
  *     npm run bench:large-rings -- 10000 --after 0   # without the time after the change
- *     npm run bench:large-rings -- 300 --level 4     # at an earlier feature level
+ *     npm run bench:large-rings -- 300 --level 5     # at an earlier feature level
  *     npm run bench:large-rings -- 100 200 --alter
  *
  * All nodes run in one process, and share what is immutable: decoded records by digest, the token

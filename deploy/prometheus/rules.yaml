@@ -444,6 +444,16 @@ groups:
           runbook: docs/runbook.md#featuresunused
           agents: '{{ $value }}'
 
+      - alert: upgrade.unsupported
+        expr: count by (cluster, node, grave) (murmur_findings{code="upgrade.unsupported"})
+        for: 5m
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a rolling upgrade has started from a feature level that is too old'
+          runbook: docs/runbook.md#upgradeunsupported
+          agents: '{{ $value }}'
+
       - alert: intent.waits
         expr: count by (cluster, node, grave) (murmur_findings{code="intent.waits"})
         for: 1h
@@ -632,16 +642,6 @@ groups:
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}the lock voters are waiting for earlier leases to expire'
           runbook: docs/runbook.md#locksresting
-          agents: '{{ $value }}'
-
-      - alert: locks.old-disk
-        expr: count by (cluster, node, grave) (murmur_findings{code="locks.old-disk"})
-        for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
-        annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a lock voter has stopped voting because its disk is stale'
-          runbook: docs/runbook.md#locksold-disk
           agents: '{{ $value }}'
 
       - alert: database.unwritable

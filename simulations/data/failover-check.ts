@@ -5,7 +5,6 @@
 import { groupBy } from '../../src/base/group-by.js'
 import type { Millis } from '../../src/base/machine.js'
 import { ringKeys } from '../../src/cluster/durable-ring.js'
-import { hasFeature } from '../../src/cluster/record/features.js'
 import { getRingVoters, type RingRecord } from '../../src/cluster/record/record.js'
 import type { VirtualHost } from '../host.js'
 import type { World } from '../world.js'
@@ -84,7 +83,7 @@ function findMostCriticalDatacenter(record: RingRecord): string | undefined {
 
 /** Returns the members' hosts if they span three datacenters and all can vote, otherwise none. */
 function listMembersIfHealthy(world: World, { newest }: RingChecks): VirtualHost[] {
-  if (newest === undefined || !hasFeature(newest.features, 'voterPlacement')) return []
+  if (newest === undefined) return []
   const hosts = world.live.filter(
     ({ hostId, node }) =>
       node?.trusted === true && newest.members.some((member) => member.hostId === hostId),

@@ -10,7 +10,6 @@ import { getAffectedReplicas } from '../../src/cluster/plan/affected-ranges.js'
 import { listReplications, getTokenRing } from '../../src/cluster/plan/layout.js'
 import { ringKeys } from '../../src/cluster/durable-ring.js'
 import { listMoveParts } from '../../src/cluster/record/batch.js'
-import { hasFeature } from '../../src/cluster/record/features.js'
 import {
   findRingMember,
   getRingVoters,
@@ -103,11 +102,9 @@ function hasMajority(world: World, group: readonly HostId[]): boolean {
 }
 
 function listQuorumGroups(record: RingRecord, survives: SurvivorPredicate): (readonly HostId[])[] {
-  // A movement to a lost joining node is rolled back, if the feature level supports that.
+  // A movement to a lost joining node is rolled back.
   const isNeeded = (hostId: HostId): boolean =>
-    survives(hostId) ||
-    !hasFeature(record.features, 'removalDuringMovement') ||
-    findRingMember(record, hostId)?.state !== 'joining'
+    survives(hostId) || findRingMember(record, hostId)?.state !== 'joining'
   const hasSome = ({ length }: readonly HostId[]): boolean => length > 0
   const groups: (readonly HostId[])[] = [getRingVoters(record).map(({ hostId }) => hostId)]
   for (const move of record.moves) {

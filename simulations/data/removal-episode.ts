@@ -10,7 +10,6 @@ import type { RingChange } from '../../src/cluster/change-request.js'
 import { planDatacenterRemoval } from '../../src/cluster/changes/datacenter-removal.js'
 import { previewDatacenterRemoval } from '../../src/cluster/changes/datacenter-removal-preview.js'
 import { ringKeys } from '../../src/cluster/durable-ring.js'
-import { hasFeature } from '../../src/cluster/record/features.js'
 import { findBannedNode, findRingMember, type RingRecord } from '../../src/cluster/record/record.js'
 import { listReplicationFactors, networkTopologyStrategy } from '../../src/ring/replication.js'
 import { Exemptions } from '../checks/exemptions.js'
@@ -87,7 +86,7 @@ export function isHealthy({ node }: VirtualHost): boolean {
  */
 export function canRunRemovalEpisode({ live }: World): boolean {
   const record = live[0]?.node?.record?.record
-  if (record === undefined || !hasFeature(record.features, 'onlineRecovery')) return false
+  if (record === undefined) return false
   const healthy = live.filter(isHealthy)
   const leaving = live
     .flatMap(({ node }) => node?.ringView().pendingRequests ?? [])

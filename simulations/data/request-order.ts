@@ -11,7 +11,6 @@ import {
   type RingChange,
 } from '../../src/cluster/change-request.js'
 import { listMoveParts } from '../../src/cluster/record/batch.js'
-import { hasFeature } from '../../src/cluster/record/features.js'
 import { findBannedNode, type RingRecord } from '../../src/cluster/record/record.js'
 import type { Exemptions } from '../checks/exemptions.js'
 import type { VirtualHost } from '../host.js'
@@ -51,7 +50,7 @@ export class RequestOrder {
     for (const { id, epoch, outcome } of record.settled) {
       const request = this.submissions.get(id)
       if (request === undefined || epoch !== record.epoch || outcome !== 'done') continue
-      const later = this.applied.find((other) => this.overrides(request, other, parent))
+      const later = this.applied.find((other) => this.overrides(request, other))
       if (later !== undefined) {
         const [first, second] = [request, later].map(({ intent }) =>
           formatChangeLabel(intent.wish, parent),
@@ -85,10 +84,10 @@ export class RequestOrder {
   }
 
   /** Whether `request` undoes `other`, which was made later and applied earlier. */
-  private overrides(request: Submission, other: Submission, { features }: RingRecord): boolean {
+  private overrides(request: Submission, other: Submission): boolean {
     if (other.at <= request.at) return false
     const [change, later] = [request.intent.wish, other.intent.wish]
-    // Dropping a newer keyspace loses data, so neither clocks nor the feature level excuse it.
+    // Dropping a newer keyspace loses data, so clocks do not excuse it.
     if (change.kind === 'drop' && later.kind === 'create') return change.name === later.name
     const cancelled = this.submissions.get(getCancelledId(later))?.intent.wish
     const isConflict =
@@ -98,8 +97,7 @@ export class RequestOrder {
       return !this.exemptions.allow(
         'the clocks of two agents have reversed the order of their requests',
       )
-    if (hasFeature(features, 'staleRequestRejection')) return true
-    return !this.exemptions.allow('below level 5, a restarted voter forgets the order of requests')
+    return true
   }
 }
 

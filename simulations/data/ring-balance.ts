@@ -7,7 +7,6 @@ import { groupBy } from '../../src/base/group-by.js'
 import { parseClusterSettings } from '../../src/cluster/cluster-settings.js'
 import { getAllocationReplication, getTokenRing } from '../../src/cluster/plan/layout.js'
 import { computeRebalancePass } from '../../src/cluster/plan/rebalancing.js'
-import { hasFeature } from '../../src/cluster/record/features.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
 import { getWeight } from '../../src/ring/member.js'
 import { getOwnership } from '../../src/ring/ownership.js'
@@ -35,12 +34,7 @@ export function judgeBalance(record: RingRecord): Balance {
   const { rebalanceAbove, rebalanceGain } = parseClusterSettings(record.config)
   const ring = getTokenRing(record)
   const replication = getAllocationReplication(record, [])
-  const measure = (candidate: Ring): Imbalances => {
-    const imbalances = measureImbalances(candidate, replication)
-    // Older feature levels consider only the fullest node of the whole ring.
-    const isByDatacenter = hasFeature(record.features, 'rebalanceMustImprove')
-    return isByDatacenter ? imbalances : new Map([['', findHighest(imbalances)]])
-  }
+  const measure = (candidate: Ring): Imbalances => measureImbalances(candidate, replication)
   const before = measure(ring)
   if (findHighest(before) <= Math.max(rebalanceAbove, TARGET)) return 'balanced'
 

@@ -33,7 +33,8 @@ import { encodeBuild } from '../cluster/reports/build-info.js'
 import { createFinding, type Finding, type FindingEvidence } from '../cluster/reports/finding.js'
 import { findSettingConflicts } from '../gossip/setting-conflicts.js'
 import { encodeFindings } from '../cluster/reports/findings-metadata.js'
-import { describeUnsupportedUpgrade } from '../cluster/reports/upgrade-path.js'
+import { PREVIOUS_RELEASE_LEVEL } from '../cluster/record/features.js'
+import { checkUpgradePath } from '../cluster/reports/upgrade-path.js'
 import {
   checkForeignSeeds,
   checkMissingRing,
@@ -221,6 +222,7 @@ export class RunningAgent implements AgentCore, Host {
   private lastMoveIds: readonly string[] = []
   /** Whether any peer has ever been up. */
   private hadPeer = false
+  private hasWarnedOfUpgrade = false
   /** Whether seed resolution has produced a first result, or there are no seeds. */
   private areSeedsResolved: boolean
   private hasJoined = false
@@ -334,8 +336,6 @@ export class RunningAgent implements AgentCore, Host {
   start(): void {
     const { configuration, transport, api, encryption, internalAddress } = this.deps
     this.startedAt = monotonic()
-    const upgradeWarning = describeUnsupportedUpgrade(this.node.record?.record, this.hostId)
-    if (upgradeWarning !== undefined) this.log.say('warn', upgradeWarning)
     this.storageScope.deferTask(() => this.store.close())
     transport.setReceiver({
       receive: (from, bytes, via) => this.driver.receive(from, bytes, via),
@@ -609,12 +609,14 @@ export class RunningAgent implements AgentCore, Host {
         this.manifest.update(event.self)
         this.markDirectoryIfLeft()
         this.emitReady(event.self.generation)
+        this.warnOfUnsupportedUpgrade()
         break
       case 'self.reborn':
         this.manifest.update(event.self)
         break
       case 'ring.changed':
         this.findings.republish()
+        this.warnOfUnsupportedUpgrade()
         this.markDirectoryIfLeft()
         this.manifest.update()
         this.resolveJoinedIfDue()
@@ -763,6 +765,17 @@ export class RunningAgent implements AgentCore, Host {
   /** Whether the keyring is the one in the data directory. */
   private get hasManagedKeyring(): boolean {
     return this.configuration.keyring === getManagedKeyringPath(this.configuration.dataDir)
+  }
+
+  private warnOfUnsupportedUpgrade(): void {
+    const record = this.node.record?.record
+    if (this.hasWarnedOfUpgrade || record === undefined) return
+    // The view of a large cluster is expensive to build.
+    if (record.features >= PREVIOUS_RELEASE_LEVEL) return
+    for (const { what, next } of checkUpgradePath(this.node.view(this.now()), record)) {
+      this.hasWarnedOfUpgrade = true
+      this.log.say('warn', `${toSentence(what)} ${next}`)
+    }
   }
 
   /** If this node has left the ring for good, marks its data directory as no longer needed. */

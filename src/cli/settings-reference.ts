@@ -111,7 +111,7 @@ ${renderSettingsTable(clusterSettings, inlineCode)}
 ## Application settings
 
 ${command('config set app.NAME VALUE').text} stores a value for your applications, such as a schema version or
-a feature flag. All nodes switch to it at the same epoch. It needs feature level 2 or later.
+a feature flag. All nodes switch to it at the same epoch.
 
 | To | Use |
 |---|---|

@@ -13,7 +13,6 @@ import { command, msg } from '../base/message.js'
 import { compareNatural } from '../base/natural-order.js'
 import { DEFAULT_LOCATION, type HostId } from '../gossip/identity.js'
 import { listMoveParts } from './record/batch.js'
-import { hasFeature } from './record/features.js'
 import {
   type BannedNode,
   type RecordMember,
@@ -176,7 +175,7 @@ export function listStepsToAbandonJoin(
   const move = listMoveParts(record).find(
     ({ nodes, by }) => by === hostId || nodes.includes(hostId),
   )
-  if (move?.stage === 'back' && hasFeature(record.features, 'removalDuringMovement')) {
+  if (move?.stage === 'back') {
     const argv = ['murmur', 'remove', getCommandLineName(record, member), '--accept-data-loss']
     return [{ do: 'run', argv, when }]
   }

@@ -112,8 +112,8 @@ export const ringSettings = {
     min: 0,
     max: 1_000_000_000,
     why:
-      'Size limit of that history. The current epoch is always kept. From feature level 5 on, ' +
-      'an epoch counts as at most 200,000 bytes.',
+      'Size limit of that history. The current epoch is always kept. ' +
+      'An epoch counts as at most 200,000 bytes.',
   },
 } as const satisfies SettingDeclarations
 

@@ -40,6 +40,7 @@ const FINDINGS_TESTED_ELSEWHERE: Readonly<Record<string, readonly FindingCode[]>
   'test/world/partial-partition.test.ts': ['link.broken'],
   'test/world/datacenter-names.test.ts': ['datacenter.case'],
   'test/world/datacenter-removal.test.ts': ['ring.recovering', 'datacenter.down'],
+  'test/cluster/upgrade-path.test.ts': ['upgrade.unsupported'],
   'test/world/clocks.test.ts': ['clock.differs'],
   'test/agent/data/corrupt-rows.test.ts': ['copy.waits'],
   'test/cluster/repair-status.test.ts': ['copies.unproved'],
@@ -70,7 +71,7 @@ const SELF_DETECTION_TESTS: Readonly<Record<string, readonly FindingCode[]>> = {
   'test/agent/consul/unwritable.test.ts': ['database.unwritable'],
   'test/agent/consul/store-capacity.test.ts': ['databases.full'],
   'test/agent/services/agents.slow.test.ts': ['service.failing'],
-  'test/agent/operator-mistakes.slow.test.ts': ['rows.old-disk', 'locks.old-disk', 'state.lost'],
+  'test/agent/operator-mistakes.slow.test.ts': ['rows.old-disk', 'state.lost'],
   'test/agent/data/corrupt-rows.test.ts': ['rows.damaged'],
   'simulations/data/simulated-row-services.ts': ['rows.lost'],
 }

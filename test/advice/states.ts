@@ -566,7 +566,7 @@ export const SELF_REPORTED_FINDINGS: readonly FindingCode[] = [
   'settings.conflict',
   ...(['keyring.refused', 'certificate.ends', 'certificate.refused', 'tokens.refused'] as const),
   ...(['rows.refused', 'rows.engine', 'rows.damaged', 'rows.lost', 'rows.old-disk'] as const),
-  ...(['locks.old-disk', 'databases.full', 'database.unwritable', 'service.failing'] as const),
+  ...(['databases.full', 'database.unwritable', 'service.failing'] as const),
   'state.lost',
   'rows.unconfirmed',
 ]

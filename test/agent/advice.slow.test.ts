@@ -11,7 +11,7 @@ import { openApi } from '../../src/agent/api/server.js'
 import { assertDefined } from '../../src/base/assert.js'
 import { runCli } from '../../src/cli/run.js'
 import { Node } from '../../src/cluster/node.js'
-import { FEATURE_LEVELS, MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import { diagnose } from '../../src/features/doctor/core/doctor.js'
 import { FINDINGS, type Finding, type FindingCode } from '../../src/cluster/reports/finding.js'
 import { simpleStrategy } from '../../src/ring/replication.js'
@@ -378,9 +378,9 @@ const CASES_BY_FINDING: Readonly<
   'rows.damaged': 'manual',
   'rows.lost': 'manual',
   'rows.old-disk': 'voter.mute',
-  'locks.old-disk': 'voter.mute',
   'database.unwritable': 'manual',
   'databases.full': 'manual',
+  'upgrade.unsupported': 'manual',
   'locks.resting': 'manual',
   'data.mixed': 'manual',
   'store.behind': 'manual',
@@ -536,26 +536,6 @@ test.each(REJECTED_COMMANDS)(
     await followStep(cluster, errorOutput, step)
   },
 )
-
-test('keyspace alter at an old feature level suggests upgrade and repair commands that succeed', async () => {
-  const cluster = upgradedCluster(FEATURE_LEVELS.refillOnStrategyChange - 1)
-  const { world, hosts } = cluster
-  submitChange(world, nth(hosts, 0), {
-    kind: 'create',
-    name: 'shop',
-    replication: simpleStrategy(3),
-  })
-  waitForRingRecord(world, hosts, ({ keyspaces }) => keyspaces.length === 1)
-  const alter = 'murmur keyspace alter shop --replication dc1=2,dc2=1'
-  const { out } = await runCommand(cluster, alter)
-  waitForRingRecord(world, hosts, ({ keyspaces }) => keyspaces[0]?.replication.kind === 'network')
-  const steps = [/^murmur config upgrade$/, /^murmur repair now shop$/]
-  for (const step of steps) await followStep(cluster, out.text, step)
-  waitForRingRecord(world, hosts, ({ features }) => features === MAX_FEATURE_LEVEL)
-  expect(
-    (await runCommand(cluster, alter.replace('dc1=2,dc2=1', 'simple:3'))).out.text,
-  ).not.toContain('upgrade')
-})
 
 test('--replace with an ambiguous name is rejected, and the suggested host ID works', () => {
   const { world, hosts } = bootstrapCluster(4, { seed: SEED })

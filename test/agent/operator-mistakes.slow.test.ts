@@ -32,8 +32,6 @@ import { DEFAULT_CLUSTER_NAME } from '../../src/gossip/identity.js'
 import { ringKeys } from '../../src/cluster/durable-ring.js'
 import type { Node } from '../../src/cluster/node.js'
 import { findNonVotingMembers } from '../../src/cluster/reports/quorum-loss.js'
-import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
-import { encodeRecord } from '../../src/cluster/record/record-codec.js'
 import { collectSelfReportedFindings } from '../../src/cluster/reports/findings-metadata.js'
 import { until } from '../until.js'
 import { zeroLogSector } from './data/zeroed-log.js'
@@ -178,50 +176,6 @@ test('rows.old-disk survives a restart, and the node can be replaced only from a
   const say = jest.fn<Log['say']>()
   await start('a', replaceSettings, { log: { ...silentLog, say } })
   expect(say).not.toHaveBeenCalledWith('warn', expect.anything(), expect.anything())
-})
-
-/** Starts a cluster whose feature level does not yet replace stale lock voters. */
-async function startClusterAtOldFeatureLevel(): Promise<readonly [Agent, Agent]> {
-  await startCluster()
-  const previousAgents = agents.map(({ address }, i) => ({ name: 'abc'.charAt(i), bind: address }))
-  await Promise.all(agents.map((agent) => agent.stop('now')))
-  agents.length = 0
-  for (const { name } of previousAgents) {
-    const stopped = await openStoppedNode(join(base, name))
-    const older = encodeRecord({
-      ...stopped.record.record,
-      features: FEATURE_LEVELS.staleLockVoterReplacement - 1,
-    })
-    await stopped.replace(assertDefined(older, 'a record that fits'))
-    await stopped.close()
-  }
-  for (const { name, bind } of previousAgents) await start(name, { bind })
-  const [a, b] = agents
-  return [assertDefined(a, 'a'), assertDefined(b, 'b')]
-}
-
-test('a lock voter with a stale disk stops voting, also after a restart', async () => {
-  const [a, b] = await startClusterAtOldFeatureLevel()
-  const listFindingCodes = () =>
-    collectSelfReportedFindings(a.node.view(a.now())).map(({ code }) => code)
-  await b.stop('drain')
-  cpSync(join(base, 'b'), join(base, 'backup'), { recursive: true })
-  const restarted = await start('b')
-  // With c stopped, a needs the vote of b.
-  await agents[2]?.stop('now')
-  for (const name of ['x', 'y', 'z']) await (await a.lock(name)).release()
-  await restarted.stop('now')
-  rmSync(join(base, 'b'), { recursive: true })
-  renameSync(join(base, 'backup'), join(base, 'b'))
-  const restored = await start('b')
-  const granted = a.lock('x')
-  await until(() => listFindingCodes().includes('locks.old-disk'))
-  await start('c')
-  await (await granted).release()
-  await restored.stop('now')
-  await until(() => !listFindingCodes().includes('locks.old-disk'))
-  await start('b')
-  await until(() => listFindingCodes().includes('locks.old-disk'))
 })
 
 /**

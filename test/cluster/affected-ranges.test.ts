@@ -137,20 +137,20 @@ function addRangeDifference(
   const [oldByDc, newByDc] = [groupReplicas(before, end), groupReplicas(after, end)]
   const [all, then] = [before, after].map((each) => each.replicasOf(end).map(({ id }) => id))
   const [oldReplicas, newReplicas] = [assertDefined(all, 'before'), assertDefined(then, 'after')]
-  if (oldReplicas.join() === newReplicas.join()) return
-  for (const id of newReplicas) if (!oldReplicas.includes(id)) found.targets.add(id)
   const isSameStrategy = before.replication.kind === after.replication.kind
-  const needsRefill =
-    canMissNewQuorum(oldReplicas.length, newReplicas.length) ||
-    (isSameStrategy && [...oldByDc.keys()].some((dc) => !newByDc.has(dc))) ||
-    [...newByDc].some(([dc, group]) =>
-      canMissNewQuorum(
-        isSameStrategy ? (oldByDc.get(dc)?.length ?? 0) : (oldByDc.get(dc) ?? oldReplicas).length,
-        group.length,
-      ),
-    )
+  if (isSameStrategy && oldReplicas.join() === newReplicas.join()) return
+  for (const id of newReplicas) if (!oldReplicas.includes(id)) found.targets.add(id)
+  const smallestQuorum = (groups: Map<string, string[]>): number =>
+    Math.min(...[...groups.values()].map(({ length }) => majority(length)))
+  const needsRefill = isSameStrategy
+    ? canMissNewQuorum(oldReplicas.length, newReplicas.length) ||
+      [...oldByDc.keys()].some((dc) => !newByDc.has(dc)) ||
+      [...newByDc].some(([dc, group]) =>
+        canMissNewQuorum(oldByDc.get(dc)?.length ?? 0, group.length),
+      )
+    : smallestQuorum(oldByDc) + smallestQuorum(newByDc) <= oldReplicas.length
   if (needsRefill) for (const id of newReplicas) found.targets.add(id)
-  if ([...oldReplicas].sort().join() === [...newReplicas].sort().join()) return
+  if (isSameStrategy && [...oldReplicas].sort().join() === [...newReplicas].sort().join()) return
   for (const group of oldByDc.values()) found.oldGroups.add(group.sort().join())
   for (const group of newByDc.values()) found.newGroups.add(group.sort().join())
 }

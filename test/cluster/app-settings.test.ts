@@ -1,8 +1,9 @@
 /** Tests validation and storage of user-defined `app.*` settings in the ring record. */
 import { describe, expect, test } from '@jest/globals'
+import { readReasons } from '../../src/cluster/record/record-reasons.js'
 import { diffCustomSettings, getCustomSettings } from '../../src/cluster/cluster-settings.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
-import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import { decodeRecord } from '../../src/cluster/record/record-codec.js'
 import { applyChanges, bootstrapRing, createJoiningNode, planOutcome } from './fixture.js'
 
@@ -15,12 +16,16 @@ const configure = (name: string, value: string) => ({ kind: 'configure', name, v
 test('an app setting is stored beside the cluster settings until it is unset', () => {
   const set = applyChanges(ring, [configure('app.schema', '7'), configure('autoReplace', 'true')])
   expect(getCustomSettings(set.record.config)).toEqual({ 'app.schema': '7' })
-  expect(set.record.why).toContain('app.schema is set to 7')
+  expect(readReasons(set.record).map(({ reason }) => reason)).toContainEqual({
+    code: 'app-setting.set',
+    setting: 'app.schema',
+    value: '7',
+  })
   expect(decodeRecord(set.bytes)?.record.config).toEqual(set.record.config)
   expect(diffCustomSettings(ring.record.config, set.record.config)).toEqual(['app.schema'])
   const unset = applyChanges(set, [configure('app.schema', '')])
   expect(unset.record.config).toEqual([{ name: 'autoReplace', value: 'true' }])
-  expect(unset.record.why).toEqual(['app.schema is unset'])
+  expect(readReasons(unset.record)).toMatchObject([{ reason: { code: 'app-setting.unset' } }])
   expect(diffCustomSettings(set.record.config, unset.record.config)).toEqual(['app.schema'])
 })
 
@@ -79,13 +84,12 @@ test('setting an app setting to its current value is void', () => {
   expect(planOutcome(set, configure('app.schema', '7'))).toMatchObject({ kind: 'void' })
 })
 
-test.each([
-  [FEATURE_LEVELS.characterSafeTruncation, '...'],
-  [FEATURE_LEVELS.characterSafeTruncation - 1, '\ufffd...'],
-])('at feature level %i, a reason truncated inside an emoji ends in %s', (features, end) => {
+test('a reason is not truncated inside an emoji', () => {
   const prefix = 'a'.repeat(59)
-  const set = applyChanges(createFirstRecord([createJoiningNode('n1', 8, features)], 0), [
+  const set = applyChanges(createFirstRecord([createJoiningNode('n1', 8, MAX_FEATURE_LEVEL)], 0), [
     configure('app.x', `${prefix}😀`),
   ])
-  expect(decodeRecord(set.bytes)?.record.why).toEqual([`app.x is set to ${prefix}${end}`])
+  expect(decodeRecord(set.bytes)?.record.why).toEqual([
+    JSON.stringify(['done', 'app-setting.set', 'app.x', `${prefix}...`]),
+  ])
 })

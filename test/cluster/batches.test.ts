@@ -12,7 +12,6 @@ import { decodeRecord, type EncodedRecord } from '../../src/cluster/record/recor
 import {
   applyChanges,
   bootstrapBatchingRing,
-  bootstrapRing,
   createAllAcks,
   createJoiningNode,
   finishMoves,
@@ -88,16 +87,6 @@ describe('starting a batch', () => {
       record: { moves: [{ nodes: listNames(7, 8).map(hostIdFor) }] },
       decided: [{}, {}, { decision: { reason: { code: 'join.datacenter-case', node: 'n9' } } }],
     })
-  })
-
-  test('below feature level 5, joins start one by one and batchWindow is rejected', () => {
-    const old = withKeyspace(bootstrapRing(...listNames(1, 6)))
-    expect(applyChanges(old, joins(7, 9)).record.moves).toMatchObject([
-      { nodes: [hostIdFor('n7')] },
-    ])
-    const setting = { kind: 'configure', name: 'batchWindow', value: '5' } as const
-    expect(planOutcome(old, setting).reason).toMatchObject({ code: 'setting.needs-level' })
-    expect(planOutcome(six, setting).kind).toBe('done')
   })
 
   test('a batch waits for any movement, and any movement waits for a batch', () => {
@@ -204,6 +193,5 @@ describe('gathering requests', () => {
   test('one plan gets a limited number of nodes and tokens', () => {
     expect(countHeld(six, atOnce(130), 1000)).toBe(2)
     expect(countHeld(six, atOnce(6), 1000, 1024)).toBe(2)
-    expect(countHeld(bootstrapRing('n1'), atOnce(20), 0)).toBe(4)
   })
 })

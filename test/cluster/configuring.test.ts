@@ -1,10 +1,9 @@
 /** Tests how the planner changes cluster settings, keyspace replication and the feature level. */
 import { describe, expect, test } from '@jest/globals'
-import { assertDefined } from '../../src/base/assert.js'
+import { readReasons } from '../../src/cluster/record/record-reasons.js'
 import { parseClusterSettings } from '../../src/cluster/cluster-settings.js'
 import { getAffectedReplicas } from '../../src/cluster/plan/affected-ranges.js'
 import { getTokenRing } from '../../src/cluster/plan/layout.js'
-import { encodeRecord } from '../../src/cluster/record/record-codec.js'
 import { Placement } from '../../src/ring/placement.js'
 import { networkTopologyStrategy, describeReplication } from '../../src/ring/replication.js'
 import {
@@ -35,7 +34,11 @@ describe('a cluster setting', () => {
       autoReplaceAfter: 1800,
       autoReplace: false,
     })
-    expect(configured.record.why).toEqual(['autoReplaceAfter from 3600 to 1800'])
+    expect(readReasons(configured.record)).toMatchObject([
+      {
+        reason: { code: 'setting.changed', setting: 'autoReplaceAfter', from: '3600', to: '1800' },
+      },
+    ])
     expect(applyChanges(configured, [configure('autoReplaceAfter', '')]).record.config).toEqual([])
     expect(applyChanges(configured, [configure('autoReplaceAfter', '3600')]).record.config).toEqual(
       [],
@@ -118,21 +121,6 @@ describe('altering the replication of a keyspace', () => {
     })
   })
 
-  test('delays an upgrade to a feature level that changes the streaming rules', () => {
-    const members = ringWithKeyspace.record.members.map((member) => ({ ...member, features: 3 }))
-    const upgradable = assertDefined(
-      encodeRecord({ ...ringWithKeyspace.record, members }),
-      'a record that fits',
-    )
-    const altering = applyChanges(upgradable, [alter(3)])
-    const decisions = [2, 3].map((features) => planOutcome(altering, { kind: 'upgrade', features }))
-    expect(decisions).toMatchObject([
-      { kind: 'done' },
-      { kind: 'waits', reason: { code: 'wait.move-in-progress', move: { keyspace: 'shop' } } },
-    ])
-    expect(planOutcome(finishMoves(altering), { kind: 'upgrade', features: 3 }).kind).toBe('done')
-  })
-
   test('does not affect a keyspace of the same name that was dropped and re-created meanwhile', () => {
     const prepared = applyChanges(ringWithKeyspace, [alter(3)])
     const dropped = applyChanges(prepared, [{ kind: 'drop', name: 'shop' }])
@@ -211,7 +199,9 @@ test('the feature level can be raised once every upgraded member has reported it
     threeNodeRing,
   )
   expect(upgraded.record.members.map((member) => member.features)).toEqual([2, 2, 2])
-  expect(upgraded.record.why).toEqual(['n3 understands features up to 2'])
+  expect(readReasons(upgraded.record)).toMatchObject([
+    { reason: { code: 'level.reported', node: 'n3', supported: 2 } },
+  ])
   const raised = applyChanges(upgraded, [{ kind: 'upgrade', features }])
   expect(raised.record.features).toBe(2)
   const older = { kind: 'understand', hostId: hostIdFor('n2'), features: 1 } as const

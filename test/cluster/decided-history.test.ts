@@ -22,9 +22,9 @@ import {
 } from '../../src/cluster/changes/cancel-requests.js'
 import { ChangeRequests } from '../../src/cluster/changes/requests.js'
 import { EMPTY_PLANNER_INPUTS, computePlan } from '../../src/cluster/plan/plan.js'
-import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
-import { MAX_RECORDED_DECISIONS, type RingRecord } from '../../src/cluster/record/record.js'
+import { MAX_RECORDED_DECISIONS } from '../../src/cluster/record/record.js'
 import { RingOutbox, type RingTask } from '../../src/cluster/ring-outbox.js'
 import { ringSettings } from '../../src/cluster/ring-settings.js'
 import { VoterHighWaterMarks } from '../../src/cluster/changes/ring-acceptor.js'
@@ -79,13 +79,10 @@ function applyUnrelatedChanges(parent: EncodedRecord, changes: number): EncodedR
 
 describe('a node whose automatic removal was cancelled is exempt from autoReplace', () => {
   const fourNodeRing = bootstrapRing('n1', 'n2', 'n3', 'n4')
-  const ring = applyUnrelatedChanges(
-    withFullHistory(fourNodeRing, FEATURE_LEVELS.lastingReplaceExemption),
-    3,
-  )
+  const ring = applyUnrelatedChanges(withFullHistory(fourNodeRing, MAX_FEATURE_LEVEL), 3)
 
   test('until 256 further requests are decided, and again after the exemption is renewed', () => {
-    const exemption = createAutoReplaceExemption(ring.record, n4, 1)
+    const exemption = createAutoReplaceExemption(n4, 1)
     expect(decodeChangeRequests(encodeChangeRequests([exemption]))).toEqual([exemption])
     // Another request is decided before the exemption.
     const exempted = decide(applyUnrelatedChanges(ring, 1), exemption)
@@ -96,41 +93,25 @@ describe('a node whose automatic removal was cancelled is exempt from autoReplac
     const forgotten = applyUnrelatedChanges(last, 1)
     expect(isExemptFromAutoReplace(forgotten.record, n4, 1)).toBe(false)
     expect(
-      isExemptFromAutoReplace(
-        decide(forgotten, createAutoReplaceExemption(forgotten.record, n4, 1)).record,
-        n4,
-        1,
-      ),
+      isExemptFromAutoReplace(decide(forgotten, createAutoReplaceExemption(n4, 1)).record, n4, 1),
     ).toBe(true)
   })
 
   test('together with another node of the same removal', () => {
     const { record } = decide(
       ring,
-      createAutoReplaceExemption(ring.record, hostIdFor('n3'), 1),
-      createAutoReplaceExemption(ring.record, n4, 1),
+      createAutoReplaceExemption(hostIdFor('n3'), 1),
+      createAutoReplaceExemption(n4, 1),
     )
     expect(
       [hostIdFor('n3'), n4].map((hostId) => isExemptFromAutoReplace(record, hostId, 1)),
     ).toEqual([true, true])
   })
 
-  test('also by an exemption in the old format, which expires with the horizon only below the required feature level', () => {
+  test('also by an exemption that version 0.1.0 stored', () => {
     const change = { kind: 'cancel', move: `of ${n4} by autoReplace` } as const
-    expect(createAutoReplaceExemption(fourNodeRing.record, n4, 1)).toEqual(
-      createChangeRequest(NO_AUTHOR, 0, 1, change),
-    )
-    const exempted = decide(fourNodeRing, createAutoReplaceExemption(fourNodeRing.record, n4, 1))
-    const later: RingRecord = { ...exempted.record, horizon: 9 }
-    expect(isExemptFromAutoReplace(exempted.record, n4, 1)).toBe(true)
-    expect(isExemptFromAutoReplace(later, n4, 1)).toBe(false)
-    expect(
-      isExemptFromAutoReplace(
-        { ...later, features: FEATURE_LEVELS.lastingReplaceExemption },
-        n4,
-        1,
-      ),
-    ).toBe(true)
+    const { record } = decide(fourNodeRing, createChangeRequest(NO_AUTHOR, 0, 1, change))
+    expect(isExemptFromAutoReplace({ ...record, horizon: 9 }, n4, 1)).toBe(true)
   })
 })
 
@@ -294,7 +275,7 @@ describe('a decommission that was rolled back for a removal is resubmitted', () 
   })
 
   test('unless an operator cancelled it at the same time', () => {
-    const { moving, leave, applyRecord, listPendingChanges } = startMovement(3)
+    const { moving, leave, applyRecord, listPendingChanges } = startMovement(MAX_FEATURE_LEVEL)
     applyRecord(moving)
     const cancel = { kind: 'cancel', move: leave.id } as const
     const operatorCancel = createChangeRequest(hostIdFor('n2'), moving.record.epoch, 8, cancel)

@@ -1,19 +1,15 @@
 /**
  * An exhaustive test of one row with fencing tokens, several datacenters, a range movement and lost
- * disks. See `fencing-model/explore.ts`. Each scenario that fails at feature level 4 shows that the
- * model can find the fault that level 5 prevents.
+ * disks. See `fencing-model/explore.ts`.
  */
 import { describe, expect, test } from '@jest/globals'
-import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import { networkTopologyStrategy } from '../../src/ring/replication.js'
 import { sample } from '../soak.js'
-import { explore, type Scenario, type Violation } from './fencing-model/explore.js'
+import { explore, type Scenario } from './fencing-model/explore.js'
 import type { ClientRequest } from './fencing-model/requests.js'
 import type { Topology } from './fencing-model/timeline.js'
 import { hostIdFor, createJoiningNode } from './fixture.js'
-
-const FIXED_LEVEL = FEATURE_LEVELS.datacenterFencing
-const RELEASED_LEVEL = 4
 
 const write = (token: number): ClientRequest => ({ kind: 'write', token, dc: 'dc1' })
 const remove = (token: number): ClientRequest => ({ kind: 'delete', token, dc: 'dc1' })
@@ -49,47 +45,40 @@ function replacingDestroyed(name: string, dc: string): Topology {
   return {
     ...STABLE,
     destroyed: [name],
-    change: (featureLevel) => {
-      const by = createJoiningNode(`n4@${dc}/rack1`, 1, featureLevel)
+    change: () => {
+      const by = createJoiningNode(`n4@${dc}/rack1`, 1, MAX_FEATURE_LEVEL)
       return { kind: 'replace', hostId: hostIdFor(name), by, loseData: true }
     },
   }
 }
 
-const FAULTS_OF_LEVEL_4: readonly (readonly [string, Violation, Scenario])[] = [
+const HAZARDS: readonly (readonly [string, Scenario])[] = [
   [
     'a LOCAL_QUORUM write to a guarded row',
-    'lost write',
     { topology: STABLE, script: inOrder(write(1), localWrite()) },
   ],
   [
     'a LOCAL_QUORUM write after the holder has deleted the row',
-    'lost write',
     { topology: STABLE, script: inOrder(remove(1), localWrite()) },
   ],
   [
     'a LOCAL_QUORUM write after a deletion and a write of the next holder',
-    'lost write',
     { topology: STABLE, script: inOrder(remove(1), write(2), localWrite()) },
   ],
   [
     'a LOCAL_QUORUM write before the first read with a token',
-    'lost write',
     { topology: STABLE, script: inOrder(localWrite(), read(1)) },
   ],
   [
     'a LOCAL_QUORUM write during the first read with a token, while dc2 loses the row',
-    'lost write',
     { topology: STABLE, script: [[read(1), localWrite()]], corrupts: ['n3'] },
   ],
   [
     'a LOCAL_QUORUM write to a deleted row that dc2 loses',
-    'lost write',
     { topology: STABLE, script: inOrder(remove(1), localWrite()), corrupts: ['n3'] },
   ],
   [
     'a LOCAL_QUORUM write in dc3 while dc1 loses the row',
-    'lost write',
     {
       topology: THREE_DATACENTERS,
       script: inOrder(write(1), read(2), localWrite('dc3')),
@@ -98,37 +87,27 @@ const FAULTS_OF_LEVEL_4: readonly (readonly [string, Violation, Scenario])[] = [
   ],
   [
     'a LOCAL_QUORUM write in a datacenter that is being added',
-    'lost write',
     { topology: ADDING_DC2, script: inOrder(remove(1), localWrite()) },
   ],
   [
     'a LOCAL_QUORUM write while the replica in dc2 is decommissioned',
-    'lost write',
     { topology: DECOMMISSIONING_IN_DC2, script: inOrder(remove(1), localWrite()) },
   ],
   [
     'a write of a former holder to a deleted row that dc2 loses',
-    'stale token accepted',
     { topology: STABLE, script: inOrder(remove(2), write(1)), corrupts: ['n3'] },
   ],
 ]
 
-describe.each(FAULTS_OF_LEVEL_4)('%s', (_, violation, scenario) => {
-  test(`ends in "${violation}" at feature level 4`, () => {
-    expect(explore(scenario, RELEASED_LEVEL).violation).toBe(violation)
-  })
-
-  test('is safe with datacenter fencing, and can still succeed', () => {
-    expect(explore(scenario, FIXED_LEVEL)).toEqual({ violation: undefined, canSucceed: true })
-  })
+test.each(HAZARDS)('%s is safe, and can still succeed', (_, scenario) => {
+  expect(explore(scenario)).toEqual({ violation: undefined, canSucceed: true })
 })
 
 test('a later token, which only a global quorum has, survives the removal of a datacenter', () => {
   // Without `addOverlapQuorum`, the remaining replicas each merge one other and can all miss it.
   const script = inOrder(write(1), write(2), write(1))
   const scenario = { topology: REMOVING_DESTROYED_DC2, script, flawlessRequests: sample(0, 1) }
-  expect(explore(scenario, RELEASED_LEVEL).violation).toBe('stale token accepted')
-  expect(explore(scenario, FIXED_LEVEL).violation).toBeUndefined()
+  expect(explore(scenario).violation).toBeUndefined()
 })
 
 const REQUESTS = [localWrite(), write(1), write(2), remove(1), remove(2), read(1), read(2)]
@@ -146,7 +125,7 @@ const ENVIRONMENTS: readonly (readonly [string, Omit<Scenario, 'script'>])[] = [
 ]
 
 function findUnsafe(environment: Omit<Scenario, 'script'>, scripts: Scenario['script'][]) {
-  return scripts.filter((script) => explore({ ...environment, script }, FIXED_LEVEL).violation)
+  return scripts.filter((script) => explore({ ...environment, script }).violation)
 }
 
 describe.each(sample(ENVIRONMENTS, ENVIRONMENTS.slice(0, 1)))('while %s', (_, environment) => {

@@ -21,7 +21,7 @@ import {
   type PlannerResult,
 } from '../../src/cluster/plan/plan.js'
 import { getLastStreamId } from '../../src/cluster/record/batch.js'
-import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
+import { PREVIOUS_RELEASE_LEVEL } from '../../src/cluster/record/features.js'
 import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
 import { networkTopologyStrategy } from '../../src/ring/replication.js'
@@ -53,7 +53,7 @@ export function bootstrapRing(...spec: string[]): EncodedRecord {
 /** Like `bootstrapRing`, at the feature level at which nodes join and leave in batches. */
 export function bootstrapBatchingRing(...spec: string[]): EncodedRecord {
   return createFirstRecord(
-    spec.map((each) => createJoiningNode(each, 8, FEATURE_LEVELS.batchedMovements)),
+    spec.map((each) => createJoiningNode(each, 8, PREVIOUS_RELEASE_LEVEL)),
     0,
   )
 }

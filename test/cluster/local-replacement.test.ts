@@ -11,7 +11,7 @@ import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { getReplicaPlan, type ReplicaSet } from '../../src/cluster/plan/replica-plan.js'
 import { checkBarrier } from '../../src/cluster/plan/stages.js'
 import { NO_ABANDONED_NODES } from '../../src/cluster/plan/step.js'
-import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import { getKeyspaceLabel, type Move } from '../../src/cluster/record/record.js'
 import { getAckRequirements } from '../../src/features/kv/core/requests/consistency.js'
 import { selectNextSource } from '../../src/features/kv/core/streaming/range-streamer.js'
@@ -47,15 +47,14 @@ function listQuorums(replicas: ReplicaSet): string[][] {
 /** Starts replacing n1 of dc1, in a ring in which every node replicates every row. */
 function startReplacement(
   sizes: readonly number[],
-  featureLevel: number = FEATURE_LEVELS.localReplacement,
   replication: Replication = networkTopologyStrategy(
     Object.fromEntries(sizes.map((size, i) => [`dc${i + 1}`, size])),
   ),
 ) {
   const founders = sizes
     .flatMap((size, i) => Array.from({ length: size }, () => `dc${i + 1}`))
-    .map((dc, i) => createJoiningNode(`n${i + 1}@${dc}/rack1`, 1, featureLevel))
-  const by = createJoiningNode('n99@dc1/rack1', 1, featureLevel)
+    .map((dc, i) => createJoiningNode(`n${i + 1}@${dc}/rack1`, 1, MAX_FEATURE_LEVEL))
+  const by = createJoiningNode('n99@dc1/rack1', 1, MAX_FEATURE_LEVEL)
   const ring = applyChanges(createFirstRecord(founders, 0), [
     { kind: 'create', name: 'shop', replication },
   ])
@@ -104,7 +103,6 @@ describe.each([
   const replication = strategy === 'simple' ? simpleStrategy(4) : undefined
   const { hostIds, replicaSets, passesBarrier, selectSources } = startReplacement(
     sizes,
-    undefined,
     replication,
   )
   const [oldQuorums = [], newQuorums = []] = replicaSets.map(listQuorums)
@@ -144,15 +142,14 @@ describe.each([
 })
 
 test.each([
-  { sizes: [3, 1], featureLevel: 5, finishes: true },
-  { sizes: [3, 1], featureLevel: 4, finishes: false },
-  { sizes: [3, 3, 3], featureLevel: 5, finishes: true },
+  { sizes: [3, 1], finishes: true },
+  { sizes: [3, 3, 3], finishes: true },
   // The dead node and dc2 are a QUORUM.
-  { sizes: [3, 3], featureLevel: 5, finishes: false },
+  { sizes: [3, 3], finishes: false },
 ])(
-  'with replicas $sizes at level $featureLevel and dc2 down, a replacement finishes: $finishes',
-  ({ sizes, featureLevel, finishes }) => {
-    const { hostIds, passesBarrier } = startReplacement(sizes, featureLevel)
+  'with replicas $sizes and dc2 down, a replacement finishes: $finishes',
+  ({ sizes, finishes }) => {
+    const { hostIds, passesBarrier } = startReplacement(sizes)
     const [dc1Size = 0, dc2Size = 0] = sizes
     const down = [hostIdFor('n1'), ...hostIds.slice(dc1Size, dc1Size + dc2Size)]
     expect(passesBarrier('prepare', down) && passesBarrier('read-new', down)).toBe(finishes)

@@ -3,9 +3,10 @@
  * state after a quorum is lost.
  */
 import { describe, expect, test } from '@jest/globals'
+import { readReasons } from '../../src/cluster/record/record-reasons.js'
 import { recoverRing } from '../../src/cluster/changes/recovery.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
-import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
+import { PREVIOUS_RELEASE_LEVEL } from '../../src/cluster/record/features.js'
 import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import { findRingMember, getNodeName, type LockVoters } from '../../src/cluster/record/record.js'
 import {
@@ -72,9 +73,9 @@ test('raising the feature level to 2 selects lock voters with empty state', () =
   const raised = applyChanges(reported, [{ kind: 'upgrade', features: 2 }])
   expect(getLockVoters(raised)).toMatchObject({ since: 3, began: 3, before: [], resets: 0 })
   expect(getVoterNames(raised)).toEqual(['n1', 'n2', 'n3'])
-  expect(raised.record.why).toEqual([
-    'feature level from 1 to 2',
-    'the locks are kept by n1, n2, n3',
+  expect(readReasons(raised.record)).toMatchObject([
+    { reason: { code: 'level.raised', from: 1, to: 2 } },
+    { reason: { code: 'lock-voters.chosen', voters: ['n1', 'n2', 'n3'] } },
   ])
 })
 
@@ -182,7 +183,7 @@ describe('a leaving node', () => {
 })
 
 describe('a lock voter with a stale disk', () => {
-  const features = FEATURE_LEVELS.staleLockVoterReplacement
+  const features = PREVIOUS_RELEASE_LEVEL
   const ring = (count: number, level = features): EncodedRecord =>
     createFirstRecord(
       Array.from({ length: count }, (_, i) => createNode(`n${i + 1}`, level)),
@@ -219,7 +220,10 @@ describe('a lock voter with a stale disk', () => {
     const reset = applyChanges(twoNodeRing, [], staleDiskAcks(1, only))
     expect(getVoterNames(reset)).not.toContain(only)
     expect(getLockVoters(reset)).toMatchObject({ began: 2, before: [], resets: 1 })
-    expect(reset.record.why.join()).toContain('have old disks')
+    expect(readReasons(reset.record).at(-1)?.reason).toMatchObject({
+      code: 'lock-voters.reset',
+      cause: 'stale-disks',
+    })
     const moving = applyChanges(ring(3), [], staleDiskAcks(1, 'n1'))
     const left = applyChanges(moving, [remove('n3')], staleDiskAcks(2, 'n1'))
     expect(getLockVoters(left)).toMatchObject({ before: [], resets: 1 })
@@ -228,8 +232,7 @@ describe('a lock voter with a stale disk', () => {
     ).toBe(1)
   })
 
-  test('stays a voter below the required feature level, or if its report is for another voter set', () => {
-    expect(planChanges(ring(3, features - 1), [], staleDiskAcks(1, 'n1')).kind).toBe('nothing')
+  test('stays a voter if its report is for another voter set', () => {
     expect(planChanges(ring(3), [], staleDiskAcks(2, 'n1')).kind).toBe('nothing')
   })
 })
@@ -243,7 +246,10 @@ describe('lock state is reset, with a new start epoch,', () => {
     })
     const left = applyChanges(fiveNodeRing, [remove('n1', 'n2', 'n3')])
     expect(getLockVoters(left)).toMatchObject({ since: 2, began: 2, before: [], resets: 1 })
-    expect(left.record.why.join()).toMatch(/the locks begin anew with n\d: most of those who kept/)
+    expect(readReasons(left.record).at(-1)?.reason).toMatchObject({
+      code: 'lock-voters.reset',
+      cause: 'removed',
+    })
   })
 
   test('if the previous voters are removed during a handover', () => {

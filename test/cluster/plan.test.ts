@@ -8,7 +8,7 @@ import { assertDefined } from '../../src/base/assert.js'
 import { createChangeRequest } from '../../src/cluster/change-request.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { EMPTY_PLANNER_INPUTS, computePlan, getPlan } from '../../src/cluster/plan/plan.js'
-import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import { MAX_RECORDED_DECISIONS, getRingVoters } from '../../src/cluster/record/record.js'
 import { networkTopologyStrategy, simpleStrategy } from '../../src/ring/replication.js'
@@ -156,12 +156,6 @@ describe('the planner rejects a request, with a reason and advice,', () => {
       reason: { code: 'node.still-joining', node: 'n4' },
     },
     {
-      title: 'to remove a joining node',
-      parent: applyChanges(ringWithKeyspace, [join('n4')]),
-      change: remove(['n4']),
-      reason: { code: 'node.still-joining', node: 'n4' },
-    },
-    {
       title: 'to replace a leaving node',
       parent: applyChanges(withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4')), [leave('n4')]),
       change: replace('n4', 'n9'),
@@ -252,8 +246,8 @@ describe('the planner rejects a request, with a reason and advice,', () => {
 })
 
 describe('last-replica protection', () => {
-  const createRemoteKeyspaceRing = (features: number, ...others: string[]): EncodedRecord => {
-    const all = ['n1', 'n2', ...others].map((each) => createJoiningNode(each, 8, features))
+  const createRemoteKeyspaceRing = (...others: string[]): EncodedRecord => {
+    const all = ['n1', 'n2', ...others].map((each) => createJoiningNode(each, 8, MAX_FEATURE_LEVEL))
     const replication = networkTopologyStrategy({ dc2: 1 })
     return applyChanges(createFirstRecord(all, 0), [{ kind: 'create', name: 'far', replication }])
   }
@@ -268,7 +262,7 @@ describe('last-replica protection', () => {
   }
 
   test('rejects an alter or a forced leave until the keyspace is moved or dropped', () => {
-    const current = createRemoteKeyspaceRing(FEATURE_LEVELS.lastReplicaProtection, 'n3@dc2/a')
+    const current = createRemoteKeyspaceRing('n3@dc2/a')
     expect(planOutcome(current, alterToNoReplicas)).toMatchObject(noReplicaRejection)
     expect(planOutcome(current, leave('n3', true))).toMatchObject(noReplicaRejection)
     const moved = finishMoves(
@@ -281,21 +275,14 @@ describe('last-replica protection', () => {
   })
 
   test('lets only one of the last two replicas leave if both are forced at once', () => {
-    const both = createRemoteKeyspaceRing(
-      FEATURE_LEVELS.lastReplicaProtection,
-      'n3@dc2/a',
-      'n4@dc2/a',
-    )
+    const both = createRemoteKeyspaceRing('n3@dc2/a', 'n4@dc2/a')
     const started = applyChanges(both, [leave('n3', true), leave('n4', true)])
     expect(listMemberStates(started.record)).toEqual(['n1', 'n2', 'n3 leaving', 'n4'])
     expect(planOutcome(finishMoves(started), leave('n4', true))).toMatchObject(noReplicaRejection)
   })
 
   test('delays a new keyspace while its only possible replica leaves, and then rejects it', () => {
-    const leaving = applyChanges(
-      createRemoteKeyspaceRing(FEATURE_LEVELS.lastReplicaProtection, 'n3@dc2/a', 'n4@dc3/a'),
-      [leave('n4')],
-    )
+    const leaving = applyChanges(createRemoteKeyspaceRing('n3@dc2/a', 'n4@dc3/a'), [leave('n4')])
     const late = {
       kind: 'create',
       name: 'late',
@@ -306,16 +293,12 @@ describe('last-replica protection', () => {
       reason: { code: 'keyspace.unknown-dc', dc: 'dc3' },
     })
   })
+})
 
-  test('is off below its feature level, but the advice still omits --force', () => {
-    const current = createRemoteKeyspaceRing(FEATURE_LEVELS.lastReplicaProtection - 1, 'n3@dc2/a')
-    expect(
-      [alterToNoReplicas, leave('n3', true)].map((change) => planOutcome(current, change).kind),
-    ).toEqual(['done', 'done'])
-    expect(planOutcome(current, leave('n3'))).toMatchObject({
-      reason: { code: 'leave.too-few-nodes', keyspace: 'far', dc: 'dc2', replicas: 1, left: 0 },
-      next: expect.not.stringContaining('--force'),
-    })
+test('the removal of a joining node waits for the rollback of its join', () => {
+  expect(planOutcome(applyChanges(ringWithKeyspace, [join('n4')]), remove(['n4']))).toMatchObject({
+    kind: 'waits',
+    reason: { code: 'wait.join-rollback', node: 'n4' },
   })
 })
 
@@ -345,7 +328,7 @@ describe('a change request', () => {
 test('if two agents request different values for a setting, the later request wins', () => {
   const { record } = threeNodeRing
   const upgraded = assertDefined(
-    encodeRecord({ ...record, features: FEATURE_LEVELS.requestOrder }),
+    encodeRecord({ ...record, features: MAX_FEATURE_LEVEL }),
     'a record that fits',
   )
   for (let i = 0; i < 8; i++) {
@@ -445,16 +428,10 @@ test('a request with an empty or overlong name is rejected with the size limit',
     })
 })
 
-test.each([
-  [FEATURE_LEVELS.simpleStrategyIgnoresRacks, 'done'],
-  [FEATURE_LEVELS.simpleStrategyIgnoresRacks - 1, 'refused'],
-])(
-  'at feature level %i, decommissioning the last node of a rack is %s with SimpleStrategy',
-  (features, kind) => {
-    const all = ['n1@a', 'n2@a', 'n3@b', 'n4@c'].map((spec) => createJoiningNode(spec, 4, features))
-    const ring = applyChanges(createFirstRecord(all, 0), [
-      { kind: 'create', name: 'shop', replication: simpleStrategy(3) },
-    ])
-    expect(planOutcome(ring, leave('n4')).kind).toBe(kind)
-  },
-)
+test('with SimpleStrategy, the last node of a rack can be decommissioned', () => {
+  const all = ['n1@a', 'n2@a', 'n3@b', 'n4@c'].map((spec) => createJoiningNode(spec, 4))
+  const ring = applyChanges(createFirstRecord(all, 0), [
+    { kind: 'create', name: 'shop', replication: simpleStrategy(3) },
+  ])
+  expect(planOutcome(ring, leave('n4')).kind).toBe('done')
+})

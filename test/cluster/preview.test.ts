@@ -91,24 +91,20 @@ test('a leave waits if too few of the remaining voters are up', () => {
   expect(previewOutcome(nodeRange(1, 3), ['n2'], leave)).toBe('done')
 })
 
-test('a removal that would make all members voters waits while half of them are down', () => {
+test('a removal below the size of a committee proceeds while half of the members are down', () => {
   const ring = nodeRange(1, 51)
   const { committee } = bootstrapRing(...ring).record
   const down = ring.filter((name) => !committee.includes(hostIdFor(name))).slice(0, 26)
   const remove = (count: number): RingChange => {
     return { kind: 'remove', hostIds: down.slice(0, count).map(hostIdFor), loseData: false }
   }
-  expect([1, 2].map((count) => previewOutcome(ring, down, remove(count)))).toEqual([
-    'waits',
-    'done',
-  ])
+  expect([1, 2].map((count) => previewOutcome(ring, down, remove(count)))).toEqual(['done', 'done'])
 })
 
-test('a join waits if it would create a committee whose majority is down', () => {
+test('a join that creates a committee proceeds while the only members of nine racks are down', () => {
   const down = nodeRange(42, 50).map((name) => `${name}@${name}`)
   const join = { kind: 'join', who: createJoiningNode('n51') } as const
-  expect(previewOutcome([...nodeRange(1, 41), ...down], down, join)).toBe('waits')
-  expect(previewOutcome([...nodeRange(1, 41), ...down], down.slice(5), join)).toBe('done')
+  expect(previewOutcome([...nodeRange(1, 41), ...down], down, join)).toBe('done')
 })
 
 test('the join of a down node waits if the ring would then lack a quorum', () => {

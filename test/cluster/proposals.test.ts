@@ -3,6 +3,8 @@
  * which nodes are alive, at which address, and how long they have been down.
  */
 import { describe, expect, test } from '@jest/globals'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import { MemberLifetime } from '../../src/base/member-lifetime.js'
 import { withDefaults } from '../../src/base/settings.js'
 import { Random } from '../../src/base/random.js'
@@ -22,7 +24,7 @@ import {
   type BallotOutcome,
   type Proposal,
 } from '../../src/cluster/changes/proposals.js'
-import { MAX_RING_MESSAGE_BYTES } from '../../src/cluster/record/fields.js'
+import { MAX_RECORD_BYTES } from '../../src/cluster/record/fields.js'
 import { getRingVoters } from '../../src/cluster/record/record.js'
 import { createRequestCancellation } from '../../src/cluster/changes/cancel-requests.js'
 import {
@@ -103,9 +105,13 @@ function getBlockReasons(change: RingChange): string {
   return proposals.blocked.map(({ why }) => why).join('; ')
 }
 
-/** Creates a single-node ring whose record is padded with banned nodes to the given size. */
+/** Creates a single-node ring whose record is padded with settings and banned nodes to the given size. */
 function createRingOfSize(bytes: number): EncodedRecord {
-  const { record } = withKeyspace(bootstrapRing('n1'), 1)
+  const config = Array.from({ length: 1000 }, (_, i) => {
+    return { name: `app.${String(i).padStart(3, '0')}`, value: 'x'.repeat(3990) }
+  })
+  const founded = createFirstRecord([createJoiningNode('n1', 8, MAX_FEATURE_LEVEL)], 0)
+  const record = { ...withKeyspace(founded, 1).record, config }
   const createBan = (index: number, name: string) =>
     ({ hostId: hostIdFor(`n${index + 100}`), name, as: 'left', epoch: 1 }) as const
   const minBanBytes =
@@ -120,7 +126,7 @@ function createRingOfSize(bytes: number): EncodedRecord {
 
 test('a change that would exceed the record size limit is blocked without blocking others', () => {
   const replication = { kind: 'simple', factor: { all: 1, transient: 0 } } as const
-  const full = createRingOfSize(MAX_RING_MESSAGE_BYTES - 450)
+  const full = createRingOfSize(MAX_RECORD_BYTES - 450)
   const outbox = new RingOutbox()
   const create = { kind: 'create', name: 'long'.repeat(16), replication } as const
   const proposals = createProposals([create, { kind: 'drop', name: 'shop' }], [], outbox)

@@ -1,21 +1,17 @@
-/** How ring records store their reasons: as frozen sentences up to level 4, then as codes. */
+/** How ring records store their reasons, and how the sentences of levels 1 to 4 are read. */
 import { expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { assertDefined } from '../../src/base/assert.js'
 import { utf8Length } from '../../src/base/utf8.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
-import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
+import { PREVIOUS_RELEASE_LEVEL } from '../../src/cluster/record/features.js'
 import { decodeReason, encodeReason, type PlanReason } from '../../src/cluster/record/reason.js'
 import { decodeRecord } from '../../src/cluster/record/record-codec.js'
-import {
-  describeReasons,
-  readReasons,
-  toReasonsJson,
-} from '../../src/cluster/record/record-reasons.js'
+import { describeReasons, toReasonsJson } from '../../src/cluster/record/record-reasons.js'
 import { MAX_ENCODED_REASON_BYTES } from '../../src/cluster/record/record.js'
-import { applyChanges, hostIdFor, createJoiningNode, withKeyspace } from './fixture.js'
+import { applyChanges, createJoiningNode, withKeyspace } from './fixture.js'
 
-const LEVEL = FEATURE_LEVELS.reasonCodes
+const LEVEL = PREVIOUS_RELEASE_LEVEL
 
 function createRingAtLevel(level: number) {
   return createFirstRecord(
@@ -41,29 +37,13 @@ test('a level 5 record stores codes and values, which survive encoding', () => {
   ])
 })
 
-test('a level 4 record stores the frozen sentences, which are displayed as they are', () => {
-  const { record } = applyChanges(withKeyspace(createRingAtLevel(LEVEL - 1)), dropBoth)
-  expect(record.why).toEqual(['keyspace shop dropped', 'void: there is no keyspace other'])
+test('the sentences in a stored level 4 record are displayed as they are', () => {
+  const why = ['keyspace shop dropped', 'void: there is no keyspace other']
+  const record = { ...createRingAtLevel(4).record, why }
   expect(describeReasons(record)).toEqual(record.why)
   expect(toReasonsJson(record)).toEqual([
     { outcome: 'done', code: null, values: null },
     { outcome: 'void', code: null, values: null },
-  ])
-})
-
-test('the record that raises the level to 5 stores codes, also for requests decided before it', () => {
-  const ready = applyChanges(
-    withKeyspace(createRingAtLevel(LEVEL - 1)),
-    ['n1', 'n2', 'n3'].map((name) => ({
-      kind: 'understand',
-      hostId: hostIdFor(name),
-      features: LEVEL,
-    })),
-  )
-  const { record } = applyChanges(ready, [dropBoth[0], { kind: 'upgrade', features: LEVEL }])
-  expect(readReasons(record).map(({ reason }) => reason)).toEqual([
-    { code: 'keyspace.dropped', keyspace: 'shop' },
-    { code: 'level.raised', from: LEVEL - 1, to: LEVEL },
   ])
 })
 

@@ -16,7 +16,7 @@ import { Peers, type GossipMembers } from '../../src/cluster/peers.js'
 import { isWorthRebalancing } from '../../src/cluster/changes/rules.js'
 import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import { MAX_BANNED_NODES } from '../../src/cluster/plan/stages.js'
-import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import type { RecordMember, RingRecord } from '../../src/cluster/record/record.js'
 import { networkTopologyStrategy } from '../../src/ring/replication.js'
 import { compareTokens } from '../../src/ring/token.js'
@@ -34,7 +34,7 @@ import {
   withKeyspace,
 } from './fixture.js'
 
-const NODE_COUNT = 122
+const NODE_COUNT = 610
 /** The advice to start nodes with fewer tokens. */
 const fewerTokensAdvice = [{ parts: expect.arrayContaining([{ setting: 'tokens' }]) }]
 
@@ -85,7 +85,7 @@ function setUpBootstrap(tokens: number) {
   return { founding: bootstrap, outbox, restart }
 }
 
-test('a bootstrap of 122 nodes with 1,024 tokens each is rejected, and starts once they use fewer', () => {
+test('a bootstrap of 610 nodes with 1,024 tokens each is rejected, and starts once they use fewer', () => {
   const { founding, outbox, restart } = setUpBootstrap(1024)
   for (const now of [0, 100, 5000]) founding.tick(now)
   const reason = { code: 'record.full-for-tokens', nodes: NODE_COUNT, tokens: NODE_COUNT * 1024 }
@@ -104,6 +104,16 @@ test('a bootstrap of 122 nodes with 1,024 tokens each is rejected, and starts on
   expect(outbox.drain().filter(({ kind }) => kind === 'send')).toHaveLength(NODE_COUNT)
 })
 
+/** Fills 4 MB with settings, so that a ring that is quick to plan reaches the size limit. */
+function withPadding(record: RingRecord): EncodedRecord {
+  const config = Array.from({ length: 999 }, (_, i) => {
+    return { name: `app.${String(i).padStart(3, '0')}`, value: 'x'.repeat(3990) }
+  })
+  const padded = { ...record, features: MAX_FEATURE_LEVEL, config }
+  const members = record.members.map((member) => ({ ...member, features: MAX_FEATURE_LEVEL }))
+  return assertDefined(encodeRecord({ ...padded, members }), 'a record that fits')
+}
+
 /**
  * 120 nodes with 1,024 tokens each. Ownership is even, except that the first node is 20% off its
  * fair share.
@@ -118,7 +128,7 @@ function createFullRing(): EncodedRecord {
     })
     return { ...member, tokens }
   })
-  return assertDefined(encodeRecord({ ...record, members }), 'a record that fits')
+  return withPadding({ ...record, members })
 }
 
 test('a nearly full ring rejects a joining node with 1,024 tokens and accepts one with 16', () => {
@@ -167,7 +177,7 @@ describe('after very many nodes have left', () => {
   const leave = { kind: 'leave', hostId: hostIdFor('n3'), force: false } as const
 
   test('the ban list is pruned to the latest entries', () => {
-    const full = createRingWith({ features: FEATURE_LEVELS.banPruning, banned: createBans(20_000) })
+    const full = createRingWith({ banned: createBans(20_000) })
     const left = finishLeave(applyChanges(full, [leave]))
     expect(left.record.banned).toHaveLength(MAX_BANNED_NODES)
     expect(left.record.banned).toContainEqual(expect.objectContaining({ hostId: hostIdFor('n3') }))
@@ -175,18 +185,6 @@ describe('after very many nodes have left', () => {
       20_003 - MAX_BANNED_NODES,
     )
     expect(left.bytes.length).toBeLessThan(full.bytes.length / 10)
-  })
-
-  test('below the ban pruning feature level, a leave is rejected with the advice to upgrade', () => {
-    const full = createRingWith({ banned: createBans(20_000) })
-    expect(planOutcome(full, leave)).toMatchObject({
-      kind: 'refused',
-      reason: { code: 'record.list-full', list: 'banned' },
-      steps: [{ do: 'run', argv: ['murmur', 'config', 'upgrade'] }],
-    })
-    expect(planOutcome(full, { kind: 'configure', name: 'autoReplace', value: 'true' }).kind).toBe(
-      'done',
-    )
   })
 
   /** With locks enabled, a leave takes a second record even without data. */
@@ -217,7 +215,8 @@ test.each([1024, 1025])(
 )
 
 /** Creates a ring of `count` nodes with 16 tokens each and a keyspace at RF 2. */
-function createLargeRing(count: number, features: number): EncodedRecord {
+function createLargeRing(count: number): EncodedRecord {
+  const features = MAX_FEATURE_LEVEL
   const random = Random.from(1)
   const members = Array.from({ length: count }, (_, i): RecordMember => {
     const tokens = Array.from({ length: 16 }, () => ({ hi: random.bits() | 0, lo: random.bits() }))
@@ -247,25 +246,23 @@ test('a change starts only if the record and all its acknowledgements fit into o
     name: 'shop',
     replication: networkTopologyStrategy({ dc1: 3 }),
   } as const
-  const outcome = planOutcome(createLargeRing(4600, FEATURE_LEVELS.ackSizeCheck), alter)
+  const outcome = planOutcome(withPadding(createLargeRing(4600).record), alter)
   expect(outcome).toMatchObject({
     reason: { code: 'record.full-for-acks', nodes: 4600 },
   })
-  const started = applyChanges(createLargeRing(1000, FEATURE_LEVELS.ackSizeCheck), [alter])
+  const started = applyChanges(withPadding(createLargeRing(1000).record), [alter])
   const acks = createAllAcks(started)
   const next = applyChanges(started, [], acks)
-  expect(isProposalWithinLimit(next.bytes, { ...acks, requests: [] }, next.record.features)).toBe(
-    true,
-  )
+  expect(isProposalWithinLimit(next.bytes, { ...acks, requests: [] })).toBe(true)
 })
 
-test('a change started at an older feature level whose acknowledgements do not fit can still be cancelled', () => {
+test('a change whose acknowledgements no longer fit can still be cancelled', () => {
   const alter = {
     kind: 'alter',
     name: 'shop',
     replication: networkTopologyStrategy({ dc1: 3 }),
   } as const
-  const started = applyChanges(createLargeRing(4600, FEATURE_LEVELS.ackSizeCheck - 1), [alter])
+  const started = withPadding(applyChanges(createLargeRing(4600), [alter]).record)
   const { epoch, clusterId, moves } = started.record
   const [move] = moves
   const outcome = {
@@ -286,12 +283,6 @@ test('a change started at an older feature level whose acknowledgements do not f
   const next = applyChanges(started, [cancel], acks)
   expect(next.record.moves).toEqual([])
   const requests = [createChangeRequest(hostIdFor('n10000'), epoch, 0, cancel)]
-  expect(isProposalWithinLimit(next.bytes, { ...acks, requests }, next.record.features)).toBe(true)
-  expect(
-    isProposalWithinLimit(
-      next.bytes,
-      { ...createAllAcks(started), requests },
-      next.record.features,
-    ),
-  ).toBe(false)
+  expect(isProposalWithinLimit(next.bytes, { ...acks, requests })).toBe(true)
+  expect(isProposalWithinLimit(next.bytes, { ...createAllAcks(started), requests })).toBe(false)
 })

@@ -3,6 +3,7 @@
  * with, and the cases that are rejected.
  */
 import { describe, expect, test } from '@jest/globals'
+import { readReasons } from '../../src/cluster/record/record-reasons.js'
 import {
   computeKeyspaceLosses,
   findAdoptionObstacle,
@@ -12,7 +13,7 @@ import { createChangeRequest } from '../../src/cluster/change-request.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { getAffectedReplicas } from '../../src/cluster/plan/affected-ranges.js'
 import { EMPTY_PLANNER_INPUTS, computePlan } from '../../src/cluster/plan/plan.js'
-import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
+import { PREVIOUS_RELEASE_LEVEL } from '../../src/cluster/record/features.js'
 import { decodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import { getClusterId, getRingVoters } from '../../src/cluster/record/record.js'
 import { networkTopologyStrategy } from '../../src/ring/replication.js'
@@ -96,7 +97,7 @@ describe('a recovered record', () => {
     })
     const { bytes, digest, record } = recoverWith(createFirstRecord(many, 0), 'n1')
     expect(decodeRecord(bytes)?.digest).toBe(digest)
-    expect(record.why[0]).toMatch(/^recovered without n2-long.*\.\.\.$/)
+    expect(readReasons(record)[0]?.reason?.code).toBe('cluster.recovered')
   })
 
   test('stays decodable with more lost nodes than one removal request may name', () => {
@@ -161,7 +162,7 @@ describe('recovery is rejected, with advice,', () => {
 
 test('two survivors that are removed at once are not streaming targets, whichever request was planned first', () => {
   const all = Array.from({ length: 11 }, (_, i) =>
-    createJoiningNode(`n${i + 1}`, 8, FEATURE_LEVELS.noWaitForDeadNodes),
+    createJoiningNode(`n${i + 1}`, 8, PREVIOUS_RELEASE_LEVEL),
   )
   const recovery = recoverWith(
     withKeyspace(createFirstRecord(all, 0)),

@@ -9,7 +9,6 @@ import { assertDefined } from '../../src/base/assert.js'
 import { planStreamTasks } from '../../src/cluster/changes/stream-tasks.js'
 import { getReplicaPlan } from '../../src/cluster/plan/replica-plan.js'
 import { getKeyspaceLabel, majority } from '../../src/cluster/record/record.js'
-import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
 import { computeRequiredRefills } from '../../src/cluster/plan/affected-ranges.js'
 import { Placement } from '../../src/ring/placement.js'
 import type { Member } from '../../src/ring/member.js'
@@ -49,7 +48,7 @@ describe.each([1, 2, 3, 4, 5])('changing the replication factor from %i', (befor
         (n) => new Placement(getTokenRing(record), simpleStrategy(n)),
       )
       const [from, to] = [assertDefined(old, 'before'), assertDefined(then, 'after')]
-      const refilled = computeRequiredRefills(record, from, to)
+      const refilled = computeRequiredRefills(from, to)
       for (const { replicas, range } of diffPlacements(from, to)) {
         const { oldReplicas, newReplicas } = replicas
         const remaining = newReplicas.filter(({ id }) => oldReplicas.some((each) => each.id === id))
@@ -117,13 +116,9 @@ test('after any replication change, every read quorum sees a write acknowledged 
     0,
   )
   const ring = getTokenRing(twoDatacenterRing.record)
-  const recordWithRefills = {
-    ...twoDatacenterRing.record,
-    features: FEATURE_LEVELS.refillOnStrategyChange,
-  }
   const property = fc.property(anyReplication, anyReplication, (before, next) => {
     const [from, to] = [new Placement(ring, before), new Placement(ring, next)]
-    const refilled = computeRequiredRefills(recordWithRefills, from, to)
+    const refilled = computeRequiredRefills(from, to)
     const seen = new Set<unknown>()
     for (const { replicas, range } of diffPlacements(from, to, true)) {
       if (seen.has(replicas)) continue
@@ -157,12 +152,8 @@ test('changing from SimpleStrategy 3 to dc1=2, dc2=1 refills all ranges', () => 
   const simpleRing = applyChanges(twoDatacenterRing, [
     { kind: 'create', name: 'shop', replication: simpleStrategy(3) },
   ])
-  const ringWithKeyspace = {
-    ...simpleRing,
-    record: { ...simpleRing.record, features: FEATURE_LEVELS.refillOnStrategyChange },
-  }
   const replication = networkTopologyStrategy({ dc1: 2, dc2: 1 })
-  const altered = applyChanges(ringWithKeyspace, [{ kind: 'alter', name: 'shop', replication }])
+  const altered = applyChanges(simpleRing, [{ kind: 'alter', name: 'shop', replication }])
   const move = assertDefined(altered.record.moves[0], 'the movement')
   const shares = ['n1', 'n2', 'n3'].map((name) =>
     planStreamTasks(altered.record, move, hostIdFor(name)).reduce(
@@ -192,14 +183,8 @@ test('refills are decided per datacenter, even if the total number of replicas i
   )
   const createPlacement = (dc1: number, dc2: number): Placement =>
     new Placement(getTokenRing(twoDatacenterRing.record), networkTopologyStrategy({ dc1, dc2 }))
-  expect(
-    computeRequiredRefills(twoDatacenterRing.record, createPlacement(3, 2), createPlacement(3, 3)),
-  ).toEqual([])
-  const refilled = computeRequiredRefills(
-    twoDatacenterRing.record,
-    createPlacement(3, 2),
-    createPlacement(2, 3),
-  )
+  expect(computeRequiredRefills(createPlacement(3, 2), createPlacement(3, 3))).toEqual([])
+  const refilled = computeRequiredRefills(createPlacement(3, 2), createPlacement(2, 3))
   expect(refilled.length).toBeGreaterThan(0)
 })
 

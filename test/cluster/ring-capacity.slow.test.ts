@@ -28,7 +28,7 @@ import {
 } from '../../src/cluster/plan/record-size.js'
 import { createMove } from '../../src/cluster/plan/membership.js'
 import { digestHex, setSha256Implementation } from '../../src/cluster/record/digest.js'
-import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
+import { PREVIOUS_RELEASE_LEVEL } from '../../src/cluster/record/features.js'
 import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import { MAX_RECORD_MEMBERS, type RingRecord } from '../../src/cluster/record/record.js'
 import { hostIdFromWords } from '../../src/gossip/identity.js'
@@ -39,7 +39,7 @@ import { applyChanges, createAllAcks, createJoiningNode, planOutcome } from './f
 
 setSha256Implementation((bytes) => createHash('sha256').update(bytes).digest())
 
-const LEVEL = FEATURE_LEVELS.largeRecords
+const LEVEL = PREVIOUS_RELEASE_LEVEL
 const random = Random.from(1)
 
 function drawTokens(count: number): Token[] {
@@ -48,7 +48,7 @@ function drawTokens(count: number): Token[] {
 }
 
 /** The lengths of the names and addresses are those that `docs/limits.md` states. */
-function createRing(count: number, features: number, getTokens: () => Token[]): RingRecord {
+function createRing(count: number, getTokens: () => Token[]): RingRecord {
   const members = Array.from({ length: count }, (_, i) => ({
     hostId: hostIdFromWords(i + 1, 1, 1, 1),
     name: `node-${String(i).padStart(5, '0')}`,
@@ -58,10 +58,10 @@ function createRing(count: number, features: number, getTokens: () => Token[]): 
     weight: 1000,
     state: 'normal' as const,
     tokens: getTokens(),
-    features,
+    features: LEVEL,
   }))
   const keyspaces = [{ name: 'shop', replication: networkTopologyStrategy({ dc1: 2 }), born: 1 }]
-  return { ...createEmptyRecord(0), features, members, keyspaces }
+  return { ...createEmptyRecord(0), features: LEVEL, members, keyspaces }
 }
 
 function withRebalanceOfAll(record: RingRecord, getTokens: () => Token[]): RingRecord {
@@ -80,9 +80,9 @@ function findLargestRing(fits: (count: number) => boolean): number {
 }
 
 /** Returns the largest rings in which a join, an `alter` of all and a rebalance of all can start. */
-function computeLimits(features: number, tokenCount: number): number[] {
+function computeLimits(tokenCount: number): number[] {
   const tokens = drawTokens(tokenCount)
-  const create = (count: number): RingRecord => createRing(count, features, () => tokens)
+  const create = (count: number): RingRecord => createRing(count, () => tokens)
   const checks = [
     (count: number) => checkListLimits(create(count)) ?? checkTokensFit(create(count), 0),
     (count: number) => checkAcksFit(create(count), count, count),
@@ -100,25 +100,22 @@ function computeLimits(features: number, tokenCount: number): number[] {
 test('docs/limits.md lists the largest rings that the planner accepts, rounded down', () => {
   const format = (count: number): string =>
     (count - (count % (count < 1000 ? 10 : 100))).toLocaleString('en-US')
-  const rows = [LEVEL, LEVEL - 1].flatMap((level) =>
-    [16, 256].map((tokens) => {
-      const cells = computeLimits(level, tokens).map(format)
-      return `| ${level === LEVEL ? level : `Up to ${level}`} | ${tokens} | ${cells.join(' | ')} |`
-    }),
+  const rows = [16, 256].map(
+    (tokens) => `| ${tokens} | ${computeLimits(tokens).map(format).join(' | ')} |`,
   )
-  expect(readFileSync('docs/limits.md', 'utf8').match(/^\| (\d|Up to).*$/gm)).toEqual(rows)
+  expect(readFileSync('docs/limits.md', 'utf8').match(/^\| \d.*$/gm)).toEqual(rows)
 })
 
 function encode(record: RingRecord): EncodedRecord {
   return assertDefined(encodeRecord(record), 'a record that fits')
 }
 
-const ring = encode(createRing(10_000, LEVEL, () => drawTokens(16)))
+const ring = encode(createRing(10_000, () => drawTokens(16)))
 
 /** Checks a proposal with every acknowledgement, and every member down, on the wire and on disk. */
 function expectToFit(parent: EncodedRecord, next: EncodedRecord): void {
   const inputs = { ...withDownMembers(createAllAcks(next), next.record, () => true), requests: [] }
-  expect(isProposalWithinLimit(next.bytes, inputs, LEVEL)).toBe(true)
+  expect(isProposalWithinLimit(next.bytes, inputs)).toBe(true)
 
   const ballot = { round: 1, proposer: hostIdFromWords(1, 1, 1, 1) }
   const accept = compressPaxosMessage({ kind: 'accept', ballot, value: next.bytes, inputs }, parent)
@@ -159,7 +156,7 @@ test('a rebalance that moves every token of 10,000 members fits', () => {
 })
 
 test('a join into a full ring is rejected with the reason', () => {
-  const full = encode(createRing(2360, LEVEL, () => drawTokens(256)))
+  const full = encode(createRing(2360, () => drawTokens(256)))
   const outcome = planOutcome(full, { kind: 'join', who: createJoiningNode('n1', 1024, LEVEL) })
   expect(outcome).toMatchObject({ kind: 'refused', reason: { code: 'record.full-for-tokens' } })
 })

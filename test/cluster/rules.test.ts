@@ -126,7 +126,7 @@ test('autoReplace removes a node on time, even if a node that died earlier is ex
   const replacing = applyChanges(fiveNodeRing, [
     { kind: 'configure', name: 'autoReplace', value: 'true' },
   ])
-  const changeRequests = [createAutoReplaceExemption(replacing.record, hostIdFor('n5'), 1)]
+  const changeRequests = [createAutoReplaceExemption(hostIdFor('n5'), 1)]
   const next = computePlan(replacing, { ...EMPTY_PLANNER_INPUTS, requests: changeRequests })
   const current = assertDefined(
     next.kind === 'next' ? encodeRecord(next.record) : undefined,

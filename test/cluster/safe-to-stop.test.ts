@@ -310,25 +310,3 @@ test('computeFailureTolerance reports how many more nodes may fail, and which ar
   const others = ['n3', 'n4', 'n5', 'n6'].map(hostIdFor).sort()
   expect(getTolerance(sixNodeRing, { n2: 'down' })).toEqual({ mayFail: 0, needed: others })
 })
-
-test('stopping is unsafe while another lock voter has a stale disk, even if it still votes on the ring', () => {
-  const bootstrapped = bootstrapRing('n1', 'n2', 'n3')
-  const locks = {
-    since: 1,
-    voters: ['n1', 'n2', 'n3'].map(hostIdFor),
-    before: [],
-    began: 1,
-    resets: 0,
-  }
-  const [view, ring] = createViews({ ...bootstrapped, record: { ...bootstrapped.record, locks } })
-  const value =
-    encodeFindings([{ ...ROWS_REJECTED_FINDING, code: 'locks.old-disk' }]) ?? new Uint8Array()
-  const members = view.members.map((each) =>
-    each.name === 'n2'
-      ? { ...each, facts: [{ key: FINDINGS_METADATA_KEY, value, version: 1 }] }
-      : each,
-  )
-  expect(findStopObjections({ ...view, members }, ring).map(({ code }) => code)).toEqual([
-    'locks.frozen',
-  ])
-})

@@ -8,7 +8,7 @@ import {
 } from '../../src/cluster/change-request.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { EMPTY_PLANNER_INPUTS, computePlan } from '../../src/cluster/plan/plan.js'
-import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
+import { PREVIOUS_RELEASE_LEVEL } from '../../src/cluster/record/features.js'
 import {
   decodeRecord,
   encodeRecord,
@@ -17,7 +17,7 @@ import {
 import { networkTopologyStrategy } from '../../src/ring/replication.js'
 import { finishMoves, hostIdFor, createJoiningNode, withKeyspace } from './fixture.js'
 
-const LEVEL = FEATURE_LEVELS.staleRequestRejection
+const LEVEL = PREVIOUS_RELEASE_LEVEL
 
 function createRingAtLevel(level: number): EncodedRecord {
   const nodes = ['n1', 'n2', 'n3', 'n4', 'n5'].map((name) => createJoiningNode(name, 2, level))
@@ -179,11 +179,4 @@ test('a record keeps one effect for a setting that changes repeatedly', () => {
   const changes = ['a', 'b', 'c'].map((value, i) => createRequest('n1', ring, i + 1, set(value)))
   const effects = decide(ring, ...changes).record.settled.flatMap(({ effect }) => effect ?? [])
   expect(effects).toMatchObject([{ stamp: 3 }])
-})
-
-test('below level 5 the planner neither records effects nor rejects a delayed request', () => {
-  const old = createRingAtLevel(LEVEL - 1)
-  const decided = decide(old, createRequest('n2', old, 2, set('8')))
-  expect(decided.record.settled.filter(({ effect }) => effect !== undefined)).toEqual([])
-  expect(getReasonCode(decided, createRequest('n1', old, 1, set('7')))).toBe('app-setting.set')
 })

@@ -1,16 +1,28 @@
 import { expect, test } from '@jest/globals'
+import { BUILD_METADATA_KEY } from '../../src/base/metadata-keys.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
-import { describeUnsupportedUpgrade } from '../../src/cluster/reports/upgrade-path.js'
-import { createJoiningNode } from './fixture.js'
+import { encodeBuild } from '../../src/cluster/reports/build-info.js'
+import { checkUpgradePath } from '../../src/cluster/reports/upgrade-path.js'
+import { createJoiningNode, hostIdFor } from './fixture.js'
+
+/** @param featureLevel undefined for an agent of version 0.1.0, which gossips no build */
+function createMember(name: string, featureLevel: number | undefined) {
+  const build = featureLevel && encodeBuild({ version: '0.0.0', commit: null, featureLevel })
+  const facts = build ? [{ key: BUILD_METADATA_KEY, value: build, version: 1 }] : []
+  return { hostId: hostIdFor(name), facts }
+}
 
 test.each([
-  { ring: 1, peer: 1, warns: true },
+  { ring: 1, peer: undefined, warns: true },
   { ring: 4, peer: 5, warns: true },
   { ring: 4, peer: MAX_FEATURE_LEVEL, warns: false },
   { ring: 5, peer: 5, warns: false },
 ])('an upgrade at level $ring beside a peer of level $peer warns: $warns', (each) => {
-  const self = createJoiningNode('n1', 8, each.ring)
-  const { record } = createFirstRecord([self, createJoiningNode('n2', 8, each.peer)], 0)
-  expect(describeUnsupportedUpgrade(record, self.hostId) !== undefined).toBe(each.warns)
+  const founders = ['n1', 'n2'].map((name) => createJoiningNode(name, 8, each.ring))
+  const members = [createMember('n1', MAX_FEATURE_LEVEL), createMember('n2', each.peer)]
+  const finding = { code: 'upgrade.unsupported', evidence: { level: each.ring, nodes: ['n2'] } }
+  expect(checkUpgradePath({ members }, createFirstRecord(founders, 0).record)).toMatchObject(
+    each.warns ? [finding] : [],
+  )
 })

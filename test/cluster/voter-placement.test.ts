@@ -1,11 +1,13 @@
 /** Checks the placement of voters for every small topology, and as the planner applies it. */
 import { describe, expect, test } from '@jest/globals'
+import { assertDefined } from '../../src/base/assert.js'
+import { encodeRecord } from '../../src/cluster/record/record-codec.js'
 import fc from 'fast-check'
 import { previewChange } from '../../src/cluster/changes/preview.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { EMPTY_PLANNER_INPUTS, withDownMembers } from '../../src/cluster/plan/plan.js'
 import { placeVoters } from '../../src/cluster/plan/voter-placement.js'
-import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
+import { FEATURE_LEVELS, PREVIOUS_RELEASE_LEVEL } from '../../src/cluster/record/features.js'
 import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import { getRingVoters, majority, type RecordMember } from '../../src/cluster/record/record.js'
 import {
@@ -17,7 +19,7 @@ import {
   planOutcome,
 } from './fixture.js'
 
-const LEVEL = FEATURE_LEVELS.voterPlacement
+const LEVEL = PREVIOUS_RELEASE_LEVEL
 
 /** Returns node specs such as `n4@dc2/rack1`, with `sizes[i]` nodes in datacenter i + 1. */
 function listNodeSpecs(sizes: readonly number[], racks = 1): string[] {
@@ -211,17 +213,15 @@ describe('the planner', () => {
     ])
   })
 
-  test('the upgrade to this feature level makes no member that is down a new voter', () => {
+  test('the first change of a stored level 4 ring makes no member that is down a new voter', () => {
     const nodes = listNodeSpecs([5, 1, 1]).map((spec) => createJoiningNode(spec, 1, LEVEL - 1))
-    const ready = applyChanges(
-      createFirstRecord(nodes, 0),
-      nodes.map(({ hostId }) => ({ kind: 'understand', hostId, features: LEVEL })),
-    )
-    const upgrade = { kind: 'upgrade', features: LEVEL } as const
+    const stored = { ...createFirstRecord(nodes, 0).record, committee: [] }
+    const ready = assertDefined(encodeRecord(stored), 'a record')
+    const report = { kind: 'understand', hostId: hostIdFor('n7'), features: LEVEL } as const
     for (const { hostId: downInFirstDatacenter } of nodes.slice(0, 5)) {
       const down = [downInFirstDatacenter, hostIdFor('n6')]
-      const result = previewChange(ready, upgrade, hostIdFor('n7'), (id) => down.includes(id))
-      if (result.kind !== 'done') throw new Error(`the upgrade is not done: ${result.why}`)
+      const result = previewChange(ready, report, hostIdFor('n7'), (id) => down.includes(id))
+      if (result.kind !== 'done') throw new Error(`the change is not done: ${result.why}`)
       expect(result.record.committee.filter((hostId) => down.includes(hostId))).toEqual([])
     }
   })

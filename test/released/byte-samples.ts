@@ -4,7 +4,7 @@
  */
 import { RESERVED_METADATA_KEYS } from '../../src/base/metadata-keys.js'
 import { encodeRecoveryFence } from '../../src/cluster/durable-ring.js'
-import { getMaxRecordBytes } from '../../src/cluster/record/fields.js'
+import { MAX_RECORD_BYTES } from '../../src/cluster/record/fields.js'
 import { REASON_VALUES } from '../../src/cluster/record/reason.js'
 import { encodeBuild } from '../../src/cluster/reports/build-info.js'
 import { encodeFindings } from '../../src/cluster/reports/findings-metadata.js'
@@ -115,7 +115,7 @@ export const byteSamples: Readonly<Record<string, string>> = {
     Object.entries(messages).map(([name, bytes]) => [name, toHex(bytes ?? Uint8Array.of())]),
   ),
   'RPC methods': methods.join(' '),
-  'record size limit': String(getMaxRecordBytes(5)),
+  'record size limit': String(MAX_RECORD_BYTES),
   ...Object.fromEntries(
     [...RESERVED_METADATA_KEYS].map(([name, role]) => [`metadata key ${name}`, role]),
   ),

@@ -1,6 +1,6 @@
 /**
  * Voters recompute each proposed ring record and compare digests. If this build planned other bytes
- * than a released one at a released feature level, ring changes would stall in a rolling upgrade.
+ * than a released one at that release's level, ring changes would stall in a rolling upgrade.
  */
 import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
@@ -23,12 +23,10 @@ function replayStep(parent: EncodedRecord, step: PlannerStep): EncodedRecord | u
   return planned.kind === 'next' ? encodeRecord(planned.record) : undefined
 }
 
-const histories = ['c9db32be', 'b1117093'].flatMap((build) =>
-  readJsonLines<PlannerHistory>(`planner-${build}.jsonl.gz`).map((each) => ({ build, ...each })),
-)
+const histories = readJsonLines<PlannerHistory>('planner-b1117093.jsonl.gz')
 
 test.each(histories)(
-  'the planner produces the records of $build at feature level $level (history $seed)',
+  'the planner produces the records of b1117093 at feature level $level (history $seed)',
   ({ founders, firstDigest, steps }) => {
     let current = createFirstRecord(founders, 0)
     expect(current.digest).toBe(firstDigest)

@@ -53,19 +53,15 @@ function createKeys(count: number): string[] {
 }
 
 test.each([
-  { features: 5, rows: 20, requests: 1 },
-  { features: 5, rows: MAX_KEYS_PER_READ_BATCH + 1, requests: 2 },
-  { features: 4, rows: 20, requests: 20 },
-])(
-  'at feature level $features, $rows concurrent QUORUM reads take $requests requests',
-  async ({ features, rows, requests }) => {
-    const cluster = await DatacenterCluster.start([3], features)
-    const keys = createKeys(rows)
-    for (const key of keys.slice(1)) await store(cluster, key, key)
-    expect(await readAll(cluster, keys)).toEqual([null, ...keys.slice(1)])
-    expect(cluster.calls).toHaveLength(requests)
-  },
-)
+  { rows: 20, requests: 1 },
+  { rows: MAX_KEYS_PER_READ_BATCH + 1, requests: 2 },
+])('$rows concurrent QUORUM reads take $requests requests', async ({ rows, requests }) => {
+  const cluster = await DatacenterCluster.start([3])
+  const keys = createKeys(rows)
+  for (const key of keys.slice(1)) await store(cluster, key, key)
+  expect(await readAll(cluster, keys)).toEqual([null, ...keys.slice(1)])
+  expect(cluster.calls).toHaveLength(requests)
+})
 
 test('a lone client never waits for more reads', async () => {
   const cluster = await DatacenterCluster.start([3])

@@ -4,7 +4,7 @@
  */
 import { expect, test } from '@jest/globals'
 import { encodeUtf8 } from '../../src/base/utf8.js'
-import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import { networkTopologyStrategy } from '../../src/ring/replication.js'
 import { MIN_HLC_TIME } from '../../src/features/kv/core/hybrid-clock.js'
 import { hasGuardOrToken } from '../../src/features/kv/core/version.js'
@@ -18,7 +18,7 @@ const fence = { lock: 'till', token: 7 }
 const nextFence = { ...fence, token: 8 }
 const { key } = createRow(0, null)
 
-function createCluster(features: number = FEATURE_LEVELS.datacenterFencing) {
+function createCluster(features = MAX_FEATURE_LEVEL) {
   const cluster = createThreeReplicas({ layout, features })
   const local = { ...APPLE, level: 'LOCAL_QUORUM' } as const
   const startLocalPut = (text: string) =>
@@ -43,12 +43,6 @@ test('the first token of a row is rejected while a datacenter is down, and says 
   expect(await write).toMatchObject({ outcome: { escalation, short: [{ refused: [c.id] }] } })
   expect(await read).toMatchObject({ outcome: { escalation, trouble: 'unavailable' } })
   expect(await get()).toBe('0')
-})
-
-test('below feature level 5 the first token of a row needs only a global quorum', async () => {
-  const { c, down, put } = createCluster(4)
-  down.add(c.id)
-  expect(await put('1', { fence })).toBe('written')
 })
 
 test('later holders read, write and delete a guarded row while a datacenter is down', async () => {

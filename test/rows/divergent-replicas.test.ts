@@ -9,7 +9,6 @@ import { MAX_CLOCK_AHEAD_MS, MAX_HLC_TIME } from '../../src/features/kv/core/hyb
 import { ALL_ROWS } from '../../src/features/kv/core/row.js'
 import { DamagedRow } from '../../src/base/storage.js'
 import { raiseWatermarksTo } from '../../src/features/kv/core/store/repair-watermarks.js'
-import { TIMESTAMP_BOUND_KEY } from '../../src/features/kv/core/store/latest-timestamp.js'
 import {
   isUnderLock,
   decodeRowVersion,
@@ -90,18 +89,6 @@ test.each([
     expect([await put('0.99'), await get()]).toEqual(['written', '0.99'])
   },
 )
-
-test('no timestamp bound is persisted at feature level 3, which allows a downgrade', async () => {
-  const { a, b, down, put } = createThreeReplicas({ features: 3 })
-  await put('0.80')
-  a.storage.isCorrupt = true
-  down.add(b.id)
-  await put('0.90')
-  expect([await put('0.95'), await a.storage.get(TIMESTAMP_BOUND_KEY)]).toEqual([
-    'written',
-    undefined,
-  ])
-})
 
 test('a rejected write of another lock is not stored on a replica that has just started', async () => {
   const { c, down, put, get } = createThreeReplicas()

@@ -35,13 +35,6 @@ describe.each(['put', 'batch'] as const)('a %s', (kind) => {
     },
   )
 
-  test('is not forwarded below feature level 5', async () => {
-    const cluster = await DatacenterCluster.start([3, 3], 4)
-    await cluster.request(kind, 'ALL', 'a', VALUE)
-    expect(await cluster.listHolders('a')).toEqual(cluster.names)
-    expect(new Set(cluster.calls.map(({ from }) => from))).toEqual(new Set(['n11']))
-  })
-
   // Each remote node fails in turn, so one of the cases hits the forwarder.
   const faults = REMOTE_NODES.flatMap((node) =>
     (['silent', 'refusing', 'mute'] as const).flatMap((fault) =>
@@ -146,11 +139,6 @@ describe('with the link between n11 and n13 broken', () => {
     cluster.drops = (from, to) => drops(from, to) || to === 'n12'
     expect(await cluster.request('put', 'QUORUM', 'a')).toMatchObject({ outcome: 'written' })
     expect(await cluster.listHolders('a')).toEqual(['n11', 'n13', 'n14'])
-  })
-
-  test('nothing is relayed below feature level 5', async () => {
-    const cluster = await startCluster(3, 4)
-    expect(await cluster.request('put', 'ALL', 'a')).toMatchObject({ outcome: 'timeout' })
   })
 })
 

@@ -3,7 +3,6 @@
  * change anything that its successor has seen.
  */
 import { expect, test } from '@jest/globals'
-import { at } from '../../src/base/assert.js'
 import { Random } from '../../src/base/random.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
 import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
@@ -25,14 +24,10 @@ const { record } = ring
 const key = encodeUtf8('row')
 const RUNS = sample(300, 30)
 
-/** Below level 4 a coordinator reads the row before writing, and level 5 adds batched reads. */
-const FEATURE_LEVELS = [2, MAX_FEATURE_LEVEL, 4]
-
 function createCluster(seed: number, lossOneIn?: number): LossyCluster {
-  const features = at(FEATURE_LEVELS, seed % FEATURE_LEVELS.length)
   return new LossyCluster(
     seed,
-    { ...ring, record: { ...record, features } },
+    { ...ring, record: { ...record, features: MAX_FEATURE_LEVEL } },
     lossOneIn === undefined ? {} : { lossOneIn },
   )
 }

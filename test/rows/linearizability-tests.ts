@@ -30,9 +30,11 @@ const BATCH_METHODS = [BATCH_READ_METHOD, BATCH_WRITE_METHOD]
 /** Defines a test for each kind of ring, which checks `runs` histories. */
 export function testRandomHistories(runs: number): void {
   test.each([
-    ['at feature level 3', atLevel(fiveNodes, 3), [REPLICA_REQUEST_METHOD]],
-    ['at feature level 4', atLevel(fiveNodes, 4), [BATCH_WRITE_METHOD]],
-    ['with three replicas', atLevel(fiveNodes), [...BATCH_METHODS, FORWARD_METHOD]],
+    [
+      'with three replicas',
+      atLevel(fiveNodes),
+      [...BATCH_METHODS, FORWARD_METHOD, REPLICA_REQUEST_METHOD],
+    ],
     ['with one replica', atLevel(singleReplica), BATCH_METHODS],
     ['in two datacenters', atLevel(twoDatacenters), [FORWARD_METHOD, DIGEST_READ_METHOD]],
   ])('random histories are linearizable %s', async (_, ring, expectedMethods) => {

@@ -9,15 +9,10 @@ const WRITES_TO_OVERFLOW = Math.ceil(MAX_IN_FLIGHT_BYTES_PER_REPLICA / LARGE_VAL
 const REMOTE_NODES = ['n21', 'n22', 'n23']
 
 describe.each(['LOCAL_QUORUM', 'LOCAL_ONE'] as const)('%s', (level) => {
-  test.each([
-    { kind: 'put', features: 4 },
-    { kind: 'put', features: 5 },
-    { kind: 'batch', features: 4 },
-    { kind: 'batch', features: 5 },
-  ] as const)(
-    'a $kind at feature level $features is as fast with a silent datacenter and full queues',
-    async ({ kind, features }) => {
-      const cluster = await DatacenterCluster.start([3, 3], features)
+  test.each([{ kind: 'put' }, { kind: 'batch' }] as const)(
+    'a $kind is as fast with a silent datacenter and full queues',
+    async ({ kind }) => {
+      const cluster = await DatacenterCluster.start([3, 3])
       const calm = await cluster.request(kind, level, 'calm', LARGE_VALUE)
       expect(calm.outcome).toBe('written')
       expect(calm.millis).toBeLessThan(REMOTE_ROUND_TRIP_MS / 10)

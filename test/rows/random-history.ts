@@ -2,7 +2,6 @@
 import { findLinearizabilityViolation } from '../../simulations/checks/linearizability.js'
 import type { Millis } from '../../src/base/machine.js'
 import { Random } from '../../src/base/random.js'
-import { hasFeature } from '../../src/cluster/record/features.js'
 import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import { MIN_DIGESTED_VERSION_BYTES } from '../../src/features/kv/core/requests/digest-reads.js'
 import { LossyCluster, START_TIME, type ClientOperation } from './lossy-cluster.js'
@@ -50,13 +49,11 @@ export async function runRandomHistory(seed: number, ring: EncodedRecord): Promi
   // The first operations on a row find it in no cache.
   const operationsPerKey = random.pick([8, 8, 40])
   const maxPause = random.pick([2, 8])
-  // Without timestamp queries, the rows of an import do not supersede those from a fast clock.
-  const mayUseBulk = hasFeature(ring.record.features, 'timestampReads')
   for (let i = 0; i < OPERATIONS; i++) {
     const key = `k${Math.floor((i + random.int(operationsPerKey / 2)) / operationsPerKey)}`
     const text = `v${i}`.padEnd(random.pick([0, MIN_DIGESTED_VERSION_BYTES]), '.')
     const value = random.int(8) === 0 ? null : text
-    const isBulk = mayUseBulk && random.int(4) === 0
+    const isBulk = random.int(4) === 0
     cluster.submit(random.int(3) === 0 ? { key, value, isBulk } : { key })
     const failed = cluster.operations.find(({ outcome, stamp }) => {
       return outcome?.kind === 'failed' && stamp !== undefined

@@ -34,12 +34,6 @@ test('a QUORUM read sends one digest to another datacenter, and no value crosses
   expect(cluster.linkBytes).toBeLessThan(150)
 })
 
-test('below feature level 5, a remote replica returns its value', async () => {
-  const cluster = await startWarmCluster([3, 3], 4)
-  expect(await cluster.request('get', 'QUORUM', 'a')).toMatchObject({ outcome: VALUE })
-  expect(cluster.linkBytes).toBeGreaterThan(VALUE.length)
-})
-
 test('a read with digests returns and repairs the newest version, wherever it is', async () => {
   // Versions may share a timestamp and differ only in their last byte.
   const version = fc.option(fc.record({ counter: fc.nat(1), last: fc.constantFrom('a', 'b') }))

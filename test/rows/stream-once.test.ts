@@ -117,14 +117,6 @@ test.each(['is down', 'never starts streaming', 'cannot read its rows'])(
   },
 )
 
-test('below feature level 5, each new replica fetches the data once', async () => {
-  const { ring, rows, size } = await startWithRows(3, 4)
-  ring.alter({ dc1: 3, dc2: 3 })
-  expect(await ring.stream(DC2)).toBe(true)
-  await expectRows(ring, DC2, rows)
-  expect(ring.bytes.link / size).toBeCloseTo(3, 0)
-})
-
 test('retiring a datacenter fetches only the rows that the others lack', async () => {
   const ring = await new LinkedDatacenters({ dc1: 3, dc2: 3 }, { dc1: 3, dc2: 3 }).start()
   const rows = createRows(500, 2000, 20, ring.keyspace)

@@ -3,6 +3,8 @@
  * unknown.
  */
 import { expect, test } from '@jest/globals'
+import { assertDefined } from '../../src/base/assert.js'
+import { encodeRecord } from '../../src/cluster/record/record-codec.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
 import type { Rpc } from '../../src/base/rpc.js'
 import type { ServiceClock } from '../../src/base/timers.js'
@@ -24,7 +26,6 @@ import { VersionedStore } from '../../src/features/kv/core/store/versioned-store
 import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import {
   applyChanges,
-  finishMoves,
   bootstrapRing,
   hostIdFor,
   createJoiningNode,
@@ -97,9 +98,8 @@ test.each([
     const ring = applyChanges(bootstrapRing('n1', 'n4@dc2/rack1'), [
       { kind: 'create', name: 'eu', replication: networkTopologyStrategy({ dc2: 1 }) },
     ])
-    const afterLeave = finishMoves(
-      applyChanges(ring, [{ kind: 'leave', hostId: hostIdFor('n4'), force: true }]),
-    )
+    const members = ring.record.members.filter(({ dc }) => dc === 'dc1')
+    const afterLeave = assertDefined(encodeRecord({ ...ring.record, members }), 'a record')
     const shop = applyChanges(afterLeave, [
       { kind: 'create', name: 'shop', replication: networkTopologyStrategy({ dc1: 1 }) },
     ])

@@ -1,6 +1,5 @@
 import { expect, test } from '@jest/globals'
 import { judgeBalance } from '../../simulations/data/ring-balance.js'
-import { FEATURE_LEVELS, MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
 import { networkTopologyStrategy } from '../../src/ring/replication.js'
 import { applyChanges, bootstrapRing } from '../cluster/fixture.js'
@@ -11,24 +10,21 @@ const { record: base } = applyChanges(
 )
 
 /** Gives each member one token, at a fraction of the ring. */
-function withTokensAt(positions: readonly number[], features = MAX_FEATURE_LEVEL): RingRecord {
+function withTokensAt(positions: readonly number[]): RingRecord {
   const members = base.members.map((member, index) => ({
     ...member,
     tokens: [{ hi: Math.round((positions[index] ?? 0) * 2 ** 32) - 2 ** 31, lo: 0 }],
   }))
-  return { ...base, members, features }
+  return { ...base, members }
 }
 
 test('a ring whose datacenters are all even is balanced', () => {
   expect(judgeBalance(withTokensAt([0.1, 0.6, 0.2, 0.7]))).toBe('balanced')
 })
 
-test.each([MAX_FEATURE_LEVEL, FEATURE_LEVELS.rebalanceMustImprove - 1])(
-  'one uneven datacenter makes a ring due for a pass at feature level %i',
-  (features) => {
-    expect(judgeBalance(withTokensAt([0.1, 0.6, 0.2, 0.9], features))).toBe('due')
-  },
-)
+test('one uneven datacenter makes a ring due for a pass', () => {
+  expect(judgeBalance(withTokensAt([0.1, 0.6, 0.2, 0.9]))).toBe('due')
+})
 
 test('an uneven ring is due for a pass only if that gains rebalanceGain', () => {
   // dc1 can only go from 1.6 to 1, and dc2 from 1.2 to 1.

@@ -87,7 +87,7 @@ const UNREACHED_FUNCTIONS: Readonly<Record<string, Readonly<Record<string, reado
     'cluster/locks/proposer.ts': ['resign'],
   },
   'No scenario changes the replication strategy': {
-    'cluster/plan/affected-ranges.ts': ['needsUnsupportedRefill', 'canQuorumMissWrite'],
+    'cluster/plan/affected-ranges.ts': ['canQuorumMissWrite'],
   },
   'They need more members, requests or rows than a scenario has': {
     'gossip/table/cluster-clock.ts': ['evictOldSamples'],

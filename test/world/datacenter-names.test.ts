@@ -1,8 +1,7 @@
 /** Tests misspelled and retired datacenter names on each path that takes one. */
 import { expect, test } from '@jest/globals'
-import type { World } from '../../simulations/world.js'
+import { World } from '../../simulations/world.js'
 import { normalizeReplication, parseKeyspace } from '../../src/cluster/keyspace.js'
-import { Node, type NodeOptions } from '../../src/cluster/node.js'
 import { getTokenRing } from '../../src/cluster/plan/layout.js'
 import { diagnose } from '../../src/features/doctor/core/doctor.js'
 import { getPlacement } from '../../src/ring/placement.js'
@@ -35,13 +34,12 @@ test('a node whose datacenter differs from an existing one only in case is rejec
   expect(listRingMembers(getRingRecord(nth(hosts, 0)))).toEqual(['n1', 'n2', 'n4'])
 })
 
-test('at feature level 4 such a node joins, and the doctor and the planner name both spellings', () => {
-  const make = (options: NodeOptions, now: number): Node =>
-    new Node({ ...options, features: 4 }, now)
-  const { world, hosts } = bootstrapCluster(1, { seed: 2, make })
-  const first = nth(hosts, 0)
-  createShopKeyspace(world, hosts, 1)
+test('such nodes can bootstrap a ring, and the doctor and the planner name both spellings', () => {
+  const world = new World({ seed: 2, expect: 2 })
+  startHostIn(world, 'n1', 'dc1')
   startHostIn(world, 'n2', 'DC1')
+  const first = nth(world.hosts, 0)
+  createShopKeyspace(world, world.hosts, 1)
 
   const findings = diagnose(getGossipView(world, first), getRingView(first), world.now)
   expect(findings.find(({ code }) => code === 'datacenter.case')?.evidence).toEqual({

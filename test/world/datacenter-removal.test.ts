@@ -169,11 +169,11 @@ test('a removal is rejected unless the datacenter is known and down, and the sur
   const record = getRingRecord(nth(world.hosts, 0))
   const getIds = (names: string): string[] =>
     world.hosts.filter(({ name }) => names.includes(name)).map(({ hostId }) => hostId)
-  const plan = (datacenters: string[], up: string, alsoRemove = '', features = record.features) => {
+  const plan = (datacenters: string[], up: string, alsoRemove = '') => {
     const result = planDatacenterRemoval(
       { datacenters, alsoRemove: getIds(alsoRemove) },
       {
-        record: { ...record, features },
+        record,
         isUp: (hostId) => getIds(up).includes(hostId),
         hasUnusableDisk: () => false,
         fenced: [],
@@ -189,7 +189,6 @@ test('a removal is rejected unless the datacenter is known and down, and the sur
   expect(plan(['dc1', 'dc2'], '')).toBe('datacenter.last')
   expect(plan(['dc2'], 'n1')).toBe('datacenter.survivors')
   expect(plan(['dc2'], 'n1', 'n2')).toBe(3)
-  expect(plan(['dc2'], 'n1 n2', '', 4)).toBe('datacenter.level')
 })
 
 test('a fenced survivor rejects the repair rounds and handovers of a lost member', () => {

@@ -11,14 +11,13 @@ import { waitForRingRecord } from './ring-helpers.js'
 import { nth, findEvents } from './cluster-helpers.js'
 
 /**
- * Nodes are ephemeral, except the hosts named `disk` and `old`. The latter runs feature level 3.
+ * Nodes are ephemeral, except the host named `disk`.
  */
 const createNode = (
   options: ConstructorParameters<typeof Node>[0],
   now: number,
   { name }: VirtualHost,
 ): Node => {
-  if (name === 'old') return new Node({ ...options, features: 3 }, now)
   return new Node({ ...options, ephemeral: name !== 'disk', lockTtl: 5000 }, now)
 }
 
@@ -82,28 +81,25 @@ test.each([500, 3000, 8000])(
   },
 )
 
-test.each(['disk', 'old'])(
-  'an instance with a disk (%s) stays a member while ephemeral peers are replaced and while it is down',
-  (name) => {
-    const { world, hosts, seeds, clusterId, originalClusterId } = startCluster(2, [name, 'b', 'c'])
-    const [durableHost, ...others] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2)]
-    let liveHosts = [durableHost]
-    for (const other of others) {
-      world.crash(other)
-      const next = addAtSameAddress(world, other, `next ${other.name}`)
-      world.start(next, seeds)
-      liveHosts = [...liveHosts, next]
-      world.run(10_000)
-    }
-    waitForRingRecord(world, liveHosts, hasExactMembers(liveHosts))
-    world.crash(durableHost)
-    world.run(30_000)
-    expect(canAcquireLock(world, nth(liveHosts, 1))).toBe(true)
-    world.start(durableHost, seeds)
-    waitForRingRecord(world, liveHosts, hasExactMembers(liveHosts))
-    expect(clusterId()).toBe(originalClusterId)
-  },
-)
+test('an instance with a disk stays a member while ephemeral peers are replaced and while it is down', () => {
+  const { world, hosts, seeds, clusterId, originalClusterId } = startCluster(2, ['disk', 'b', 'c'])
+  const [durableHost, ...others] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2)]
+  let liveHosts = [durableHost]
+  for (const other of others) {
+    world.crash(other)
+    const next = addAtSameAddress(world, other, `next ${other.name}`)
+    world.start(next, seeds)
+    liveHosts = [...liveHosts, next]
+    world.run(10_000)
+  }
+  waitForRingRecord(world, liveHosts, hasExactMembers(liveHosts))
+  world.crash(durableHost)
+  world.run(30_000)
+  expect(canAcquireLock(world, nth(liveHosts, 1))).toBe(true)
+  world.start(durableHost, seeds)
+  waitForRingRecord(world, liveHosts, hasExactMembers(liveHosts))
+  expect(clusterId()).toBe(originalClusterId)
+})
 
 test("the ring recovers if another cluster reuses a dead instance's address", () => {
   const { world, hosts, seeds, clusterId, originalClusterId } = startCluster(3)

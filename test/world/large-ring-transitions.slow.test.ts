@@ -28,15 +28,15 @@ function findWrongEpochs({ live }: World): string[] {
   })
 }
 
-test('a large ring changes at level 4, and a member that missed its upgrade catches up', () => {
-  const world = createWorldWithRing({ nodes: 52, tokens: 1, features: 4 })
+test('a large ring changes at level 5, and a member that missed its upgrade catches up', () => {
+  const world = createWorldWithRing({ nodes: 52, tokens: 1, features: 5 })
   const first = nth(world.hosts, 0)
   submitChange(world, first, { kind: 'configure', name: 'app.count', value: '1' })
   waitForRingRecord(
     world,
     world.hosts,
     ({ members, config }) => {
-      return config.length === 1 && members.every(({ features }) => features >= 5)
+      return config.length === 1 && members.every(({ features }) => features >= 6)
     },
     60_000,
   )
@@ -44,10 +44,10 @@ test('a large ring changes at level 4, and a member that missed its upgrade catc
   const absent = nth(nonVoters, 5)
   const others = world.hosts.filter((host) => host !== absent)
   partitionHosts(world, [absent])
-  submitChange(world, first, { kind: 'upgrade', features: 5 })
-  waitForRingRecord(world, others, ({ features }) => features === 5)
+  submitChange(world, first, { kind: 'upgrade', features: 6 })
+  waitForRingRecord(world, others, ({ features }) => features === 6)
   healPartition(world)
-  waitForRingRecord(world, world.hosts, ({ features }) => features === 5)
+  waitForRingRecord(world, world.hosts, ({ features }) => features === 6)
   world.run(25_000)
   expect(findWrongEpochs(world)).toEqual([])
 }, 300_000)

@@ -1,8 +1,9 @@
 /**
- * Requests that are delayed at one agent while the operator goes on at another. At level 5 the
- * planner rejects them; at level 4 the agents withdraw or cancel them.
+ * Requests that are delayed at one agent while the operator goes on at another. The planner
+ * rejects them.
  */
 import { describe, expect, test } from '@jest/globals'
+import { MAX_FEATURE_LEVEL, PREVIOUS_RELEASE_LEVEL } from '../../src/cluster/record/features.js'
 import { assertDefined } from '../../src/base/assert.js'
 import type { RingChange } from '../../src/cluster/change-request.js'
 import { Node } from '../../src/cluster/node.js'
@@ -28,7 +29,7 @@ const create = {
 } as const
 const setSchema = (value: string) => ({ kind: 'configure', name: 'app.schema', value }) as const
 
-describe.each([4, 5])('at feature level %i', (features) => {
+describe.each([PREVIOUS_RELEASE_LEVEL, MAX_FEATURE_LEVEL])('at feature level %i', (features) => {
   /** A ring with a keyspace, whose nodes never finish streaming. */
   function start(nodes: number) {
     const { world, hosts } = bootstrapCluster(nodes, {

@@ -16,7 +16,7 @@ import { usesMemberGroups } from '../../src/cluster/changes/member-groups.js'
 import { findJoinMove } from '../../src/cluster/changes/preview.js'
 import { SUMMARY_TIMEOUT_MS } from '../../src/cluster/changes/progress-reporter.js'
 import { encodeStreamProgress } from '../../src/cluster/changes/streaming-metadata.js'
-import { isVoter, type RingRecord } from '../../src/cluster/record/record.js'
+import { isVoter } from '../../src/cluster/record/record.js'
 import { diagnose } from '../../src/features/doctor/core/doctor.js'
 import { networkTopologyStrategy } from '../../src/ring/replication.js'
 import { findEvents, nth } from './cluster-helpers.js'
@@ -390,22 +390,6 @@ describe('a target that has finished streaming and then dies', () => {
 })
 
 describe('finished streams count, and unfinished ones do not,', () => {
-  test('after an upgrade to level 5 during the movement', () => {
-    const world = createRing({ features: 4 })
-    const voter = nth(listMembers(world, 'voter'), 0)
-    submitChange(world, voter, { kind: 'configure', name: 'app.count', value: '1' })
-    const supportsLevel5 = ({ members }: RingRecord): boolean =>
-      members.every(({ features }) => features >= 5)
-    waitForRingRecord(world, world.live, supportsLevel5, 60_000)
-    raiseReplicationFactor(world)
-    world.run(10_000)
-    finishStreams(world, world.live.slice(0, 20))
-    submitChange(world, voter, { kind: 'upgrade', features: 5 })
-    world.run(SETTLE_MS)
-    expect(getRingRecord(voter).features).toBe(5)
-    finishInSteps(world)
-  })
-
   test.each([
     { direction: 'grows beyond', nodes: 50 },
     { direction: 'shrinks to', nodes: 51 },

@@ -2,7 +2,6 @@
 import { expect, test } from '@jest/globals'
 import type { VirtualHost } from '../../simulations/host.js'
 import { World } from '../../simulations/world.js'
-import { Node } from '../../src/cluster/node.js'
 import { getTokenRing } from '../../src/cluster/plan/layout.js'
 import { getRingVoters } from '../../src/cluster/record/record.js'
 import { getPlacement } from '../../src/ring/placement.js'
@@ -128,27 +127,12 @@ test('a keyspace cannot have replicas in a datacenter that has only a tie-breake
   expect(getRingRecord(nth(owners, 0)).keyspaces.map(({ name }) => name)).toEqual(['shop'])
 })
 
-test('a tie-breaker does not bootstrap, and joins only once the ring is at feature level 5', () => {
-  let features = 4
-  const world = new World({
-    seed: 1,
-    expect: 1,
-    make: (options, now) =>
-      new Node(options.tokens === 0 ? options : { ...options, features }, now),
-  })
+test('a tie-breaker does not bootstrap, and joins once there is a ring', () => {
+  const world = new World({ seed: 1, expect: 1 })
   const tieBreaker = startHost(world, 'tie1', 'dc3')
   world.until(() => false, 5000)
   expect(tieBreaker.node?.record).toBeUndefined()
 
   const founder = startHost(world, 'n1', 'dc1')
-  world.until(() => false, 15_000)
-  expect(listRejectedChanges(world)).toEqual(['join'])
-  expect(listRingMembers(getRingRecord(founder))).toEqual(['n1'])
-
-  features = 5
-  world.crash(founder)
-  world.start(founder, world.seedsOf(founder))
-  waitForRingRecord(world, [founder], ({ members }) => members[0]?.features === 5)
-  submitChange(world, founder, { kind: 'upgrade', features: 5 })
   waitForMembers(world, [founder, tieBreaker])
 })

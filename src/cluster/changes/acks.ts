@@ -14,7 +14,6 @@ import type { PlannerInputs } from '../plan/plan.js'
 import { getLastStreamId } from '../record/batch.js'
 import type { RecordDigest } from '../record/digest.js'
 import { hasSpaceForAcks } from '../plan/record-size.js'
-import { hasFeature } from '../record/features.js'
 import type { EncodedRecord } from '../record/record-codec.js'
 import { type Move, type RingRecord, getRingVoters } from '../record/record.js'
 
@@ -93,20 +92,6 @@ export function collectAcksWithinLimit(
   }, [])
   const omittedMoves = record.moves.filter((move) => !moves.includes(move))
   return { acks: collectAcks({ ...record, moves }, peers, localAcks), omittedMoves }
-}
-
-/**
- * Whether a proposal has space for these inputs, which include the members that are down. Only
- * level 5 reserves that space, but a proposal lists them as soon as an upgrade is pending.
- */
-export function hasSpaceForDownMembers(
-  { record, bytes }: EncodedRecord,
-  { applied, streamed }: Pick<PlannerInputs, 'applied' | 'streamed'>,
-): boolean {
-  return (
-    hasFeature(record.features, 'voterPlacement') ||
-    hasSpaceForAcks(record, bytes.length, applied.length, streamed.length)
-  )
 }
 
 /**

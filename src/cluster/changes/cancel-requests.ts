@@ -16,7 +16,6 @@
 import type { HostId } from '../../gossip/identity.js'
 import { ANY_EPOCH, createChangeRequest, NO_AUTHOR, type ChangeRequest } from '../change-request.js'
 import { createVoterPostponement } from '../plan/join-retry.js'
-import { hasFeature } from '../record/features.js'
 import type { RingRecord } from '../record/record.js'
 
 // ---- Abort ----
@@ -86,18 +85,8 @@ export function isRolledBackByVoters({ settled }: RingRecord, move: string): boo
  * record drops the entry 256 decisions later. It is encoded as the cancellation of a nonexistent
  * movement, so planners of every version can decide it.
  */
-export function createAutoReplaceExemption(
-  record: RingRecord,
-  hostId: HostId,
-  generation: number,
-): ChangeRequest {
-  // Below this feature level, voters of older versions look up the exemption by the record's
-  // `horizon` only.
-  return buildExemptionRequest(
-    hasFeature(record.features, 'lastingReplaceExemption') ? ANY_EPOCH : record.horizon,
-    hostId,
-    generation,
-  )
+export function createAutoReplaceExemption(hostId: HostId, generation: number): ChangeRequest {
+  return buildExemptionRequest(ANY_EPOCH, hostId, generation)
 }
 
 /** Whether an operator has exempted this generation of a down node from autoReplace. */
@@ -106,13 +95,11 @@ export function isExemptFromAutoReplace(
   hostId: HostId,
   generation: number,
 ): boolean {
-  const { settled, features, horizon } = record
+  const { settled, horizon } = record
   if (settled.length === 0) return false
-  // Exemptions from below level 3 use the `horizon` at their creation, which is 0 for the first 256
-  // requests.
-  const bases = hasFeature(features, 'lastingReplaceExemption')
-    ? [ANY_EPOCH, horizon, 0]
-    : [horizon]
+  // Exemptions stored below level 3 use the `horizon` at their creation, which is 0 for the first
+  // 256 requests.
+  const bases = [ANY_EPOCH, horizon, 0]
   const ids = bases.map((base) => buildExemptionRequest(base, hostId, generation).id)
   return settled.some(({ id }) => ids.includes(id))
 }

@@ -12,8 +12,6 @@ import type { HostId } from '../../gossip/identity.js'
 import { listReplicationFactors, type Replication } from '../../ring/replication.js'
 import type { RingChange } from '../change-request.js'
 import { sortUnique } from '../plan/stages.js'
-import { createCommandStep } from '../plan/step.js'
-import { FEATURE_LEVELS, hasFeature } from '../record/features.js'
 import {
   getRingVoters,
   isTieBreaker,
@@ -66,11 +64,7 @@ export interface DatacenterRemovalPlan {
 export interface DatacenterRemovalRejection {
   readonly kind: 'rejected'
   readonly code:
-    | 'datacenter.unknown'
-    | 'datacenter.live'
-    | 'datacenter.last'
-    | 'datacenter.survivors'
-    | 'datacenter.level'
+    'datacenter.unknown' | 'datacenter.live' | 'datacenter.last' | 'datacenter.survivors'
   readonly why: string
   readonly steps: readonly AdvisedStep[]
 }
@@ -216,13 +210,6 @@ function checkRecovery(
   context: DatacenterRemovalContext,
 ): DatacenterRemovalRejection | undefined {
   const { record, fenced } = context
-  if (!hasFeature(record.features, 'onlineRecovery'))
-    return reject(
-      'datacenter.level',
-      `the ring has no quorum without datacenter ${formatList(request.datacenters)}. Recovering online needs ` +
-        `feature level ${FEATURE_LEVELS.onlineRecovery}, and the cluster is at level ${record.features}`,
-      createCommandStep('to recover with the survivors stopped', 'cluster', 'recover', '--help'),
-    )
   // A fence cannot be undone, so a recovery starts only if it can finish. Repeating one is harmless.
   const unavailable = listSurvivors(record, lost).filter((each) => !isAvailable(each, context))
   if (unavailable.length === 0 || lost.length === fenced.length) return undefined

@@ -1,11 +1,9 @@
 /**
- * Converts between messages that contain whole records and their equivalents with deltas. A delta
- * is sent only against a record of feature level 5 or higher, because a node that has such a record
- * can decode it. Paxos and the learner see whole records only.
+ * Converts between messages that contain whole records and their equivalents with deltas. Paxos
+ * and the learner see whole records only.
  */
 import { applyDelta, computeDelta, type RecordDelta } from '../record/delta.js'
 import type { RecordDigest } from '../record/digest.js'
-import { hasFeature } from '../record/features.js'
 import { MAX_RECORD_BYTES } from '../record/fields.js'
 import { decodeRecord, findDecodedRecord, type EncodedRecord } from '../record/record-codec.js'
 import type { RecordLog } from './log.js'
@@ -33,7 +31,7 @@ export function compressPaxosMessage(
   body: RingMessageBody,
   current: EncodedRecord | undefined,
 ): RingMessageBody {
-  if (current === undefined || !hasFeature(current.record.features, 'recordDeltas')) return body
+  if (current === undefined) return body
   if (body.kind === 'accept') {
     const { ballot, value, inputs } = body
     return { kind: 'acceptDelta', ballot, delta: getDelta(current, value), inputs }
@@ -72,7 +70,7 @@ export function createDeltasAfter(log: RecordLog, base: RecordDigest): RingMessa
   const { history } = log
   const index = history.findIndex(({ digest }) => digest === base)
   let parent = history[index]
-  if (parent === undefined || !hasFeature(parent.record.features, 'recordDeltas')) return undefined
+  if (parent === undefined) return undefined
   const deltas: RecordDelta[] = []
   let expandedBytes = 0
   for (const encoded of history.slice(index + 1, index + 1 + MAX_MESSAGE_RECORDS)) {

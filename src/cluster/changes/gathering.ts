@@ -13,15 +13,12 @@ import { parseClusterSettings } from '../cluster-settings.js'
 import { isBatchable } from '../plan/batches.js'
 import type { BlockedChange } from '../plan/plan.js'
 import { describeWait, type WaitReason } from '../plan/wait-reasons.js'
-import { hasFeature } from '../record/features.js'
 import type { RingRecord } from '../record/record.js'
 
 /** Half the decisions that a record remembers, so that one batch does not expire other requests. */
 const MAX_BATCH_NODES = 128
 /** Limit on the tokens that one plan allocates. */
 const MAX_PLANNED_TOKENS = 4096
-/** Without batches, each join costs a comparison of the whole ring, even if it has to wait. */
-const MAX_UNBATCHED_JOINS = 16
 /** With more requests than this, planning again for each new one would be expensive. */
 const MAX_UNGATHERED_REQUESTS = 8
 const MIN_GATHERING_WINDOW_MS: Millis = 1000
@@ -53,7 +50,7 @@ export function findHeldRequests(
     const ready = ofKind.filter((request) => !gathering.includes(request))
     return [
       ...block(gathering, { code: 'wait.gathering' }),
-      ...block(ready.slice(countPlannable(ready, record)), { code: 'wait.earlier-requests' }),
+      ...block(ready.slice(countPlannable(ready)), { code: 'wait.earlier-requests' }),
     ]
   })
 }
@@ -85,13 +82,12 @@ function findGathering(
 }
 
 /** Returns how many of the first requests, all of one kind, fit into one plan. */
-function countPlannable(requests: readonly ChangeRequest[], { features }: RingRecord): number {
-  const maxJoins = hasFeature(features, 'batchedMovements') ? MAX_BATCH_NODES : MAX_UNBATCHED_JOINS
+function countPlannable(requests: readonly ChangeRequest[]): number {
   let tokens = 0
   const firstExcess = requests.findIndex(({ wish: change }, i) => {
     if (change.kind !== 'join') return i >= MAX_BATCH_NODES
     tokens += change.who.tokens
-    return i >= maxJoins || tokens > MAX_PLANNED_TOKENS
+    return i >= MAX_BATCH_NODES || tokens > MAX_PLANNED_TOKENS
   })
   return firstExcess < 0 ? requests.length : firstExcess
 }

@@ -8,7 +8,6 @@ import { assert } from '../../base/assert.js'
 import { historyKey, ringKeys, type RestoredRing } from '../durable-ring.js'
 import { getClusterId } from '../record/record.js'
 import { NO_DIGEST, type RecordDigest } from '../record/digest.js'
-import { hasFeature } from '../record/features.js'
 import type { EncodedRecord } from '../record/record-codec.js'
 import type { RingOutbox } from '../ring-outbox.js'
 
@@ -17,7 +16,7 @@ const MAX_RESPONSE_BYTES = 500_000
 const MAX_RESPONSE_RECORDS = 64
 
 /**
- * From feature level 5 on, a larger record counts as this size in the history. By default a large
+ * A larger record counts as this size in the history. By default a large
  * ring thus retains five records, so that deltas and watches can span a whole range movement.
  */
 const MAX_COUNTED_RECORD_BYTES = 200_000
@@ -274,9 +273,8 @@ export class RecordLog {
   }
 }
 
-function getCountedBytes({ record, bytes }: EncodedRecord): number {
-  const isCapped = hasFeature(record.features, 'largeRecords')
-  return isCapped ? Math.min(bytes.length, MAX_COUNTED_RECORD_BYTES) : bytes.length
+function getCountedBytes({ bytes }: EncodedRecord): number {
+  return Math.min(bytes.length, MAX_COUNTED_RECORD_BYTES)
 }
 
 /** Whether each record has the previous one's digest as its parent. */

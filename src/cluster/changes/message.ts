@@ -13,7 +13,7 @@
  * - One-way: `ack` (acknowledgement for barriers) and `stale` (the receiver's disk is stale).
  * - One-way, in large rings: `memberProgress`, `groupProgress` and `voterState`.
  *
- * From feature level 5 on, records travel as deltas (`delta-messages.ts`), and a message that
+ * Records travel as deltas (`delta-messages.ts`), and a message that
  * exceeds a frame travels in chunks (`chunked-messages.ts`).
  */
 import {
@@ -37,7 +37,6 @@ import { RecordDelta } from '../record/delta.js'
 import {
   MAX_RECORD_BYTES,
   MAX_RING_MESSAGE_BYTES,
-  getMaxRecordBytes,
   count,
   digest,
   hostId,
@@ -145,7 +144,7 @@ const RingMessageBody = union({
   fetchChunk: { digest, offset: count },
   /** Response to `fetchChunk`. */
   chunk: { digest, offset: count, bytes: blob(CHUNK_BYTES) },
-  /** The state of a survivor; see `online-recovery.ts`. From feature level 5 on. */
+  /** The state of a survivor; see `online-recovery.ts`. */
   recovery: {
     /** The members that the sender is fenced against; empty once it has the recovered record. */
     lost: list(hostId, MAX_RECORD_MEMBERS),
@@ -192,20 +191,10 @@ export function decodeRingMessageBody(bytes: Uint8Array): RingMessageBody | unde
   return decodeBytes(RingMessageBody, bytes)
 }
 
-/**
- * Whether a proposal, which carries the planner's inputs as well as the record, is within the size
- * limit.
- *
- * @param features the feature level of the current record
- */
-export function isProposalWithinLimit(
-  value: Uint8Array,
-  inputs: PlannerInputs,
-  features: number,
-): boolean {
-  const maxBytes = getMaxRecordBytes(features)
-  const bytes = tryEncode((out) => PlannerInputs.write(out, inputs), 0, maxBytes)
-  return bytes !== undefined && value.length + bytes.length <= maxBytes - MAX_OVERHEAD_BYTES
+/** Whether a proposal, which carries the planner's inputs as well as the record, fits its limit. */
+export function isProposalWithinLimit(value: Uint8Array, inputs: PlannerInputs): boolean {
+  const bytes = tryEncode((out) => PlannerInputs.write(out, inputs), 0, MAX_RECORD_BYTES)
+  return bytes !== undefined && value.length + bytes.length <= MAX_RECORD_BYTES - MAX_OVERHEAD_BYTES
 }
 
 export function decodeRingMessage(bytes: Uint8Array): RingMessage | undefined {

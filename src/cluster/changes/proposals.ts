@@ -32,12 +32,7 @@ import { findHeldRequests } from './gathering.js'
 import { isNonVoterInLargeRing, usesMemberGroups } from './member-groups.js'
 import { findPolicyObjection } from './rules.js'
 import { findChangesBlockedByAbsence, addRecoveryAdvice } from './preview.js'
-import {
-  collectAcksWithinLimit,
-  hasMovesInFlight,
-  hasSpaceForDownMembers,
-  type LocalAcks,
-} from './acks.js'
+import { collectAcksWithinLimit, hasMovesInFlight, type LocalAcks } from './acks.js'
 import { canImproveVoters } from '../plan/committee.js'
 import { rankHash } from '../plan/member-rank.js'
 import {
@@ -241,14 +236,12 @@ export class Proposals {
     }
     if (usesMemberGroups(current.record))
       this.throttledUntil = now + current.record.members.length * PLAN_INTERVAL_PER_MEMBER_MS
-    const withDown = withDownMembers(
+    const acks = withDownMembers(
       received,
       current.record,
       (hostId) =>
         hostId !== localAcks.hostId && (!peers.isPresent(hostId) || peers.hasUnusableDisk(hostId)),
-      pending,
     )
-    const acks = hasSpaceForDownMembers(current, withDown) ? withDown : received
     const agreement = this.measureAgreement(current, localAcks, pending)
     if (agreement.fingerprint !== this.agreementFingerprint)
       [this.agreementFingerprint, this.stableSince] = [agreement.fingerprint, now]
@@ -597,8 +590,7 @@ export class Proposals {
   ): void {
     if (next.kind === 'nothing') return
     const encoded = encodeRecord(next.record)
-    const fits =
-      encoded !== undefined && isProposalWithinLimit(encoded.bytes, inputs, current.record.features)
+    const fits = encoded !== undefined && isProposalWithinLimit(encoded.bytes, inputs)
     if (!fits && next.decided.length > 0) {
       this.shrinkOversizedProposal(next.decided, inputs)
       return this.scheduleReplan(now)

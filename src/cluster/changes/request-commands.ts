@@ -144,7 +144,7 @@ function exemptFromAutoReplace(
   if (!parseClusterSettings(record.config).autoReplace) return
   for (const hostId of hostIds) {
     const generation = peers.identity(hostId)?.generation ?? 0
-    const exemption = createAutoReplaceExemption(record, hostId, generation)
+    const exemption = createAutoReplaceExemption(hostId, generation)
     if (local.hasCapacityFor(exemption.wish)) local.add(exemption, now)
   }
 }

@@ -2,7 +2,6 @@
 import type { HostId } from '../../gossip/identity.js'
 import type { Peers } from '../peers.js'
 import type { LocalRequests } from './local-requests.js'
-import type { ObservedDecisions } from './observed-decisions.js'
 import type { PendingRequests } from './pending-requests.js'
 import type { RequestHistory } from './request-history.js'
 
@@ -12,5 +11,4 @@ export interface RequestContext {
   readonly local: LocalRequests
   readonly pending: PendingRequests
   readonly history: RequestHistory
-  readonly observed: ObservedDecisions
 }

@@ -6,6 +6,7 @@
  * range movement is running) and 'turned' (the voters are rolling that back). The API reports these
  * names, so they are frozen.
  */
+import { findSupersedingEpoch } from '../plan/supersession.js'
 import type { Millis } from '../../base/machine.js'
 import {
   createChangeRequest,
@@ -61,11 +62,10 @@ export function applyOutcomes(
   previous: RingRecord | undefined,
   now: Millis,
 ): void {
-  const { self, local, pending, history, observed } = context
+  const { self, local, pending, history } = context
   const localBefore = local.undecided
   const pendingBefore = [...pending.all, ...localBefore]
   const transition = { record, previous, pendingBefore, now }
-  if (previous !== undefined) observed.observe(previous, record, pendingBefore)
   history.rememberCancelled(pendingBefore.filter((request) => isCancelled(request, record)))
   for (const ended of advanceTracked(context, transition)) handleEnded(context, ended, transition)
   history.reportConfirmed(record, now)
@@ -76,12 +76,12 @@ export function applyOutcomes(
 
 /** Reports a request that ended by a cancellation, which may have been made because it is stale. */
 export function reportCancelled(
-  { history, observed }: RequestContext,
+  { history }: RequestContext,
   request: ChangeRequest,
   record: RingRecord,
   now: Millis,
 ): void {
-  const code = observed.isSuperseded(request, record) ? 'superseded' : 'cancelled'
+  const code = isSuperseded(request, record) ? 'superseded' : 'cancelled'
   history.reportEnded(request, code, now)
 }
 
@@ -156,7 +156,7 @@ function handleEnded(
 
 /** Resubmits a request whose movement the voters have rolled back, if it is still wanted. */
 function handleRollback(
-  { self, peers, local, history, observed }: RequestContext,
+  { self, peers, local, history }: RequestContext,
   request: ChangeRequest,
   { record, previous, now }: RecordTransition,
 ): void {
@@ -171,7 +171,7 @@ function handleRollback(
   const up = getRemovedHosts(change).find((hostId) => peers.isUp(hostId))
   if (up !== undefined) return history.reportEnded(request, 'rolled-back-node-up', now, up)
   const isRevised = local.undecided.some((later) => isOverwrittenBy(change, later.wish))
-  if (isRevised || observed.isSuperseded(request, record))
+  if (isRevised || isSuperseded(request, record))
     return history.reportEnded(request, 'rolled-back-superseded', now)
   // With the epoch of the rollback as its base, every agent forms the same request.
   const rollback = record.settled.find((each) => each.id === createVoterRollback(id).id)
@@ -222,4 +222,8 @@ function shouldReportExpiry(request: ChangeRequest, record: RingRecord): boolean
 /** Returns a setting's value in the record; '' means the default. */
 function getSettingValue({ name }: { readonly name: string }, { config }: RingRecord): string {
   return config.find((entry) => entry.name === name)?.value ?? ''
+}
+
+function isSuperseded(request: ChangeRequest, record: RingRecord): boolean {
+  return findSupersedingEpoch(request, record, record.settled) !== undefined
 }

@@ -11,8 +11,7 @@
  *
  * In the first three states a request can also end without a decision; see `RequestEndCode`.
  *
- * The planner rejects a request that a later one has superseded (`plan/supersession.ts`). Below
- * feature level 5 its agent withdraws it, and voters cancel it (`observed-decisions.ts`).
+ * The planner rejects a request that a later one has superseded (`plan/supersession.ts`).
  *
  * `ChangeRequests` is the entry point, and combines these parts:
  *
@@ -37,10 +36,9 @@ import type { Peers } from '../peers.js'
 import type { BlockedChange } from '../plan/plan.js'
 import { listMoveParts } from '../record/batch.js'
 import type { EncodedRecord } from '../record/record-codec.js'
-import { isVoter, type Move, type RingRecord } from '../record/record.js'
+import { type Move, type RingRecord } from '../record/record.js'
 import { createRequestCancellation } from './cancel-requests.js'
 import { hasStartedMoving, LocalRequests } from './local-requests.js'
-import { ObservedDecisions } from './observed-decisions.js'
 import { isGossipedByPeer, PendingRequests } from './pending-requests.js'
 import { mergeDeadlockedRemovals, RemovalTargets } from './removal-requests.js'
 import { handleCancelCommand, submitChange, type SubmitResult } from './request-commands.js'
@@ -72,7 +70,6 @@ export class ChangeRequests implements RequestContext {
   readonly local: LocalRequests
   readonly pending: PendingRequests
   readonly history: RequestHistory
-  readonly observed = new ObservedDecisions()
   readonly removalTargets = new RemovalTargets(this)
   /** When each movement entered its current stage, by `getStageKey`. Bounded by the movements. */
   private stageStartTimes: ReadonlyMap<string, Millis> = new Map()
@@ -151,7 +148,6 @@ export class ChangeRequests implements RequestContext {
     const { local, history } = this
     history.latestRecord = record
     if (local.hasRestored) this.resumeRestored(record, now)
-    this.cancelSuperseded(record, now)
     for (const request of local.undecided) {
       // The voters' automatic requests are withdrawn by their rules.
       if (request.author === NO_AUTHOR) continue
@@ -176,30 +172,15 @@ export class ChangeRequests implements RequestContext {
     this.applyRecord(record, now)
   }
 
-  /**
-   * Cancels the stale requests that the planner of a ring below level 5 would apply. A voter
-   * submits cancellations for those of other agents, which agents of released versions honour too.
-   */
-  private cancelSuperseded(record: RingRecord, now: Millis): void {
-    const { self, local, history, observed } = this
-    for (const request of this.refreshPending(record, now)) {
-      if (!observed.needsWithdrawal(request, record)) continue
-      history.rememberCancelled([request])
-      if (request.author !== self && isVoter(record, self))
-        local.add(createRequestCancellation(request), now)
-    }
-  }
-
   // ---- Queries, which change nothing ----
 
   /** Whether a request is finished, cancelled or stale, which a proposer may not know yet. */
   isRevoked(request: ChangeRequest, record: RingRecord): boolean {
-    const { peers, local, observed } = this
+    const { peers, local } = this
     const cancellation = createRequestCancellation(request)
     return (
       isFinished(request, record) ||
       containsRequest(local.undecided, cancellation) ||
-      observed.needsWithdrawal(request, record) ||
       isGossipedByPeer(cancellation, peers)
     )
   }

@@ -48,7 +48,6 @@ import {
 import { getLockHandoverId, getStaleLockVoterAckId } from '../plan/committee.js'
 import { filterSurvivors } from '../plan/stages.js'
 import { getLastStreamId, listStreamIds, toMoveId } from '../record/batch.js'
-import { hasFeature } from '../record/features.js'
 import type { EncodedRecord } from '../record/record-codec.js'
 import {
   type RecordKeyspace,
@@ -465,16 +464,11 @@ export function planStreamTasks(record: RingRecord, move: Move, self: HostId): R
   const requireSurvivingQuorum = (
     task: RangeStreamTask,
     oldReplicas: readonly Member[],
-  ): RangeStreamTask =>
-    move.loseData && hasFeature(record.features, 'datacenterFencing')
-      ? addOverlapQuorum(task, oldReplicas)
-      : task
+  ): RangeStreamTask => (move.loseData ? addOverlapQuorum(task, oldReplicas) : task)
   return record.keyspaces.flatMap((keyspace) => {
-    const imported = hasFeature(record.features, 'streamOnce')
-      ? listImportedRanges(...getMovePlacements(record, move, keyspace)).filter(({ targets }) =>
-          targets.some(({ id }) => id === self),
-        )
-      : []
+    const imported = listImportedRanges(...getMovePlacements(record, move, keyspace)).filter(
+      ({ targets }) => targets.some(({ id }) => id === self),
+    )
     const transfers = computeMoveTransfers(record, move, keyspace)
       .filter(isOwn)
       .map((transfer) =>
@@ -483,7 +477,7 @@ export function planStreamTasks(record: RingRecord, move: Move, self: HostId): R
       .map((transfer) => {
         const oldReplicas = [transfer.source ?? [], transfer.others].flat()
         const task = addPrefills(createTransferTask(keyspace, transfer, move), imported, self)
-        return isLocalReplacement(record, move)
+        return isLocalReplacement(move)
           ? withLocalQuorums(task, transfer, keyspace.replication)
           : requireSurvivingQuorum(task, oldReplicas)
       })

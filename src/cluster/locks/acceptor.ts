@@ -29,7 +29,6 @@ import { NEVER, type Millis, type Ticket } from '../../base/machine.js'
 import { partitionPoint } from '../../base/binary-search.js'
 import { utf8Length } from '../../base/utf8.js'
 import type { HostId } from '../../gossip/identity.js'
-import { hasFeature } from '../record/features.js'
 import { encodeOrThrow } from '../record/fields.js'
 import { majority, type LockVoters } from '../record/record.js'
 import { ConfigurationProbe } from './configuration-probe.js'
@@ -284,7 +283,6 @@ export class LockAcceptor {
   private readonly members: AcceptorMembers
   private readonly outbox: LockOutbox
   private configuration: LockVoters | undefined
-  private features = 0
   private phase: AcceptorPhase = 'non-voter'
   /**
    * When to call `persistVotingStatus`: at the end of the lease grace period, and again if its
@@ -482,10 +480,8 @@ export class LockAcceptor {
    * before, otherwise with a state transfer from the previous configuration, or with empty
    * registers if there was none.
    *
-   * @param features the ring's feature level
    */
-  reconfigure(configuration: LockVoters, features: number, now: Millis): void {
-    this.features = features
+  reconfigure(configuration: LockVoters, now: Millis): void {
     const { configuration: previous, status } = this
     const isSameConfiguration = previous?.since === configuration.since
     if (isSameConfiguration && previous.before.length === configuration.before.length) return
@@ -564,11 +560,8 @@ export class LockAcceptor {
 
   /**
    * Returns a ballot above all those of earlier rings, provided that wall clocks are not set back.
-   * Returns 0 while the feature level admits agents that use only `BALLOTS_PER_RESET`, because
-   * their ballots would be lower after the next recovery.
    */
   private computeClockBallot(now: Millis): number {
-    if (!hasFeature(this.features, 'ephemeralMembers')) return 0
     return Math.max(0, Math.floor(this.members.time(now) - YEAR_2020_EPOCH_MS)) * BALLOTS_PER_MS
   }
 
@@ -856,8 +849,7 @@ export class LockAcceptor {
     const { from, request } = read
     const { generation, query, name, knownToken, longPoll } = request
     const { acceptedBallot: ballot, value } = this.registers.get(name)
-    const acceptedBallot =
-      hasFeature(this.features, 'inheritedRegisterBallot') && this.inherited.has(name) ? 0 : ballot
+    const acceptedBallot = this.inherited.has(name) ? 0 : ballot
     // A restart could undo a value that is not durable yet, so the reply must wait.
     const isDurable = !this.unpersistedValues.has(name)
     if (isDurable && (!longPoll || value.token > knownToken)) {

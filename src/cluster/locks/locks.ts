@@ -11,7 +11,6 @@ import { utf8Length } from '../../base/utf8.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { RecordDigest } from '../record/digest.js'
 import { formatLockHandoverId, getStaleLockVoterAckId } from '../plan/committee.js'
-import { hasFeature } from '../record/features.js'
 import { majority, type LockVoters } from '../record/record.js'
 import { LockProposer, type LockProposerOptions } from './proposer.js'
 import type {
@@ -101,8 +100,6 @@ export class Locks {
   private readonly fragments: FragmentTransport
   /** While set, no message is handled, so this node neither votes on locks nor renews its own. */
   isSuspended = false
-  /** The ring's feature level. */
-  private features = 0
   private configuration: LockVoters | undefined
   private clusterIdPrefix = 0
   /** The last result of `takeRingReport`, so that it is not reported twice. */
@@ -159,10 +156,8 @@ export class Locks {
    */
   takeRingReport(): string {
     const { transferredEpoch, needsReplacement } = this.acceptor
-    const { configuration: locks = null, features } = this
-    const staleDiskAckId = needsReplacement
-      ? getStaleLockVoterAckId({ locks, features })
-      : undefined
+    const { configuration: locks = null } = this
+    const staleDiskAckId = needsReplacement ? getStaleLockVoterAckId({ locks }) : undefined
     const report =
       transferredEpoch > 0 ? formatLockHandoverId(transferredEpoch) : (staleDiskAckId ?? '')
     if (report === this.lastReport) return ''
@@ -208,15 +203,8 @@ export class Locks {
 
   /**
    * Applies a new ring record, which may name different lock voters.
-   * @param features the ring's feature level
    */
-  reconfigure(
-    configuration: LockVoters | null,
-    features: number,
-    now: Millis,
-    clusterId: RecordDigest,
-  ): void {
-    this.features = features
+  reconfigure(configuration: LockVoters | null, now: Millis, clusterId: RecordDigest): void {
     if (configuration === null) return
     this.clusterIdPrefix = parseInt(clusterId.slice(0, CLUSTER_ID_HEX_DIGITS), 16)
     // A node that becomes a voter again receives a full state transfer, so its earlier write count
@@ -225,7 +213,7 @@ export class Locks {
       for (const host of this.peerWriteCounts.keys())
         if (!configuration.before.includes(host)) this.peerWriteCounts.delete(host)
     this.configuration = configuration
-    this.acceptor.reconfigure(configuration, features, now)
+    this.acceptor.reconfigure(configuration, now)
     this.proposer.reconfigure(configuration, now)
     this.valueRegisters.reconfigure(configuration, now)
   }
@@ -399,8 +387,7 @@ export class Locks {
     const address = this.resolveAddress(to)
     const bytes = address === undefined ? undefined : encodeLockMessage(message)
     if (address === undefined || bytes === undefined) return
-    if (via === 'fragments' && hasFeature(this.features, 'lockFragments'))
-      this.fragments.send(address, bytes, now)
+    if (via === 'fragments') this.fragments.send(address, bytes, now)
     else effects.push({ kind: via === 'datagram' ? 'send' : 'stream', to: address, bytes })
   }
 }

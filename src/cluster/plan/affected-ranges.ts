@@ -18,7 +18,6 @@ import type { Replication } from '../../ring/replication.js'
 import { Ring, type PendingChange } from '../../ring/ring.js'
 import { tokenMapKey, type Token } from '../../ring/token.js'
 import { diffPlacements, computeTransfers, type Transfer } from '../../ring/transfer.js'
-import { FEATURE_LEVELS, hasFeature } from '../record/features.js'
 import { majority, type Move, type RecordKeyspace, type RingRecord } from '../record/record.js'
 import { replicationAfter, ringAfterMove, getTokenRing } from './layout.js'
 
@@ -91,7 +90,7 @@ export function computeMoveRefills(
   move: Move,
   keyspace: RecordKeyspace,
 ): Refill[] {
-  return computeRequiredRefills(record, ...getMovePlacements(record, move, keyspace))
+  return computeRequiredRefills(...getMovePlacements(record, move, keyspace))
 }
 
 /** Returns a keyspace's replica placement before and after the movement. */
@@ -126,8 +125,8 @@ function computeAffectedReplicas(record: RingRecord, move: Move): AffectedReplic
     const [before, after] = getMovePlacements(record, move, keyspace)
     if (seen.get(before) === after) continue
     seen.set(before, after)
-    const refillsRemaining = needsRefill(record, before, after)
-    const quorumGroupsChange = changesQuorumGroups(record, before, after)
+    const refillsRemaining = needsRefill(before, after)
+    const quorumGroupsChange = changesQuorumGroups(before, after)
     // Many ranges have the same replicas.
     for (const replicas of new Set(
       diffPlacements(before, after, quorumGroupsChange).map((each) => each.replicas),
@@ -301,48 +300,22 @@ function findTwoMovesOnWalk(
  * counted. For example, two of three replicas have acknowledged a row, and the third is the only
  * one in its datacenter and so becomes a quorum by itself.
  */
-export function computeRequiredRefills(
-  record: RingRecord,
-  before: Placement,
-  after: Placement,
-): Refill[] {
-  if (!needsRefill(record, before, after)) return []
-  return listRefills(diffPlacements(before, after, changesQuorumGroups(record, before, after)))
+export function computeRequiredRefills(before: Placement, after: Placement): Refill[] {
+  if (!needsRefill(before, after)) return []
+  return listRefills(diffPlacements(before, after, changesQuorumGroups(before, after)))
 }
 
 /**
  * Whether the replication strategy changes, and with it the groups in which quorums are counted
- * (SimpleStrategy ignores datacenters). Always false below feature level 3, because older planners
- * ignore this and all must produce the same plan.
+ * (SimpleStrategy ignores datacenters).
  */
-export function changesQuorumGroups(
-  { features }: Pick<RingRecord, 'features'>,
-  before: Placement,
-  after: Placement,
-): boolean {
-  return (
-    hasFeature(features, 'refillOnStrategyChange') &&
-    before.replication.kind !== after.replication.kind
-  )
-}
-
-/**
- * Whether the remaining replicas need a refill that the feature level of the record does not allow.
- */
-export function needsUnsupportedRefill(
-  record: RingRecord,
-  before: Placement,
-  after: Placement,
-): boolean {
-  const isNeeded =
-    changesQuorumGroups({ features: FEATURE_LEVELS.refillOnStrategyChange }, before, after) &&
-    canQuorumMissWrite(before, after)
-  return isNeeded && !changesQuorumGroups(record, before, after)
+export function changesQuorumGroups(before: Placement, after: Placement): boolean {
+  return before.replication.kind !== after.replication.kind
 }
 
 /** Whether the remaining replicas may lack acknowledged rows. */
-function needsRefill(record: RingRecord, before: Placement, after: Placement): boolean {
-  return changesQuorumGroups(record, before, after)
+function needsRefill(before: Placement, after: Placement): boolean {
+  return changesQuorumGroups(before, after)
     ? canQuorumMissWrite(before, after)
     : areTooFewLeft(before, after)
 }

@@ -10,7 +10,6 @@ import type { HostId } from '../../gossip/identity.js'
 import { allocateBatchTokens } from '../../ring/allocate-batch.js'
 import type { ChangeRequest, JoiningNode } from '../change-request.js'
 import { digestHex } from '../record/digest.js'
-import { hasFeature } from '../record/features.js'
 import { getNodeName, type Move, type RingRecord } from '../record/record.js'
 import type { PlanReason } from '../record/reason.js'
 import { getAllocationReplication, getRingWithJoiners, toRingMember } from './layout.js'
@@ -53,7 +52,6 @@ const BATCH_ID_DIGITS = 16
 
 /** Whether a request may share a movement with others of its kind. */
 export function isBatchable({ wish: change }: ChangeRequest, record: RingRecord): boolean {
-  if (!hasFeature(record.features, 'batchedMovements')) return false
   // A tie-breaker joins without a movement. Without keyspaces, leaves never wait for each other.
   if (change.kind === 'join') return change.who.tokens > 0
   return change.kind === 'leave' && record.keyspaces.length > 0
@@ -83,8 +81,7 @@ function planJoins(
   for (const { id, wish: change } of requests) {
     if (change.kind !== 'join' || admitted.has(change.who.hostId)) continue
     const { who: joiner } = change
-    const problem =
-      checkAdmission(record, joiner) ?? checkDatacenterName(record, joiner, [...datacenters])
+    const problem = checkAdmission(record, joiner) ?? checkDatacenterName(joiner, [...datacenters])
     if (problem !== undefined) continue
     admitted.set(joiner.hostId, { id, hostId: joiner.hostId, joiner })
     datacenters.add(joiner.dc)

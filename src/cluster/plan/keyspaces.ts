@@ -6,7 +6,6 @@ import {
   formatReplicationOption,
   type Replication,
 } from '../../ring/replication.js'
-import { hasFeature } from '../record/features.js'
 import { isTieBreaker, type RingRecord } from '../record/record.js'
 import { findConflictingMoves, losesLastReplica } from './affected-ranges.js'
 import { startMove, sortUnique, findGroupsWithoutQuorum, getMoveValues } from './stages.js'
@@ -65,13 +64,13 @@ export function planCreateKeyspace(
   const blockingRemoval = record.moves.find(
     (move) => findGroupsWithoutQuorum(next, move).length > 0,
   )
-  if (blockingRemoval !== undefined && hasFeature(record.features, 'noWaitForDeadNodes'))
+  if (blockingRemoval !== undefined)
     return deferChange(
       { code: 'wait.keyspace-without-quorum', move: getMoveValues(record, blockingRemoval) },
       blockingRemoval.id,
     )
   const emptyingMove = record.moves.find((move) => losesLastReplica(record, move, created))
-  if (emptyingMove !== undefined && hasFeature(record.features, 'lastReplicaProtection'))
+  if (emptyingMove !== undefined)
     return deferChange(
       { code: 'wait.keyspace-without-replica', move: getMoveValues(record, emptyingMove) },
       emptyingMove.id,

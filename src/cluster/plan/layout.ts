@@ -14,7 +14,6 @@ import {
 } from '../../ring/replication.js'
 import { applyPendingChange, Ring, type PendingChange } from '../../ring/ring.js'
 import { DEFAULT_REPLICATION_FACTOR } from '../keyspace.js'
-import { hasFeature } from '../record/features.js'
 import {
   getKeyspaceLabel,
   findRingMember,
@@ -141,8 +140,7 @@ export function listReplicaCounts(
 export function getAllocationReplication(record: RingRecord, dcs: readonly string[]): Replication {
   const replications = listReplications(record)
   const isSimple = replications.length > 0 && replications.every(({ kind }) => kind === 'simple')
-  if (isSimple && hasFeature(record.features, 'simpleStrategyIgnoresRacks'))
-    return simpleStrategy(findMaxReplicationFactor(replications, ''))
+  if (isSimple) return simpleStrategy(findMaxReplicationFactor(replications, ''))
   const all = [...new Set([...record.members.map(({ dc }) => dc), ...dcs])].sort()
   const maxFactor = (dc: string): ReplicationFactor => ({
     all: findMaxReplicationFactor(replications, dc),

@@ -12,13 +12,12 @@
 import type { HostId } from '../../gossip/identity.js'
 import type { Member } from '../../ring/member.js'
 import { diffPlacements } from '../../ring/transfer.js'
-import { hasFeature } from '../record/features.js'
 import { findRingMember, majority, type Move, type RingRecord } from '../record/record.js'
 import { getMovePlacements } from './affected-ranges.js'
 
 /** Whether the movement follows the rules above instead of needing a majority in each datacenter. */
-export function isLocalReplacement({ features }: RingRecord, { kind, loseData }: Move): boolean {
-  return kind === 'replace' && !loseData && hasFeature(features, 'localReplacement')
+export function isLocalReplacement({ kind, loseData }: Move): boolean {
+  return kind === 'replace' && !loseData
 }
 
 /** Returns how many of a range's replicas overlap every majority of them. */
@@ -37,7 +36,7 @@ export function excuseRemoteReplicas(
   move: Move,
   lagging: ReadonlySet<HostId>,
 ): ReadonlySet<HostId> {
-  if (!isLocalReplacement(record, move)) return lagging
+  if (!isLocalReplacement(move)) return lagging
   const dc = findRingMember(record, move.by)?.dc
   const local = [...lagging].filter((hostId) => findRingMember(record, hostId)?.dc === dc)
   if (local.length === lagging.size) return lagging

@@ -14,7 +14,6 @@ import {
   getNodeName,
   type RecordMember,
   type RingRecord,
-  getRingVoters,
   isEligibleVoter,
   isTieBreaker,
   tokenCountToWeight,
@@ -27,7 +26,6 @@ import {
   sortUnique,
   checkLastReplica,
   isIrrevocable,
-  getMoveValues,
   getJoiningHosts,
   withMember,
   withoutMove,
@@ -41,7 +39,6 @@ import {
 } from './layout.js'
 import { checkTokensFit } from './record-size.js'
 import { listMoveParts } from '../record/batch.js'
-import { hasFeature } from '../record/features.js'
 import {
   createCommandStep,
   acceptChange,
@@ -122,10 +119,8 @@ export function checkDecommission(
       { code: 'node.still-joining', node },
       createCancelJoinStep(record, hostId),
     )
-  // With voter placement, any eligible member can succeed a committee's only voter.
-  const possibleVoters = hasFeature(record.features, 'voterPlacement')
-    ? record.members.filter(isEligibleVoter)
-    : getRingVoters(record)
+  // Any eligible member can succeed a committee's only voter.
+  const possibleVoters = record.members.filter(isEligibleVoter)
   if (possibleVoters.length === 1 || countRemainingOwners(record, [hostId]) === 0)
     return rejectWithReason(
       { code: 'leave.last-node', node },
@@ -172,12 +167,7 @@ export function planRemoval(
   const joining = memberIds.find((hostId) => findRingMember(record, hostId)?.state === 'joining')
   if (joining !== undefined) {
     const node = getNodeName(record, joining)
-    if (hasFeature(record.features, 'removalDuringMovement'))
-      return deferChange({ code: 'wait.join-rollback', node })
-    return rejectWithReason(
-      { code: 'node.still-joining', node },
-      createCancelJoinStep(record, joining),
-    )
+    return deferChange({ code: 'wait.join-rollback', node })
   }
   if (countRemainingOwners(record, memberIds) === 0)
     return rejectWithReason({ code: 'remove.all-members' }, 'Keep at least one node.')
@@ -246,7 +236,6 @@ export function precheckJoin(record: RingRecord, joiner: JoiningNode): RequestDe
   return (
     checkAdmission(record, joiner) ??
     checkDatacenterName(
-      record,
       joiner,
       record.members.map(({ dc }) => dc),
     ) ??
@@ -259,11 +248,9 @@ export function precheckJoin(record: RingRecord, joiner: JoiningNode): RequestDe
  * @param datacenters the names that are in use
  */
 export function checkDatacenterName(
-  { features }: RingRecord,
   { name, dc }: JoiningNode,
   datacenters: readonly string[],
 ): RequestDecision | undefined {
-  if (!hasFeature(features, 'datacenterCaseCheck')) return undefined
   const existing = findIntendedName(dc, datacenters)
   if (existing === undefined) return undefined
   return rejectWithReason(
@@ -287,11 +274,6 @@ export function checkAdmission(
   if (findRingMember(record, joiner.hostId) !== undefined)
     return noEffect({ code: 'node.already-member', node: joiner.name })
   if (joiner.features < record.features) return rejectTooOld(joiner.name, joiner.features, record)
-  if (joiner.tokens === 0 && !hasFeature(record.features, 'tieBreakers'))
-    return rejectWithReason(
-      { code: 'level.no-tie-breakers', node: joiner.name, level: record.features },
-      createCommandStep('once all agents are upgraded', 'config', 'upgrade'),
-    )
   const replacement = record.moves.find(({ by }) => by === joiner.hostId)
   return (
     replacement &&
@@ -314,8 +296,7 @@ function allocateJoinTokens(
 ): Token[] {
   const wanted = { joiner: toRingMember(member), count }
   const replication = getAllocationReplication(record, [member.dc])
-  const useFastAllocation = hasFeature(record.features, 'fastTokenAllocation')
-  return allocateTokens(getRingWithJoiners(record), replication, wanted, seed, useFastAllocation)
+  return allocateTokens(getRingWithJoiners(record), replication, wanted, seed, true)
 }
 
 export function createMove(
@@ -348,8 +329,7 @@ function countRemainingOwners({ members, locks }: RingRecord, without: readonly 
 function findShortage(record: RingRecord, leaving: HostId): PlanReason | undefined {
   const owners = record.members.filter(({ tokens }) => tokens.length > 0)
   for (const { name: keyspace, replication } of record.keyspaces) {
-    const hasRacks =
-      replication.kind === 'network' || !hasFeature(record.features, 'simpleStrategyIgnoresRacks')
+    const hasRacks = replication.kind === 'network'
     for (const [dc, replicas] of listReplicaCounts(replication)) {
       const before = owners.filter((member) => dc === '' || member.dc === dc)
       const after = before.filter(({ hostId }) => hostId !== leaving)
@@ -396,17 +376,6 @@ export function planFeatureLevelUpgrade(record: RingRecord, features: number): R
   if (features <= record.features)
     return noEffect({ code: 'level.unchanged', level: record.features })
   const old = record.members.find((member) => member.features < features)
-  // The level determines what a replication change streams, so it must not change during that
-  // movement.
-  const altering = record.moves.find(({ alters }) => alters !== null)
-  const enablesRefills =
-    !hasFeature(record.features, 'refillOnStrategyChange') &&
-    hasFeature(features, 'refillOnStrategyChange')
-  if (old === undefined && altering !== undefined && enablesRefills)
-    return deferChange(
-      { code: 'wait.move-in-progress', move: getMoveValues(record, altering) },
-      altering.id,
-    )
   if (old === undefined)
     return acceptChange(
       { ...record, features },

@@ -2,7 +2,6 @@
 import { isRebalanceIneffective, searchMoves, type Rebalance } from '../../ring/rebalance.js'
 import { describeReplication } from '../../ring/replication.js'
 import type { Ring } from '../../ring/ring.js'
-import { hasFeature } from '../record/features.js'
 import type { MemberTokens, RingRecord } from '../record/record.js'
 import { compareTokens } from '../../ring/token.js'
 import { startMove } from './stages.js'
@@ -23,8 +22,7 @@ export function planRebalanceMove(
   if (first !== undefined) return deferChange({ code: 'wait.moves-in-progress' }, first.id)
   const pass = computeRebalancePass(record, maxImbalance)
   const target = toImbalanceRatio(maxImbalance)
-  if (hasFeature(record.features, 'rebalanceMustImprove') && isRebalanceIneffective(pass, target))
-    return noEffect({ code: 'rebalance.no-improvement' })
+  if (isRebalanceIneffective(pass, target)) return noEffect({ code: 'rebalance.no-improvement' })
   const [from, to] = [roundRatio(pass.before), roundRatio(pass.after)]
   if (pass.before <= target)
     return noEffect({ code: 'rebalance.within-target', imbalance: from, target })

@@ -2,13 +2,11 @@
  * Size checks for the ring record. A record and the inputs of its proposal share one size limit,
  * which depends on the feature level. `docs/limits.md` lists how many members fit.
  */
-import type { AdvisedStep } from '../../base/advice.js'
 import { DEFAULT_TOKENS } from '../../ring/allocate.js'
-import { hasFeature } from '../record/features.js'
-import { getMaxRecordBytes, TOKEN_BYTES } from '../record/fields.js'
+import { MAX_RECORD_BYTES, TOKEN_BYTES } from '../record/fields.js'
 import { measureRecord } from '../record/record-codec.js'
 import { findOversizedList, type MemberTokens, type RingRecord } from '../record/record.js'
-import { createCommandStep, rejectWithReason, type PlannerRejection } from './step.js'
+import { rejectWithReason, type PlannerRejection } from './step.js'
 import { command as commandText, msg, setting, type MessageText } from '../../base/message.js'
 
 /**
@@ -30,9 +28,8 @@ const PROPOSAL_OVERHEAD_BYTES = 1024
  * Returns the bytes that a record and the acknowledgements in its proposal may take together. It
  * leaves space to list every member as down, so that no outage can make a proposal too large.
  */
-function getUsableBytes({ features, members }: RingRecord): number {
-  const listsDownMembers = hasFeature(features, 'voterPlacement')
-  return getMaxRecordBytes(features) - (listsDownMembers ? members.length * DOWN_MEMBER_BYTES : 0)
+function getUsableBytes({ members }: RingRecord): number {
+  return MAX_RECORD_BYTES - members.length * DOWN_MEMBER_BYTES
 }
 
 /** Whether a proposal has space for a record and this many epoch and streaming acknowledgements. */
@@ -107,9 +104,8 @@ export function checkAcksFit(
 }
 
 /** Advice for each list of the record that can reach its limit. */
-const FULL_LIST_ADVICE: Partial<Record<keyof RingRecord, AdvisedStep | MessageText>> = {
+const FULL_LIST_ADVICE: Partial<Record<keyof RingRecord, MessageText>> = {
   config: RESET_SETTINGS_ADVICE,
-  banned: createCommandStep('to let the ring prune its oldest former members', 'config', 'upgrade'),
   keyspaces: 'Drop unused keyspaces.',
 }
 

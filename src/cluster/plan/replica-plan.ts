@@ -49,10 +49,7 @@ export function getReplicaPlan(
   const oldReplicas = getReplicaSet(placed.current, token)
   for (const { move, after } of placed.moving) {
     const newReplicas = getReplicaSet(after, token)
-    if (
-      hasSameReplicas(oldReplicas, newReplicas) &&
-      !changesQuorumGroups(record, placed.current, after)
-    )
+    if (hasSameReplicas(oldReplicas, newReplicas) && !changesQuorumGroups(placed.current, after))
       continue
     return {
       writes: [oldReplicas, newReplicas],

@@ -49,13 +49,6 @@ export function planSettingChange(
   value: string,
 ): RequestDecision {
   if (isCustomSetting(name)) return planCustomSettingChange(record, name, value)
-  if (name === 'batchWindow' && !hasFeature(record.features, 'batchedMovements')) {
-    const required = FEATURE_LEVELS.batchedMovements
-    return rejectWithReason(
-      { code: 'setting.needs-level', setting: name, required, level: record.features },
-      UPGRADE_STEP,
-    )
-  }
   if (validateClusterSetting(name, value) !== undefined)
     return rejectWithReason({ code: 'setting.invalid', setting: name, value }, LIST_SETTINGS_STEP)
   const defaultValue = normalizeSettingValue(name, '')
@@ -97,7 +90,7 @@ function planCustomSettingChange(record: RingRecord, name: string, value: string
   const shortened =
     value.length <= MAX_QUOTED_VALUE_LENGTH
       ? value
-      : truncateWithEllipsis(record, value, MAX_QUOTED_VALUE_LENGTH)
+      : truncateWithEllipsis(value, MAX_QUOTED_VALUE_LENGTH)
   return acceptChange(next, { code: 'app-setting.set', setting: name, value: shortened })
 }
 

@@ -13,7 +13,6 @@
  */
 import type { Token } from '../../ring/token.js'
 import { getLastStreamId, splitMove } from '../record/batch.js'
-import { hasFeature } from '../record/features.js'
 import {
   listNodeNames,
   majority,
@@ -120,9 +119,7 @@ export function beginMove(
   record: RingRecord,
   move: Move,
 ): { readonly record: RingRecord; readonly start: MoveStart } | PlannerRejection {
-  const lastReplicaRejection = hasFeature(record.features, 'lastReplicaProtection')
-    ? checkLastReplica(record, move)
-    : undefined
+  const lastReplicaRejection = checkLastReplica(record, move)
   if (lastReplicaRejection !== undefined) return lastReplicaRejection
   const { targets, participants, oldGroups } = getAffectedReplicas(record, move)
   const lost = findGroupsWithoutQuorum(record, move)
@@ -145,9 +142,7 @@ export function beginMove(
     return { record: { ...record, moves: [...record.moves, last] }, start: 'lock-handover' }
   }
   const moving = { ...record, moves: [...record.moves, move] }
-  const sizeRejection = hasFeature(record.features, 'ackSizeCheck')
-    ? checkAcksFit(moving, participants.length, targets.length)
-    : undefined
+  const sizeRejection = checkAcksFit(moving, participants.length, targets.length)
   return sizeRejection ?? { record: moving, start: 'streaming' }
 }
 
@@ -360,9 +355,7 @@ function revertCancelled(record: RingRecord, move: Move): PlanStep {
  */
 export function isIrrevocable(record: RingRecord, { stage, nodes }: Move): boolean {
   const isLost = (hostId: HostId): boolean => findRingMember(record, hostId)?.state === 'lost'
-  return (
-    hasFeature(record.features, 'noWaitForDeadNodes') && (stage === 'back' || nodes.some(isLost))
-  )
+  return stage === 'back' || nodes.some(isLost)
 }
 
 function withStage(record: RingRecord, move: Move, stage: Move['stage']): RingRecord {
@@ -569,7 +562,7 @@ export function addBans(record: RingRecord, fresh: readonly BannedNode[]): reado
   const all = [...kept, ...fresh]
   // A node pruned from the list still knows from its own disk that it must not rejoin; see
   // `Learner`.
-  if (hasFeature(record.features, 'banPruning') && all.length > MAX_BANNED_NODES)
+  if (all.length > MAX_BANNED_NODES)
     all.sort((a, b) => b.epoch - a.epoch || (a.hostId < b.hostId ? -1 : 1)).splice(MAX_BANNED_NODES)
   return all.sort((a, b) => (a.hostId < b.hostId ? -1 : 1))
 }

@@ -1,6 +1,6 @@
 /**
  * Spreads voters over datacenters, and within each datacenter over racks. Ring voters and lock
- * voters are both placed here from feature level 5 on.
+ * voters are both placed here.
  *
  * With three or more datacenters, the voters are few enough that the loss of any one datacenter
  * leaves a majority. For example, datacenters of 3, 2 and 2 members get 2, 2 and 1 of five voters.

@@ -1,7 +1,7 @@
 /**
  * The reasons that a ring record gives for its changes, as codes with values.
  *
- * Reasons are part of the record, so voters compare them byte for byte. From feature level 5 on, a
+ * Reasons are part of the record, so voters compare them byte for byte. A
  * record stores the code and the values, and `reason-text.ts` renders them at the output, where the
  * wording is free to change. Adding a code or a value changes planner output and needs a new level.
  */

@@ -7,7 +7,7 @@ import { isOversizedEncoding, decodeBytes } from '../../base/codec.js'
 import { compareTokens, type Token } from '../../ring/token.js'
 import { digestHex, type RecordDigest } from './digest.js'
 import {
-  getMaxRecordBytes,
+  MAX_RECORD_BYTES,
   isStrictlyAscending,
   MAX_RING_MESSAGE_BYTES,
   TOKEN_BYTES,
@@ -49,8 +49,7 @@ export function measureRecord(record: RingRecord): number {
 }
 
 function tryEncodeRecord(record: RingRecord): Uint8Array | undefined {
-  const maxBytes = getMaxRecordBytes(record.features)
-  return tryEncode((out) => RingRecord.write(out, record), estimateSize(record), maxBytes)
+  return tryEncode((out) => RingRecord.write(out, record), estimateSize(record), MAX_RECORD_BYTES)
 }
 
 /** Estimates the buffer size. Members make up nearly all of a typical record. */

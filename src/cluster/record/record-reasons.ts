@@ -1,22 +1,15 @@
 /**
- * Writes and reads `RingRecord.why`, whose encoding depends on the record's own feature level. The
- * record that raises the level to 5 is the first with codes.
- *
- * Codes are stored in the same text field as the sentences of earlier levels. An agent that is too
- * old for a record can therefore still decode it and report the level, instead of corruption.
+ * Writes and reads `RingRecord.why`. Codes are stored in the same text field as the sentences that
+ * version 0.1.0 wrote, which stored records may still contain.
  */
-import { hasFeature } from './features.js'
-import { decodeLegacyReason, encodeLegacyReason } from './legacy-reason-text.js'
+import { decodeLegacyReason } from './legacy-reason-text.js'
 import { describeReason } from './reason-text.js'
 import { decodeReason, encodeReason, type PlanReason, type RecordedReason } from './reason.js'
 import { MAX_RECORD_REASONS, type RingRecord } from './record.js'
 
 /** Sets the reasons of a record. Those beyond the first `MAX_RECORD_REASONS` are left out. */
 export function withReasons(record: RingRecord, reasons: readonly RecordedReason[]): RingRecord {
-  const hasCodes = hasFeature(record.features, 'reasonCodes')
-  const why = reasons
-    .slice(0, MAX_RECORD_REASONS)
-    .map((each) => (hasCodes ? encodeReason(each) : encodeLegacyReason(record, each)))
+  const why = reasons.slice(0, MAX_RECORD_REASONS).map(encodeReason)
   return { ...record, why }
 }
 
@@ -24,13 +17,13 @@ export function withReasons(record: RingRecord, reasons: readonly RecordedReason
 export interface DisplayReason {
   readonly outcome: RecordedReason['outcome']
   readonly text: string
-  /** Undefined below feature level 5, where a record has only the text. */
+  /** Undefined if the record stores a sentence, as those of levels 1 to 4 did. */
   readonly reason?: PlanReason
 }
 
-export function readReasons({ features, why }: RingRecord): DisplayReason[] {
+export function readReasons({ why }: RingRecord): DisplayReason[] {
   return why.map((stored) => {
-    const decoded = hasFeature(features, 'reasonCodes') ? decodeReason(stored) : undefined
+    const decoded = decodeReason(stored)
     if (decoded === undefined) return decodeLegacyReason(stored)
     return { ...decoded, text: describeReason(decoded.reason) }
   })

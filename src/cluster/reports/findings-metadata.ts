@@ -150,11 +150,6 @@ export function findWriteRejectingNodes(view: Pick<GossipView, 'members'>): Read
   return new Set([...findReporters(view, 'rows.refused'), ...findDownStores(view)])
 }
 
-/** Running nodes that report that they do not vote on locks. They may still vote on the ring. */
-export function findStaleLockVoters(view: Pick<GossipView, 'members'>): ReadonlySet<HostId> {
-  return findReporters(view, 'locks.old-disk')
-}
-
 function findReporters(
   { members }: Pick<GossipView, 'members'>,
   code: FindingCode,

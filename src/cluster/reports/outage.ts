@@ -39,7 +39,6 @@ import {
   countAvailableVoters,
   computeQuorumLoss,
   findNonVotingMembers,
-  STALE_DISK_CODES,
   adviseReplacement,
   type ImpairedMembers,
 } from './quorum-loss.js'
@@ -129,7 +128,7 @@ function adviseFullRecovery(
   const findReporters = (...codes: string[]) =>
     new Set(members.filter((each) => hasReported(each, ...codes)).map(({ hostId }) => hostId))
   const failingIds = findReporters('disk.failing')
-  const staleIds = findReporters(...STALE_DISK_CODES)
+  const staleIds = findReporters('rows.old-disk')
   const failing = lost.filter(({ hostId }) => failingIds.has(hostId))
   const withStaleDisk = lost.filter(
     (each) =>

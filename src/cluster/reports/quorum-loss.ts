@@ -89,12 +89,6 @@ export function computeBestCaseQuorumLoss(record: RingRecord, hostId: HostId): Q
 }
 
 /**
- * Self-reported findings that call for a new disk. Only the other nodes know when the old one can
- * be discarded.
- */
-export const STALE_DISK_CODES: readonly string[] = ['rows.old-disk', 'locks.old-disk']
-
-/**
  * Returns the steps to replace a member whose disk is unusable, or undefined while the others still
  * need that member.
  */

@@ -20,7 +20,6 @@ import { computeStartupGrace } from '../locks/timing.js'
 import { formatMoveLabel } from '../plan/stages.js'
 import { getAffectedReplicas } from '../plan/affected-ranges.js'
 import { getTokenRing } from '../plan/layout.js'
-import { hasFeature } from '../record/features.js'
 import {
   majority,
   findRingMember,
@@ -28,7 +27,7 @@ import {
   type RecordKeyspace,
   type RingRecord,
 } from '../record/record.js'
-import { findStaleLockVoters, findWriteRejectingNodes } from './findings-metadata.js'
+import { findWriteRejectingNodes } from './findings-metadata.js'
 import { findPartialPartition, type PartialPartition } from './partial-partition.js'
 import { findNonVotingMembers } from './quorum-loss.js'
 import type { RingView } from './ring-view.js'
@@ -121,7 +120,6 @@ export function computeFailureTolerance(
   const granting = new Set(
     pastStartupGrace.map(({ hostId }) => hostId).filter((id) => voting.has(id)),
   )
-  for (const hostId of findStaleLockVoters(view)) granting.delete(hostId)
   const assessQuorums = (unreachable: ReadonlySet<HostId>): FailureTolerance => {
     const reachable = (hostIds: ReadonlySet<HostId>): Set<HostId> =>
       new Set([...hostIds].filter((hostId) => !unreachable.has(hostId)))
@@ -295,9 +293,8 @@ function assessRingVoters(
   // datacenter confirms that the disk is not stale.
   const storeKinds = getStoreKinds(view)
   const wouldNotServe = record.members.filter(
-    ({ hostId, features }) =>
+    ({ hostId }) =>
       storeKinds.get(hostId) !== 'kv' ||
-      !hasFeature(features, 'restartWithoutQuorum') ||
       !hasDatacenterMajority(record, hostId, (peer) => available.has(peer)),
   )
   const frozen: StopObjection = {

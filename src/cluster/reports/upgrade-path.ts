@@ -1,21 +1,25 @@
 /** Detects a rolling upgrade that does not start from the previous release's feature level. */
-import type { HostId } from '../../gossip/identity.js'
+import type { MemberView } from '../../gossip/view.js'
 import { MAX_FEATURE_LEVEL, PREVIOUS_RELEASE_LEVEL } from '../record/features.js'
 import type { RingRecord } from '../record/record.js'
+import { findBuild } from './build-info.js'
+import { createFinding, type Finding } from './finding.js'
 
-/** Returns a warning if the ring's level is too old and another member is not upgraded yet. */
-export function describeUnsupportedUpgrade(
-  record: RingRecord | undefined,
-  self: HostId,
-): string | undefined {
-  if (record === undefined || record.features >= PREVIOUS_RELEASE_LEVEL) return undefined
-  const isMixed = record.members.some(
-    ({ hostId, features }) => hostId !== self && features < MAX_FEATURE_LEVEL,
+/**
+ * Reports a ring whose level is too old, while only some of its members are known to be upgraded.
+ * Gossip counts as well as the record, because such a ring may be unable to agree on a new record.
+ */
+export function checkUpgradePath(
+  view: { readonly members: readonly Pick<MemberView, 'hostId' | 'facts'>[] },
+  { features, members }: RingRecord,
+): Finding[] {
+  if (features >= PREVIOUS_RELEASE_LEVEL) return []
+  const gossipedLevels = new Map(
+    view.members.map((member) => [member.hostId, findBuild(member)?.featureLevel]),
   )
-  if (!isMixed) return undefined
-  return (
-    `The ring is at feature level ${record.features}, but a rolling upgrade is supported only ` +
-    `from version 0.2.0 at level ${PREVIOUS_RELEASE_LEVEL}. Upgrade the remaining agents before ` +
-    'you change the ring, then run murmur config upgrade.'
-  )
+  const nodes = members
+    .filter((member) => (gossipedLevels.get(member.hostId) ?? member.features) < MAX_FEATURE_LEVEL)
+    .map(({ name }) => name)
+  if (nodes.length === 0 || nodes.length === members.length) return []
+  return [createFinding('upgrade.unsupported', { level: features, nodes })]
 }

@@ -6,7 +6,6 @@ import { decodeApplicationMetadata } from './agent/channel-codec.js'
 import { ChannelError } from './agent/channel-error.js'
 import { createRelayService, RELAY_SERVICE_PREFIX } from './agent/channel-relay.js'
 import { Channels, type ChannelOptions, type ProgramChannel } from './agent/channels.js'
-import { findChannelRelays } from './agent/relay-selection.js'
 import { publishServerUrl } from './agent/server-url.js'
 
 /** The members of `Agent` through which application instances reach each other. */
@@ -55,7 +54,7 @@ function openChannels(host: Host): ChannelsState {
       rpc: getRpc(),
       endpoint: (hostId) => owners.findNode(hostId),
       getGeneration: (hostId) => node.identityOf(hostId)?.generation ?? 0,
-      findRelays: (to) => findChannelRelays(node, to),
+      findRelays: (to) => node.findRelays(to),
       isDirectlyReachable: (id) => node.isPresent(id) && node.findRelays(id) === undefined,
       getMetadata: (key) => node.said(key),
       publish: (key, value) => host.publish(key, value),

@@ -1,10 +1,8 @@
 /** Locks and leader election, for the application and for API clients. */
-import { adviseStopAndFreshStart } from '../../agent/configuration/rejoin-advice.js'
 import type { Feature, FeatureState, Host } from '../../agent/feature.js'
 import { monotonic, wallTime } from '../../agent/system/clock.js'
 import { describeValue } from '../../base/describe-value.js'
 import { isLockEvent, type LockEvent } from '../../cluster/locks/lock-event.js'
-import { hasFeature } from '../../cluster/record/features.js'
 import { createFinding } from '../../cluster/reports/finding.js'
 import { collectSelfReportedFindings } from '../../cluster/reports/findings-metadata.js'
 import { lead, type LeadOptions, type LeaderRun } from './agent/lead.js'
@@ -101,7 +99,7 @@ function openLocks(host: Host): LocksState {
 
   /** Notifies lock holders first. Only lost locks are emitted as agent events. */
   const onLockEvent = (event: LockEvent): void => {
-    if (event.kind === 'lock.muted') return updateStaleDiskFinding(host)
+    if (event.kind === 'lock.muted') return
     if (event.kind === 'lock.resting')
       return event.left === 0
         ? findings.clear('locks.resting')
@@ -123,11 +121,9 @@ function openLocks(host: Host): LocksState {
   return {
     locks,
     facade: createFacade(host, locks),
-    start: () => updateStaleDiskFinding(host),
     onEvent(event) {
       if (isLockEvent(event)) onLockEvent(event)
       const { kind } = event
-      if (kind === 'ring.changed') updateStaleDiskFinding(host)
       if (kind === 'ring.changed' || kind === 'member.up' || kind === 'self.reborn')
         releaseOnExit.updateDatagrams()
     },
@@ -153,16 +149,4 @@ function createFacade(host: Host, locks: AgentLocks): LocksFacade {
       return lead(locks, name, run, { note: DEFAULT_LOCK_NOTE, ...options })
     },
   }
-}
-
-/**
- * Reports a stale disk that keeps this node from voting on locks, unless the ring can replace the
- * voter automatically.
- */
-function updateStaleDiskFinding({ node, findings, configuration }: Host): void {
-  const record = node.namedRecord?.record
-  const isReplaceable = hasFeature(record?.features ?? 0, 'staleLockVoterReplacement')
-  if (node.lockStanding?.muted !== true || isReplaceable) return findings.clear('locks.old-disk')
-  const steps = adviseStopAndFreshStart(configuration, record, node.self)
-  findings.report(createFinding('locks.old-disk', {}, steps))
 }

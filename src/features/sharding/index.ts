@@ -3,7 +3,6 @@ import type { Feature, FeatureState, Host } from '../../agent/feature.js'
 import { monotonic } from '../../agent/system/clock.js'
 import { within } from '../../agent/system/deferred.js'
 import type { Millis } from '../../base/machine.js'
-import { MAX_FEATURE_LEVEL } from '../../cluster/record/features.js'
 import { feature as channelsFeature } from '../channels/index.js'
 import { feature as locksFeature } from '../locks/index.js'
 import { ShareError } from './agent/share-error.js'
@@ -76,7 +75,6 @@ function createShareHost(host: Host): ShareHost {
     locks: sources.features.get(locksFeature).locks,
     rpc: sources.features.get(channelsFeature).getRpc(),
     ring: () => owners.ring,
-    features: () => node.record?.record.features ?? MAX_FEATURE_LEVEL,
     endpoint: (hostId) => owners.findNode(hostId),
     getMetadata: (key) => node.said(key),
     publish: (key, value) => host.publish(key, value),

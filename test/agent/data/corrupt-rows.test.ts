@@ -402,7 +402,6 @@ describe('streaming that is blocked by a corrupt row', () => {
     trusted: true,
     isMoveInProgress: () => true,
     hasKeyspace: () => true,
-    featureLevel: 1,
     isInOtherDatacenter: () => false,
     findHandoverRejection: () => undefined,
     untilLeavesRing: new MemberLifetime<string>(),

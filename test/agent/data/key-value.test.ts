@@ -24,14 +24,16 @@ import { MemoryStorage } from '../../../src/features/kv/core/memory-storage.js'
 import { VersionedStore } from '../../../src/features/kv/core/store/versioned-store.js'
 import { ALL_ROWS, MAX_ROW_VALUE_BYTES, encodeRowEntry } from '../../../src/features/kv/core/row.js'
 import { StorageError } from '../../../src/base/storage.js'
+import { MAX_HLC_TIME } from '../../../src/features/kv/core/hybrid-clock.js'
 import { ClusterView } from '../../../src/features/kv/core/cluster-view.js'
 import { RpcError, type Rpc } from '../../../src/base/rpc.js'
 import { getKeyspaceLabel } from '../../../src/cluster/record/record.js'
 import { createFirstRecord } from '../../../src/cluster/plan/first-record.js'
+import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
+import { encodeRecord } from '../../../src/cluster/record/record-codec.js'
 import { networkTopologyStrategy } from '../../../src/ring/replication.js'
 import {
   applyChanges,
-  finishMoves,
   bootstrapRing,
   hostIdFor,
   createJoiningNode,
@@ -61,6 +63,7 @@ const reportedAcks = new Set<string>()
 const rpcMethods: string[] = []
 const services = new Map<string, KeyValue>()
 const stores = new Map<string, MemoryStorage>()
+const versionedStores = new Map<string, VersionedStore>()
 
 function createFakeRpc(): Rpc {
   return {
@@ -98,6 +101,7 @@ function createService(name: string, records = [initialRecord], startupGraceMs =
   stores.set(name, storage)
   const cluster = new ClusterView(node, hostIdFor(name), 'dc1')
   const deps = { storage, store: new VersionedStore(storage), rpc: createFakeRpc(), cluster }
+  versionedStores.set(name, deps.store)
   const missedLog = {
     recordMissWhileDown: (hostId: string, keyspace: string) =>
       void reportedMisses.add(`${hostId} ${keyspace}`),
@@ -315,13 +319,16 @@ describe('reading and writing rows', () => {
   })
 })
 
+/** Rows are written singly until the new stores have scanned for their latest timestamp. */
+async function waitForTimestampBounds(): Promise<void> {
+  for (const store of versionedStores.values())
+    while ((await store.getLatestTimestamp()).millis === MAX_HLC_TIME.millis)
+      await yieldToEventLoop()
+}
+
 describe('batch writes', () => {
-  const level3Record = withKeyspace(
-    createFirstRecord(
-      NAMES.map((name) => createJoiningNode(name, 8, 3)),
-      0,
-    ),
-  )
+  const founders = NAMES.map((name) => createJoiningNode(name, 8, MAX_FEATURE_LEVEL))
+  const ring = withKeyspace(createFirstRecord(founders, 0))
   const pairs = Array.from({ length: 100 }, (_, i) => [`key ${i}`, `${i}`] as const)
   const written = pairs.map(([key]) => ({ key, missed: [] as string[] }))
   const write = (): Promise<unknown> =>
@@ -358,34 +365,31 @@ describe('batch writes', () => {
     const reply = deferred<undefined>()
     const slow = mustExist(services.get('n3'))
     const originalAnswer = slow.answer.bind(slow)
-    jest.spyOn(slow, 'answer').mockImplementationOnce(async (method, body) => {
-      await reply.promise
+    jest.spyOn(slow, 'answer').mockImplementation(async (method, body) => {
+      if (method === 'kv/batch') await reply.promise
       return originalAnswer(method, body)
     })
     const batch = write()
     while ((await countRows('n1')) < pairs.length) await yieldToEventLoop()
     await overwriteDuringBatch(batch, reply, 'n1')
   }
-  beforeEach(() => {
-    for (const name of NAMES) services.set(name, createService(name, [level3Record]))
+  beforeEach(async () => {
+    for (const name of NAMES) services.set(name, createService(name, [ring]))
+    await waitForTimestampBounds()
   })
 
-  test('need one RPC per remote replica', async () => {
+  test('need one timestamp query, and one RPC per remote replica', async () => {
     expect(await write()).toMatchObject({ results: written })
-    expect(rpcMethods).toEqual(['kv/batch', 'kv/batch'])
+    expect(rpcMethods).toEqual(['kv/ask', 'kv/batch', 'kv/batch'])
     for (const name of NAMES) expect(await countRows(name)).toBe(pairs.length)
     const read = await getRow(getService('n3'), createQuery(), 'key 7')
     expect(read.body).toMatchObject({ value: '7' })
   })
 
-  test('fall back to single writes below feature level 3 or while a replica is down', async () => {
+  test('report a replica that is down as missed', async () => {
     down.add('n3')
     const missed = written.map(({ key }) => ({ key, missed: ['n3'] }))
     expect(await write()).toMatchObject({ results: missed })
-    down.clear()
-    for (const name of NAMES) services.set(name, createService(name, [initialRecord]))
-    expect(await write()).toMatchObject({ results: written })
-    expect(new Set(rpcMethods)).toEqual(new Set(['kv/ask']))
   })
 
   test('are retried row by row if a replica does not respond', async () => {
@@ -398,7 +402,9 @@ describe('batch writes', () => {
   test('do not undo a later write when a replica fails', async () => {
     const reply = deferred<undefined>()
     const slow = mustExist(services.get('n3'))
-    jest.spyOn(slow, 'answer').mockImplementationOnce(async () => {
+    const originalAnswer = slow.answer.bind(slow)
+    jest.spyOn(slow, 'answer').mockImplementation(async (method, body) => {
+      if (method !== 'kv/batch') return originalAnswer(method, body)
       await reply.promise
       throw new RpcError('broken', 'n3 is gone')
     })
@@ -412,15 +418,16 @@ describe('batch writes', () => {
     const change = {
       kind: 'replace',
       hostId: hostIdFor('n3'),
-      by: createJoiningNode('n4', 8, 3),
+      by: createJoiningNode('n4', 8, MAX_FEATURE_LEVEL),
     } as const
-    const records = [level3Record]
+    const records = [ring]
     for (const name of NAMES) services.set(name, createService(name, records))
+    await waitForTimestampBounds()
     const store = mustExist(stores.get('n1'))
     const originalWrite = store.write.bind(store)
     jest.spyOn(store, 'write').mockImplementationOnce(async (changes) => {
       await originalWrite(changes)
-      records.push(applyChanges(level3Record, [{ ...change, loseData: false }]))
+      records.push(applyChanges(ring, [{ ...change, loseData: false }]))
     })
     await expectNotUndone()
   })
@@ -450,16 +457,16 @@ describe('batch writes', () => {
     const change = {
       kind: 'replace',
       hostId: hostIdFor('n3'),
-      by: createJoiningNode('n4', 8, 3),
+      by: createJoiningNode('n4', 8, MAX_FEATURE_LEVEL),
     } as const
-    const records = [level3Record]
+    const records = [ring]
     services.set('n2', createService('n2', records))
+    await waitForTimestampBounds()
     const store = mustExist(stores.get('n2'))
     const originalWrite = store.write.bind(store)
     jest.spyOn(store, 'write').mockImplementation(async (changes) => {
       await originalWrite(changes)
-      if (records.length === 1)
-        records.push(applyChanges(level3Record, [{ ...change, loseData: false }]))
+      if (records.length === 1) records.push(applyChanges(ring, [{ ...change, loseData: false }]))
     })
     const missed = written.map(({ key }) => ({ key, missed: ['n2'] }))
     expect(await write()).toMatchObject({ results: missed })
@@ -657,9 +664,8 @@ describe('failed requests', () => {
       const ring = applyChanges(bootstrapRing('n1', 'n4@dc2/rack1'), [
         { kind: 'create', name: 'eu', replication: networkTopologyStrategy({ dc2: 1 }) },
       ])
-      const left = finishMoves(
-        applyChanges(ring, [{ kind: 'leave', hostId: hostIdFor('n4'), force: true }]),
-      )
+      const members = ring.record.members.filter(({ dc }) => dc === 'dc1')
+      const left = mustExist(encodeRecord({ ...ring.record, members }))
       const both = applyChanges(left, [
         { kind: 'create', name: 'one', replication: networkTopologyStrategy({ dc1: 1 }) },
       ])
@@ -764,7 +770,7 @@ describe('failed requests', () => {
     const change = {
       kind: 'replace',
       hostId: hostIdFor('n3'),
-      by: createJoiningNode('n4'),
+      by: createJoiningNode('n4', 8, MAX_FEATURE_LEVEL),
       loseData: false,
     } as const
     const later = applyChanges(initialRecord, [change])
@@ -815,7 +821,7 @@ test('only replicas that are down, unreachable or rejecting are recorded as miss
   const change = {
     kind: 'replace',
     hostId: hostIdFor('n3'),
-    by: createJoiningNode('n4'),
+    by: createJoiningNode('n4', 8, MAX_FEATURE_LEVEL),
     loseData: false,
   } as const
   services.set('n3', createService('n3', [initialRecord, applyChanges(initialRecord, [change])]))

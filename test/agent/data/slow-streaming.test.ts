@@ -16,7 +16,6 @@ import { AdaptiveRateLimiter } from '../../../src/features/kv/core/rate-limiter.
 import { ALL_ROWS, decodeVersionTimestamp } from '../../../src/features/kv/core/row.js'
 import { raiseWatermarksTo } from '../../../src/features/kv/core/store/repair-watermarks.js'
 import { VersionedStore } from '../../../src/features/kv/core/store/versioned-store.js'
-import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
 import { token } from '../../ring/arbitrary.js'
 import { VirtualTime } from '../../virtual-time.js'
 import { MemoryWal, TEST_MOVE_ID, createRow, createRows, mustExist } from './streaming-fixtures.js'
@@ -87,7 +86,6 @@ function createClusterView(self: string): StreamingView {
     self,
     epoch: 5,
     trusted: true,
-    featureLevel: MAX_FEATURE_LEVEL,
     isInOtherDatacenter: () => false,
     isMoveInProgress: () => true,
     hasKeyspace: () => true,

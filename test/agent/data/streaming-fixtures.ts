@@ -17,7 +17,6 @@ import {
 } from '../../../src/features/kv/core/streaming/range-streamer.js'
 import { AdaptiveRateLimiter } from '../../../src/features/kv/core/rate-limiter.js'
 import type { WorkerClock } from '../../../src/base/timers.js'
-import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
 import { ServiceRouter } from '../../../src/base/service-router.js'
 import { TcpRpc } from '../../../src/agent/rpc/tcp-rpc.js'
 import { VersionedStore } from '../../../src/features/kv/core/store/versioned-store.js'
@@ -67,7 +66,6 @@ export class DataNode implements StreamingView {
   onStream: (change: number) => Promise<void> = () => Promise.resolve()
   hasLostRows = false
   diskFullError: StorageError | undefined
-  readonly featureLevel = MAX_FEATURE_LEVEL
   private readonly cluster: StreamingTestCluster
   private readonly server: Server
   private port = 0

@@ -8,7 +8,6 @@ import { assertDefined } from '../../../src/base/assert.js'
 import { RpcError } from '../../../src/base/rpc.js'
 import type { Endpoint } from '../../../src/cluster/reports/endpoints.js'
 import { generateInitialTokens, decodeInitialTokens } from '../../../src/cluster/initial-tokens.js'
-import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
 import type { Announcement } from '../../../src/agent/events/event-types.js'
 import { LockError } from '../../../src/features/locks/agent/lock-error.js'
 import type { GrantedLock, LockOptions } from '../../../src/features/locks/agent/locks.js'
@@ -58,7 +57,6 @@ export class FakeShardCluster {
   /** The remaining lease that every granted lock reports. */
   leaseLeftMs = Infinity
   /** The feature level of the ring. */
-  features = MAX_FEATURE_LEVEL
   /** If true, each agent sees only its own metadata. */
   isGossipBlocked = false
   private readonly lockStates = new Map<string, LockState>()
@@ -91,7 +89,6 @@ export class FakeShardCluster {
       address: hostId,
       locks: { lock: (name, options) => this.lock(hostId, name, options) },
       ring: () => this.ring,
-      features: () => this.features,
       endpoint: (peer) => this.endpoint(peer),
       getMetadata: (key) =>
         new Map(

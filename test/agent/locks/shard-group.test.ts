@@ -3,7 +3,6 @@ import { expect, jest, test } from '@jest/globals'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { assertDefined } from '../../../src/base/assert.js'
 import { RpcError } from '../../../src/base/rpc.js'
-import { FEATURE_LEVELS } from '../../../src/cluster/record/features.js'
 import { WORK_STOP_MS } from '../../../src/cluster/locks/timing.js'
 import { deferred } from '../../../src/agent/system/deferred.js'
 import { forwardToOwner } from '../../../src/features/sharding/agent/shared-group.js'
@@ -58,29 +57,6 @@ test('a new member takes over an equal share, and no shard ever has two owners',
   const requestsBefore = cluster.lockRequestCount
   await new Promise((resolve) => setTimeout(resolve, 50))
   expect(cluster.lockRequestCount).toBe(requestsBefore)
-})
-
-test('a feature level upgrade rebalances shards safely although agents learn of it at different times', async () => {
-  const cluster = new FakeShardCluster()
-  cluster.features = FEATURE_LEVELS.evenShards - 1
-  const members = [
-    addGroupMember(cluster, 'a'),
-    addGroupMember(cluster, 'b'),
-    addGroupMember(cluster, 'c'),
-  ]
-  await until(() => isFullyAssigned(...members))
-  const before = members.map(({ own }) => own.length)
-  expect(Math.max(...before)).toBeGreaterThan(86)
-  cluster.features = FEATURE_LEVELS.evenShards
-  for (const hostId of ['a', 'b', 'c']) {
-    cluster.emit('ring.changed', {}, hostId)
-    await new Promise((resolve) => setTimeout(resolve, 5))
-  }
-  await until(() => isFullyAssigned(...members) && members.every(({ own }) => own.length <= 86))
-  expect(cluster.ownershipConflicts).toEqual([])
-  // The fencing token increases with each new owner.
-  for (const tokens of cluster.fencingTokens.values())
-    expect(tokens).toEqual([...tokens].sort((one, other) => one - other))
 })
 
 test('the shards of a dead member move with higher tokens once its locks expire', async () => {

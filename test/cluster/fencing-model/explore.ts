@@ -53,8 +53,8 @@ interface RoundTrip {
   readonly disks: readonly Disk[]
 }
 
-export function explore(scenario: Scenario, featureLevel: number): Exploration {
-  const model = new Model(scenario, buildTimeline(scenario.topology, featureLevel))
+export function explore(scenario: Scenario): Exploration {
+  const model = new Model(scenario, buildTimeline(scenario.topology))
   const seen = new Set<string>()
   const pending = [model.start]
   let canSucceed = false

@@ -159,8 +159,7 @@ export class Replicas {
     let outcome = this.coordinate(read, hostId, dc)
     if (isLost(outcome) && knowsGuards) {
       const remote = this.coordinate({ ...read, globalQuorumOnly: true }, hostId, dc)
-      if (remote.kind !== 'row' || isRestorableRemotely(remote.value, record.features))
-        outcome = remote
+      if (remote.kind !== 'row' || isRestorableRemotely(remote.value)) outcome = remote
     }
     this.isRestoring = false
     if (outcome.kind !== 'row') return isLost(outcome) ? 'lost' : 'unknown'

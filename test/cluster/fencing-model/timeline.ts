@@ -6,6 +6,7 @@ import { encodeUtf8 } from '../../../src/base/utf8.js'
 import { planStreamTasks } from '../../../src/cluster/changes/stream-tasks.js'
 import type { RingChange } from '../../../src/cluster/change-request.js'
 import { createFirstRecord } from '../../../src/cluster/plan/first-record.js'
+import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
 import { getKeyspaceLabel, type RingRecord } from '../../../src/cluster/record/record.js'
 import type { RangeStreamTask } from '../../../src/cluster/ring-event.js'
 import type { HostId } from '../../../src/gossip/identity.js'
@@ -20,7 +21,7 @@ export interface Topology {
   /** The replication factor by datacenter. By default every node is a replica. */
   readonly replication?: Readonly<Record<string, number>>
   /** The change that moves the range. Without one, the ring stays as it is. */
-  readonly change?: (featureLevel: number) => RingChange
+  readonly change?: () => RingChange
   /** Nodes whose disks are destroyed when the movement begins. */
   readonly destroyed?: readonly string[]
 }
@@ -40,9 +41,11 @@ export interface Timeline {
   readonly phases: readonly Phase[]
 }
 
-export function buildTimeline(topology: Topology, featureLevel: number): Timeline {
+export function buildTimeline(topology: Topology): Timeline {
   const { nodes, change, destroyed = [], replication = countByDatacenter(nodes) } = topology
-  const founders = nodes.map((dc, i) => createJoiningNode(`n${i + 1}@${dc}/rack1`, 1, featureLevel))
+  const founders = nodes.map((dc, i) =>
+    createJoiningNode(`n${i + 1}@${dc}/rack1`, 1, MAX_FEATURE_LEVEL),
+  )
   let ring = applyChanges(createFirstRecord(founders, 0), [
     { kind: 'create', name: 'shop', replication: networkTopologyStrategy(replication) },
   ])
@@ -55,7 +58,7 @@ export function buildTimeline(topology: Topology, featureLevel: number): Timelin
 
   if (change !== undefined) {
     const down = destroyed.map(hostIdFor)
-    ring = applyChanges(ring, [change(featureLevel)])
+    ring = applyChanges(ring, [change()])
     const { record } = ring
     const move = assertDefined(record.moves[0], 'a movement')
     for (const { hostId: target } of record.members)

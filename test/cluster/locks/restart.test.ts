@@ -3,7 +3,6 @@ import { expect, test } from '@jest/globals'
 import { injectDisturbance } from '../../../simulations/disturbance.js'
 import { assertDefined } from '../../../src/base/assert.js'
 import { encodeLockMessage, decodeLockMessage } from '../../../src/cluster/locks/lock-message.js'
-import { FEATURE_LEVELS } from '../../../src/cluster/record/features.js'
 import { LockCluster, LEASE_TTL_MS } from './lock-cluster.js'
 
 test('once the startup grace period of a restarted voter ends, another voter can stop without delaying grants', () => {
@@ -114,19 +113,6 @@ test('a voter keeps a revoked session revoked after a late message about an earl
   revokeAt('n2')
   const { at } = cluster.waitForGrant(other, LEASE_TTL_MS)
   expect(cluster.eventsFor('lock.lost', held).filter((lost) => lost.at < at)).toHaveLength(1)
-})
-
-test('at an older feature level, tokens after the first recovery stay in the range that older voters reserve for it', () => {
-  const cluster = new LockCluster(1, 1)
-  const { world } = cluster
-  world.configurations.reset(world.getHostIds(['n1']))
-  world.drive(cluster.host('n1'), ({ locks }, now) => {
-    locks.reconfigure(world.configurations.newest, FEATURE_LEVELS.ephemeralMembers - 1, now, '0')
-    return locks.step(now)
-  })
-  world.run(60_000)
-  const { token } = cluster.waitForGrant(cluster.acquire('n1', 'doc'))
-  expect(Math.floor(token / 2 ** 40)).toBe(1)
 })
 
 test('a released lock can be acquired quickly if one voter missed the release and the others have restarted since', () => {

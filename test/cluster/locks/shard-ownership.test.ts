@@ -13,9 +13,8 @@ import {
   encodeGroupMemberships,
 } from '../../../src/features/sharding/agent/shard-assignment.js'
 import { generateInitialTokens, decodeInitialTokens } from '../../../src/cluster/initial-tokens.js'
-import { FEATURE_LEVELS } from '../../../src/cluster/record/features.js'
 import { Ring } from '../../../src/ring/ring.js'
-import { compareTokens, formatToken, tokenOf, type Token } from '../../../src/ring/token.js'
+import { formatToken, tokenOf } from '../../../src/ring/token.js'
 import { anyClaims } from '../../ring/arbitrary.js'
 
 const anyShardCount = fc.integer({ min: 0, max: 9 }).map((power) => 2 ** power)
@@ -26,40 +25,10 @@ function listShardOwners(
   ring: Ring,
   shardCount: number,
   isParticipant: (id: string) => boolean,
-  features = FEATURE_LEVELS.evenShards,
 ): string[] {
-  const owners = assignShards(ring, shardCount, features, ({ id }) => isParticipant(id))
+  const owners = assignShards(ring, shardCount, ({ id }) => isParticipant(id))
   return Array.from(owners, (owner) => ring.members[owner]?.id ?? 'nobody')
 }
-
-/** Walks clockwise from the start of the shard, token by token, to the first participant. */
-function findOwnerByScan(
-  ring: Ring,
-  shard: number,
-  shardCount: number,
-  isParticipant: (id: string) => boolean,
-): string {
-  const first: Token = { hi: -(2 ** 31) + shard * (2 ** 32 / shardCount), lo: 0 }
-  const all = Array.from({ length: ring.size }, (_, i) => i)
-  const before = all.filter((i) => compareTokens(ring.tokenAt(i), first) < 0)
-  const order = [...all.slice(before.length), ...before].map((i) => ring.ownerAt(i).id)
-  return order.find(isParticipant) ?? 'nobody'
-}
-
-test('below the evenShards feature level, a shard goes to the first participant clockwise from its start', () => {
-  fc.assert(
-    fc.property(anyClaims(), anyShardCount, anyParticipantFilter, (claims, shardCount, chosen) => {
-      const ring = Ring.of(claims)
-      const isParticipant = (id: string): boolean => chosen(id)
-      const expected = Array.from({ length: shardCount }, (_, shard) =>
-        findOwnerByScan(ring, shard, shardCount, isParticipant),
-      )
-      expect(
-        listShardOwners(ring, shardCount, isParticipant, FEATURE_LEVELS.evenShards - 1),
-      ).toEqual(expected)
-    }),
-  )
-})
 
 /** Creates a ring in which each node has `tokens(id)` pseudo-random tokens. */
 function createRing(ids: readonly string[], tokens: (id: string) => number = () => 16): Ring {
@@ -106,8 +75,6 @@ test('shards are balanced even if evenly spaced tokens align with the shard boun
   })
   const ring = Ring.of(claims)
   const everybody = (): boolean => true
-  const earlier = listShardOwners(ring, 16, everybody, FEATURE_LEVELS.evenShards - 1)
-  expect(countShardsPerOwner(earlier, ids)).toEqual([16, 0, 0])
   expect(countShardsPerOwner(listShardOwners(ring, 16, everybody), ids).sort()).toEqual([5, 5, 6])
   expect(countShardsPerOwner(listShardOwners(ring, 64, everybody), ids).sort()).toEqual([
     21, 21, 22,
@@ -136,14 +103,11 @@ test('a node with twice the tokens gets twice the shards, and non-participants h
   expect(listShardOwners(wider, 256, (id) => ids.includes(id))).toEqual(owners)
 })
 
-test.each([FEATURE_LEVELS.evenShards - 1, FEATURE_LEVELS.evenShards])(
-  'at feature level %i, shards have no owner if there are no participants',
-  (level) => {
-    expect([...assignShards(Ring.of([]), 2, level, () => true)]).toEqual([NO_OWNER, NO_OWNER])
-    const ring = Ring.of([{ id: 'a', dc: 'dc1', rack: 'r1', tokens: [{ hi: 1, lo: 1 }] }])
-    expect([...assignShards(ring, 2, level, () => false)]).toEqual([NO_OWNER, NO_OWNER])
-  },
-)
+test('shards have no owner if there are no participants', () => {
+  expect([...assignShards(Ring.of([]), 2, () => true)]).toEqual([NO_OWNER, NO_OWNER])
+  const ring = Ring.of([{ id: 'a', dc: 'dc1', rack: 'r1', tokens: [{ hi: 1, lo: 1 }] }])
+  expect([...assignShards(ring, 2, () => false)]).toEqual([NO_OWNER, NO_OWNER])
+})
 
 test('a key maps to the shard whose range contains its token', () => {
   fc.assert(

@@ -9,7 +9,6 @@ import {
   LockAcceptor,
   type RestoredLocks,
 } from '../../../src/cluster/locks/acceptor.js'
-import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
 import { hostIdFor } from '../fixture.js'
 import { LockCluster, LEASE_TTL_MS } from './lock-cluster.js'
 
@@ -82,7 +81,7 @@ test.each([20, 100, 700])(
     }
     const configuration = { since: 2, voters: [D], before: [A, B, C], began: 1, resets: 0 }
     for (const [self, { voter }] of voters) {
-      voter.reconfigure(configuration, MAX_FEATURE_LEVEL, 0)
+      voter.reconfigure(configuration, 0)
       step(self)
     }
     while (!newVoter.isVoting) {

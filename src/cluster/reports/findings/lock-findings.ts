@@ -44,13 +44,6 @@ export const LOCK_FINDINGS = {
     ],
   }),
 
-  'locks.old-disk': defineFinding({
-    summary: 'a lock voter has stopped voting because its disk is stale',
-    critical: true,
-    cause: () => 'Not voting on locks because the disk is stale',
-    impact: 'Locks tolerate one failure fewer.',
-  }),
-
   'database.unwritable': defineFinding<{
     readonly database: string
     readonly reason: keyof typeof UNWRITABLE_REASONS

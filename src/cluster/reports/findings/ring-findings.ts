@@ -1,10 +1,12 @@
 /** Findings about the ring record: bootstrap, quorum of the voters, and pending changes. */
+import { manualStep } from '../../../base/advice.js'
 import { formatCount } from '../../../base/quantity.js'
 import { formatList } from '../../../base/format-list.js'
 import type { Address } from '../../../base/machine.js'
 import type { HostId } from '../../../gossip/identity.js'
 import type { SeedView } from '../../../gossip/view.js'
 import type { StreamStallCause } from '../../changes/streaming-metadata.js'
+import { PREVIOUS_RELEASE_LEVEL } from '../../record/features.js'
 import {
   defineFinding,
   formatDuration,
@@ -251,6 +253,22 @@ export const RING_FINDINGS = {
       `The ring uses feature level ${level}, but all members support level ${supportedLevel}`,
     impact: 'The features and safety checks of the higher level are off.',
     steps: () => [{ do: 'run', argv: ['murmur', 'config', 'upgrade'], when: 'final' }],
+  }),
+
+  'upgrade.unsupported': defineFinding<{
+    readonly level: number
+    /** The members that are not known to be upgraded. */
+    readonly nodes: readonly string[]
+  }>({
+    summary: 'a rolling upgrade has started from a feature level that is too old',
+    critical: false,
+    cause: ({ level }) =>
+      `The ring is at feature level ${level}, but a rolling upgrade is supported only from version 0.2.0 at level ${PREVIOUS_RELEASE_LEVEL}`,
+    impact: 'Ring changes can stall, and requests can fail, until all agents are upgraded.',
+    steps: ({ nodes }) => [
+      manualStep(`Upgrade ${formatList(nodes)} now, and request no ring change until then`),
+      { do: 'run', argv: ['murmur', 'config', 'upgrade'], why: 'once all agents are upgraded' },
+    ],
   }),
 
   'intent.waits': defineFinding<BlockedChangeEvidence>({

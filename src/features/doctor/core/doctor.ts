@@ -30,17 +30,13 @@ import { checkDataRisks } from './data-risks.js'
 import { checkEncryptionRollout } from './encryption-findings.js'
 import { createFinding, type Finding, type HostFinding } from '../../../cluster/reports/finding.js'
 import type { SettingMismatch } from '../../../cluster/reports/findings/node-findings.js'
-import {
-  findStaleLockVoters,
-  getSelfReportedFindings,
-} from '../../../cluster/reports/findings-metadata.js'
+import { getSelfReportedFindings } from '../../../cluster/reports/findings-metadata.js'
 import { checkMissingRing, checkForeignSeeds } from '../../../cluster/reports/no-ring.js'
 import {
   adviseOnDownDatacenters,
   findDownDatacenters,
 } from '../../../cluster/reports/lost-datacenters.js'
 import { checkBrokenLinks } from '../../../cluster/reports/partial-partition.js'
-import { STALE_DISK_CODES } from '../../../cluster/reports/quorum-loss.js'
 import { getCommandLineName, getDisplayName } from '../../../cluster/recovery-advice.js'
 import {
   adviseQuorumRecovery,
@@ -58,6 +54,7 @@ import { refineKeyMismatchFinding, checkNonMembers, checkForeignRings } from './
 import { checkExternalStores } from './external-stores.js'
 import { listBlockedChanges } from '../../../cluster/reports/blocked-changes.js'
 import { adviseStoreStart } from '../../../cluster/reports/findings/store-findings.js'
+import { checkUpgradePath } from '../../../cluster/reports/upgrade-path.js'
 
 const DAY_MS = 86_400_000
 const HOUR_MS = 3_600_000
@@ -76,7 +73,8 @@ export function diagnose(gossipView: GossipView, ring: RingView, now: number): F
     getSelfReportedFindings(member).map((finding): HostFinding<string> => {
       const each = { ...finding, hostId: member.hostId }
       if (record === undefined || outage === undefined) return each
-      if (STALE_DISK_CODES.includes(each.code))
+      // Only the other nodes know when a stale disk can be discarded.
+      if (each.code === 'rows.old-disk')
         return { ...each, ...createAdvice(...adviseDiskReplacement(record, outage, member.hostId)) }
       // A node that receives an unknown key cannot tell which keyring is right, so use the
       // cluster-wide advice.
@@ -147,6 +145,7 @@ function checkRing(assessment: RingAssessment): HostFinding[] {
   }
   return [
     ...checkForeignSeeds(view, ring),
+    ...checkUpgradePath(view, record),
     ...checkUnusedFeatures(record),
     ...checkForeignRings(view, ring, record),
     ...checkStaleVoters(assessment),
@@ -536,16 +535,12 @@ function checkRingQuorum({ view, record, outage }: RingAssessment): Finding[] {
  * Reports that no lock can be granted, because the lock voters, or the previous ones from which
  * they need the state, have no quorum.
  */
-function checkLockQuorum({ view, record, outage }: RingAssessment): Finding[] {
+function checkLockQuorum({ record, outage }: RingAssessment): Finding[] {
   const { locks } = record
   if (locks === null) return []
-  const staleLockVoters = findStaleLockVoters(view)
   // A removed member remains a lock voter until the state transfer is complete.
   const isLost = (id: string): boolean =>
-    findRingMember(record, id) === undefined ||
-    outage.down.has(id) ||
-    outage.nonVoting.has(id) ||
-    staleLockVoters.has(id)
+    findRingMember(record, id) === undefined || outage.down.has(id) || outage.nonVoting.has(id)
   const voters = findLostLockQuorum(locks, isLost)
   if (voters === undefined) return []
   const evidence = {
@@ -553,10 +548,7 @@ function checkLockQuorum({ view, record, outage }: RingAssessment): Finding[] {
     unavailable: voters.filter(isLost).map((hostId) => getNodeName(record, hostId)),
     arePrevious: voters !== locks.voters,
   }
-  const steps = adviseQuorumRecovery(record, {
-    ...outage,
-    staleDisks: new Set([...outage.staleDisks, ...staleLockVoters]),
-  })
+  const steps = adviseQuorumRecovery(record, outage)
   return [createFinding('locks.frozen', evidence, steps)]
 }
 
@@ -583,16 +575,9 @@ function checkClocks({ clocks, members, self }: GossipView): Finding[] {
  * suggest four fixes, of which only one helps.
  */
 const SYMPTOMS_BY_CAUSE: Readonly<Record<string, readonly string[]>> = {
-  'disk.failing': [
-    'voter.mute',
-    'node.behind',
-    'replica.behind',
-    'rows.old-disk',
-    'locks.old-disk',
-  ],
-  'voter.mute': ['node.behind', 'rows.old-disk', 'locks.old-disk', 'replica.behind'],
-  'rows.old-disk': ['locks.old-disk', 'replica.behind'],
-  'locks.old-disk': ['replica.behind'],
+  'disk.failing': ['voter.mute', 'node.behind', 'replica.behind', 'rows.old-disk'],
+  'voter.mute': ['node.behind', 'rows.old-disk', 'replica.behind'],
+  'rows.old-disk': ['replica.behind'],
 }
 /**
  * Suppressed while nodes have mismatched keys: no port is actually blocked, and a key rotation must

@@ -28,7 +28,6 @@ export type StreamingView = Pick<
   | 'epoch'
   | 'trusted'
   | 'isMoveInProgress'
-  | 'featureLevel'
   | 'isDown'
   | 'isInOtherDatacenter'
   | 'canServeRows'
@@ -180,11 +179,6 @@ export class ClusterView implements RingAccess, RingReader {
   isInOtherDatacenter(hostId: HostId): boolean {
     const member = this.record && findRingMember(this.record, hostId)
     return member !== undefined && member.dc !== this.dc
-  }
-
-  /** The feature level of the node's current ring record; 0 if it has none. */
-  get featureLevel(): number {
-    return this.record?.features ?? 0
   }
 
   isMoveInProgress(move: string): boolean {

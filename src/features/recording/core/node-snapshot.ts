@@ -60,7 +60,6 @@ import { StreamingThrottle } from '../../../cluster/changes/streaming-throttle.j
 import { ProgressSummaries } from '../../../cluster/progress-summary.js'
 import { JoinRule } from '../../../cluster/changes/join-rule.js'
 import { KeyspaceFollowUp } from '../../../cluster/changes/keyspace-follow-up.js'
-import { ObservedDecisions } from '../../../cluster/changes/observed-decisions.js'
 import { OnlineRecovery } from '../../../cluster/changes/online-recovery.js'
 import { PresumedDownStore } from '../../../cluster/changes/presumed-down.js'
 import { RingEvidence } from '../../../cluster/changes/ring-evidence.js'
@@ -151,7 +150,6 @@ export const nodeClasses: SnapshotClasses = {
   MonitoredPeers,
   Node,
   NodeMetadata,
-  ObservedDecisions,
   OnlineRecovery,
   Outbox,
   PastInstances,

@@ -14,7 +14,6 @@ import { scramble } from '../../../base/random.js'
 import type { Member } from '../../../ring/member.js'
 import type { Ring } from '../../../ring/ring.js'
 import { tokenInto } from '../../../ring/token.js'
-import { hasFeature } from '../../../cluster/record/features.js'
 import { isStrictlyAscending, count, name, tryEncode } from '../../../cluster/record/fields.js'
 
 /** Maximum number of shards in a group. Each shard needs one lock. */
@@ -48,21 +47,6 @@ export function computeShard(key: Uint8Array | string, shardCount: number): numb
   return Math.floor(((scratch[0] ?? 0) + UINT32_RANGE / 2) / (UINT32_RANGE / shardCount))
 }
 
-/**
- * Returns, for each shard, the index of the member of `ring` that should own it, or `NO_OWNER`.
- *
- * @param features the ring's feature level
- */
-export function assignShards(
-  ring: Ring,
-  shardCount: number,
-  features: number,
-  isParticipant: (member: Member) => boolean,
-): Uint16Array {
-  const assign = hasFeature(features, 'evenShards') ? assignByRendezvous : assignClockwise
-  return assign(ring, shardCount, isParticipant)
-}
-
 interface Quota {
   readonly index: number
   readonly seed: number
@@ -71,8 +55,11 @@ interface Quota {
   hasFraction: boolean
 }
 
-/** Gives each participant a number of shards proportional to its tokens, rounded up or down. */
-function assignByRendezvous(
+/**
+ * Returns, for each shard, the index of the member of `ring` that should own it, or `NO_OWNER`.
+ * Each participant gets a number of shards proportional to its tokens, rounded up or down.
+ */
+export function assignShards(
   ring: Ring,
   shardCount: number,
   isParticipant: (member: Member) => boolean,
@@ -119,37 +106,6 @@ function computeQuotas(
       hasFraction: remaining * totalTokens < product,
     }
   })
-}
-
-/**
- * The assignment below feature level 4: the first participant clockwise from the start of each
- * shard. If the ring's tokens are evenly spaced, they may line up with the shards so that one
- * participant gets them all.
- */
-function assignClockwise(
-  ring: Ring,
-  shardCount: number,
-  isParticipant: (member: Member) => boolean,
-): Uint16Array {
-  const { hi, owners } = ring.tokens
-  const participants = Uint8Array.from(ring.members, (member) => (isParticipant(member) ? 1 : 0))
-  const assignment = new Uint16Array(shardCount).fill(NO_OWNER)
-  // The loop runs counterclockwise, so `next` is the first participant clockwise from the current
-  // position. After the last token the ring wraps around.
-  let next = owners.find((owner) => participants[owner] === 1) ?? NO_OWNER
-  let shard = shardCount - 1
-  for (let position = ring.size - 1; position >= 0; position--) {
-    for (; shard >= 0 && computeShardStart(shard, shardCount) > (hi[position] ?? 0); shard--)
-      assignment[shard] = next
-    const owner = owners[position] ?? NO_OWNER
-    if (participants[owner] === 1) next = owner
-  }
-  return assignment.fill(next, 0, shard + 1)
-}
-
-/** Returns the upper 32 bits of a shard's first token. The lower 32 bits are 0. */
-function computeShardStart(shard: number, shardCount: number): number {
-  return shard * (UINT32_RANGE / shardCount) - UINT32_RANGE / 2
 }
 
 export const MAX_SHARED_GROUPS = 64

@@ -216,15 +216,11 @@ export class SharedGroup implements Share {
     return reply ?? { kind: 'elsewhere', owner: this.findOwner(shard) ?? '' }
   }
 
-  /**
-   * Recomputes the shard assignment after the ring or the participants may have changed.
-   *
-   * @param features the ring's feature level
-   */
-  reassignShards(ring: Ring, features: number, participants: ReadonlySet<HostId>): void {
+  /** Recomputes the shard assignment after the ring or the participants may have changed. */
+  reassignShards(ring: Ring, participants: ReadonlySet<HostId>): void {
     if (this.closedError !== undefined) return
     this.ring = ring
-    this.owners = assignShards(ring, this.parts, features, ({ id }) => participants.has(id))
+    this.owners = assignShards(ring, this.parts, ({ id }) => participants.has(id))
     this.ownersChanged.notify()
     const localIndex = ring.indexOf(this.host.hostId) ?? NO_OWNER
     this.owners.forEach((owner, shard) => {

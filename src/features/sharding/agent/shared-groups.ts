@@ -37,8 +37,6 @@ const RPC_METHOD = `${RPC_SERVICE_NAME}/ask`
 export interface ShareHost extends Omit<GroupHost, 'send' | 'refreshOwners'> {
   readonly scope: Scope
   ring(): Ring
-  /** The ring's feature level, or the level at which the ring will be bootstrapped. */
-  features(): number
   /** Returns the value of a metadata key for every present member, including this agent. */
   getMetadata(key: string): ReadonlyMap<HostId, Uint8Array>
   /**
@@ -151,7 +149,6 @@ export class SharedGroups implements Pick<Service, 'answer'> {
 
   private refreshOwners(): void {
     const ring = this.host.ring()
-    const features = this.host.features()
     for (const [group, { membership, instance }] of this.groups) {
       const all = this.listParticipants(group)
       const [first = membership] = all
@@ -161,7 +158,7 @@ export class SharedGroups implements Pick<Service, 'answer'> {
         void instance.closeWithError(why)
       } else {
         const compatible = all.filter(({ parts }) => parts === membership.parts)
-        instance.reassignShards(ring, features, new Set(compatible.map(({ hostId }) => hostId)))
+        instance.reassignShards(ring, new Set(compatible.map(({ hostId }) => hostId)))
       }
     }
   }

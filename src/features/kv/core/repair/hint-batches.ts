@@ -16,7 +16,6 @@ import { groupBy } from '../../../../base/group-by.js'
 import { unknownMethodError, type Rpc, type Service } from '../../../../base/rpc.js'
 import { countEntryBytes, type Entry, type Storage } from '../../../../base/storage.js'
 import { getReplicaPlan, includesReplica } from '../../../../cluster/plan/replica-plan.js'
-import { hasFeature } from '../../../../cluster/record/features.js'
 import { majority, type RingRecord } from '../../../../cluster/record/record.js'
 import type { HostId } from '../../../../gossip/identity.js'
 import type { ClusterView } from '../cluster-view.js'
@@ -81,8 +80,7 @@ export class HintBatches implements Pick<Service, 'answer'> {
    */
   async deliver(target: HostId, keys: readonly Uint8Array[]): Promise<Uint8Array[]> {
     const { record, self } = this.deps.cluster
-    if (record === undefined || !hasFeature(record.features, 'hintBatches') || target === self)
-      return []
+    if (record === undefined || target === self) return []
     const { epoch } = record
     const rows = keys.toSorted(compareBytes).flatMap((key): HintedRow[] => {
       const replicas = this.findLiveReplicas(record, key, target)

@@ -132,7 +132,7 @@ function findMovingRanges(record: RingRecord, label: string): readonly Range[] {
   if (keyspace === undefined) return []
   return record.moves.flatMap((move) => {
     const [before, after] = getMovePlacements(record, move, keyspace)
-    const everywhere = changesQuorumGroups(record, before, after)
+    const everywhere = changesQuorumGroups(before, after)
     return diffPlacements(before, after, everywhere).map(({ range }) => range)
   })
 }

@@ -1,6 +1,5 @@
 /** The replicas of one attempt: which to contact first, and how long to wait for them. */
 import type { Millis } from '../../../../base/machine.js'
-import { hasFeature } from '../../../../cluster/record/features.js'
 import type { RingRecord } from '../../../../cluster/record/record.js'
 import type { HostId } from '../../../../gossip/identity.js'
 import type { Member } from '../../../../ring/member.js'
@@ -56,9 +55,9 @@ export class AttemptTargets {
 
   /** Whether a read sends this replica the digest of a local version; see `digest-reads.ts`. */
   receivesDigest(hostId: HostId): boolean {
-    const { dc, record } = this.context.ring
+    const { dc } = this.context.ring
     const isRemote = this.members[this.order.indexOf(hostId)]?.dc !== dc
-    return isRemote && this.measuresLatency && hasFeature(record?.features ?? 0, 'digestReads')
+    return isRemote && this.measuresLatency
   }
 
   /** Returns the live replicas that count towards the requirements. */

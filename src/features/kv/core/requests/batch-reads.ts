@@ -9,7 +9,6 @@
  */
 import type { Millis } from '../../../../base/machine.js'
 import { withTimeout } from '../../../../base/timers.js'
-import { hasFeature } from '../../../../cluster/record/features.js'
 import type { HostId } from '../../../../gossip/identity.js'
 import { compareVersions } from '../version.js'
 import { AttemptTargets } from './attempt-targets.js'
@@ -80,10 +79,9 @@ export class BatchReads {
   }
 
   private canBatch({ fence }: GetRequest): boolean {
-    const { cluster, plane } = this.deps
+    const { plane } = this.deps
     // Replicas that do not report their latest timestamp are external stores, which lack batches.
-    if (fence !== undefined || !plane.canQueryTimestamps) return false
-    return hasFeature(cluster.record?.features ?? 0, 'batchReads')
+    return fence === undefined && plane.canQueryTimestamps
   }
 
   private async readBatch(batch: Batch<GetRequest>): Promise<readonly BatchReadResult[]> {

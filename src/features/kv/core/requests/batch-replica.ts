@@ -4,7 +4,6 @@
  */
 import { DamagedRow, type Entry, type Storage } from '../../../../base/storage.js'
 import type { ServiceClock } from '../../../../base/timers.js'
-import { hasFeature } from '../../../../cluster/record/features.js'
 import type { ClusterView } from '../cluster-view.js'
 import type { VersionedStore } from '../store/versioned-store.js'
 import type { WriteResult } from '../store/write-rules.js'
@@ -130,10 +129,9 @@ export class BatchReplica {
     }
     // The fence needs rechecking only if the ring record has changed.
     if (cluster.record !== record && !entries.every(passesFence)) return undefined
-    const readsTimestamps = hasFeature(record?.features ?? 0, 'timestampReads')
     const rejected = new Set<number>()
     entries.forEach((_, i) => {
-      if (!isAccepted(results[i], readsTimestamps)) rejected.add(i)
+      if (!isAccepted(results[i])) rejected.add(i)
     })
     return rejected
   }
@@ -144,7 +142,7 @@ export class BatchReplica {
  * the latest timestamp first, a newer version comes from a concurrent write. Otherwise it may come
  * from a fast clock. That case and fenced rows are left to the rules for single writes.
  */
-function isAccepted(result: WriteResult | undefined, readsTimestamps: boolean): boolean {
+function isAccepted(result: WriteResult | undefined): boolean {
   if (result?.kind !== 'written') return false
-  return result.instead === undefined || (readsTimestamps && !hasGuardOrToken(result.instead))
+  return result.instead === undefined || !hasGuardOrToken(result.instead)
 }

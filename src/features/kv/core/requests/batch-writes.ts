@@ -1,6 +1,6 @@
 /**
  * Merges concurrent writes into batches, whether they come from many clients or from one import.
- * The rows of a batch have the same replicas. They share one timestamp query (from feature level 4)
+ * The rows of a batch have the same replicas. They share one timestamp query
  * and one request to each replica, which stores them in one group commit.
  *
  * A batch handles only the common case. In any other (a replica is down, the range is moving, the
@@ -9,7 +9,6 @@
  * have written since reading it.
  */
 import type { Millis } from '../../../../base/machine.js'
-import { hasFeature } from '../../../../cluster/record/features.js'
 import type { BatchAttempts, BatchSender, BatchTarget, BatchWriteAttempt } from './batch-sender.js'
 import { Batcher, type Batch, type BatcherDeps, type BatchLimits } from './batcher.js'
 import { AckTally, getAckRequirements, type AckRequirement } from './consistency.js'
@@ -56,11 +55,9 @@ export class BatchWrites {
 
   private canBatch({ fence, again }: PutRequest): boolean {
     if (fence !== undefined || again !== undefined) return false
-    const features = this.deps.cluster.record?.features ?? 0
     // External stores do not report their latest timestamp, so each row needs its own read before
     // the write.
-    if (hasFeature(features, 'timestampReads')) return this.deps.plane.canQueryTimestamps
-    return hasFeature(features, 'batchWrites')
+    return this.deps.plane.canQueryTimestamps
   }
 
   private async writeBatch(batch: Batch<PutRequest>, waitsFor: WaitsFor): Promise<BatchAttempts> {

@@ -1,8 +1,8 @@
 /**
  * Fencing tokens in a keyspace with replicas in several datacenters. A local quorum need not
  * overlap a global one, so a LOCAL_QUORUM write without a token could be acknowledged by replicas
- * that know nothing of a row's guard, and then lose against the guarded version. From feature
- * level 5 on, three rules prevent that:
+ * that know nothing of a row's guard, and then lose against the guarded version. Three rules
+ * prevent that:
  *
  * 1. The first token of a row reaches a quorum in every datacenter before any guarded version is
  *    written. From then on, every local quorum knows that the row is fenced. Later tokens need only
@@ -15,9 +15,8 @@
  * `steps.ts` applies rules 1 and 2. `test/cluster/fencing-model.slow.test.ts` checks all three.
  */
 import type { ReplicaPlan } from '../../../../cluster/plan/replica-plan.js'
-import { hasFeature } from '../../../../cluster/record/features.js'
 import { getEffectiveLocation } from '../../../../ring/placement.js'
-import { hasGuardOrToken, decodeRowVersion } from '../version.js'
+import { hasGuardOrToken } from '../version.js'
 
 /** Whether the replicas of a row, old and new, are in more than one datacenter. */
 export function spansDatacenters(replicaPlan: ReplicaPlan | undefined): boolean {
@@ -33,8 +32,6 @@ export function spansDatacenters(replicaPlan: ReplicaPlan | undefined): boolean 
  *
  * @param version the newest version at a global quorum; null if the row does not exist there
  */
-export function isRestorableRemotely(version: Uint8Array | null, featureLevel: number): boolean {
-  if (version === null) return false
-  if (hasFeature(featureLevel, 'datacenterFencing')) return hasGuardOrToken(version)
-  return decodeRowVersion(version)?.guard?.free === false
+export function isRestorableRemotely(version: Uint8Array | null): boolean {
+  return version !== null && hasGuardOrToken(version)
 }

@@ -662,9 +662,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
     // decide.
     if (await store.mayHaveFencedRows()) throw error
     // The corrupt row may also have had a timestamp from a fast clock, which would hide this write
-    // on replicas that are now down. The store's latest timestamp is queried only once all replicas
-    // support it. Any earlier, the store would persist a bound that an older version would not
-    // maintain.
+    // on replicas that are now down.
     const { millis } = this.plane.canQueryTimestamps
       ? await store.getLatestTimestamp()
       : MAX_HLC_TIME
@@ -722,7 +720,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
       until - this.time.now(),
     )
     if (second.kind !== 'row') return second
-    return isRestorableRemotely(second.value, this.record?.features ?? 0) ? second : first
+    return isRestorableRemotely(second.value) ? second : first
   }
 
   /** Updates the timer at most once per event-loop tick, because that scans all operations. */

@@ -1,6 +1,6 @@
 /**
- * Chooses the path of a coordinator's request to a replica. Most requests go directly. From feature
- * level 5, two kinds go through a `Forwarder` on another node:
+ * Chooses the path of a coordinator's request to a replica. Most requests go directly. Two kinds
+ * go through a `Forwarder` on another node:
  *
  * - A write to several replicas in another datacenter crosses the link once, to one of them.
  * - A request to a replica whose direct link is broken goes through a member that reaches both.
@@ -10,7 +10,6 @@
  */
 import type { Millis } from '../../../../base/machine.js'
 import { withTimeout, type ServiceClock } from '../../../../base/timers.js'
-import { hasFeature } from '../../../../cluster/record/features.js'
 import { findRingMember } from '../../../../cluster/record/record.js'
 import type { HostId } from '../../../../gossip/identity.js'
 import type { ClusterView } from '../cluster-view.js'
@@ -90,7 +89,6 @@ export class ReplicaRouter {
   /** Whether a request to this replica may need a forwarder. If not, callers can skip `send`. */
   mayForward(to: HostId): boolean {
     const { cluster } = this.deps
-    if (!hasFeature(cluster.record?.features ?? 0, 'requestForwarding')) return false
     return this.findRemoteDatacenter(to) !== undefined || cluster.findRelays(to) !== undefined
   }
 

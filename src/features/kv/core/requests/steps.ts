@@ -19,7 +19,6 @@
  * - With several datacenters, some of these steps need more replicas: see `datacenter-fencing.ts`.
  */
 import type { ConsistencyLevel } from '../../../../base/consistency-level.js'
-import { hasFeature } from '../../../../cluster/record/features.js'
 import { createRowFailure, findReplicaPlan } from './coordinator.js'
 import type {
   RowOperationFailure,
@@ -75,8 +74,6 @@ export interface RowTarget {
   readonly key: Uint8Array
   /** The fencing token that the client presents, or null. */
   readonly fence: Fence | null
-  /** Whether the rules of `datacenter-fencing.ts` apply. */
-  readonly fencesDatacenters?: boolean
   /** Whether the row has replicas in several datacenters. The ring may change during a request. */
   readonly spansDatacenters?: () => boolean
 }
@@ -87,9 +84,8 @@ export function createTarget(
   key: Uint8Array,
   fence: Fence | null,
 ): RowTarget {
-  const fencesDatacenters = hasFeature(ring.record?.features ?? 0, 'datacenterFencing')
   const spans = (): boolean => spansDatacenters(findReplicaPlan(ring, key))
-  return { level, key, fence, fencesDatacenters, spansDatacenters: spans }
+  return { level, key, fence, spansDatacenters: spans }
 }
 
 /** The write cannot supersede the stored version, which has the highest possible timestamp. */
@@ -131,14 +127,12 @@ export function* writeRowSteps(
     entry = timestamps.timestampWrite(timestampResult.latest, false)
     if (timestampResult.latest.millis < MAX_HLC_TIME.millis) latest = timestampResult.latest
   }
-  // Below feature level 4, replicas reject a write as late if the row has a version more than a
-  // minute newer. A retry therefore reads the row first.
+  // Without a timestamp query, a retry reads the row first, to learn whether it is superseded.
   let needsFullRead = !canQueryTimestamps && isRetry && fence === null
   let isReady = canQueryTimestamps || (fence === null && !isRetry)
   let isHolderWrite = fence !== null
   let hasPropagated = false
-  const isLocal =
-    target.fencesDatacenters === true && fence === null && target.level === 'LOCAL_QUORUM'
+  const isLocal = fence === null && target.level === 'LOCAL_QUORUM'
   /**
    * Whether a LOCAL_QUORUM write has found that the row is fenced, and so needs a global quorum.
    */
@@ -193,7 +187,7 @@ export function* writeRowSteps(
     isHolderWrite = false
     if (writeResult.kind === 'open') {
       // A global quorum has the token now. If it is the row's first, every datacenter needs it.
-      isReady = !isFencedAcrossDatacenters(target)
+      isReady = target.spansDatacenters?.() !== true
       continue
     }
     if (writeResult.kind !== 'failed') return writeResult
@@ -305,7 +299,7 @@ function* presentFirstToken(
     ...createOperation(target, { kind: 'bid', key: target.key, bid: presentedToken }),
     ...options,
   }
-  if (target.fencesDatacenters !== true || step.level !== 'QUORUM') return yield step
+  if (step.level !== 'QUORUM') return yield step
   return explainFailure(target, yield { ...step, level: 'EACH_QUORUM' }, 'first-token')
 }
 
@@ -320,12 +314,8 @@ function explainFailure(
   outcome: RowOperationOutcome,
   escalation: NonNullable<RowOperationFailure['escalation']>,
 ): RowOperationOutcome {
-  const isExplained = outcome.kind === 'failed' && isFencedAcrossDatacenters(target)
+  const isExplained = outcome.kind === 'failed' && target.spansDatacenters?.() === true
   return isExplained ? { ...outcome, escalation } : outcome
-}
-
-function isFencedAcrossDatacenters(target: RowTarget): boolean {
-  return target.fencesDatacenters === true && target.spansDatacenters?.() === true
 }
 
 function decodeOutcomeVersion(outcome: RowOperationOutcome): Version | undefined {

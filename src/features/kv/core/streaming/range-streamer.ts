@@ -17,7 +17,6 @@ import type {
   StreamStallCause,
   StreamProgress,
 } from '../../../../cluster/changes/streaming-metadata.js'
-import { hasFeature } from '../../../../cluster/record/features.js'
 import {
   getTaskKey,
   type RangeStreamTask,
@@ -560,7 +559,6 @@ class RangeTransfer {
       timeoutMs,
       isMoveActive,
       rateLimiters: deps.rateLimiters(source),
-      canFetchDifferences: hasFeature(deps.cluster.featureLevel, 'streamOnce'),
       onRows: (bytes, key) => {
         countChunk(bytes)
         this.fetchedFraction = Math.max(this.fetchedFraction, this.fractionAt(key))

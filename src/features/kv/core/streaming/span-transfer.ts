@@ -76,8 +76,6 @@ export interface SpanTransferDeps extends TransferDeps {
   readonly watermarks?: readonly WatermarkSpan[]
   /** Whether this node already has most rows of the span, so that the first pass is skipped. */
   readonly hasCopy?: boolean
-  /** Whether the source can send single rows of a batch that differs, instead of the whole batch. */
-  readonly canFetchDifferences?: boolean
   /** The rate limiters of the node, the source and the link. All apply. */
   readonly rateLimiters: readonly AdaptiveRateLimiter[]
   /** How long the source may be silent. Defaults to `SOURCE_TIMEOUT_MS`. */
@@ -254,7 +252,7 @@ export class SpanReceiver {
    * @returns the size of the rows fetched
    */
   private async reconcileBatch(batch: StreamingRequest, sourceDigest?: Digest): Promise<number> {
-    const { storage, canFetchDifferences = false } = this.deps
+    const { storage } = this.deps
     const localDigest = await storage.digest(batch).catch(async (error: unknown) => {
       if (!(error instanceof DamagedRow)) throw error
       // The source's version replaces a local row that is corrupt and cannot be restored.
@@ -262,7 +260,7 @@ export class SpanReceiver {
       return storage.digest(batch)
     })
     if (sourceDigest !== undefined && isSameDigest(sourceDigest, localDigest)) return 0
-    if (!canFetchDifferences || localDigest.entries === 0) return this.refetchBatch(batch)
+    if (localDigest.entries === 0) return this.refetchBatch(batch)
     const bucketCount = Math.min(BUCKETS_PER_ROW * localDigest.entries, MAX_BUCKETS)
     return this.fetchDifferences(batch, new BucketHashes(bucketCount))
   }
