@@ -6,12 +6,13 @@ import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import { execFileSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { openStoppedNode } from '../../src/agent/disk/offline-recovery.js'
 import { Client } from '../../src/client/client.js'
 import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import { ensureBuilt, LiveCluster } from '../cli/live-cluster.js'
 import { reserveReleasedPorts } from '../ports.js'
 import { until } from '../until.js'
-import { RELEASED_BUILDS } from './fixtures.js'
+import { INTERRUPTED_MOVEMENTS, RELEASED_BUILDS } from './fixtures.js'
 
 const MEMBERS = ['n1', 'n3', 'n4']
 const CONSUL_ADDRESS = '127.0.0.1:23050'
@@ -21,6 +22,18 @@ const READ_TIMEOUT_MS = 30_000
 
 beforeAll(ensureBuilt)
 beforeAll(reserveReleasedPorts)
+
+async function expectAllRows(
+  { folder }: LiveCluster,
+  readValues: (keys: readonly string[]) => Promise<(string | undefined)[]>,
+): Promise<void> {
+  const lines = readFileSync(join(folder, 'rows.csv'), 'utf8').trim().split('\n')
+  const rows = lines.map((line) => line.split(',') as [key: string, value: string])
+  expect(rows).toHaveLength(300)
+  expect(await readValues(rows.map(([key]) => key))).toEqual(
+    rows.map(([key, value]) => (DELETED_KEYS.includes(key) ? undefined : value)),
+  )
+}
 
 describe.each(RELEASED_BUILDS.map((build, index) => ({ build, level: index + 1 })))(
   'the data directories of $build',
@@ -72,13 +85,7 @@ describe.each(RELEASED_BUILDS.map((build, index) => ({ build, level: index + 1 }
     })
 
     test('keep every row, and no deleted row returns', async () => {
-      const lines = readFileSync(join(cluster.folder, 'rows.csv'), 'utf8').trim().split('\n')
-      const rows = lines.map((line) => line.split(',') as [key: string, value: string])
-      expect(rows).toHaveLength(300)
-      const values = await readValues(rows.map(([key]) => key))
-      expect(values).toEqual(
-        rows.map(([key, value]) => (DELETED_KEYS.includes(key) ? undefined : value)),
-      )
+      await expectAllRows(cluster, readValues)
       expect(await readValue('special')).toBeDefined()
     })
 
@@ -122,5 +129,50 @@ describe.each(RELEASED_BUILDS.map((build, index) => ({ build, level: index + 1 }
         await until(async () => (await client.cluster()).features === MAX_FEATURE_LEVEL)
         expect(await readValues(keys)).toEqual(before)
       })
+  },
+)
+
+test.each(INTERRUPTED_MOVEMENTS)(
+  'a movement that $build left in the stage $stage completes, and the level can then be raised',
+  async ({ build, command, stage }) => {
+    const cluster = new LiveCluster()
+    try {
+      execFileSync('tar', ['xzf', `test/released/moving-${build}.tgz`, '-C', cluster.folder])
+      const stopped = await openStoppedNode(join(cluster.dir, 'n1/data'))
+      await stopped.close()
+      expect(stopped.record.record.moves).toMatchObject([{ stage }])
+
+      const isJoin = command[0] === 'local'
+      const members = isJoin ? [...MEMBERS, 'n5'] : MEMBERS
+      expect(await cluster.murmur('local', 'restart', ...members)).toMatchObject({ code: 0 })
+      const client = new Client({ agents: cluster.url(isJoin ? 'n5' : 'n4') })
+      await until(async () => {
+        const statuses = await Promise.all(members.map((name) => cluster.status(name)))
+        return statuses.every(({ settled }) => settled) && (await client.moves()).moves.length === 0
+      })
+      const { keyspaces, ...ring } = await client.cluster()
+      expect(ring).toMatchObject({ members: members.length, banned: [{ name: 'n2' }] })
+      if (!isJoin) expect(keyspaces).toMatchObject([{ replication: 'dc1=2' }])
+
+      // The members first have to record that they support the level.
+      await until(async () =>
+        (await client.doctor()).findings.some(({ code }) => code === 'features.unused'),
+      )
+      expect(await cluster.runInProcess('config', 'upgrade')).toMatchObject({ code: 0 })
+      await until(async () => (await client.cluster()).features === MAX_FEATURE_LEVEL)
+
+      // At ONE, the other replicas cannot make up for rows that were not streamed.
+      await expectAllRows(cluster, async (keys) => {
+        const values = []
+        for (const key of keys)
+          values.push(
+            (await client.get('shop', key, { level: 'ONE', timeout: READ_TIMEOUT_MS })).value ??
+              undefined,
+          )
+        return values
+      })
+    } finally {
+      await cluster.close()
+    }
   },
 )

@@ -57,3 +57,16 @@ export function toPlainJson(value: unknown): unknown {
   const entries = Object.entries(value).filter(([, field]) => field !== undefined)
   return Object.fromEntries(entries.map(([name, field]) => [name, toPlainJson(field)]))
 }
+
+/** The command that starts the movement in each `moving-*.tgz`, and the stage in which it stops. */
+export const INTERRUPTED_MOVEMENTS = [
+  { build: 'da68b56', command: ['local', 'add'], stage: 'prepare' },
+  { build: '62f1bdf', command: ['local', 'add'], stage: 'read-new' },
+  {
+    build: '1ad6ef40',
+    command: ['keyspace', 'alter', 'shop', '--replication', 'dc1=2'],
+    stage: 'prepare',
+  },
+  { build: 'c9db32be', command: ['local', 'add'], stage: 'prepare' },
+  { build: 'b1117093', command: ['local', 'add'], stage: 'read-new' },
+] as const
