@@ -40,7 +40,7 @@ export class AdviceFollower {
     if (node === undefined) return []
     const found = diagnose(node.view(world.now), node.ringView(), node.time(world.now))
     const actionable = found.filter(
-      ({ code, steps }) => code !== TOO_FEW_NODES_CODE && steps.some(isActionable),
+      ({ code, steps }) => !TOO_FEW_NODES_CODES.has(code) && steps.some(isActionable),
     )
     return actionable.sort((a, b) => Number(b.grave) - Number(a.grave))
   }
@@ -70,8 +70,11 @@ export class AdviceFollower {
   }
 }
 
-/** This finding is ignored, because resolving it needs more machines than the operator has. */
-const TOO_FEW_NODES_CODE = 'keyspace.few-nodes'
+/** These findings are ignored, because resolving them needs more machines than the operator has. */
+const TOO_FEW_NODES_CODES: ReadonlySet<string | undefined> = new Set([
+  'keyspace.few-nodes',
+  'rack.small',
+])
 
 /** Steps that apply only after a long wait never become due in a run of a few minutes. */
 function isActionable({ do: action, when }: Finding['steps'][number]): boolean {
