@@ -103,7 +103,7 @@ export const STEP_CONDITIONS = {
   'all gone': 'if all of them are permanently lost',
   'most gone': 'if most of them are permanently lost',
   'disk gone': 'if its disk is lost',
-  asks: 'once the new agent has asked to join',
+  asks: 'to confirm the replacement once the new agent has asked to join',
   'all there': 'once all initial members are running',
   final: 'once you are sure that you will not downgrade',
   late: 'if that takes too long',
@@ -205,9 +205,13 @@ export function formatStep(step: AdvisedStep): string {
 /** Describes a step in one sentence, keeping commands and settings structured. */
 export function describeStep(step: AdvisedStep): StructuredMessage {
   const { when, why, loses } = step
-  const conditions = [when && STEP_CONDITIONS[when], why, loses && 'as a last resort'].filter(
-    (each) => each !== undefined,
-  )
+  // A confirmation completes the step before it, and is no alternative to that step.
+  const isLastResort = loses !== undefined && when !== 'asks'
+  const conditions = [
+    when && STEP_CONDITIONS[when],
+    why,
+    isLastResort ? 'as a last resort' : undefined,
+  ].filter((each) => each !== undefined)
   const body = joinMessages([...conditions, describeAction(step)], ', ')
   const cost = loses && `. Data stored only on ${formatList(loses)} will be lost`
   // A manual step may start with a node name, whose case must not change.

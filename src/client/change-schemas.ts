@@ -188,6 +188,8 @@ const changeRequest = v.looseObject({
    * new ID.
    */
   stamp: v.optional(count),
+  /** When `batchWindow` ends, if the request is waiting for that. */
+  startsAt: v.optional(v.string()),
   why: v.string(),
   next: v.optional(v.string()),
   steps,

@@ -7,6 +7,7 @@
  * A ring record is the agreed cluster metadata of one epoch. A range movement is a change that
  * streams data and takes several epochs.
  */
+import { toNounPhrase } from '../base/change-labels.js'
 import type { MovesResponse, RingRecordResponse } from './change-schemas.js'
 import type { ChangeBody } from './request-schemas.js'
 
@@ -83,7 +84,11 @@ export class ChangeTracker {
       // stage.
       const isDone = stage === 'read-new'
       const outcome = isDone ? 'done' : 'cancelled'
-      const result = { outcome, epoch, why: isDone ? why : [`${what}: cancelled`] } as const
+      const result = {
+        outcome,
+        epoch,
+        why: isDone ? why : [`${toNounPhrase(what)} cancelled`],
+      } as const
       this.results.set(id, result)
       if (batch !== undefined && !isMoving(batch)) this.results.set(batch, { ...result, why })
     }

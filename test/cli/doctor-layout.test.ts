@@ -29,19 +29,19 @@ function renderFindings(reported: readonly Finding[], columns: number, api?: str
   const findings = reported.map(({ evidence, steps, ...finding }) => ({
     ...finding,
     evidence: { ...evidence },
-    steps: steps.map(toApiStep).map(({ says, saysParts }) => ({ do: 'mend', says, saysParts })),
+    steps: steps.map(toApiStep).map(({ says, saysParts, when }) => ({ do: 'mend', says, saysParts, when })),
   }))
   const response = { well: true, findings, mayFail: 0, needed: [] }
   return formatDoctorReport(response, URL, { columns, style: createCommandStyle(api) })
 }
 
-test('doctor shows impact, causes, numbered steps and the runbook link within 80 columns', () => {
+test('doctor shows causes, impact, numbered steps and the runbook link within 80 columns', () => {
   expect(renderFindings([DEGRADED, DOWN], 80, 'n1')).toEqual([
+    'Problem:',
+    ' - n5 is down (node.down)',
+    ' - Keyspace shop: 48 of 80 ranges are under-replicated (ranges.degraded)',
     'Impact: Reads and writes at QUORUM still work in keyspace shop. Another failure',
     '        could stop 25 of 80 ranges.',
-    'Cause:',
-    ' - Keyspace shop: 48 of 80 ranges are under-replicated (ranges.degraded)',
-    ' - n5 is down (node.down)',
     'Steps:',
     ' 1. Start n5 again with its existing data directory.',
     ' 2. If the agent is already running, do not remove the node. Run `murmur info`',
@@ -58,9 +58,22 @@ test('doctor shows impact, causes, numbered steps and the runbook link within 80
 test('doctor does not say that requests still work while another keyspace is unavailable', () => {
   const evidence = { ...RANGES, keyspace: 'logs', unavailable: 16, atRisk: 0 }
   const unavailable = createFinding('ranges.unavailable', evidence, STEPS)
-  expect(renderFindings([DEGRADED, unavailable, DOWN], Infinity)[0]).toBe(
+  expect(renderFindings([DEGRADED, unavailable, DOWN], Infinity)).toContain(
     `Impact: ${unavailable.impact}`,
   )
+})
+
+test('doctor shows the blocked changes of a batch as one problem, with each cancellation', () => {
+  const findings = ['a1', 'b2', 'c3'].map((id) =>
+    createFinding('intent.waits', { id, change: `leave n-${id}`, reason: 'why', waitingFor: [] }, [
+      { do: 'start', nodes: ['n5'] },
+      { do: 'run', argv: ['murmur', 'cancel', id], when: 'unwanted' },
+    ]),
+  )
+  const text = renderFindings(findings, Infinity).join('\n')
+  expect(text.match(/#intentwaits/g)).toHaveLength(1)
+  expect(text.match(/(?<=`murmur cancel )\w+/g)).toEqual(['a1', 'b2', 'c3'])
+  expect(text).not.toContain('leave')
 })
 
 test('doctor shows a finding of version 0.1.0, and adds --api only to its local commands', () => {
@@ -70,7 +83,7 @@ test('doctor shows a finding of version 0.1.0, and adds --api only to its local 
   expect(
     formatDoctorReport(response, URL, { columns: 80, style: createCommandStyle('n1') }),
   ).toEqual([
-    'Cause:',
+    'Problem:',
     ' - n3 is down (node.down)',
     'Steps:',
     ' 1. Run `murmur remove n3 --api n1`, or `murmur info` on its host.',

@@ -168,7 +168,7 @@ test('--wait follows the move of an older agent that returns no request IDs', as
   expect(await waitFor(SUCCESSFUL_LEAVE, { ids: undefined })).toMatchObject({ text: 'epoch 7' })
   const cancelled = [...SUCCESSFUL_LEAVE.slice(0, 5), { epoch: 6 }]
   const { text } = await waitFor(cancelled, { ids: undefined })
-  expect(text).toMatch('The change was not applied: leave n1: cancelled')
+  expect(text).toMatch('The change was not applied: decommission of n1 cancelled')
 })
 
 test('--wait retries if the agent briefly does not respond', async () => {
@@ -179,12 +179,12 @@ test('--wait retries if the agent briefly does not respond', async () => {
 test.each<[string, RegExp, readonly PollState[]]>([
   [
     'cancelled by another operator',
-    /The change was not applied: leave n1: cancelled \(epoch 6\)/,
+    /The change was not applied: decommission of n1 cancelled \(epoch 6\)/,
     [...SUCCESSFUL_LEAVE.slice(0, 5), { epoch: 6 }],
   ],
   [
     'cancelled late and rolled back',
-    /leave n1: cancelled \(epoch 8\)/,
+    /decommission of n1 cancelled \(epoch 8\)/,
     [...SUCCESSFUL_LEAVE.slice(0, 6), { epoch: 7, moves: { a: 'back' } }, { epoch: 8 }],
   ],
   [
@@ -230,14 +230,14 @@ test('--wait follows an identical change from another requester that superseded 
     { epoch: 6 },
   ]
   expect((await waitFor(superseded)).text).toMatch(
-    'The change was not applied: leave n1: cancelled',
+    'The change was not applied: decommission of n1 cancelled',
   )
 })
 
 test.each<[string, RegExp, readonly PollState[]]>([
   [
     'undoes a movement',
-    /^leave n1: cancelled$/,
+    /^decommission of n1 cancelled$/,
     [{ epoch: 5, moves: { a: 'prepare' } }, { epoch: 6 }],
   ],
   [

@@ -112,15 +112,15 @@ describe('the status summary line', () => {
     const status = clusterStatus([nodeStatus(1), nodeStatus(2, { liveness: 'suspect' })], {
       settled: false,
       waitingFor: [
-        { name: 'n2', hostId: makeHostId('2'), for: 'a suspicion to be refuted' },
-        { name: 'n4', hostId: makeHostId('4'), for: 'the same view of the members' },
-        { name: 'n3', hostId: makeHostId('3'), for: 'the same view of the members' },
+        { name: 'n2', hostId: makeHostId('2'), for: 'to refute a suspicion' },
+        { name: 'n4', hostId: makeHostId('4'), for: 'to agree on the list of members' },
+        { name: 'n3', hostId: makeHostId('3'), for: 'to agree on the list of members' },
         { name: 'n5', hostId: makeHostId('5'), for: 'waits for n5 to copy its ranges' },
       ],
     })
     expect(formatStatusSummary(status)).toBe(
-      'Cluster demo: 1 up, 1 suspect (n2); waiting for n2 (a suspicion to be refuted), ' +
-        'n3, n4 (the same view of the members), n5 to copy its ranges',
+      'Cluster demo: 1 up, 1 suspect (n2); waiting for n2 to refute a suspicion, ' +
+        'n3, n4 to agree on the list of members, n5 to copy its ranges',
     )
   })
 

@@ -1,6 +1,7 @@
 /**
  * Implements the ring change commands. Each sends a request to one agent and prints the response.
  */
+import { toNounPhrase } from '../../base/change-labels.js'
 import { toSentence } from '../../base/sentence.js'
 import { escapeDeep, escapeText } from '../../base/escape-text.js'
 import { tryParseJson } from '../../base/json.js'
@@ -162,7 +163,7 @@ export async function printCleanupStatus(
   const [move] = moves
   const blocker =
     move !== undefined
-      ? `range movement ${move.id} (${escapeText(move.what)}) is in progress`
+      ? `the ${escapeText(toNounPhrase(move.what))} (${move.id}) is in progress`
       : frozen
         ? 'the ring voters have no quorum'
         : !agreed

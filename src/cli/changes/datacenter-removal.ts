@@ -1,4 +1,5 @@
 /** Implements `murmur datacenter remove`. */
+import { toCommandLabel } from '../../base/change-labels.js'
 import { escapeDeep } from '../../base/escape-text.js'
 import { formatList } from '../../base/format-list.js'
 import { command, msg, type MessageText } from '../../base/message.js'
@@ -71,7 +72,9 @@ function formatPlan(plan: DatacenterRemovalResponse): string[] {
       ? 'No node is left to remove.'
       : `Nodes to remove permanently: ${nodes.join(', ')}. Writes that reached only them are lost.`,
     ...(recovery ? [RECOVERY_NOTE] : []),
-    ...(rolledBack.length === 0 ? [] : [`Range movements to roll back: ${rolledBack.join('; ')}.`]),
+    ...(rolledBack.length === 0
+      ? []
+      : [`Range movements to roll back: ${rolledBack.map(toCommandLabel).join('; ')}.`]),
     ...(cancelledJoins.length === 0
       ? []
       : [`Joining nodes that must start again with an empty disk: ${cancelledJoins.join(', ')}.`]),

@@ -3,6 +3,7 @@
  * stable when no range movement or change request is pending and all live nodes have the same ring
  * record.
  */
+import { toCommandLabel } from '../../base/change-labels.js'
 import * as v from 'valibot'
 import { tryParseJson } from '../../base/json.js'
 import { escapeText } from '../../base/escape-text.js'
@@ -143,11 +144,11 @@ function describePendingWork(
     const others = moves.length === 1 ? '' : ` (and ${moves.length - 1} more)`
     const stage = STAGE_DESCRIPTIONS.get(move.stage) ?? move.stage
     const detail = move.waitsFor === null ? '' : `, ${move.waitsFor}`
-    return `${toCliWording(move.what)}: ${stage}${detail}${others}`
+    return `${toCommandLabel(move.what)}: ${stage}${detail}${others}`
   }
   const [intent] = intents
   if (intent !== undefined)
-    return `${toCliWording(intent.what) || 'request'} (${intent.id}): ${intent.why}`
+    return `${toCommandLabel(intent.what) || 'request'} (${intent.id}) is waiting to start: ${intent.why}`
   return agreed ? undefined : 'Waiting for all nodes to apply the new epoch.'
 }
 
@@ -156,11 +157,6 @@ const STAGE_DESCRIPTIONS = new Map([
   ['read-new', 'switching reads to the new replicas'],
   ['back', 'rolling back'],
 ])
-
-/** The API calls a decommission `leave`, which on the command line is a different command. */
-function toCliWording(what: string): string {
-  return what.replace(/^leave /, 'decommission ')
-}
 
 function notBootstrappedError(): CommandFailure {
   return new CommandFailure(

@@ -1,4 +1,4 @@
-/** The output of `murmur doctor`: for each problem its impact, causes, steps and runbook link. */
+/** The output of `murmur doctor`: for each problem its causes, impact, steps and runbook link. */
 import { groupBy } from '../../base/group-by.js'
 import type { DoctorResponse } from '../../client/change-schemas.js'
 import { summarizeImpact } from '../../cluster/reports/impact.js'
@@ -28,17 +28,40 @@ export function formatDoctorReport(
   ]
 }
 
-/** Findings with the same steps are one problem: a node that is down causes several findings. */
+/**
+ * Findings with the same remedy are one problem: a node that is down causes several findings, and
+ * so does a batch of changes.
+ */
 export function formatProblems(
   findings: readonly Finding[],
   url: string,
   format: TextFormat,
 ): string[] {
   const criticalFirst = [...findings].sort((a, b) => Number(b.grave) - Number(a.grave))
-  return [...groupBy(criticalFirst, ({ next }) => next).values()].flatMap((problem, index) => [
+  return [...groupBy(criticalFirst, getRemedy).values()].flatMap((problem, index) => [
     ...(index === 0 ? [] : ['']),
     ...formatProblem(problem, url, format),
   ])
+}
+
+type Step = NonNullable<Finding['steps']>[number]
+
+function isCancellation(step: Step): boolean {
+  return step['when'] === 'unwanted'
+}
+
+/** Leaves out the cancellation, which is different for each change. */
+function getRemedy({ next, steps = [] }: Finding): string {
+  const remedies = steps.filter((step) => !isCancellation(step))
+  return remedies.length === 0 ? next : remedies.map(({ says }) => says).join(' ')
+}
+
+/** The common remedy, followed by the cancellation of each change. */
+function mergeSteps(first: Finding, findings: readonly Finding[]): Step[] {
+  const cancellations = findings.flatMap(({ steps = [] }) => steps.filter(isCancellation))
+  return [
+    ...new Map([...(first.steps ?? []), ...cancellations].map((it) => [it.says, it])).values(),
+  ]
 }
 
 function formatProblem(findings: readonly Finding[], url: string, format: TextFormat): string[] {
@@ -46,10 +69,14 @@ function formatProblem(findings: readonly Finding[], url: string, format: TextFo
   const [first] = findings
   if (first === undefined) return []
   const impact = summarizeImpact(findings)
-  const steps = formatSteps(first, format)
+  const steps = formatSteps({ next: first.next, steps: mergeSteps(first, findings) }, format)
   const datacenter = findings.find((each) => each.code === 'datacenter.down')
-  // A datacenter's finding names its nodes.
-  const causes = findings.filter((each) => datacenter === undefined || each.code !== 'node.down')
+  // An outage causes the other findings, so it comes first. A datacenter's finding names its nodes.
+  const outages = findings.filter((each) => each.code === (datacenter?.code ?? 'node.down'))
+  const causes = [
+    ...outages,
+    ...findings.filter((each) => !outages.includes(each) && each.code !== 'node.down'),
+  ]
   // Unless a finding is critical, link to the runbook section on a down node, which has the
   // procedure.
   const { code } =
@@ -57,8 +84,7 @@ function formatProblem(findings: readonly Finding[], url: string, format: TextFo
     (first.grave ? undefined : findings.find((each) => each.code === 'node.down')) ??
     first
   return [
-    ...(impact === '' ? [] : wrapParagraph(impact, columns, 'Impact: ')),
-    'Cause:',
+    'Problem:',
     ...causes.flatMap((each) =>
       wrapParagraph(
         `${each.what}${each.code === undefined ? '' : ` (${each.code})`}`,
@@ -66,6 +92,7 @@ function formatProblem(findings: readonly Finding[], url: string, format: TextFo
         each.grave ? '!! ' : ' - ',
       ),
     ),
+    ...(impact === '' ? [] : wrapParagraph(impact, columns, 'Impact: ')),
     ...(steps.length === 0 ? [] : ['Steps:', ...steps]),
     `Runbook: ${getRunbookLink(url, code)}`,
   ]

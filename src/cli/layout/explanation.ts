@@ -1,4 +1,5 @@
 /** The output of `murmur explain NODE`: the node's state, who suspected it, and the evidence. */
+import { MAX_PHI } from '../../gossip/probes/phi.js'
 import type { EvidenceEntry, Explanation } from '../../client/response-schemas.js'
 import type { Colours } from '../command-context.js'
 import { NO_COLOURS } from '../command-context.js'
@@ -79,7 +80,7 @@ function formatReporters({ verdict, since, evidence }: Explanation): string {
   if ((verdict !== 'down' && verdict !== 'suspect') || since === null) return ''
   const reporters = findSuspicionReports(evidence).map(
     ({ by, time, phi }) =>
-      `${by ?? 'an unknown node'} at ${formatClockTime(time)} (${describeSuspicion(phi ?? 0)})`,
+      `${by ?? 'an unknown node'} at ${formatClockTime(time)} (${phi === MAX_PHI ? 'phi too high to measure' : describeSuspicion(phi ?? 0)})`,
   )
   if (reporters.length === 0)
     return 'This agent saw no suspicion: the node announced its shutdown, or others reported it down.'

@@ -30,7 +30,8 @@ export interface Headline {
 }
 
 /**
- * The first critical finding, or else the nodes that are down, which cause most other findings.
+ * A datacenter that is down, the first critical finding, or else the nodes that are down, which
+ * cause most other findings.
  *
  * @param moves the range movements: a node that is being replaced need not be started again
  */
@@ -40,7 +41,8 @@ export function createHeadline(
   style?: MessageStyle,
 ): Headline {
   const down = findings.filter(({ code }) => code === 'node.down')
-  const first = findings.find(({ grave }) => grave) ?? down[0] ?? findings[0]
+  const datacenter = findings.find(({ code }) => code === 'datacenter.down')
+  const first = datacenter ?? findings.find(({ grave }) => grave) ?? down[0] ?? findings[0]
   if (first === undefined)
     return {
       cause: 'No problems found.',
@@ -51,11 +53,12 @@ export function createHeadline(
       isCritical: false,
       findings: [],
     }
-  const { code = '', grave } = first
+  const { code = '' } = first
+  const isCritical = findings.some(({ grave }) => grave)
   const shown = code === 'node.down' ? down : [first]
   const names = down.map(({ node = '' }) => node)
   const cause = shown.length === 1 ? first.what : `${withVerb(names)} down`
-  const headline = { impact: summarizeImpact(findings), code, isCritical: grave, findings: shown }
+  const headline = { impact: summarizeImpact(findings), code, isCritical, findings: shown }
 
   const replacements = names.flatMap((name) => findReplacement(name, moves) ?? [])
   const isBlocked = findings.some((each) => each.code === 'copy.waits')

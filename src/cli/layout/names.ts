@@ -18,11 +18,12 @@ export function formatNameList(names: readonly string[]): string {
     : sorted.join(', ')
 }
 
-/** Groups the awaited nodes by reason, as in `n2, n3 (the same view)`. */
+/** Groups the awaited nodes by reason, as in `n2, n3 to apply epoch 7`. */
 export function formatWaitReasons(waitingFor: ClusterStatus['waitingFor']): string[] {
   return [...groupBy(waitingFor, (wait) => wait.for)].map(([reason, waits]) => {
-    const names = waits.map((wait) => wait.name)
+    const names = formatNameList(waits.map((wait) => wait.name))
+    if (reason.startsWith('to ')) return `${names} ${reason}`
     // The reason for a blocked ring change is a sentence that already names its nodes.
-    return findAwaited(reason) ?? `${formatNameList(names)} (${reason})`
+    return findAwaited(reason) ?? `${names} (${reason})`
   })
 }

@@ -47,9 +47,9 @@ export function findHeldRequests(
   return [...groupBy(requests, ({ wish: change }) => change.kind).values()].flatMap((ofKind) => {
     const batchable = ofKind.filter((request) => isBatchable(request, record))
     const gathering = findGathering(batchable, record, view)
-    const ready = ofKind.filter((request) => !gathering.includes(request))
+    const ready = ofKind.filter((request) => !gathering.requests.includes(request))
     return [
-      ...block(gathering, { code: 'wait.gathering' }),
+      ...block(gathering.requests, gathering.reason),
       ...block(ready.slice(countPlannable(ready)), { code: 'wait.earlier-requests' }),
     ]
   })
@@ -65,7 +65,7 @@ function findGathering(
   requests: readonly ChangeRequest[],
   { config }: RingRecord,
   { getFirstSeenAt, now }: GatheringView,
-): readonly ChangeRequest[] {
+): { readonly requests: readonly ChangeRequest[]; readonly reason: WaitReason } {
   const window = Math.max(
     parseClusterSettings(config).batchWindow * 1000,
     requests.length > MAX_UNGATHERED_REQUESTS ? MIN_GATHERING_WINDOW_MS : 0,
@@ -78,7 +78,10 @@ function findGathering(
     group.push(request)
     endsAt = Math.min(seenAt + window, deadline)
   }
-  return now < endsAt ? group : []
+  return {
+    requests: now < endsAt ? group : [],
+    reason: { code: 'wait.gathering', windowSeconds: window / 1000, endsAt },
+  }
 }
 
 /** Returns how many of the first requests, all of one kind, fit into one plan. */

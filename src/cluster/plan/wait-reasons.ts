@@ -1,11 +1,14 @@
 /** Why a request or a range movement has to wait. These reasons are never stored in a record. */
 import { describeMovement, type MoveValues } from '../record/reason-text.js'
+import type { Millis } from '../../base/machine.js'
 import { formatList } from '../../base/format-list.js'
 
 export type WaitReason = Readonly<
   | { code: 'wait.move-limit'; limit: number }
   | { code: 'wait.moves-in-progress' }
-  | { code: 'wait.gathering' | 'wait.earlier-requests' }
+  /** `endsAt` is a time on this node's monotonic clock. */
+  | { code: 'wait.gathering'; windowSeconds: number; endsAt: Millis }
+  | { code: 'wait.earlier-requests' }
   | { code: 'wait.move-in-progress'; move: MoveValues }
   | { code: 'wait.overlapping-move'; id: string; move: MoveValues }
   | { code: 'wait.overlapping-keyspace' }
@@ -28,7 +31,7 @@ export function describeWait(reason: WaitReason): string {
     case 'wait.moves-in-progress':
       return 'other range movements are in progress'
     case 'wait.gathering':
-      return 'more nodes may still be added to the same range movement (batchWindow)'
+      return `the batch stays open until ${reason.windowSeconds} s after its latest request (batchWindow)`
     case 'wait.earlier-requests':
       return 'earlier requests of the same kind are planned first'
     case 'wait.move-in-progress':

@@ -13,6 +13,12 @@ export function describeReason<C extends ReasonCode>(
   return TEXTS[reason.code](reason)
 }
 
+/** Like `describeReason`, for a change that has only been planned. */
+export function describePlannedReason(reason: PlanReason): string {
+  if (!('start' in reason)) return describeReason(reason)
+  return describeReason({ ...reason, start: 'planned' })
+}
+
 export type MoveValues = Omit<PlanReason<'move.completed'>, 'code'>
 
 /** A range movement as a noun phrase, such as `decommission of n4`. */
@@ -78,7 +84,7 @@ const TEXTS: ReasonTexts = {
   'leave.too-few-nodes': (it) =>
     `${describeReplicationFactor(it)}, but only ${formatCount(it.left, 'node')} would remain`,
   'leave.too-few-racks': (it) =>
-    `${describeReplicationFactor(it)}, but only ${formatCount(it.left, 'rack')} would remain: no replica would be lost, but one rack would hold several replicas of a range`,
+    `${describeReplicationFactor(it)}, but only ${formatCount(it.left, 'rack')} would remain, so one rack would hold several replicas of a range`,
   'remove.no-members': () => 'none of these nodes is a ring member',
   'remove.all-members': () => 'no node would remain in the ring',
   'replace.wrong-state': ({ node, state }) => `${node} cannot be replaced while it is ${state}`,
@@ -189,6 +195,7 @@ const LIST_LABELS = new Map([
 ])
 
 function describeStart({ start }: { readonly start: string }, what: string): string {
+  if (start === 'planned') return what
   if (start === 'immediate') return `${what} completed, with no data to stream`
   return start === 'lock-handover' ? `${what} started, transferring lock state` : `${what} started`
 }

@@ -12,7 +12,7 @@ import { adviseStoreStart, describeDownStores } from './findings/store-findings.
 import type { RingView } from './ring-view.js'
 import { findDownStores } from './store-metadata.js'
 
-interface ExplainedChange extends BlockedChange {
+export interface ExplainedChange extends BlockedChange {
   /** The names of the nodes that the change needs and whose store is down. */
   readonly storesDown?: readonly string[]
 }

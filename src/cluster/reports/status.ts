@@ -135,9 +135,9 @@ export function createClusterStatus(
 
 function listGossipWaits(view: GossipView, member: MemberView): Waiting[] {
   const { name, hostId } = member
-  if (member.liveness === 'suspect') return [{ name, hostId, for: 'a suspicion to be refuted' }]
+  if (member.liveness === 'suspect') return [{ name, hostId, for: 'to refute a suspicion' }]
   const differs = view.differing.includes(hostId)
-  return differs ? [{ name, hostId, for: 'the same view of the members' }] : []
+  return differs ? [{ name, hostId, for: 'to agree on the list of members' }] : []
 }
 
 /** Returns the status of every agent, including its ownership fraction. */

@@ -6,6 +6,7 @@
  * replica. A lock voter that has just restarted does not count for locks. In a partial partition,
  * each node counts only the members that it reaches directly.
  */
+import { toNounPhrase } from '../../base/change-labels.js'
 import { getMemberStatus } from '../../gossip/member-status.js'
 import { at } from '../../base/assert.js'
 import { groupBy } from '../../base/group-by.js'
@@ -387,7 +388,7 @@ function assessMovements(record: RingRecord, available: ReadonlySet<HostId>): Fa
       const left = group.filter((hostId) => available.has(hostId))
       mayFail = Math.min(mayFail, left.length - majority(group.length))
     }
-    const what = `a range movement (${formatMoveLabel(record, move)}) would have to wait for it`
+    const what = `the ${toNounPhrase(formatMoveLabel(record, move))} would have to wait for it`
     for (const hostId of new Set([...targets, ...oldGroups.flat()]))
       needed.set(hostId, [...(needed.get(hostId) ?? []), { code: 'movement.waits', what }])
   }

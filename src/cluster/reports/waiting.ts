@@ -1,12 +1,16 @@
 /**
  * Lists the nodes that a pending change is waiting for, with reasons that an operator can act on.
  */
+import { formatCount } from '../../base/quantity.js'
+import { compareNatural } from '../../base/natural-order.js'
+import { groupBy } from '../../base/group-by.js'
+import { toNounPhrase } from '../../base/change-labels.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { GossipView } from '../../gossip/view.js'
 import { formatChangeLabel } from '../change-request.js'
 import { formatMoveLabel } from '../plan/stages.js'
 import type { EncodedRecord } from '../record/record-codec.js'
-import { findBannedNode, findRingMember, getNodeName } from '../record/record.js'
+import { findBannedNode, findRingMember, getNodeName, type RingRecord } from '../record/record.js'
 import type { RingView } from './ring-view.js'
 import { listBlockedChanges } from './blocked-changes.js'
 
@@ -14,7 +18,10 @@ import { listBlockedChanges } from './blocked-changes.js'
 export interface Waiting {
   readonly name: string
   readonly hostId: HostId
-  /** What is expected from the node, such as `epoch 7` or `its tokens`. */
+  /**
+   * What is expected from the node, such as `to apply epoch 7` or `its tokens`. A text that
+   * starts with `waits for` stands alone, without the node's name.
+   */
   readonly for: string
 }
 
@@ -35,15 +42,34 @@ export function listRingWaits(
   const others = differing.filter(({ hostId }) => findRingMember(record, hostId) !== undefined)
   const behind = others.filter(({ epoch }) => epoch <= record.epoch)
   const newest = Math.max(record.epoch, ...others.map(({ epoch }) => epoch))
-  const quorumReason = `a quorum of the ring voters at epoch ${record.epoch}`
+  const quorumReason = `waits for a quorum of the ring voters at epoch ${record.epoch}`
+  const blocked = listBlockedChanges(view, ring)
+  const awaitingNoNode = blocked.filter(({ missing }) => missing.length === 0)
   return [
-    ...behind.map(({ hostId }) => createWait(hostId, `epoch ${record.epoch}`)),
-    ...(newest > record.epoch ? [createWait(self, `epoch ${newest}`)] : []),
+    ...behind.map(({ hostId }) => createWait(hostId, `to apply epoch ${record.epoch}`)),
+    ...(newest > record.epoch ? [createWait(self, `to apply epoch ${newest}`)] : []),
     ...(ring.frozen ? [createWait(self, quorumReason)] : []),
-    ...listBlockedChanges(view, ring).flatMap(({ why, missing }) =>
-      (missing.length === 0 ? [self] : missing).map((hostId) => createWait(hostId, why)),
+    ...blocked.flatMap(({ why, missing }) => missing.map((hostId) => createWait(hostId, why))),
+    ...[...groupBy(awaitingNoNode, ({ why }) => why)].map(([why, changes]) =>
+      createWait(self, `waits for ${describeChanges(changes, ring, record)}: ${why}`),
     ),
   ]
+}
+
+/** Names the first change, and counts the others: `the join of n4 and 2 more changes`. */
+function describeChanges(
+  changes: readonly { readonly id: string }[],
+  { pendingRequests }: RingView,
+  record: RingRecord,
+): string {
+  const isListed = ({ id }: { readonly id: string }): boolean => changes.some((it) => it.id === id)
+  const [first] = [
+    ...record.moves.filter(isListed).map((move) => formatMoveLabel(record, move)),
+    ...pendingRequests.filter(isListed).map(({ wish }) => formatChangeLabel(wish, record)),
+  ].sort(compareNatural)
+  if (first === undefined) return formatCount(changes.length, 'change')
+  const others = changes.length > 1 ? ` and ${formatCount(changes.length - 1, 'more change')}` : ''
+  return `the ${toNounPhrase(first)}${others}`
 }
 
 /**
@@ -62,7 +88,7 @@ export function listJoiningNodes({ self, members }: GossipView, ring: RingView):
   }
   return members
     .filter(({ hostId, liveness }) => liveness !== 'down' && isJoining(hostId))
-    .map(({ name, hostId }) => ({ name, hostId, for: 'a place in the ring' }))
+    .map(({ name, hostId }) => ({ name, hostId, for: 'to join the ring' }))
 }
 
 /**
@@ -79,6 +105,10 @@ export function listChangesInFlight(
     ...record.moves.map((move) => formatMoveLabel(record, move)),
     ...pendingRequests.map(({ wish }) => formatChangeLabel(wish, record)),
   ].map((change) => {
-    return { name: getNodeName(record, self), hostId: self, for: `waits for a vote on ${change}` }
+    return {
+      name: getNodeName(record, self),
+      hostId: self,
+      for: `waits for a vote on the ${toNounPhrase(change)}`,
+    }
   })
 }

@@ -1,14 +1,32 @@
 /** Diagnoses the cluster, and serves the findings of all features. */
-import type { Feature } from '../../agent/feature.js'
-import { wallTime } from '../../agent/system/clock.js'
+import type { Feature, FeatureState } from '../../agent/feature.js'
+import { monotonic, wallTime } from '../../agent/system/clock.js'
 import { checkFlappingMembers } from '../../cluster/reports/suspected.js'
 import { createDoctorReport } from './agent/doctor-report.js'
 import { diagnose } from './core/doctor.js'
+import { ProgressTracker } from './core/progress-tracker.js'
 
-export const feature: Feature = {
+const PROGRESS_INTERVAL_MS = 10_000
+
+interface DoctorState extends FeatureState {
+  readonly tracker: ProgressTracker
+}
+
+export const feature: Feature<DoctorState> = {
+  open(host) {
+    const tracker = new ProgressTracker()
+    const observe = (): void => {
+      const { sources } = host
+      tracker.observe(sources.ring(), () => sources.view(), monotonic())
+    }
+    return { tracker, start: () => void host.scope.every(PROGRESS_INTERVAL_MS, observe) }
+  },
+
   routes: (sources) => [{ handlers: { 'GET /v1/doctor': () => createDoctorReport(sources) } }],
+
   findings(sources, { view, ring }) {
     const now = wallTime()
-    return [...diagnose(view, ring, now), ...checkFlappingMembers(view, sources, now)]
+    const progress = sources.features.get(feature).tracker.observe(ring, () => view, monotonic())
+    return [...diagnose(view, ring, now, progress), ...checkFlappingMembers(view, sources, now)]
   },
 }

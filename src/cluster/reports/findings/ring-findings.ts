@@ -1,5 +1,7 @@
 /** Findings about the ring record: bootstrap, quorum of the voters, and pending changes. */
 import { manualStep } from '../../../base/advice.js'
+import { findAwaited } from '../../../base/legacy-text.js'
+import { toNounPhrase } from '../../../base/change-labels.js'
 import { formatCount } from '../../../base/quantity.js'
 import { formatList } from '../../../base/format-list.js'
 import type { Address } from '../../../base/machine.js'
@@ -75,8 +77,9 @@ export interface BlockedChangeEvidence {
   readonly waitingFor: readonly HostId[]
 }
 
-function describeBlocked(noun: string, { id, change, reason }: BlockedChangeEvidence): string {
-  return `${noun} ${id}${change && ` (${change})`}: ${reason}`
+function describeBlocked(state: string, { id, change, reason }: BlockedChangeEvidence): string {
+  const subject = change === '' ? `Change ${id}` : `The ${toNounPhrase(change)}`
+  return `${subject} ${state}: ${findAwaited(reason) === undefined ? '' : 'it '}${reason}`
 }
 
 const STREAMING_FIXES: Readonly<Record<StreamStallCause, string>> = {
@@ -206,6 +209,8 @@ export const RING_FINDINGS = {
   }),
 
   'ring.uneven': defineFinding<{
+    /** The name of the node that owns the most, relative to its rack. */
+    readonly fullest: string
     /** Ownership of the fullest node, relative to the mean of its rack. */
     readonly imbalance: number
     /** How long the ring must be unchanged before autoRebalance acts; null if it will not. */
@@ -213,9 +218,10 @@ export const RING_FINDINGS = {
   }>({
     summary: 'a node owns much more than the mean of its rack',
     critical: false,
-    cause: ({ imbalance }) =>
-      `The fullest node owns ${imbalance.toFixed(2)} times the mean of its rack`,
-    impact: 'That node stores more data and serves more requests than the others.',
+    cause: ({ fullest, imbalance }) =>
+      `${fullest} owns ${imbalance.toFixed(2)} times the mean of its rack`,
+    impact: ({ fullest }) =>
+      `${fullest} stores more data and serves more requests than the others.`,
     steps: ({ autoRebalanceAfterSeconds: pause }) => [
       pause === null
         ? { do: 'run', argv: ['murmur', 'rebalance'] }
@@ -274,14 +280,14 @@ export const RING_FINDINGS = {
   'intent.waits': defineFinding<BlockedChangeEvidence>({
     summary: 'a requested ring change is blocked',
     critical: false,
-    cause: (evidence) => describeBlocked('Pending change', evidence),
-    impact: 'The change has not started.',
+    cause: (evidence) => describeBlocked('cannot start', evidence),
+    impact: 'The ring stays as it is meanwhile.',
   }),
 
   'movement.waits': defineFinding<BlockedChangeEvidence>({
     summary: 'a range movement is blocked',
     critical: false,
-    cause: (evidence) => describeBlocked('Range movement', evidence),
+    cause: (evidence) => describeBlocked('is not making progress', evidence),
     impact: 'No data is lost, but later changes to the same ranges have to wait.',
   }),
 

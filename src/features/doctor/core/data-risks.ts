@@ -200,7 +200,16 @@ function checkRingBalance(record: RingRecord): Finding[] {
   if (ratio <= maxImbalance) return []
   const autoRebalanceAfterSeconds =
     autoRebalance && isWorthRebalancing(record) ? rebalancePause : null
-  return [createFinding('ring.uneven', { imbalance: ratio, autoRebalanceAfterSeconds })]
+  const { fullest } = getRackOwnership(placement)
+    .filter(({ dc }) => evened.some((each) => each.dc === dc))
+    .reduce((most, rack) => (rack.ratio > most.ratio ? rack : most))
+  return [
+    createFinding('ring.uneven', {
+      fullest: getNodeName(record, fullest.id),
+      imbalance: ratio,
+      autoRebalanceAfterSeconds,
+    }),
+  ]
 }
 
 /** Racks that grow one node at a time stay below this ratio of sizes. */

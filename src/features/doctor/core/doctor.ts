@@ -52,7 +52,11 @@ import { createRepairStatus } from '../../../cluster/reports/repair-status.js'
 import type { RingView } from '../../../cluster/reports/ring-view.js'
 import { refineKeyMismatchFinding, checkNonMembers, checkForeignRings } from './non-members.js'
 import { checkExternalStores } from './external-stores.js'
-import { listBlockedChanges } from '../../../cluster/reports/blocked-changes.js'
+import { UNKNOWN_PROGRESS, type RingProgress } from './progress-tracker.js'
+import {
+  listBlockedChanges,
+  type ExplainedChange,
+} from '../../../cluster/reports/blocked-changes.js'
 import { adviseStoreStart } from '../../../cluster/reports/findings/store-findings.js'
 import { checkUpgradePath } from '../../../cluster/reports/upgrade-path.js'
 
@@ -64,8 +68,14 @@ const HOUR_MS = 3_600_000
  * node reports about itself.
  *
  * @param now epoch milliseconds
+ * @param progress tells the waits of a healthy change from those that last
  */
-export function diagnose(gossipView: GossipView, ring: RingView, now: number): Finding<string>[] {
+export function diagnose(
+  gossipView: GossipView,
+  ring: RingView,
+  now: number,
+  progress = UNKNOWN_PROGRESS,
+): Finding<string>[] {
   const view = withoutGossipOnly(gossipView)
   const record = ring.current?.record
   const outage = record && assessOutage(record, view, ring)
@@ -87,7 +97,7 @@ export function diagnose(gossipView: GossipView, ring: RingView, now: number): F
   )
   const findings = keepRootCauses([
     ...(record && outage
-      ? checkRing({ view, ring, record, outage, now })
+      ? checkRing({ view, ring, record, outage, now, progress })
       : checkWithoutRing(view, ring)),
     ...checkBrokenLinks(view),
     // Clocks and keys also concern gossip-only members.
@@ -122,6 +132,7 @@ interface RingAssessment {
   readonly outage: Outage
   /** Epoch milliseconds. */
   readonly now: number
+  readonly progress: RingProgress
 }
 
 function checkEncryption(view: GossipView, record?: RingRecord, outage?: Outage): Finding[] {
@@ -143,6 +154,7 @@ function checkRing(assessment: RingAssessment): HostFinding[] {
     const waitingFor = ring.recovery.waitingFor.map((hostId) => getNodeName(record, hostId))
     return [createFinding('ring.recovering', { waitingFor })]
   }
+  const stuck = listStuckChanges(assessment)
   return [
     ...checkForeignSeeds(view, ring),
     ...checkUpgradePath(view, record),
@@ -154,14 +166,14 @@ function checkRing(assessment: RingAssessment): HostFinding[] {
     ...checkDataRisks(record, outage, view, now, ring.downSince),
     ...checkOverdueRepairs(view, record, outage, now),
     ...checkDownNodes(assessment),
-    ...checkLaggingNodes(current, ring),
+    ...checkLaggingNodes(current, assessment),
     ...checkExternalStores(record, outage, view, ring),
     ...checkUnconfirmedRecords(assessment),
     ...checkDuplicateNames(assessment),
     ...checkDatacenterNames(record),
     ...checkSettingMismatches(assessment),
-    ...checkBlockedChanges(current, assessment),
-    ...checkBlockedStreams(assessment),
+    ...checkBlockedChanges(current, stuck, assessment),
+    ...checkBlockedStreams(stuck, assessment),
     ...checkMixedStores(assessment),
     ...checkNonMembers(view, record, ring, outage),
   ]
@@ -244,11 +256,14 @@ function checkDownNodes({ view, record, outage }: RingAssessment): Finding[] {
   ]
 }
 
-/** Reports present nodes whose ring record is older than this node's. */
-function checkLaggingNodes({ record, digest }: EncodedRecord, ring: RingView): HostFinding[] {
+/** Reports present nodes whose ring record stays older than this node's. */
+function checkLaggingNodes(
+  { record, digest }: EncodedRecord,
+  { ring, progress }: RingAssessment,
+): HostFinding[] {
   return ring.peers
     .filter((peer) => peer.present && peer.clusterId === ring.clusterId && peer.digest !== digest)
-    .filter(({ epoch }) => epoch < record.epoch)
+    .filter(({ hostId, epoch }) => epoch < record.epoch && !progress.isNodeCatchingUp(hostId))
     .map(({ hostId, epoch }) => {
       const evidence = { node: getNodeName(record, hostId), epoch, ringEpoch: record.epoch }
       return { ...createFinding('node.behind', evidence), hostId }
@@ -376,14 +391,51 @@ const CONTINUES_AUTOMATICALLY: AdvisedStep = {
   for: 'the change continues automatically',
 }
 
-function checkBlockedChanges(current: EncodedRecord, assessment: RingAssessment): Finding[] {
+/**
+ * Returns the blocked changes that deserve a finding. It leaves out a movement that advances with
+ * nothing in its way, and a request that only awaits its turn.
+ */
+function listStuckChanges(assessment: RingAssessment): readonly ExplainedChange[] {
+  const { view, ring, record, outage, progress } = assessment
+  const all = listBlockedChanges(view, ring)
+  if (outage.quorumLoss === 'voters') return all
+  const isMove = ({ id }: BlockedChange): boolean => record.moves.some((move) => move.id === id)
+  const stuckMoves = all.filter(
+    (each) => isMove(each) && (hasObstacle(each, assessment) || !progress.isMoveAdvancing(each.id)),
+  )
+  const isRequestStuck = ({ reason, behind }: BlockedChange): boolean => {
+    if (behind !== undefined) return stuckMoves.some(({ id }) => id === behind)
+    if (reason?.code === 'wait.move-limit') return stuckMoves.length > 0
+    return reason?.code !== 'wait.gathering' && reason?.code !== 'wait.earlier-requests'
+  }
+  return all.filter((each) => (isMove(each) ? stuckMoves.includes(each) : isRequestStuck(each)))
+}
+
+/** Whether a movement waits for something that is known to need an operator. */
+function hasObstacle(blocked: ExplainedChange, { view, record, outage }: RingAssessment): boolean {
+  const awaited = listAwaitedMembers(blocked, record, outage.down)
+  return (
+    (blocked.steps ?? []).length > 0 ||
+    awaited.some((hostId) => outage.down.has(hostId)) ||
+    adviseOnBlockedLink(view, awaited) !== undefined ||
+    listStreamProgress(view).some(
+      ({ move, causes = [] }) => toMoveId(move) === blocked.id && causes.some((it) => it !== ''),
+    )
+  )
+}
+
+function checkBlockedChanges(
+  current: EncodedRecord,
+  stuck: readonly ExplainedChange[],
+  assessment: RingAssessment,
+): Finding[] {
   const { view, ring, record, outage } = assessment
   const { down, steps, quorumLoss } = outage
   // Members that are running again without their disks cannot be brought back by a start.
   const startable = steps.flatMap((step) =>
     step.do === 'start' && step.at === undefined ? step.nodes : [],
   )
-  return listBlockedChanges(view, ring).map((blocked) => {
+  return stuck.map((blocked) => {
     const { id, why, next, behind, storesDown, steps: ownSteps = [] } = blocked
     const missing = listAwaitedMembers(blocked, record, down)
     const move = record.moves.find((other) => other.id === id)
@@ -459,10 +511,16 @@ function createCancelStep(id: string): AdvisedStep {
 }
 
 /** Reports streaming that is blocked, with the reason given by the waiting node. */
-function checkBlockedStreams({ view, ring }: RingAssessment): Finding[] {
+function checkBlockedStreams(
+  stuck: readonly BlockedChange[],
+  { view, progress }: RingAssessment,
+): Finding[] {
   return listStreamProgress(view).flatMap(({ name, move: streamId, waitsFor, causes = [] }) => {
     const move = toMoveId(streamId)
-    const offersCancel = ring.blockedChanges.every(({ id }) => id !== move)
+    const offersCancel = stuck.every(({ id }) => id !== move)
+    const isPassing =
+      offersCancel && progress.isMoveAdvancing(move) && causes.every((it) => it === '')
+    if (isPassing) return []
     return waitsFor.map((reason, i) =>
       createFinding('copy.waits', {
         node: name,

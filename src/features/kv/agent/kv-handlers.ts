@@ -643,13 +643,14 @@ function toFailureResponse(
   outcome: RowOperationOutcome,
   { keyspace, level, fence }: RowQuery,
   key: string,
-  { record, dc }: Pick<KeyValue, 'record' | 'dc'>,
+  kv: Pick<KeyValue, 'record' | 'dc' | 'lacksStore'>,
   /** The timestamp of a failed write that some replicas may have applied. */
   attemptTimestamp?: RowTimestamp,
 ): HttpResponse {
   if (outcome.kind !== 'failed') return BUSY
   const fencingError = toFencingError(outcome, key, fence)
   if (fencingError !== undefined) return new HttpResponse(409, fencingError)
+  const { record, dc } = kv
   const { trouble, short, said } = outcome
   if (trouble === 'no keyspace') return rejectUnknownKeyspace(keyspace, record)
   if (trouble === 'forgotten') {
@@ -682,7 +683,7 @@ function toFailureResponse(
   })
   const why = [
     ...shortfallMessages,
-    ...said.map((each) => replaceHostIdWithName(record, each)),
+    ...said.map((each) => describeReplicaRejection(kv, each)),
   ].join('; ')
   const escalation = outcome.escalation ? ` ${ESCALATION_REASONS[outcome.escalation]}` : ''
   const message = `${JSON.stringify(key)} at ${level}: ${trouble}${why === '' ? '' : `: ${why}`}.${escalation}`
@@ -716,9 +717,13 @@ function rejectUnknownKeyspace(keyspace: string, record: RingRecord | undefined)
 }
 
 /** Turns `HOSTID: reason` into `NAME: reason`. */
-function replaceHostIdWithName(record: RingRecord | undefined, message: string): string {
+function describeReplicaRejection(kv: Pick<KeyValue, 'record' | 'lacksStore'>, message: string): string {
   const colon = message.indexOf(':')
-  return `${getNodeName(record, message.slice(0, colon))}${message.slice(colon)}`
+  const hostId = message.slice(0, colon)
+  const name = getNodeName(kv.record, hostId)
+  return kv.lacksStore(hostId)
+    ? `${name} runs without the key-value store`
+    : `${name}${message.slice(colon)}`
 }
 
 function formatTimestamp(stamp: RowTimestamp): string {

@@ -2,6 +2,7 @@
  * Renders `murmur top`: a headline with the next step, then the nodes, ring changes and locks,
  * fitted to the terminal. The node table is the last to be cut.
  */
+import { toCommandLabel } from '../../../base/change-labels.js'
 import {
   command,
   joinMessages,
@@ -151,12 +152,12 @@ function formatSummary(status: ClusterStatus, { agentAddress, error }: WatchedCl
 /** Lists range movements and pending change requests, each followed by what it is waiting for. */
 function renderMoves(moves: TopDetails['moves'], maxLines: number, colours: Colours): string[] {
   const rows = moves.moves.map(({ id, what, copies }) => {
-    if (copies.length === 0) return [id, what]
+    if (copies.length === 0) return [id, toCommandLabel(what)]
     const fraction = copies.reduce((sum, stream) => sum + stream.fraction, 0) / copies.length
     const bytes = copies.reduce((sum, { bytesLeft }) => sum + (bytesLeft ?? 0), 0)
     const seconds = Math.max(...copies.map(({ secondsLeft }) => secondsLeft ?? 0))
     const left = `${formatBytes(bytes)}, about ${formatSeconds(seconds)} left`
-    return [id, what, `${(fraction * 100).toFixed(0)}%`, bytes === 0 ? '' : left]
+    return [id, toCommandLabel(what), `${(fraction * 100).toFixed(0)}%`, bytes === 0 ? '' : left]
   })
   const waits = moves.moves.map(({ copies, waitsFor }) => {
     const stuck = copies.flatMap((stream) => stream.waitsFor)
@@ -164,7 +165,7 @@ function renderMoves(moves: TopDetails['moves'], maxLines: number, colours: Colo
     // Waiting for a stream that is making progress is normal, so it is not shown.
     return copies.length > 0 ? null : waitsFor
   })
-  const intents = moves.intents.map(({ id, what }) => [id, what])
+  const intents = moves.intents.map(({ id, what }) => [id, toCommandLabel(what)])
   const reasons = [...waits, ...moves.intents.map(({ why }) => why)]
   const lines = formatTable([...rows, ...intents]).flatMap((line, i) => {
     const why = reasons[i] ?? null

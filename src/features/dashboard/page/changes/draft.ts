@@ -2,6 +2,7 @@
  * The changes that the dashboard offers. Each draft describes the fields of its dialog and builds
  * the API request from their values.
  */
+import { toCommandLabel } from '../../../../base/change-labels.js'
 import { compareNatural } from '../../../../base/natural-order.js'
 import { shellQuote } from '../../../../base/shell-quote.js'
 import type { NodeResponse } from '../../../../client/response-schemas.js'
@@ -174,7 +175,12 @@ export const bootstrapDraft: ChangeDraft = {
 }
 
 export function cancelDraft(id: string, what: string): ChangeDraft {
-  return createSimpleDraft(`Cancel: ${what || id}`, { kind: 'cancel', id }, ['cancel', id], true)
+  return createSimpleDraft(
+    `Cancel: ${toCommandLabel(what) || id}`,
+    { kind: 'cancel', id },
+    ['cancel', id],
+    true,
+  )
 }
 
 export const rebalanceDraft: ChangeDraft = {

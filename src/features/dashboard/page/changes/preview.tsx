@@ -2,6 +2,8 @@
  * The preview of a change: whether it would be accepted, and how much data would be streamed
  * between nodes.
  */
+import { formatNameList } from '../../../../cli/layout/names.js'
+import { summarizeStreams } from '../../../../cli/layout/planned-streams.js'
 import type { PreviewResponse } from '../../../../client/change-schemas.js'
 import { formatOptionalBytes, formatShare } from '../format.js'
 import { AgentMessage } from '../message.js'
@@ -15,45 +17,53 @@ export function Preview({
 }: {
   readonly preview: PreviewResponse
 }) {
-  const flows = (plan?.copies ?? [])
-    .flatMap(({ keyspace, flows: each }) => each.map((flow) => ({ keyspace, ...flow })))
-    .sort((a, b) => b.share - a.share)
+  const { streams, totalBytes, comparisons } = summarizeStreams(plan?.copies ?? [])
+  const flows = [...streams].sort((a, b) => b.share - a.share)
   const more = flows.length - MAX_FLOWS_SHOWN
   return (
     <>
       <p class={verdict === 'refused' ? 'grave' : ''}>
         {
-          { done: '', waits: 'The change would be queued: ', void: 'Nothing to do: ', refused: '' }[
-            verdict
-          ]
+          {
+            done: 'Plan: ',
+            waits: 'The change would be queued: ',
+            void: 'Nothing to do: ',
+            refused: '',
+          }[verdict]
         }
         <AgentMessage text={`${why}. ${next ?? ''}`} advice={{ steps }} />
       </p>
-      {plan !== null && flows.length === 0 && <p>No data needs to be streamed.</p>}
+      {plan !== null && flows.length === 0 && <p>No range gets a new replica.</p>}
       {flows.length > 0 && (
         <>
           <Table
             columns={[
               'Keyspace',
-              'From',
               'To',
+              'From',
               ['Share of ring', 'number'],
               ['Estimated size', 'number'],
             ]}
           >
-            {flows.slice(0, MAX_FLOWS_SHOWN).map(({ keyspace, from, to, share, bytes }) => (
-              <tr key={`${keyspace} ${from} ${to}`}>
+            {flows.slice(0, MAX_FLOWS_SHOWN).map(({ keyspace, sources, to, share, bytes }) => (
+              <tr key={`${keyspace} ${to}`}>
                 <td>{keyspace}</td>
-                <td>{from}</td>
                 <td>{to}</td>
+                <td>{formatNameList(sources)}</td>
                 <td class="number">{formatShare(share)}</td>
-                <td class="number">{formatOptionalBytes(bytes ?? null)}</td>
+                <td class="number">{formatOptionalBytes(bytes)}</td>
               </tr>
             ))}
           </Table>
           {more > 0 && <p class="soft">and {more} smaller transfers</p>}
+          {flows.length > 1 && totalBytes !== null && (
+            <p>In total, about {formatOptionalBytes(totalBytes)}.</p>
+          )}
         </>
       )}
+      {comparisons.map((sentence) => (
+        <p key={sentence}>{sentence}</p>
+      ))}
     </>
   )
 }

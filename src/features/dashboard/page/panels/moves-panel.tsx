@@ -2,6 +2,8 @@
  * The range movements and pending change requests, with their estimated completion and what each is
  * waiting for.
  */
+import { getChangeSubject, toCommandLabel } from '../../../../base/change-labels.js'
+import { groupBy } from '../../../../base/group-by.js'
 import { formatBytes, formatSeconds } from '../../../../base/quantity.js'
 import type { MovesResponse } from '../../../../client/change-schemas.js'
 import { cancelDraft } from '../changes/draft.js'
@@ -19,26 +21,17 @@ export function MovesPanel({ moves: response }: { readonly moves: MovesResponse 
     <section aria-labelledby="moves-title" class="card">
       <h2 id="moves-title">Ring changes</h2>
       <ul class="moves">
-        {moves.map((move) => (
-          <li key={move.id}>
-            <p>
-              <strong>{move.what}</strong>: {formatRemainingTime(move)}
-            </p>
-            <progress aria-label={move.what} value={estimateProgress(move)} />
-            <span class="soft">
-              {formatStreamingState(move)} {formatSince(move.stageSince)}
-            </span>
-            {move.stage !== 'back' && (
-              <ChangeButton draft={cancelDraft(move.id, move.what)}>Cancel</ChangeButton>
-            )}
-          </li>
+        {[...groupBy(moves, ({ id, batch }) => batch ?? id)].map(([id, parts]) => (
+          <MoveItem key={id} parts={parts} />
         ))}
-        {intents.map(({ id, what, stateSince, why }) => (
+        {intents.map(({ id, what, stateSince, startsAt, why }) => (
           <li key={id}>
             <p>
-              <strong>{what || id}</strong> is pending: <AgentMessage text={why} />.
+              <strong>{toCommandLabel(what) || id}</strong> is pending: <AgentMessage text={why} />.
             </p>
-            <span class="soft">{formatSince(stateSince)}</span>
+            <span class="soft">
+              {startsAt === undefined ? formatSince(stateSince) : formatStart(startsAt)}
+            </span>
             <ChangeButton draft={cancelDraft(id, what)}>Cancel</ChangeButton>
           </li>
         ))}
@@ -52,6 +45,39 @@ export function MovesPanel({ moves: response }: { readonly moves: MovesResponse 
       </ul>
     </section>
   )
+}
+
+/** The parts of a batch stream and finish together, but each can be cancelled alone. */
+function MoveItem({ parts }: { readonly parts: readonly Move[] }) {
+  const [first] = parts
+  if (first === undefined) return null
+  const move = { ...first, copies: parts.flatMap(({ copies }) => copies) }
+  const others = parts.slice(1).map(({ what }) => getChangeSubject(what))
+  const title = [toCommandLabel(first.what), ...others].join(', ')
+  return (
+    <li>
+      <p>
+        <strong>{title}</strong>: {formatRemainingTime(move)}
+      </p>
+      <progress aria-label={title} value={estimateProgress(move)} />
+      <span class="soft">
+        {formatStreamingState(move)} {formatSince(move.stageSince)}
+      </span>
+      {move.stage !== 'back' && (
+        <p class="buttons">
+          {parts.map(({ id, what }) => (
+            <ChangeButton key={id} draft={cancelDraft(id, what)}>
+              {parts.length === 1 ? 'Cancel' : `Cancel for ${getChangeSubject(what)}`}
+            </ChangeButton>
+          ))}
+        </p>
+      )}
+    </li>
+  )
+}
+
+function formatStart(time: string): string {
+  return `Starts at ${formatTimeOfDay(Date.parse(time), getAgentTime())}.`
 }
 
 /** Formats when a state began. Empty if the agent did not report it. */

@@ -188,10 +188,9 @@ function NodeRow({ node, view, isUnsafeToStop, isSelected, onSelect }: NodeRowPr
   const { hostId, name, liveness, state, since, load, owns, address } = node
   const canStop = liveness === 'down' ? '' : isUnsafeToStop ? 'no' : 'yes'
   const health = isStoreDown(node) ? `store ${node.store?.state}` : liveness
-  const stateText = state === 'normal' ? health : `${health}, ${state}`
   // `since` concerns the agent, not its store.
   const when =
-    since && !isStoreDown(node) ? `for ${formatCoarseDuration(view.time - Date.parse(since))}` : ''
+    since && !isStoreDown(node) ? ` for ${formatCoarseDuration(view.time - Date.parse(since))}` : ''
   return (
     <>
       <tr class={`${getReplicaLiveness(node)}${isSelected ? ' chosen' : ''}`}>
@@ -208,9 +207,10 @@ function NodeRow({ node, view, isUnsafeToStop, isSelected, onSelect }: NodeRowPr
         <td>
           <span class="state">
             <span class="mark" aria-hidden="true" />
-            {stateText}
-          </span>{' '}
+            {health}
+          </span>
           <span class="soft">{when}</span>
+          {state !== 'normal' && `, ${state}`}
         </td>
         <td class="wide">{address}</td>
         <td class="wide" title={describeBuild(node)}>

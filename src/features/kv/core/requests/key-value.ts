@@ -238,6 +238,12 @@ export class KeyValue implements Pick<Service, 'answer'> {
     return this.deps.cluster.dc
   }
 
+  /** Whether a member is up, but runs without this node's kind of store. */
+  lacksStore(hostId: HostId): boolean {
+    const { cluster } = this.deps
+    return cluster.isPresent(hostId) && cluster.storesRows(cluster.self) && !cluster.storesRows(hostId)
+  }
+
   /** The ring record with the current node names, for display. */
   get record(): RingRecord | undefined {
     return this.deps.cluster.namedRecord

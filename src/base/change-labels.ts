@@ -1,0 +1,46 @@
+/**
+ * Rewords the label of a ring change, such as `leave n4`, for people. The API's labels are frozen,
+ * and begin with the kind of change. Some kinds are not the name of their command: `murmur leave`
+ * is not a decommission.
+ */
+
+interface Wording {
+  readonly command: string
+  readonly noun: string
+}
+
+const WORDING_BY_KIND = new Map<string, Wording>([
+  ['join', { command: 'join', noun: 'join of' }],
+  ['leave', { command: 'decommission', noun: 'decommission of' }],
+  ['remove', { command: 'remove', noun: 'removal of' }],
+  ['replace', { command: 'replace', noun: 'replacement of' }],
+  ['rebalance', { command: 'rebalance', noun: 'rebalance' }],
+  ['reweight', { command: 'reweight', noun: 'weight change of' }],
+  ['cancel', { command: 'cancel', noun: 'cancellation of' }],
+  ['create', { command: 'keyspace create', noun: 'creation of keyspace' }],
+  ['alter', { command: 'keyspace alter', noun: 'replication change of keyspace' }],
+  ['drop', { command: 'keyspace drop', noun: 'deletion of keyspace' }],
+  ['configure', { command: 'config set', noun: 'change of the setting' }],
+  ['upgrade', { command: 'config upgrade', noun: 'upgrade of the feature level' }],
+  ['understand', { command: 'report feature level', noun: 'report of a feature level' }],
+  ['replaceVoters', { command: 'replace ring voters', noun: 'replacement of ring voters' }],
+])
+
+/** For tables and progress lines: `decommission n4`. */
+export function toCommandLabel(label: string): string {
+  return reword(label, 'command')
+}
+
+/** For sentences, without an article: `decommission of n4`. */
+export function toNounPhrase(label: string): string {
+  return reword(label, 'noun')
+}
+
+/** What the change is about: `n4`. */
+export function getChangeSubject(label: string): string {
+  return label.replace(/^\S+ ?/, '')
+}
+
+function reword(label: string, form: keyof Wording): string {
+  return label.replace(/^\S+/, (kind) => WORDING_BY_KIND.get(kind)?.[form] ?? kind)
+}

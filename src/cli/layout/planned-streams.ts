@@ -1,0 +1,57 @@
+/** Sums up the streams of a dry run by the node that receives them. Also used in the browser. */
+import { groupBy } from '../../base/group-by.js'
+import { compareNatural } from '../../base/natural-order.js'
+import type { PreviewResponse } from '../../client/change-schemas.js'
+import { formatNameList } from './names.js'
+
+export type PlannedCopies = NonNullable<PreviewResponse['plan']>['copies']
+type Flow = PlannedCopies[number]['flows'][number]
+
+interface IncomingStream {
+  readonly keyspace: string
+  readonly to: string
+  readonly sources: readonly string[]
+  /** The fraction of the ring that the node receives. */
+  readonly share: number
+  readonly bytes: number | null
+}
+
+interface StreamSummary {
+  readonly streams: readonly IncomingStream[]
+  readonly totalBytes: number | null
+  /** A sentence for each keyspace in which replicas fetch only the writes that they lack. */
+  readonly comparisons: readonly string[]
+}
+
+export function summarizeStreams(copies: PlannedCopies): StreamSummary {
+  const streams = copies.flatMap(({ keyspace, flows }) => {
+    const transfers = flows.filter((flow) => !isComparison(flow))
+    return [...groupBy(transfers, ({ to }) => to)]
+      .sort(([a], [b]) => compareNatural(a, b))
+      .map(([to, incoming]) => ({
+        keyspace,
+        to,
+        sources: incoming.map(({ from }) => from),
+        share: incoming.reduce((sum, { share }) => sum + share, 0),
+        bytes: sumBytes(incoming),
+      }))
+  })
+  const comparisons = copies.flatMap(({ keyspace, flows }) => {
+    const names = formatNameList(flows.filter(isComparison).map(({ to }) => to))
+    return names === ''
+      ? []
+      : `In ${keyspace}, ${names} would fetch missed writes from the other replicas.`
+  })
+  return { streams, totalBytes: sumBytes(streams), comparisons }
+}
+
+/** The API lists a replica that keeps its range, but may lack writes, with this source. */
+function isComparison({ from, bytes }: Flow): boolean {
+  return from === 'replicas' && (bytes ?? 0) === 0
+}
+
+/** Null if any size is unknown. */
+function sumBytes(all: readonly Pick<Flow, 'bytes'>[]): number | null {
+  const known = all.flatMap(({ bytes }) => bytes ?? [])
+  return known.length < all.length ? null : known.reduce((a, b) => a + b, 0)
+}

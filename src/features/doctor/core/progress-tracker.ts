@@ -1,0 +1,112 @@
+/**
+ * Measures for how long each range movement, and each node with an old ring record, has made no
+ * progress. Every healthy change passes through both states, so only their duration tells a fault.
+ */
+import type { Millis } from '../../../base/machine.js'
+import { getStoreKinds, listStreamProgress } from '../../../cluster/changes/streaming-metadata.js'
+import { getStreamingGossipInterval } from '../../../cluster/changes/streaming-throttle.js'
+import { toMoveId } from '../../../cluster/record/batch.js'
+import type { RingView } from '../../../cluster/reports/ring-view.js'
+import type { HostId } from '../../../gossip/identity.js'
+import type { GossipView } from '../../../gossip/view.js'
+
+const MOVE_STALL_MS: Millis = 60_000
+/** An external store reports only the end of a stream, so its silence says little. */
+const EXTERNAL_STREAM_STALL_MS: Millis = 600_000
+/** A new ring record normally reaches every node within a few gossip rounds. */
+const NODE_STALL_MS: Millis = 10_000
+
+export interface RingProgress {
+  /** Whether a range movement has advanced recently. */
+  isMoveAdvancing(id: string): boolean
+  /** Whether a node has only just fallen behind, or has applied a record recently. */
+  isNodeCatchingUp(hostId: HostId): boolean
+}
+
+/** For a diagnosis of a single moment, which has to report every wait. */
+export const UNKNOWN_PROGRESS: RingProgress = {
+  isMoveAdvancing: () => false,
+  isNodeCatchingUp: () => false,
+}
+
+interface Position {
+  /** Changes whenever there is progress. */
+  readonly value: string
+  /** How long `value` may stay the same. */
+  readonly limitMs: Millis
+}
+
+interface TimedPosition extends Position {
+  readonly since: Millis
+}
+
+export class ProgressTracker {
+  /** By movement ID. Each observation replaces both maps, which bounds them. */
+  private moves: ReadonlyMap<string, TimedPosition> = new Map()
+  private laggingNodes: ReadonlyMap<HostId, TimedPosition> = new Map()
+
+  /**
+   * Call it every few seconds, so that a stall is known before anyone asks.
+   *
+   * @param getView called only during a range movement, because a view of many members is costly
+   * @param now monotonic time
+   */
+  observe(ring: RingView, getView: () => GossipView, now: Millis): RingProgress {
+    const moves = addTimes(listMovePositions(ring, getView), this.moves, now)
+    const nodes = addTimes(listLaggingPositions(ring), this.laggingNodes, now)
+    this.moves = moves
+    this.laggingNodes = nodes
+    const isRecent = (position: TimedPosition | undefined): boolean =>
+      position === undefined || now - position.since < position.limitMs
+    return {
+      isMoveAdvancing: (id) => isRecent(moves.get(id)),
+      isNodeCatchingUp: (hostId) => isRecent(nodes.get(hostId)),
+    }
+  }
+}
+
+function addTimes(
+  positions: readonly (readonly [string, Position])[],
+  previous: ReadonlyMap<string, TimedPosition>,
+  now: Millis,
+): Map<string, TimedPosition> {
+  return new Map(
+    positions.map(([key, position]) => {
+      const before = previous.get(key)
+      return [key, { ...position, since: before?.value === position.value ? before.since : now }]
+    }),
+  )
+}
+
+/** A movement advances when it enters a stage, a node finishes its part, or rows arrive. */
+function listMovePositions(
+  { current, blockedChanges }: RingView,
+  getView: () => GossipView,
+): (readonly [string, Position])[] {
+  if (current === null || current.record.moves.length === 0) return []
+  const view = getView()
+  const streams = listStreamProgress(view)
+  const storeKinds = getStoreKinds(view)
+  const reportDelayMs = getStreamingGossipInterval(current.record)
+  return current.record.moves.map(({ id, since }) => {
+    const { reason, missing = [] } = blockedChanges.find((each) => each.id === id) ?? {}
+    const received = streams
+      .filter(({ move }) => toMoveId(move) === id)
+      .map(({ fraction, bytes }) => `${fraction}:${bytes}`)
+    const isExternal =
+      reason?.code === 'wait.streaming' && missing.some((each) => storeKinds.get(each) === 'own')
+    return [
+      id,
+      {
+        value: [since, reason?.code, missing.length, ...received].join(' '),
+        limitMs: (isExternal ? EXTERNAL_STREAM_STALL_MS : MOVE_STALL_MS) + reportDelayMs,
+      },
+    ]
+  })
+}
+
+function listLaggingPositions({ current, peers }: RingView): (readonly [HostId, Position])[] {
+  return peers
+    .filter(({ present, epoch }) => present && epoch < (current?.record.epoch ?? 0))
+    .map(({ hostId, epoch }) => [hostId, { value: String(epoch), limitMs: NODE_STALL_MS }])
+}
