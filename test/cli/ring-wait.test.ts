@@ -148,7 +148,7 @@ test('--wait returns once the change is complete and all nodes have the new reco
   expect(await waitFor(SUCCESSFUL_LEAVE)).toEqual({
     text: 'epoch 7',
     stderr:
-      'decommission n1 (a): waits for its turn\n' +
+      'decommission n1 (a) is waiting to start: waits for its turn\n' +
       'decommission n1: streaming to the new replicas, n2 at 5\n' +
       'decommission n1: switching reads to the new replicas, n2 at 6\n' +
       'Waiting for all nodes to apply the new epoch.\n',

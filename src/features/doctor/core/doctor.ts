@@ -175,7 +175,7 @@ function checkRing(assessment: RingAssessment): HostFinding[] {
     ...checkBlockedChanges(current, stuck, assessment),
     ...checkBlockedStreams(stuck, assessment),
     ...checkMixedStores(assessment),
-    ...checkNonMembers(view, record, ring, outage),
+    ...checkNonMembers(view, record, ring, outage, now),
   ]
 }
 

@@ -7,6 +7,7 @@ import { manualStep, type AdvisedStep } from '../../../base/advice.js'
 import { command, msg, setting } from '../../../base/message.js'
 import type { HostId } from '../../../gossip/identity.js'
 import type { GossipView, MemberView } from '../../../gossip/view.js'
+import { getJoiningNode } from '../../../cluster/change-request.js'
 import { getStoreKinds } from '../../../cluster/changes/streaming-metadata.js'
 import {
   findBannedNode,
@@ -152,11 +153,16 @@ function adviseOnForeignRing(
   return [createStatusStep(from), { do: 'mend', how, when: 'listed there' }, keepBothStep]
 }
 
+/** A new agent needs a few seconds to learn the ring and to request its join. */
+const JOIN_REQUEST_GRACE_MS = 30_000
+
+/** @param now epoch milliseconds */
 export function checkNonMembers(
   view: GossipView,
   record: RingRecord,
   ring: RingView,
   outage: Outage,
+  now: number,
 ): Finding[] {
   const [storeByHost, hostsInOtherRings] = [getStoreKinds(view), findHostsInOtherRings(ring)]
   const members = new Set(record.members.flatMap(({ hostId }) => storeByHost.get(hostId) ?? []))
@@ -197,9 +203,15 @@ export function checkNonMembers(
     if (outage.quorumLoss === 'voters' && outage.steps.length > 0) return outage.steps
     return adviseOnBlockedLink(view, [hostId]) ?? [JOINS_AUTOMATICALLY]
   }
+  // A request that is stuck has its own finding.
+  const requesting = new Set(ring.pendingRequests.map(({ wish }) => getJoiningNode(wish)?.hostId))
+  const isJoiningNormally = (member: MemberView): boolean =>
+    (requesting.has(member.hostId) || now - member.since < JOIN_REQUEST_GRACE_MS) &&
+    adviseOn(member)[0] === JOINS_AUTOMATICALLY
   return view.members
     .filter(({ gone, hostId }) => gone === null && findRingMember(record, hostId) === undefined)
     .filter((member) => member.liveness === 'down' || !reportsNonMembership(member))
+    .filter((member) => !isJoiningNormally(member))
     .map((member) => {
       const { hostId, liveness } = member
       const banned = findBannedNode(record, hostId)
