@@ -1,7 +1,7 @@
 /**
- * Draws docs/dashboard.png and docs/dashboard-phone.png: nine nodes in three racks, of which one has just been
- * killed, at the width of a desk and of a phone. Remake them with `npm run build && node docs/dashboard.mjs`; it
- * takes about a minute and ends what it started.
+ * Takes docs/dashboard.png and docs/dashboard-phone.png: nine nodes in three racks, one of them just
+ * killed. Run `npm run build && node docs/dashboard.mjs` on an idle machine, because the pictures
+ * show real latencies.
  */
 import { execFileSync } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -13,8 +13,8 @@ import { chromium } from 'playwright-core'
 const root = fileURLToPath(new URL('..', import.meta.url))
 const folder = mkdtempSync(join(tmpdir(), 'murmur-dashboard-'))
 const BASE = 17946
-/** So that the page has something to say of them. */
-const READS = 1500
+/** Single requests, so that the latencies are not those of the import's batches. */
+const REQUESTS = 600
 const PAGE = `http://127.0.0.1:${BASE + 34}/`
 
 /** @param {string[]} args */
@@ -31,11 +31,15 @@ try {
   for (const rack of ['rack2', 'rack3'])
     for (let i = 0; i < 3; i++) murmur('local', 'add', '--', '--rack', rack)
   murmur('keyspace', 'create', 'shop', '--replication', 'dc1=3', '--wait', '--api', 'n1')
-  const rows = Array.from({ length: 2000 }, (_, i) => `user:${i},${'x'.repeat(400)}`)
+  const rows = Array.from({ length: 200 }, (_, i) => `user:${i},${'x'.repeat(400)}`)
   writeFileSync(join(folder, 'rows.csv'), rows.join('\n'))
   murmur('kv', 'import', 'shop', 'rows.csv', '--no-header', '--api', 'n1')
   murmur('kv', 'put', 'shop', 'user:17', 'Ada Lovelace, London', '--api', 'n1')
-  for (let i = 0; i < READS; i++) await (await fetch(`${PAGE}v1/kv/shop/user:${i}`)).text()
+  for (let i = 0; i < REQUESTS; i++) {
+    const url = `${PAGE}v1/kv/shop/order:${i}`
+    await (await fetch(url, { method: 'PUT', body: 'x'.repeat(400) })).text()
+    await (await fetch(url)).text()
+  }
   murmur('local', 'kill', 'n5')
   await draw('docs/dashboard.png', 1280, 1208)
   await draw('docs/dashboard-phone.png', 390, 844)
@@ -57,7 +61,7 @@ async function draw(path, width, height) {
   await page.getByRole('searchbox', { name: 'Key' }).fill('user:17')
   await page.getByRole('button', { name: 'Find' }).click()
   await page.getByText('Replicas of user:17').waitFor()
-  // For what the nodes exchange now, and not since their start.
+  // Traffic rates need a second sample.
   await page.waitForTimeout(6000)
   await page.evaluate('scrollTo(0, 0)')
   await page.screenshot({ path: join(root, path) })

@@ -4,7 +4,7 @@
   const scrollable = (element) =>
     element.scrollWidth > element.clientWidth || element.scrollHeight > element.clientHeight
 
-  // A table that is too wide for a phone shows each row as a block, with the heading before each cell.
+  // A table that is too wide for the page shows each row as a block, with the heading before each cell.
   function stack(wrapper) {
     wrapper.classList.remove('stacked')
     if (wrapper.scrollWidth <= wrapper.clientWidth + 1) return

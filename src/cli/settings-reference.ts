@@ -132,9 +132,12 @@ ${renderDeprecatedTable()}
 }
 
 function renderAgentTable(table: SettingsTable): string {
-  return renderSettingsTable(table, (name, setting) =>
-    [name, flagName(name), getEnvironmentVariable(name, setting)].map(inlineCode).join('<br>'),
-  )
+  return renderSettingsTable(table, (name, setting) => {
+    // The regular variables are so long that they would leave no room for the descriptions.
+    const variable = getEnvironmentVariable(name, setting)
+    const isRegular = variable === `MURMUR_${flagName(name).slice(2).replaceAll('-', '_').toUpperCase()}`
+    return [name, flagName(name), ...(isRegular ? [] : [variable])].map(inlineCode).join('<br>')
+  })
 }
 
 function renderSettingsTable(

@@ -46,8 +46,8 @@ export const coreAgentSettings = {
     default: '127.0.0.1:7946',
     problem: validateAddress,
     why:
-      'Address for traffic between agents (UDP and TCP on the same port). Port 0 picks a free ' +
-      'port.',
+      'Address for traffic between agents (UDP and TCP on the same port). With new or join, the ' +
+      'default is 0.0.0.0:7946. Port 0 picks a free port.',
   },
   advertise: {
     ...OPTIONAL_ADDRESS,
