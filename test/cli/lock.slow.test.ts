@@ -119,7 +119,7 @@ describe('murmur lock while another process holds the lock', () => {
 
   test('--try exits immediately with the conflict status and does not run the command', async () => {
     const { context, finished } = await holdLock()
-    const err = 'murmur: The lock nightly is held by n3 (pid 7): Wait.\n'
+    const err = 'murmur: The lock nightly is held by n3 (pid 7). Wait.\n'
     expect(await runLock('nightly --try', 'echo ran >tried')).toEqual({ code: 75, err })
     expect(await runLock('nightly --try -E 0', 'echo ran >tried')).toEqual({ code: 0, err: '' })
     expect(existsSync(file('tried'))).toBe(false)

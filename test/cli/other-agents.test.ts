@@ -95,6 +95,6 @@ test('drain and leave stop the named agent, and health --all and forget then rep
   const forget = await runOnA('forget b')
   expect(forget.code).toBe(1)
   expect(forget.err).toContain(
-    'is a member of the ring: Start b and c again with their existing data directories.',
+    'is a member of the ring. Start b and c again with their existing data directories.',
   )
 })

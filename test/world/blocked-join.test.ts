@@ -72,7 +72,9 @@ test.each(['to', 'from'])('doctor names a blocked TCP link %s a node that cannot
   const { world, n1, joiningNode } = createBlockedJoin()
   const [reporter, { name, hostId, address }] = way === 'to' ? [n1, joiningNode] : [joiningNode, n1]
   const getAdvice = () => diagnoseAt(world, n1).find(({ code }) => code === 'node.outside')?.steps
-  expect(getAdvice()).toMatchObject([{ do: 'wait' }])
+  // So far only the request is at fault, and it has its own finding.
+  expect(getAdvice()).toBeUndefined()
+  expect(diagnoseAt(world, n1).map(({ code }) => code)).toContain('intent.waits')
   const links = [{ name, hostId, address, connection: 'silent' as const }]
   const finding = createFinding('tcp.blocked', { links })
   const value = encodeFindings([finding], getRingRecord(n1).features)

@@ -26,7 +26,7 @@ export const feature: Feature<DoctorState> = {
 
   findings(sources, { view, ring }) {
     const now = wallTime()
-    const progress = sources.features.get(feature).tracker.observe(ring, () => view, monotonic())
+    const progress = sources.features.find(feature)?.tracker.observe(ring, () => view, monotonic())
     return [...diagnose(view, ring, now, progress), ...checkFlappingMembers(view, sources, now)]
   },
 }
