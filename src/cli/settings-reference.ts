@@ -135,7 +135,8 @@ function renderAgentTable(table: SettingsTable): string {
   return renderSettingsTable(table, (name, setting) => {
     // The regular variables are so long that they would leave no room for the descriptions.
     const variable = getEnvironmentVariable(name, setting)
-    const isRegular = variable === `MURMUR_${flagName(name).slice(2).replaceAll('-', '_').toUpperCase()}`
+    const isRegular =
+      variable === `MURMUR_${flagName(name).slice(2).replaceAll('-', '_').toUpperCase()}`
     return [name, flagName(name), ...(isRegular ? [] : [variable])].map(inlineCode).join('<br>')
   })
 }

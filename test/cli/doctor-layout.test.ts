@@ -29,7 +29,9 @@ function renderFindings(reported: readonly Finding[], columns: number, api?: str
   const findings = reported.map(({ evidence, steps, ...finding }) => ({
     ...finding,
     evidence: { ...evidence },
-    steps: steps.map(toApiStep).map(({ says, saysParts, when }) => ({ do: 'mend', says, saysParts, when })),
+    steps: steps
+      .map(toApiStep)
+      .map(({ says, saysParts, when }) => ({ do: 'mend', says, saysParts, when })),
   }))
   const response = { well: true, findings, mayFail: 0, needed: [] }
   return formatDoctorReport(response, URL, { columns, style: createCommandStyle(api) })

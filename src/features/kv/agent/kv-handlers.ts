@@ -717,7 +717,10 @@ function rejectUnknownKeyspace(keyspace: string, record: RingRecord | undefined)
 }
 
 /** Turns `HOSTID: reason` into `NAME: reason`. */
-function describeReplicaRejection(kv: Pick<KeyValue, 'record' | 'lacksStore'>, message: string): string {
+function describeReplicaRejection(
+  kv: Pick<KeyValue, 'record' | 'lacksStore'>,
+  message: string,
+): string {
   const colon = message.indexOf(':')
   const hostId = message.slice(0, colon)
   const name = getNodeName(kv.record, hostId)

@@ -241,7 +241,9 @@ export class KeyValue implements Pick<Service, 'answer'> {
   /** Whether a member is up, but runs without this node's kind of store. */
   lacksStore(hostId: HostId): boolean {
     const { cluster } = this.deps
-    return cluster.isPresent(hostId) && cluster.storesRows(cluster.self) && !cluster.storesRows(hostId)
+    return (
+      cluster.isPresent(hostId) && cluster.storesRows(cluster.self) && !cluster.storesRows(hostId)
+    )
   }
 
   /** The ring record with the current node names, for display. */
