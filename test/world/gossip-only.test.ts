@@ -5,6 +5,7 @@ import type { VirtualHost } from '../../simulations/host.js'
 import { LibraryNode } from '../../simulations/library-node.js'
 import { World, type WorldOptions } from '../../simulations/world.js'
 import { assert } from '../../src/base/assert.js'
+import { NO_MEMBER, SELF } from '../../src/gossip/table/members.js'
 import type { MemberMetadata } from '../../src/membership/metadata.js'
 import { findEvents, formCluster, getGossipView, hasGossipConverged } from './cluster-helpers.js'
 import { listDistinctDigests, nth } from './cluster-helpers.js'
@@ -84,6 +85,24 @@ describe('past instances of a gossip-only member', () => {
     world.run(30_000)
     const { members } = getGossipView(world, nth(hosts, 0))
     expect(members.map(({ name }) => name).sort()).toEqual(['n1', 'n2'])
+  })
+
+  test('that failed are not introduced to a member that requests them', () => {
+    const { world, seed, hosts } = formMembers(2, { seed: 16 })
+    const failed = nth(hosts, 1)
+    const about = getLibrary(failed).table.identity(SELF).tag
+    world.crash(failed)
+    world.run(10_000)
+    const late = addMember(world, 'late', seed)
+    world.run(2000)
+    world.drive(late, (node, now) => {
+      const peer = { to: seed.address, via: 'datagram', index: NO_MEMBER } as const
+      const { antiEntropy } = getLibrary(late).machine.gossip
+      antiEntropy.sendFetchRequests([{ about, afterVersion: 0 }], peer)
+      return node.wake(now)
+    })
+    world.run(1000)
+    expect([seed, late].map(({ node }) => node?.table.size)).toEqual([3, 2])
   })
 
   test('that were only partitioned rejoin through a seed, and their peers see no leave', () => {

@@ -370,7 +370,9 @@ export class AntiEntropy {
     const offset = out.length
     // Send a tombstone as an introduction, which includes its age. Otherwise the peer would retire
     // it later than other nodes do.
-    const introduces = delta.introduce || isGone(this.members.state(delta.index))
+    const isTombstone = isGone(this.members.state(delta.index))
+    // A failed gossip-only member is not introduced: the peer may have forgotten that it left.
+    const introduces = isTombstone || (delta.introduce && !this.members.isPastInstance(delta.index))
     if (introduces) this.rumorWriter.writeIntroduction(out, delta.index)
     else this.rumorWriter.writeState(out, delta.index)
     if (out.full) {
