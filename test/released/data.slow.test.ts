@@ -152,7 +152,8 @@ test.each(INTERRUPTED_MOVEMENTS)(
       })
       const { keyspaces, ...ring } = await client.cluster()
       expect(ring).toMatchObject({ members: members.length, banned: [{ name: 'n2' }] })
-      if (!isJoin) expect(keyspaces).toMatchObject([{ replication: 'dc1=2' }])
+      if (!isJoin)
+        expect(keyspaces).toMatchObject([{ replication: 'NetworkTopologyStrategy {dc1=2}' }])
 
       // The members first have to record that they support the level.
       await until(async () =>
