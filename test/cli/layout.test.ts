@@ -364,7 +364,7 @@ test('moves shows the state and age of each change request', () => {
     ended: [{ id: 'c2', why: 'remove n5 was cancelled', at: at(3_600_000) }],
   }
   expect(formatMoves(response, NOON).map((line) => line.replace(/ +/g, ' ').trim())).toEqual([
-    'Movement Change Stage Since Streams Blocked by',
+    'Movement Change Stage Since Streams Status',
     'm1 join n4 prepare epoch 3, 4 min 10 s ago 20.0% -',
     'Pending change c0 (decommission n2), since 12.0 s ago: n3 is down',
     'Pending change c1: of an agent of an earlier release',

@@ -132,7 +132,7 @@ describe('commands against an agent', () => {
       expect(await runCommand(['explain', 'n9', '--api', address])).toEqual({
         code: 1,
         out: '',
-        err: `murmur: No node called n9 is known here: \`murmur status --api ${address}\` lists the node names.\n`,
+        err: `murmur: No node called n9 is known here. \`murmur status --api ${address}\` lists the node names.\n`,
       })
     }))
 
@@ -149,7 +149,7 @@ describe('commands against an agent', () => {
       async (address) => {
         const { code, err } = await runCommand(['describering', 'shop', '--api', address])
         expect(code).toBe(1)
-        expect(err).toContain('nothing at GET /v1/ranges: this agent is older')
+        expect(err).toContain('nothing at GET /v1/ranges. This agent is older')
       },
     ))
 

@@ -119,8 +119,8 @@ describe('the status summary line', () => {
       ],
     })
     expect(formatStatusSummary(status)).toBe(
-      'Cluster demo: 1 up, 1 suspect (n2); waiting for n2 to refute a suspicion, ' +
-        'n3, n4 to agree on the list of members, n5 to copy its ranges',
+      'Cluster demo: 1 up, 1 suspect (n2); waiting for n2 to refute a suspicion, and for ' +
+        'n3, n4 to agree on the list of members, and for n5 to copy its ranges',
     )
   })
 

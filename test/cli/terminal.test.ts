@@ -157,7 +157,7 @@ describe('the live status view', () => {
   })
 
   test('drops the hints if rows are scarce, and shortens host IDs if columns are', () => {
-    const lines = renderLiveView(view, 60, 16, NO_COLOURS)
+    const lines = renderLiveView(view, 68, 16, NO_COLOURS)
     expect(lines.length).toBeLessThanOrEqual(16)
     expect(lines.at(-1)).toBe('Ctrl-C ends.')
     expect(lines).not.toContain('one')

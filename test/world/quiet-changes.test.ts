@@ -35,7 +35,7 @@ function createCluster() {
       const progress = tracker.observe(ring, () => view, world.now)
       for (const { code } of diagnose(view, ring, node.time(world.now), progress)) codes.add(code)
     }
-    return [...codes].filter((code) => /\.(waits|behind|outside)$/.test(code)).sort()
+    return [...codes].filter((code) => /\.(waits|behind|outside|banned)$/.test(code)).sort()
   }
   const decommission = (index: number): void =>
     submitChange(world, n1, { kind: 'leave', hostId: nth(hosts, index).hostId, force: false })
@@ -62,6 +62,17 @@ test('a decommission is no finding while rows arrive, and becomes one when they 
   reportStream(world, nth(hosts, 1), 4)
   world.run(3000)
   expect(collectCodes(5000)).toEqual([])
+})
+
+test('a decommissioned node is a finding only if its agent keeps running', () => {
+  const { world, n1, collectCodes, decommission } = createCluster()
+  decommission(4)
+  expect(collectCodes(5000)).toEqual([])
+  const { id } = nth(getRingRecord(n1).moves, 0)
+  for (const host of world.live) world.tell(host, { kind: 'copied', move: id })
+  expect(collectCodes(8000)).toEqual([])
+  expect(getRingRecord(n1).banned).toMatchObject([{ as: 'left' }])
+  expect(collectCodes(8000)).toEqual(['node.banned'])
 })
 
 test.each([

@@ -234,7 +234,7 @@ export function formatStatusSummary(
 
 function formatWaiting({ waitingFor }: ClusterStatus): string {
   const waits = formatWaitReasons(waitingFor)
-  return waits.length === 0 ? 'not settled yet' : `waiting for ${waits.join(', ')}`
+  return waits.length === 0 ? 'not settled yet' : `waiting for ${waits.join(', and for ')}`
 }
 
 function isUp(node: NodeStatus): boolean {

@@ -20,8 +20,8 @@ export function summarizeImpact(findings: readonly WithImpact[]): string {
   const isCritical = findings.some(({ grave }) => grave)
   // "Reads and writes still work" would mislead next to a critical finding.
   const relevant = findings.filter(({ grave, impact }) => impact && grave === isCritical)
-  // Any other finding describes the impact of a down node better than `node.down` does.
-  const specific = relevant.filter(({ code }) => code !== 'node.down')
+  // Any other finding describes the impact of an outage better than these do.
+  const specific = relevant.filter(({ code }) => code !== 'node.down' && code !== 'datacenter.down')
   const ranked = [...(specific.length > 0 ? specific : relevant)].sort(
     (a, b) => computePriority(a) - computePriority(b),
   )

@@ -41,7 +41,7 @@ function openListener(access?: AccessControl): Promise<ConsulListener> {
   const journal = { localNode: { name: 'h1', hostId: 'h1' } }
   const host = {
     log,
-    sources: { journal, record: () => undefined },
+    sources: { journal, record: () => undefined, auditOperatorAction: () => undefined },
     findings: { report: () => undefined, clear: () => undefined },
     emit: () => undefined,
   } as unknown as Host

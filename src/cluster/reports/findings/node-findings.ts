@@ -72,7 +72,7 @@ export const NODE_FINDINGS = {
   'datacenter.down': defineFinding<{ readonly dc: string; readonly nodes: readonly string[] }>({
     summary: 'all members of a datacenter are down',
     critical: false,
-    cause: ({ dc, nodes }) => `datacenter ${dc} is down (${formatList(nodes)})`,
+    cause: ({ dc, nodes }) => `Datacenter ${dc} is down: ${formatList(nodes)}`,
     impact: 'Requests that need the replicas of that datacenter fail.',
   }),
 

@@ -145,7 +145,7 @@ function checkEncryption(view: GossipView, record?: RingRecord, outage?: Outage)
 }
 
 function checkRing(assessment: RingAssessment): HostFinding[] {
-  const { view, ring, record, outage, now } = assessment
+  const { view, ring, record, outage, now, progress } = assessment
   const { current } = ring
   // Every other check would be based on an outdated ring record.
   if (current === null || ring.unsupportedRecord !== null) return checkVersionTooOld(ring)
@@ -175,7 +175,7 @@ function checkRing(assessment: RingAssessment): HostFinding[] {
     ...checkBlockedChanges(current, stuck, assessment),
     ...checkBlockedStreams(stuck, assessment),
     ...checkMixedStores(assessment),
-    ...checkNonMembers(view, record, ring, outage, now),
+    ...checkNonMembers(view, record, ring, outage, now, progress),
   ]
 }
 

@@ -30,6 +30,7 @@ import {
   findActivePeersInOtherRings,
 } from '../../../cluster/reports/no-ring.js'
 import type { RingView } from '../../../cluster/reports/ring-view.js'
+import type { RingProgress } from './progress-tracker.js'
 
 export function checkForeignRings(
   { members, self }: GossipView,
@@ -163,6 +164,7 @@ export function checkNonMembers(
   ring: RingView,
   outage: Outage,
   now: number,
+  progress: RingProgress,
 ): Finding[] {
   const [storeByHost, hostsInOtherRings] = [getStoreKinds(view), findHostsInOtherRings(ring)]
   const members = new Set(record.members.flatMap(({ hostId }) => storeByHost.get(hostId) ?? []))
@@ -208,10 +210,14 @@ export function checkNonMembers(
   const isJoiningNormally = (member: MemberView): boolean =>
     (requesting.has(member.hostId) || now - member.since < JOIN_REQUEST_GRACE_MS) &&
     adviseOn(member)[0] === JOINS_AUTOMATICALLY
+  const isAboutToStop = ({ hostId }: MemberView): boolean =>
+    findBannedNode(record, hostId)?.as === 'left' &&
+    ring.peers.some((peer) => peer.hostId === hostId && peer.present) &&
+    progress.isNodeCatchingUp(hostId)
   return view.members
     .filter(({ gone, hostId }) => gone === null && findRingMember(record, hostId) === undefined)
     .filter((member) => member.liveness === 'down' || !reportsNonMembership(member))
-    .filter((member) => !isJoiningNormally(member))
+    .filter((member) => !isJoiningNormally(member) && !isAboutToStop(member))
     .map((member) => {
       const { hostId, liveness } = member
       const banned = findBannedNode(record, hostId)

@@ -1,11 +1,12 @@
 /**
- * Measures for how long each range movement, and each node with an old ring record, has made no
- * progress. Every healthy change passes through both states, so only their duration tells a fault.
+ * Measures for how long each range movement, and each node that lags behind the ring, has made no
+ * progress. Every healthy change passes through these states, so only their duration tells a fault.
  */
 import type { Millis } from '../../../base/machine.js'
 import { getStoreKinds, listStreamProgress } from '../../../cluster/changes/streaming-metadata.js'
 import { getStreamingGossipInterval } from '../../../cluster/changes/streaming-throttle.js'
 import { toMoveId } from '../../../cluster/record/batch.js'
+import { findBannedNode } from '../../../cluster/record/record.js'
 import type { RingView } from '../../../cluster/reports/ring-view.js'
 import type { HostId } from '../../../gossip/identity.js'
 import type { GossipView } from '../../../gossip/view.js'
@@ -105,8 +106,14 @@ function listMovePositions(
   })
 }
 
+/** A node lags if it has an old record, or still runs after its decommission. */
 function listLaggingPositions({ current, peers }: RingView): (readonly [HostId, Position])[] {
+  if (current === null) return []
+  const { record } = current
   return peers
-    .filter(({ present, epoch }) => present && epoch < (current?.record.epoch ?? 0))
+    .filter(({ present }) => present)
+    .filter(
+      ({ hostId, epoch }) => epoch < record.epoch || findBannedNode(record, hostId)?.as === 'left',
+    )
     .map(({ hostId, epoch }) => [hostId, { value: String(epoch), limitMs: NODE_STALL_MS }])
 }

@@ -165,7 +165,7 @@ function getUnreachableHeadline(
 function describeAgreement({ cluster, status }: DashboardView): string {
   const { epoch, agreed, versions } = cluster
   const waits = formatWaitReasons(status.waitingFor)
-  const waiting = waits.length === 0 ? '' : ` Waiting for ${waits.slice(0, 4).join(', ')}.`
+  const waiting = waits.length === 0 ? '' : ` Waiting for ${waits.slice(0, 4).join(', and for ')}.`
   if (epoch === null) return `No ring yet.${waiting}`
   if (agreed) return `All live nodes are at ring epoch ${epoch}.${waiting}`
   const epochCounts = versions

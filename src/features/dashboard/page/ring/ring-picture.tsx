@@ -159,9 +159,11 @@ interface RackNamesProps {
 
 /** The number of labels that fit inside the circle. */
 const MAX_RACK_LABELS = 6
+/** Half the width of the node count in the centre, which no label may reach. */
+const CENTRE_RADIUS_PX = 44
 
 /**
- * Labels the racks, or the datacenters if there are too many racks. Renders nothing if neither
+ * Labels the racks, or the datacenters if the racks' names do not fit. Renders nothing if neither
  * fits.
  */
 function RackNames({ sectors, radius }: RackNamesProps) {
@@ -169,8 +171,12 @@ function RackNames({ sectors, radius }: RackNamesProps) {
   const racks = groupBy(sectors, ({ node: { dc, rack } }) =>
     dcs.size === 1 ? rack : `${dc} ${rack}`,
   )
-  const names = racks.size > MAX_RACK_LABELS && dcs.size > 1 ? dcs : racks
-  if (names.size < 2 || names.size > MAX_RACK_LABELS) return null
+  const fits = (name: string): boolean => name.length * CHAR_WIDTH_PX <= radius - CENTRE_RADIUS_PX
+  const names = [racks, dcs].find(
+    (groups) =>
+      groups.size >= 2 && groups.size <= MAX_RACK_LABELS && [...groups.keys()].every(fits),
+  )
+  if (names === undefined) return null
   return (
     <g class="racks">
       {[...names].map(([name, selectedArcs]) => {
