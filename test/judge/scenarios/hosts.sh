@@ -5,6 +5,7 @@
 mount -t proc proc /proc && mount -t tmpfs run /run
 MURMUR=${MURMUR:-$(cd ../../.. && pwd)/dist/murmur.js}
 unset MURMUR_API
+. ../../namespaces.sh
 work=/run/work
 mkdir "$work"
 count=0
@@ -13,11 +14,9 @@ at() { date +%s.%N | cut -c8-14; }
 # hosts COUNT [SETTINGS...]: creates the hosts and starts an agent on each.
 hosts() {
   count=$1; shift; settings=$*
-  ip netns add bridge; ip -n bridge link add br0 type bridge; ip -n bridge link set br0 up
+  create_bridge
   for i in $(seq "$count"); do
-    ip netns add n$i; ip -n n$i link set lo up
-    ip -n bridge link add p$i type veth peer name eth0 netns n$i; ip -n bridge link set p$i master br0 up
-    ip -n n$i addr add 10.78.0.$i/24 dev eth0; ip -n n$i link set eth0 up
+    create_namespace n$i 10.78.0.$i
     start $i
   done
   until murmur 1 lock begin --try -- true 2>/dev/null; do sleep 0.3; done

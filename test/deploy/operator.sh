@@ -1,0 +1,247 @@
+#!/usr/bin/env bash
+# Follows the operator pages in order, on one encrypted and authenticated cluster. Each host is a set
+# of namespaces with its own /etc and /var. After each step, every replica has every row and the
+# doctor finds nothing. Needs root and a build. The first failure ends the script.
+[ -n "${APART:-}" ] || APART=1 exec unshare --mount --net --pid --fork --kill-child --mount-proc bash "$0"
+node=$(readlink -f "$(command -v node)")
+mount -t tmpfs -o mode=755 run /run
+umask 022
+WORK=/run/operator
+# shellcheck source=lib.sh
+. "$(dirname "$0")/lib.sh"
+# shellcheck source=../namespaces.sh
+. "$scripts/../namespaces.sh"
+
+# A limit for each command and each wait, far above what a busy machine needs.
+LIMIT=240
+
+# Installs the command where the user murmur can read it, wherever the checkout is.
+install_command() {
+  mkdir -p "$WORK"/{bin,murmur/node_modules} /run/systemd/system
+  cp -r --no-preserve=mode "$CHECKOUT"/{dist,package.json,deploy/package.sh} "$WORK/murmur"
+  mount --bind "$CHECKOUT/node_modules" "$WORK/murmur/node_modules"
+  install "$node" "$scripts"/stand-ins/* "$WORK/bin"
+  printf '#!/bin/sh\nexec node %s "$@"\n' "$WORK/murmur/dist/murmur.js" | install /dev/stdin "$WORK/bin/murmur"
+}
+
+home() { echo "$WORK/db$1/var/home"; }
+
+# create_host NUMBER: creates db1 at 10.0.0.1, and so on.
+create_host() {
+  local root=$WORK/db$1
+  create_namespace "db$1" "10.0.0.$1"
+  mkdir -p "$root"/{etc/systemd/system,var/{home,lib,log}}
+  echo 'root:x:0:0::/var/root:/bin/sh' >"$root/etc/passwd"
+  echo 'root:x:0:' >"$root/etc/group"
+  echo 'USERGROUPS_ENAB yes' >"$root/etc/login.defs"
+  echo '127.0.0.1 localhost' >"$root/etc/hosts"
+  cp "$CHECKOUT"/{examples/agent.yaml,deploy/murmur.service} "$(home "$1")"
+  ip netns exec "db$1" unshare --mount --uts --pid --fork --kill-child --mount-proc bash -ec "
+    echo db$1 >/proc/sys/kernel/hostname; mount --bind $root/etc /etc; mount --bind $root/var /var
+    touch $root/booted; while :; do sleep 1000; done" </dev/null >/dev/null 2>&1 &
+  echo $! >"$root/pid"
+  disown
+  until [ -e "$root/booted" ]; do kill -0 "$(cat "$root/pid")"; sleep 0.05; done
+}
+
+# on NUMBER SCRIPT: runs the script as root on that host. Only db1 has the operator's API token.
+on() {
+  local pid
+  pid=$(cat "$WORK/db$1/pid")
+  echo "db$1# $2" >&2
+  timeout $LIMIT nsenter --target "$pid" --mount --net --uts --pid="/proc/$pid/ns/pid_for_children" \
+    env -i HOME=/var/home PATH="$WORK/bin:/usr/sbin:/usr/bin:/sbin:/bin" bash -ec "cd; $2"
+}
+
+# together FUNCTION NUMBER...: calls the function for all hosts at once.
+together() {
+  local host pid pids=()
+  for host in "${@:2}"; do "$1" "$host" & pids+=($!); done
+  for pid in "${pids[@]}"; do wait "$pid"; done
+}
+
+copy() { cp "$(home "$2")/$1" "$(home "$3")"; } # FILE FROM TO
+
+# The host on which the operator works, and the nodes that its cluster should have.
+operator=1 members=()
+
+is_settled() {
+  local status findings
+  status=$(on $operator 'murmur status') && echo "$status" &&
+    [ "$(grep -c '^UN' <<<"$status")" = ${#members[@]} ] && grep -q " ${#members[@]} up; settled" <<<"$status" &&
+    findings=$(on $operator 'murmur doctor --json') || return
+  # node.stalled reports the load of the test machine.
+  node -e 'const left = JSON.parse(process.argv[1]).findings.filter(({ code }) => code !== "node.stalled")
+    for (const { code, what } of left) console.log(code, what)
+    process.exit(left.length)' "$findings"
+}
+
+# step FUNCTION: runs a procedure, and checks the cluster afterwards. Then it writes more rows.
+step() {
+  local from=$SECONDS
+  trap 'report_failure '"$1" EXIT
+  {
+    "$1"
+    within $LIMIT is_settled
+    if [ -e "$(home $operator)/rows.csv" ]; then
+      on $operator 'murmur kv verify shop rows.csv --consistency ALL'
+      write_rows "$1"
+    fi
+  } >"$WORK/step.log" 2>&1
+  trap - EXIT
+  passed=$((passed + 1))
+  echo "ok      $1 ($((SECONDS - from)) s)"
+} 3>&1
+
+report_failure() {
+  echo "FAILED  $1"
+  tail -n 40 "$WORK/step.log"
+  tail -n 8 "$WORK"/db*/var/agent.log
+} >&3
+
+write_rows() { # PREFIX
+  seq 200 | sed "s/.*/$1-&,value-&/" | tee -a "$(home $operator)/rows.csv" >"$(home $operator)/new.csv"
+  on $operator 'murmur kv import shop new.csv'
+}
+
+# install_service NUMBER: needs the file join on the host. Racks r1 to r3 are filled in turn.
+install_service() {
+  on "$1" "$(doc_command docs/install.md 'useradd')
+    $(doc_command docs/install.md 'install -D -m 644'); $(doc_command docs/install.md 'install -m 644')
+    echo 'rack: r$((($1 - 1) % 3 + 1))' >>/etc/murmur/agent.yaml"
+  [ -z "${settings:-}" ] || on "$1" "echo '$settings' >>/etc/murmur/agent.yaml"
+  [ ! -e "$(home "$1")/tokens" ] || install_tokens "$1"
+  on "$1" "$(doc_command docs/install.md 'install -D -m 600'); $(doc_command docs/install.md 'murmur agent --config')
+    $(doc_command docs/install.md 'systemctl enable')"
+}
+
+install_tokens() {
+  on "$1" "$(doc_command docs/security.md 'install -m 600 tokens')
+    echo '$(doc_command docs/security.md 'tokensFile: ')' >>/etc/murmur/agent.yaml"
+}
+
+# start_cluster NUMBER...: the first host becomes the operator's.
+start_cluster() {
+  local host first
+  operator=$1 members=("$@")
+  for host; do create_host "$host"; done
+  first=$(doc_command docs/install.md 'murmur cluster join-token --first')
+  on "$1" "${first/10.0.0.1:7946,10.0.0.2:7946/10.0.0.$1:7946,10.0.0.$2:7946}"
+  for host in "${@:2}"; do copy join "$1" "$host"; done
+  settings=$(doc_command docs/install.md 'kv: ') together install_service "$@"
+  within $LIMIT on "$1" "murmur status | grep '$# up'"
+  on "$1" "$(doc_command docs/install.md 'sudo murmur cluster bootstrap')"
+}
+
+# prepare_host NUMBER: creates a host with the files that docs/nodes.md copies to a new node.
+prepare_host() {
+  create_host "$1"
+  copy join 2 "$1"
+  copy tokens 1 "$1"
+}
+
+# start_by_hand NUMBER COMMAND: runs a command of docs/nodes.md on a new host.
+start_by_hand() {
+  prepare_host "$1"
+  on "$1" "$2 --tokens-file tokens </dev/null >/var/agent.log 2>&1 &"
+}
+
+restart_safely() { on "$1" "$(doc_command docs/upgrade.md 'murmur drain --check')"; }
+
+# ---- The procedures ----
+
+install_cluster() { start_cluster 1 2 3; }
+
+write_first_rows() {
+  on 1 "$(doc_command docs/keyspaces.md 'murmur keyspace create')"
+  write_rows first
+}
+
+turn_on_authentication() {
+  local host
+  on 1 "$(doc_command docs/security.md 'murmur access new tokens alice')"
+  for host in 2 3; do copy tokens 1 $host; done
+  for host in 1 2 3; do install_tokens $host; restart_safely $host; done
+  on 2 "murmur agent --config /etc/murmur/agent.yaml --check | grep -E 'authentication +API tokens|encryption +require' | wc -l | grep -x 2
+    if murmur status; then exit 1; fi
+    cd /; setpriv --reuid murmur --regid murmur --clear-groups murmur drain --check --wait $LIMIT
+    setpriv --reuid 65534 --regid 65534 --clear-groups murmur drain 2>&1 | grep 'requires an API token'"
+}
+
+add_a_node() {
+  on 2 "$(doc_command docs/nodes.md 'sudo murmur cluster join-token')"
+  start_by_hand 4 "$(doc_command docs/nodes.md 'murmur agent --name db4')"
+  members+=(4)
+}
+
+add_three_nodes() {
+  local host window
+  window=$(doc_command docs/nodes.md 'murmur config set batchWindow')
+  # A shorter window, because the test would only sit it out.
+  on 1 "${window/ 30 / 5 }"
+  for host in 5 6 7; do prepare_host $host; done
+  together install_service 5 6 7
+  members+=(5 6 7)
+  within $LIMIT is_settled
+  on 1 "$(doc_command docs/nodes.md 'murmur config reset batchWindow')"
+}
+
+replace_a_node() {
+  kill -KILL "$(cat "$WORK/db4/pid")"
+  within $LIMIT on 1 'murmur status | grep ^DN'
+  start_by_hand 8 "$(doc_command docs/nodes.md 'murmur agent --name db8')"
+  members=(1 2 3 5 6 7 8)
+}
+
+decommission_a_node() {
+  local preview command
+  preview=$(doc_command docs/nodes.md 'murmur decommission db5 --dry-run')
+  command=$(doc_command docs/nodes.md 'murmur decommission db5 --wait')
+  on 1 "${preview/db5/db8}; ${command/db5/db8}"
+  members=(1 2 3 5 6 7)
+}
+
+change_replication() {
+  on 1 "$(doc_command docs/keyspaces.md 'murmur keyspace alter shop --replication dc1=5 --dry-run')
+    $(doc_command docs/keyspaces.md 'murmur keyspace alter shop --replication dc1=5 --wait')"
+}
+
+back_up() {
+  on 1 "$(doc_command docs/backup.md 'murmur snapshot save')"
+  on 1 "$(doc_command docs/backup.md 'murmur snapshot list')"
+  mkdir "$WORK/backup"
+  cp "$(home 1)"/*.snapshot "$WORK/backup/blue.snapshot"
+  cp "$(home 1)/rows.csv" "$WORK/backup"
+}
+
+# Installs the same build again. test/released covers clusters with two versions.
+upgrade() {
+  local host
+  for host in "${members[@]:0:3}"; do on "$host" "sh $WORK/murmur/package.sh stop; sh $WORK/murmur/package.sh start"; done
+  for host in "${members[@]:3}"; do restart_safely "$host"; done
+  on 1 "$(doc_command docs/upgrade.md 'murmur status --versions')"
+}
+
+stop_service() { on "$1" "$(doc_command docs/nodes.md 'systemctl stop murmur')"; }
+
+stop_and_start_in_order() {
+  local host
+  together stop_service "${members[@]}"
+  for host in "${members[@]}"; do on "$host" "$(doc_command docs/nodes.md 'systemctl start murmur')"; done
+}
+
+restore_into_a_new_cluster() {
+  together stop_service "${members[@]}"
+  start_cluster 11 12 13
+  within $LIMIT is_settled
+  cp "$WORK"/backup/* "$(home 11)"
+  on 11 "$(doc_command docs/keyspaces.md 'murmur keyspace create'); $(doc_command docs/backup.md 'murmur snapshot restore')"
+}
+
+install_command
+create_bridge
+for procedure in install_cluster write_first_rows turn_on_authentication add_a_node add_three_nodes replace_a_node \
+  decommission_a_node change_replication back_up upgrade stop_and_start_in_order restore_into_a_new_cluster; do
+  step $procedure
+done
+print_summary
