@@ -288,7 +288,7 @@ test('import splits large rows to fit the request limit, and the last row of a k
       expect(await runCli(['kv', 'import', 'shop', file, '--api', api], context)).toBe(0)
     },
   )
-  expect(context.out.text).toBe('191 of 191 rows written.\n')
+  expect(context.out.text).toMatch(/^191 of 191 rows written\.\n201 \D+191 \D+10 \D+$/)
   expect(Math.max(...sizes)).toBeLessThanOrEqual(MAX_BODY_BYTES)
   expect([store.get('k3'), store.get('quoted')]).toEqual(['193'.repeat(7000), quoted])
 })
