@@ -24,6 +24,7 @@ const UNREACHED_FILES: Readonly<Record<string, readonly string[]>> = {
     'cluster/reports/stop-safety.ts',
     'cluster/reports/suspected.ts',
     'cluster/reports/waiting.ts',
+    'gossip/setting-conflicts.ts',
   ],
   'They are for users of the library, and an agent does not run them': [
     `${KV}/contract/`,
