@@ -134,7 +134,7 @@ function createFullRing(): EncodedRecord {
 test('a nearly full ring rejects a joining node with 1,024 tokens and accepts one with 16', () => {
   const full = createFullRing()
   const join = (tokens: number) =>
-    planOutcome(full, { kind: 'join', who: createJoiningNode('n121', tokens) })
+    planOutcome(full, { kind: 'join', who: createJoiningNode('n121', tokens, MAX_FEATURE_LEVEL) })
   const reason = { code: 'record.full-for-tokens', nodes: 121, tokens: 121 * 1024 }
   expect(join(1024)).toMatchObject({ kind: 'refused', reason, steps: fewerTokensAdvice })
   expect(join(16).kind).toBe('done')

@@ -1,9 +1,13 @@
 /** Tests streaming one key span: write failures, purged rows, throttling and cancellation. */
 import { expect, test } from '@jest/globals'
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
-import { STREAM_ROWS_METHOD } from '../../../src/features/kv/core/streaming/streaming-source.js'
+import {
+  STREAM_DIFFERENCES_METHOD,
+  STREAM_ROWS_METHOD,
+} from '../../../src/features/kv/core/streaming/streaming-source.js'
 import {
   encodeKeepaliveRequest,
+  RowDifferences,
   SpanDigest,
   encodeRowBatch,
 } from '../../../src/features/kv/core/streaming/streaming-codec.js'
@@ -121,8 +125,11 @@ test('rows that are fetched again are throttled too', async () => {
     ...idleSource,
     async *open(_, method): AsyncIterable<StreamChunk> {
       await yieldToEventLoop()
-      const otherDigest = SpanDigest.encode(new Digester().digest())
-      yield { position: large.key, bytes: method === STREAM_ROWS_METHOD ? bytes : otherDigest }
+      const position = large.key
+      if (method === STREAM_ROWS_METHOD) yield { position, bytes }
+      else if (method === STREAM_DIFFERENCES_METHOD)
+        yield { position, bytes: RowDifferences.encode({ kind: 'tooLarge' }) }
+      else yield { position, bytes: SpanDigest.encode(new Digester().digest()) }
     },
   }
   let now = 0
