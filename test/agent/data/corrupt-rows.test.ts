@@ -319,7 +319,10 @@ describe('a corrupt row', () => {
     'that $state is replaced by a fenced write, but not by the fencing token alone',
     async (testCase) => {
       for (const name of testCase.lacking) down.add(name)
-      await put('n1', 'red')
+      // A QUORUM write could still be on its way to the third replica, and would replace the row
+      // there after it has been corrupted.
+      const level = testCase.lacking.length === 0 ? 'ALL' : 'QUORUM'
+      expect(await put('n1', 'red', level)).toMatchObject({ status: 200 })
       down.clear()
       for (const name of testCase.corrupt) getReplica(name).storage.corrupt(key)
       for (const name of testCase.down) down.add(name)
