@@ -108,7 +108,7 @@ async function followAdviceUntilHealthy(
 }
 
 test('the lock workload detects double grants when two rings run side by side', () => {
-  const { world } = withRecoveredAndOldRing()
+  const { world } = withRecoveredAndOldRing({ isPartitioned: true })
   const locks = new LockWorkload(world)
   for (let i = 0; i < 120 && locks.doubleGrants === 0; i++) {
     world.run(1000)

@@ -290,8 +290,9 @@ function withStalledBootstrap(): Scenario {
 /**
  * Two of five nodes recovered the ring by force, and the other three are then restarted with the
  * old ring.
+ * @param isPartitioned keeps the old ring running, whose nodes stop once they reach a survivor
  */
-export function withRecoveredAndOldRing(): Scenario {
+export function withRecoveredAndOldRing({ isPartitioned = false } = {}): Scenario {
   const { world, hosts } = createClusterWithKeyspace(5)
   const record = assertDefined(nth(hosts, 0).node?.record, 'a record')
   for (const host of hosts) world.crash(host)
@@ -306,6 +307,7 @@ export function withRecoveredAndOldRing(): Scenario {
     world.start(host, world.seedsOf(host))
   }
   waitForRingRecord(world, survivors, ({ members }) => members.length === 2)
+  if (isPartitioned) partitionHosts(world, survivors)
   for (const host of hosts.slice(2)) world.start(host, world.seedsOf(host))
   world.run(30_000)
   return { world, hosts }
