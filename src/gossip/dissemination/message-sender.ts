@@ -64,6 +64,8 @@ export interface GossipSendOptions {
   readonly skipRumors?: boolean
   /** Whether the stream stays open after this message. */
   readonly hold?: StreamHoldMode | undefined
+  /** Replaces this node's own, which makes a ring trust the rumors of a node without a ring. */
+  readonly clusterFingerprint?: number
 }
 
 /** Writes one section's content. */
@@ -149,7 +151,10 @@ export class MessageSender {
     const requestsTime = body.kind === 'ping' && this.clocks.needsSamples
     writeHeaderAndBody(
       out,
-      this.buildHeader(options.requestsIntroduction === true || requestsTime),
+      this.buildHeader(
+        options.requestsIntroduction === true || requestsTime,
+        options.clusterFingerprint,
+      ),
       body,
     )
     if (options.introduce === true) this.writeClusterName(out)
@@ -246,9 +251,12 @@ export class MessageSender {
     closeSection(out, offset)
   }
 
-  private buildHeader(requestsIntroduction: boolean): PacketHeader {
+  private buildHeader(
+    requestsIntroduction: boolean,
+    clusterFingerprint = this.clusterIdentity.fingerprint,
+  ): PacketHeader {
     return {
-      clusterFingerprint: this.clusterIdentity.fingerprint,
+      clusterFingerprint,
       sender: this.members.ownInstanceId,
       incarnation: this.members.ownIncarnation,
       digest: this.members.digest,
