@@ -65,7 +65,12 @@ const readKeys = (name: string) =>
 const waitForRingSize = (size: number): Promise<void> =>
   until(() => agents.every((agent) => agent.ring().members.length === size))
 const waitForRingRecord = (size: number): Promise<void> =>
-  until(() => agents.every(({ node }) => node.record?.record.members.length === size))
+  until(() =>
+    agents.every((agent) => {
+      const { epoch, nodes } = agent.node.status(agent.now())
+      return epoch !== null && nodes.filter(({ state }) => state === 'normal').length === size
+    }),
+  )
 
 test('an ephemeral agent joins with a token and stores only the keyring', async () => {
   const first = await startAgent({ ...nodeSettings('a'), new: true })
