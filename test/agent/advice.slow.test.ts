@@ -359,6 +359,7 @@ const CASES_BY_FINDING: Readonly<
   'ring.foreign': 'manual',
   'record.doubted': 'manual',
   'keyspace.few-nodes': 'manual',
+  'rack.small': 'manual',
   'node.behind': 'manual',
   'node.banned': 'manual',
   'name.shared': 'manual',
