@@ -116,6 +116,14 @@ export const storageWorkerBugs: readonly PlantedBug[] = [
     file: 'features/kv/core/streaming/range-streamer.ts',
     right: `this.retryDelayMs = Math.min(retryDelayMs * 2, MAX_RETRY_DELAY_MS)`,
     wrong: `this.retryDelayMs = Math.min(retryDelayMs, 50)`,
+    // A retry fetches no rows while the disk is known to be full, which would mask the bug.
+    also: [
+      {
+        file: 'features/kv/core/streaming/range-streamer.ts',
+        right: `if (diskFullError !== undefined) throw diskFullError`,
+        wrong: ``,
+      },
+    ],
   },
   {
     bug: 'rows are deleted although an owner rejected their handover',

@@ -79,7 +79,7 @@ export const gossipBugs: readonly PlantedBug[] = [
   },
   {
     bug: 'a member tombstone is dropped before all members have it',
-    seed: 73,
+    seed: 28,
     file: 'gossip/table/tombstones.ts',
     right: `if (this.members.lastAgreedRevision(other) < revision) return false`,
     wrong: ``,
@@ -133,7 +133,7 @@ export const gossipBugs: readonly PlantedBug[] = [
   },
   {
     bug: 'a restart within one second reuses the generation',
-    seed: 11,
+    seed: 18,
     file: 'gossip/table/generation.ts',
     right: `const next = Math.max(previousGeneration + 1, seconds)`,
     wrong: `const next = Math.max(previousGeneration, seconds)`,
