@@ -31,12 +31,9 @@ function findWrongEpochs({ live }: World): string[] {
 test('a large ring changes at level 5, and a member that missed its upgrade catches up', () => {
   const world = createWorldWithRing({ nodes: 52, tokens: 1, features: 5 })
   // Preloaded metadata raises no events, so no voter sees the level that a member reported before
-  // the preload. After a restart, as in a rolling upgrade, the report arrives by gossip.
-  for (const host of world.hosts) {
-    world.crash(host)
-    world.start(host)
-    world.run(200)
-  }
+  // the preload, until that member's metadata changes.
+  for (const host of world.hosts)
+    world.tell(host, { kind: 'publish', key: 'version', value: Uint8Array.of(6) })
   const first = nth(world.hosts, 0)
   submitChange(world, first, { kind: 'configure', name: 'app.count', value: '1' })
   waitForRingRecord(
