@@ -40,21 +40,26 @@ test.each([
 )
 
 test('under heavy loss, the detectors trade detection time against false alarms', async () => {
-  const measure = async (use: string, settings: Record<string, number | boolean> = {}) => {
+  const measure = async (
+    use: string,
+    settings: Record<string, number | boolean> = {},
+    runs = 3,
+  ) => {
     const [group] = await sweep({
       scenario: 'loss',
       options: { nodes: 12, loss: 40, span: 30_000 },
       protocols: [{ use, settings }],
-      seeds: listSeeds(3),
+      seeds: listSeeds(runs),
     })
     const { detectionLastMs, falseAlarms } = group?.measures ?? {}
     return { time: detectionLastMs?.mean ?? NaN, alarms: falseAlarms?.mean ?? NaN }
   }
-  const swim = await measure('swim')
+  // About one SWIM run in six takes over twice the usual time, which would decide a mean of three.
+  const swim = await measure('swim', {}, 10)
   const pairs = [
     [await measure('swim', { suspicionMult: 1 }), swim],
     [await measure('cassandra', { phi_convict_threshold: 1 }), await measure('cassandra')],
-    [swim, await measure('lifeguard')],
+    [swim, await measure('lifeguard', {}, 10)],
   ] as const
   for (const [fast, accurate] of pairs) {
     expect(fast.time).toBeLessThan(accurate.time)
