@@ -194,26 +194,29 @@ export class SimulatedOperator {
     for (const host of matching)
       if (host.node === undefined && lostForGood?.has(host.hostId) !== true)
         world.start(host, world.seedsOf(host))
-    const record = this.host.node?.record?.record
-    const isRemoved = ({ hostId }: VirtualHost): boolean => {
-      const banned = record && findBannedNode(record, hostId)
-      return banned !== undefined && banned.as !== 'left'
-    }
     // Replacements of one node share their name, and the first may have been removed.
-    const remaining = matching.filter((host) => !isRemoved(host))
+    const remaining = matching.filter((host) => !this.isRemoved(host))
     if (remaining.length === 0) return matching.length === 0
     return remaining.every(({ node }) => node !== undefined)
+  }
+
+  private isRemoved({ hostId }: VirtualHost): boolean {
+    const record = this.host.node?.record?.record
+    const banned = record && findBannedNode(record, hostId)
+    return banned !== undefined && banned.as !== 'left'
   }
 
   private stop(nameOrId: string): void {
     if (this.protectedNodes.includes(nameOrId))
       throw new Error(`${nameOrId} was to be left as it is`)
     const { world } = this.site
+    const named = world.hosts.filter(({ name }) => name === nameOrId)
+    // A removed agent exits by itself, and the others report it for a while longer.
     const host = assertDefined(
-      world.hosts.find(({ name, node }) => name === nameOrId && node !== undefined),
-      `${nameOrId}, which runs`,
+      named.find(({ node }) => node !== undefined) ?? named.find((each) => this.isRemoved(each)),
+      `${nameOrId}, which runs or was removed`,
     )
-    world.crash(host)
+    if (host.node !== undefined) world.crash(host)
     this.stopped = host
     if (this.host === host)
       this.host = assertDefined(
