@@ -269,7 +269,7 @@ describe('a partition', () => {
     const waitReasons = nth(minority, 0)
       .node?.status(world.now)
       .waitingFor.map((wait) => wait.for)
-    expect(waitReasons).toContain(`a quorum of the ring voters at epoch ${before}`)
+    expect(waitReasons).toContain(`waits for a quorum of the ring voters at epoch ${before}`)
     submitChange(world, nth(majority, 0), { kind: 'rebalance', bar: 1001 })
     world.run(10_000)
     healPartition(world)
