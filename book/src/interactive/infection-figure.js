@@ -432,6 +432,8 @@
     /** Comes from the settings, so it may change with a restart. */
     rack;
     isTieBreaker;
+    isGossipOnly;
+    seedNames;
     clock = new HostClock();
     hostId;
     /** The source address of the host's packets. */
@@ -494,6 +496,8 @@
       this.dc = location.dc;
       this.rack = location.rack;
       this.isTieBreaker = location.tieBreaker ?? false;
+      this.isGossipOnly = location.gossipOnly ?? false;
+      this.seedNames = location.seeds;
       this.hostId = hostId;
       this.address = address;
     }
@@ -1167,7 +1171,7 @@
      */
     begin(host, commands) {
       host.resetForStart();
-      const random = this.random.fork(`${host.address} life ${host.startCount}`);
+      const random = this.random.fork(`${addressForIndex(host.index)} life ${host.startCount}`);
       const node = this.options.birth(host, host.clock.at(this.nowMicros), random);
       host.node = node;
       for (const command of commands) this.tell(host, command);
@@ -1184,7 +1188,10 @@
     }
     /** Wipes a host's disk, and with it the identity, so that the host restarts as a new node. */
     loseDisk(host) {
-      host.changeDisk(this.drawHostId(`${host.address} after life ${host.startCount}`), /* @__PURE__ */ new Map());
+      host.changeDisk(
+        this.drawHostId(`${addressForIndex(host.index)} after life ${host.startCount}`),
+        /* @__PURE__ */ new Map()
+      );
     }
     /** Changes a host's address. Messages to the old address are lost from now on. */
     move(host, address) {
