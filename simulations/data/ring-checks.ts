@@ -625,7 +625,7 @@ export class RingChecks implements ClientObserver, ReplicaStates {
     for (const hostId of abandoned) this.abandoned.add(hostId)
     this.checkLinearizability()
     const isLost = createLossPredicate(parent, this.abandoned, this)
-    for (const each of [this.history, this.operations, this.missedWrites])
+    for (const each of [this.history, this.operations, this.missedWrites, this.claimChecks])
       each.acceptDataLoss(isLost)
   }
 }

@@ -21,6 +21,7 @@ import type { HostId } from '../../src/gossip/identity.js'
 import { rangeContains } from '../../src/ring/range.js'
 import { decodeClientKey } from './replica-convergence.js'
 import type { ClientHistory } from './history.js'
+import type { IsLost } from './operation-history.js'
 import type { RingCount } from './ring-counts.js'
 import type { RowStore } from './row-store.js'
 
@@ -47,11 +48,20 @@ export class StoreClaimChecks {
     this.ackedAtConnect.set(hostId, this.truth.quorumAckedRows)
   }
 
+  /** Stops expecting the writes that no survivor of an accepted data loss holds. */
+  acceptDataLoss(isLost: IsLost): void {
+    for (const [hostId, rows] of this.ackedAtConnect)
+      this.ackedAtConnect.set(
+        hostId,
+        rows.filter(({ key, value }) => !isLost(decodeClientKey(key), value)),
+      )
+  }
+
   /** Checks a report that a store has all writes to these segments from before it connected. */
   checkUpToDate(hostId: HostId, segments: readonly RepairSegment[]): void {
     const { truth, ackedAtConnect } = this
     const rows = truth.getRowStore(hostId)
-    // After an accepted data loss, no write is guaranteed.
+    // No write is expected before the first one, or after the keyspace was dropped.
     if (segments.length === 0 || truth.quorumAckedRows.length === 0) return
     truth.count('stores up to date')
     for (const { key, value } of ackedAtConnect.get(hostId) ?? []) {
