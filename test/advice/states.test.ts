@@ -193,6 +193,7 @@ describe.each(STATES)('$title', ({ build, diagnosedHosts, required, forbidden })
     const live = scenario.hosts.filter(
       ({ node, name }) => node && (diagnosedHosts?.includes(name) ?? true),
     )
+    expect(live).not.toHaveLength(0)
     for (const host of live) {
       const findings = diagnoseHost(scenario.world, host)
       const codes = findings.map(({ code }) => code)

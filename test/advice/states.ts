@@ -12,6 +12,7 @@ import { reportRejection } from '../../src/agent/joining/rejection.js'
 import { isLockEvent } from '../../src/cluster/locks/lock-event.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
 import { recoverRing } from '../../src/cluster/changes/recovery.js'
+import { RingConsensus } from '../../src/cluster/changes/ring-consensus.js'
 import { ringKeys } from '../../src/cluster/durable-ring.js'
 import { encodeFindings } from '../../src/cluster/reports/findings-metadata.js'
 import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
@@ -291,8 +292,12 @@ function withStalledBootstrap(): Scenario {
  * Two of five nodes recovered the ring by force, and the other three are then restarted with the
  * old ring.
  * @param isPartitioned keeps the old ring running, whose nodes stop once they reach a survivor
+ * @param isAnnounced false for survivors that, like version 0.2.0, never tell those nodes to stop
  */
-export function withRecoveredAndOldRing({ isPartitioned = false } = {}): Scenario {
+export function withRecoveredAndOldRing({
+  isPartitioned = false,
+  isAnnounced = true,
+} = {}): Scenario {
   const { world, hosts } = createClusterWithKeyspace(5)
   const record = assertDefined(nth(hosts, 0).node?.record, 'a record')
   for (const host of hosts) world.crash(host)
@@ -308,9 +313,16 @@ export function withRecoveredAndOldRing({ isPartitioned = false } = {}): Scenari
   }
   waitForRingRecord(world, survivors, ({ members }) => members.length === 2)
   if (isPartitioned) partitionHosts(world, survivors)
+  if (!isAnnounced) for (const host of survivors) disableRecoveryAnnouncements(host)
   for (const host of hosts.slice(2)) world.start(host, world.seedsOf(host))
   world.run(30_000)
   return { world, hosts }
+}
+
+function disableRecoveryAnnouncements({ node }: VirtualHost): void {
+  const consensus: unknown = Reflect.get(assertDefined(node, 'a running node'), 'consensus')
+  if (!(consensus instanceof RingConsensus)) throw new Error('the node has no ring consensus')
+  consensus.recovery.announceTo = () => undefined
 }
 
 /**
@@ -883,7 +895,7 @@ export const STATES: readonly FailureState[] = [
   },
   {
     title: 'nodes dropped by a recovery are back, as seen by those nodes',
-    build: withRecoveredAndOldRing,
+    build: () => withRecoveredAndOldRing({ isAnnounced: false }),
     diagnosedHosts: ['n3', 'n4', 'n5'],
     required: ['ring.foreign'],
     forbidden: ['murmur cancel', 'node.expiring', 'stop', ...DESTRUCTIVE_ACTIONS],
