@@ -434,46 +434,22 @@ test('an external store that lags behind its removal with data loss may lose wri
 })
 
 test('another replica may acknowledge a write at ONE that the fence on the coordinator rejects', async () => {
+  // After the partition, n3 lacks the fences. With slow disks, it may accept a write before the
+  // coordinator's own replica has rejected it.
   const scenario: RingScenario = {
-    nodes: ['dc1', 'dc2', 'dc3', 'dc1', 'dc2', 'dc3', 'dc1', 'dc2', 'dc3'].map((dc, i) => ({
-      ...createNodeSpec(`n${i + 1}`),
-      dc,
-      startAt: i < 4 ? 0 : null,
-    })),
-    name: 'restart without a quorum',
-    founders: 4,
-    links: [{ link: { delay: { kind: 'lognormal', median: 2, sigma: 1.5 }, loss: 0.02 } }],
+    name: 'one replica misses the fences',
+    nodes: listNodeNames(3).map(createNodeSpec),
+    founders: 3,
+    links: [{ link: { delay: { kind: 'uniform', from: 0.2, to: 0.8 }, loss: 0 } }],
     tokens: 4,
-    copies: 2,
-    load: { clients: 4, keys: 40, pause: 250, guards: true, merged: true, mergedReads: true },
-    disk: 400,
+    copies: 3,
+    load: { clients: 100, keys: 100, pause: 100, guards: true, atOne: true },
+    disk: 100,
     writes: 0,
-    steps: [
-      { at: 3863, act: { kind: 'full', nodes: ['n3'], span: 300 } },
-      { at: 4107, act: { kind: 'full', nodes: ['n2', 'n3'], span: 1500 } },
-      { at: 4568, act: { kind: 'stall', nodes: ['n2', 'n4'], span: 3000 } },
-      { at: 5063, act: { kind: 'full', nodes: ['n2', 'n4'], span: 5000 } },
-      { at: 5386, act: { kind: 'crash', nodes: ['n1'] } },
-      { at: 5701, act: { kind: 'crash', nodes: ['n4'] } },
-      { at: 12491, act: { kind: 'replace', node: 'n4', by: 'n7' } },
-      {
-        at: 12748,
-        act: {
-          kind: 'partition',
-          sides: [
-            ['n2', 'n5', 'n8'],
-            ['n1', 'n3', 'n4', 'n6', 'n7', 'n9'],
-          ],
-          span: 12582,
-        },
-      },
-      { at: 13386, act: { kind: 'start', nodes: ['n1'] } },
-    ],
-    trouble: 25330,
-    repairs: 300,
-    failover: true,
+    steps: [{ at: 0, act: { kind: 'partition', sides: [['n1', 'n2'], ['n3']], span: 1500 } }],
+    trouble: 3500,
   }
-  const { violations, excused } = await runRing(toBareScenario(scenario), 158)
+  const { violations, excused } = await runRing(toBareScenario(scenario), 1)
   expect(violations).toEqual([])
   expect(excused["the coordinator's own fence rejects a write"]).toBe(1)
 })
