@@ -102,6 +102,7 @@ export const replicaRepairBugs: readonly PlantedBug[] = [
   },
   {
     bug: 'late writes are rejected only below the purge watermark',
+    seed: 870,
     scenarioFilter: hasDelayedWrites,
     file: 'features/kv/core/store/write-rules.ts',
     right: `origin === 'copy' ? watermarks.purgeWatermark : watermarks.writeBarrier`,

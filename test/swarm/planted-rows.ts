@@ -21,14 +21,14 @@ export const rowRequestBugs: readonly PlantedBug[] = [
   },
   {
     bug: 'a batch is timestamped without a timestamp query',
-    seed: 98,
+    seed: 37,
     file: 'features/kv/core/requests/batch-writes.ts',
     right: `if (plane.canQueryTimestamps && !(await this.advanceClock(batch, requirements))) return []`,
     wrong: `await Promise.resolve()`,
   },
   {
     bug: 'the timestamp query of a batch ends without a quorum',
-    seed: 98,
+    seed: 93,
     file: 'features/kv/core/requests/timestamp-query.ts',
     right: `if (tally.isMet) this.finish(latestTimestamp, now)`,
     wrong: `if (!tally.isImpossible) this.finish(latestTimestamp, now)`,
@@ -70,6 +70,7 @@ export const rowRequestBugs: readonly PlantedBug[] = [
   },
   {
     bug: 'undeliverable hints block the hints behind them',
+    seed: 1148,
     scenarioFilter: hasPermanentlyDeadNode,
     file: 'features/kv/core/repair/hint-replayer.ts',
     right: `      this.deliveredRows += succeeded.filter(Boolean).length`,

@@ -38,7 +38,7 @@ export const storageWorkerBugs: readonly PlantedBug[] = [
   },
   {
     bug: 'an interrupted stream counts as complete',
-    seed: 237,
+    seed: 1157,
     scenarioFilter: hasSingleReplica,
     file: 'features/kv/core/streaming/range-streamer.ts',
     right: `        this.timeoutMs = Math.min(2 * this.timeoutMs, MAX_SOURCE_TIMEOUT_MS)
@@ -101,7 +101,7 @@ export const storageWorkerBugs: readonly PlantedBug[] = [
   },
   {
     bug: 'one row that the engine rejects fails its whole batch',
-    seed: 97,
+    seed: 50,
     scenarioFilter: hasLongKeys,
     file: 'features/kv/core/store/versioned-store.ts',
     right: `if (
