@@ -105,7 +105,7 @@ describe('following an event stream', () => {
       async (address) => {
         const stop = new AbortController().signal
         const first = followAgent({ url: `http://${address}`, path: '/v1/events', stop }).next()
-        await expect(first).rejects.toThrow('64 programs listen already: End one.')
+        await expect(first).rejects.toThrow('64 programs listen already. End one.')
       },
     )
   })
@@ -136,7 +136,7 @@ describe('following an event stream', () => {
           }))
             received.push(data)
         }
-        await expect(read()).rejects.toThrow('Epoch 2 is forgotten: From 9.')
+        await expect(read()).rejects.toThrow('Epoch 2 is forgotten. From 9.')
         expect(received).toEqual(['one'])
         expect(disconnects).toHaveLength(1)
       },
