@@ -204,6 +204,13 @@ decommission_a_node() {
 change_replication() {
   on 1 "$(doc_command docs/keyspaces.md 'murmur keyspace alter shop --replication dc1=5 --dry-run')
     $(doc_command docs/keyspaces.md 'murmur keyspace alter shop --replication dc1=5 --wait')"
+  within $LIMIT rebalance_if_uneven
+}
+
+# Tokens that are even for three replicas need not be even for five.
+rebalance_if_uneven() {
+  on 1 "if murmur doctor --json | grep -q ring.uneven; then $(doc_command docs/keyspaces.md 'murmur rebalance --wait'); fi" &&
+    is_settled
 }
 
 back_up() {
