@@ -71,7 +71,7 @@ export class AdviceFollower {
 }
 
 /** These findings are ignored, because resolving them needs more machines than the operator has. */
-const TOO_FEW_NODES_CODES: ReadonlySet<string | undefined> = new Set([
+export const TOO_FEW_NODES_CODES: ReadonlySet<string | undefined> = new Set([
   'keyspace.few-nodes',
   'rack.small',
 ])

@@ -9,14 +9,13 @@ import { formatSteps, type AdvisedStep } from '../../src/base/advice.js'
 import type { Finding } from '../../src/cluster/reports/finding.js'
 import { assertDefined } from '../../src/base/assert.js'
 import { diagnoseHost, runCliAt } from './findings.js'
+import { TOO_FEW_NODES_CODES } from '../../simulations/data/advice-follower.js'
 import { SimulatedOperator } from '../../simulations/data/advised-operator.js'
 import { LockWorkload, LOCK_NAMES } from './lock-workload.js'
 import { RowModel } from './row-model.js'
 import { withRecoveredAndOldRing, STATES, type Scenario } from './states.js'
 import { sample } from '../soak.js'
 
-/** This finding asks for more machines than the operator has, so it cannot be resolved. */
-const IGNORED_FINDING = 'keyspace.few-nodes'
 /** Advice that needs more rounds than this to reach a healthy cluster counts as a dead end. */
 const MAX_ROUNDS = 12
 
@@ -25,7 +24,7 @@ const MAX_ROUNDS = 12
  * duplicates.
  */
 function listActionableAdvice(findings: readonly Finding<string>[]): readonly AdvisedStep[][] {
-  const relevant = findings.filter(({ code }) => code !== IGNORED_FINDING)
+  const relevant = findings.filter(({ code }) => !TOO_FEW_NODES_CODES.has(code))
   const criticalFirst = [...relevant].sort((a, b) => Number(b.grave) - Number(a.grave))
   const stepsByAdvice = new Map(criticalFirst.map(({ steps, next }) => [next, [...steps]]))
   const isDue = (step: AdvisedStep): boolean => step.do !== 'wait' && step.when !== 'late'
