@@ -33,6 +33,7 @@ const UNREACHED_FILES: Readonly<Record<string, readonly string[]>> = {
     `${KV}/requests/hosted-plane.ts`,
   ],
   'The swarm forms its clusters by gossip': ['gossip/membership/preset-members.ts'],
+  'Drawn rings are not at feature levels 1 to 4': ['cluster/record/legacy-reason-text.ts'],
   'A full simulated disk has no reserve': [`${KV}/space-freeing-writes.ts`],
 }
 
@@ -110,6 +111,7 @@ const UNREACHED_FUNCTIONS: Readonly<Record<string, Readonly<Record<string, reado
   },
   'They need a rare order of events': {
     'cluster/changes/ring-acceptor.ts': ['discardAcceptedValue', 'discardAccepted'],
+    [`${KV}/requests/consistency.ts`]: ['addGlobalQuorum'],
   },
   'Drawn rings are not at feature levels 2 to 4': {
     'cluster/plan/committee.ts': ['selectAcrossRacks', 'getRackKey'],
