@@ -213,7 +213,7 @@ describe('an agent that leaves', () => {
     const events = await cluster.recordEvents(...staying)
     process.kill(cluster.pid('n3'), 'SIGINT')
     await events.waitForEvent(staying, 'member.left', 'n3')
-    for (const name of staying) expect(events.listEventKinds(name, 'n3')).toEqual(['member.left'])
+    for (const name of staying) expect(events.listMemberEvents(name, 'n3')).toEqual(['member.left'])
     events.close()
   }
 
@@ -227,7 +227,7 @@ describe('an agent that leaves', () => {
     for (const name of staying) {
       expect(await getStatusSeenBy(name, 'n3')).toMatchObject({ liveness: 'down', state: 'left' })
     }
-    expect(events.listEventKinds('n1', 'n3')).toEqual([])
+    expect(events.listMemberEvents('n1', 'n3')).toEqual([])
     events.close()
     const { out } = await cluster.runInProcess('status')
     expect(out.split('\n').filter((line) => line.startsWith('UN'))).toHaveLength(2)

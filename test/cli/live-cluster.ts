@@ -138,11 +138,12 @@ export class EventRecorder {
     return until(() => names.every(hasEmitted), `${kind} of ${node} from ${names.join(', ')}`)
   }
 
-  /** Returns the kinds of the events that agent `agent` emitted about `node`, in order. */
-  listEventKinds(agent: string, node: string): string[] {
+  /** Returns the kinds of the `member.*` events that `agent` emitted about `node`, in order. */
+  listMemberEvents(agent: string, node: string): string[] {
     return this.received
       .filter((entry) => entry.agent === agent && entry.event.node === node)
       .map(({ event }) => event.event)
+      .filter((kind) => kind.startsWith('member.'))
   }
 
   close(): void {
