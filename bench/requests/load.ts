@@ -3,68 +3,24 @@
  * Node server, and QUORUM rows and Patroni-style key writes with a three-member etcd. Rows are also
  * compared with three bare Node replicas, to separate this project's overhead from the runtime's.
  */
-import { execFile, spawn } from 'node:child_process'
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { spawn } from 'node:child_process'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
-import { promisify } from 'node:util'
-import * as v from 'valibot'
 import { callAgent } from '../../src/cli/client/api.js'
 import { assertDefined } from '../../src/base/assert.js'
 import { freeBasePort } from '../../test/cli/live-cluster.js'
 import { until } from '../../test/until.js'
 import { BareReplicas } from './bare.js'
-import { buildGoClient, Etcd } from './etcd.js'
+import { describeServers, runComparisons, runLoad, withClient } from './comparison.js'
+import type { Comparison, Servers } from './comparison.js'
+import { Etcd } from './etcd.js'
 import type { Figure } from './figure.js'
 import { VoterCluster, VOTERS } from './voters.js'
-
-const run = promisify(execFile)
-
-/** The output of the Go client. Times are in milliseconds. */
-const Load = v.object({
-  rate: v.number(),
-  p50: v.number(),
-  p99: v.number(),
-  /** CPU time of all servers per request. */
-  spent: v.number(),
-  /** Fraction of the machine's CPUs that the clients used. */
-  clients: v.number(),
-})
-type Load = v.InferOutput<typeof Load>
-
-interface Servers {
-  /** `node` is the Node client; the Go client drives all others. */
-  readonly kind: 'http' | 'etcd' | 'gateway' | 'node'
-  readonly urls: readonly string[]
-  readonly pids: readonly number[]
-}
-
-/** One workload, run against both Murmuration and a baseline. */
-interface Comparison {
-  readonly label: string
-  readonly operation: 'read' | 'write' | 'get'
-  readonly clients: number
-  readonly ours: Servers
-  readonly baseline: Servers
-  /** Fraction of the baseline's request rate to reach. If absent, the rate has no target. */
-  readonly minRateFraction?: number
-  /** Highest allowed latency, as a multiple of the baseline's. */
-  readonly maxLatencyRatio?: number
-  readonly rows: number
-  /** The flags with the numbers of requests, if not the default for this many clients. */
-  readonly countFlags?: readonly string[]
-}
 
 const ROWS = 1000
 /** The fraction of etcd's rate to reach over HTTP. */
 const MIN_RATE_FRACTIONS = { read: 1, write: 0.75 } as const
 /** Numbers of concurrent clients. */
 const CLIENT_COUNTS = [1, 16, 128]
-
-/** A single client is slower, so it sends fewer requests. */
-const SINGLE_CLIENT_FLAGS = ['-before', '300', '-count', '500']
-const MULTI_CLIENT_FLAGS = ['-before', '3000', '-count', '5000']
 
 /**
  * Each system first serves this many requests of each kind, unmeasured. Node compiles a function to
@@ -78,10 +34,6 @@ const WARM_UPS = [
 
 /** Each round starts a new Node client, which needs its own warm-up. */
 const NODE_CLIENT_FLAGS = ['-before', '15000', '-count', '10000']
-
-const NODE_CLIENT_SCRIPT = fileURLToPath(
-  new URL('../../bench/requests/node-client.ts', import.meta.url),
-)
 
 const BARE_SERVER_SCRIPT = `
 const body = process.argv[1]
@@ -222,23 +174,6 @@ export async function benchAgainstBuild(rounds: number, command: string): Promis
   })
 }
 
-function describeServers(voters: VoterCluster, path: string): Servers {
-  return {
-    kind: 'http',
-    pids: VOTERS.map((name) => voters.pid(name)),
-    urls: VOTERS.map((name) => `http://${voters.apiAddress(name)}${path}`),
-  }
-}
-
-async function withClient<T>(work: (client: string, folder: string) => Promise<T>): Promise<T> {
-  const folder = mkdtempSync(join(tmpdir(), 'murmur-requests-'))
-  try {
-    return await work(buildGoClient(folder), folder)
-  } finally {
-    rmSync(folder, { recursive: true })
-  }
-}
-
 /** Creates the keyspace `bench`, and waits until all agents have it. */
 export async function createBenchKeyspace(voters: VoterCluster): Promise<void> {
   const api = `http://${voters.apiAddress('n1')}`
@@ -265,73 +200,4 @@ async function warmUp(
   servers: Servers,
 ): Promise<void> {
   for (const load of WARM_UPS) await runLoad(client, { ...load, operation, rows: ROWS }, servers)
-}
-
-async function runComparisons(
-  client: string,
-  comparisons: readonly Comparison[],
-  rounds: number,
-): Promise<Figure[]> {
-  const figures: Figure[] = []
-  for (const comparison of comparisons) {
-    const [ours, baseline]: [Load[], Load[]] = [[], []]
-    for (let round = 0; round < rounds; round++) {
-      baseline.push(await runLoad(client, comparison, comparison.baseline))
-      ours.push(await runLoad(client, comparison, comparison.ours))
-    }
-    figures.push(...buildFigures(comparison, ours, baseline))
-  }
-  return figures
-}
-
-async function runLoad(
-  client: string,
-  comparison: Pick<Comparison, 'operation' | 'clients' | 'rows' | 'countFlags'>,
-  servers: Servers,
-): Promise<Load> {
-  const { operation, clients, rows } = comparison
-  const { kind, urls, pids } = servers
-  const workloadFlags = [
-    '-kind',
-    kind,
-    '-what',
-    operation,
-    '-clients',
-    String(clients),
-    '-rows',
-    String(rows),
-  ]
-  const counts = comparison.countFlags ?? (clients === 1 ? SINGLE_CLIENT_FLAGS : MULTI_CLIENT_FLAGS)
-  const targetFlags = ['-endpoints', urls.join(), '-pids', pids.join(), ...counts]
-  const flags = [...workloadFlags, ...targetFlags]
-  const { stdout } = await (kind === 'node'
-    ? run(process.execPath, ['--import', 'tsx', NODE_CLIENT_SCRIPT, ...flags])
-    : run(client, ['load', ...flags]))
-  return v.parse(Load, JSON.parse(stdout))
-}
-
-function buildFigures(
-  comparison: Comparison,
-  ours: readonly Load[],
-  baseline: readonly Load[],
-): Figure[] {
-  const { label: what, minRateFraction, maxLatencyRatio } = comparison
-  const figure = (name: keyof Load, label: string, unit: string, bar: object): Figure => {
-    const select = (load: Load): number => load[name]
-    return {
-      what: `${what}: ${label}`,
-      unit,
-      ours: ours.map(select),
-      bar: { etcd: baseline.map(select), ...bar },
-    }
-  }
-  const none = { none: true }
-  const latency = maxLatencyRatio === undefined ? none : { times: maxLatencyRatio }
-  return [
-    figure('rate', 'rate', '/s', minRateFraction === undefined ? none : { share: minRateFraction }),
-    figure('p50', 'median', 'ms', minRateFraction === undefined ? latency : none),
-    figure('p99', 'p99', 'ms', latency),
-    figure('spent', 'processor time of the servers', 'ms', none),
-    figure('clients', 'processors that the clients took', 'of all', none),
-  ]
 }
