@@ -12,7 +12,8 @@ export interface LevelTuning {
   readonly writeBufferSize: number
   readonly cacheSize: number
   readonly blockSize: number
-  readonly maxFileSize?: number
+  readonly maxFileSize: number
+  readonly maxOpenFiles: number
 }
 
 /**
@@ -38,7 +39,7 @@ export async function loadLevel(): Promise<LevelClass> {
  * passing an array of objects takes two to three times as long. The batch's native memory is
  * released only by garbage collection.
  */
-export function writeBatch(level: LevelDatabase, changes: readonly Change[]): Promise<void> {
+export function writeBatch(level: LevelDatabase, changes: Iterable<Change>): Promise<void> {
   const batch = level.batch()
   for (const { key, value } of changes)
     if (value === null) batch.del(key)

@@ -6,10 +6,12 @@ import { Reader } from '../../base/bytes.js'
 import type { Change } from '../../base/storage.js'
 import { readLog } from './log-check.js'
 
+/** A batch stays encoded, because the objects for a whole log of small rows would fill the heap. */
 export interface LoggedBatch {
   /** The sequence number of the first change. */
   readonly sequence: number
-  readonly changes: readonly Change[]
+  readonly changeCount: number
+  readonly decodeChanges: () => Change[]
 }
 
 const BATCH_HEADER_BYTES = 12
@@ -18,14 +20,20 @@ const CHANGE_PUT = 1
 /** Returns undefined if the record is malformed. */
 export function decodeBatch(record: Buffer): LoggedBatch | undefined {
   if (record.length < BATCH_HEADER_BYTES) return undefined
+  const changeCount = record.readUInt32LE(8)
+  if (readChanges(record)?.length !== changeCount) return undefined
+  const sequence = Number(record.readBigUInt64LE(0))
+  return { sequence, changeCount, decodeChanges: () => readChanges(record) ?? [] }
+}
+
+function readChanges(record: Buffer): Change[] | undefined {
   const reader = new Reader(record.subarray(BATCH_HEADER_BYTES))
   const changes: Change[] = []
   while (reader.remaining > 0 && !reader.failed) {
     const isPut = reader.u8() === CHANGE_PUT
     changes.push({ key: reader.view(Infinity), value: isPut ? reader.view(Infinity) : null })
   }
-  const isValid = !reader.failed && changes.length === record.readUInt32LE(8)
-  return isValid ? { sequence: Number(record.readBigUInt64LE(0)), changes } : undefined
+  return reader.failed ? undefined : changes
 }
 
 export interface LevelManifest {

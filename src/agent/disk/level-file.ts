@@ -52,10 +52,13 @@ export interface LevelOptions extends ZeroTolerance {
 /** LevelDB needs spare space, because compaction writes new files before it deletes old ones. */
 const DEFAULT_RESERVE_BYTES = 64 * 1024 * 1024
 
+/** For logs, which are read in order. The row store and the state database have their own tuning. */
 const DEFAULT_TUNING: LevelTuning = {
   writeBufferSize: 4 * 1024 * 1024,
   cacheSize: 4 * 1024 * 1024,
   blockSize: 16 * 1024,
+  maxFileSize: 2 * 1024 * 1024,
+  maxOpenFiles: 64,
 }
 
 export function countChangeBytes(changes: readonly Change[]): number {

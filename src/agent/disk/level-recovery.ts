@@ -16,10 +16,13 @@ import type { CommitCount, CommitCounter } from './commit-counter.js'
 import { LEGACY_COUNTER_FILE } from './legacy-counter.js'
 import { writeBatch } from './level-binding.js'
 import type { LevelClass, LevelDatabase, LevelTuning } from './level-binding.js'
-import { decodeManifest, EMPTY_MANIFEST, type LevelManifest } from './level-contents.js'
+import { decodeManifest, EMPTY_MANIFEST } from './level-contents.js'
+import type { LevelManifest, LoggedBatch } from './level-contents.js'
 import { CorruptLogError, createCorruptStoreError } from './level-errors.js'
 import { deleteLogs, getLogName, keepLog, listLogs, loadLog, type LoadedLog } from './level-logs.js'
 import { findZeroedRecord } from './log-check.js'
+
+const KEYS_PER_READ = 1024
 
 /** Which logs with zeroed records may be opened. Any other is refused as corrupt, and kept. */
 export interface ZeroTolerance {
@@ -71,7 +74,6 @@ export async function openVerified(request: OpenRequest): Promise<VerifiedOpen> 
   const level: LevelDatabase = new Level(directory, {
     keyEncoding: 'view',
     valueEncoding: 'view',
-    maxOpenFiles: 64,
     // If LevelDB failed to look up CURRENT, it would create a new database and delete the tables.
     createIfMissing: !names.includes('CURRENT'),
     ...tuning,
@@ -79,14 +81,15 @@ export async function openVerified(request: OpenRequest): Promise<VerifiedOpen> 
   await level.open()
   try {
     const { logNumber, lastSequence } = await readManifest(directory)
-    const changes = logs.flatMap(({ batches }) => batches.flatMap((batch) => batch.changes))
-    const isComplete = lastSequence >= logsEnd && (await hasChanges(level, changes))
-    if (!isComplete) await writeBatch(level, changes)
+    const batches = logs.flatMap((log) => log.batches)
+    const isComplete = lastSequence >= logsEnd && (await hasChanges(level, batches))
+    if (!isComplete) await writeBatch(level, listChanges(batches))
     // If LevelDB failed to list a log, it may have given its new one a lower number.
     const overlooked = live.filter(({ number }) => number > logNumber)
     await deleteLogs(directory, overlooked)
     await deleteLogs(directory, obsolete)
-    await counter.reset(lastSequence + (isComplete ? 0 : changes.length))
+    const changeCount = batches.reduce((sum, batch) => sum + batch.changeCount, 0)
+    await counter.reset(lastSequence + (isComplete ? 0 : changeCount))
     return { level, hadZerosInLog: live.some(({ hasZeros }) => hasZeros) }
   } catch (error) {
     await level.close()
@@ -151,16 +154,38 @@ function findIncompleteLog(
 
 function getLastSequence({ batches }: LoadedLog): number | undefined {
   const last = batches.at(-1)
-  return last && last.sequence + last.changes.length - 1
+  return last && last.sequence + last.changeCount - 1
+}
+
+function* listChanges(batches: readonly LoggedBatch[]): Iterable<Change> {
+  for (const batch of batches) yield* batch.decodeChanges()
+}
+
+/** Yields the last change of each key, in groups that are read together. */
+function* groupFinalChanges(batches: readonly LoggedBatch[]): Iterable<Change[]> {
+  const seenKeys = new Set<string>() // bounded by the logs
+  let group: Change[] = []
+  for (const batch of batches.toReversed())
+    for (const change of batch.decodeChanges().toReversed()) {
+      const key = Buffer.from(change.key).toString('latin1')
+      if (seenKeys.has(key)) continue
+      seenKeys.add(key)
+      if (group.push(change) < KEYS_PER_READ) continue
+      yield group
+      group = []
+    }
+  yield group
 }
 
 /** Whether each key has the value of its last change. False if the database cannot be read. */
-async function hasChanges(level: LevelDatabase, changes: readonly Change[]): Promise<boolean> {
-  const byKey = new Map(changes.map((each) => [Buffer.from(each.key).toString('latin1'), each]))
-  const latest = [...byKey.values()]
-  const keys = latest.map(({ key }) => key)
-  const stored = await level.getMany(keys, { fillCache: false }).catch(() => undefined)
-  return latest.every(({ value }, i) => stored !== undefined && isSameValue(value, stored[i]))
+async function hasChanges(level: LevelDatabase, batches: readonly LoggedBatch[]): Promise<boolean> {
+  for (const changes of groupFinalChanges(batches)) {
+    const keys = changes.map(({ key }) => key)
+    const stored = await level.getMany(keys, { fillCache: false }).catch(() => undefined)
+    if (!changes.every(({ value }, i) => stored !== undefined && isSameValue(value, stored[i])))
+      return false
+  }
+  return true
 }
 
 function isSameValue(expected: Uint8Array | null, stored: Uint8Array | undefined): boolean {

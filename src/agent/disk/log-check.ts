@@ -14,10 +14,7 @@ export const DOWNGRADE_BLOCKER_FILE = 'written-by-a-later-murmur.log'
 export const LOG_BLOCK_BYTES = 32768
 export const LOG_HEADER_BYTES = 7
 
-/**
- * The length to which the row store extends a log in advance: twice its write buffer, at whose size
- * LevelDB starts a new log. A shorter log was not preallocated.
- */
+/** The row store extends a log in advance to a multiple of this. A shorter log was not preallocated. */
 export const PREALLOCATED_LOG_BYTES = 8 * 1024 * 1024
 
 /** The smallest unit that a disk writes atomically. */

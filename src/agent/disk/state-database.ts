@@ -17,6 +17,7 @@ const TUNING: LevelTuning = {
   cacheSize: 64 * 1024,
   blockSize: 4096,
   maxFileSize: 1024 * 1024,
+  maxOpenFiles: 64,
 }
 
 export interface OpenedState {

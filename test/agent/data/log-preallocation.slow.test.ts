@@ -140,20 +140,21 @@ test('a store does not preallocate its log without permission, so that a rollbac
   expect(readFileSync(findLog(directory)).at(-1)).not.toBe(0)
 })
 
-test('preallocation never shortens a log that has outgrown it', async () => {
-  const directory = nameDirectory()
-  const storage = await LevelStorage.open(directory, {
-    writeBuffer: 4 * PREALLOCATED_LOG_BYTES,
-    mayPreallocateLog: () => true,
-  })
-  await storage.write(Array.from({ length: 9 }, (_, i) => createEntry(1000 + i, 1024 * 1024)))
-  const small = createSmallEntries(PREALLOCATION_INTERVAL_WRITES)
-  await writeSingly(storage, small)
-  await storage.close()
-  const reopened = await LevelStorage.open(directory)
-  expect(await readEntries(reopened, ALL_KEYS)).toHaveLength(9 + small.length)
-  await reopened.close()
-})
+testOnLinux(
+  'a log that has outgrown its preallocation is extended again, and keeps all rows',
+  async () => {
+    const directory = nameDirectory()
+    const storage = await LevelStorage.open(directory, { mayPreallocateLog: () => true })
+    await storage.write(Array.from({ length: 9 }, (_, i) => createEntry(1000 + i, 1024 * 1024)))
+    const small = createSmallEntries(PREALLOCATION_INTERVAL_WRITES)
+    await writeSingly(storage, small)
+    expect(statSync(findLog(directory)).size).toBe(2 * PREALLOCATED_LOG_BYTES)
+    await storage.close()
+    const reopened = await LevelStorage.open(directory)
+    expect(await readEntries(reopened, ALL_KEYS)).toHaveLength(9 + small.length)
+    await reopened.close()
+  },
+)
 
 test('a preallocated log opens without its last batch, whichever parts of it a crash left unwritten', async () => {
   const random = Random.from(78)

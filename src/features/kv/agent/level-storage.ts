@@ -8,7 +8,7 @@ import { MAX_SCAN_BATCH_BYTES, successorKey, type Span } from '../../../base/sto
 import { DOWNGRADE_BLOCKER_FILE } from '../../../agent/disk/log-check.js'
 import { PRIVATE_FILE_MODE } from '../../../agent/disk/private-files.js'
 import { replaceFile, syncDirectory } from '../../../agent/disk/atomic-file.js'
-import type { LevelDatabase } from '../../../agent/disk/level-binding.js'
+import type { LevelDatabase, LevelTuning } from '../../../agent/disk/level-binding.js'
 import { LevelFile, warnOfLoss, type LevelOptions } from '../../../agent/disk/level-file.js'
 import { toStorageError } from '../../../agent/disk/level-errors.js'
 import { MAX_READ_AHEAD_ENTRIES, createScanIterator, LevelEngine } from './level-engine.js'
@@ -19,6 +19,24 @@ import { measureFileBytes } from './log-preallocator.js'
 const CHECKSUMS_COMPLETE_FILE = 'all-summed'
 /** Pause between batches of the checksum migration, which leaves disk bandwidth for clients. */
 const MIGRATION_PAUSE_MS = 5
+
+const MIB = 1024 * 1024
+
+/**
+ * Takes up to about 80 MiB: two write buffers, the block cache, and an index for each open table.
+ * LevelDB maps up to 1,000 tables per process into memory and closes their descriptors. Where it
+ * cannot, it uses at most a fifth of the limit on descriptors.
+ */
+const TUNING: LevelTuning = {
+  // Each flush of a buffer rewrites the next level, so small buffers multiply the bytes written.
+  writeBufferSize: 16 * MIB,
+  cacheSize: 4 * MIB,
+  // An uncached read decompresses one block.
+  blockSize: 4096,
+  // A compaction needs free space for about a dozen tables. The open tables cover 3.5 GiB.
+  maxFileSize: 4 * MIB,
+  maxOpenFiles: 900,
+}
 
 /** The options of `LevelStorage.open`. */
 export interface LevelStorageOptions extends LevelOptions {
@@ -54,7 +72,7 @@ export class LevelStorage extends ChecksummedStorage {
       storage?.clearCache()
       return reportLoss(log)
     }
-    const file = await LevelFile.open(directory, { ...options, onLoss })
+    const file = await LevelFile.open(directory, { ...options, onLoss }, TUNING)
     try {
       // Builds without checksum support must be locked out before the first checksummed value is
       // written.

@@ -12,6 +12,9 @@ import { PREALLOCATED_LOG_BYTES } from '../../../agent/disk/log-check.js'
 /** LevelDB does not announce a new log, so the preallocator looks for one after this many writes. */
 export const PREALLOCATION_INTERVAL_WRITES = 256
 
+/** A log is extended again when less than this is left. */
+const MIN_UNUSED_BYTES = 1024 * 1024
+
 const LOG_NAME = /^\d+\.log$/
 /** The unit in which stat(2) counts allocated blocks. */
 const STAT_BLOCK_BYTES = 512
@@ -43,14 +46,16 @@ export class LogPreallocator {
     const [current] = logs.sort((a, b) => parseInt(b, 10) - parseInt(a, 10))
     if (current === undefined) return
     const path = join(this.directory, current)
-    if ((await stat(path)).size < PREALLOCATED_LOG_BYTES)
-      await truncate(path, PREALLOCATED_LOG_BYTES)
+    const { size, blocks } = await stat(path)
+    const usedBytes = Math.min(size, blocks * STAT_BLOCK_BYTES)
+    const steps = Math.ceil((usedBytes + MIN_UNUSED_BYTES) / PREALLOCATED_LOG_BYTES)
+    if (size < steps * PREALLOCATED_LOG_BYTES) await truncate(path, steps * PREALLOCATED_LOG_BYTES)
   }
 }
 
 /** Returns the bytes that a file of the store occupies, without the unused part of a log. */
 export async function measureFileBytes(directory: string, name: string): Promise<number> {
   const { size, blocks } = await stat(join(directory, name))
-  const isPreallocated = LOG_NAME.test(name) && size === PREALLOCATED_LOG_BYTES
+  const isPreallocated = LOG_NAME.test(name) && size % PREALLOCATED_LOG_BYTES === 0
   return isPreallocated ? Math.min(size, blocks * STAT_BLOCK_BYTES) : size
 }
