@@ -6,42 +6,64 @@ import {
   decodeBatch,
   MAX_QUEUED_BYTES,
   InstanceOutbox,
+  OutboxBudget,
 } from '../../../src/features/channels/agent/outbox.js'
 
-const NUMBERS = Array.from({ length: 1000 }, (_, i) => [i])
+/** A sixty-fourth of one instance's limit. */
+const LARGE_MESSAGE = new Uint8Array(MAX_QUEUED_BYTES / 64)
 
-/** Sends all numbers to a peer that gives this response, and returns the decoded requests. */
-async function sendNumbers(response: Uint8Array): Promise<unknown[][]> {
-  const requests: unknown[][] = []
-  const send = (bytes: Uint8Array) => {
-    requests.push(decodeBatch(bytes))
-    return nextTurn(response)
+function createOutbox(send: (bytes: Uint8Array) => Promise<Uint8Array>, budget: OutboxBudget) {
+  const onOverflow = jest.fn()
+  return {
+    outbox: new InstanceOutbox({ budget, send, onError: jest.fn(), onOverflow }),
+    onOverflow,
   }
-  const outbox = new InstanceOutbox({ send, onError: jest.fn() })
-  for (const number of NUMBERS) outbox.push(encodeBinaryJson(number))
-  await outbox.drain()
-  return requests
 }
 
-test('a burst of messages is sent in order and in batches', async () => {
-  const requests = await sendNumbers(Uint8Array.of(1))
-  expect(requests.flat()).toEqual(NUMBERS)
-  expect(requests.length).toBeLessThan(NUMBERS.length / 5)
-})
+const stall = (): Promise<never> => new Promise(() => undefined)
 
-test('an older instance, whose responses are empty, gets one message per request', async () => {
-  expect(await sendNumbers(new Uint8Array())).toEqual(NUMBERS.map((number) => [number]))
-})
+test.each([1, 100])(
+  'a burst of %d times 1,000 messages is sent in order and in batches',
+  async (times) => {
+    const requests: unknown[][] = []
+    const budget = new OutboxBudget()
+    const { outbox } = createOutbox((bytes) => {
+      requests.push(decodeBatch(bytes))
+      return nextTurn(Uint8Array.of(1))
+    }, budget)
+    const numbers = Array.from({ length: times * 1000 }, (_, i) => i)
+    for (const number of numbers) outbox.push(encodeBinaryJson([number]))
+    await outbox.drain()
+    expect(requests.flat(2).join()).toBe(numbers.join())
+    expect(requests.length).toBeLessThan(10)
+    expect(budget.usedBytes).toBe(0)
+  },
+)
 
 test('messages for a stalled instance are bounded, and the excess is reported', () => {
-  const send = jest.fn(() => new Promise<never>(() => undefined))
-  const [onError, onDelivery] = [jest.fn(), jest.fn()]
-  const outbox = new InstanceOutbox({ send, onError })
-  const message = new Uint8Array(MAX_QUEUED_BYTES / 64)
-  for (let i = 0; i < 65; i++) outbox.push(message, onDelivery)
+  const send = jest.fn(stall)
+  const budget = new OutboxBudget()
+  const { outbox, onOverflow } = createOutbox(send, budget)
+  const onDelivery = jest.fn()
+  for (let i = 0; i < 65; i++) outbox.push(LARGE_MESSAGE, onDelivery)
+  expect(onOverflow.mock.calls).toEqual([[MAX_QUEUED_BYTES]])
   outbox.flush()
-  expect(send).toHaveBeenCalledTimes(1)
-  expect(onError.mock.calls).toMatchObject([[{ code: 'channel.busy' }]])
+  expect(send).toHaveBeenCalledTimes(2)
   outbox.clear()
-  expect(onDelivery).toHaveBeenCalledTimes(64)
+  expect(onDelivery).toHaveBeenCalledTimes(63)
+  expect(budget.usedBytes).toBe(0)
+})
+
+test('stalled instances share one memory limit, and leave room for a healthy one', async () => {
+  const budget = new OutboxBudget()
+  const stalled = Array.from({ length: 10 }, () => createOutbox(stall, budget).outbox)
+  for (let i = 0; i < 64; i++) for (const outbox of stalled) outbox.push(LARGE_MESSAGE)
+  expect(budget.usedBytes).toBeLessThanOrEqual(2 * MAX_QUEUED_BYTES)
+
+  const send = jest.fn(() => Promise.resolve(Uint8Array.of(1)))
+  const { outbox, onOverflow } = createOutbox(send, budget)
+  for (let i = 0; i < 3; i++) outbox.push(LARGE_MESSAGE)
+  await outbox.drain()
+  expect(send).toHaveBeenCalledTimes(3)
+  expect(onOverflow).not.toHaveBeenCalled()
 })

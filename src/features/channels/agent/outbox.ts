@@ -1,19 +1,15 @@
 /**
  * The messages that wait to be sent to one instance, for senders that cannot wait themselves, like
  * socket.io's `emit`. Messages that pile up are sent in batches, in order, with a bounded amount in
- * flight.
- *
- * Older versions accept only single messages, and respond with nothing. So batches are used only
- * while the instance's responses are not empty.
+ * flight. A batch is encoded as soon as it is full, so a long queue takes little more memory than
+ * its bytes, and none of the JavaScript heap.
  */
+import { assertDefined } from '../../../base/assert.js'
 import { decodeBinaryJson, encodeBinaryJson } from './binary-json.js'
-import { ChannelError } from './channel-error.js'
 
 const KIB = 1024
-/** Only reached by an instance that has stalled, or by a burst of about a million messages. */
-export const MAX_QUEUED_BYTES: number = 256 * KIB * KIB
-/** The memory that a queued message takes besides its bytes. */
-const QUEUE_OVERHEAD_BYTES = 128
+/** Only reached by an instance that has stalled, or by a burst of over a million messages. */
+export const MAX_QUEUED_BYTES: number = 128 * KIB * KIB
 const MAX_BATCH_BYTES = 256 * KIB
 /** Leaves most of the channels' limit per instance to the application's other channels. */
 const MAX_WINDOW_BYTES = 4 * KIB * KIB
@@ -23,26 +19,41 @@ const MIN_REQUEST_BYTES = 32 * KIB
 /** Receives the response to the request that carried a message, or undefined if that failed. */
 export type DeliveryListener = (response: Uint8Array | undefined) => void
 
-interface QueuedMessage {
+interface EncodedBatch {
   readonly bytes: Uint8Array
-  readonly onDelivery: DeliveryListener | undefined
+  readonly listeners: readonly DeliveryListener[]
+}
+
+/**
+ * The memory that the outboxes of one server share: twice `MAX_QUEUED_BYTES`. Each may hold as much
+ * as is still free, so stalled instances always leave room for the others.
+ */
+export class OutboxBudget {
+  usedBytes = 0
+
+  get freeBytes(): number {
+    return 2 * MAX_QUEUED_BYTES - this.usedBytes
+  }
 }
 
 export interface InstanceOutboxDeps {
+  readonly budget: OutboxBudget
   send(bytes: Uint8Array): Promise<Uint8Array>
   onError(error: unknown): void
+  /** Called for each message that is dropped because the queue is full. */
+  onOverflow(queuedBytes: number): void
 }
 
 export class InstanceOutbox {
   private readonly deps: InstanceOutboxDeps
-  /** The messages from `head` on are unsent. Bounded by `MAX_QUEUED_BYTES`. */
-  private queue: QueuedMessage[] = []
-  private head = 0
+  /** The unsent batches, oldest first. Bounded by the budget. */
+  private readonly batches: EncodedBatch[] = []
   private queuedBytes = 0
+  /** The batch that receives new messages. Bounded by `MAX_BATCH_BYTES`, or one message. */
+  private open = createOpenBatch()
   private windowBytes = 0
   /** Bounded by `MAX_WINDOW_BYTES`. */
   private readonly requests = new Set<Promise<void>>()
-  private acceptsBatches = false
   private isFlushScheduled = false
 
   constructor(deps: InstanceOutboxDeps) {
@@ -50,17 +61,19 @@ export class InstanceOutbox {
   }
 
   get hasUnsentMessages(): boolean {
-    return this.head < this.queue.length
+    return this.batches.length > 0 || this.open.messages.length > 0
   }
 
   push(bytes: Uint8Array, onDelivery?: DeliveryListener): void {
-    if (this.queuedBytes >= MAX_QUEUED_BYTES) {
-      const message = `An instance has not yet accepted ${this.queuedBytes} bytes of messages.`
-      this.deps.onError(new ChannelError('channel.busy', message))
+    if (this.queuedBytes > 0 && this.queuedBytes >= this.deps.budget.freeBytes) {
+      this.deps.onOverflow(this.queuedBytes)
       return onDelivery?.(undefined)
     }
-    this.queue.push({ bytes, onDelivery })
-    this.queuedBytes += bytes.length + QUEUE_OVERHEAD_BYTES
+    if (this.open.size + bytes.length > MAX_BATCH_BYTES) this.closeBatch()
+    this.open.messages.push(bytes)
+    this.open.size += bytes.length
+    this.addQueuedBytes(bytes.length)
+    if (onDelivery !== undefined) this.open.listeners.push(onDelivery)
     if (this.isFlushScheduled) return
     this.isFlushScheduled = true
     process.nextTick(() => {
@@ -72,9 +85,9 @@ export class InstanceOutbox {
   /** Sends as many messages as the window allows. */
   flush(): void {
     while (this.hasUnsentMessages) {
-      const { count, size } = this.measureNextRequest()
+      const size = Math.max(this.batches[0]?.bytes.length ?? this.open.size, MIN_REQUEST_BYTES)
       if (this.windowBytes > 0 && this.windowBytes + size > MAX_WINDOW_BYTES) return
-      const request = this.sendRequest(this.take(count), size).finally(() =>
+      const request = this.sendRequest(this.takeBatch(), size).finally(() =>
         this.requests.delete(request),
       )
       this.requests.add(request)
@@ -89,47 +102,50 @@ export class InstanceOutbox {
 
   /** Drops the unsent messages. */
   clear(): void {
-    for (const { onDelivery } of this.take(this.queue.length - this.head)) onDelivery?.(undefined)
+    const dropped: EncodedBatch[] = []
+    while (this.hasUnsentMessages) dropped.push(this.takeBatch())
+    for (const onDelivery of dropped.flatMap(({ listeners }) => listeners)) onDelivery(undefined)
   }
 
-  private measureNextRequest(): { readonly count: number; readonly size: number } {
-    let count = 0
-    let size = 0
-    do {
-      const length = this.queue[this.head + count]?.bytes.length
-      if (length === undefined || (count > 0 && size + length > MAX_BATCH_BYTES)) break
-      count++
-      size += length
-    } while (this.acceptsBatches)
-    return { count, size: Math.max(size, MIN_REQUEST_BYTES) }
+  private closeBatch(): void {
+    const { messages, listeners, size } = this.open
+    if (messages.length === 0) return
+    const bytes = encodeBatch(messages)
+    this.batches.push({ bytes, listeners })
+    this.addQueuedBytes(bytes.length - size)
+    this.open = createOpenBatch()
   }
 
-  private take(count: number): readonly QueuedMessage[] {
-    const messages = this.queue.slice(this.head, this.head + count)
-    for (const { bytes } of messages) this.queuedBytes -= bytes.length + QUEUE_OVERHEAD_BYTES
-    this.head += count
-    // Compacting only at half keeps the cost per message constant.
-    if (2 * this.head >= this.queue.length) {
-      this.queue = this.queue.slice(this.head)
-      this.head = 0
-    }
-    return messages
+  private takeBatch(): EncodedBatch {
+    if (this.batches.length === 0) this.closeBatch()
+    const batch = assertDefined(this.batches.shift(), 'an unsent batch')
+    this.addQueuedBytes(-batch.bytes.length)
+    return batch
   }
 
-  private async sendRequest(messages: readonly QueuedMessage[], size: number): Promise<void> {
+  private addQueuedBytes(bytes: number): void {
+    this.queuedBytes += bytes
+    this.deps.budget.usedBytes += bytes
+  }
+
+  private async sendRequest({ bytes, listeners }: EncodedBatch, size: number): Promise<void> {
     this.windowBytes += size
-    const response = await this.deps
-      .send(encodeBatch(messages.map(({ bytes }) => bytes)))
-      .catch((error: unknown) => {
-        this.deps.onError(error)
-        return undefined
-      })
+    const response = await this.deps.send(bytes).catch((error: unknown) => {
+      this.deps.onError(error)
+      return undefined
+    })
     this.windowBytes -= size
-    // After a failure, the instance may come back as an older version.
-    this.acceptsBatches = response !== undefined && response.length > 0
-    for (const { onDelivery } of messages) onDelivery?.(response)
+    for (const onDelivery of listeners) onDelivery(response)
     this.flush()
   }
+}
+
+function createOpenBatch(): {
+  messages: Uint8Array[]
+  listeners: DeliveryListener[]
+  size: number
+} {
+  return { messages: [], listeners: [], size: 0 }
 }
 
 function encodeBatch(messages: readonly Uint8Array[]): Uint8Array {

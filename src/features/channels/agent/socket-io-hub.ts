@@ -3,7 +3,7 @@
  *
  * A namespace finds its peers by greeting each instance with INITIAL_HEARTBEAT. The response to a
  * request lists the greeted namespaces that exist at the recipient, so that the sender also learns
- * when an instance lacks one. Older versions respond with nothing, and only send a HEARTBEAT.
+ * when an instance lacks one.
  */
 import { MessageType, type ClusterMessage } from 'socket.io-adapter'
 import * as v from 'valibot'
@@ -15,7 +15,7 @@ import type { ChannelsFacade } from '../index.js'
 import { decodeBinaryJson, encodeBinaryJson } from './binary-json.js'
 import { ChannelError, type ChannelErrorCode } from './channel-error.js'
 import type { ProgramChannel } from './channels.js'
-import { decodeBatch, InstanceOutbox, type DeliveryListener } from './outbox.js'
+import { decodeBatch, InstanceOutbox, OutboxBudget, type DeliveryListener } from './outbox.js'
 
 /** The adapter of one namespace, as the hub sees it. */
 export interface NamespaceAdapter {
@@ -55,6 +55,7 @@ export class AdapterHub {
   private readonly unlistedPeers = new Set<HostId>()
   /** Bounded: one per live instance. */
   private readonly outboxes = new Map<HostId, InstanceOutbox>()
+  private readonly budget = new OutboxBudget()
   /** Open while at least one namespace exists. */
   private channel: ProgramChannel | undefined
   private warnedAt: Millis = -Infinity
@@ -141,11 +142,13 @@ export class AdapterHub {
     let outbox = this.outboxes.get(hostId)
     if (outbox === undefined) {
       outbox = new InstanceOutbox({
+        budget: this.budget,
         send: (bytes) => channel.send(hostId, bytes),
         onError: (error) => {
           if (this.unlistedPeers.has(hostId)) this.handlePeerLeft(hostId)
           this.warnOfError(error)
         },
+        onOverflow: (bytes) => this.warnOfOverflow(bytes),
       })
       this.outboxes.set(hostId, outbox)
     }
@@ -182,9 +185,20 @@ export class AdapterHub {
     }
   }
 
+  private get isWarningDue(): boolean {
+    return performance.now() - this.warnedAt >= WARNING_INTERVAL_MS
+  }
+
+  private warnOfOverflow(queuedBytes: number): void {
+    // An error is too expensive to create for each of millions of dropped messages.
+    if (!this.isWarningDue) return
+    const message = `An instance has not yet accepted ${queuedBytes} bytes of messages.`
+    this.warnOfError(new ChannelError('channel.busy', message))
+  }
+
   private warnOfError(error: unknown): void {
     if (error instanceof ChannelError && EXPECTED_ERROR_CODES.has(error.code)) return
-    if (performance.now() - this.warnedAt < WARNING_INTERVAL_MS) return
+    if (!this.isWarningDue) return
     this.warnedAt = performance.now()
     warn(error instanceof ChannelError ? `${error.message} ${error.next}` : errorMessage(error))
   }
