@@ -373,6 +373,15 @@ test('moves shows the state and age of each change request', () => {
   ])
 })
 
+test('moves shows what holds up a cleanup, unless the node has nothing to clean up', () => {
+  const range = { keyspace: 'shop', range: ['1', '2'] as [string, string], owners: [] }
+  const response = { epoch: 3, frozen: false, intents: [], moves: [], cleanedWaitsFor: 'BLOCKER' }
+  const format = (ranges: (typeof range)[]): string =>
+    formatMoves({ ...response, drop: { epoch: 3, keyspaces: ['shop'], ranges } }, NOON).join('\n')
+  expect(format([range])).toContain('BLOCKER')
+  expect(format([])).not.toContain('BLOCKER')
+})
+
 test('moves shows no figures for a stream that has not reported its progress yet', () => {
   const unknown = { ranges: 0, rangesDone: 0, fraction: 0, bytes: 0 }
   const stream = { node: 'n4', ...unknown, bytesLeft: null, secondsLeft: null, waitsFor: [] }
