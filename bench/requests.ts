@@ -1,10 +1,11 @@
 /**
  * Request benchmarks: an empty request against a bare HTTP server; rows, value registers and locks
- * against etcd; import time; the cost of many held locks; and handover time for locks and shards.
+ * against etcd; rows during faults, under overload and in a growing store; import time; the cost of many held locks; and handover time for locks and shards.
  * Prints each figure with its target, or all figures as one line with --json.
  *
- *   node --import tsx bench/requests.ts [empty] [rows] [imports] [locks] [keys] [many] [hand-over]
- *     [sharing] [--rounds 5] [--etcd-only] [--released CHECKOUT] [--json]
+ *   node --import tsx bench/requests.ts [empty] [rows] [large-rows] [faults] [overload] [growth]
+ *     [imports] [locks] [keys] [many] [hand-over] [sharing]
+ *     [--rounds 5] [--etcd-only] [--released CHECKOUT] [--json]
  *
  * With --etcd-only, `rows` runs only the comparisons of rows with etcd. With --released, it
  * compares with that built checkout instead.
@@ -14,12 +15,15 @@ import { parseArgs } from 'node:util'
 import { ensureBuilt } from '../test/cli/live-cluster.js'
 import { benchLocksAgainstEtcd } from './requests/beside-etcd.js'
 import { checkEtcdPrerequisites } from './requests/etcd.js'
+import { benchWritesDuringFaults } from './requests/faults.js'
 import type { Figure } from './requests/figure.js'
+import { benchGrowth } from './requests/growth.js'
 import { benchLockHandover } from './requests/hand-over.js'
 import { benchImport } from './requests/imports.js'
 import { benchKeysAgainstEtcd } from './requests/keys.js'
 import { benchAgainstBuild, benchEmptyRequests, benchRowsAgainstEtcd } from './requests/load.js'
 import { benchManyLocks } from './requests/many.js'
+import { benchOverload } from './requests/overload.js'
 import { formatFigureRow } from './requests/report.js'
 import { runShardWorker, benchShardRebalance } from './requests/sharing.js'
 
@@ -38,8 +42,12 @@ const steps: Readonly<Record<string, () => Promise<Figure[]>>> = {
   empty: () => benchEmptyRequests(rounds),
   rows: () =>
     values.released === undefined
-      ? benchRowsAgainstEtcd(rounds, !values['etcd-only'])
+      ? benchRowsAgainstEtcd(rounds, 100, !values['etcd-only'])
       : benchAgainstBuild(rounds, resolve(values.released, 'dist/murmur.js')),
+  'large-rows': () => benchRowsAgainstEtcd(rounds, 1000, false),
+  faults: () => benchWritesDuringFaults(rounds),
+  overload: () => benchOverload(),
+  growth: () => benchGrowth(),
   imports: () => benchImport(Math.min(rounds, 3)),
   locks: () => benchLocksAgainstEtcd(rounds),
   keys: () => benchKeysAgainstEtcd(rounds),
@@ -50,7 +58,9 @@ const steps: Readonly<Record<string, () => Promise<Figure[]>>> = {
 
 async function main(): Promise<void> {
   const wanted = positionals.length === 0 ? Object.keys(steps) : positionals
-  const missingTools = wanted.some((step) => ['empty', 'rows', 'locks', 'keys'].includes(step))
+  const missingTools = wanted.some((step) =>
+    ['empty', 'rows', 'large-rows', 'faults', 'locks', 'keys'].includes(step),
+  )
     ? await checkEtcdPrerequisites()
     : undefined
   if (missingTools !== undefined) {

@@ -1,6 +1,7 @@
 /** Runs the load generator against two sets of servers in turn, and turns its output into figures. */
 import { execFile } from 'node:child_process'
-import { mkdtempSync, rmSync } from 'node:fs'
+import { randomInt } from 'node:crypto'
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -43,6 +44,8 @@ export interface Comparison {
   /** Highest allowed latency, as a multiple of the baseline's. */
   readonly maxLatencyRatio?: number
   readonly rows: number
+  /** The size of a value. Defaults to 100 bytes. */
+  readonly valueBytes?: number
   /** The flags with the numbers of requests, if not the default for this many clients. */
   readonly countFlags?: readonly string[]
 }
@@ -93,10 +96,10 @@ export async function runComparisons(
 
 export async function runLoad(
   client: string,
-  comparison: Pick<Comparison, 'operation' | 'clients' | 'rows' | 'countFlags'>,
+  comparison: Pick<Comparison, 'operation' | 'clients' | 'rows' | 'valueBytes' | 'countFlags'>,
   servers: Servers,
 ): Promise<Load> {
-  const { operation, clients, rows } = comparison
+  const { operation, clients, rows, valueBytes = 100 } = comparison
   const { kind, urls, pids } = servers
   const workloadFlags = [
     '-kind',
@@ -107,6 +110,11 @@ export async function runLoad(
     String(clients),
     '-rows',
     String(rows),
+    '-bytes',
+    String(valueBytes),
+    // Each run starts at another row, so that it does not find its rows in a cache.
+    '-first',
+    String(randomInt(rows)),
   ]
   const counts = comparison.countFlags ?? (clients === 1 ? SINGLE_CLIENT_FLAGS : MULTI_CLIENT_FLAGS)
   const targetFlags = ['-endpoints', urls.join(), '-pids', pids.join(), ...counts]
@@ -141,4 +149,20 @@ function buildFigures(
     figure('spent', 'processor time of the servers', 'ms', none),
     figure('clients', 'processors that the clients took', 'of all', none),
   ]
+}
+
+/** Writes each row once. */
+export async function loadRows(
+  client: string,
+  dataSet: Pick<Comparison, 'rows' | 'valueBytes'>,
+  servers: Servers,
+): Promise<void> {
+  const countFlags = ['-count', String(dataSet.rows)]
+  await runLoad(client, { ...dataSet, operation: 'write', clients: 128, countFlags }, servers)
+}
+
+/** Returns a field of proc(5)'s status file, such as `VmRSS`, in MiB. */
+export function readMemoryMib(pid: number, field: string): number {
+  const status = readFileSync(`/proc/${pid}/status`, 'utf8')
+  return Number(new RegExp(`${field}:\\s+(\\d+)`).exec(status)?.[1]) / 1024
 }

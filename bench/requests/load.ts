@@ -10,15 +10,21 @@ import { assertDefined } from '../../src/base/assert.js'
 import { freeBasePort } from '../../test/cli/live-cluster.js'
 import { until } from '../../test/until.js'
 import { BareReplicas } from './bare.js'
-import { describeServers, runComparisons, runLoad, withClient } from './comparison.js'
+import {
+  describeServers,
+  loadRows,
+  readMemoryMib,
+  runComparisons,
+  runLoad,
+  withClient,
+} from './comparison.js'
 import type { Comparison, Servers } from './comparison.js'
 import { Etcd } from './etcd.js'
 import type { Figure } from './figure.js'
 import { VoterCluster, VOTERS } from './voters.js'
 
-const ROWS = 1000
-/** The fraction of etcd's rate to reach over HTTP. */
-const MIN_RATE_FRACTIONS = { read: 1, write: 0.75 } as const
+/** Far more than the caches hold. */
+export const ROWS = 200_000
 /** Numbers of concurrent clients. */
 const CLIENT_COUNTS = [1, 16, 128]
 
@@ -84,10 +90,14 @@ export async function benchEmptyRequests(rounds: number): Promise<Figure[]> {
 }
 
 /**
- * Measures QUORUM reads and writes of rows.
+ * Measures QUORUM reads and writes of rows, and then the servers' memory.
  * @param withExtras whether to also compare with bare Node programs, and update a value register
  */
-export async function benchRowsAgainstEtcd(rounds: number, withExtras: boolean): Promise<Figure[]> {
+export async function benchRowsAgainstEtcd(
+  rounds: number,
+  valueBytes: number,
+  withExtras: boolean,
+): Promise<Figure[]> {
   return withClient(async (client, folder) => {
     const voters = new VoterCluster(['--kv'])
     const etcd = new Etcd(join(folder, 'etcd'))
@@ -102,30 +112,32 @@ export async function benchRowsAgainstEtcd(rounds: number, withExtras: boolean):
       } as const
       await createBenchKeyspace(voters)
       const bareServers: Servers = { kind: 'http', urls: bare.urls, pids: bare.pids }
-      // The writes also create every row that the reads need.
-      for (const operation of ['write', 'read'] as const)
-        for (const servers of withExtras ? [baseline, ours, bareServers] : [baseline, ours])
-          await warmUp(client, operation, servers)
+      const dataSet = { rows: ROWS, valueBytes }
+      for (const servers of withExtras ? [baseline, ours, bareServers] : [baseline, ours])
+        await prepare(client, dataSet, servers)
       const comparisons: Comparison[] = (['read', 'write'] as const).flatMap((question) =>
         CLIENT_COUNTS.map((clients) => ({
-          label: `a ${question} at QUORUM, ${clients === 1 ? 'one client' : `${clients} clients`}`,
-          ...{ operation: question, clients, ours, baseline, rows: ROWS },
-          minRateFraction: MIN_RATE_FRACTIONS[question],
+          label: `a ${question} of ${valueBytes} bytes at QUORUM, ${clients === 1 ? 'one client' : `${clients} clients`}`,
+          ...{ operation: question, clients, ours, baseline, ...dataSet },
+          minRateFraction: question === 'write' && clients === 1 ? 0.8 : 1,
           ...(clients > 1 && { maxLatencyRatio: 2 }),
         })),
       )
+      if (!withExtras) {
+        const figures = await runComparisons(client, comparisons, rounds)
+        return [...figures, ...compareMemory(ours, baseline, valueBytes)]
+      }
       comparisons.push({
         label:
           "a write at QUORUM through the Node client and etcd's Go client, 128 concurrent calls",
-        ...{ operation: 'write', clients: 128, baseline, rows: ROWS, minRateFraction: 1 },
+        ...{ operation: 'write', clients: 128, baseline, ...dataSet, minRateFraction: 1 },
         countFlags: NODE_CLIENT_FLAGS,
         ours: { ...describeServers(voters, ''), kind: 'node' },
       })
-      if (!withExtras) return await runComparisons(client, comparisons, rounds)
       for (const question of ['read', 'write'] as const)
         comparisons.push({
           label: `a ${question} at QUORUM beside bare Node programs, 128 clients`,
-          ...{ operation: question, clients: 128, ours, baseline: bareServers, rows: ROWS },
+          ...{ operation: question, clients: 128, ours, baseline: bareServers, ...dataSet },
         })
       const consul = VOTERS.map((name) => `http://${voters.consulAddress(name)}/v1/kv/`)
       comparisons.push({
@@ -154,13 +166,12 @@ export async function benchAgainstBuild(rounds: number, command: string): Promis
       for (const voters of [current, other]) {
         await voters.start()
         await createBenchKeyspace(voters)
+        await prepare(client, { rows: ROWS }, describeServers(voters, '/v1/kv/bench/'))
       }
       const figures: Figure[] = []
-      // The writes come before the reads, which need their rows.
       for (const operation of ['get', 'write', 'read'] as const) {
         const path = operation === 'get' ? '/readyz' : '/v1/kv/bench/'
         const [ours, baseline] = [describeServers(current, path), describeServers(other, path)]
-        for (const servers of [baseline, ours]) await warmUp(client, operation, servers)
         const comparisons = CLIENT_COUNTS.map((clients) => ({
           label: `${operation} ${path} beside the other build, clients: ${clients}`,
           ...{ operation, clients, ours, baseline, rows: ROWS, minRateFraction: 1 },
@@ -194,10 +205,23 @@ export async function createBenchKeyspace(voters: VoterCluster): Promise<void> {
   )
 }
 
-async function warmUp(
+/** Writes every row, and warms the servers up. */
+async function prepare(
   client: string,
-  operation: Comparison['operation'],
+  dataSet: Pick<Comparison, 'rows' | 'valueBytes'>,
   servers: Servers,
 ): Promise<void> {
-  for (const load of WARM_UPS) await runLoad(client, { ...load, operation, rows: ROWS }, servers)
+  await loadRows(client, dataSet, servers)
+  for (const operation of ['write', 'read'] as const)
+    for (const load of WARM_UPS) await runLoad(client, { ...load, ...dataSet, operation }, servers)
+}
+
+/** Both systems map their files into memory, where the kernel can reclaim them. */
+function compareMemory(ours: Servers, baseline: Servers, valueBytes: number): Figure[] {
+  const kinds = { 'resident memory': 'VmRSS', 'memory without mapped files': 'RssAnon' }
+  return Object.entries(kinds).map(([kind, field]) => {
+    const read = ({ pids }: Servers): number[] => pids.map((pid) => readMemoryMib(pid, field))
+    const what = `${kind} of a server, with rows of ${valueBytes} bytes`
+    return { what, unit: 'MiB', ours: read(ours), bar: { etcd: read(baseline), times: 0.5 } }
+  })
 }

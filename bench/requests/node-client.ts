@@ -3,11 +3,10 @@
  * and prints the same figures. As with etcd, there is one client for each server, and the
  * concurrent calls are spread over them.
  */
+import { randomBytes } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { Client } from '../../src/client/index.js'
-
-const VALUE = 'v'.repeat(100)
 
 const getFlag = (name: string): string => process.argv[process.argv.indexOf(`-${name}`) + 1] ?? ''
 
@@ -15,6 +14,9 @@ const clients = getFlag('endpoints')
   .split(',')
   .map((agents) => new Client({ agents }))
 const rows = Number(getFlag('rows'))
+const valueBytes = Number(getFlag('bytes'))
+/** The index of the next request, which selects its row. */
+let nextIndex = Number(getFlag('first'))
 
 /**
  * Runs closed-loop callers: each makes its next call as soon as it has a result.
@@ -23,12 +25,12 @@ const rows = Number(getFlag('rows'))
  */
 async function runCalls(count: number): Promise<number[]> {
   const latencies: number[] = []
-  let next = 0
+  const end = nextIndex + count
   const callers = Array.from({ length: Number(getFlag('clients')) }, async (_, caller) => {
     const client = clients[caller % clients.length]
-    while (next < count) {
+    while (nextIndex < end) {
       const startedAt = performance.now()
-      await client?.put('bench', `row${(next++ * 7919) % rows}`, VALUE)
+      await client?.put('bench', `row${(nextIndex++ * 7919) % rows}`, randomBytes(valueBytes))
       latencies.push(performance.now() - startedAt)
     }
   })

@@ -110,6 +110,13 @@ export class VoterCluster {
     return ticks.reduce((sum, each) => sum + each, 0) * 10
   }
 
+  /** Returns the value of a metric without labels. */
+  async readMetric(name: VoterName, metric: string): Promise<number> {
+    const text = await (await fetch(`http://${this.apiAddress(name)}/metrics`)).text()
+    const line = text.split('\n').find((each) => each.startsWith(`${metric} `))
+    return Number(assertDefined(line, `the metric ${metric}`).slice(metric.length))
+  }
+
   pid(name: VoterName): number {
     return assertDefined(this.processes.get(name)?.pid, `process of ${name}`)
   }
@@ -125,6 +132,14 @@ export class VoterCluster {
 
   spawnCli(...args: readonly string[]): ChildProcess {
     return spawn(process.execPath, [this.command, ...args])
+  }
+
+  /** Starts a fourth agent, which joins the ring. The caller stops it. */
+  async spawnJoiningAgent(): Promise<ChildProcess> {
+    const bind = `127.0.0.1:${await freeBasePort()}`
+    const identity = ['--name', 'n4', '--bind', bind, '--data-dir', join(this.folder, 'n4')]
+    const args = [...identity, '--api', 'off', '--seeds', this.seeds.join(), ...this.flags]
+    return spawn(process.execPath, [this.command, 'agent', ...args], { stdio: 'ignore' })
   }
 
   /** Starts an agent in this process and resolves once it has joined the ring. */

@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -17,8 +18,6 @@ import (
 	"syscall"
 	"time"
 )
-
-const valueBytes = 100
 
 // request sends one request through the member with this index, for a row written beforehand.
 type request func(member int, row int)
@@ -35,21 +34,27 @@ func load(args []string) {
 	query := flags.String("query", "", "query string for -kind http")
 	clients := flags.Int("clients", 1, "number of concurrent requests")
 	rows := flags.Int("rows", 1, "number of distinct rows")
+	valueBytes := flags.Int("bytes", 100, "size of a value")
+	first := flags.Int("first", 0, "index of the first request, which selects its row")
 	before := flags.Int("before", 0, "number of warm-up requests")
 	count := flags.Int("count", 1, "number of measured requests")
 	check(flags.Parse(args))
 
 	urls := strings.Split(*endpoints, ",")
-	send := newHTTPRequest(urls, *what, *query, *clients)
+	value := newValues(*valueBytes)
+	send := newHTTPRequest(urls, *what, *query, *clients, value)
 	if *kind == "etcd" {
-		send = newEtcdRequest(urls, *what)
+		send = newEtcdRequest(urls, *what, value)
 	} else if *kind == "gateway" {
-		send = newGatewayRequest(urls, *clients)
+		send = newGatewayRequest(urls, *clients, value)
 	}
-	run := func(count int) []time.Duration { return runClients(send, len(urls), *clients, *rows, count) }
-	run(*before)
+	// The stride is a prime, so consecutive requests visit every row once before any is repeated.
+	run := func(first int, count int) []time.Duration {
+		return runClients(func(member int, index int) { send(member, (first+index)*7919%*rows) }, len(urls), *clients, count)
+	}
+	run(*first, *before)
 	from, servers, own := time.Now(), processCPUTime(*pids), ownCPUTime()
-	times := run(*count)
+	times := run(*first+*before, *count)
 	elapsed := time.Since(from)
 	servers, own = processCPUTime(*pids)-servers, ownCPUTime()-own
 
@@ -64,7 +69,7 @@ func load(args []string) {
 }
 
 // runClients sends count requests from concurrent clients and returns the latency of each.
-func runClients(send request, members int, clients int, rows int, count int) []time.Duration {
+func runClients(send func(member int, index int), members int, clients int, count int) []time.Duration {
 	times := make([]time.Duration, count)
 	var next atomic.Int64
 	var all sync.WaitGroup
@@ -78,7 +83,7 @@ func runClients(send request, members int, clients int, rows int, count int) []t
 					return
 				}
 				from := time.Now()
-				send(i%members, index*7919%rows)
+				send(i%members, index)
 				times[index] = time.Since(from)
 			}
 		}(i)
@@ -87,32 +92,39 @@ func runClients(send request, members int, clients int, rows int, count int) []t
 	return times
 }
 
-func newEtcdRequest(urls []string, what string) request {
+// newValues returns a function that gives each row random bytes, which no store can compress.
+func newValues(size int) func(row int) []byte {
+	const poolBytes = 16 << 20
+	pool := make([]byte, poolBytes+size)
+	_, err := rand.Read(pool)
+	check(err)
+	return func(row int) []byte { return pool[row*size%poolBytes:][:size] }
+}
+
+func newEtcdRequest(urls []string, what string, value func(row int) []byte) request {
 	// Use one client per member, because a shared client would balance requests by itself.
-	senders := make([]func(string), len(urls))
-	text := strings.Repeat("v", valueBytes)
+	senders := make([]func(int), len(urls))
 	for i, url := range urls {
 		client := newEtcdClient(url)
-		senders[i] = func(key string) {
-			_, err := client.Put(context.Background(), key, text)
+		senders[i] = func(row int) {
+			_, err := client.Put(context.Background(), rowKey(row), string(value(row)))
 			check(err)
 		}
 		if what == "read" {
-			senders[i] = func(key string) {
-				response, err := client.Get(context.Background(), key)
+			senders[i] = func(row int) {
+				response, err := client.Get(context.Background(), rowKey(row))
 				check(err)
 				if response.Count != 1 {
-					check(fmt.Errorf("key %s not found", key))
+					check(fmt.Errorf("key %s not found", rowKey(row)))
 				}
 			}
 		}
 	}
-	return func(member int, row int) { senders[member](rowKey(row)) }
+	return func(member int, row int) { senders[member](row) }
 }
 
-func newHTTPRequest(urls []string, what string, query string, clients int) request {
+func newHTTPRequest(urls []string, what string, query string, clients int, value func(row int) []byte) request {
 	send := newHTTPSender(clients)
-	body := bytes.Repeat([]byte("v"), valueBytes)
 	return func(member int, row int) {
 		switch what {
 		case "get":
@@ -120,17 +132,16 @@ func newHTTPRequest(urls []string, what string, query string, clients int) reque
 		case "read":
 			send(http.MethodGet, urls[member]+rowKey(row)+query, nil)
 		default:
-			send(http.MethodPut, urls[member]+rowKey(row)+query, body)
+			send(http.MethodPut, urls[member]+rowKey(row)+query, value(row))
 		}
 	}
 }
 
-func newGatewayRequest(urls []string, clients int) request {
+func newGatewayRequest(urls []string, clients int, value func(row int) []byte) request {
 	send := newHTTPSender(clients)
-	text := bytes.Repeat([]byte("v"), valueBytes)
 	return func(member int, row int) {
 		// json.Marshal encodes byte slices as base64, which the gateway expects.
-		body, err := json.Marshal(map[string][]byte{"key": []byte(rowKey(row)), "value": text})
+		body, err := json.Marshal(map[string][]byte{"key": []byte(rowKey(row)), "value": value(row)})
 		check(err)
 		send(http.MethodPost, urls[member]+"/v3/kv/put", body)
 	}
