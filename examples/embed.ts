@@ -5,17 +5,15 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { configurationOf, runAgent, type Agent, type Announcement } from 'murmuration-cluster'
+import { runAgent, type Agent, type EmittedEvent } from 'murmuration-cluster'
 
 /** Port 0 selects a free port. The HTTP API is turned off. */
 function startAgent(name: string, dataDir: string, seeds: readonly string[]): Promise<Agent> {
-  return runAgent(
-    configurationOf({ name, dataDir, seeds, cluster: 'embedded', bind: '127.0.0.1:0', api: 'off' }),
-  )
+  return runAgent({ name, dataDir, seeds, cluster: 'embedded', bind: '127.0.0.1:0', api: 'off' })
 }
 
 /** Resolves when `agent` emits `event` for the named node. */
-function waitForEvent(agent: Agent, event: string, node: string): Promise<Announcement> {
+function waitForEvent(agent: Agent, event: string, node: string): Promise<EmittedEvent> {
   return new Promise((resolve) => {
     const unsubscribe = agent.subscribe((received) => {
       if (received.event !== event || received.node !== node) return

@@ -10,7 +10,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { configurationOf, runAgent } from 'murmuration-cluster'
+import { runAgent } from 'murmuration-cluster'
 import { Client } from 'murmuration-cluster/client'
 
 const base = await mkdtemp(join(tmpdir(), 'own-data-'))
@@ -20,16 +20,14 @@ async function startNode(name: string, settings: object) {
   const addresses = { bind: '127.0.0.1:0', api: '127.0.0.1:0' }
   const fastTimers = { probePeriod: 200, gossipPeriod: 50, proposerDelay: 100 }
   const dataDir = join(base, name)
-  const agent = await runAgent(
-    configurationOf({
-      ...addresses,
-      ...fastTimers,
-      name,
-      dataDir,
-      externalData: true,
-      ...settings,
-    }),
-  )
+  const agent = await runAgent({
+    ...addresses,
+    ...fastTimers,
+    name,
+    dataDir,
+    externalData: true,
+    ...settings,
+  })
   const port = String(nextPort++)
   const store = fork(new URL('store/store.ts', import.meta.url), {
     execArgv: ['--import', 'tsx'],

@@ -9,7 +9,7 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import * as v from 'valibot'
-import { formatToken, parseToken, Ring, tokenOf } from 'murmuration-cluster'
+import { formatToken, parseToken, Ring, tokenOf } from 'murmuration-cluster/ring'
 
 const [, , api = '127.0.0.1:7980', file] = process.argv
 

@@ -43,6 +43,18 @@ const PROGRAMS: Readonly<
     /'"fast"' is not assignable/,
   ],
   'a value of the wrong kind': [`configurationOf({ seeds: 7946 })`, /is not assignable/],
+  'plain settings for runAgent': [
+    `declare const env: Record<string, string | undefined>
+     declare const parsed: Readonly<Record<string, unknown>>
+     export const agents = [
+       runAgent({ expect: 1, probePeriod: 500 }, { signals: false }),
+       runAgent({ tokens: env['TOKENS'], profile: env['PROFILE'] ?? 'lan' }),
+       runAgent(parsed),
+     ]`,
+    undefined,
+  ],
+  'a mistyped setting for runAgent': [`runAgent({ sede: ['b:1'] })`, /'sede' does not exist/],
+  'a mistyped choice for runAgent': [`runAgent({ profile: 'lna' })`, /'"lna"' is not assignable/],
   'an event and its details': [
     `declare const agent: Agent
      agent.on('member.down', ({ node, details }) => {
@@ -83,7 +95,7 @@ const PROGRAMS: Readonly<
        await client.status({ keyspace: text, replication: text })
        client.events({ signal, after: text, types: undefined })
        client.watch({ signal, from: wait })
-       client.copies({ signal, repair: undefined })
+       client.dataPlaneTasks({ signal, repair: undefined })
      }`,
     undefined,
   ],
@@ -209,18 +221,21 @@ describe("the library's type declarations", () => {
     'mark each name in %s/deprecated.d.ts as deprecated, in favour of a current export',
     (folder) => {
       const checker = program.getTypeChecker()
-      const getExports = (file: string): ts.Symbol[] => {
-        const source = program.getSourceFile(resolve(folder, file))
+      const getExports = (path: string): ts.Symbol[] => {
+        const source = program.getSourceFile(resolve(path))
         const module = source && checker.getSymbolAtLocation(source)
         return module === undefined ? [] : checker.getExportsOfModule(module)
       }
-      const deprecated = getExports('deprecated.d.ts')
-      const current = getExports('index.d.ts').filter((each) => !deprecated.includes(each))
+      const deprecated = getExports(`${folder}/deprecated.d.ts`)
       expect(deprecated.length).toBeGreaterThan(0)
       for (const symbol of deprecated) {
         const tags = symbol.declarations?.map((each) => ts.getJSDocDeprecatedTag(each))
         const notice = ts.getTextOfJSDocComment(tags?.[0]?.comment) ?? ''
-        const successor = current.find(({ name }) => notice.includes(`\`${name}\``))
+        const entry = /`murmuration-cluster\/(.+)`/.exec(notice)?.[1]
+        const path = entry === undefined ? `${folder}/index.d.ts` : `dist/entry/${entry}.d.ts`
+        const successor = getExports(path).find(
+          (each) => !deprecated.includes(each) && notice.startsWith(`Use \`${each.name}\``),
+        )
         const isSame =
           successor !== undefined &&
           checker.getAliasedSymbol(successor) === checker.getAliasedSymbol(symbol)

@@ -34,7 +34,7 @@ export default async function open() {
   /**
    * Reads the first keys of a span. `[` marks an inclusive bound and `(` an exclusive one.
    *
-   * @type {(span: import('murmuration-cluster').Span) => Promise<Buffer[]>}
+   * @type {(span: import('murmuration-cluster/storage').Span) => Promise<Buffer[]>}
    */
   const readKeyPage = ({ from, to }) => {
     const bounds = [rangeBound('[', from), to === null ? '+' : rangeBound('(', to)]
@@ -61,7 +61,7 @@ export default async function open() {
     return all
   }
 
-  /** @param {readonly import('murmuration-cluster').Change[]} changes */
+  /** @param {readonly import('murmuration-cluster/storage').Change[]} changes */
   const write = async (changes) => {
     const batch = redis.multi()
     for (const { key, value } of changes)

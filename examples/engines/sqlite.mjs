@@ -48,7 +48,7 @@ export default function open(directory) {
 
     async *scan({ from, to }) {
       for (let next = from; ;) {
-        /** @type {import('murmuration-cluster').Entry[]} */
+        /** @type {import('murmuration-cluster/storage').Entry[]} */
         const rows = []
         let size = 0
         for (const { key, value } of span.iterate([next, to])) {

@@ -2,12 +2,10 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { configurationOf, runAgent } from 'murmuration-cluster'
+import { runAgent } from 'murmuration-cluster'
 
 const dataDir = await mkdtemp(join(tmpdir(), 'murmur-agent-'))
-const agent = await runAgent(
-  configurationOf({ bind: '127.0.0.1:0', api: 'off', dataDir, expect: 1 }),
-)
+const agent = await runAgent({ bind: '127.0.0.1:0', api: 'off', dataDir, expect: 1 })
 
 const lock = await agent.lock('report')
 console.log(`holding the lock with fencing token ${lock.token}`)

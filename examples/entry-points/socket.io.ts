@@ -1,14 +1,12 @@
 /** Connects two socket.io servers through their agents, and sends an event from one to the other. */
 import { createServer } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { configurationOf, runAgent } from 'murmuration-cluster'
+import { runAgent } from 'murmuration-cluster'
 import { createAdapter } from 'murmuration-cluster/socket.io'
 import { Server } from 'socket.io'
 
 async function startServer(seeds: readonly string[]) {
-  const agent = await runAgent(
-    configurationOf({ bind: '127.0.0.1:0', api: 'off', ephemeral: true, seeds }),
-  )
+  const agent = await runAgent({ bind: '127.0.0.1:0', api: 'off', ephemeral: true, seeds })
   return { agent, io: new Server(createServer(), { adapter: createAdapter(agent) }) }
 }
 

@@ -2,7 +2,7 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { configurationOf, runAgent } from 'murmuration-cluster'
+import { runAgent } from 'murmuration-cluster'
 import { Client } from 'murmuration-cluster/client'
 import { ReplicatedStore, type RowStorage, type StoreRow } from 'murmuration-cluster/store'
 
@@ -27,7 +27,7 @@ const storage: RowStorage = {
 
 const dataDir = await mkdtemp(join(tmpdir(), 'store-'))
 const addresses = { bind: '127.0.0.1:0', api: '127.0.0.1:0' }
-const agent = await runAgent(configurationOf({ ...addresses, dataDir, expect: 1, ownData: true }))
+const agent = await runAgent({ ...addresses, dataDir, expect: 1, ownData: true })
 const client = new Client({ agents: agent.api })
 while ((await client.moves()).epoch === null)
   await new Promise((resolve) => setTimeout(resolve, 50))

@@ -6,10 +6,10 @@
  * A heartbeat is `NAME ADDRESS`: the sender's name and a random address that it knows, so that all
  * nodes discover each other. A leave message is `-NAME`.
  *
- * @import { SimulatedEffect, SimulatedNode, SimulatedMachine } from 'murmuration-cluster'
+ * @import { SimulatedEffect, SimulatedNode, SimulatedMachine } from 'murmuration-cluster/simulate'
  */
 
-/** @satisfies {import('murmuration-cluster').SettingDeclarations} */
+/** @satisfies {import('murmuration-cluster/core').SettingDeclarations} */
 export const settings = {
   interval: {
     kind: 'number',

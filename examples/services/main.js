@@ -9,7 +9,7 @@ import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { Agent as Connections, createServer, request } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { configurationOf, runAgent } from 'murmuration-cluster'
+import { runAgent } from 'murmuration-cluster'
 
 const INSTANCES = [1, 2, 3]
 const REQUESTS_PER_SECOND = 200
@@ -28,7 +28,7 @@ async function serve(name, seed) {
   const at = server.address()
   const port = at !== null && typeof at === 'object' ? at.port : 0
   const agent = await runAgent(
-    configurationOf({ name, ephemeral: true, seeds: [seed], bind: '127.0.0.1:0', api: 'off' }),
+    { name, ephemeral: true, seeds: [seed], bind: '127.0.0.1:0', api: 'off' },
     { server },
   )
   agent.serve({ name: 'web', port })
@@ -46,9 +46,12 @@ async function startInstance(/** @type {number} */ instance, seed) {
 }
 
 async function startBalancer() {
-  const agent = await runAgent(
-    configurationOf({ name: 'balancer', ephemeral: true, bind: '127.0.0.1:0', api: 'off' }),
-  )
+  const agent = await runAgent({
+    name: 'balancer',
+    ephemeral: true,
+    bind: '127.0.0.1:0',
+    api: 'off',
+  })
   const connections = new Connections({ keepAlive: true })
   let turn = 0
   const server = createServer((incoming, response) => {

@@ -5,10 +5,10 @@ import type { CustomSettings } from '../cluster/cluster-settings.js'
 import type { Node, NodeCommand } from '../cluster/node.js'
 import type { HostId } from '../gossip/identity.js'
 import type { Ring } from '../ring/ring.js'
-import type { StopHow } from './api/sources.js'
+import type { StopMode } from './api/sources.js'
 import type { LegacyNameValues } from './disk/legacy-names.js'
 import type { AgentEvent, EventName } from './events/events.js'
-import type { Listener } from './events/journal.js'
+import type { AgentEventListener } from './events/journal.js'
 import type { Log, PinoLogger, WinstonLogger } from './events/log.js'
 import type { ProgramNode } from './key-owners.js'
 import type { Resolver } from './net/seeds.js'
@@ -75,9 +75,14 @@ export interface AgentCore {
    */
   command(command: NodeCommand): string | undefined
   /** Calls `listener` for every later event. Returns a function that unsubscribes. */
-  subscribe(listener: Listener): () => void
+  subscribe(listener: AgentEventListener): () => void
   /** Like `subscribe`, for one kind of event, with typed details. */
   on<Name extends EventName>(event: Name, listener: (entry: AgentEvent<Name>) => void): () => void
+  /**
+   * Returns the agents of the cluster, including this one and excluding those that have left. Those
+   * that are down are included, so check `liveness`. The `member.*` events report changes.
+   */
+  members(): readonly ProgramNode[]
   /** Returns the current token ring. Its members are identified by host ID. */
   ring(): Ring
   /**
@@ -99,6 +104,8 @@ export interface AgentCore {
    *
    * @throws {OperatorError} if the cluster is not encrypted
    */
+  joinToken(): Promise<string>
+  /** @deprecated Use `joinToken`. */
   joinCode(): Promise<string>
   /**
    * Stops the agent. `leave` and `drain` first notify the other nodes and release all locks: their
@@ -107,5 +114,5 @@ export interface AgentCore {
    *
    * @param how defaults to `drain`
    */
-  stop(how?: StopHow): Promise<void>
+  stop(how?: StopMode): Promise<void>
 }

@@ -16,7 +16,7 @@ import type { ApiSources, DataPlaneStatus } from './api/sources.js'
 import type { Throughput } from './api/throughput.js'
 import type { Configuration } from './configuration/configuration.js'
 import type { EventDetails, EventName } from './events/events.js'
-import type { Listener } from './events/journal.js'
+import type { AgentEventListener } from './events/journal.js'
 import type { Log } from './events/log.js'
 import type { KeyringOwner } from './health/connectivity-monitor.js'
 import type { LocalFindings } from './health/local-findings.js'
@@ -112,7 +112,7 @@ export interface Host extends StartupContext {
   command(command: NodeCommand): string | undefined
   /** Sets or deletes a metadata entry of this node. Returns the reason if it is rejected. */
   publish(key: ReservedKey, value: Uint8Array | null): string | undefined
-  subscribe(listener: Listener): () => void
+  subscribe(listener: AgentEventListener): () => void
   /** @param about the member that the event concerns; by default, this node */
   emit<Name extends EventName>(
     event: Name,

@@ -62,6 +62,10 @@ export class KeyOwners {
     return this.refreshCache().ring
   }
 
+  listNodes(): ProgramNode[] {
+    return [...this.refreshCache().nodes.values()]
+  }
+
   /** Returns the node with this host ID, or undefined if it is unknown. */
   findNode(hostId: HostId): ProgramNode | undefined {
     return this.refreshCache().nodes.get(hostId)

@@ -52,7 +52,7 @@ import type { AgentCore, AgentOptions } from './agent-interface.js'
 import { encodeApiAddress } from './api/api-metadata.js'
 import type { AccessControl } from './api/api-security.js'
 import type { Api } from './api/server.js'
-import type { StopHow } from './api/sources.js'
+import type { StopMode } from './api/sources.js'
 import { collectTrafficCounters } from './api/traffic.js'
 import type { Configuration } from './configuration/configuration.js'
 import { LiveSettings } from './configuration/live-settings.js'
@@ -68,7 +68,7 @@ import { StateLostError } from './disk/state-database.js'
 import { StateStore } from './disk/state-store.js'
 import { Driver } from './driver.js'
 import { suggestEventName } from './events/event-names.js'
-import type { Announcement } from './events/event-types.js'
+import type { EmittedEvent } from './events/event-types.js'
 import {
   EVENT_DEFINITIONS,
   isEvent,
@@ -77,7 +77,7 @@ import {
   type EventDetails,
   type EventName,
 } from './events/events.js'
-import { Journal, type Listener } from './events/journal.js'
+import { Journal, type AgentEventListener } from './events/journal.js'
 import { silentLog, type Log } from './events/log.js'
 import { reportLogFileProblems } from './health/log-file-finding.js'
 import { OperatorError } from './failure.js'
@@ -387,7 +387,7 @@ export class RunningAgent implements AgentCore, Host {
     return undefined
   }
 
-  subscribe(listener: Listener): () => void {
+  subscribe(listener: AgentEventListener): () => void {
     return this.journal.subscribe(validateListener(listener))
   }
 
@@ -402,6 +402,10 @@ export class RunningAgent implements AgentCore, Host {
     })
   }
 
+  members(): readonly ProgramNode[] {
+    return this.owners.listNodes().filter(({ state }) => state !== 'left')
+  }
+
   ring(): Ring {
     return this.owners.ring
   }
@@ -414,7 +418,11 @@ export class RunningAgent implements AgentCore, Host {
     return getCustomSettings(this.node.record?.record.config ?? [])
   }
 
-  async joinCode(): Promise<string> {
+  joinCode(): Promise<string> {
+    return this.joinToken()
+  }
+
+  async joinToken(): Promise<string> {
     const { keyring, cluster } = this.configuration
     if (keyring === '')
       throw new OperatorError(
@@ -436,7 +444,7 @@ export class RunningAgent implements AgentCore, Host {
     })
   }
 
-  async stop(how: StopHow = 'drain'): Promise<void> {
+  async stop(how: StopMode = 'drain'): Promise<void> {
     // Validate first, because a stop that fails halfway cannot be retried.
     if (!['leave', 'drain', 'now'].includes(how))
       throw new TypeError(
@@ -542,7 +550,7 @@ export class RunningAgent implements AgentCore, Host {
     return this.deps.features.states.find((state) => state[name] !== undefined)?.[name]
   }
 
-  private async leaveGracefully(how: StopHow): Promise<void> {
+  private async leaveGracefully(how: StopMode): Promise<void> {
     this.seeds.stop()
     this.emit('agent.stopping', { how })
     if (how === 'now' || !this.node.view(monotonic()).started) return
@@ -575,7 +583,7 @@ export class RunningAgent implements AgentCore, Host {
     )
   }
 
-  private async close(how: StopHow): Promise<void> {
+  private async close(how: StopMode): Promise<void> {
     this.emit('agent.stopped', { how })
     await this.deps.scopes.root.close()
     const stoppedError = new OperatorError(
@@ -760,7 +768,7 @@ export class RunningAgent implements AgentCore, Host {
     this.journal.emit({ level, event, about, details }, this.logEvent)
   }
 
-  private readonly logEvent = (entry: Announcement): void => this.log.event(entry)
+  private readonly logEvent = (entry: EmittedEvent): void => this.log.event(entry)
 
   /** Whether the keyring is the one in the data directory. */
   private get hasManagedKeyring(): boolean {

@@ -93,11 +93,6 @@ export async function startAgent(
   requested: Configuration,
   options: AgentOptions,
 ): Promise<AgentCore> {
-  // JavaScript callers have no type check and may pass raw settings by mistake.
-  if (!isConfiguration(requested))
-    throw new TypeError(
-      'runAgent expects the result of configurationOf: runAgent(configurationOf({ ... }))',
-    )
   try {
     return await withFreeDataDirectory(requested, (configuration) =>
       runStartupSteps(entries, configuration, options),
@@ -105,10 +100,6 @@ export async function startAgent(
   } catch (error) {
     throw renderErrorForOrigins(requested.origins, error)
   }
-}
-
-function isConfiguration(value: unknown): value is Configuration {
-  return typeof value === 'object' && value !== null && 'origins' in value
 }
 
 async function runStartupSteps(

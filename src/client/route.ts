@@ -30,7 +30,7 @@ export interface MediaBody {
 type Body = Schema | MediaBody
 
 export interface RouteDeclaration {
-  /** The name of the client method that calls this route. */
+  /** The OpenAPI `operationId`. It is frozen, and `Client` has a method or an alias of this name. */
   readonly name: string
   /** What the route does, for the OpenAPI description. */
   readonly summary: string

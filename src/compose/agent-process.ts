@@ -6,8 +6,8 @@
 import winston from 'winston'
 import { command, msg } from '../base/message.js'
 import { runAgent, type Agent } from './agent.js'
-import type { StopHow } from '../agent/api/sources.js'
-import type { Configuration, Loaded } from '../agent/configuration/configuration.js'
+import type { StopMode } from '../agent/api/sources.js'
+import type { Configuration, ConfigurationResult } from '../agent/configuration/configuration.js'
 import { getExitCode } from '../agent/process/exit-codes.js'
 import { OperatorError } from '../agent/failure.js'
 import { reloadWatchedFiles } from '../agent/system/file-watch.js'
@@ -26,7 +26,7 @@ const STOP_MODE_BY_SIGNAL = {
   SIGTERM: 'drain',
   SIGHUP: 'drain',
   SIGINT: 'leave',
-} as const satisfies Record<string, StopHow>
+} as const satisfies Record<string, StopMode>
 /**
  * Used if a signal ends the process before the agent has stopped: 128 plus the signal number, as in
  * a shell.
@@ -57,7 +57,9 @@ export interface ProcessHost {
 }
 
 /** The warnings and legacy values found while loading the settings. */
-type LoadDiagnostics = Partial<Pick<Extract<Loaded, { kind: 'settled' }>, 'warnings' | 'misread'>>
+type LoadDiagnostics = Partial<
+  Pick<Extract<ConfigurationResult, { kind: 'settled' }>, 'warnings' | 'misread'>
+>
 
 /**
  * Runs an agent until it stops, and returns the exit code. Operator errors are logged, not thrown.
@@ -146,7 +148,7 @@ async function printJoinInstructions(
     return
   }
   const flags = [...(kv ? ['--kv'] : []), ...(ownData ? ['--own-data'] : [])]
-  const lines = await agent.joinCode().then(
+  const lines = await agent.joinToken().then(
     (joinToken) => formatJoinInstructions(joinToken, flags),
     () => [],
   )

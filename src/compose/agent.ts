@@ -1,6 +1,12 @@
 /** The public agent: the kernel together with the features in `src/features/list.ts`. */
 import type { AgentCore, AgentOptions } from '../agent/agent-interface.js'
-import type { Configuration } from '../agent/configuration/configuration.js'
+import type {
+  AgentSettings,
+  RuntimeKeys,
+  RuntimeText,
+  UsualSettings,
+} from '../agent/configuration/agent-settings.js'
+import { toConfiguration, type Configuration } from '../agent/configuration/configuration.js'
 import { startAgent } from '../agent/start.js'
 import type { ChannelsFacade } from '../features/channels/index.js'
 import { FEATURES } from '../features/list.js'
@@ -13,7 +19,7 @@ import type { ShardingFacade } from '../features/sharding/index.js'
  * An agent embedded in this process.
  *
  * @example
- *   const agent = await runAgent(configurationOf({ name: 'worker-1', seeds: ['10.0.0.2:7946'] }))
+ *   const agent = await runAgent({ name: 'worker-1', seeds: ['10.0.0.2:7946'] })
  *   agent.on('member.down', ({ node }) => console.log(`${node} is down`))
  *   await agent.joined
  *   const [first] = agent.ownersOf('job 17')
@@ -31,16 +37,26 @@ export interface Agent
  * Starts an agent in this process: binds its sockets, opens its data directory and, unless `api` is
  * `off`, serves the HTTP API.
  *
+ * @param settings any agent settings, or the result of `configurationOf` or `loadConfiguration`
+ * @throws {RangeError} listing every invalid setting
  * @throws {OperatorError} if the agent cannot start. Nothing is left open in that case.
  *
  * @example
- *   const agent = await runAgent(configurationOf({ name: 'worker-1', dataDir: './data' }))
+ *   const agent = await runAgent({ name: 'worker-1', dataDir: './data' })
  *   await agent.ready
  */
-export async function runAgent(
-  requested: Configuration,
-  options: AgentOptions = {},
-): Promise<Agent> {
+export function runAgent(settings: UsualSettings, options?: AgentOptions): Promise<Agent>
+/** Starts an agent with settings whose names are known only at runtime. */
+export function runAgent<T extends Readonly<Record<string, unknown>>>(
+  settings: RuntimeKeys<T>,
+  options?: AgentOptions,
+): Promise<Agent>
+/** Starts an agent with rare settings, with values from the environment, or from a configuration. */
+export function runAgent<Text extends string>(
+  settings: AgentSettings<RuntimeText<Text>> | Configuration,
+  options?: AgentOptions,
+): Promise<Agent>
+export async function runAgent(settings: unknown, options: AgentOptions = {}): Promise<Agent> {
   // oxlint-disable-next-line typescript/consistent-type-assertions -- features add their facades
-  return (await startAgent(FEATURES, requested, options)) as Agent
+  return (await startAgent(FEATURES, toConfiguration(settings), options)) as Agent
 }

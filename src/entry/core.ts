@@ -30,3 +30,16 @@ export type { MetadataEntryView, SeedView } from '../gossip/view.js'
 
 export { Node } from '../cluster/node.js'
 export type { NodeCommand, NodeEvent, NodeOptions } from '../cluster/node.js'
+export type { Keyspace } from '../cluster/keyspace.js'
+export type { Endpoint, Endpoints } from '../cluster/reports/endpoints.js'
+export type { RingClash, RingNode, RingStatus } from '../cluster/reports/ring-status.js'
+export type { ClusterStatus, NodeState, NodeStatus } from '../cluster/reports/status.js'
+export type { Waiting } from '../cluster/reports/waiting.js'
+
+export { resolveSettings, withDefaults } from '../base/settings.js'
+export type {
+  Setting,
+  SettingDeclarations,
+  SettingProblem,
+  SettingValues,
+} from '../base/settings.js'

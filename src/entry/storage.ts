@@ -11,7 +11,7 @@ export {
   StorageError,
 } from '../base/storage.js'
 export type { Change, Digest, Engine, Entry, Span, Storage } from '../base/storage.js'
-export type { StorageErrorCode } from '../base/storage.js'
+export type { OpenEngine, StorageErrorCode } from '../base/storage.js'
 export { MAX_WAL_RECORD_BYTES } from '../features/kv/core/wal.js'
 export type { Logged, Position, Wal } from '../features/kv/core/wal.js'
 export { Digester } from '../features/kv/core/digester.js'

@@ -156,7 +156,7 @@ export class ReplicatedStore {
     const hostId = this.routing.servingHostId ?? (await client.info()).hostId
     const bytes = await storage.size?.()
     await this.routing.refresh()
-    await client.serve(this.routing.table.epoch, {
+    await client.reportStoreEpoch(this.routing.table.epoch, {
       id,
       address,
       ...(bytes !== undefined && { bytes }),
@@ -165,7 +165,7 @@ export class ReplicatedStore {
   }
 
   private async followTasks(signal: AbortSignal): Promise<void> {
-    for await (const task of this.agent.client.copies({ signal })) {
+    for await (const task of this.agent.client.dataPlaneTasks({ signal })) {
       // An `over` event is lost if the connection is down, but a drop also means that nothing moves.
       const name = 'move' in task ? task.move : 'drop'
       for (const [each, controller] of this.runningTasks) {

@@ -22,9 +22,7 @@ afterEach(async () => {
 
 async function startAgent(name: string, settings: AgentSettings = {}): Promise<Agent> {
   const defaults = { name, bind: '127.0.0.1:0', api: 'off', dataDir: join(base, name) }
-  const agent = await runAgent(
-    configurationOf({ ...defaults, probePeriod: 100, gossipPeriod: 50, ...settings }),
-  )
+  const agent = await runAgent({ ...defaults, probePeriod: 100, gossipPeriod: 50, ...settings })
   agents.push(agent)
   return agent
 }
@@ -40,6 +38,26 @@ test('joined resolves on meeting another agent, or immediately without seeds', a
   const b = await startAgent('b', { seeds: [a.address] })
   await b.joined
   expect(countUpNodes(b)).toBe(2)
+})
+
+test('members lists every agent with its liveness, and omits one that has left', async () => {
+  const a = await startAgent('a')
+  await a.joined
+  const listMembers = () =>
+    a
+      .members()
+      .map(({ name, liveness }) => `${name} ${liveness}`)
+      .sort()
+  expect(a.members()).toMatchObject([{ hostId: a.hostId, address: a.address, liveness: 'up' }])
+  const b = await startAgent('b', { seeds: [a.address] })
+  const c = await startAgent('c', { seeds: [a.address] })
+  await Promise.all([b.joined, c.joined])
+  await until(() => listMembers().join() === 'a up,b up,c up')
+  await b.stop('drain')
+  await until(() => listMembers().join() === 'a up,b down,c up')
+  await c.stop('leave')
+  await until(() => listMembers().length === 2)
+  expect(listMembers()).toEqual(['a up', 'b down'])
 })
 
 test('joined resolves if another agent makes contact while seed resolution hangs', async () => {
@@ -122,8 +140,9 @@ test('an application can read custom cluster settings and is notified of changes
 })
 
 test('invalid arguments throw, or only warn if released versions accepted them', async () => {
-  const rawSettings = { api: 'off' } as unknown as Parameters<typeof runAgent>[0]
-  await expect(runAgent(rawSettings)).rejects.toThrow('runAgent(configurationOf({ ... }))')
+  for (const notSettings of [undefined, null, 'worker-1', []])
+    await expect(runAgent(notSettings as never)).rejects.toThrow(TypeError)
+  await expect(runAgent({ api: 'off', sede: 'b:1' } as never)).rejects.toThrow(RangeError)
   const agent = await startAgent('a', { expect: 1 })
   await expect(agent.lead('a', undefined as never)).rejects.toThrow(/function, not undefined/)
   await expect(agent.lock(17 as never)).rejects.toThrow('the number 17')

@@ -46,7 +46,7 @@ async function startCluster(
   settings: Readonly<Record<string, unknown>> = {},
 ): Promise<readonly [Agent, Agent]> {
   const a = await start('a', { ...settings, new: true })
-  const joinSettings = { ...settings, join: await a.joinCode() }
+  const joinSettings = { ...settings, join: await a.joinToken() }
   const b = await start('b', joinSettings)
   await start('c', joinSettings)
   // A joining node already has the ring record, so also wait until all nodes are normal.
@@ -84,7 +84,7 @@ test('--new does not bootstrap a second ring after the first node lost its disk 
   // Now that the node is removed, only its old directory blocks a new cluster.
   const next = expect.stringContaining(`move ${join(base, 'kept')} out of its parent directory`)
   await expect(start('a', firstNodeSettings)).rejects.toMatchObject({ ...rejection, next })
-  await start('a', { bind: a.address, join: await b.joinCode() })
+  await start('a', { bind: a.address, join: await b.joinToken() })
   await until(() => ringSize(b) === 3)
 })
 
@@ -168,7 +168,7 @@ test('rows.old-disk survives a restart, and the node can be replaced only from a
     steps: [{ argv: ['mv', join(base, 'a'), join(base, 'a.away')] }, { do: 'mend' }],
   })
   renameSync(join(base, 'a'), join(base, 'a.away'))
-  const successor = await start('a', { ...replaceSettings, join: await b.joinCode() })
+  const successor = await start('a', { ...replaceSettings, join: await b.joinToken() })
   await until(() => b.ring().members.some(({ id }) => id === successor.hostId))
   await until(() => ringSize(b) === 3)
   await successor.stop('drain')

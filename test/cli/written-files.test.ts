@@ -14,7 +14,10 @@ import {
   MAX_CONFIGURATION_BYTES,
   readBoundedFile,
 } from '../../src/agent/configuration/configuration-file.js'
-import { loadConfiguration, type Loaded } from '../../src/agent/configuration/configuration.js'
+import {
+  loadConfiguration,
+  type ConfigurationResult,
+} from '../../src/agent/configuration/configuration.js'
 import { openKeyring } from '../../src/agent/disk/keyring-file.js'
 import { decodeTextFile } from '../../src/client/text-file.js'
 import { runCli } from '../../src/cli/run.js'
@@ -57,7 +60,7 @@ const shells: readonly (readonly [string, (first: string, appended?: string) => 
   ],
 ]
 
-function load(config: string): Promise<Loaded> {
+function load(config: string): Promise<ConfigurationResult> {
   return loadConfiguration({
     flags: { config: file(config) },
     env: {},

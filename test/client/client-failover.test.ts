@@ -333,7 +333,7 @@ test('a reinstalled agent with no peers does not make the client forget the othe
   stubs.gossipOverrides = [{ ring: { epoch: 1, digest: 'd' } }]
   const client = new Client({ agents: '127.0.0.1:1', fetch: stubs.fetch })
   const requestAndDiscover = async (): Promise<void> => {
-    await client.description()
+    await client.openApi()
     await new Promise((resolve) => setImmediate(resolve))
   }
   await requestAndDiscover()

@@ -179,7 +179,7 @@ test('a lock request ends immediately on abort, whatever the abort reason', asyn
   const server = createServer((_, response) => response.end('{"alive":true}'))
   await once(server.listen(port, '127.0.0.1'), 'listening')
   const client = new Client({ agents: `127.0.0.1:${port}` })
-  await client.description()
+  await client.openApi()
   server.closeAllConnections()
   server.close()
   const stop = new AbortController()

@@ -1,6 +1,7 @@
 /** The exported classes keep the members that they had in c9db32be. */
 import { expect, test } from '@jest/globals'
 import { ALL_KEYS } from '../../src/base/storage.js'
+import { Client } from '../../src/client/index.js'
 import { DataPlane, HybridClock, MemoryStorage, Merging, NodeSight } from '../../src/index.js'
 
 test.each([
@@ -33,4 +34,16 @@ test('repair watermarks can be written and read under their released field names
   const key = Uint8Array.of(1)
   expect((await store.boundsNow()).at(key)).toEqual({ promise: 20, floor: 10 })
   expect((await store.readWatermarks()).at(key)).toEqual({ writeBarrier: 20, purgeWatermark: 10 })
+})
+
+test.each([
+  ['repair', 'repairStatus', []],
+  ['sayHealth', 'reportHealth', ['web', 'failing', 'a reason']],
+  ['copies', 'dataPlaneTasks', [{ repair: true }]],
+  ['serve', 'reportStoreEpoch', [7, { id: 'a' }]],
+  ['endServing', 'reportStoreStopped', []],
+  ['description', 'openApi', []],
+] as const)('Client.%s calls its successor %s', (released, current, args) => {
+  const client = Object.assign(new Client(), { [current]: (...received: unknown[]) => received })
+  expect(Reflect.apply(client[released], client, args)).toEqual(args)
 })

@@ -4,7 +4,7 @@
  * longer retained.
  */
 import type { ServerResponse } from 'node:http'
-import { flattenEvent, type Announcement } from '../events/event-types.js'
+import { flattenEvent, type EmittedEvent } from '../events/event-types.js'
 import type { Journal } from '../events/journal.js'
 import { StreamSet } from './stream-set.js'
 import type { Scope } from '../system/scope.js'
@@ -49,7 +49,7 @@ export class EventStream extends StreamSet {
   }
 }
 
-function formatServerSentEvent(entry: Announcement): string {
+function formatServerSentEvent(entry: EmittedEvent): string {
   return `id: ${entry.id}\nevent: ${entry.event}\ndata: ${JSON.stringify(flattenEvent(entry))}\n\n`
 }
 

@@ -18,7 +18,7 @@ import type { Readiness } from '../health/readiness.js'
 import type { Scope } from '../system/scope.js'
 
 /** How an agent can be stopped. */
-export type StopHow = 'leave' | 'drain' | 'now'
+export type StopMode = 'leave' | 'drain' | 'now'
 
 /** An audit entry for an operator's request, whether or not it succeeded. */
 export interface OperatorAction {
@@ -77,7 +77,7 @@ export interface ApiSources {
   /** Records an authenticated operator request. */
   auditOperatorAction(action: OperatorAction): void
   /** Starts stopping the agent, without waiting for it. */
-  stop(how: StopHow): void
+  stop(how: StopMode): void
   /** The API certificate's expiry in epoch milliseconds, or undefined for plain HTTP. */
   certificateExpiry?(): number | undefined
   /** The path of the agent's keyring, if it has one. */

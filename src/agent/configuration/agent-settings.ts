@@ -1,7 +1,7 @@
 /**
- * Types of the settings that an application passes to `configurationOf`. The compiler rejects
- * misspelled literal names and values. Values known only at runtime, such as environment variables,
- * pass the compiler and are validated by `configurationOf`.
+ * Types of the settings that an application passes to `runAgent` or `configurationOf`. The compiler
+ * rejects misspelled literal names and values. Values known only at runtime, such as environment
+ * variables, pass the compiler and are validated by the call.
  */
 import type {
   ChoiceSetting,

@@ -37,7 +37,7 @@ export interface Configuration extends SettingValues<typeof coreAgentSettings> {
 }
 
 /** The result of loading settings: a valid configuration (`settled`), or all problems found. */
-export type Loaded =
+export type ConfigurationResult =
   | {
       readonly kind: 'settled'
       readonly configuration: Configuration
@@ -50,7 +50,7 @@ export type Loaded =
   | { readonly kind: 'refused'; readonly problems: readonly string[] }
 
 /** Where settings are read from. */
-export interface Sources {
+export interface ConfigurationSources {
   /**
    * Values from the command line or the application, by setting name (`dataDir`). Undefined means
    * not set.
@@ -64,7 +64,9 @@ export interface Sources {
 type RawSettings = Readonly<Record<string, unknown>>
 
 /** Reads settings as `murmur agent` does: a file, then variables, then flags. */
-export async function loadConfiguration(sources: Sources): Promise<Loaded> {
+export async function loadConfiguration(
+  sources: ConfigurationSources,
+): Promise<ConfigurationResult> {
   const flags = omitUndefined(sources.flags)
   const { env, quoted } = readEnvironment(sources.env)
   const cliApi = 'api' in flags || 'api' in env ? undefined : readCliApiVariable(sources.env)
@@ -155,6 +157,24 @@ export function configurationOf(settings: RawSettings): Configuration {
   )
 }
 
+/**
+ * Returns the configuration for the first argument of `runAgent`.
+ *
+ * @throws {TypeError} if it is not an object
+ * @throws {RangeError} listing every invalid setting
+ */
+export function toConfiguration(settings: unknown): Configuration {
+  if (typeof settings !== 'object' || settings === null || Array.isArray(settings))
+    throw new TypeError(`The agent's settings must be an object, such as { name: 'worker-1' }`)
+  if (isConfiguration(settings)) return settings
+  const raw: RawSettings = { ...settings }
+  return configurationOf(raw)
+}
+
+function isConfiguration(value: object): value is Configuration {
+  return 'origins' in value
+}
+
 function buildConfiguration(
   settings: RawSettings,
   origins: Origins,
@@ -209,7 +229,7 @@ interface EnvironmentSettings {
 const QUOTED_PATTERN = /^(["'])(.*)\1$/
 
 /** Empty variables are treated as unset. */
-function readEnvironment(variables: Sources['env']): EnvironmentSettings {
+function readEnvironment(variables: ConfigurationSources['env']): EnvironmentSettings {
   const env: Record<string, string> = {}
   const quoted: Record<string, string> = {}
   for (const [key, variable] of VARIABLE_BY_SETTING) {
@@ -225,7 +245,7 @@ function readEnvironment(variables: Sources['env']): EnvironmentSettings {
 const CLI_API_VARIABLE = 'MURMUR_API'
 
 /** Returns MURMUR_API if it is a valid listen address. See `apiElse`. */
-function readCliApiVariable(variables: Sources['env']): string | undefined {
+function readCliApiVariable(variables: ConfigurationSources['env']): string | undefined {
   const value = (variables[CLI_API_VARIABLE] ?? '').replace(QUOTED_PATTERN, '$2')
   return value === '' || coreAgentSettings.api.problem(value) !== undefined ? undefined : value
 }
@@ -288,7 +308,7 @@ const WARN_ONLY_VARIABLES: readonly string[] = [
 
 /** Reports variables whose name is close to a setting's. Other unknown variables are ignored. */
 function findMisspelledVariables(
-  env: Sources['env'],
+  env: ConfigurationSources['env'],
 ): Readonly<Record<'refused' | 'warned', string[]>> {
   const names = [...VARIABLE_BY_SETTING.values()]
   const [refused, warned]: [string[], string[]] = [[], []]

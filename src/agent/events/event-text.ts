@@ -1,12 +1,12 @@
 /** Formats an event as a line of text: its name, its subject, then its details. */
 import { PHI_CRASH_PROOF } from '../../gossip/probes/phi.js'
-import type { Announcement, Detail } from './event-types.js'
+import type { EmittedEvent, Detail } from './event-types.js'
 
 /**
  * @param localHostId the emitting agent's host ID. Names alone are ambiguous, because a replacement
  *   can share the name of the node that it replaces.
  */
-export function formatEvent(entry: Announcement, localHostId: string = entry.hostId): string {
+export function formatEvent(entry: EmittedEvent, localHostId: string = entry.hostId): string {
   const isAboutSelf = entry.node === entry.agent && entry.hostId === localHostId
   const subject = isAboutSelf ? '' : ` ${entry.node} (${entry.hostId.slice(0, 8)})`
   const details = Object.entries(entry.details)

@@ -6,15 +6,10 @@ export type LogLevel = 'error' | 'warn' | 'info' | 'debug'
 
 /** The value of an event detail: any JSON value. */
 export type Detail =
-  | string
-  | number
-  | boolean
-  | null
-  | readonly Detail[]
-  | { readonly [key: string]: Detail }
+  string | number | boolean | null | readonly Detail[] | { readonly [key: string]: Detail }
 
 /** An event as delivered to logs, the event stream and embedding applications. */
-export interface Announcement {
+export interface EmittedEvent {
   /** A unique ID of the form RUN-SEQUENCE, in which RUN identifies this run of the agent. */
   readonly id: string
   /** ISO 8601, UTC. */
@@ -39,13 +34,13 @@ export interface EventPayload {
 }
 
 /** Returns the event as one flat object, as in a JSON log line. */
-export function flattenEvent(entry: Announcement): Readonly<Record<string, Detail>> {
+export function flattenEvent(entry: EmittedEvent): Readonly<Record<string, Detail>> {
   const { time, level } = entry
   return { time, level, ...getEventFields(entry) }
 }
 
 /** Returns the flat fields other than time and level. */
-export function getEventFields(entry: Announcement): Readonly<Record<string, Detail>> {
+export function getEventFields(entry: EmittedEvent): Readonly<Record<string, Detail>> {
   const { event, node, hostId, agent, id } = entry
   return { event, node, hostId, agent, ...entry.details, id }
 }

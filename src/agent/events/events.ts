@@ -10,7 +10,7 @@ import type { ObsoleteRange } from '../../cluster/ring-event.js'
 import type { Accuser } from '../../gossip/event.js'
 import type { Identity } from '../../gossip/identity.js'
 import { formatRange } from '../../ring/range.js'
-import type { Announcement, Detail, LogLevel, EventPayload } from './event-types.js'
+import type { EmittedEvent, Detail, LogLevel, EventPayload } from './event-types.js'
 
 /**
  * The node events that the agent emits as they are. Of the lock events, it emits only its own
@@ -279,7 +279,7 @@ export type EventDetails = {
 
 /** An event with details typed by its name. Without a type argument, the union of all events. */
 export type AgentEvent<Name extends EventName = EventName> = {
-  readonly [K in Name]: Announcement & {
+  readonly [K in Name]: EmittedEvent & {
     readonly event: K
     readonly details: EventDetails[K]
   }
@@ -287,7 +287,7 @@ export type AgentEvent<Name extends EventName = EventName> = {
 
 /** Narrows an event by its name. */
 export function isEvent<Name extends EventName>(
-  source: Announcement,
+  source: EmittedEvent,
   name: Name,
 ): source is AgentEvent<Name> {
   return source.event === name

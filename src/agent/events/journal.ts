@@ -5,17 +5,17 @@
  */
 import { formatIsoTime } from './iso-time.js'
 import type { HostId } from '../../gossip/identity.js'
-import type { Announcement, EventPayload } from './event-types.js'
+import type { EmittedEvent, EventPayload } from './event-types.js'
 
 /** The number of events retained for replay. Each takes a few hundred bytes. */
 const DEFAULT_CAPACITY = 4096
 
 /** Receives the events of an agent. */
-export type Listener = (entry: Announcement) => void
+export type AgentEventListener = (entry: EmittedEvent) => void
 
 export interface MissedEvents {
   /** The retained events after the given ID, oldest first. */
-  readonly missed: readonly Announcement[]
+  readonly missed: readonly EmittedEvent[]
   /**
    * Whether some missed events are no longer retained, or the ID is from another run of the agent.
    */
@@ -55,14 +55,14 @@ export class Journal {
   private readonly now: () => number
   private readonly capacity: number
   /** A ring buffer, bounded by the capacity. Event n is stored at n modulo the capacity. */
-  private readonly buffer: Announcement[] = []
+  private readonly buffer: EmittedEvent[] = []
   /** Bounded by the subscribers, which the event stream limits. */
-  private readonly listeners = new Set<Listener>()
+  private readonly listeners = new Set<AgentEventListener>()
   /**
    * The event being delivered, followed by those that its listeners emitted. Bounded by what
    * listeners emit synchronously.
    */
-  private readonly undelivered: Announcement[] = []
+  private readonly undelivered: EmittedEvent[] = []
 
   /**
    * @param now returns epoch milliseconds. Its first value identifies this run, so that IDs from
@@ -85,10 +85,10 @@ export class Journal {
    *
    * @param write receives the event before the listeners
    */
-  emit(payload: EventPayload, write?: Listener): Announcement {
+  emit(payload: EventPayload, write?: AgentEventListener): EmittedEvent {
     const sequence = ++this.lastSequence
     const subject = payload.about ?? this.localNode
-    const entry: Announcement = {
+    const entry: EmittedEvent = {
       id: `${this.runId}-${sequence}`,
       time: formatIsoTime(this.now()),
       level: payload.level,
@@ -111,7 +111,7 @@ export class Journal {
   }
 
   /** @returns a function that unsubscribes */
-  subscribe(listener: Listener): () => void {
+  subscribe(listener: AgentEventListener): () => void {
     this.listeners.add(listener)
     return () => {
       this.listeners.delete(listener)
@@ -129,7 +129,7 @@ export class Journal {
     const firstWanted = isFromThisRun ? sequence + 1 : 1
     const first = Math.max(firstWanted, oldest)
     // Bounded by the capacity.
-    const missed: Announcement[] = []
+    const missed: EmittedEvent[] = []
     for (let next = first; next <= this.lastSequence; next++) {
       const entry = this.buffer[next % this.capacity]
       if (entry !== undefined) missed.push(entry)

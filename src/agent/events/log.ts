@@ -11,7 +11,7 @@ import { escapeText } from '../../base/escape-text.js'
 import type { LogFileProblem } from '../../cluster/reports/findings/node-findings.js'
 import { formatEvent } from './event-text.js'
 import { callListenerSafely } from './journal.js'
-import { getEventFields, type Announcement, type LogLevel } from './event-types.js'
+import { getEventFields, type EmittedEvent, type LogLevel } from './event-types.js'
 
 /** The destination of an agent's events and messages. */
 export interface Log {
@@ -19,7 +19,7 @@ export interface Log {
   level?: LogLevel
   /** Whether this level is enabled. Cheap to call. */
   writes(level: LogLevel): boolean
-  event(data: Announcement): void
+  event(data: EmittedEvent): void
   /**
    * Logs a message.
    * @param steps the message's advice in structured form

@@ -5,7 +5,7 @@
  */
 import { constants } from 'node:os'
 import type { Millis } from '../../base/machine.js'
-import type { StopHow } from '../api/sources.js'
+import type { StopMode } from '../api/sources.js'
 import { within } from '../system/deferred.js'
 
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
@@ -21,7 +21,7 @@ const SERVER_CLOSE_TIMEOUT_MS: Millis = 10_000
 
 interface Stoppable {
   readonly ended: Promise<void>
-  stop(how: StopHow): Promise<void>
+  stop(how: StopMode): Promise<void>
 }
 
 /**
@@ -50,7 +50,7 @@ export function stopOnSignals(agent: Stoppable, closeFirst?: () => Promise<void>
     const emitter: NodeJS.EventEmitter = process
     for (const signal of SIGNALS) emitter.prependListener(signal, onSignal)
   }
-  const stop = async (how: StopHow): Promise<void> => {
+  const stop = async (how: StopMode): Promise<void> => {
     if (closeFirst !== undefined) await within(closeFirst(), SERVER_CLOSE_TIMEOUT_MS)
     await within(agent.stop(how), STOP_TIMEOUT_MS)
   }

@@ -108,6 +108,8 @@ function createFacade(catalogue: Catalogue, local: LocalServices): ServicesFacad
         // Ignore the call if a later registration with the same ID has replaced this one.
         if (handles.get(id) === served) local.reportStatus(id, status, output)
       }
+      const reportHealth = (isHealthy: boolean, reason?: string): void =>
+        setStatus(isHealthy ? 'up' : 'failing', reason)
       const end = (): void => {
         if (handles.get(id) !== served) return
         handles.delete(id)
@@ -115,7 +117,9 @@ function createFacade(catalogue: Catalogue, local: LocalServices): ServicesFacad
       }
       const served: ServedService = {
         drain: (isDraining = true) => setStatus(isDraining ? 'draining' : 'resumed'),
-        say: (isHealthy, output) => setStatus(isHealthy ? 'up' : 'failing', output),
+        reportHealth,
+        // oxlint-disable-next-line typescript/no-deprecated -- defines the released alias
+        say: reportHealth,
         end,
         [Symbol.dispose]: end,
       }

@@ -15,7 +15,7 @@ import {
 } from '../../../src/features/security/api/grants.js'
 import { configurationOf } from '../../../src/agent/configuration/configuration.js'
 import { silentLog } from '../../../src/agent/events/log.js'
-import type { Announcement } from '../../../src/agent/events/event-types.js'
+import type { EmittedEvent } from '../../../src/agent/events/event-types.js'
 import { apiHeaders } from '../../../src/agent/api/user-token.js'
 import { runCli } from '../../../src/cli/run.js'
 import { FakeContext } from '../../cli/fake-context.js'
@@ -26,7 +26,7 @@ const ROLES = ['read', 'rows', 'operate'] as const
 let base = ''
 let tokensFile = ''
 let agent: Agent
-let events: Announcement[] = []
+let events: EmittedEvent[] = []
 let logLines: string[] = []
 /** The API token of each role. */
 const tokens: Record<string, string> = {}

@@ -11,7 +11,7 @@ import { join } from 'node:path'
 import { addSimulations } from '../../../simulations/laboratory/commands.js'
 import { configurationOf } from '../../../src/agent/configuration/configuration.js'
 import { agentSettings } from '../../../src/agent/configuration/settings.js'
-import type { Announcement } from '../../../src/agent/events/event-types.js'
+import type { EmittedEvent } from '../../../src/agent/events/event-types.js'
 import { createLog } from '../../../src/agent/events/log.js'
 import { encodeJoinToken } from '../../../src/agent/keys/join-token.js'
 import { createKey } from '../../../src/agent/keys/keyring.js'
@@ -145,7 +145,7 @@ describe('requests', () => {
   const operator = createGrant('alice', 'rows,operate')
   const reader = createGrant('bob', 'read')
   const logged: string[] = []
-  const events: Announcement[] = []
+  const events: EmittedEvent[] = []
   let agent: Agent
   let consul = ''
 

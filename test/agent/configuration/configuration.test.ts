@@ -9,7 +9,7 @@ import { join } from 'node:path'
 import {
   configurationOf,
   loadConfiguration,
-  type Loaded,
+  type ConfigurationResult,
 } from '../../../src/agent/configuration/configuration.js'
 import { agentSettings } from '../../../src/agent/configuration/settings.js'
 import { getEnvironmentVariable, type Setting } from '../../../src/base/settings.js'
@@ -20,7 +20,7 @@ interface ConfigSources {
   readonly file?: string
 }
 
-async function load({ flags = {}, env = {}, file }: ConfigSources): Promise<Loaded> {
+async function load({ flags = {}, env = {}, file }: ConfigSources): Promise<ConfigurationResult> {
   return loadConfiguration({
     flags,
     env,
@@ -212,7 +212,7 @@ test('spaces in lists and quotes around variable values are stripped', async () 
 })
 
 test('~ expands to the home directory unless a directory with that literal name exists', async () => {
-  const loadDataDir = async (dataDir: string): Promise<Loaded> =>
+  const loadDataDir = async (dataDir: string): Promise<ConfigurationResult> =>
     load({ env: { MURMUR_DATA_DIR: dataDir } })
   expect(await loadDataDir('~/murmur')).toMatchObject({
     configuration: { dataDir: join(homedir(), 'murmur') },

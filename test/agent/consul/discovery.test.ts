@@ -47,7 +47,7 @@ test('maintenance mode outlasts restarts of the service and the agent', async ()
   for (const id of ['web', `db:${port}`])
     await first.peer.put(`agent/service/maintenance/${id}?enable=true&reason=disk`)
   // Only a drain ends with the process, which shows when the agent has noticed the restart.
-  await new Client({ agents: first.agent.api }).sayHealth('witness', 'draining')
+  await new Client({ agents: first.agent.api }).reportHealth('witness', 'draining')
   await once(server.close(), 'close')
   server = createServer()
   await listen(server, { port })
@@ -105,7 +105,7 @@ test('a TTL registration that a released agent stored still accepts its heartbea
 test("the agent's own API and the ID service:ID both update a named TTL check", async () => {
   const { agent, peer } = await startAgent({})
   await peer.register({ Name: 'job', Check: { CheckID: 'alive', TTL } })
-  await new Client({ agents: agent.api }).sayHealth('job', 'up')
+  await new Client({ agents: agent.api }).reportHealth('job', 'up')
   expect(await getStatuses(peer)).toEqual({ alive: 'passing' })
   await peer.put('agent/check/fail/service:job')
   expect(await getStatuses(peer)).toEqual({ alive: 'critical' })

@@ -259,7 +259,7 @@ test('stores that confirm the rounds of repair are all told to raise their floor
   const following = nodes.map(async (agent) => {
     const client = new Client({ agents: agent.api })
     await report(agent)
-    for await (const task of client.copies({ signal: subscription.signal, repair: true })) {
+    for await (const task of client.dataPlaneTasks({ signal: subscription.signal, repair: true })) {
       if (task.kind === 'drop') await send(agent, 'POST', `/v1/drops/${task.epoch}/dropped`)
       if (task.kind === 'raise') raised.add(agent.name)
       if (task.kind !== 'promise') continue

@@ -13,7 +13,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import type { Log } from '../../../src/agent/events/log.js'
 import { openLog } from '../../../src/agent/events/agent-log.js'
-import type { Announcement } from '../../../src/agent/events/event-types.js'
+import type { EmittedEvent } from '../../../src/agent/events/event-types.js'
 import { ensureBuilt, freeBasePort } from '../../cli/live-cluster.js'
 import { awaitWithTimeout, until } from '../../until.js'
 
@@ -58,7 +58,7 @@ function createFifo(): { readonly reader: () => number; readonly output: NodeJS.
   }
 }
 
-function createEvent(number: number): Announcement {
+function createEvent(number: number): EmittedEvent {
   const fields = { node: 'n1', hostId: 'h', agent: 'n1', time: 'now', id: `1-${number}` }
   return { ...fields, level: 'info', event: 'test', details: { number, filler: 'x'.repeat(900) } }
 }

@@ -11,9 +11,9 @@ import {
   type WinstonLogger,
 } from '../../../src/agent/events/log.js'
 import { openLog } from '../../../src/agent/events/agent-log.js'
-import type { Announcement } from '../../../src/agent/events/event-types.js'
+import type { EmittedEvent } from '../../../src/agent/events/event-types.js'
 
-const DOWN_EVENT: Announcement = {
+const DOWN_EVENT: EmittedEvent = {
   id: '7-1',
   time: '2026-11-23T12:00:00.000Z',
   level: 'warn',

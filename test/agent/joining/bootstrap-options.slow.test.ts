@@ -74,14 +74,14 @@ const waitForRingRecord = (size: number): Promise<void> =>
 
 test('an ephemeral agent joins with a token and stores only the keyring', async () => {
   const first = await startAgent({ ...nodeSettings('a'), new: true })
-  await startAgent({ ...nodeSettings('b'), ephemeral: true, join: await first.joinCode() })
+  await startAgent({ ...nodeSettings('b'), ephemeral: true, join: await first.joinToken() })
   await waitForRingSize(2)
   expect(readdirSync(join(base, 'b'))).toEqual(['keyring'])
 })
 
 test('a new node takes the built-in store from its join token, and keeps it without the token', async () => {
   const first = await startAgent({ ...nodeSettings('a'), new: true, kv: true })
-  await startAgent({ ...nodeSettings('b'), join: await first.joinCode() })
+  await startAgent({ ...nodeSettings('b'), join: await first.joinToken() })
   await waitForRingRecord(2)
   await agents.pop()?.stop('drain')
   const { configuration } = await resolveBootstrapOptions(configurationOf(nodeSettings('b')))
@@ -91,7 +91,7 @@ test('a new node takes the built-in store from its join token, and keeps it with
 test('a member without a store does not take one from a join token', async () => {
   const first = await startAgent({ ...nodeSettings('a'), new: true })
   await waitForRingRecord(1)
-  const token = assertDefined(decodeJoinToken(await first.joinCode()), 'a token')
+  const token = assertDefined(decodeJoinToken(await first.joinToken()), 'a token')
   await agents.pop()?.stop('drain')
   const settings = { ...nodeSettings('a'), join: encodeJoinToken({ ...token, kv: true }) }
   expect((await resolveBootstrapOptions(configurationOf(settings))).configuration.kv).toBe(false)
@@ -115,7 +115,7 @@ test.each([
 
 test('--new bootstraps an encrypted cluster, a token admits nodes, and key rotation revokes the token', async () => {
   const a = await startAgent({ ...nodeSettings('a'), new: true, cluster: 'orders' })
-  const token = await a.joinCode()
+  const token = await a.joinToken()
   writeFileSync(join(base, 'code'), formatJoinInstructions(token, ['--kv']).join('\n'))
   await startAgent({ ...nodeSettings('b'), join: token })
   await startAgent({ ...nodeSettings('c'), join: join(base, 'code') })
@@ -138,7 +138,7 @@ test('--new bootstraps an encrypted cluster, a token admits nodes, and key rotat
   await until(() => events.length > 0)
   expect(late.ring().members).toHaveLength(1)
   await agents.pop()?.stop('now')
-  await startAgent({ ...nodeSettings('late'), join: await a.joinCode() })
+  await startAgent({ ...nodeSettings('late'), join: await a.joinToken() })
   await waitForRingSize(4)
 })
 
@@ -147,7 +147,7 @@ test('a member rejects the token of another ring, and errors never echo a malfor
   const b = await startAgent({ ...nodeSettings('b'), new: true })
   // A token contains the ring ID only once the ring exists.
   await until(() => [a, b].every((each) => each.node.status(each.now()).epoch === 1))
-  const token = await b.joinCode()
+  const token = await b.joinToken()
   const rotatedKey = generateKey([1])
   await a.stop('now')
   await expect(startAgent({ ...nodeSettings('a'), join: token })).rejects.toMatchObject({
@@ -179,7 +179,7 @@ test.each([{ new: true }, { expect: 3 }])('a tie-breaker rejects %j', async (boo
 
 test('a member that lost its keyring fails to start, and a token of its ring restores the key', async () => {
   const a = await startAgent({ ...nodeSettings('a'), new: true })
-  const token = await a.joinCode()
+  const token = await a.joinToken()
   await startAgent({ ...nodeSettings('b'), join: token })
   await waitForRingSize(2)
   const [key] = readKeys('a')
@@ -191,7 +191,7 @@ test('a member that lost its keyring fails to start, and a token of its ring res
   await agents.pop()?.stop('drain')
   rmSync(join(base, 'b/keyring'))
   await expect(startAgent(nodeSettings('b'))).rejects.toMatchObject({ code: 'keyring.missing' })
-  const currentToken = await a.joinCode()
+  const currentToken = await a.joinToken()
   const tokenWithoutRing = encodeJoinToken({
     ...assertDefined(decodeJoinToken(currentToken), 'a join token'),
     ring: undefined,
@@ -208,7 +208,7 @@ test('a member that lost its keyring fails to start, and a token of its ring res
 test('a member starts with its old token after a recovery and a key rotation', async () => {
   const a = await startAgent({ ...nodeSettings('a'), new: true })
   await until(() => a.node.status(a.now()).epoch === 1)
-  const token = assertDefined(decodeJoinToken(await a.joinCode()), 'a join token')
+  const token = assertDefined(decodeJoinToken(await a.joinToken()), 'a join token')
   await a.stop('now')
   const rotatedKey = generateKey([token.key.id])
   writeFileSync(join(base, 'a/keyring'), formatKeyLine(rotatedKey))

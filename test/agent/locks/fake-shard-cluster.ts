@@ -8,7 +8,7 @@ import { assertDefined } from '../../../src/base/assert.js'
 import { RpcError } from '../../../src/base/rpc.js'
 import type { Endpoint } from '../../../src/cluster/reports/endpoints.js'
 import { generateInitialTokens, decodeInitialTokens } from '../../../src/cluster/initial-tokens.js'
-import type { Announcement } from '../../../src/agent/events/event-types.js'
+import type { EmittedEvent } from '../../../src/agent/events/event-types.js'
 import { LockError } from '../../../src/features/locks/agent/lock-error.js'
 import type { GrantedLock, LockOptions } from '../../../src/features/locks/agent/locks.js'
 import type { Share, ShareOptions } from '../../../src/features/sharding/agent/shared-group.js'
@@ -33,7 +33,7 @@ interface LockState {
 
 interface FakeAgent {
   readonly metadata: Map<string, Uint8Array>
-  readonly listeners: Set<(event: Announcement) => void>
+  readonly listeners: Set<(event: EmittedEvent) => void>
   readonly shares: SharedGroups
 }
 
@@ -65,8 +65,8 @@ export class FakeShardCluster {
   /** Adds an agent, which is in the ring immediately. */
   addAgent(hostId: string): SharedGroups {
     const metadata = new Map<string, Uint8Array>()
-    const listeners = new Set<(event: Announcement) => void>()
-    const subscribe = (listener: (event: Announcement) => void): (() => void) => {
+    const listeners = new Set<(event: EmittedEvent) => void>()
+    const subscribe = (listener: (event: EmittedEvent) => void): (() => void) => {
       listeners.add(listener)
       return () => listeners.delete(listener)
     }
@@ -174,7 +174,7 @@ export class FakeShardCluster {
   }
 
   /** @param only the one agent to notify; by default all are notified */
-  emit(event: string, details: Announcement['details'], only?: string): void {
+  emit(event: string, details: EmittedEvent['details'], only?: string): void {
     const fields = {
       id: '',
       time: '',

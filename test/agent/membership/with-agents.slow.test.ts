@@ -53,7 +53,7 @@ test('a forced bootstrap leaves out gossip-only members, and the ring settles', 
 test('members of an encrypted ring follow a key rotation, which a failed one does not block', async () => {
   const agent = await startAgent('agent', { new: true })
   await agent.ready
-  const token = await agent.joinCode()
+  const token = await agent.joinToken()
   const member = await startMember('member', { join: token })
   const failed = await startMember('failed', { join: token })
   await until(() => listNames(member).length === 3 && findLiveness(agent, 'failed') === 'up')
@@ -67,7 +67,7 @@ test('members of an encrypted ring follow a key rotation, which a failed one doe
   reloadWatchedFiles()
   await until(async () => (await openKeyring(path)).keys.map(({ id }) => id).join() === '2')
 
-  await startMember('late', { join: await agent.joinCode() })
+  await startMember('late', { join: await agent.joinToken() })
   await until(() => listNames(member).join() === 'agent,late,member')
 })
 

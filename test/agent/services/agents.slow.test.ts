@@ -124,7 +124,7 @@ test('a service is up once its HTTP check passes, and can be drained and removed
   await expect(client.addService('far', remoteService)).rejects.toMatchObject({
     code: 'services.elsewhere',
   })
-  await client.sayHealth('shop', 'draining')
+  await client.reportHealth('shop', 'draining')
   await until(() => serviceStates(n2, 'shop')[0] === 'draining')
   await client.removeService('shop')
   await until(() => serviceStates(n2, 'shop').length === 0)
@@ -189,7 +189,7 @@ test('with a small metadata quota, every accepted service can still report failu
   const listStates = () =>
     small.services().flatMap(({ node, state }) => (node === 'n8' ? state : []))
   const before = listStates()
-  for (const each of served) each.say(false, 'why '.repeat(60))
+  for (const each of served) each.reportHealth(false, 'why '.repeat(60))
   server.close()
   expect(served.length).toBeGreaterThan(1)
   expect([before, listStates()]).toEqual([served.map(() => 'up'), served.map(() => 'failing')])

@@ -6,7 +6,7 @@ import type { Address } from '../../../base/machine.js'
 import { RpcError, type CallOptions, type Rpc, type Service } from '../../../base/rpc.js'
 import { ServiceRouter } from '../../../base/service-router.js'
 import type { HostId } from '../../../gossip/identity.js'
-import type { Listener } from '../../../agent/events/journal.js'
+import type { AgentEventListener } from '../../../agent/events/journal.js'
 import { deferred, type Deferred } from '../../../agent/system/deferred.js'
 import type { Host } from '../../../agent/feature.js'
 import { createNodeRpc } from '../../../agent/rpc/node-rpc.js'
@@ -17,7 +17,7 @@ interface ApplicationRpcDeps {
   /** Whether the host is a live member, in this agent's view. */
   isPresent(hostId: HostId): boolean
   /** Subscribes to all agent events. */
-  subscribe(listener: Listener): () => void
+  subscribe(listener: AgentEventListener): () => void
   serve(prefix: string, service: Partial<Service>): void
 }
 

@@ -21,7 +21,7 @@ import { errorMessage } from '../../../base/error-details.js'
 import { utf8Length } from '../../../base/utf8.js'
 import type { ProgramNode } from '../../../agent/key-owners.js'
 import { MAX_NAME_BYTES, type HostId } from '../../../gossip/identity.js'
-import { callListenerSafely, type Listener } from '../../../agent/events/journal.js'
+import { callListenerSafely, type AgentEventListener } from '../../../agent/events/journal.js'
 import {
   ABSENT_CODE,
   RELAYED_METHOD,
@@ -109,7 +109,7 @@ export interface ChannelsDeps extends ChannelRouterDeps {
   getMetadata(key: string): ReadonlyMap<HostId, Uint8Array>
   /** @returns the reason if the entry was rejected */
   publish(key: ReservedKey, value: Uint8Array | null): string | undefined
-  subscribe(listener: Listener): () => void
+  subscribe(listener: AgentEventListener): () => void
   warn(text: string): void
 }
 

@@ -8,6 +8,8 @@ export interface ServedService extends Disposable {
    * Reports the service's health, if the application knows more than the open port shows.
    * @param reason shown to operators
    */
+  reportHealth(isHealthy: boolean, reason?: string): void
+  /** @deprecated Use `reportHealth`. */
   say(isHealthy: boolean, reason?: string): void
   /** Deregisters the service. */
   end(): void

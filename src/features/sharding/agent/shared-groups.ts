@@ -16,7 +16,7 @@ import {
 import { MAX_NAME_BYTES, type HostId } from '../../../gossip/identity.js'
 import type { Ring } from '../../../ring/ring.js'
 import type { ApplicationRpc } from '../../channels/agent/application-rpc.js'
-import type { Announcement } from '../../../agent/events/event-types.js'
+import type { EmittedEvent } from '../../../agent/events/event-types.js'
 import { validateLockName } from '../../locks/agent/locks.js'
 import {
   decodeShareRequest,
@@ -47,7 +47,7 @@ export interface ShareHost extends Omit<GroupHost, 'send' | 'refreshOwners'> {
   /** Epoch milliseconds by the clocks of most members. */
   time(): number
   /** Subscribes to all events for the lifetime of the agent. */
-  subscribe(listener: (event: Announcement) => void): void
+  subscribe(listener: (event: EmittedEvent) => void): void
   readonly rpc: Pick<ApplicationRpc, 'ask' | 'serve'>
 }
 
@@ -181,7 +181,7 @@ export class SharedGroups implements Pick<Service, 'answer'> {
 }
 
 /** Whether an event may have changed the ring or the participants. */
-function affectsAssignment({ event, details }: Announcement): boolean {
+function affectsAssignment({ event, details }: EmittedEvent): boolean {
   if (event !== 'member.facts') return event.startsWith('member.') || event === 'ring.changed'
   const { keys } = details
   return Array.isArray(keys) && keys.includes(SHARES_METADATA_KEY)
