@@ -104,7 +104,7 @@ async function sumCounter(metric: string): Promise<number> {
 
 async function waitForRepairIdle(): Promise<void> {
   let last = -1
-  for (let now = 0; now !== last || now === 0; now = await sumCounter('repair_rounds')) {
+  for (let now = 0; now !== last || now === 0; now = await sumCounter('repair_segments')) {
     last = now
     await sleep(IDLE_MS)
   }
@@ -126,7 +126,7 @@ try {
   const seconds = ((performance.now() - from) / 1000).toFixed(0)
   const [sent, rounds, repairedRows] = [
     await sumCounter('data_bytes_sent'),
-    await sumCounter('repair_rounds'),
+    await sumCounter('repair_segments'),
     await sumCounter('repair_rows'),
   ]
   const differing = Math.ceil(rows / CHANGED_ROW_STEP)

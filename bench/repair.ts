@@ -42,8 +42,8 @@ const WARMUP_MS = 3000
 const KINDS = ['read', 'write'] as const
 /** The script exits with 1 if the median ratio to the baseline is higher. */
 const MAX_P99_RATIO = 1.25
-const HINTED_ROWS_METRIC = /^murmur_rows_given_total (\d+)$/m
-const REPAIR_ROUNDS_METRIC = /^murmur_repair_rounds_total (\d+)$/m
+const HINTED_ROWS_METRIC = /^murmur_hints_delivered_total (\d+)$/m
+const REPAIR_ROUNDS_METRIC = /^murmur_repair_segments_total (\d+)$/m
 
 type ByOperation = Record<OperationKind, number>
 

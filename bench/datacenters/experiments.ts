@@ -229,7 +229,7 @@ async function measureHintReplay(cluster: LabCluster): Promise<LabFigure[]> {
   await waitUntilDown('a1', listAgents(2))
   const rows = await importRows('a1', 'LOCAL_QUORUM', rowCount, 200)
   restoreLink(2)
-  const countDelivered = (): Promise<number> => readCounter('a1', 'murmur_rows_given_total')
+  const countDelivered = (): Promise<number> => readCounter('a1', 'murmur_hints_delivered_total')
   let startedAt = 0
   await waitFor('the replay starts', async () => {
     const polledAt = performance.now()

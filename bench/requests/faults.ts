@@ -20,7 +20,7 @@ const COUNT_FLAGS = ['-before', '1000', '-count', '10000']
 const PAUSE_MS = 450
 const RUN_MS = 50
 
-const DELIVERED_HINTS = 'murmur_rows_given_total'
+const DELIVERED_HINTS = 'murmur_hints_delivered_total'
 const HINT_POLL_MS = 10_000
 
 /** Resolves with the writes per second of one run. */

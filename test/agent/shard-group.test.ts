@@ -102,8 +102,8 @@ test('metrics report held locks and owned shards, also without an API', async ()
     'murmur_locks_held 5',
     'murmur_locks_granted_total 5',
     'murmur_locks_lost_total 0',
-    'murmur_parts_owned{group="rooms"} 4',
-    'murmur_parts_taken_total{group="rooms"} 4',
+    'murmur_shards_owned{group="rooms"} 4',
+    'murmur_shards_acquired_total{group="rooms"} 4',
   ])
     expect(metrics.split('\n')).toContain(line)
   await lock.release()

@@ -83,10 +83,8 @@ function formatAlert([code, summary]: readonly [string, string]): string {
   const subject = chooseSubjectLabel(code)
   const text = `{{ with $labels.${subject} }}{{ . }}: {{ end }}${summary}`
   return `      - alert: ${code}
-        expr: count by (cluster, ${subject}, grave) (murmur_findings{code="${code}"})
+        expr: count by (cluster, ${subject}, severity) (murmur_findings{code="${code}"})
         for: ${DELAYS.get(code) ?? DEFAULT_DELAY}
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '${text.replaceAll("'", "''")}'
           runbook: docs/runbook.md#${code.replaceAll('.', '')}

@@ -4,6 +4,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import {
+  DEPRECATED_METRIC_NAMES,
   findGossipMetric,
   formatMetricName,
   METRIC_SECTIONS,
@@ -19,9 +20,10 @@ const INTRODUCTION = `# Metrics
 
 <!-- Generated from src/agent/system/metric-definitions.ts by \`npm run golden\`. -->
 
-Every agent serves these metrics at \`GET /metrics\`; see [Monitoring](monitoring.md) for setup and alerts.
+Every agent serves these at \`GET /metrics\`; see [Monitoring](monitoring.md).
 Labels are in braces. Counters reset on restart. Key-value metrics need \`--kv\`, and encryption metrics need a
-keyring. A gossip protocol counter appears after its first increment.
+keyring. A gossip protocol counter appears after its first increment. Renamed metrics are also served under
+their old names.
 `
 
 function formatSection(title: string, metrics: Readonly<Record<string, MetricDefinition>>): string {
@@ -64,16 +66,46 @@ test('the gossip metrics are exactly the counters that src/gossip increments', (
   )
 })
 
+const OLD_NAMES = new Map(Object.entries(DEPRECATED_METRIC_NAMES))
+
 const { start } = setUpAgentFixture({ api: '127.0.0.1:0' })
 
 test('an agent with a key-value store and a keyring exports every declared metric', async () => {
   const agent = await start('n1', { kv: true, new: true })
-  await until(async () => (await agent.metrics()).includes('murmur_marks_waiting'), 'a ring')
+  await until(async () => (await agent.metrics()).includes('murmur_tombstones_pending'), 'a ring')
   const text = await (await fetch(`http://${agent.api}/metrics`)).text()
   const exported = [...text.matchAll(/^# TYPE (murmur_(?!gossip_).*)$/gm)].map(([, line]) => line)
   const declared = Object.entries(METRICS)
     // Gossip counters appear when first incremented, and the certificate's expiry needs HTTPS.
     .filter(([name]) => !/^(gossip|api_certificate)_/.test(name))
-    .map(([name, definition]) => `${formatMetricName(name, definition)} ${definition.type}`)
+    .flatMap(([name, definition]) =>
+      [name, OLD_NAMES.get(name) ?? name].map(
+        (each) => `${formatMetricName(each, definition)} ${definition.type}`,
+      ),
+    )
   expect(new Set(exported)).toEqual(new Set(declared))
 })
+
+test('a renamed metric has the same samples under its released name', async () => {
+  const agent = await start('n1', { kv: true, expect: 1 })
+  const share = await agent.share('rooms', { parts: 4 })
+  await until(() => share.own.length === 4, 'four owned shards')
+  const lines = (await agent.metrics()).split('\n')
+  const listSamples = (name: string): string[] => {
+    const pattern = new RegExp(`^murmur_${name}((?:_total)?[{ ].*)`)
+    return lines.flatMap((line) => pattern.exec(line)?.[1] ?? [])
+  }
+  expect(listSamples('parts_owned')).toEqual(['{group="rooms"} 4'])
+  expect(listSamples('rows_given')).toEqual(['_total 0'])
+  for (const [name, oldName] of OLD_NAMES)
+    expect([name, listSamples(oldName)]).toEqual([name, listSamples(name)])
+})
+
+test.each(['deploy/grafana/murmuration.json', 'deploy/prometheus/rules.yaml'])(
+  '%s uses only current metric names',
+  (path) => {
+    const current = Object.entries(METRICS).map((entry) => formatMetricName(...entry))
+    const used = readFileSync(path, 'utf8').match(/\bmurmur_\w+/g)
+    expect(used?.filter((name) => !current.includes(name))).toEqual([])
+  },
+)

@@ -1,6 +1,7 @@
 /**
  * Declares every metric that an agent exports, without the prefix `murmur_`. `GET /metrics` and
- * docs/metrics.md both derive from this file. Metric names and labels are public and never change.
+ * docs/metrics.md both derive from this file. Names and labels are public: a renamed metric keeps
+ * its old name in `DEPRECATED_METRIC_NAMES`.
  */
 
 export interface MetricDefinition {
@@ -33,24 +34,25 @@ const CLUSTER = {
   members: gauge('Members that are up, suspect, down or gone (left or removed).', 'liveness'),
   stores: gauge('External stores that are up, down or rejected.', 'state'),
   findings: gauge(
-    'Current findings of the doctor command; grave="true" means critical.',
+    'Current findings of the doctor command. The label grave is deprecated; use severity.',
     'code',
     'grave',
     'node',
     'database',
+    'severity',
   ),
   health_score: gauge('Local health score: 0 is healthy; higher values lengthen probe timeouts.'),
   differing_views: gauge("Live members whose membership view differs from this agent's."),
   services: gauge('Service instances in the cluster.', 'service', 'state'),
-  copy_left_bytes: gauge('Estimated data that a node has yet to stream.', 'node', 'host_id'),
+  streaming_remaining_bytes: gauge('Estimated data that a node has yet to stream.', 'node', 'host_id'),
 }
 
 const LOCKS = {
   locks_held: gauge('Locks held through this agent.'),
   locks_granted: counter('Locks acquired through this agent.'),
   locks_lost: counter('Locks lost without being released.'),
-  parts_owned: gauge('Shards that this agent owns.', 'group'),
-  parts_taken: counter('Shards that this agent acquired.', 'group'),
+  shards_owned: gauge('Shards that this agent owns.', 'group'),
+  shards_acquired: counter('Shards that this agent acquired.', 'group'),
 }
 
 const KEY_VALUE = {
@@ -61,21 +63,21 @@ const KEY_VALUE = {
     'node',
     'host_id',
   ),
-  rows_missing: gauge('Hinted rows waiting for a node.', 'node', 'host_id'),
-  rows_given: counter('Rows delivered by hinted handoff.'),
-  copies_proved_seconds: gauge('Age of the last full repair.', 'keyspace'),
-  repair_rounds: counter('Repair segments compared with other replicas.'),
+  hints_pending: gauge('Hinted rows waiting for a node.', 'node', 'host_id'),
+  hints_delivered: counter('Rows delivered by hinted handoff.'),
+  repair_age_seconds: gauge('Age of the last full repair.', 'keyspace'),
+  repair_segments: counter('Repair segments compared with other replicas.'),
   repair_rows: counter('Rows sent to other replicas by repair.'),
-  marks_waiting: gauge('Tombstones awaiting repair, summed over replicas.', 'keyspace'),
-  marks_forgotten: counter('Tombstones purged.'),
-  rows_damaged: counter('Corrupt rows detected.'),
-  rows_mended: counter('Corrupt rows repaired or overwritten.'),
-  rows_refusals: counter('Storage failures: disk full, I/O error or no file descriptors.'),
+  tombstones_pending: gauge('Tombstones awaiting repair, summed over replicas.', 'keyspace'),
+  tombstones_purged: counter('Tombstones purged.'),
+  corrupt_rows_detected: counter('Corrupt rows detected.'),
+  corrupt_rows_repaired: counter('Corrupt rows repaired or overwritten.'),
+  row_storage_errors: counter('Storage failures: disk full, I/O error or no file descriptors.'),
   rows_dropped: counter('Rows deleted by cleanup because other nodes now own them.'),
-  rows_handed: counter('Rows sent to their new owners before cleanup.'),
+  cleanup_rows_sent: counter('Rows sent to their new owners before cleanup.'),
   data_bytes_received: counter('Replication traffic received.'),
   data_bytes_sent: counter('Replication traffic sent.'),
-  data_junk: counter('Replication connections closed for malformed data.'),
+  data_protocol_errors: counter('Replication connections closed for malformed data.'),
 }
 
 const TRANSPORT = {
@@ -175,6 +177,24 @@ export const METRICS = {
 }
 
 export type MetricName = keyof typeof METRICS
+
+/** The released names of renamed metrics. An agent serves the same samples under both names. */
+export const DEPRECATED_METRIC_NAMES: Readonly<Partial<Record<MetricName, string>>> = {
+  streaming_remaining_bytes: 'copy_left_bytes',
+  shards_owned: 'parts_owned',
+  shards_acquired: 'parts_taken',
+  hints_pending: 'rows_missing',
+  hints_delivered: 'rows_given',
+  repair_age_seconds: 'copies_proved_seconds',
+  repair_segments: 'repair_rounds',
+  tombstones_pending: 'marks_waiting',
+  tombstones_purged: 'marks_forgotten',
+  corrupt_rows_detected: 'rows_damaged',
+  corrupt_rows_repaired: 'rows_mended',
+  row_storage_errors: 'rows_refusals',
+  cleanup_rows_sent: 'rows_handed',
+  data_protocol_errors: 'data_junk',
+}
 
 /** Returns the name under which Prometheus sees a metric. */
 export function formatMetricName(name: string, { type }: MetricDefinition): string {

@@ -54,11 +54,11 @@ export const feature: Feature<ShardingState> = {
   metrics({ features }, report) {
     const groups = features.get(feature).getGroups()
     report(
-      'parts_owned',
+      'shards_owned',
       groups.map(({ group, own }) => [{ group }, own.length]),
     )
     report(
-      'parts_taken',
+      'shards_acquired',
       groups.map(({ group, acquiredCount }) => [{ group }, acquiredCount]),
     )
   },

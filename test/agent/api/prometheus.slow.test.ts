@@ -106,7 +106,7 @@ describeWithPrometheus(`Prometheus${isInstalled ? '' : ' is missing'}`, () => {
   })
 
   test('has a series for each finding until the finding clears', async () => {
-    const countQuery = 'count(murmur_findings{code="ring.none",grave="false"}) == 2'
+    const countQuery = 'count(murmur_findings{code="ring.none",grave="false",severity="warning"}) == 2'
     await until(async () => (await query(countQuery))?.length === 1, 'both agents report ring.none')
     agents[0]?.command({ kind: 'found' })
     const seriesQuery = 'murmur_findings{code="ring.none"}'
@@ -154,7 +154,7 @@ describeWithPrometheus(`Prometheus${isInstalled ? '' : ' is missing'}`, () => {
         {
           interval: '5m',
           input_series: codes.map(([code]) => ({
-            series: `murmur_findings{cluster="blue",agent="n1",node="n3",database="shop",code="${code}",grave="true"}`,
+            series: `murmur_findings{cluster="blue",agent="n1",node="n3",database="shop",code="${code}",grave="true",severity="critical"}`,
             values: '1x400',
           })),
           alert_rule_test: codes.map(([code, summary]) => ({
@@ -164,7 +164,6 @@ describeWithPrometheus(`Prometheus${isInstalled ? '' : ' is missing'}`, () => {
               {
                 exp_labels: {
                   severity: 'critical',
-                  grave: 'true',
                   cluster: 'blue',
                   ...expectedSubjectLabels(code),
                 },

@@ -72,7 +72,7 @@ async function sendRequest(
 /** Returns the number of hinted rows that the agent has delivered since it started. */
 async function countDeliveredHints(name: Name): Promise<number> {
   const metrics = await sendRequest(name, '/metrics')
-  return Number(/^murmur_rows_given\w* (\d+)$/m.exec(metrics)?.[1])
+  return Number(/^murmur_hints_delivered\w* (\d+)$/m.exec(metrics)?.[1])
 }
 
 async function countStoredRows(name: Name): Promise<number> {

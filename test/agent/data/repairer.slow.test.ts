@@ -58,7 +58,7 @@ async function countRepairRounds(): Promise<number> {
   const texts = await Promise.all(
     [...agents.values()].map(async ({ api }) => (await fetch(`http://${api}/metrics`)).text()),
   )
-  const pattern = /^murmur_repair_rounds\w* (\d+)$/m
+  const pattern = /^murmur_repair_segments\w* (\d+)$/m
   return texts.reduce((sum, text) => sum + Number(pattern.exec(text)?.[1] ?? 0), 0)
 }
 

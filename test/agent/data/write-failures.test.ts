@@ -236,7 +236,7 @@ test('a full disk is reported by the CLI, the doctor, the log and the metrics', 
       expect.stringContaining(remedy),
     )
     const metrics = await (await fetch(`http://${agent.api}/metrics`)).text()
-    expect(metrics).toMatch(/murmur_rows_refusals_total [1-9]/)
+    expect(metrics).toMatch(/murmur_row_storage_errors_total [1-9]/)
   } finally {
     await agent.stop('now')
   }

@@ -80,7 +80,7 @@ export async function openExternalDataPlane(host: Host): Promise<KvState> {
         return replica.cleanedEpoch
       },
       get counters() {
-        return [{ name: 'repair_rounds' as const, value: repairer.counts.rounds }]
+        return [{ name: 'repair_segments' as const, value: repairer.counts.rounds }]
       },
       setStreamingRate: () => undefined,
       serve: (prefix, service) => services.add(prefix, service),

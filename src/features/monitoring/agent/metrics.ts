@@ -11,9 +11,11 @@ import { createRepairStatus } from '../../../cluster/reports/repair-status.js'
 import type { GossipView } from '../../../gossip/view.js'
 import { wallTime } from '../../../agent/system/clock.js'
 import {
+  DEPRECATED_METRIC_NAMES,
   findGossipMetric,
   formatMetricName,
   METRICS,
+  type MetricDefinition,
 } from '../../../agent/system/metric-definitions.js'
 import { collectFindings } from '../../../agent/api/ring-reports.js'
 import type { AgentSources } from '../../../agent/feature.js'
@@ -89,7 +91,7 @@ function collectMetrics(sources: AgentSources): Registry {
   )
   reportRepairMetrics(report, sources, view)
   report(
-    'copy_left_bytes',
+    'streaming_remaining_bytes',
     listStreamProgress(view).flatMap(({ name, hostId, bytesLeft }) =>
       bytesLeft === null ? [] : [[{ node: name, host_id: hostId }, bytesLeft]],
     ),
@@ -146,6 +148,7 @@ function reportFindings(report: MetricReporter, sources: AgentSources, view: Gos
         code,
         grave: String(grave),
         node: before < MAX_NODE_LABELS_PER_CODE ? escapeText(node) : '',
+        severity: grave ? 'critical' : 'warning',
       }
       return [database === undefined ? labels : { ...labels, database: escapeText(database) }, 1]
     },
@@ -162,17 +165,17 @@ function reportRepairMetrics(
   if (record === undefined) return
   const { keyspaces, behind } = createRepairStatus(view, record)
   report(
-    'copies_proved_seconds',
+    'repair_age_seconds',
     keyspaces.flatMap(({ keyspace, provedTo }) =>
       provedTo === null ? [] : [[{ keyspace }, (wallTime() - provedTo) / 1000]],
     ),
   )
   report(
-    'marks_waiting',
+    'tombstones_pending',
     keyspaces.map(({ keyspace, marks }) => [{ keyspace }, marks]),
   )
   report(
-    'rows_missing',
+    'hints_pending',
     behind.map(({ name, hostId, rows }) => [{ node: name, host_id: hostId }, rows]),
   )
 }
@@ -211,13 +214,26 @@ function reportAgentMetrics(report: MetricReporter, sources: AgentSources, view:
 function createReporter(registry: Registry): MetricReporter {
   return (name, samples) => {
     const definition = METRICS[name]
-    const metric = new (definition.type === 'counter' ? Counter : Gauge)({
-      name: formatMetricName(name, definition),
-      help: definition.help,
-      labelNames: definition.labels,
-      registers: [registry],
-    })
-    if (typeof samples === 'number') metric.inc(samples)
-    else for (const [labels, value] of samples) metric.inc(labels, value)
+    addMetric(registry, name, definition, samples)
+    const deprecatedName = DEPRECATED_METRIC_NAMES[name]
+    if (deprecatedName === undefined) return
+    const help = `Deprecated name of ${formatMetricName(name, definition)}.`
+    addMetric(registry, deprecatedName, { ...definition, help }, samples)
   }
+}
+
+function addMetric(
+  registry: Registry,
+  name: string,
+  definition: MetricDefinition,
+  samples: number | readonly MetricSample[],
+): void {
+  const metric = new (definition.type === 'counter' ? Counter : Gauge)({
+    name: formatMetricName(name, definition),
+    help: definition.help,
+    labelNames: definition.labels,
+    registers: [registry],
+  })
+  if (typeof samples === 'number') metric.inc(samples)
+  else for (const [labels, value] of samples) metric.inc(labels, value)
 }
