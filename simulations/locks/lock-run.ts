@@ -8,7 +8,7 @@
 import type { Millis } from '../../src/base/machine.js'
 import { Random } from '../../src/base/random.js'
 import { CLIENT_STOP_MS } from '../../src/cluster/locks/timing.js'
-import { restoreLocks } from '../../src/cluster/locks/acceptor.js'
+import { restoreLocks } from '../../src/cluster/locks/stored-locks.js'
 import { majority } from '../../src/cluster/record/record.js'
 import type { HostId } from '../../src/gossip/identity.js'
 import type { Violation } from '../checks/check.js'
@@ -198,7 +198,7 @@ class LockRun {
     checks.count('old disks')
     for (const host of names.map((name) => world.host(name))) {
       const restored = restoreLocks(host.backupDisk)
-      const since = typeof restored === 'string' ? 0 : restored.status.configurationEpoch
+      const since = restored.kind === 'corrupt' ? 0 : restored.locks.status.configurationEpoch
       const index = world.configurations.history.findIndex(
         (configuration) => configuration.since >= since,
       )

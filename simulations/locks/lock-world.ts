@@ -9,7 +9,7 @@ import {
   CLIENT_HEARTBEAT_TIMEOUT_MS,
 } from '../../src/cluster/locks/timing.js'
 import { MAX_DATAGRAM_BYTES } from '../../src/gossip/dissemination/message-sender.js'
-import { EMPTY_LOCK_STATE, restoreLocks } from '../../src/cluster/locks/acceptor.js'
+import { restoreLocks } from '../../src/cluster/locks/stored-locks.js'
 import type { LockEvent } from '../../src/cluster/locks/lock-event.js'
 import { majority, type LockVoters } from '../../src/cluster/record/record.js'
 import { toMicros } from '../clock.js'
@@ -260,8 +260,9 @@ export class LockWorld extends Kernel<LockAgent, LockInput, LockEvent> {
   }
 
   private createAgent(host: VirtualLockHost, now: Millis, random: Random): LockAgent {
-    const restored = host.disk.size === 0 ? EMPTY_LOCK_STATE : restoreLocks(host.disk)
-    assert(typeof restored !== 'string', 'the stored lock state is readable')
+    const stored = restoreLocks(host.disk)
+    assert(stored.kind === 'restored', 'the stored lock state is readable')
+    const restored = stored.locks
     return new LockAgent(
       {
         self: host.hostId,

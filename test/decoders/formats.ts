@@ -13,7 +13,7 @@ import {
   decodeGroupMemberships,
   encodeGroupMemberships,
 } from '../../src/features/sharding/agent/shard-assignment.js'
-import { createRegisterWrite, restoreLocks } from '../../src/cluster/locks/acceptor.js'
+import { createRegisterWrite, restoreLocks } from '../../src/cluster/locks/stored-locks.js'
 import {
   encodeStreamProgress,
   decodeStreamProgress,
@@ -157,7 +157,7 @@ const locks: readonly Format[] = [
       write: (register) => createRegisterWrite('nightly', register)[1],
       read: (bytes) => {
         const result = restoreLocks(new Map([['lock/held/nightly', bytes]]))
-        return typeof result === 'string' ? undefined : result
+        return result.kind === 'restored' ? result.locks : undefined
       },
       truncates: true,
     },

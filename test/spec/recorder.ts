@@ -7,7 +7,8 @@
  */
 /* oxlint-disable typescript/dot-notation -- index notation reaches private members, with types */
 import { assertDefined } from '../../src/base/assert.js'
-import { LockProposer, Lease } from '../../src/cluster/locks/proposer.js'
+import { LockProposer } from '../../src/cluster/locks/proposer.js'
+import { Lease } from '../../src/cluster/locks/lease.js'
 import type { LockBodyByKind } from '../../src/cluster/locks/lock-message.js'
 import type { LockValue, SessionId } from '../../src/cluster/locks/lock.js'
 import { LockAcceptor } from '../../src/cluster/locks/acceptor.js'
@@ -256,7 +257,7 @@ acceptor['reconfigure'] = wrap(acceptor['reconfigure'], (self: LockAcceptor, con
   const agent = recording.getAgent(self['self'])
   if (self['configuration'] === undefined && agent.hasStarted) {
     // Registers that were stored before a recovery are ignored.
-    const isObsolete = configuration.resets > self['status'].resets
+    const isObsolete = configuration.resets > self['storage'].status.resets
     const { acceptedBallot, value } = self['registers'].get(LOCK)
     const write = agent.writes.findLast(
       ({ acceptedAt }) => acceptedAt === (isObsolete ? 0 : acceptedBallot),
@@ -318,22 +319,22 @@ acceptor['sendPage'] = wrap(acceptor['sendPage'], (self: LockAcceptor, to) => {
 })
 
 acceptor['handlePage'] = wrap(acceptor['handlePage'], (self: LockAcceptor, from, state) => {
-  const { writeCount } = self['status']
+  const { writeCount } = self['storage'].status
   return () => {
-    if (self['status'].writeCount === writeCount) return
+    if (self['storage'].status.writeCount === writeCount) return
     const agent = recording.getAgent(self['self'])
     const key = stateKey(from, agent, agent.record, state)
     const sent = assertDefined(recording.sentStates.get(key), 'the sender of a state')
     if (!sent.isConfirmed) sent.y = recording.transfers++ % TRANSFER_SLOTS
     sent.isConfirmed = true
     const received = recording.add('receiveState', agent.index, sent.y)
-    recording.receivedStates.set(self['sources'].get(from), received)
+    recording.receivedStates.set(self['transfer']['sources'].get(from), received)
     const hasLock = state.registers.some(({ name }) => name === LOCK)
     recording.checkRegister(self, hasLock ? received : undefined)
   }
 })
 
-acceptor['handlePagePersisted'] = wrap(acceptor['handlePagePersisted'], (_self, _from, source) => {
+acceptor['handlePagePersisted'] = wrap(acceptor['handlePagePersisted'], (_self, { source }) => {
   assertDefined(recording.receivedStates.get(source), 'a received state').z = 1
 })
 
@@ -470,12 +471,12 @@ proposer['propose'] = wrap(
 
 proposer['handleChosen'] = wrap(proposer['handleChosen'], (self: LockProposer, attempt) => () => {
   const grant = self['held'].get(LOCK)
-  if (attempt.name !== LOCK || (attempt.releasedToken === null && grant === undefined)) return
+  if (attempt.name !== LOCK || (attempt.goal.kind === 'acquire' && grant === undefined)) return
   const { index, proposal } = recording.getAgent(self['self'])
   for (const voter of attempt.accepted)
     assertDefined(proposal?.lastDeliveryTo.get(voter), 'the sender of an accepted reply').z = 1
   recording.add('handleAccepted', index)
-  if (attempt.releasedToken === null)
+  if (attempt.goal.kind === 'acquire')
     recording.add('checkToken', index, toBallot(grant?.token ?? 0))
 })
 

@@ -76,8 +76,8 @@ testWithSpin(
 const BUGS: readonly (PlantedBug & { readonly seed: number; readonly rejects: Operation })[] = [
   {
     bug: 'state is transferred from one acceptor instead of a quorum',
-    file: 'cluster/locks/acceptor.ts',
-    right: 'previousVoterCount + localCount >= majority(before.length)',
+    file: 'cluster/locks/state-transfer.ts',
+    right: 'previousVoterCount + localCount >= majority(previousVoters.length)',
     wrong: 'previousVoterCount > 0',
     rejects: 'startVoting',
     seed: 25,
@@ -93,8 +93,8 @@ const BUGS: readonly (PlantedBug & { readonly seed: number; readonly rejects: Op
   {
     bug: 'a nack counts as a promise',
     file: 'cluster/locks/proposer.ts',
-    right: 'prepareReplies.filter((reply) => reply.promised).length',
-    wrong: 'prepareReplies.length',
+    right: 'countReplies(attempt, (reply) => reply.promised)',
+    wrong: 'attempt.prepareReplies.size',
     rejects: 'acquire',
     seed: 3,
   },

@@ -43,6 +43,12 @@ const DECIDING_FILES: readonly string[] = [
   ...inFolder('cluster/changes', 'bootstrap learner online-recovery proposals recovery'),
   ...inFolder('cluster/changes', 'datacenter-check ring-acceptor'),
   ...inFolder('cluster/locks', 'acceptor configuration-probe locks proposer value-registers'),
+  ...inFolder('cluster/locks', 'acceptor-reports acceptor-storage lock-registers session-table'),
+  ...inFolder('cluster/locks', 'stale-disk state-transfer stored-locks value-reads wait-queues'),
+  ...inFolder(
+    'cluster/locks',
+    'attempt caller-queues lease lease-watcher lock-queries writer-queues',
+  ),
   ...inFolder('cluster/plan', 'committee voter-placement'),
   // Quorums.
   ...inFolder('cluster/plan', 'affected-ranges local-replacement replica-plan stages'),
@@ -63,9 +69,10 @@ const DECIDING_FILES: readonly string[] = [
 const UNREACHED_FUNCTIONS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>>> = {
   'They only report or shut down': {
     'cluster/changes/learner.ts': ['reportUnreadable', 'reportUnsupportedLevel'],
-    'cluster/locks/acceptor.ts': ['handleInspect', 'timeSinceRenewal'],
+    'cluster/locks/acceptor-reports.ts': ['inspectLock'],
+    'cluster/locks/session-table.ts': ['timeSinceRenewal'],
     'cluster/locks/configuration-probe.ts': ['get isPending'],
-    'cluster/locks/locks.ts': ['resolveLockValue', 'showsLiveHolder'],
+    'cluster/locks/lock-queries.ts': ['resolveLockValue', 'showsLiveHolder'],
     [`${KV}/requests/batch-sender.ts`]: ['close'],
   },
   'They are for users of the library, and an agent does not run them': {
@@ -85,6 +92,7 @@ const UNREACHED_FUNCTIONS: Readonly<Record<string, Readonly<Record<string, reado
     ],
   },
   'No agent with locks rejoins under a new host ID': {
+    'cluster/locks/caller-queues.ts': ['listRequests'],
     'cluster/locks/locks.ts': ['resign'],
     'cluster/locks/proposer.ts': ['resign'],
   },

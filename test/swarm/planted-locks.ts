@@ -23,18 +23,18 @@ export const lockBugs: readonly PlantedBug[] = [
   {
     bug: 'a state transfer reads one previous voter instead of a majority',
     seed: 168,
-    file: 'cluster/locks/acceptor.ts',
-    right: `previousVoterCount + localCount >= majority(before.length)`,
+    file: 'cluster/locks/state-transfer.ts',
+    right: `previousVoterCount + localCount >= majority(previousVoters.length)`,
     wrong: `previousVoterCount > 0`,
   },
   {
     bug: 'a state transfer omits the promised ballots',
-    file: 'cluster/locks/acceptor.ts',
+    file: 'cluster/locks/state-transfer.ts',
     right: `    this.registers.raiseFloor(minPromised)`,
     wrong: ``,
     also: [
       {
-        file: 'cluster/locks/acceptor.ts',
+        file: 'cluster/locks/state-transfer.ts',
         right: `names.map((name) => ({ name, ...registers.get(name) }))`,
         wrong: `names.map((name) => ({ name, ...registers.get(name), promised: registers.get(name).acceptedBallot }))`,
       },
@@ -57,7 +57,7 @@ export const lockBugs: readonly PlantedBug[] = [
   {
     bug: 'a lease is counted from the response instead of the request',
     seed: 1215,
-    file: 'cluster/locks/proposer.ts',
+    file: 'cluster/locks/lease.ts',
     right: `Math.max(this.acknowledgedAt.get(from) ?? 0, sentAt)`,
     wrong: `Math.max(this.acknowledgedAt.get(from) ?? 0, now)`,
   },
@@ -78,17 +78,17 @@ export const lockBugs: readonly PlantedBug[] = [
   {
     bug: 'a single voter is enough to revoke a session',
     seed: 3,
-    file: 'cluster/locks/proposer.ts',
+    file: 'cluster/locks/lease-watcher.ts',
     right: `    if (lease.revoked.size >= majority(this.voters.length)) return 'revoked'`,
     wrong: `    if (lease.revoked.size > 0) return 'revoked'`,
     also: [
       {
-        file: 'cluster/locks/proposer.ts',
+        file: 'cluster/locks/lease-watcher.ts',
         right: `return lease !== undefined && lease.revoked.size >= majority(this.voters.length)`,
         wrong: `return lease !== undefined && lease.revoked.size > 0`,
       },
       {
-        file: 'cluster/locks/proposer.ts',
+        file: 'cluster/locks/lease-watcher.ts',
         right: `return expired.size >= majority(this.voters.length)`,
         wrong: `return expired.size > 0`,
       },
@@ -97,7 +97,7 @@ export const lockBugs: readonly PlantedBug[] = [
   {
     bug: 'a voter treats an unknown session as expired',
     seed: 198,
-    file: 'cluster/locks/acceptor.ts',
+    file: 'cluster/locks/session-table.ts',
     right: `      : this.since
   }`,
     wrong: `      : 0
@@ -106,7 +106,7 @@ export const lockBugs: readonly PlantedBug[] = [
   {
     bug: 'a voter expires a session slightly early',
     seed: 384,
-    file: 'cluster/locks/acceptor.ts',
+    file: 'cluster/locks/session-table.ts',
     right: `session.ttl * (1 + MAX_CLOCK_DRIFT)`,
     wrong: `session.ttl * 0.9`,
   },
@@ -129,8 +129,8 @@ export const lockBugs: readonly PlantedBug[] = [
     bug: 'a reply without a promise counts as a promise',
     seed: 9,
     file: 'cluster/locks/proposer.ts',
-    right: `const promised = prepareReplies.filter((reply) => reply.promised).length`,
-    wrong: `const promised = prepareReplies.length`,
+    right: `const promised = countReplies(attempt, (reply) => reply.promised)`,
+    wrong: `const promised = attempt.prepareReplies.size`,
   },
   {
     bug: 'a restarted voter forgets its promises',
@@ -151,7 +151,7 @@ export const lockBugs: readonly PlantedBug[] = [
   {
     bug: 'the ballot after a grant is used without being promised',
     seed: 12,
-    file: 'cluster/locks/acceptor.ts',
+    file: 'cluster/locks/lock-registers.ts',
     right: `this.store(name, { promised: ballot + 1, acceptedBallot: ballot, value })`,
     wrong: `this.store(name, { promised: ballot, acceptedBallot: ballot, value })`,
   },
@@ -161,7 +161,7 @@ export const lockBugs: readonly PlantedBug[] = [
     file: 'cluster/locks/proposer.ts',
     right: `    attempt.force = true
     const promised`,
-    wrong: `    const held = attempt.releasedToken === null ? value.holder?.session : undefined
+    wrong: `    const held = attempt.goal.kind === 'acquire' ? value.holder?.session : undefined
     if (held?.host === this.self && this.lease.isValid(now) && held.number === this.lease.id.number) {
       this.attempts.delete(attempt.name)
       this.held.set(attempt.name, value)
@@ -218,13 +218,13 @@ export const lockBugs: readonly PlantedBug[] = [
   },
   {
     bug: 'a dead waiter keeps its position in the queue',
-    file: 'cluster/locks/acceptor.ts',
+    file: 'cluster/locks/wait-queues.ts',
     right: `if (first.length > 0) this.offers.set(`,
     wrong: `if (first.length < 0) this.offers.set(`,
   },
   {
     bug: 'a lease leaves its holder too little time to stop working',
-    file: 'cluster/locks/proposer.ts',
+    file: 'cluster/locks/lease.ts',
     right: `time + this.ttl * (1 - MAX_CLOCK_DRIFT) - WORK_STOP_MS`,
     wrong: `time + this.ttl * (1 - MAX_CLOCK_DRIFT) - 100`,
   },
@@ -237,7 +237,7 @@ export const lockBugs: readonly PlantedBug[] = [
   },
   {
     bug: 'a register read returns a value that is not yet durable',
-    file: 'cluster/locks/acceptor.ts',
+    file: 'cluster/locks/value-reads.ts',
     right: `const isDurable = !this.unpersistedValues.has(name)`,
     wrong: `const isDurable = true`,
   },
@@ -274,8 +274,8 @@ export const lockBugs: readonly PlantedBug[] = [
   {
     bug: 'a state transfer omits the value registers',
     seed: 20,
-    file: 'cluster/locks/acceptor.ts',
-    right: `    const names = limitPage(registers.listNames(after, '', MAX_REGISTERS_PER_PAGE))`,
-    wrong: `    const names = limitPage(registers.listNames(after < FIRST_LOCK_NAME ? FIRST_LOCK_NAME : after, '', MAX_REGISTERS_PER_PAGE))`,
+    file: 'cluster/locks/state-transfer.ts',
+    right: `const names = limitPage(registers.listNames(after, '', MAX_REGISTERS_PER_PAGE))`,
+    wrong: `const names = limitPage(registers.listNames(isValueRegisterName(after) ? '\\u0002' : after, '', MAX_REGISTERS_PER_PAGE))`,
   },
 ]

@@ -9,6 +9,8 @@ import type { Millis } from '../../base/machine.js'
  * configured otherwise, and the TTL of older releases.
  */
 export const DEFAULT_LOCK_TTL_MS: Millis = 10_000
+/** After a recovery, new voters wait this long so that all earlier sessions have expired. */
+export const MAX_SESSION_TTL_MS: Millis = 60_000
 /**
  * The fraction by which one clock may run faster than another. Voters extend a TTL by this fraction
  * before they revoke a session, and the holder shortens it by the same fraction.

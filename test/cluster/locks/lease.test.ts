@@ -1,10 +1,10 @@
 /** Tests lock sessions: the holder's lease, and how voters track sessions. */
 import { expect, test } from '@jest/globals'
-import { Lease } from '../../../src/cluster/locks/proposer.js'
+import { Lease } from '../../../src/cluster/locks/lease.js'
 import { LockOutbox } from '../../../src/cluster/locks/lock-outbox.js'
 import { CLIENT_STOP_MS } from '../../../src/cluster/locks/timing.js'
 import { hostIdFor } from '../fixture.js'
-import { SessionTable } from '../../../src/cluster/locks/acceptor.js'
+import { SessionTable } from '../../../src/cluster/locks/session-table.js'
 import { LEASE_TTL_MS } from './lock-cluster.js'
 
 test('after a lost lease, the next session is not renewed until the holder has had time to stop, even if the voters change', () => {

@@ -1,6 +1,6 @@
 /** Tests a lock with many waiters on one agent. */
 import { expect, test } from '@jest/globals'
-import { NOTIFIED_QUEUE_HEAD_LENGTH } from '../../../src/cluster/locks/proposer.js'
+import { NOTIFIED_QUEUE_HEAD_LENGTH } from '../../../src/cluster/locks/caller-queues.js'
 import { LockCluster } from './lock-cluster.js'
 
 /**

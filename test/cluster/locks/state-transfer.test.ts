@@ -3,12 +3,9 @@ import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../../src/base/assert.js'
 import { encodeLockMessage } from '../../../src/cluster/locks/lock-message.js'
 import { LockOutbox } from '../../../src/cluster/locks/lock-outbox.js'
-import {
-  MAX_IDLE_REGISTERS,
-  EMPTY_LOCK_STATE,
-  LockAcceptor,
-  type RestoredLocks,
-} from '../../../src/cluster/locks/acceptor.js'
+import { MAX_IDLE_REGISTERS } from '../../../src/cluster/locks/lock-registers.js'
+import { EMPTY_LOCK_STATE, type RestoredLocks } from '../../../src/cluster/locks/stored-locks.js'
+import { LockAcceptor } from '../../../src/cluster/locks/acceptor.js'
 import { hostIdFor } from '../fixture.js'
 import { LockCluster, LEASE_TTL_MS } from './lock-cluster.js'
 

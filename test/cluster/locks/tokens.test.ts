@@ -1,7 +1,7 @@
 /** After a recovery, ballots restart from the wall clock. Fencing tokens must still rise. */
 import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../../src/base/assert.js'
-import { restoreLocks, createStatusWrite } from '../../../src/cluster/locks/acceptor.js'
+import { restoreLocks, createStatusWrite } from '../../../src/cluster/locks/stored-locks.js'
 import { LockCluster } from './lock-cluster.js'
 
 const GRACE_PERIOD_MS = 60_000
@@ -60,7 +60,7 @@ test.each([
   const backup = cluster.backUp('n1')
   const restored = restoreLocks(backup.disk)
   const { status } = assertDefined(
-    typeof restored === 'string' ? null : restored,
+    restored.kind === 'restored' ? restored.locks : null,
     'a readable disk',
   )
   const clock = Math.floor(cluster.world.wallTime - Date.UTC(2020, 0)) * BALLOTS_PER_MS

@@ -75,20 +75,25 @@ import { RemovalTargets } from '../../../cluster/changes/removal-requests.js'
 import { RequestHistory } from '../../../cluster/changes/request-history.js'
 import { ChangeRequests } from '../../../cluster/changes/requests.js'
 import { AutomaticRules } from '../../../cluster/changes/rules.js'
-import { LockProposer, LeaseWatcher, Lease } from '../../../cluster/locks/proposer.js'
+import { LockProposer } from '../../../cluster/locks/proposer.js'
+import { LeaseWatcher } from '../../../cluster/locks/lease-watcher.js'
+import { Lease } from '../../../cluster/locks/lease.js'
 import { ConfigurationProbe } from '../../../cluster/locks/configuration-probe.js'
 import { FragmentTransport } from '../../../cluster/locks/fragments.js'
 import { LockOutbox } from '../../../cluster/locks/lock-outbox.js'
-import { Locks, LockQueries } from '../../../cluster/locks/locks.js'
+import { Locks } from '../../../cluster/locks/locks.js'
+import { LockQueries } from '../../../cluster/locks/lock-queries.js'
 import { ValueRegisters } from '../../../cluster/locks/value-registers.js'
-import {
-  WaitQueues,
-  DeferredReads,
-  LockRegisters,
-  SessionTable,
-  WriterQueues,
-  LockAcceptor,
-} from '../../../cluster/locks/acceptor.js'
+import { WaitQueues, FreeLockOffers } from '../../../cluster/locks/wait-queues.js'
+import { DeferredReads, ValueReads } from '../../../cluster/locks/value-reads.js'
+import { LockRegisters } from '../../../cluster/locks/lock-registers.js'
+import { SessionTable } from '../../../cluster/locks/session-table.js'
+import { WriterQueues } from '../../../cluster/locks/writer-queues.js'
+import { LockAcceptor } from '../../../cluster/locks/acceptor.js'
+import { AcceptorStorage } from '../../../cluster/locks/acceptor-storage.js'
+import { StateTransfer } from '../../../cluster/locks/state-transfer.js'
+import { StaleDiskGuard } from '../../../cluster/locks/stale-disk.js'
+import { CallerQueues } from '../../../cluster/locks/caller-queues.js'
 import { RangeStreaming } from '../../../cluster/changes/stream-tasks.js'
 import { Node } from '../../../cluster/node.js'
 import { Peers } from '../../../cluster/peers.js'
@@ -98,10 +103,12 @@ import { RingOutbox, DurableMetadata } from '../../../cluster/ring-outbox.js'
  * All classes that occur in a node's state. `writeSnapshot` reports any class that is missing here.
  */
 export const nodeClasses: SnapshotClasses = {
+  AcceptorStorage,
   AntiEntropy,
   AutomaticRules,
   BoundedMap,
   BrokenLinks,
+  CallerQueues,
   ChangeRequests,
   ChunkedMessages,
   ClusterClock,
@@ -116,6 +123,7 @@ export const nodeClasses: SnapshotClasses = {
   EvidenceLog,
   FailureDetector,
   FragmentTransport,
+  FreeLockOffers,
   FullTables,
   Gossip,
   GossipRounds,
@@ -162,6 +170,8 @@ export const nodeClasses: SnapshotClasses = {
   Prober,
   ProgressAggregator,
   ProgressReporter,
+  StaleDiskGuard,
+  StateTransfer,
   StreamingThrottle,
   ProgressSummaries,
   Proposals,
@@ -192,6 +202,7 @@ export const nodeClasses: SnapshotClasses = {
   TokenBucket,
   TombstoneCollector,
   UnverifiedMembers,
+  ValueReads,
   ValueRegisters,
   ViewDebouncer,
   VoterHighWaterMarks,
