@@ -36,8 +36,8 @@ function createScenario(count: number): Scenario {
     links: [],
     settings,
     steps: [],
-    trouble: 0,
-    calm: 0,
+    faultPhase: 0,
+    recoveryPhase: 0,
   }
 }
 

@@ -30,12 +30,12 @@ export type Disturbance =
    * Affects the whole process, or only its sockets while timers keep firing.
    */
   | {
-      readonly kind: 'blink'
+      readonly kind: 'intermittent stall'
       readonly nodes: readonly string[]
       readonly stop: Millis
       readonly run: Millis
       readonly span: Millis
-      readonly what?: 'process' | 'sockets'
+      readonly scope?: 'process' | 'sockets'
     }
   | {
       readonly kind: 'slow'
@@ -48,13 +48,13 @@ export type Disturbance =
    * absent.
    */
   | {
-      readonly kind: 'crowd'
+      readonly kind: 'cpu contention'
       readonly nodes: readonly string[]
       readonly cores: number
       readonly step: Millis
       readonly span?: Millis
     }
-  | { readonly kind: 'clock'; readonly nodes: readonly string[]; readonly jump: Millis }
+  | { readonly kind: 'clock jump'; readonly nodes: readonly string[]; readonly jump: Millis }
   /** The clock advances by `rate` seconds per second. */
   | {
       readonly kind: 'drift'
@@ -68,11 +68,11 @@ export type Disturbance =
       readonly storing: 'works' | 'fails' | 'hangs'
       readonly span: Millis
     }
-  /** Disk writes take up to `most`; a crash before then loses them. */
+  /** Disk writes take up to `maxLatency`; a crash before then loses them. */
   | {
-      readonly kind: 'writes'
+      readonly kind: 'slow disk'
       readonly nodes: readonly string[]
-      readonly most: Millis
+      readonly maxLatency: Millis
       readonly span: Millis
     }
   | LinkFault
@@ -129,7 +129,7 @@ type LinkFault =
     }
   /** A fraction of the frames to these hosts is delivered again, up to `late` later. */
   | {
-      readonly kind: 'echo'
+      readonly kind: 'duplicate'
       readonly nodes: readonly string[]
       readonly share: number
       readonly late: Millis
@@ -169,16 +169,16 @@ export function injectDisturbance<M extends Machine<C, E>, C, E extends MachineE
       return forEachHost(fault.nodes, (host) => readdress(kernel, host, start))
     case 'stall':
       return forEachHost(fault.nodes, (host) => kernel.stall(host, fault.span))
-    case 'blink':
+    case 'intermittent stall':
       return forEachHost(fault.nodes, (host) => schedulePauses(kernel, host, fault))
-    case 'clock':
+    case 'clock jump':
       return forEachHost(fault.nodes, (host) => kernel.jumpClock(host, fault.jump))
     case 'slow':
       forEachHost(fault.nodes, (host) => kernel.setInputTime(host, fault.perInput))
       return kernel.after(fault.span, () =>
         forEachHost(fault.nodes, (host) => kernel.setInputTime(host, 0)),
       )
-    case 'crowd': {
+    case 'cpu contention': {
       const hosts = fault.nodes.map((name) => kernel.host(name))
       const processor = kernel.shareCores(hosts, fault.cores, fault.step)
       if (fault.span === undefined) return
@@ -199,10 +199,10 @@ export function injectDisturbance<M extends Machine<C, E>, C, E extends MachineE
       return kernel.after(fault.span, () =>
         forEachHost(fault.nodes, (host) => (host.diskMode = 'works')),
       )
-    case 'writes':
-      forEachHost(fault.nodes, (host) => (host.maxExtraWriteLatency += fault.most))
+    case 'slow disk':
+      forEachHost(fault.nodes, (host) => (host.maxExtraWriteLatency += fault.maxLatency))
       return kernel.after(fault.span, () =>
-        forEachHost(fault.nodes, (host) => (host.maxExtraWriteLatency -= fault.most)),
+        forEachHost(fault.nodes, (host) => (host.maxExtraWriteLatency -= fault.maxLatency)),
       )
     default:
       return injectLinkFault(kernel, fault)
@@ -280,9 +280,9 @@ function toNetworkFault(
       )
       return { kind: 'partition', sides: new Map(sides) }
     }
-    case 'echo':
+    case 'duplicate':
       return {
-        kind: 'echo',
+        kind: 'duplicate',
         hosts: new Set(fault.nodes.map(indexOfHost)),
         share: fault.share,
         late: toMicros(fault.late),
@@ -302,12 +302,12 @@ function toNetworkFault(
 function schedulePauses<M extends Machine<C, E>, C, E extends MachineEvent>(
   kernel: Kernel<M, C, E>,
   host: VirtualHost<M>,
-  { stop, run, span, what }: Extract<Disturbance, { kind: 'blink' }>,
+  { stop, run, span, scope }: Extract<Disturbance, { kind: 'intermittent stall' }>,
 ): void {
   for (let at = 0; at < span; at += Math.max(1, stop + run)) {
     const length = Math.min(stop, span - at)
     kernel.after(at, () => {
-      if (what === 'sockets') kernel.blockSockets(host, length)
+      if (scope === 'sockets') kernel.blockSockets(host, length)
       else kernel.stall(host, length)
     })
   }

@@ -29,9 +29,9 @@ type NodeCommandStep =
 
 /** Offsets the wall clocks of some hosts. The offset persists across restarts. */
 interface WallClockFault {
-  readonly kind: 'wall'
+  readonly kind: 'clock offset'
   readonly nodes: readonly string[]
-  readonly off: Millis
+  readonly offset: Millis
 }
 
 /** Each host takes the address of the next, and the last that of the first. Running ones restart. */
@@ -66,9 +66,9 @@ export function injectFault(world: World, fault: Fault): void {
     case 'drain':
     case 'rejoin':
       return sendCommand(fault.nodes, { kind: fault.kind })
-    case 'wall':
+    case 'clock offset':
       return fault.nodes.forEach((name) => {
-        world.setClock(world.host(name), fault.off)
+        world.setClock(world.host(name), fault.offset)
       })
     case 'swap':
       return swapAddresses(world, fault.nodes)

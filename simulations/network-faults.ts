@@ -37,7 +37,12 @@ export type NetworkFault =
       readonly datagrams: boolean
     }
   /** A fraction of the frames to these hosts is delivered again, up to `late` later. */
-  | { readonly kind: 'echo'; readonly hosts: Hosts; readonly share: number; readonly late: Micros }
+  | {
+      readonly kind: 'duplicate'
+      readonly hosts: Hosts
+      readonly share: number
+      readonly late: Micros
+    }
 
 export class NetworkFaults {
   /** Bounded by the scenario. */
@@ -75,8 +80,9 @@ export class NetworkFaults {
   }
 
   /** Returns the fault that duplicates frames to a host, if there is one. */
-  findEchoFault(to: number): Extract<NetworkFault, { kind: 'echo' }> | undefined {
-    for (const fault of this.active) if (fault.kind === 'echo' && fault.hosts.has(to)) return fault
+  findDuplicateFault(to: number): Extract<NetworkFault, { kind: 'duplicate' }> | undefined {
+    for (const fault of this.active)
+      if (fault.kind === 'duplicate' && fault.hosts.has(to)) return fault
     return undefined
   }
 }
@@ -100,7 +106,7 @@ function computeLossRate(fault: NetworkFault, from: number, to: number, now: Mic
     }
     case 'lag':
     case 'refuse':
-    case 'echo':
+    case 'duplicate':
       return 0
     default:
       return assertNever(fault)

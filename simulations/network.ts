@@ -150,7 +150,7 @@ export class Network<M> {
     if (hold === 'own') this.connections.open(from, target)
     const destination = this.registerAddress(to)
     this.scheduler.deliver(arrival, 'stream', destination, from.addressIndex, bytes)
-    const echo = this.faults.findEchoFault(target.index)
+    const echo = this.faults.findDuplicateFault(target.index)
     const late = echo === undefined ? NEVER : this.links.drawFrameDuplicateDelay(echo)
     if (late < NEVER)
       this.scheduler.deliver(arrival + late, 'stream', destination, from.addressIndex, bytes)

@@ -48,12 +48,12 @@ export function createWorldWithRing({
 }: PreloadedRingOptions): World {
   const world = new World({ seed, tokens, keepsData })
   for (let i = 0; i < nodes; i++) world.add(`n${i}`, { rack: rackForIndex(i) })
-  const founders = world.hosts.map(({ name, hostId, address, dc, rack }): JoiningNode => {
+  const initialMembers = world.hosts.map(({ name, hostId, address, dc, rack }): JoiningNode => {
     return { hostId, name, address, dc, rack, tokens, features }
   })
   // Each node recognizes the buffer of a decoded record, and need not hash it again.
   const { bytes } = assertDefined(
-    decodeRecord(createInitialRecord(founders, config).bytes),
+    decodeRecord(createInitialRecord(initialMembers, config).bytes),
     'a valid record',
   )
   for (const host of world.hosts) host.disk.set(ringKeys.record, bytes)
@@ -63,10 +63,10 @@ export function createWorldWithRing({
 
 /** Returns a first ring record with the given settings and a keyspace of replication factor 3. */
 export function createInitialRecord(
-  founders: readonly JoiningNode[],
+  initialMembers: readonly JoiningNode[],
   config: readonly ConfigEntry[] = [],
 ): EncodedRecord {
-  const { record } = createFirstRecord(founders, 0)
+  const { record } = createFirstRecord(initialMembers, 0)
   const keyspaces = [{ name: 'shop', replication: networkTopologyStrategy({ dc1: 3 }), born: 1 }]
   return assertDefined(encodeRecord({ ...record, keyspaces, config }), 'a record that fits')
 }

@@ -110,7 +110,7 @@ export class GossipRun {
     this.inspector = new Inspector(this.world, scenario, CLUSTER_NAME, factories)
     const { violations } = this.inspector
     options.transcript?.listen(this.world, () => violations.length > 0)
-    this.end = getFaultPhaseEnd(scenario) + scenario.calm
+    this.end = getFaultPhaseEnd(scenario) + scenario.recoveryPhase
     this.prepare()
     // Preloading the nodes has already advanced time by a few milliseconds.
     this.nextCheckAt = (Math.floor(this.world.now / CHECK_INTERVAL_MS) + 1) * CHECK_INTERVAL_MS

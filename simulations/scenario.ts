@@ -35,18 +35,21 @@ export interface Scenario {
   /** In any order. */
   readonly steps: readonly FaultStep[]
   /** The duration of the fault phase. A fault that lasts longer extends it. */
-  readonly trouble: Millis
+  readonly faultPhase: Millis
   /** The duration of the recovery phase, by whose end all live nodes must agree. */
-  readonly calm: Millis
+  readonly recoveryPhase: Millis
 }
 
-export function getFaultPhaseEnd({ steps, trouble }: Scenario): Millis {
-  return steps.reduce((end, { at, fault }) => Math.max(end, at + getFaultDuration(fault)), trouble)
+export function getFaultPhaseEnd({ steps, faultPhase }: Scenario): Millis {
+  return steps.reduce(
+    (end, { at, fault }) => Math.max(end, at + getFaultDuration(fault)),
+    faultPhase,
+  )
 }
 
 /** Only CPU contention may be permanent: the nodes must converge despite it. */
 export function isPermanentFault(fault: Fault): boolean {
-  return fault.kind === 'crowd' && fault.span === undefined
+  return fault.kind === 'cpu contention' && fault.span === undefined
 }
 
 /** Returns 0 for instantaneous and permanent faults. */

@@ -30,4 +30,4 @@ steps:
   - { at: 110 s, fault: { kind: leave, nodes: [b2] } }
 
 # The recovery period after the last fault. All nodes must agree by its end.
-calm: 30 s
+recoveryPhase: 30 s

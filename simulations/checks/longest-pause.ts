@@ -30,13 +30,13 @@ function getPauseDuration(fault: Fault): Millis {
   switch (fault.kind) {
     case 'stall':
       return fault.span
-    case 'blink':
+    case 'intermittent stall':
       return fault.span
     case 'slow':
       return fault.perInput * MAX_SOCKET_BACKLOG
-    case 'crowd':
+    case 'cpu contention':
       return (fault.step * MAX_SOCKET_BACKLOG * fault.nodes.length) / fault.cores
-    case 'clock':
+    case 'clock jump':
       return Math.abs(fault.jump)
     default:
       return 0

@@ -41,7 +41,7 @@ export class SuspicionTimeoutCheck implements Check {
     )
     this.minCrashWaitMs = breaksConnections ? 0 : context.settings.crashWait / fastest
     const jumps = context.scenario.steps.flatMap(({ fault }) =>
-      fault.kind === 'clock' && fault.jump > 0 ? fault.nodes : [],
+      fault.kind === 'clock jump' && fault.jump > 0 ? fault.nodes : [],
     )
     this.hostsWithClockJump = new Set(jumps)
   }

@@ -82,7 +82,7 @@ export class CustomProtocolRun implements MeasurableRun {
       birth: (host, now, random) => this.createNode(host, now, random),
     })
     this.kernel.onTold = ({ at, by, event }) => this.handleEvent(this.kernel.host(by), event, at)
-    this.end = getFaultPhaseEnd(scenario) + scenario.calm
+    this.end = getFaultPhaseEnd(scenario) + scenario.recoveryPhase
     this.schedule(onSetup)
   }
 
@@ -220,7 +220,7 @@ export class CustomProtocolRun implements MeasurableRun {
         throw new ProtocolError(
           `the scenario has a ${fault.kind}, which only murmur's protocol supports`,
         )
-      case 'wall':
+      case 'clock offset':
         // These protocols have no wall clock.
         return
       default:

@@ -12,8 +12,8 @@ import { CustomProtocolRun, type ConfiguredProtocol } from './custom-run.js'
 const JOIN_TRIAL = createScenario('join', {
   nodes: createNodes(3, { startAt: (index) => (index < 2 ? 0 : null) }),
   steps: [{ at: 1000, fault: { kind: 'start', nodes: ['n3'] } }],
-  trouble: 1000,
-  calm: 60_000,
+  faultPhase: 1000,
+  recoveryPhase: 60_000,
 })
 
 /** Returns the scenario itself, unless it has joins and the protocol does not implement them. */

@@ -70,14 +70,14 @@ export interface Workload {
    * Whether half of the keys are protected by a lock, whose fencing token most of their reads and
    * writes carry.
    */
-  readonly guards?: boolean
+  readonly fencing?: boolean
   /** Whether one in eight operations uses a key that is too long for the engine. */
   readonly longKeys?: boolean
   /**
    * Whether the only fault is one disk or the long keys. All unaffected operations must then
    * succeed.
    */
-  readonly isServed?: boolean
+  readonly mustSucceed?: boolean
 }
 
 /** Receives the counts and violations that the clients observe. */
@@ -187,7 +187,7 @@ export class SimulatedClients {
    * that the predicate accepts at the time.
    */
   resume(minPause: Millis, mayCoordinate: (host: VirtualHost) => boolean): void {
-    this.load = { ...this.load, pause: Math.max(this.load.pause, minPause), isServed: false }
+    this.load = { ...this.load, pause: Math.max(this.load.pause, minPause), mustSucceed: false }
     this.mayCoordinate = mayCoordinate
     this.stopped = false
     this.start()
@@ -297,7 +297,7 @@ export class SimulatedClients {
    */
   private drawFence(key: string): Fence | undefined {
     const { random, load } = this
-    if (load.guards !== true || Number(key.slice(1)) % 2 === 1 || random.int(8) === 0)
+    if (load.fencing !== true || Number(key.slice(1)) % 2 === 1 || random.int(8) === 0)
       return undefined
     if (random.int(12) === 0) this.token++
     return { lock: LOCK_NAME, token: Math.max(1, this.token - random.pick([0, 0, 0, 1, 2])) }
@@ -399,7 +399,7 @@ export class SimulatedClients {
     outcome: RowOperationOutcome,
     startedAt: Millis,
   ): void {
-    if (this.load.isServed !== true || outcome.kind !== 'failed') return
+    if (this.load.mustSucceed !== true || outcome.kind !== 'failed') return
     const { trouble, said } = outcome
     const { exemptions } = this.observer
     const isNeeded =

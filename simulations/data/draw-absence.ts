@@ -19,7 +19,7 @@ export function withAbsence(scenario: RingScenario, random: Random): RingScenari
 
 export function drawAbsence(scenario: RingScenario, random: Random): RingScenario {
   const ring = placeInOneRack(scenario, random.pick([3, 4]))
-  const names = ring.nodes.slice(0, ring.founders).map(({ name }) => name)
+  const names = ring.nodes.slice(0, ring.initialSize).map(({ name }) => name)
   const [dead = '', back = ''] = random.sample(names, 2)
   // The later the dead node crashes, the more hints for the returning node lose their quorum.
   const crashes = [random.between(1000, 8000), random.between(1000, 3000)].map(Math.round)
@@ -29,15 +29,20 @@ export function drawAbsence(scenario: RingScenario, random: Random): RingScenari
     ...{ name: scenario.name, ...ring },
     links: [{ link: { delay: { kind: 'uniform', from: 0.2, to: 0.8 }, loss: 0 } }],
     // With one token per node, many consecutive rows have the same replicas.
-    ...{ tokens: 1, copies: random.pick([2, 2, 3]), disk: 4, writes: 0 },
-    load: { clients: 4, keys: KEY_COUNT, pause: 50, guards: false, atOne: true },
+    ...{
+      tokens: 1,
+      replicationFactor: random.pick([2, 2, 3]),
+      maxRowLatency: 4,
+      maxWriteLatency: 0,
+    },
+    load: { clients: 4, keys: KEY_COUNT, pause: 50, fencing: false, atOne: true },
     steps: [
-      { at: deadAt, act: { kind: 'crash', nodes: [dead] } as const },
-      { at: downAt, act: { kind: 'crash', nodes: [back] } as const },
-      { at: returns, act: { kind: 'start', nodes: [back] } as const },
+      { at: deadAt, action: { kind: 'crash', nodes: [dead] } as const },
+      { at: downAt, action: { kind: 'crash', nodes: [back] } as const },
+      { at: returns, action: { kind: 'start', nodes: [back] } as const },
     ].sort((a, b) => a.at - b.at),
-    trouble: returns + 1000,
-    absent: {
+    faultPhase: returns + 1000,
+    deadNode: {
       node: dead,
       within: SLOWEST_STREAMING_MS + Math.round(random.between(20_000, 40_000)),
     },

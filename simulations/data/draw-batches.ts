@@ -15,7 +15,7 @@ const SEEDS_PER_SCENARIO = 10
 const NAMES = ['n1', 'n2', 'n3', 'n4', 'n5', 'n6', 'n7', 'n8']
 /** The time given to one batch and its faults. */
 const PHASE_MS: Millis = 16_000
-const DISTURBANCES = ['stall', 'partition', 'cut', 'lossy', 'writes', 'lag'] as const
+const DISTURBANCES = ['stall', 'partition', 'cut', 'lossy', 'slow disk', 'lag'] as const
 
 export function isBatchSeed(seed: number): boolean {
   return Random.from(seed).fork('batched movements').int(SEEDS_PER_SCENARIO) === 0
@@ -24,15 +24,15 @@ export function isBatchSeed(seed: number): boolean {
 export function drawBatches(seed: number): RingScenario {
   const random = Random.from(seed).fork('batches')
   const phases = random.pick([['join'], ['join'], ['leave'], ['join', 'leave']] as const)
-  const founders = phases[0] === 'join' ? random.pick([2, 3, 3, 4]) : random.pick([6, 7])
+  const initialSize = phases[0] === 'join' ? random.pick([2, 3, 3, 4]) : random.pick([6, 7])
   const datacenters = random.pick([1, 1, 1, 2])
   const racks = random.pick([1, 1, 2, 3])
   const nodes = NAMES.map((name, i): PlannedNode => {
     const [dc, rack] = [`dc${1 + (i % datacenters)}`, `rack${1 + random.int(racks)}`]
-    return { name, dc, rack, startAt: i < founders ? 0 : null }
+    return { name, dc, rack, startAt: i < initialSize ? 0 : null }
   })
-  const joiners = NAMES.slice(founders, founders + random.pick([2, 3, 4, 4]))
-  const members = [...NAMES.slice(0, founders), ...(phases[0] === 'join' ? joiners : [])]
+  const joiners = NAMES.slice(initialSize, initialSize + random.pick([2, 3, 4, 4]))
+  const members = [...NAMES.slice(0, initialSize), ...(phases[0] === 'join' ? joiners : [])]
   const steps = phases.flatMap((kind, i) => {
     const at = 1000 + i * PHASE_MS
     const moving =
@@ -43,17 +43,24 @@ export function drawBatches(seed: number): RingScenario {
     return [...drawRequests(random, kind, at, moving), ...faults.flat()]
   })
   const scenario: RingScenario = {
-    ...{ name: `batches-${seed}`, founders, nodes },
+    ...{ name: `batches-${seed}`, initialSize, nodes },
     links: [
       { link: { delay: { kind: 'uniform', from: 0.2, to: random.pick([0.8, 40]) }, loss: 0 } },
     ],
     tokens: random.pick([1, 2, 4]),
-    copies: random.pick([1, 2, 3, 3, 3]),
-    load: { clients: 3, keys: random.pick([12, 40]), pause: random.pick([60, 150]), guards: false },
-    disk: random.pick([4, 400, 1500]),
-    writes: random.pick([0, 20, 200]),
-    steps: steps.map(({ at, act }) => ({ at: Math.round(at), act })).sort((a, b) => a.at - b.at),
-    trouble: 1000 + phases.length * PHASE_MS,
+    replicationFactor: random.pick([1, 2, 3, 3, 3]),
+    load: {
+      clients: 3,
+      keys: random.pick([12, 40]),
+      pause: random.pick([60, 150]),
+      fencing: false,
+    },
+    maxRowLatency: random.pick([4, 400, 1500]),
+    maxWriteLatency: random.pick([0, 20, 200]),
+    steps: steps
+      .map(({ at, action }) => ({ at: Math.round(at), action }))
+      .sort((a, b) => a.at - b.at),
+    faultPhase: 1000 + phases.length * PHASE_MS,
   }
   return withExternalStores(withRepair(scenario, random.fork('repair')), random.fork('stores'))
 }
@@ -64,9 +71,9 @@ function drawRequests(
   at: Millis,
   nodes: readonly string[],
 ): RingStep[] {
-  if (kind === 'join') return [{ at, act: { kind: 'start', nodes } }]
+  if (kind === 'join') return [{ at, action: { kind: 'start', nodes } }]
   const force = random.int(2) === 0
-  return nodes.map((node) => ({ at, act: requestAtN1({ kind: 'decommission', node, force }) }))
+  return nodes.map((node) => ({ at, action: requestAtN1({ kind: 'decommission', node, force }) }))
 }
 
 /**
@@ -83,38 +90,38 @@ function drawFault(
   const at = start + random.between(1000, 5000)
   const later = at + random.between(500, 7000)
   const cancel = requestAtN1({ kind: 'cancel', node })
-  const crash = { at, act: { kind: 'crash', nodes: [node] } } as const
+  const crash = { at, action: { kind: 'crash', nodes: [node] } } as const
   switch (random.pick(['cancel', 'crash', 'remove', 'late cancel', 'trap', 'disturb'] as const)) {
     case 'cancel':
-      return [{ at, act: cancel }]
+      return [{ at, action: cancel }]
     case 'crash':
-      return [crash, { at: later, act: random.pick([cancel, { kind: 'start', nodes: [node] }]) }]
+      return [crash, { at: later, action: random.pick([cancel, { kind: 'start', nodes: [node] }]) }]
     case 'remove': {
       const gone = random.pick([node, random.pick(members.slice(1))])
       const remove = requestAtN1({ kind: 'remove', node: gone, loseData: false })
       return [
-        { at, act: { kind: 'crash', nodes: [gone] } },
-        { at: at + 6000, act: remove },
+        { at, action: { kind: 'crash', nodes: [gone] } },
+        { at: at + 6000, action: remove },
       ]
     }
     case 'late cancel': {
       const nodes = random.sample(moving, random.pick([1, 2]))
-      return [{ at: start, act: { kind: 'ambush', nodes, by: 'n1', cancels: node } }]
+      return [{ at: start, action: { kind: 'mid-move crash', nodes, by: 'n1', cancels: node } }]
     }
     case 'trap': {
       // The first target to stream misses writes for a while, during which another is cancelled.
       const what = random.pick(['crash', 'cut off', 'slow disk'] as const)
       const wait = random.pick([0, 50, 1000])
       return [
-        { at: start, act: { kind: 'trap', on: 'copy', wait, what, span: 5000, to: [] } },
-        { at: later, act: cancel },
+        { at: start, action: { kind: 'trap', on: 'copy', wait, what, span: 5000, to: [] } },
+        { at: later, action: cancel },
       ]
     }
     case 'disturb':
-      return [{ at, act: drawDisturbance(random, members, random.pick(DISTURBANCES), 4000) }]
+      return [{ at, action: drawDisturbance(random, members, random.pick(DISTURBANCES), 4000) }]
   }
 }
 
 function requestAtN1(request: OperatorRequest): RingAction {
-  return { kind: 'ask', by: 'n1', request }
+  return { kind: 'request', by: 'n1', request }
 }

@@ -6,14 +6,23 @@ import type { Random } from '../../src/base/random.js'
 import { placeInOneRack, type RingScenario, type RingStep } from './ring-scenario.js'
 
 const MAX_SKEW_CHOICES_MS = [20, 20, 5000]
-const FAULT_FREE_SETTINGS = { copies: 3, trouble: 8000, disk: 4, writes: 0 }
+const FAULT_FREE_SETTINGS = {
+  replicationFactor: 3,
+  faultPhase: 8000,
+  maxRowLatency: 4,
+  maxWriteLatency: 0,
+}
 
 export function withClockSkew(scenario: RingScenario, random: Random): RingScenario {
   const maxSkew = random.pick(MAX_SKEW_CHOICES_MS)
   const clocks = scenario.nodes.map(({ name }): RingStep => {
     return {
       at: 0,
-      act: { kind: 'wall', nodes: [name], off: Math.round(random.between(0, maxSkew)) },
+      action: {
+        kind: 'clock offset',
+        nodes: [name],
+        offset: Math.round(random.between(0, maxSkew)),
+      },
     }
   })
   if (random.int(10) > 0) return { ...scenario, steps: [...clocks, ...scenario.steps] }

@@ -7,49 +7,58 @@ import type { Random } from '../../src/base/random.js'
 import { drawDisturbance } from './draw-disturbances.js'
 import type { RingAction, RingScenario, RingStep } from './ring-scenario.js'
 
-const STEP_KINDS = ['lag', 'cut', 'echo', 'stall', 'writes', 'crash', 'move', 'old stamps'] as const
+const STEP_KINDS = [
+  'lag',
+  'cut',
+  'duplicate',
+  'stall',
+  'slow disk',
+  'crash',
+  'move',
+  'old stamps',
+] as const
 
 /** A quorum is two replicas in both cases. */
 const REPLICATION_FACTORS = [2, 3] as const
 
 export function withContinuousRepair(scenario: RingScenario, random: Random): RingScenario {
-  const founders = random.pick([3, 3, 4])
+  const initialSize = random.pick([3, 3, 4])
   const nodes = scenario.nodes.map((node, i) => ({
     ...node,
     dc: 'dc1',
-    startAt: i < founders ? 0 : null,
+    startAt: i < initialSize ? 0 : null,
   }))
-  const [slow = '', ...others] = nodes.slice(0, founders).map(({ name }) => name)
-  const joiners = nodes.slice(founders).map(({ name }) => name)
-  const trouble = Math.round(random.between(4000, 9000))
+  const [slow = '', ...others] = nodes.slice(0, initialSize).map(({ name }) => name)
+  const joiners = nodes.slice(initialSize).map(({ name }) => name)
+  const faultPhase = Math.round(random.between(4000, 9000))
   const by = random.pick([100, 400, 1500])
   const steps: RingStep[] = [
-    { at: 0, act: { kind: 'lag', from: [slow], to: others, by, span: trouble } },
+    { at: 0, action: { kind: 'lag', from: [slow], to: others, by, span: faultPhase } },
   ]
   const enabled = STEP_KINDS.filter(() => random.int(2) === 0)
-  for (let at = random.between(200, 1500); at < trouble; at += random.between(50, 1500))
+  for (let at = random.between(200, 1500); at < faultPhase; at += random.between(50, 1500))
     if (enabled.length > 0)
       steps.push(...drawSteps(random, random.pick(enabled), at, [slow, ...others], joiners))
-  const recall = { kind: 'recall', node: slow } as const
-  const hang = { kind: 'hang', nodes: others, span: 24_000 } as const
+  const recall = { kind: 'restore rows', node: slow } as const
+  const hang = { kind: 'disk hang', nodes: others, span: 24_000 } as const
   return {
     ...scenario,
-    founders,
+    initialSize,
     nodes,
-    trouble,
+    faultPhase,
     tokens: 1,
-    copies: random.pick(REPLICATION_FACTORS),
+    replicationFactor: random.pick(REPLICATION_FACTORS),
     load: {
       clients: 6,
       keys: random.pick([12, 40]),
       pause: random.pick([40, 100]),
-      guards: false,
+      fencing: false,
       deletions: 2,
     },
-    disk: random.pick([50, 400, 1000]),
+    maxRowLatency: random.pick([50, 400, 1000]),
     steps: steps.map((step) => ({ ...step, at: Math.round(step.at) })).sort((a, b) => a.at - b.at),
-    repairs: random.pick([150, 400]),
-    afterwards: [recall, recall, ...(random.int(2) === 0 ? [hang, recall] : [])],
+    repairInterval: random.pick([150, 400]),
+    finalRowFaults: [recall, recall, ...(random.int(2) === 0 ? [hang, recall] : [])],
   }
 }
 
@@ -62,27 +71,31 @@ function drawSteps(
 ): RingStep[] {
   switch (kind) {
     case 'move':
-      return [{ at, act: drawMove(random, names, joiners) }]
+      return [{ at, action: drawMove(random, names, joiners) }]
     case 'old stamps': {
       // Until a new replica has inherited the write barriers, it accepts writes that the other
       // replicas reject as too old.
       const nodes = random.sample(names, random.pick([1, 2]))
       const then = at + random.between(0, 2500)
-      const clock = { kind: 'clock', nodes, jump: random.pick([-600_000, -3000, -3000]) } as const
+      const clock = {
+        kind: 'clock jump',
+        nodes,
+        jump: random.pick([-600_000, -3000, -3000]),
+      } as const
       return [
-        { at, act: drawMove(random, names, joiners) },
-        { at: then, act: clock },
+        { at, action: drawMove(random, names, joiners) },
+        { at: then, action: clock },
       ]
     }
     case 'crash': {
       const nodes = random.sample(names, 1)
       return [
-        { at, act: { kind, nodes } },
-        { at: at + random.pick([100, 1000, 5000]), act: { kind: 'start', nodes } },
+        { at, action: { kind, nodes } },
+        { at: at + random.pick([100, 1000, 5000]), action: { kind: 'start', nodes } },
       ]
     }
     default:
-      return [{ at, act: drawDisturbance(random, names, kind, random.pick([300, 1500, 4000])) }]
+      return [{ at, action: drawDisturbance(random, names, kind, random.pick([300, 1500, 4000])) }]
   }
 }
 
@@ -92,11 +105,11 @@ function drawMove(
   joiners: readonly string[],
 ): RingAction {
   const by = random.pick(names)
-  const alter = { kind: 'alter', copies: random.pick(REPLICATION_FACTORS) } as const
+  const alter = { kind: 'alter', replicationFactor: random.pick(REPLICATION_FACTORS) } as const
   return random.pick<RingAction>([
-    { kind: 'ask', by, request: alter },
-    { kind: 'ask', by, request: alter },
-    { kind: 'ask', by, request: { kind: 'rebalance' } },
+    { kind: 'request', by, request: alter },
+    { kind: 'request', by, request: alter },
+    { kind: 'request', by, request: { kind: 'rebalance' } },
     { kind: 'start', nodes: [random.pick(joiners.slice(0, 3))] },
   ])
 }

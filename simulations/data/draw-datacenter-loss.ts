@@ -14,7 +14,7 @@ const DETECTION_MS: Millis = 9000
 
 export function withDatacenterLoss(scenario: RingScenario, random: Random): RingScenario {
   const datacenters = [...new Set(scenario.nodes.map(({ dc }) => dc))]
-  const hasOlderBuilds = scenario.released !== undefined || scenario.features !== undefined
+  const hasOlderBuilds = scenario.olderBuilds !== undefined || scenario.features !== undefined
   if (datacenters.length === 1 || hasOlderBuilds || random.int(2) === 0) return scenario
   const needsTieBreaker = datacenters.length === 2
   const nodes = needsTieBreaker
@@ -22,7 +22,7 @@ export function withDatacenterLoss(scenario: RingScenario, random: Random): Ring
     : scenario.nodes
   const steps = [
     ...scenario.steps,
-    ...(needsTieBreaker ? drawTieBreakerSteps(random, scenario.trouble) : []),
+    ...(needsTieBreaker ? drawTieBreakerSteps(random, scenario.faultPhase) : []),
     ...drawOutage(random, scenario, nodes, random.pick(datacenters)),
   ].sort((a, b) => a.at - b.at)
   return { ...scenario, nodes, steps, failover: true }
@@ -36,42 +36,42 @@ function drawTieBreakerSteps(random: Random, faultPhase: Millis): RingStep[] {
   const nodes = [TIE_BREAKER]
   const at = Math.round(random.between(0.3, 0.6) * faultPhase)
   const decommission: RingAction = {
-    kind: 'ask',
+    kind: 'request',
     by: 'n1',
     request: { kind: 'decommission', node: TIE_BREAKER, force: false },
   }
   const replacement: RingAction = { kind: 'replace', node: TIE_BREAKER, by: SPARE_TIE_BREAKER }
   const later = random.pick<RingStep[]>([
     [],
-    [{ at, act: { kind: 'restart', nodes, disk: 'kept' } }],
-    [{ at, act: { kind: 'restart', nodes, disk: 'lost' } }],
-    [{ at, act: decommission }],
+    [{ at, action: { kind: 'restart', nodes, disk: 'kept' } }],
+    [{ at, action: { kind: 'restart', nodes, disk: 'lost' } }],
+    [{ at, action: decommission }],
     [
-      { at, act: { kind: 'crash', nodes } },
-      { at: Math.min(at + DETECTION_MS, faultPhase), act: replacement },
+      { at, action: { kind: 'crash', nodes } },
+      { at: Math.min(at + DETECTION_MS, faultPhase), action: replacement },
     ],
   ])
-  return [{ at: 0, act: { kind: 'start', nodes } }, ...later]
+  return [{ at: 0, action: { kind: 'start', nodes } }, ...later]
 }
 
 /** Cuts a datacenter off for a while, or crashes its initial members together. */
 function drawOutage(
   random: Random,
-  { founders, trouble }: RingScenario,
+  { initialSize, faultPhase }: RingScenario,
   nodes: readonly PlannedNode[],
   lost: string,
 ): RingStep[] {
   const listNames = (some: readonly PlannedNode[], isInside: boolean): string[] =>
     some.filter(({ dc }) => (dc === lost) === isInside).map(({ name }) => name)
-  const at = Math.round(random.between(0, 0.8) * trouble)
-  const span = Math.min(trouble - at, random.pick([1500, 4000, 15_000]))
-  const crashed = listNames(nodes.slice(0, founders), true)
+  const at = Math.round(random.between(0, 0.8) * faultPhase)
+  const span = Math.min(faultPhase - at, random.pick([1500, 4000, 15_000]))
+  const crashed = listNames(nodes.slice(0, initialSize), true)
   if (crashed.length === 0 || random.int(2) === 0) {
     const sides = [listNames(nodes, true), listNames(nodes, false)]
-    return [{ at, act: { kind: 'partition', sides, span } }]
+    return [{ at, action: { kind: 'partition', sides, span } }]
   }
   return [
-    { at, act: { kind: 'crash', nodes: crashed } },
-    { at: at + span, act: { kind: 'start', nodes: crashed } },
+    { at, action: { kind: 'crash', nodes: crashed } },
+    { at: at + span, action: { kind: 'start', nodes: crashed } },
   ]
 }

@@ -14,7 +14,10 @@ const DETECTION_MS: Millis = 7000
 /** The ring has replaced a dead voter after this time. */
 const REPLACEMENT_MS: Millis = 15_000
 
-type Script = Pick<RingScenario, 'founders' | 'nodes' | 'copies' | 'steps' | 'thresholds'>
+type Script = Pick<
+  RingScenario,
+  'initialSize' | 'nodes' | 'replicationFactor' | 'steps' | 'thresholds'
+>
 
 export function isDeadNodeSeed(seed: number): boolean {
   return Random.from(seed).fork('dead nodes stay dead').int(SEEDS_PER_SCENARIO) === 0
@@ -25,41 +28,41 @@ export function drawDeadNodes(seed: number): RingScenario {
   const draw = random.pick([drawLostReplica, drawLostReplica, drawLostLockVoters, drawLostVoters])
   const script = draw(random)
   const steps = script.steps
-    .map(({ at, act }) => ({ at: Math.round(at), act }))
+    .map(({ at, action }) => ({ at: Math.round(at), action }))
     .sort((a, b) => a.at - b.at)
   return {
     ...script,
     name: `dead-nodes-${seed}`,
     links: [{ link: { delay: { kind: 'uniform', from: 0.2, to: 20 }, loss: 0 } }],
     tokens: random.pick([2, 4]),
-    load: { clients: 2, keys: 12, pause: 400, guards: false },
-    disk: random.pick([400, 1500]),
-    writes: random.pick([0, 20, 200]),
+    load: { clients: 2, keys: 12, pause: 400, fencing: false },
+    maxRowLatency: random.pick([400, 1500]),
+    maxWriteLatency: random.pick([0, 20, 200]),
     steps,
-    trouble: (steps.at(-1)?.at ?? 0) + 1000,
+    faultPhase: (steps.at(-1)?.at ?? 0) + 1000,
     staysDead: true,
-    advised: random.int(2) === 0,
+    followsAdvice: random.int(2) === 0,
   }
 }
 
 /** A member dies during a change. Its removal is refused if ranges have only two replicas. */
 function drawLostReplica(random: Random): Script {
-  const founders = random.pick([4, 5, 6])
+  const initialSize = random.pick([4, 5, 6])
   const joiners = random.pick([['n7'], ['n7'], ['n7', 'n8']])
-  const start: RingStep = { at: 1000, act: { kind: 'start', nodes: joiners } }
+  const start: RingStep = { at: 1000, action: { kind: 'start', nodes: joiners } }
   const leave = ask(1000, { kind: 'decommission', node: 'n4', force: true })
   const crashAt = random.between(1500, 4000)
   const giveUpAt = crashAt + DETECTION_MS
   const loseData = random.int(3) === 0
   const giveUp = random.pick<RingStep>([
     ask(giveUpAt, { kind: 'remove', node: 'n2', loseData }),
-    { at: giveUpAt, act: { kind: 'replace', node: 'n2', by: 'n9' } },
+    { at: giveUpAt, action: { kind: 'replace', node: 'n2', by: 'n9' } },
   ])
   const cancel = ask(giveUpAt + random.between(0, 1500), { kind: 'cancel' })
   return {
-    founders,
-    nodes: listNodes(Array<string>(9).fill('dc1'), founders),
-    copies: random.pick([1, 2, 2, 3]),
+    initialSize,
+    nodes: listNodes(Array<string>(9).fill('dc1'), initialSize),
+    replicationFactor: random.pick([1, 2, 2, 3]),
     steps: [
       random.pick([start, start, start, leave]),
       crash(crashAt, 'n2'),
@@ -83,11 +86,11 @@ function drawLostLockVoters(random: Random): Script {
     .sample(['n2', 'n3', 'n4', 'n5', 'n6'], random.pick([1, 2, 2]))
     .map((node) => ask(leaveAt, { kind: 'decommission', node, force: true }))
   const crashAt = leaveAt + random.pick([-DETECTION_MS, -500, 200])
-  const start: RingStep = { at: 500, act: { kind: 'start', nodes: tieBreakers } }
+  const start: RingStep = { at: 500, action: { kind: 'start', nodes: tieBreakers } }
   return {
-    founders: 6,
+    initialSize: 6,
     nodes,
-    copies: 3,
+    replicationFactor: 3,
     steps: [start, crash(crashAt, ...tieBreakers), ...leaves],
   }
 }
@@ -97,25 +100,25 @@ function drawLostVoters(random: Random): Script {
   const datacenters = [...Array<string>(6).fill('dc1'), 'dc2', 'dc2', 'dc3', 'dc3']
   const victims = [random.pick(['n7', 'n7', 'n6']), ...random.sample(['n2', 'n3', 'n4', 'n5'], 2)]
   return {
-    founders: datacenters.length,
+    initialSize: datacenters.length,
     nodes: listNodes(datacenters, datacenters.length),
-    copies: 3,
+    replicationFactor: 3,
     steps: victims.map((name, i) => crash(1000 + i * REPLACEMENT_MS, name)),
     ...(random.int(4) > 0 && { thresholds: { membersWithoutCommittee: 3 } }),
   }
 }
 
-function listNodes(datacenters: readonly string[], founders: number): PlannedNode[] {
+function listNodes(datacenters: readonly string[], initialSize: number): PlannedNode[] {
   return datacenters.map((dc, i) => {
-    return { name: `n${i + 1}`, dc, rack: 'rack1', startAt: i < founders ? 0 : null }
+    return { name: `n${i + 1}`, dc, rack: 'rack1', startAt: i < initialSize ? 0 : null }
   })
 }
 
 function crash(at: Millis, ...nodes: string[]): RingStep {
-  return { at, act: { kind: 'crash', nodes } }
+  return { at, action: { kind: 'crash', nodes } }
 }
 
 /** n1 never fails, and receives the operator's requests. */
 function ask(at: Millis, request: OperatorRequest): RingStep {
-  return { at, act: { kind: 'ask', by: 'n1', request } }
+  return { at, action: { kind: 'request', by: 'n1', request } }
 }

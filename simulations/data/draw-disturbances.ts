@@ -6,8 +6,8 @@ import type { Millis } from '../../src/base/machine.js'
 import type { Random } from '../../src/base/random.js'
 import type { Disturbance } from '../disturbance.js'
 
-type NodeFault = 'stall' | 'slow' | 'clock' | 'writes'
-type LinkFault = 'partition' | 'cut' | 'lag' | 'echo' | 'lossy'
+type NodeFault = 'stall' | 'slow' | 'clock jump' | 'slow disk'
+type LinkFault = 'partition' | 'cut' | 'lag' | 'duplicate' | 'lossy'
 
 /** @param names the nodes to draw from */
 export function drawDisturbance(
@@ -21,15 +21,15 @@ export function drawDisturbance(
       return { kind, nodes: random.sample(names, random.pick([1, 1, 2])), span }
     case 'slow':
       return { kind, nodes: random.sample(names, 2), perInput: random.pick([1, 10]), span }
-    case 'clock': {
+    case 'clock jump': {
       const jump = random.pick([-600_000, -3000, 500, 20_000])
       return { kind, nodes: random.sample(names, 1), jump }
     }
-    case 'writes':
+    case 'slow disk':
       return {
         kind,
         nodes: random.sample(names, random.pick([1, 1, 2, 9])),
-        most: random.pick([50, 400, 1500]),
+        maxLatency: random.pick([50, 400, 1500]),
         span,
       }
     default:
@@ -44,12 +44,12 @@ export function drawPersistentSlowdown(
   span: Millis,
 ): Disturbance {
   const [slow = '', ...others] = random.sample(names, names.length)
-  const most = random.pick([500, 1500])
+  const maxLatency = random.pick([500, 1500])
   const by = random.pick([500, 1500])
   const some = random.sample(others, random.pick([1, others.length]))
   return random.pick<Disturbance>([
-    { kind: 'writes', nodes: [slow], most, span },
-    { kind: 'writes', nodes: [slow], most, span },
+    { kind: 'slow disk', nodes: [slow], maxLatency, span },
+    { kind: 'slow disk', nodes: [slow], maxLatency, span },
     { kind: 'lag', from: some, to: [slow], by, span },
     { kind: 'lag', from: [slow], to: some, by, span },
   ])
@@ -80,7 +80,7 @@ function drawLinkFault(
       const [from, to] = random.int(2) === 0 ? [one, others] : [others, one]
       return { kind, from, to, by: random.pick([30, 400, 1500, 2500]), span }
     }
-    case 'echo':
+    case 'duplicate':
       return {
         kind,
         nodes: random.sample(names, random.pick([1, 3, 9])),

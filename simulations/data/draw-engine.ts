@@ -11,7 +11,7 @@ const MIN_KEY_LIMIT_BYTES = 75
 /** At this rate a scan times out after 15 rows, which models a scan over millions. */
 const SLOW_SCAN_MS_PER_ROW = 1000
 
-type EngineScenario = Pick<RingScenario, 'engine' | 'steps' | 'trouble' | 'load'>
+type EngineScenario = Pick<RingScenario, 'engine' | 'steps' | 'faultPhase' | 'load'>
 
 /** Occasionally replaces the scenario with one that has a storage fault. */
 export function withEngineFault(scenario: RingScenario, random: Random): RingScenario {
@@ -20,30 +20,30 @@ export function withEngineFault(scenario: RingScenario, random: Random): RingSce
   const link = { delay: { kind: 'uniform', from: 0.2, to: 0.8 }, loss: 0 } as const
   return {
     ...{ name: scenario.name, ...ring, links: [{ link }], tokens: random.pick([1, 4]) },
-    ...{ copies: 3, disk: 4, writes: 0 },
+    ...{ replicationFactor: 3, maxRowLatency: 4, maxWriteLatency: 0 },
     ...random.pick([withLongKeys, withHangingDisk, withSlowScans, withFullDisk])(random, ring),
   }
 }
 
 function withLongKeys(random: Random): EngineScenario {
-  const load = { clients: 6, keys: 40, pause: 20, guards: false, batches: random.int(2) === 0 }
+  const load = { clients: 6, keys: 40, pause: 20, fencing: false, batches: random.int(2) === 0 }
   return {
     engine: { keyBytes: MIN_KEY_LIMIT_BYTES },
-    load: { ...load, longKeys: true, isServed: true },
+    load: { ...load, longKeys: true, mustSucceed: true },
     steps: [],
-    trouble: 8000,
+    faultPhase: 8000,
   }
 }
 
-function withHangingDisk(random: Random, { nodes, founders }: Ring): EngineScenario {
-  const node = random.pick(nodes.slice(0, founders)).name
+function withHangingDisk(random: Random, { nodes, initialSize }: Ring): EngineScenario {
+  const node = random.pick(nodes.slice(0, initialSize)).name
   const at = Math.round(random.between(1000, 3000))
   const span = Math.round(random.between(3000, 12_000))
-  const load = { clients: 6, keys: 40, pause: 50, guards: random.int(2) === 0, isServed: true }
+  const load = { clients: 6, keys: 40, pause: 50, fencing: random.int(2) === 0, mustSucceed: true }
   return {
     load,
-    steps: [{ at, act: { kind: 'hang', nodes: [node], span } }],
-    trouble: at + span + 2000,
+    steps: [{ at, action: { kind: 'disk hang', nodes: [node], span } }],
+    faultPhase: at + span + 2000,
   }
 }
 
@@ -52,30 +52,30 @@ function withFullDisk(random: Random, { nodes }: Ring): EngineScenario {
   const joiner = nodes.at(-1)?.name ?? ''
   const at = Math.round(random.between(3000, 5000))
   const steps: RingStep[] = [
-    { at, act: { kind: 'full', nodes: [joiner], span: 12_000 } },
-    { at, act: { kind: 'start', nodes: [joiner] } },
+    { at, action: { kind: 'disk full', nodes: [joiner], span: 12_000 } },
+    { at, action: { kind: 'start', nodes: [joiner] } },
   ]
-  const load = { clients: 4, keys: 40, pause: 50, guards: false, isServed: true }
-  return { load, steps, trouble: at + 14_000 }
+  const load = { clients: 4, keys: 40, pause: 50, fencing: false, mustSucceed: true }
+  return { load, steps, faultPhase: at + 14_000 }
 }
 
 /**
  * A decommission is cancelled. The other nodes must then scan for the few scattered rows that they
  * have streamed, and hand them back.
  */
-function withSlowScans(random: Random, { nodes, founders }: Ring): EngineScenario {
-  const node = nodes[founders - 1]?.name ?? ''
+function withSlowScans(random: Random, { nodes, initialSize }: Ring): EngineScenario {
+  const node = nodes[initialSize - 1]?.name ?? ''
   const at = Math.round(random.between(8000, 10_000))
   const leave = { kind: 'decommission', node, force: false } as const
   const steps = [leave, { kind: 'cancel' } as const].map((request, i): RingStep => {
-    return { at: at + i * 6000, act: { kind: 'ask', by: 'n1', request } }
+    return { at: at + i * 6000, action: { kind: 'request', by: 'n1', request } }
   })
   return {
     engine: { perRow: SLOW_SCAN_MS_PER_ROW },
-    load: { clients: 4, keys: 300, pause: 60, guards: false },
+    load: { clients: 4, keys: 300, pause: 60, fencing: false },
     steps,
-    trouble: at + 8000,
+    faultPhase: at + 8000,
   }
 }
 
-type Ring = Pick<RingScenario, 'founders' | 'nodes'>
+type Ring = Pick<RingScenario, 'initialSize' | 'nodes'>

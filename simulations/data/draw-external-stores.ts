@@ -12,10 +12,10 @@ export function withExternalStores(scenario: RingScenario, random: Random): Ring
   if (random.int(ONE_IN_SCENARIOS) > 0) return scenario
   return {
     ...scenario,
-    steps: scenario.steps.filter(({ act }) => act.kind !== 'rot'),
-    repairs: scenario.repairs ?? random.pick([300, 1000, 3000]),
-    outside: random.pick([3000, 8000, 20_000]),
-    released: [],
-    ...(hasRedundantReplicas(scenario) && { afterwards: [] }),
+    steps: scenario.steps.filter(({ action }) => action.kind !== 'corrupt rows'),
+    repairInterval: scenario.repairInterval ?? random.pick([300, 1000, 3000]),
+    storeFailureInterval: random.pick([3000, 8000, 20_000]),
+    olderBuilds: [],
+    ...(hasRedundantReplicas(scenario) && { finalRowFaults: [] }),
   }
 }

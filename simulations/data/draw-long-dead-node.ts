@@ -12,14 +12,15 @@ const ONE_IN_SCENARIOS = 64
 const AUTO_REPLACE_AFTER_MS: Millis = 3_600_000
 
 export function withLongDeadNode(scenario: RingScenario, random: Random): RingScenario {
-  const { founders, trouble, outside } = scenario
+  const { initialSize, faultPhase, storeFailureInterval } = scenario
   // External stores are excluded: they would keep reconnecting for the whole hour, which is a
   // different scenario.
-  if (random.int(ONE_IN_SCENARIOS) > 0 || founders < 3 || outside !== undefined) return scenario
-  const node = `n${founders}`
-  const ago = AUTO_REPLACE_AFTER_MS - Math.round(random.between(0, 2 * trouble))
-  const back = Math.round(random.between(0, trouble))
-  const returns: RingStep = { at: back, act: { kind: 'start', nodes: [node] } }
+  if (random.int(ONE_IN_SCENARIOS) > 0 || initialSize < 3 || storeFailureInterval !== undefined)
+    return scenario
+  const node = `n${initialSize}`
+  const ago = AUTO_REPLACE_AFTER_MS - Math.round(random.between(0, 2 * faultPhase))
+  const back = Math.round(random.between(0, faultPhase))
+  const returns: RingStep = { at: back, action: { kind: 'start', nodes: [node] } }
   const steps = [...scenario.steps, returns].sort((a, b) => a.at - b.at)
-  return { ...scenario, past: { death: { node, ago } }, steps }
+  return { ...scenario, prelude: { death: { node, ago } }, steps }
 }

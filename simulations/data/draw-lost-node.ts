@@ -18,47 +18,47 @@ const FAILURE_DETECTION_MS = 20_000
 
 export function withLostNode(scenario: RingScenario, random: Random): RingScenario {
   const names = scenario.nodes.map(({ name }) => name)
-  const founders = names.slice(0, scenario.founders)
+  const initialMembers = names.slice(0, scenario.initialSize)
   if (
     random.int(ONE_IN_SCENARIOS) > 0 ||
     scenario.load.pause < MIN_CLIENT_PAUSE_MS ||
-    founders.length < 4
+    initialMembers.length < 4
   )
     return scenario
   const isDeadBefore = random.int(2) === 0
   const at =
-    Math.round(random.between(200, scenario.trouble / 2)) +
+    Math.round(random.between(200, scenario.faultPhase / 2)) +
     (isDeadBefore ? FAILURE_DETECTION_MS : 0)
-  const [lost = '', other = '', by = ''] = random.sample(founders, 3)
-  const replacement = findReplacement(scenario.nodes, scenario.founders, other)
+  const [lost = '', other = '', by = ''] = random.sample(initialMembers, 3)
+  const replacement = findReplacement(scenario.nodes, scenario.initialSize, other)
   const change = random.pick<RingAction>([
     { kind: 'start', nodes: names.slice(-1) },
-    { kind: 'ask', by, request: { kind: 'decommission', node: other, force: true } },
-    { kind: 'ask', by, request: { kind: 'alter', copies: random.pick([2, 3]) } },
-    { kind: 'ask', by, request: { kind: 'rebalance' } },
+    { kind: 'request', by, request: { kind: 'decommission', node: other, force: true } },
+    { kind: 'request', by, request: { kind: 'alter', replicationFactor: random.pick([2, 3]) } },
+    { kind: 'request', by, request: { kind: 'rebalance' } },
     replacement === undefined
-      ? { kind: 'ask', by, request: { kind: 'remove', node: other, loseData: false } }
+      ? { kind: 'request', by, request: { kind: 'remove', node: other, loseData: false } }
       : { kind: 'replace', node: other, by: replacement },
   ])
   const targetsDeadNode = change.kind === 'replace' || isRemoval(change)
   const span = random.pick([2000, 20_000])
   const lossStep: RingStep = isDeadBefore
-    ? { at: at - FAILURE_DETECTION_MS, act: { kind: 'restart', nodes: [lost], disk: 'lost' } }
-    : { at, act: loseDiskOnStreaming(random.pick([0, 5, 50, 400, 1500]), span) }
+    ? { at: at - FAILURE_DETECTION_MS, action: { kind: 'restart', nodes: [lost], disk: 'lost' } }
+    : { at, action: loseDiskOnStreaming(random.pick([0, 5, 50, 400, 1500]), span) }
   const steps: RingStep[] = [
     ...scenario.steps,
     ...(targetsDeadNode
-      ? [{ at: at - 8000, act: { kind: 'crash', nodes: [other] } } as const]
+      ? [{ at: at - 8000, action: { kind: 'crash', nodes: [other] } } as const]
       : []),
     lossStep,
-    { at: at + 1, act: change },
+    { at: at + 1, action: change },
     ...drawKeyspaceCreation(random.fork('later'), at, by),
   ]
   const clamped = steps.map((step) => ({ ...step, at: Math.max(0, step.at) }))
   return {
     ...scenario,
     steps: clamped.sort((a, b) => a.at - b.at),
-    trouble: Math.max(scenario.trouble, at + 15_000),
+    faultPhase: Math.max(scenario.faultPhase, at + 15_000),
   }
 }
 
@@ -68,13 +68,15 @@ export function withLostNode(scenario: RingScenario, random: Random): RingScenar
  */
 function drawKeyspaceCreation(random: Random, at: number, by: string): RingStep[] {
   if (random.int(KEYSPACE_CREATION_ONE_IN) > 0) return []
-  const copies = random.pick([1, 2, 3])
-  const request = { kind: 'create', keyspace: 'later', copies } as const
-  return [{ at: Math.round(at + random.between(0, 4000)), act: { kind: 'ask', by, request } }]
+  const replicationFactor = random.pick([1, 2, 3])
+  const request = { kind: 'create', keyspace: 'later', replicationFactor } as const
+  return [
+    { at: Math.round(at + random.between(0, 4000)), action: { kind: 'request', by, request } },
+  ]
 }
 
-function isRemoval(act: RingAction): boolean {
-  return act.kind === 'ask' && act.request.kind === 'remove'
+function isRemoval(action: RingAction): boolean {
+  return action.kind === 'request' && action.request.kind === 'remove'
 }
 
 /** Makes the next node that streams rows lose its disk. */
@@ -85,10 +87,10 @@ function loseDiskOnStreaming(wait: number, span: number): RingAction {
 /** A node of the same rack that has not joined yet. */
 function findReplacement(
   nodes: readonly PlannedNode[],
-  founders: number,
+  initialSize: number,
   name: string,
 ): string | undefined {
   const old = nodes.find((node) => node.name === name)
   const isAlike = ({ dc, rack }: PlannedNode): boolean => dc === old?.dc && rack === old.rack
-  return nodes.slice(founders).findLast(isAlike)?.name
+  return nodes.slice(initialSize).findLast(isAlike)?.name
 }

@@ -56,15 +56,15 @@ const MIN_CLIENT_PAUSE_MS: Millis = 100
 /** Adds operational faults to a scenario, and extends its fault phase if necessary. */
 export function withOperationalFaults(scenario: RingScenario, random: Random): RingScenario {
   const names = scenario.nodes.map(({ name }) => name)
-  const initialNodes = names.slice(0, scenario.founders)
-  const others = names.slice(scenario.founders)
+  const initialNodes = names.slice(0, scenario.initialSize)
+  const others = names.slice(scenario.initialSize)
   const findReplacement = (name: string): string | undefined => {
     const old = scenario.nodes.find((node) => node.name === name)
     const isAlike = ({ dc, rack }: PlannedNode): boolean => dc === old?.dc && rack === old.rack
-    return scenario.nodes.slice(scenario.founders).findLast(isAlike)?.name
+    return scenario.nodes.slice(scenario.initialSize).findLast(isAlike)?.name
   }
-  const loseData = scenario.copies < 3
-  const until = scenario.trouble
+  const loseData = scenario.replicationFactor < 3
+  const until = scenario.faultPhase
   const context = { initialNodes, others, faultsEndAt: until, loseData, findReplacement }
   const kinds =
     scenario.load.pause < MIN_CLIENT_PAUSE_MS ? SHORT_FAULTS : [...SHORT_FAULTS, ...LONG_FAULTS]
@@ -75,8 +75,8 @@ export function withOperationalFaults(scenario: RingScenario, random: Random): R
   if (added.length === 0) return scenario
   const steps = [...scenario.steps, ...added.map((step) => ({ ...step, at: Math.round(step.at) }))]
   const last = Math.max(...added.map(({ at }) => at))
-  const faultsEndAt = Math.max(scenario.trouble, Math.round(last) + 1000)
-  return { ...scenario, steps: steps.sort((a, b) => a.at - b.at), trouble: faultsEndAt }
+  const faultsEndAt = Math.max(scenario.faultPhase, Math.round(last) + 1000)
+  return { ...scenario, steps: steps.sort((a, b) => a.at - b.at), faultPhase: faultsEndAt }
 }
 
 /** Sets wrong wall clocks on a minority of the initial members. */
@@ -90,14 +90,14 @@ function drawWrongClocks(
     initialNodes.length > 2 ? random.pick([0, random.between(1, faultsEndAt)]) : faultsEndAt / 3
   const [joiner = ''] = others
   const steps = [...wrong, ...(random.int(4) === 0 ? [joiner] : [])].flatMap((name) => {
-    const off = random.pick(CLOCK_OFFSETS_MS)
+    const offset = random.pick(CLOCK_OFFSETS_MS)
     const restart = { kind: 'restart', nodes: [name], disk: 'kept' } as const
-    const steps: RingStep[] = [{ at, act: { kind: 'wall', nodes: [name], off } }]
-    if (at > 0 && random.int(3) > 0 && name !== joiner) steps.push({ at, act: restart })
+    const steps: RingStep[] = [{ at, action: { kind: 'clock offset', nodes: [name], offset } }]
+    if (at > 0 && random.int(3) > 0 && name !== joiner) steps.push({ at, action: restart })
     if (random.int(3) > 0) return steps
     const then = at + random.between(2000, 12_000)
-    steps.push({ at: then, act: { kind: 'wall', nodes: [name], off: 0 } })
-    if (random.int(2) === 0 && name !== joiner) steps.push({ at: then, act: restart })
+    steps.push({ at: then, action: { kind: 'clock offset', nodes: [name], offset: 0 } })
+    if (random.int(2) === 0 && name !== joiner) steps.push({ at: then, action: restart })
     return steps
   })
   return steps
@@ -116,12 +116,12 @@ function drawFailingDisks(
     const at = random.between(200, faultsEndAt)
     const nodes = random.sample(names, random.pick([1, 1, 2, names.length]))
     const span = random.pick([300, 1500, 5000, 12_000])
-    const act = { kind: 'disk', nodes, storing: 'fails', span } as const
-    if (random.int(2) === 0) return [{ at, act }]
+    const action = { kind: 'disk', nodes, storing: 'fails', span } as const
+    if (random.int(2) === 0) return [{ at, action }]
     const crash = { kind: 'restart', nodes: nodes.slice(0, 1), disk: 'kept' } as const
     return [
-      { at, act },
-      { at: at + random.between(0, span), act: crash },
+      { at, action },
+      { at: at + random.between(0, span), action: crash },
     ]
   }).flat()
 }
@@ -141,19 +141,22 @@ function drawReturnDuringRemoval(
   const to = random.sample(initialNodes, random.pick([1, initialNodes.length]))
   const after = late * random.pick([1, 2, 3])
   const remove = { kind: 'remove', node, loseData } as const
-  const create = { kind: 'create', keyspace: 'late', copies: 1 } as const
+  const create = { kind: 'create', keyspace: 'late', replicationFactor: 1 } as const
   return [
-    { at, act: { kind: 'crash', nodes: [node] } },
-    { at: requestedAt, act: { kind: 'return', node, late, to, after, span } },
+    { at, action: { kind: 'crash', nodes: [node] } },
+    { at: requestedAt, action: { kind: 'late return', node, late, to, after, span } },
     {
       at: requestedAt,
-      act:
+      action:
         replacement === undefined
-          ? { kind: 'ask', by, request: remove }
+          ? { kind: 'request', by, request: remove }
           : { kind: 'replace', node, by: replacement },
     },
     // A later change, whose Paxos round may recover the value accepted for the removal.
-    { at: requestedAt + random.between(4000, 12_000), act: { kind: 'ask', by, request: create } },
+    {
+      at: requestedAt + random.between(4000, 12_000),
+      action: { kind: 'request', by, request: create },
+    },
   ]
 }
 
@@ -174,16 +177,19 @@ function drawStaleRemoval(
   const back = requestedAt + random.between(500, isFrozen ? 5000 : 2000)
   const again = back + random.pick([4000, 8000, 16_000])
   const steps: RingStep[] = [
-    { at, act: { kind: 'crash', nodes: down } },
-    { at: requestedAt, act: { kind: 'ask', by, request: { kind: 'remove', node, loseData } } },
-    { at: back, act: { kind: 'start', nodes: down } },
-    { at: again, act: { kind: 'crash', nodes: [node] } },
-    { at: again + random.between(12_000, 20_000), act: { kind: 'start', nodes: [node] } },
+    { at, action: { kind: 'crash', nodes: down } },
+    {
+      at: requestedAt,
+      action: { kind: 'request', by, request: { kind: 'remove', node, loseData } },
+    },
+    { at: back, action: { kind: 'start', nodes: down } },
+    { at: again, action: { kind: 'crash', nodes: [node] } },
+    { at: again + random.between(12_000, 20_000), action: { kind: 'start', nodes: [node] } },
   ]
   if (random.int(3) > 0) return steps
   const who = random.pick(initialNodes)
-  const cancel = { kind: 'ask', by: who, request: { kind: 'cancel intent' } } as const
-  return [...steps, { at: random.between(requestedAt, back), act: cancel }]
+  const cancel = { kind: 'request', by: who, request: { kind: 'cancel intent' } } as const
+  return [...steps, { at: random.between(requestedAt, back), action: cancel }]
 }
 
 /** A node that some range needs for its quorum dies, and is removed with data loss accepted. */
@@ -196,12 +202,15 @@ function drawDataLoss(
   const at = random.between(200, faultsEndAt / 2)
   const requestedAt = at + random.between(4000, 9000)
   const steps: RingStep[] = [
-    { at, act: { kind: 'crash', nodes: [node] } },
-    { at: requestedAt, act: { kind: 'ask', by, request: { kind: 'remove', node, loseData } } },
+    { at, action: { kind: 'crash', nodes: [node] } },
+    {
+      at: requestedAt,
+      action: { kind: 'request', by, request: { kind: 'remove', node, loseData } },
+    },
   ]
   if (random.int(2) === 0) return steps
   return [
     ...steps,
-    { at: requestedAt + random.between(0, 9000), act: { kind: 'start', nodes: [node] } },
+    { at: requestedAt + random.between(0, 9000), action: { kind: 'start', nodes: [node] } },
   ]
 }

@@ -9,16 +9,16 @@ const PARTIAL_PARTITION_ONE_IN = 8
 
 /** Cuts one founder off from some others until the faults end. At least one founder reaches all. */
 export function withPartialPartition(scenario: RingScenario, random: Random): RingScenario {
-  const { founders, nodes, trouble } = scenario
-  if (founders < 3 || random.int(PARTIAL_PARTITION_ONE_IN) !== 0) return scenario
-  const names = nodes.slice(0, founders).map(({ name }) => name)
-  const ends = random.sample(names, 2 + random.int(founders - 2))
+  const { initialSize, nodes, faultPhase } = scenario
+  if (initialSize < 3 || random.int(PARTIAL_PARTITION_ONE_IN) !== 0) return scenario
+  const names = nodes.slice(0, initialSize).map(({ name }) => name)
+  const ends = random.sample(names, 2 + random.int(initialSize - 2))
   const [one, others] = [ends.slice(0, 1), ends.slice(1)]
-  const at = Math.round(random.between(0, trouble / 4))
-  const span = trouble - at
+  const at = Math.round(random.between(0, faultPhase / 4))
+  const span = faultPhase - at
   const cuts: RingStep[] = [
-    { at, act: { kind: 'cut', from: one, to: others, span } },
-    { at, act: { kind: 'cut', from: others, to: one, span } },
+    { at, action: { kind: 'cut', from: one, to: others, span } },
+    { at, action: { kind: 'cut', from: others, to: one, span } },
   ]
   return { ...scenario, steps: [...scenario.steps, ...cuts].sort((a, b) => a.at - b.at) }
 }

@@ -18,7 +18,7 @@ const POLICY_DEADLINE: Millis = 20 * MINUTE
 /** One seed in this many is a policy scenario. */
 const SEEDS_PER_SCENARIO = 12
 
-const FOUNDERS = ['n1', 'n2', 'n3', 'n4', 'n5']
+const INITIAL_MEMBERS = ['n1', 'n2', 'n3', 'n4', 'n5']
 /** The only founder that may stay dead, so that every range keeps a quorum of its replicas. */
 const VICTIM = 'n5'
 
@@ -26,7 +26,7 @@ type DrawSteps = (random: Random) => RingStep[]
 
 const DURABLE_FAULTS: readonly DrawSteps[] = [
   () => [],
-  () => [{ at: 0, act: crash(VICTIM) }],
+  () => [{ at: 0, action: crash(VICTIM) }],
   drawLostDisk,
   drawDeadReplacement,
   drawUnreachableJoiner,
@@ -44,7 +44,7 @@ export function drawPolicies(seed: number): RingScenario {
   const ephemeral = random.int(8) === 0
   const drawSteps = ephemeral ? drawEphemeralCrashes : random.pick(DURABLE_FAULTS)
   const steps = drawSteps(random.fork('steps'))
-    .map(({ at, act }) => ({ at: Math.round(at), act }))
+    .map(({ at, action }) => ({ at: Math.round(at), action }))
     .sort((a, b) => a.at - b.at)
   // Without other faults, the victim is the node that does not return from the shutdown.
   const late = steps.length === 0 ? VICTIM : undefined
@@ -55,26 +55,26 @@ export function drawPolicies(seed: number): RingScenario {
   }
   return {
     name: `policies-${seed}`,
-    founders: FOUNDERS.length,
-    nodes: [...FOUNDERS, 'n6', 'n7'].map((name) => {
-      return { name, dc: 'dc1', rack: 'rack1', startAt: FOUNDERS.includes(name) ? 0 : null }
+    initialSize: INITIAL_MEMBERS.length,
+    nodes: [...INITIAL_MEMBERS, 'n6', 'n7'].map((name) => {
+      return { name, dc: 'dc1', rack: 'rack1', startAt: INITIAL_MEMBERS.includes(name) ? 0 : null }
     }),
     links: [{ link: { delay: { kind: 'uniform', from: 0.2, to: 0.8 }, loss: 0 } }],
-    copies: ephemeral ? random.pick([1, 2, 3]) : 3,
-    ...{ tokens: 4, disk: 4, writes: 0 },
-    load: { clients: 0, keys: 1, pause: 1000, guards: false },
+    replicationFactor: ephemeral ? random.pick([1, 2, 3]) : 3,
+    ...{ tokens: 4, maxRowLatency: 4, maxWriteLatency: 0 },
+    load: { clients: 0, keys: 1, pause: 1000, fencing: false },
     policies: { settings, joinerTimeout: JOINER_TIMEOUT, ephemeral, within: POLICY_DEADLINE },
-    ...(hasPrelude && { past: drawPrelude(random.fork('prelude'), FOUNDERS, late) }),
+    ...(hasPrelude && { prelude: drawPrelude(random.fork('prelude'), INITIAL_MEMBERS, late) }),
     steps,
-    trouble: Math.max(SECOND, ...steps.map(endOf)),
+    faultPhase: Math.max(SECOND, ...steps.map(endOf)),
   }
 }
 
 /** The victim restarts with an empty disk, and must take its own place. */
 function drawLostDisk(random: Random): RingStep[] {
   return [
-    { at: 0, act: crash(VICTIM) },
-    { at: random.between(0, MINUTE), act: { kind: 'restart', nodes: [VICTIM], disk: 'lost' } },
+    { at: 0, action: crash(VICTIM) },
+    { at: random.between(0, MINUTE), action: { kind: 'restart', nodes: [VICTIM], disk: 'lost' } },
   ]
 }
 
@@ -83,29 +83,29 @@ function drawDeadReplacement(random: Random): RingStep[] {
   const at = random.between(10, 30) * SECOND
   const kind = random.pick(['crash', 'drain', 'leave'] as const)
   return [
-    { at: 0, act: crash(VICTIM) },
-    { at, act: { kind: 'hang', nodes: ['n6'], span: MINUTE } },
-    { at, act: { kind: 'replace', node: VICTIM, by: 'n6' } },
-    { at: at + 30 * SECOND, act: { kind, nodes: ['n6'] } },
-    { at: at + 35 * SECOND, act: crash('n6') },
+    { at: 0, action: crash(VICTIM) },
+    { at, action: { kind: 'disk hang', nodes: ['n6'], span: MINUTE } },
+    { at, action: { kind: 'replace', node: VICTIM, by: 'n6' } },
+    { at: at + 30 * SECOND, action: { kind, nodes: ['n6'] } },
+    { at: at + 35 * SECOND, action: crash('n6') },
   ]
 }
 
 /** One voter cannot see a live joiner, while a second join waits for the first. */
 function drawUnreachableJoiner(random: Random): RingStep[] {
-  const voter = [random.pick(FOUNDERS)]
+  const voter = [random.pick(INITIAL_MEMBERS)]
   const span = SLOW_STREAMING - 30 * SECOND
   const isolation: RingStep[] = [
-    { at: 15 * SECOND, act: { kind: 'partition', sides: [voter], span } },
+    { at: 15 * SECOND, action: { kind: 'partition', sides: [voter], span } },
   ]
   const brokenLink: RingStep[] = [
-    { at: 0, act: { kind: 'cut', from: voter, to: ['n6'], span } },
-    { at: 0, act: { kind: 'cut', from: ['n6'], to: voter, span } },
+    { at: 0, action: { kind: 'cut', from: voter, to: ['n6'], span } },
+    { at: 0, action: { kind: 'cut', from: ['n6'], to: voter, span } },
   ]
   return [
     ...random.pick([isolation, brokenLink]),
     ...joinSlowly('n6'),
-    { at: 10 * SECOND, act: start('n7') },
+    { at: 10 * SECOND, action: start('n7') },
   ]
 }
 
@@ -114,10 +114,10 @@ function drawJoinerWithLostDisk(random: Random): RingStep[] {
   const at = random.between(20, 40) * SECOND
   return [
     ...joinSlowly('n6', MINUTE),
-    { at, act: crash('n6') },
+    { at, action: crash('n6') },
     {
       at: at + random.pick([0, 0, 100, 10_000]),
-      act: { kind: 'restart', nodes: ['n6'], disk: 'lost' },
+      action: { kind: 'restart', nodes: ['n6'], disk: 'lost' },
     },
   ]
 }
@@ -127,8 +127,8 @@ function drawReplacementOfLiveJoiner(random: Random): RingStep[] {
   const at = random.between(20, 40) * SECOND
   return [
     ...joinSlowly('n6', MINUTE),
-    { at, act: { kind: 'stall', nodes: ['n6'], span: random.pick([100, 500, 4000]) } },
-    { at, act: { kind: 'replace', node: 'n6', by: 'n7' } },
+    { at, action: { kind: 'stall', nodes: ['n6'], span: random.pick([100, 500, 4000]) } },
+    { at, action: { kind: 'replace', node: 'n6', by: 'n7' } },
   ]
 }
 
@@ -139,10 +139,10 @@ function drawReplacementOfLiveJoiner(random: Random): RingStep[] {
 function drawAbandonedJoinRequest(random: Random): RingStep[] {
   const request = { kind: 'decommission', node: VICTIM, force: false } as const
   return [
-    { at: 0, act: { kind: 'hang', nodes: FOUNDERS, span: 40 * SECOND } },
-    { at: 0, act: { kind: 'ask', by: 'n1', request } },
-    { at: 5 * SECOND, act: start('n6') },
-    { at: random.between(10, 20) * SECOND, act: crash('n6') },
+    { at: 0, action: { kind: 'disk hang', nodes: INITIAL_MEMBERS, span: 40 * SECOND } },
+    { at: 0, action: { kind: 'request', by: 'n1', request } },
+    { at: 5 * SECOND, action: start('n6') },
+    { at: random.between(10, 20) * SECOND, action: crash('n6') },
   ]
 }
 
@@ -152,16 +152,16 @@ function drawEphemeralCrashes(random: Random): RingStep[] {
   return successors.flatMap((successor, index) => {
     const at = random.between(0, 20 * SECOND)
     return [
-      { at, act: crash(`n${FOUNDERS.length - index}`) },
-      { at: at + random.between(0, 20 * SECOND), act: start(successor) },
+      { at, action: crash(`n${INITIAL_MEMBERS.length - index}`) },
+      { at: at + random.between(0, 20 * SECOND), action: start(successor) },
     ]
   })
 }
 
 function joinSlowly(name: string, span = SLOW_STREAMING): RingStep[] {
   return [
-    { at: 0, act: { kind: 'hang', nodes: [name], span } },
-    { at: 0, act: start(name) },
+    { at: 0, action: { kind: 'disk hang', nodes: [name], span } },
+    { at: 0, action: start(name) },
   ]
 }
 
@@ -173,6 +173,6 @@ function crash(name: string): RingAction {
   return { kind: 'crash', nodes: [name] }
 }
 
-function endOf({ at, act }: RingStep): Millis {
-  return at + ('span' in act ? (act.span ?? 0) : 0)
+function endOf({ at, action }: RingStep): Millis {
+  return at + ('span' in action ? (action.span ?? 0) : 0)
 }

@@ -4,7 +4,7 @@
  */
 import type { Millis } from '../../src/base/machine.js'
 import type { Random } from '../../src/base/random.js'
-import type { RingHistory, RingScenario } from './ring-scenario.js'
+import type { RingPrelude, RingScenario } from './ring-scenario.js'
 
 const MINUTE: Millis = 60_000
 const HOUR: Millis = 3_600_000
@@ -15,19 +15,19 @@ const SCENARIOS_PER_PRELUDE = 12
 
 /** Gives some scenarios a prelude, unless they have a history already. */
 export function withPrelude(scenario: RingScenario, random: Random): RingScenario {
-  if (random.int(SCENARIOS_PER_PRELUDE) > 0 || scenario.past !== undefined) return scenario
-  const founders = scenario.nodes.slice(0, scenario.founders).map(({ name }) => name)
-  return { ...scenario, past: drawPrelude(random, founders) }
+  if (random.int(SCENARIOS_PER_PRELUDE) > 0 || scenario.prelude !== undefined) return scenario
+  const initialMembers = scenario.nodes.slice(0, scenario.initialSize).map(({ name }) => name)
+  return { ...scenario, prelude: drawPrelude(random, initialMembers) }
 }
 
 /** @param staysDown a founder that is stopped first, and is not restarted after the shutdown */
 export function drawPrelude(
   random: Random,
-  founders: readonly string[],
+  initialMembers: readonly string[],
   staysDown?: string,
-): RingHistory {
+): RingPrelude {
   // One node must keep its address, or the nodes could not find each other again.
-  const movable = founders.slice(1)
+  const movable = initialMembers.slice(1)
   const moved = movable.filter(() => random.int(2) === 0)
   const shutdown = {
     how: random.pick(['drain', 'outage'] as const),

@@ -30,23 +30,23 @@ export function isRemovalSeed(random: Random): boolean {
 export function drawRemoval(seed: number): RingScenario {
   const random = Random.from(seed).fork('removal scenario')
   const layout = random.pick(LAYOUTS)
-  const founders = layout
+  const initialMembers = layout
     .flatMap((size, index) => Array<string>(size).fill(`dc${index + 1}`))
     .map((dc, index) => ({ name: `n${index + 1}`, dc, rack: 'rack1', startAt: 0 }))
   const hasTieBreaker = layout.length === 2 && random.int(2) === 0
   return {
     name: `removal-${seed}`,
-    founders: founders.length,
-    nodes: hasTieBreaker ? [...founders, TIE_BREAKER] : founders,
+    initialSize: initialMembers.length,
+    nodes: hasTieBreaker ? [...initialMembers, TIE_BREAKER] : initialMembers,
     links: [],
     tokens: random.pick([1, 2, 4]),
-    copies: random.pick([2, 3, 3, 3]),
+    replicationFactor: random.pick([2, 3, 3, 3]),
     // With few keys, the clients would overwrite the last writes to the lost datacenter.
-    load: { clients: 4, keys: 100, pause: 250, guards: random.int(4) === 0 },
-    disk: random.pick([4, 400]),
-    writes: random.pick([0, 0, 20]),
-    steps: hasTieBreaker ? [{ at: 0, act: { kind: 'start', nodes: [TIE_BREAKER.name] } }] : [],
-    trouble: 3000,
+    load: { clients: 4, keys: 100, pause: 250, fencing: random.int(4) === 0 },
+    maxRowLatency: random.pick([4, 400]),
+    maxWriteLatency: random.pick([0, 0, 20]),
+    steps: hasTieBreaker ? [{ at: 0, action: { kind: 'start', nodes: [TIE_BREAKER.name] } }] : [],
+    faultPhase: 3000,
     removesDatacenter: true,
   }
 }

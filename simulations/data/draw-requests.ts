@@ -54,16 +54,16 @@ export function drawRequestScenario(seed: number, scenarioName: RequestScenarioN
   const names = ['n1', 'n2', 'n3', 'n4']
   return {
     name: `${scenarioName.replaceAll(' ', '-')}-${seed}`,
-    founders: 3,
+    initialSize: 3,
     nodes: names.map((name, i) => ({ name, dc: 'dc1', rack: 'rack1', startAt: i < 3 ? 0 : null })),
     links: [{ link: { delay: { kind: 'uniform', from: 0.2, to: 0.8 }, loss: 0 } }],
     // With replication factor 3, a node can still join while one replica is dead.
-    copies: scenarioName === 'a setting beside a policy' ? 3 : 2,
-    ...{ tokens: 4, disk: 4, writes: 0 },
-    load: { clients: 0, keys: 1, pause: 1000, guards: false },
-    ...(scenarioName === 'full settings' && { past: { settings: MAX_SETTINGS - 1 } }),
+    replicationFactor: scenarioName === 'a setting beside a policy' ? 3 : 2,
+    ...{ tokens: 4, maxRowLatency: 4, maxWriteLatency: 0 },
+    load: { clients: 0, keys: 1, pause: 1000, fencing: false },
+    ...(scenarioName === 'full settings' && { prelude: { settings: MAX_SETTINGS - 1 } }),
     steps,
-    trouble: (steps.at(-1)?.at ?? 0) + 20_000,
+    faultPhase: (steps.at(-1)?.at ?? 0) + 20_000,
   }
 }
 
@@ -73,8 +73,8 @@ function drawOverwrittenSetting(random: Random): RingStep[] {
   const other = random.pick(['n1', 'n2'])
   const second = requestAt(other, { kind: 'configure', name: 'app.schema', value: '8' })
   return [
-    { at, act: first },
-    { at: at + random.between(20, 1000), act: second },
+    { at, action: first },
+    { at: at + random.between(20, 1000), action: second },
   ]
 }
 
@@ -84,8 +84,8 @@ function drawOverwrittenSetting(random: Random): RingStep[] {
  */
 function drawBlockedJoin(random: Random): RingStep[] {
   return [
-    { at: 500, act: { kind: 'crash', nodes: ['n3'] } },
-    { at: random.between(20_000, 60_000), act: { kind: 'start', nodes: ['n4'] } },
+    { at: 500, action: { kind: 'crash', nodes: ['n3'] } },
+    { at: random.between(20_000, 60_000), action: { kind: 'start', nodes: ['n4'] } },
   ]
 }
 
@@ -94,8 +94,8 @@ function drawCancelledJoin(random: Random): RingStep[] {
   const back = at + random.between(40_000, 60_000)
   return [
     ...drawBlockedJoin(random),
-    { at, act: requestAt('n1', { kind: 'cancel join', node: 'n4' }) },
-    { at: back, act: { kind: 'start', nodes: ['n3'] } },
+    { at, action: requestAt('n1', { kind: 'cancel join', node: 'n4' }) },
+    { at: back, action: { kind: 'start', nodes: ['n3'] } },
   ]
 }
 
@@ -103,8 +103,8 @@ function drawRackChange(random: Random): RingStep[] {
   const at = 90_000 + random.between(0, 10_000)
   return [
     ...drawBlockedJoin(random),
-    { at, act: { kind: 'settings', node: 'n4', rack: 'rack2' } },
-    { at: at + random.between(20_000, 40_000), act: { kind: 'start', nodes: ['n3'] } },
+    { at, action: { kind: 'settings', node: 'n4', rack: 'rack2' } },
+    { at: at + random.between(20_000, 40_000), action: { kind: 'start', nodes: ['n3'] } },
   ]
 }
 
@@ -112,10 +112,10 @@ function drawJoinTurnedReplacement(random: Random): RingStep[] {
   const joins = random.between(40_000, 60_000)
   const again = joins + random.between(300, 3000)
   return [
-    { at: 500, act: { kind: 'crash', nodes: ['n3'] } },
-    { at: joins, act: { kind: 'start', nodes: ['n4'] } },
-    { at: again, act: { kind: 'settings', node: 'n4', replaces: 'n3' } },
-    { at: again + 60_000, act: { kind: 'start', nodes: ['n3'] } },
+    { at: 500, action: { kind: 'crash', nodes: ['n3'] } },
+    { at: joins, action: { kind: 'start', nodes: ['n4'] } },
+    { at: again, action: { kind: 'settings', node: 'n4', replaces: 'n3' } },
+    { at: again + 60_000, action: { kind: 'start', nodes: ['n3'] } },
   ]
 }
 
@@ -127,14 +127,14 @@ function drawSettingDuringPolicy(random: Random): RingStep[] {
   const requestedAt = random.between(61, 70) * MINUTE
   const policy = { kind: 'configure', name: 'autoReplace', value: 'true' } as const
   return [
-    { at: 500, act: requestAt('n1', policy) },
-    { at: 10_000, act: { kind: 'crash', nodes: ['n3'] } },
-    { at: random.between(20, 45) * MINUTE, act: { kind: 'start', nodes: ['n4'] } },
+    { at: 500, action: requestAt('n1', policy) },
+    { at: 10_000, action: { kind: 'crash', nodes: ['n3'] } },
+    { at: random.between(20, 45) * MINUTE, action: { kind: 'start', nodes: ['n4'] } },
     {
       at: requestedAt,
-      act: requestAt('n1', { kind: 'configure', name: 'app.schema', value: '7' }),
+      action: requestAt('n1', { kind: 'configure', name: 'app.schema', value: '7' }),
     },
-    { at: requestedAt + 2 * MINUTE, act: { kind: 'start', nodes: ['n3'] } },
+    { at: requestedAt + 2 * MINUTE, action: { kind: 'start', nodes: ['n3'] } },
   ]
 }
 
@@ -144,10 +144,10 @@ function drawSettingsAtLimit(random: Random): RingStep[] {
   const set = (name: string, value: string): RingAction =>
     requestAt(random.pick(['n1', 'n2']), { kind: 'configure', name, value })
   return [
-    { at, act: set('app.last', '1') },
-    { at: at + random.between(20, 9000), act: set('app.more', '1') },
-    { at: at + random.between(20, 9000), act: set('app.00007', '2') },
-    { at: at + random.between(20, 9000), act: { kind: 'start', nodes: ['n4'] } },
+    { at, action: set('app.last', '1') },
+    { at: at + random.between(20, 9000), action: set('app.more', '1') },
+    { at: at + random.between(20, 9000), action: set('app.00007', '2') },
+    { at: at + random.between(20, 9000), action: { kind: 'start', nodes: ['n4'] } },
   ]
 }
 
@@ -156,19 +156,19 @@ function drawMetadataAtQuota(random: Random): RingStep[] {
   const at = random.between(1000, 6000)
   const fill = (node: string, from: Millis): RingStep[] =>
     METADATA_VALUE_SIZES.map((size, i) => {
-      return { at: from, act: { kind: 'publish', node, key: `f${i}`, value: 'x'.repeat(size) } }
+      return { at: from, action: { kind: 'publish', node, key: `f${i}`, value: 'x'.repeat(size) } }
     })
   return [
     ...fill('n1', at),
-    { at, act: { kind: 'start', nodes: ['n4'] } },
+    { at, action: { kind: 'start', nodes: ['n4'] } },
     ...fill('n4', at + random.pick([1, 1, 40, 2000])),
     {
       at: at + 20_000,
-      act: requestAt('n1', { kind: 'configure', name: 'app.schema', value: '7' }),
+      action: requestAt('n1', { kind: 'configure', name: 'app.schema', value: '7' }),
     },
   ]
 }
 
 function requestAt(by: string, request: OperatorRequest): RingAction {
-  return { kind: 'ask', by, request }
+  return { kind: 'request', by, request }
 }

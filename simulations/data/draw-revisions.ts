@@ -8,7 +8,7 @@ import { Random } from '../../src/base/random.js'
 import type { OperatorRequest, RingAction, RingScenario, RingStep } from './ring-scenario.js'
 
 /** Each act follows the previous one after the given pause. */
-type Script = readonly (readonly [pause: Millis, act: RingAction])[]
+type Script = readonly (readonly [pause: Millis, action: RingAction])[]
 
 const SCRIPTS = {
   'a drop of a recreated keyspace': drawRecreatedKeyspace,
@@ -38,20 +38,20 @@ export function pickRevisionScenario(random: Random): RevisionScenarioName | und
 export function drawRevisions(seed: number, scenarioName: RevisionScenarioName): RingScenario {
   let at = 1000
   const steps = SCRIPTS[scenarioName](Random.from(seed).fork('revisions')).map(
-    ([pause, act]): RingStep => ({ at: (at += Math.round(pause)), act }),
+    ([pause, action]): RingStep => ({ at: (at += Math.round(pause)), action }),
   )
   const hasSecondDc = scenarioName === 'a revised replication'
   return {
     name: `${scenarioName.replaceAll(' ', '-')}-${seed}`,
-    founders: NODES.length,
+    initialSize: NODES.length,
     nodes: NODES.map((name) => {
       return { name, dc: hasSecondDc && name === 'n6' ? 'dc2' : 'dc1', rack: 'rack1', startAt: 0 }
     }),
     links: [{ link: { delay: { kind: 'uniform', from: 0.2, to: 0.8 }, loss: 0 } }],
-    ...{ copies: 3, tokens: 8, disk: 4, writes: 50 },
-    load: { clients: 0, keys: 1, pause: 1000, guards: false },
+    ...{ replicationFactor: 3, tokens: 8, maxRowLatency: 4, maxWriteLatency: 50 },
+    load: { clients: 0, keys: 1, pause: 1000, fencing: false },
     steps,
-    trouble: at + 2 * SETTLE_MS,
+    faultPhase: at + 2 * SETTLE_MS,
   }
 }
 
@@ -64,14 +64,14 @@ function strandAtN1(random: Random, stale: OperatorRequest, later: readonly Ring
     [SETTLE_MS, { kind: 'partition', sides: [['n1']], span }],
     [random.between(0, 5000), requestAt('n1', stale)],
     ...stop,
-    ...later.map((act) => [SETTLE_MS, act] as const),
+    ...later.map((action) => [SETTLE_MS, action] as const),
     [SETTLE_MS / 2, { kind: 'restart', nodes: restarted, disk: 'kept' }],
     [2 * SETTLE_MS, { kind: 'start', nodes: ['n1'] }],
   ]
 }
 
 function drawRecreatedKeyspace(random: Random): Script {
-  const create = { kind: 'create', keyspace: KEYSPACE, copies: 3 } as const
+  const create = { kind: 'create', keyspace: KEYSPACE, replicationFactor: 3 } as const
   const drop = { kind: 'drop keyspace', keyspace: KEYSPACE } as const
   const later = [drop, create].map((request) => requestAt(random.pick(['n2', 'n3']), request))
   return [[0, requestAt('n1', create)], ...strandAtN1(random, drop, later)]
@@ -85,12 +85,12 @@ function drawRevisedSetting(random: Random): Script {
 /** The first change needs n6, the only node of dc2, and the second does not. */
 function drawRevisedReplication(random: Random): Script {
   return [
-    [0, requestAt('n1', { kind: 'create', keyspace: KEYSPACE, copies: 2, dc: 'dc1' })],
+    [0, requestAt('n1', { kind: 'create', keyspace: KEYSPACE, replicationFactor: 2, dc: 'dc1' })],
     [SETTLE_MS, { kind: 'crash', nodes: ['n6'] }],
-    [SETTLE_MS, requestAt('n1', { kind: 'alter', keyspace: KEYSPACE, copies: 2 })],
+    [SETTLE_MS, requestAt('n1', { kind: 'alter', keyspace: KEYSPACE, replicationFactor: 2 })],
     [
       random.between(100, SETTLE_MS),
-      requestAt('n2', { kind: 'alter', keyspace: KEYSPACE, copies: 3, dc: 'dc1' }),
+      requestAt('n2', { kind: 'alter', keyspace: KEYSPACE, replicationFactor: 3, dc: 'dc1' }),
     ],
     [2 * SETTLE_MS, { kind: 'start', nodes: ['n6'] }],
   ]
@@ -100,12 +100,12 @@ function drawRevisedReplication(random: Random): Script {
 function drawRepeatedChange(random: Random): Script {
   const request = random.pick<OperatorRequest>([
     { kind: 'remove', node: 'n6', loseData: false },
-    { kind: 'alter', copies: 4 },
+    { kind: 'alter', replicationFactor: 4 },
   ])
   const nodes = request.kind === 'remove' ? ['n6'] : []
   return [
     [0, { kind: 'crash', nodes }],
-    [SETTLE_MS, { kind: 'writes', nodes: ['n4', 'n5'], most: 5000, span: SETTLE_MS }],
+    [SETTLE_MS, { kind: 'slow disk', nodes: ['n4', 'n5'], maxLatency: 5000, span: SETTLE_MS }],
     [0, requestAt('n1', request)],
     [random.between(20, 500), requestAt(random.pick(['n1', 'n2']), request)],
     [random.between(4000, 6000), requestAt('n3', { kind: 'cancel' })],
@@ -115,7 +115,7 @@ function drawRepeatedChange(random: Random): Script {
 /** The disk of n1 is slow, so that the decommission still waits for n1 when that agent dies. */
 function drawOrphanedDecommission(random: Random): Script {
   return [
-    [0, { kind: 'writes', nodes: ['n1'], most: 3000, span: SETTLE_MS }],
+    [0, { kind: 'slow disk', nodes: ['n1'], maxLatency: 3000, span: SETTLE_MS }],
     [0, requestAt('n1', { kind: 'decommission', node: 'n6', force: false })],
     [random.between(4000, 8000), { kind: 'crash', nodes: ['n1'] }],
     [3 * SETTLE_MS, requestAt('n2', { kind: 'remove', node: 'n1', loseData: false })],
@@ -123,5 +123,5 @@ function drawOrphanedDecommission(random: Random): Script {
 }
 
 function requestAt(by: string, request: OperatorRequest): RingAction {
-  return { kind: 'ask', by, request }
+  return { kind: 'request', by, request }
 }

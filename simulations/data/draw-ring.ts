@@ -48,7 +48,7 @@ const STEP_KINDS = [
   'rebalance',
   'cancel',
   'cancel',
-  'ambush',
+  'mid-move crash',
   'keyspaces',
   'alter',
   'crash',
@@ -59,14 +59,14 @@ const STEP_KINDS = [
   'old disk',
   'stall',
   'slow',
-  'clock',
+  'clock jump',
   'partition',
   'cut',
   'lossy',
-  'writes',
+  'slow disk',
   'lag',
   'lag',
-  'echo',
+  'duplicate',
   'trap',
   'trap',
   'found disk',
@@ -105,27 +105,27 @@ function drawWithDefaultThresholds(seed: number): RingScenario {
   if (isBatchSeed(seed)) return withDatacenterFaults(drawBatches(seed), random)
   if (isRemovalSeed(random.fork('removal run'))) return drawRemoval(seed)
   const size = random.pick(SCENARIO_SIZES)
-  const founders = random.pick(size.founders)
-  const nodes = drawNodes(random.fork('nodes'), founders)
+  const initialSize = random.pick(size.initialSizes)
+  const nodes = drawNodes(random.fork('nodes'), initialSize)
   const pause = random.pick(size.pauses)
-  const trouble = Math.round(random.between(size.minFaultPhase, size.maxFaultPhase))
+  const faultPhase = Math.round(random.between(size.minFaultPhase, size.maxFaultPhase))
   const scenario: RingScenario = {
     name: `ring-${seed}`,
-    founders,
+    initialSize,
     nodes,
     links: drawLinks(random.fork('links')),
     tokens: random.pick([1, 2, 4, 4, 8]),
-    copies: random.pick([1, 1, 2, 3, 3, 3]),
+    replicationFactor: random.pick([1, 1, 2, 3, 3, 3]),
     load: {
       clients: random.pick(size.clients),
       keys: random.pick([4, 12, 40]),
       pause,
-      guards: random.fork('guards').int(4) === 0,
+      fencing: random.fork('guards').int(4) === 0,
     },
-    disk: random.pick([4, 400, 1500]),
-    writes: random.pick([0, 0, 0, 20, 200]),
-    steps: drawSteps(random.fork('steps'), nodes, founders, trouble, size),
-    trouble,
+    maxRowLatency: random.pick([4, 400, 1500]),
+    maxWriteLatency: random.pick([0, 0, 0, 20, 200]),
+    steps: drawSteps(random.fork('steps'), nodes, initialSize, faultPhase, size),
+    faultPhase,
   }
   // Each stage uses its own fork of the seed, so that the stages are independent.
   const partitioned = withPartialPartition(scenario, random.fork('partial partition'))
@@ -144,17 +144,17 @@ function drawWithDefaultThresholds(seed: number): RingScenario {
   const batching = random.fork('batched writes').int(6) === 0 && { batches: true }
   const bursts = random.fork('write bursts').int(3) === 0 && { bursts: true }
   const batched = { ...remote, load: { ...remote.load, ...batching, ...bursts } }
-  const past = withLongDeadNode(
+  const prelude = withLongDeadNode(
     withClockSkew(batched, random.fork('clocks')),
     random.fork('an hour ago'),
   )
   const restarted = withPrelude(
-    withEngineFault(past, random.fork('engines')),
+    withEngineFault(prelude, random.fork('engines')),
     random.fork('full shutdown'),
   )
   return {
     ...withWeightChanges(withDatacenterFaults(restarted, random), random.fork('weights')),
-    ...(random.fork('advice').int(FOLLOW_DOCTOR_ONE_IN) === 0 && { advised: true }),
+    ...(random.fork('advice').int(FOLLOW_DOCTOR_ONE_IN) === 0 && { followsAdvice: true }),
   }
 }
 
@@ -168,7 +168,7 @@ function withDatacenterFaults(scenario: RingScenario, random: Random): RingScena
   }
 }
 
-function drawNodes(random: Random, founders: number): PlannedNode[] {
+function drawNodes(random: Random, initialSize: number): PlannedNode[] {
   const hasSeveralDatacenters = random.pick([false, false, false, true])
   const datacenters = hasSeveralDatacenters ? random.fork('datacenters').pick([2, 3]) : 1
   const racks = random.pick([1, 1, 2, 3])
@@ -176,7 +176,7 @@ function drawNodes(random: Random, founders: number): PlannedNode[] {
     name: `n${index + 1}`,
     dc: `dc${1 + (index % datacenters)}`,
     rack: `rack${1 + random.int(racks)}`,
-    startAt: index < founders ? 0 : null,
+    startAt: index < initialSize ? 0 : null,
   }))
 }
 
@@ -194,36 +194,36 @@ function drawLinks(random: Random): LinkOverride[] {
 function drawSteps(
   random: Random,
   nodes: readonly PlannedNode[],
-  founders: number,
-  trouble: Millis,
+  initialSize: number,
+  faultPhase: Millis,
   { isRace }: ScenarioSize,
 ): RingStep[] {
   const names = nodes.map(({ name }) => name)
-  const started = new Set(names.slice(0, founders))
+  const started = new Set(names.slice(0, initialSize))
   const state = { random, names, started, down: new Set<string>(), lost: new Set<string>() }
   const all = isRace ? RACE_KINDS : STEP_KINDS
   const enabled = all.filter((kind) => random.int(RARE_KINDS.has(kind) ? 6 : 2) === 0)
   const meanInterval = isRace ? 1500 : random.pick([700, 1500, 4000])
-  const slowdown = drawPersistentSlowdown(random.fork('ailment'), [...started], trouble)
-  const steps: RingStep[] = isRace ? [{ at: 0, act: slowdown }] : []
+  const slowdown = drawPersistentSlowdown(random.fork('ailment'), [...started], faultPhase)
+  const steps: RingStep[] = isRace ? [{ at: 0, action: slowdown }] : []
   for (
     let at = random.between(500, 3000);
-    at < trouble;
+    at < faultPhase;
     at += random.between(50, 2 * meanInterval)
   ) {
     if (enabled.length === 0) break
     const kind = random.pick(enabled)
-    const act = drawAct(state, kind, trouble - at)
-    if (act === undefined) continue
+    const action = drawAction(state, kind, faultPhase - at)
+    if (action === undefined) continue
     steps.push(
-      ...drawPrecedingCrash(state, act, at),
-      { at, act },
+      ...drawPrecedingCrash(state, action, at),
+      { at, action },
       ...drawCancellations(state, kind, at),
     )
-    steps.push(...drawSlowdowns(state, kind, at, enabled, trouble))
+    steps.push(...drawSlowdowns(state, kind, at, enabled, faultPhase))
   }
   return steps
-    .filter(({ act }) => !('nodes' in act) || act.nodes.length > 0)
+    .filter(({ action }) => !('nodes' in action) || action.nodes.length > 0)
     .map((step) => ({ ...step, at: Math.max(0, Math.round(step.at)) }))
     .sort((a, b) => a.at - b.at)
 }
@@ -232,12 +232,17 @@ function drawSteps(
  * Usually crashes the target of a removal or replacement in advance, because only dead nodes are
  * eligible.
  */
-function drawPrecedingCrash({ random, down }: DrawState, act: RingAction, at: Millis): RingStep[] {
-  const removed = act.kind === 'ask' && act.request.kind === 'remove' ? act.request.node : ''
-  const node = act.kind === 'replace' ? act.node : removed
+function drawPrecedingCrash(
+  { random, down }: DrawState,
+  action: RingAction,
+  at: Millis,
+): RingStep[] {
+  const removed =
+    action.kind === 'request' && action.request.kind === 'remove' ? action.request.node : ''
+  const node = action.kind === 'replace' ? action.node : removed
   if (node === '' || random.int(4) === 0) return []
   down.add(node)
-  return [{ at: at - random.between(4000, 9000), act: { kind: 'crash', nodes: [node] } }]
+  return [{ at: at - random.between(4000, 9000), action: { kind: 'crash', nodes: [node] } }]
 }
 
 const MOVEMENT_KINDS: readonly StepKind[] = [
@@ -255,10 +260,10 @@ const RACE_KINDS = [
   'rebalance',
   'alter',
   'cancel',
-  'writes',
+  'slow disk',
   'trap',
 ] as const
-const SLOWDOWN_KINDS = ['writes', 'lag', 'stall', 'cut', 'lossy', 'trap', 'slow'] as const
+const SLOWDOWN_KINDS = ['slow disk', 'lag', 'stall', 'cut', 'lossy', 'trap', 'slow'] as const
 
 /** Adds faults that slow nodes down while ranges move. */
 function drawSlowdowns(
@@ -273,8 +278,8 @@ function drawSlowdowns(
   if (!MOVEMENT_KINDS.includes(kind) || slowing.length === 0) return []
   return Array.from({ length: random.int(3) }, (): RingStep[] => {
     const when = at + random.between(0, 2500)
-    const act = drawAct(state, random.pick(slowing), end - when)
-    return act === undefined || when >= end ? [] : [{ at: when, act }]
+    const action = drawAction(state, random.pick(slowing), end - when)
+    return action === undefined || when >= end ? [] : [{ at: when, action }]
   }).flat()
 }
 
@@ -284,15 +289,15 @@ function drawCancellations({ random, started }: DrawState, kind: StepKind, at: M
   const by = random.pick([...started])
   const cancels = Array.from({ length: 1 + random.int(4) }, (): RingStep => ({
     at: at + random.between(300, 9000),
-    act: { kind: 'ask', by, request: { kind: 'cancel' } },
+    action: { kind: 'request', by, request: { kind: 'cancel' } },
   }))
   // Paused nodes hold the movement in its current stage while the cancellations arrive.
   const nodes = random.sample([...started], random.int(3))
   const stall: RingAction = { kind: 'stall', nodes, span: random.pick([3000, 8000]) }
-  return [...cancels, { at: at + random.between(300, 3000), act: stall }]
+  return [...cancels, { at: at + random.between(300, 3000), action: stall }]
 }
 
-function drawAct(state: DrawState, kind: StepKind, left: Millis): RingAction | undefined {
+function drawAction(state: DrawState, kind: StepKind, left: Millis): RingAction | undefined {
   const { random, started, down } = state
   const span = Math.round(Math.min(left, random.pick([300, 1500, 4000, 10_000])))
   const up = [...started].filter((name) => !down.has(name))
@@ -306,8 +311,8 @@ function drawAct(state: DrawState, kind: StepKind, left: Millis): RingAction | u
     case 'cancel':
     case 'keyspaces':
     case 'alter':
-      return drawOperatorAct(state, kind)
-    case 'ambush': {
+      return drawOperatorAction(state, kind)
+    case 'mid-move crash': {
       const [by = '', ...nodes] = random.sample(up, 1 + random.pick([1, 2, 2, 3]))
       return nodes.length === 0 ? undefined : { kind, nodes, by }
     }
@@ -330,13 +335,13 @@ function drawAct(state: DrawState, kind: StepKind, left: Millis): RingAction | u
       return drawTrap(random, [...started])
     case 'stall':
     case 'slow':
-    case 'clock':
+    case 'clock jump':
     case 'partition':
     case 'cut':
     case 'lossy':
-    case 'writes':
+    case 'slow disk':
     case 'lag':
-    case 'echo':
+    case 'duplicate':
       return drawDisturbance(random, [...started], kind, span)
   }
 }
@@ -389,7 +394,7 @@ function pickRemovalTarget(
   return random.pick(down.size > 0 && random.int(2) > 0 ? [...down] : [...started])
 }
 
-function drawOperatorAct(
+function drawOperatorAction(
   { random, started, down }: DrawState,
   kind: 'decommission' | 'remove' | 'rebalance' | 'cancel' | 'keyspaces' | 'alter',
 ): RingAction {
@@ -397,7 +402,7 @@ function drawOperatorAct(
     kind === 'remove' ? pickRemovalTarget(random, started, down) : random.pick([...started])
   const others = [...started].filter((name) => name !== node && !down.has(name))
   const by = random.pick(others.length === 0 ? [node] : others)
-  return { kind: 'ask', by, request: drawRequest(random, kind, node) }
+  return { kind: 'request', by, request: drawRequest(random, kind, node) }
 }
 
 function drawRequest(random: Random, kind: StepKind, node: string): OperatorRequest {
@@ -409,11 +414,11 @@ function drawRequest(random: Random, kind: StepKind, node: string): OperatorRequ
     case 'cancel':
       return { kind }
     case 'alter':
-      return { kind, copies: random.pick([1, 2, 3]) }
+      return { kind, replicationFactor: random.pick([1, 2, 3]) }
     case 'keyspaces': {
       const keyspace = `k${random.int(2)}`
       return random.int(2) === 0
-        ? { kind: 'create', keyspace, copies: random.pick([1, 2, 3]) }
+        ? { kind: 'create', keyspace, replicationFactor: random.pick([1, 2, 3]) }
         : { kind: 'drop keyspace', keyspace }
     }
     default:

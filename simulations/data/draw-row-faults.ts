@@ -11,12 +11,19 @@ const HOUR: Millis = 3_600_000
 
 /** @param run the scenario without these steps */
 export function drawRowFaults(random: Random, run: RingScenario): RingStep[] {
-  const { trouble } = run
-  const founders = run.nodes.slice(0, run.founders).map(({ name }) => name)
-  const kind = random.pick(['full', 'full', 'ahead', 'rot', 'none', 'none'] as const)
-  const from = random.between(500, trouble / 2)
+  const { faultPhase } = run
+  const initialMembers = run.nodes.slice(0, run.initialSize).map(({ name }) => name)
+  const kind = random.pick([
+    'disk full',
+    'disk full',
+    'future timestamps',
+    'corrupt rows',
+    'none',
+    'none',
+  ] as const)
+  const from = random.between(500, faultPhase / 2)
   switch (kind) {
-    case 'full': {
+    case 'disk full': {
       const draw = (names: readonly string[]): RowFault => {
         const span = random.pick([300, 1500, 5000])
         return { kind, nodes: random.sample(names, random.pick([1, 1, 2])), span }
@@ -25,21 +32,21 @@ export function drawRowFaults(random: Random, run: RingScenario): RingStep[] {
       // acknowledge.
       const duringJoins = findJoiningNodes(run.steps).map(({ at, name }) => ({
         at: Math.round(at + random.between(1000, 8000)),
-        act: draw([name, random.pick(founders)]),
+        action: draw([name, random.pick(initialMembers)]),
       }))
-      const later = duringJoins.filter(({ at }) => at < trouble)
-      return [...drawSeveralFaults(random, from, trouble, () => draw(founders)), ...later]
+      const later = duringJoins.filter(({ at }) => at < faultPhase)
+      return [...drawSeveralFaults(random, from, faultPhase, () => draw(initialMembers)), ...later]
     }
-    case 'ahead':
-      return drawSeveralFaults(random, from, trouble, () => {
-        const nodes = random.sample(founders, random.pick([1, 2, founders.length]))
+    case 'future timestamps':
+      return drawSeveralFaults(random, from, faultPhase, () => {
+        const nodes = random.sample(initialMembers, random.pick([1, 2, initialMembers.length]))
         const by = random.pick([2 * HOUR, 24 * HOUR, 9000 * HOUR])
         return { kind, nodes, oneIn: random.pick([1, 3]), by }
       })
-    case 'rot': {
+    case 'corrupt rows': {
       if (!hasRedundantReplicas(run)) return []
-      const node = random.pick(founders)
-      return drawSeveralFaults(random, from, trouble, () => ({
+      const node = random.pick(initialMembers)
+      return drawSeveralFaults(random, from, faultPhase, () => ({
         kind,
         node,
         oneIn: random.pick([1, 3]),
@@ -59,14 +66,14 @@ function drawSeveralFaults(
   const count = 1 + random.int(3)
   return Array.from({ length: count }, () => ({
     at: Math.round(random.between(from, to)),
-    act: draw(),
+    action: draw(),
   }))
 }
 
 function findJoiningNodes(steps: readonly RingStep[]): { at: Millis; name: string }[] {
-  return steps.flatMap(({ at, act }) => {
-    if (act.kind === 'replace') return [{ at, name: act.by }]
-    return act.kind === 'start' ? act.nodes.map((name) => ({ at, name })) : []
+  return steps.flatMap(({ at, action }) => {
+    if (action.kind === 'replace') return [{ at, name: action.by }]
+    return action.kind === 'start' ? action.nodes.map((name) => ({ at, name })) : []
   })
 }
 
@@ -74,21 +81,30 @@ function findJoiningNodes(steps: readonly RingStep[]): { at: Millis; name: strin
  * Whether each row always has two replicas in each datacenter. The count is per datacenter, because
  * a LOCAL_QUORUM write need not reach the others.
  */
-export function hasRedundantReplicas({ copies, founders, nodes, steps }: RingScenario): boolean {
-  const dcs = nodes.slice(0, founders).map(({ dc }) => dc)
+export function hasRedundantReplicas({
+  replicationFactor,
+  initialSize,
+  nodes,
+  steps,
+}: RingScenario): boolean {
+  const dcs = nodes.slice(0, initialSize).map(({ dc }) => dc)
   const hasSingleNodeDc = dcs.some((dc) => dcs.filter((other) => other === dc).length < 2)
-  return copies > 1 && !hasSingleNodeDc && !steps.some(({ act }) => mayReduceReplicas(act))
+  return (
+    replicationFactor > 1 &&
+    !hasSingleNodeDc &&
+    !steps.some(({ action }) => mayReduceReplicas(action))
+  )
 }
 
-function mayReduceReplicas(act: RingAction): boolean {
-  if (act.kind === 'replace') return true
-  if (act.kind === 'trap') return act.what === 'lost disk'
-  if (act.kind === 'restart') return act.disk !== 'kept'
-  if (act.kind !== 'ask') return false
-  const { request } = act
+function mayReduceReplicas(action: RingAction): boolean {
+  if (action.kind === 'replace') return true
+  if (action.kind === 'trap') return action.what === 'lost disk'
+  if (action.kind === 'restart') return action.disk !== 'kept'
+  if (action.kind !== 'request') return false
+  const { request } = action
   return (
     request.kind === 'remove' ||
     request.kind === 'decommission' ||
-    (request.kind === 'alter' && request.copies < 2)
+    (request.kind === 'alter' && request.replicationFactor < 2)
   )
 }

@@ -6,7 +6,7 @@ import type { Millis } from '../../src/base/machine.js'
 
 /** The values to draw from for scenarios of one size. */
 export interface ScenarioSize {
-  readonly founders: readonly number[]
+  readonly initialSizes: readonly number[]
   readonly clients: readonly number[]
   /** Mean pauses of a client between two operations. */
   readonly pauses: readonly Millis[]
@@ -18,7 +18,7 @@ export interface ScenarioSize {
 }
 
 const SMALL: ScenarioSize = {
-  founders: [2, 3, 3, 3, 4],
+  initialSizes: [2, 3, 3, 3, 4],
   clients: [2, 3],
   pauses: [100, 250],
   minFaultPhase: 5000,
@@ -29,7 +29,7 @@ const SMALL: ScenarioSize = {
 /** Longer, with more initial members and clients. */
 const LARGE: ScenarioSize = {
   ...SMALL,
-  founders: [2, 3, 3, 4, 4, 5],
+  initialSizes: [2, 3, 3, 4, 4, 5],
   clients: [2, 4, 6],
   minFaultPhase: 12_000,
   maxFaultPhase: 32_000,

@@ -10,7 +10,7 @@ const MEMBERS_WITHOUT_COMMITTEE = 3
 
 export function withLowThresholds(scenario: RingScenario, random: Random): RingScenario {
   // A record that is full of settings has no room for the thresholds.
-  if (random.int(ONE_IN_SCENARIOS) > 0 || scenario.past?.settings !== undefined) return scenario
+  if (random.int(ONE_IN_SCENARIOS) > 0 || scenario.prelude?.settings !== undefined) return scenario
   // Crashes that are planned for other voters could cost a small committee its quorum for good.
   if (scenario.staysDead === true && scenario.nodes.some(({ tieBreaker }) => tieBreaker))
     return scenario

@@ -2,7 +2,7 @@
 import type { Millis } from '../../src/base/machine.js'
 import { injectFault } from '../fault.js'
 import type { World } from '../world.js'
-import type { RingHistory } from './ring-scenario.js'
+import type { RingPrelude } from './ring-scenario.js'
 
 /** The time between two nodes of a rolling restart or shutdown. */
 const ROLLING_INTERVAL: Millis = 2000
@@ -10,7 +10,7 @@ const ROLLING_INTERVAL: Millis = 2000
 /** @param converge waits until the live nodes agree on the ring and see each other */
 export async function playPrelude(
   world: World,
-  { moved = [], shutdown }: RingHistory,
+  { moved = [], shutdown }: RingPrelude,
   converge: () => Promise<unknown>,
 ): Promise<void> {
   for (const name of moved) {

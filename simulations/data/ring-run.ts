@@ -134,7 +134,7 @@ export class RingRun {
    * The host IDs that bootstrap the ring. Any other ID joins, including that of an initial member
    * with a new disk. Bounded by the scenario.
    */
-  private readonly founders = new Set<HostId>()
+  private readonly initialMembers = new Set<HostId>()
   private readonly traps: Traps
   /** Names of the nodes that still run an older build; bounded by the scenario. */
   private readonly olderBuilds: Set<string>
@@ -151,7 +151,7 @@ export class RingRun {
   constructor(scenario: RingScenario, seed: number) {
     this.scenario = scenario
     this.seed = seed
-    this.olderBuilds = new Set(scenario.released?.map(({ name }) => name))
+    this.olderBuilds = new Set(scenario.olderBuilds?.map(({ name }) => name))
     const random = Random.from(seed).fork('data')
     const checks = new RingChecks(
       () => this.world.hosts,
@@ -162,7 +162,7 @@ export class RingRun {
     this.world = new World({
       seed,
       links: scenario.links,
-      expect: scenario.founders,
+      expect: scenario.initialSize,
       tokens: scenario.tokens,
       keepsData: true,
       make: (options, now, host) => {
@@ -170,7 +170,7 @@ export class RingRun {
         const dataOptions = {
           startCount,
           rows: checks.getRowStore(options.hostId),
-          latency: () => Math.max(scenario.disk, host.maxExtraWriteLatency),
+          latency: () => Math.max(scenario.maxRowLatency, host.maxExtraWriteLatency),
           engine: scenario.engine ?? {},
           random: random.fork(`${host.name} ${startCount}`),
           repairInterval: this.repairInterval,
@@ -187,7 +187,7 @@ export class RingRun {
             checks.checkRangeCleanup(host, range, deleted, record),
           markRunnable: () => this.promises.markRunnable(host.name, () => this.flush(host)),
         }
-        const expect = this.founders.has(options.hostId) ? scenario.founders : 0
+        const expect = this.initialMembers.has(options.hostId) ? scenario.initialSize : 0
         const features = this.olderBuilds.has(host.name)
           ? Math.min(PREVIOUS_RELEASE_LEVEL, this.features)
           : this.features
@@ -202,9 +202,9 @@ export class RingRun {
       },
     })
     this.world.promises = () => this.promises.drain()
-    checks.history.purgesTombstones = scenario.repairs !== undefined
+    checks.history.purgesTombstones = scenario.repairInterval !== undefined
     checks.isUnattended = scenario.policies !== undefined
-    checks.usesExternalStores = scenario.outside !== undefined
+    checks.usesExternalStores = scenario.storeFailureInterval !== undefined
     this.clients = new SimulatedClients(
       this.world,
       checks.history,
@@ -232,22 +232,27 @@ export class RingRun {
     await this.bootstrap()
     await this.lowerThresholds()
     await this.configure(scenario.policies?.settings ?? {})
-    await this.applyPast()
+    await this.runPrelude()
     const from = (this.faultsStartedAt = world.now)
-    for (const { name, until } of scenario.released ?? [])
+    for (const { name, until } of scenario.olderBuilds ?? [])
       world.after(until, () => this.upgradeBuild(name))
     clients.start()
-    if (scenario.repairs !== undefined) this.pollWatermarks()
+    if (scenario.repairInterval !== undefined) this.pollWatermarks()
     if (scenario.steps.some(isConfigureStep)) this.pollOverdueRequests()
-    for (const { at, act } of scenario.steps) {
+    for (const { at, action } of scenario.steps) {
       await this.advance(from + at - world.now)
       if (this.shouldStop) return this.createOutcome(null)
-      this.announceDiskLoss(act)
-      if (act.kind === 'ambush' || act.kind === 'trap' || act.kind === 'return') this.traps.add(act)
-      else if (isRowFault(act)) applyRowFault(world, checks, act)
-      else performAction(world, act)
+      this.announceDiskLoss(action)
+      if (
+        action.kind === 'mid-move crash' ||
+        action.kind === 'trap' ||
+        action.kind === 'late return'
+      )
+        this.traps.add(action)
+      else if (isRowFault(action)) applyRowFault(world, checks, action)
+      else performAction(world, action)
     }
-    await this.advance(from + scenario.trouble - world.now)
+    await this.advance(from + scenario.faultPhase - world.now)
     if (this.shouldStop) return this.createOutcome(null)
     this.traps.disarm()
     clients.stop()
@@ -282,16 +287,16 @@ export class RingRun {
   private async bootstrap(): Promise<void> {
     const { world, scenario, checks } = this
     const hosts = scenario.nodes.map((node) => world.add(node.name, node))
-    const founders = hosts.slice(0, scenario.founders)
-    for (const { hostId } of founders) this.founders.add(hostId)
-    for (const host of hosts) host.maxExtraWriteLatency = scenario.writes
+    const initialMembers = hosts.slice(0, scenario.initialSize)
+    for (const { hostId } of initialMembers) this.initialMembers.add(hostId)
+    for (const host of hosts) host.maxExtraWriteLatency = scenario.maxWriteLatency
     // An initial member with a wrong clock has it from its first start.
-    for (const { at, act } of scenario.steps)
-      if (at === 0 && act.kind === 'wall') performAction(world, act)
-    for (const host of founders) world.start(host, world.seedsOf(host))
-    const [first] = founders
+    for (const { at, action } of scenario.steps)
+      if (at === 0 && action.kind === 'clock offset') performAction(world, action)
+    for (const host of initialMembers) world.start(host, world.seedsOf(host))
+    const [first] = initialMembers
     await world.flowUntil(
-      () => founders.every(({ node }) => node?.record !== undefined),
+      () => initialMembers.every(({ node }) => node?.record !== undefined),
       BOOTSTRAP_TIMEOUT_MS,
     )
     if (first?.node?.record === undefined) {
@@ -300,9 +305,9 @@ export class RingRun {
     }
     world.tell(first, {
       kind: 'intend',
-      wish: createKeyspaceChange(world, KEYSPACE, scenario.copies),
+      wish: createKeyspaceChange(world, KEYSPACE, scenario.replicationFactor),
     })
-    const isDone = (): boolean => founders.every(({ node }) => hasKeyspace(node))
+    const isDone = (): boolean => initialMembers.every(({ node }) => hasKeyspace(node))
     if ((await world.flowUntil(isDone, BOOTSTRAP_TIMEOUT_MS)) === undefined)
       checks.reportViolation('liveness', first, 'no agreement on a first keyspace')
   }
@@ -346,11 +351,11 @@ export class RingRun {
   }
 
   /** Plays the scenario's history, which precedes the fault phase. */
-  private async applyPast(): Promise<void> {
+  private async runPrelude(): Promise<void> {
     const { world } = this
-    const { past = {} } = this.scenario
-    const { settings, death } = past
-    await playPrelude(world, past, () =>
+    const { prelude = {} } = this.scenario
+    const { settings, death } = prelude
+    await playPrelude(world, prelude, () =>
       world.flowUntil(() => isRingConverged(world), BOOTSTRAP_TIMEOUT_MS),
     )
     const [first] = world.live
@@ -374,18 +379,18 @@ export class RingRun {
   /** Restarts all nodes with a successor record that also has these entries. */
   private async preloadEntries(entries: readonly ConfigEntry[]): Promise<void> {
     const { world, checks } = this
-    const founders = world.live
-    const current = founders[0]?.node?.record
+    const initialMembers = world.live
+    const current = initialMembers[0]?.node?.record
     if (current === undefined) return
     const encoded = withEntries(current, entries)
-    for (const host of founders) {
+    for (const host of initialMembers) {
       world.crash(host)
       host.disk.set(ringKeys.record, encoded.bytes)
       // An external store restarts too, because its agent no longer has the earlier records.
       checks.getRowStore(host.hostId).storeRing = undefined
     }
     checks.preloadRecord(encoded)
-    for (const host of founders) world.start(host, world.seedsOf(host))
+    for (const host of initialMembers) world.start(host, world.seedsOf(host))
     await world.flowUntil(() => isRingConverged(world), BOOTSTRAP_TIMEOUT_MS)
   }
 
@@ -418,17 +423,17 @@ export class RingRun {
    * disabled.
    */
   private get repairInterval(): (() => Millis) | undefined {
-    const { repairs } = this.scenario
-    return repairs === undefined
+    const { repairInterval } = this.scenario
+    return repairInterval === undefined
       ? undefined
-      : () => (this.isWaiting ? IDLE_REPAIR_INTERVAL_MS : repairs)
+      : () => (this.isWaiting ? IDLE_REPAIR_INTERVAL_MS : repairInterval)
   }
 
   private get externalStoreOptions(): DataNodeOptions['externalStore'] {
-    const { outside } = this.scenario
-    if (outside === undefined) return undefined
+    const { storeFailureInterval } = this.scenario
+    if (storeFailureInterval === undefined) return undefined
     return {
-      failureInterval: () => (this.isRecoveryPhase ? undefined : outside),
+      failureInterval: () => (this.isRecoveryPhase ? undefined : storeFailureInterval),
       claimChecks: this.checks.claimChecks,
     }
   }
@@ -469,16 +474,16 @@ export class RingRun {
   /** Checks that work which does not need the dead node completes while that node stays dead. */
   private async checkProgressWithDeadNode(): Promise<void> {
     const { world, checks } = this
-    const { absent } = this.scenario
-    if (absent === undefined) return
+    const { deadNode } = this.scenario
+    if (deadNode === undefined) return
     const isDone = (): boolean => checks.overdueRows.length === 0
-    await world.flowUntil(isDone, absent.within, 250)
+    await world.flowUntil(isDone, deadNode.within, 250)
     const [first] = checks.overdueRows
     if (first !== undefined)
       checks.reportViolation(
         'progress',
-        world.host(absent.node),
-        `is dead, and for ${absent.within} ms ${first}`,
+        world.host(deadNode.node),
+        `is dead, and for ${deadNode.within} ms ${first}`,
       )
   }
 
@@ -487,7 +492,7 @@ export class RingRun {
     const { world, checks } = this
     this.adviceFollower.giveUpCrashedHosts()
     await checkWaits(world, checks)
-    if (this.scenario.advised !== true || this.shouldStop || !this.hasVoterQuorum) return
+    if (this.scenario.followsAdvice !== true || this.shouldStop || !this.hasVoterQuorum) return
     await this.followDoctor()
     const isDone = (): boolean =>
       isRingConverged(world) &&
@@ -514,7 +519,7 @@ export class RingRun {
     if (!this.hasVoterQuorum || (agreed && !this.hasSurvivingQuorums))
       return await this.checkSurvivingRanges()
     const after = world.now - from
-    if (agreed && this.scenario.advised === true) await this.followDoctor()
+    if (agreed && this.scenario.followsAdvice === true) await this.followDoctor()
     if (agreed && !(await this.awaitPendingJoins())) return await this.checkSurvivingRanges()
     // Nodes that left together stop only when gossip tells them that the others have the record.
     const areAllNotified = (): boolean => checks.unnotifiedDecommissions.length === 0
@@ -696,7 +701,7 @@ export class RingRun {
     const { world, checks, scenario, clients } = this
     // A node that has detected a stale disk does not repair, but waits for an operator.
     const allTrusted = world.live.every(({ node }) => node?.trusted === true)
-    if (scenario.repairs === undefined) return
+    if (scenario.repairInterval === undefined) return
     if (!allTrusted && checks.exemptions.allow('no repair while a node waits for an operator'))
       return
     if (!(await this.raiseFeatureLevel())) {
@@ -713,20 +718,21 @@ export class RingRun {
       return
     // Late messages must not resurrect deleted rows.
     await this.idle(this.lastDuplicateAt - world.now)
-    if (!(await this.awaitEqualReplicas()) || scenario.afterwards === undefined) return
+    if (!(await this.awaitEqualReplicas()) || scenario.finalRowFaults === undefined) return
     if (!(await this.awaitHandover()) || !(await this.awaitEqualReplicas())) return
     checks.checkNoLostWrites()
     for (const { hostId } of world.hosts) checks.getRowStore(hostId).takeBackup()
     clients.mutateRandomRows()
     await this.advance(MAX_WRITE_RESPONSE_MS)
     if (!(await this.awaitEqualReplicas())) return
-    for (const [index, act] of scenario.afterwards.entries()) {
+    for (const [index, action] of scenario.finalRowFaults.entries()) {
       // A repair round in flight may rely on what the replicas held before the next fault.
-      if (scenario.afterwards[index - 1]?.kind !== 'hang') await this.idle(MAX_REPAIR_ROUND_MS)
-      applyRowFault(world, checks, act)
-      if (act.kind === 'hang') {
+      if (scenario.finalRowFaults[index - 1]?.kind !== 'disk hang')
+        await this.idle(MAX_REPAIR_ROUND_MS)
+      applyRowFault(world, checks, action)
+      if (action.kind === 'disk hang') {
         // Repair rounds start and block on this disk, so the next fault hits them midway.
-        await this.advance(act.span * 0.75)
+        await this.advance(action.span * 0.75)
         continue
       }
       await this.checkSnapshot()
@@ -739,9 +745,9 @@ export class RingRun {
   /** Takes a snapshot, and checks that it has what reads at QUORUM return. */
   private async checkSnapshot(): Promise<void> {
     const { world, checks } = this
-    const { outside, engine } = this.scenario
+    const { storeFailureInterval, engine } = this.scenario
     // A snapshot scans all rows, which would take hours on the slow engine.
-    if (outside !== undefined || engine?.perRow !== undefined) return
+    if (storeFailureInterval !== undefined || engine?.perRow !== undefined) return
     const state: { saved?: SnapshotRows; by?: VirtualHost } = {}
     const save = (): void => {
       if (state.saved !== undefined) return
@@ -844,8 +850,8 @@ export class RingRun {
 
   /** The latest time at which a duplicated message can arrive. */
   private get lastDuplicateAt(): Millis {
-    const ends = this.scenario.steps.map(({ at, act }) =>
-      act.kind === 'echo' ? at + act.span + act.late : 0,
+    const ends = this.scenario.steps.map(({ at, action }) =>
+      action.kind === 'duplicate' ? at + action.span + action.late : 0,
     )
     return this.faultsStartedAt + Math.max(0, ...ends)
   }
@@ -879,7 +885,7 @@ export class RingRun {
    */
   private async intervene(): Promise<void> {
     const { newest } = this.checks
-    if (this.scenario.advised === true) await this.adviceFollower.followNextFinding()
+    if (this.scenario.followsAdvice === true) await this.adviceFollower.followNextFinding()
     else if (newest !== undefined) removeLostMembers(this.world, newest)
   }
 
@@ -896,9 +902,9 @@ export class RingRun {
     await world.flow(span)
   }
 
-  private announceDiskLoss(act: RingAction): void {
-    if (act.kind !== 'restart' || act.disk === 'kept') return
-    for (const name of act.nodes) this.checks.beforeDiskLoss(this.world.host(name), act.disk)
+  private announceDiskLoss(action: RingAction): void {
+    if (action.kind !== 'restart' || action.disk === 'kept') return
+    for (const name of action.nodes) this.checks.beforeDiskLoss(this.world.host(name), action.disk)
   }
 
   private createOutcome(agreedAfter: Millis | null): RingOutcome {
@@ -941,8 +947,8 @@ function withEntries(
   return assertDefined(encodeRecord(next), 'a record that fits')
 }
 
-function isConfigureStep({ act }: RingStep): boolean {
-  return act.kind === 'ask' && act.request.kind === 'configure'
+function isConfigureStep({ action }: RingStep): boolean {
+  return action.kind === 'request' && action.request.kind === 'configure'
 }
 
 function hasKeyspace(node: VirtualHost['node']): boolean {

@@ -1,6 +1,6 @@
 /**
  * Describes a ring-change scenario as plain data: nodes, workload, faults and operator requests.
- * This is also the format of scenario files, so kinds and field names cannot change.
+ * This is also the format of scenario files.
  */
 import type { Millis } from '../../src/base/machine.js'
 import { listMoveParts } from '../../src/cluster/record/batch.js'
@@ -19,7 +19,7 @@ import type { EngineLimits } from './virtual-storage.js'
 
 /** A replication factor for one datacenter, or for every datacenter if `dc` is absent. */
 interface ReplicationFactor {
-  readonly copies: number
+  readonly replicationFactor: number
   readonly dc?: string
 }
 
@@ -50,13 +50,13 @@ export type TrapEffect = 'crash' | 'stall' | 'cut off' | 'late' | 'slow disk' | 
 
 export type RingAction =
   | Fault
-  | { readonly kind: 'ask'; readonly by: string; readonly request: OperatorRequest }
+  | { readonly kind: 'request'; readonly by: string; readonly request: OperatorRequest }
   /**
    * When a movement reaches its second stage, these nodes crash temporarily, and `by` requests its
    * cancellation, or only that of the join or leave of the node `cancels`.
    */
   | {
-      readonly kind: 'ambush'
+      readonly kind: 'mid-move crash'
       readonly nodes: readonly string[]
       readonly by: string
       readonly cancels?: string
@@ -77,7 +77,7 @@ export type RingAction =
    * proposer crashes for `span`, unless that is 0.
    */
   | {
-      readonly kind: 'return'
+      readonly kind: 'late return'
       readonly node: string
       readonly late: Millis
       readonly to: readonly string[]
@@ -97,11 +97,11 @@ export type RingAction =
 
 export interface RingStep {
   readonly at: Millis
-  readonly act: RingAction
+  readonly action: RingAction
 }
 
 /** What happens to the ring before clients and faults start. */
-export interface RingHistory {
+export interface RingPrelude {
   /** The number of custom settings already in the ring record. */
   readonly settings?: number
   /** A node that died `ago` milliseconds earlier, with `autoReplace` enabled. */
@@ -132,21 +132,21 @@ export interface Policies {
 export interface RingScenario {
   readonly name: string
   /** The number of nodes, from the start of `nodes`, that bootstrap the ring. */
-  readonly founders: number
+  readonly initialSize: number
   readonly nodes: readonly PlannedNode[]
   readonly links: readonly LinkOverride[]
   readonly tokens: number
   /** The replication factor per datacenter of the clients' keyspace. */
-  readonly copies: number
+  readonly replicationFactor: number
   readonly load: Workload
   /** The maximum disk latency for a row. */
-  readonly disk: Millis
+  readonly maxRowLatency: Millis
   /** The maximum disk latency for node state, in addition to the base latency of 1 ms. */
-  readonly writes: Millis
+  readonly maxWriteLatency: Millis
   readonly engine?: EngineLimits
   /** Lower sizes at which the ring uses the code for large rings. */
   readonly thresholds?: Partial<SizeThresholds>
-  readonly past?: RingHistory
+  readonly prelude?: RingPrelude
   readonly policies?: Policies
   /**
    * The highest feature level of the nodes; by default the current one. The level is part of every
@@ -157,18 +157,18 @@ export interface RingScenario {
   /** In chronological order. */
   readonly steps: readonly RingStep[]
   /** The duration of the fault phase. */
-  readonly trouble: Millis
+  readonly faultPhase: Millis
   /**
    * The mean interval between the repair rounds that a node leads; absent if repair is disabled.
    */
-  readonly repairs?: Millis
+  readonly repairInterval?: Millis
   /** Set if external stores hold the rows: the mean time between failures of their connections. */
-  readonly outside?: Millis
+  readonly storeFailureInterval?: Millis
   /**
    * This node stays dead after the fault phase. Work that does not need it must complete within the
    * given time.
    */
-  readonly absent?: { readonly node: string; readonly within: Millis }
+  readonly deadNode?: { readonly node: string; readonly within: Millis }
   /** Whether crashed nodes stay dead in the recovery phase, instead of being restarted. */
   readonly staysDead?: boolean
   /** Whether a datacenter fails once all else is checked. Locks and ring changes must survive. */
@@ -176,14 +176,14 @@ export interface RingScenario {
   /** Whether a datacenter is lost for good and removed, once everything else is checked. */
   readonly removesDatacenter?: boolean
   /** Whether the operator relies only on the doctor's advice in the recovery phase. */
-  readonly advised?: boolean
+  readonly followsAdvice?: boolean
   /**
-   * Disk faults that are injected one at a time once all replicas are equal. Only a `hang` overlaps
+   * Disk faults that are injected one at a time once all replicas are equal. Only a `disk hang` overlaps
    * with the next fault.
    */
-  readonly afterwards?: readonly RowFault[]
+  readonly finalRowFaults?: readonly RowFault[]
   /** Initial members that support only the previous release's feature level until the given time. */
-  readonly released?: readonly { readonly name: string; readonly until: Millis }[]
+  readonly olderBuilds?: readonly { readonly name: string; readonly until: Millis }[]
 }
 
 /** The kinds of change that operators request. Nodes request the other kinds themselves. */
@@ -200,29 +200,29 @@ const OPERATOR_CHANGE_KINDS: ReadonlySet<string> = new Set<RingChange['kind']>([
 /** Executes a scenario action now. `Traps` and `applyRowFault` handle the remaining kinds. */
 export function performAction(
   world: World,
-  act: Exclude<RingAction, RowFault | { kind: 'ambush' | 'trap' | 'return' }>,
+  action: Exclude<RingAction, RowFault | { kind: 'mid-move crash' | 'trap' | 'late return' }>,
 ): void {
-  switch (act.kind) {
-    case 'ask': {
-      const host = world.host(act.by)
-      const change = toRingChange(world, act.request, act.by)
+  switch (action.kind) {
+    case 'request': {
+      const host = world.host(action.by)
+      const change = toRingChange(world, action.request, action.by)
       return change && world.tell(host, { kind: 'intend', wish: change })
     }
     case 'replace': {
-      const host = world.host(act.by)
+      const host = world.host(action.by)
       if (host.node !== undefined || host.startCount > 0) return
-      host.replaces = world.host(act.node).hostId
+      host.replaces = world.host(action.node).hostId
       return void world.start(host, world.seedsOf(host))
     }
     case 'settings': {
-      const host = world.host(act.node)
+      const host = world.host(action.node)
       world.crash(host)
-      host.rack = act.rack ?? host.rack
-      if (act.replaces !== undefined) host.replaces = world.host(act.replaces).hostId
+      host.rack = action.rack ?? host.rack
+      if (action.replaces !== undefined) host.replaces = world.host(action.replaces).hostId
       return void world.start(host, world.seedsOf(host))
     }
     default:
-      return injectFault(world, act)
+      return injectFault(world, action)
   }
 }
 
@@ -230,14 +230,14 @@ function toRingChange(world: World, request: OperatorRequest, by: string): RingC
   switch (request.kind) {
     case 'create':
     case 'alter': {
-      const { kind, keyspace: name = KEYSPACE, copies, dc } = request
+      const { kind, keyspace: name = KEYSPACE, replicationFactor, dc } = request
       return {
         kind,
         name,
         replication:
           dc === undefined
-            ? replicateInEachDc(world, copies)
-            : networkTopologyStrategy({ [dc]: copies }),
+            ? replicateInEachDc(world, replicationFactor)
+            : networkTopologyStrategy({ [dc]: replicationFactor }),
       }
     }
     case 'drop keyspace':
@@ -282,27 +282,31 @@ function toRingChange(world: World, request: OperatorRequest, by: string): RingC
 }
 
 /**
- * Places all nodes of a scenario in one rack. The first `founders` nodes bootstrap the ring; the
+ * Places all nodes of a scenario in one rack. The first `initialSize` nodes bootstrap the ring; the
  * others are not started.
  */
 export function placeInOneRack(
   { nodes }: RingScenario,
-  founders: number,
-): Pick<RingScenario, 'founders' | 'nodes'> {
+  initialSize: number,
+): Pick<RingScenario, 'initialSize' | 'nodes'> {
   const placed = nodes.map(({ name }, i) => {
-    return { name, dc: 'dc1', rack: 'rack1', startAt: i < founders ? 0 : null }
+    return { name, dc: 'dc1', rack: 'rack1', startAt: i < initialSize ? 0 : null }
   })
-  return { founders, nodes: placed }
+  return { initialSize, nodes: placed }
 }
 
 /** Returns the change that creates a keyspace with this replication factor in each datacenter. */
-export function createKeyspaceChange(world: World, name: string, copies: number): RingChange {
-  return { kind: 'create', name, replication: replicateInEachDc(world, copies) }
+export function createKeyspaceChange(
+  world: World,
+  name: string,
+  replicationFactor: number,
+): RingChange {
+  return { kind: 'create', name, replication: replicateInEachDc(world, replicationFactor) }
 }
 
 /** Returns a replication strategy with this factor in each datacenter that can store rows. */
-function replicateInEachDc(world: World, copies: number): Replication {
+function replicateInEachDc(world: World, replicationFactor: number): Replication {
   const members = world.live.flatMap(({ node }) => node?.record?.record.members ?? [])
   const dcs = [...new Set(members.flatMap((it) => (isTieBreaker(it) ? [] : [it.dc])))].sort()
-  return networkTopologyStrategy(Object.fromEntries(dcs.map((dc) => [dc, copies])))
+  return networkTopologyStrategy(Object.fromEntries(dcs.map((dc) => [dc, replicationFactor])))
 }

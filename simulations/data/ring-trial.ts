@@ -60,6 +60,6 @@ async function shortenFaultPhase(
   fails: Fails<RingScenario>,
 ): Promise<RingScenario> {
   const last = scenario.steps.at(-1)?.at ?? 0
-  const brief = { ...scenario, trouble: Math.min(scenario.trouble, last + 1000) }
+  const brief = { ...scenario, faultPhase: Math.min(scenario.faultPhase, last + 1000) }
   return (await fails(brief)) ? brief : scenario
 }

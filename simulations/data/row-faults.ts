@@ -11,21 +11,21 @@ import type { RowStore } from './row-store.js'
 
 export type RowFault =
   /** A node's disk corrupts one in `oneIn` rows. */
-  | { readonly kind: 'rot'; readonly node: string; readonly oneIn: number }
+  | { readonly kind: 'corrupt rows'; readonly node: string; readonly oneIn: number }
   /** A node's disk loses one in `oneIn` of the rows that all replicas had. */
-  | { readonly kind: 'lose'; readonly node: string; readonly oneIn: number }
+  | { readonly kind: 'lose rows'; readonly node: string; readonly oneIn: number }
   /** A node restarts with its rows restored from a backup. */
-  | { readonly kind: 'recall'; readonly node: string }
+  | { readonly kind: 'restore rows'; readonly node: string }
   /** The disks of these nodes are full for a while. */
-  | { readonly kind: 'full'; readonly nodes: readonly string[]; readonly span: Millis }
+  | { readonly kind: 'disk full'; readonly nodes: readonly string[]; readonly span: Millis }
   /** The disks of these nodes block all writes for a while, and then complete them. */
-  | { readonly kind: 'hang'; readonly nodes: readonly string[]; readonly span: Millis }
+  | { readonly kind: 'disk hang'; readonly nodes: readonly string[]; readonly span: Millis }
   /**
    * A coordinator with a fast clock rewrites one in `oneIn` rows of these nodes, with timestamps
    * that are `by` later.
    */
   | {
-      readonly kind: 'ahead'
+      readonly kind: 'future timestamps'
       readonly nodes: readonly string[]
       readonly oneIn: number
       readonly by: Millis
@@ -33,16 +33,16 @@ export type RowFault =
 
 /** A `Record`, so that the compiler reports a missing kind. */
 const ROW_FAULT_KINDS: Readonly<Record<RowFault['kind'], true>> = {
-  rot: true,
-  lose: true,
-  recall: true,
-  full: true,
-  hang: true,
-  ahead: true,
+  'corrupt rows': true,
+  'lose rows': true,
+  'restore rows': true,
+  'disk full': true,
+  'disk hang': true,
+  'future timestamps': true,
 }
 
-export function isRowFault(act: { readonly kind: string }): act is RowFault {
-  return Object.hasOwn(ROW_FAULT_KINDS, act.kind)
+export function isRowFault(action: { readonly kind: string }): action is RowFault {
+  return Object.hasOwn(ROW_FAULT_KINDS, action.kind)
 }
 
 /** The hosts' row stores, and the callbacks that notify the checks of row faults. */
@@ -55,31 +55,31 @@ export interface RowFaultTarget {
   onRowsRolledBack(what: 'rows lost' | 'rows recalled', rows: number): void
 }
 
-export function applyRowFault(world: World, stores: RowFaultTarget, act: RowFault): void {
+export function applyRowFault(world: World, stores: RowFaultTarget, action: RowFault): void {
   const getStore = (name: string): RowStore => stores.getRowStore(world.host(name).hostId)
-  switch (act.kind) {
-    case 'rot':
-      return stores.onRowsCorrupted(getStore(act.node).corruptRows(act.oneIn))
-    case 'lose':
-      return stores.onRowsRolledBack('rows lost', getStore(act.node).loseRows(act.oneIn))
-    case 'recall': {
-      const host = world.host(act.node)
+  switch (action.kind) {
+    case 'corrupt rows':
+      return stores.onRowsCorrupted(getStore(action.node).corruptRows(action.oneIn))
+    case 'lose rows':
+      return stores.onRowsRolledBack('rows lost', getStore(action.node).loseRows(action.oneIn))
+    case 'restore rows': {
+      const host = world.host(action.node)
       world.crash(host)
-      stores.onRowsRolledBack('rows recalled', getStore(act.node).restoreBackup())
+      stores.onRowsRolledBack('rows recalled', getStore(action.node).restoreBackup())
       return void world.start(host, world.seedsOf(host))
     }
-    case 'full':
-      for (const store of act.nodes.map(getStore)) {
+    case 'disk full':
+      for (const store of action.nodes.map(getStore)) {
         store.diskFullFaults++
-        world.after(act.span, () => store.diskFullFaults--)
+        world.after(action.span, () => store.diskFullFaults--)
       }
       return
-    case 'hang':
-      for (const store of act.nodes.map(getStore)) store.hangsUntil = world.now + act.span
+    case 'disk hang':
+      for (const store of action.nodes.map(getStore)) store.hangsUntil = world.now + action.span
       return
-    case 'ahead':
-      for (const name of act.nodes)
-        for (const entry of getStore(name).listRestampedRows(act.oneIn, act.by)) {
+    case 'future timestamps':
+      for (const name of action.nodes)
+        for (const entry of getStore(name).listRestampedRows(action.oneIn, action.by)) {
           stores.onRowRestamped(entry.key, entry.value)
           const { node } = world.host(name)
           if (node instanceof DataNode) node.applyReplicaWrite(entry)

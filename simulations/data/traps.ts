@@ -11,19 +11,19 @@ import type { World } from '../world.js'
 import { performAction, type RingAction, type TrapEffect } from './ring-scenario.js'
 import { getRemovedHosts } from '../../src/cluster/change-request.js'
 
-type Ambush = Extract<RingAction, { kind: 'ambush' }>
+type MidMoveCrash = Extract<RingAction, { kind: 'mid-move crash' }>
 type Trap = Extract<RingAction, { kind: 'trap' }>
-type ReturnTrap = Extract<RingAction, { kind: 'return' }>
+type ReturnTrap = Extract<RingAction, { kind: 'late return' }>
 
 /** How long the nodes of an ambush are down, which keeps the movement in its second stage. */
-const AMBUSH_DOWNTIME_MS: Millis = 12_000
+const MID_MOVE_DOWNTIME_MS: Millis = 12_000
 /** When cancellation is requested, counted from the start of the ambush. */
 const CANCEL_DELAYS_MS: readonly Millis[] = [4000, 7000, 10_000]
 
 export class Traps {
   private readonly world: World
   /** Bounded by the scenario. */
-  private readonly ambushes: Ambush[] = []
+  private readonly midMoveCrashes: MidMoveCrash[] = []
   private readonly traps: Trap[] = [] // bounded by the scenario
   private readonly returns: ReturnTrap[] = [] // bounded by the scenario
   private armed = true
@@ -36,10 +36,10 @@ export class Traps {
   }
 
   /** Adds a trap, which fires once. */
-  add(act: Ambush | Trap | ReturnTrap): void {
-    if (act.kind === 'ambush') this.ambushes.push(act)
-    else if (act.kind === 'return') this.returns.push(act)
-    else this.traps.push(act)
+  add(action: MidMoveCrash | Trap | ReturnTrap): void {
+    if (action.kind === 'mid-move crash') this.midMoveCrashes.push(action)
+    else if (action.kind === 'late return') this.returns.push(action)
+    else this.traps.push(action)
   }
 
   disarm(): void {
@@ -59,10 +59,11 @@ export class Traps {
         if (trap.what === 'lost disk') this.destroyNode(world.host(name), trap.span)
         else applyTrapEffect(world, trap.what, trap, name)
       })
-    if (kind !== 'ring.changed' || this.ambushes.length === 0) return
+    if (kind !== 'ring.changed' || this.midMoveCrashes.length === 0) return
     const moves = world.host(name).node?.record?.record.moves ?? []
     if (!moves.some(({ stage }) => stage === 'read-new')) return
-    for (const ambush of this.ambushes.splice(0)) world.after(0, () => runAmbush(world, ambush))
+    for (const midMoveCrash of this.midMoveCrashes.splice(0))
+      world.after(0, () => runMidMoveCrash(world, midMoveCrash))
   }
 
   /** Crashes a node and wipes its disk. A new node starts on the host after `span`. */
@@ -121,14 +122,14 @@ function applyTrapEffect(
     case 'late':
       return injectFault(world, { kind: 'lag', from: [name], to, by: span, span })
     case 'slow disk':
-      return injectFault(world, { kind: 'writes', nodes: [name], most: span, span })
+      return injectFault(world, { kind: 'slow disk', nodes: [name], maxLatency: span, span })
   }
 }
 
-function runAmbush(world: World, { nodes, by, cancels }: Ambush): void {
+function runMidMoveCrash(world: World, { nodes, by, cancels }: MidMoveCrash): void {
   const request = { kind: 'cancel', ...(cancels !== undefined && { node: cancels }) } as const
   injectFault(world, { kind: 'crash', nodes })
   for (const wait of CANCEL_DELAYS_MS)
-    world.after(wait, () => performAction(world, { kind: 'ask', by, request }))
-  world.after(AMBUSH_DOWNTIME_MS, () => injectFault(world, { kind: 'start', nodes }))
+    world.after(wait, () => performAction(world, { kind: 'request', by, request }))
+  world.after(MID_MOVE_DOWNTIME_MS, () => injectFault(world, { kind: 'start', nodes }))
 }

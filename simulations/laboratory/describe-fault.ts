@@ -46,25 +46,25 @@ function describeEffect(fault: Fault): string {
       return `${fault.node} publishes ${fault.key}`
     case 'stall':
       return conjugate(fault.nodes, 'pauses', 'pause')
-    case 'blink':
+    case 'intermittent stall':
       return (
         `${conjugate(fault.nodes, 'pauses', 'pause')} for ${formatScenarioTime(fault.stop)} after every ` +
         `${formatScenarioTime(fault.run)} of running,`
       )
     case 'slow':
       return `${conjugate(fault.nodes, 'takes', 'take')} ${formatScenarioTime(fault.perInput)} for each message`
-    case 'crowd':
+    case 'cpu contention':
       return `${conjugate(fault.nodes, 'has', 'share')} ${fault.cores} cores, with ${formatScenarioTime(fault.step)} for each step`
-    case 'clock':
+    case 'clock jump':
       return `the clock of ${formatList(fault.nodes)} jumps by ${formatScenarioTime(fault.jump)}`
-    case 'wall':
-      return `the wall clock of ${formatList(fault.nodes)} is ${formatScenarioTime(fault.off)} ahead from now on`
+    case 'clock offset':
+      return `the wall clock of ${formatList(fault.nodes)} is ${formatScenarioTime(fault.offset)} ahead from now on`
     case 'drift':
       return `the clock of ${formatList(fault.nodes)} runs at ${fault.rate} times the speed`
     case 'disk':
       return `the disk of ${formatList(fault.nodes)} ${fault.storing}`
-    case 'writes':
-      return `writes of ${formatList(fault.nodes)} take up to ${formatScenarioTime(fault.most)}`
+    case 'slow disk':
+      return `writes of ${formatList(fault.nodes)} take up to ${formatScenarioTime(fault.maxLatency)}`
     case 'cut':
       return `traffic ${describeDirection(fault)} is dropped`
     case 'flipflop':
@@ -83,7 +83,7 @@ function describeEffect(fault: Fault): string {
         `${conjugate(fault.nodes, 'loses', 'lose')} ${formatPercent(fault.share)} of packets going ` +
         DIRECTION_PHRASES[fault.way]
       )
-    case 'echo':
+    case 'duplicate':
       return `${formatPercent(fault.share)} of the stream messages to ${formatList(fault.nodes)} arrive twice`
     case 'link':
       return describeLink(fault)

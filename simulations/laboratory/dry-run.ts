@@ -37,7 +37,7 @@ export function formatDryRun(plan: SimulationPlan, { combinations, seeds }: Swee
       `with seed ${seed}${protocols}.${runCountText}`,
     ...scenario.links.map((link) => `${capitalize(describeLink(link))}.`),
     ...formatSteps(scenario, subject),
-    `All nodes must have converged ${formatScenarioTime(scenario.calm)} after the last fault.`,
+    `All nodes must have converged ${formatScenarioTime(scenario.recoveryPhase)} after the last fault.`,
     'Nothing was run.',
   ]
     .map((line) => `${line}\n`)
@@ -67,5 +67,5 @@ function formatSteps({ steps }: Scenario, subject: string): string[] {
 }
 
 function getDuration(scenario: Scenario): number {
-  return getFaultPhaseEnd(scenario) + scenario.calm
+  return getFaultPhaseEnd(scenario) + scenario.recoveryPhase
 }

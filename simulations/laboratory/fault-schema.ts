@@ -47,9 +47,9 @@ const lifecycleFaults = [
 const processFaults = [
   describedVariant('stall', 'the process pauses', { nodes, span }),
   describedVariant(
-    'blink',
-    'pauses for `stop` and runs for `run`, repeatedly; `what` is `process` or `sockets`',
-    { nodes, stop: span, run: span, span, what: v.exactOptional(pauseScope) },
+    'intermittent stall',
+    'pauses for `stop` and runs for `run`, repeatedly; `scope` is `process` or `sockets`',
+    { nodes, stop: span, run: span, span, scope: v.exactOptional(pauseScope) },
   ),
   describedVariant('slow', 'processing each message takes `perInput`', {
     nodes,
@@ -57,12 +57,12 @@ const processFaults = [
     span,
   }),
   describedVariant(
-    'crowd',
+    'cpu contention',
     'the nodes share `cores` CPU cores, and each step occupies one for `step` while input ' +
       'queues up. Without `span`, this lasts until the run ends',
     { nodes, cores: integerInRange(1, 1024), step: span, span: v.exactOptional(span) },
   ),
-  describedVariant('clock', 'the clock jumps by `jump` milliseconds', {
+  describedVariant('clock jump', 'the clock jumps by `jump` milliseconds', {
     nodes,
     jump: v.number('must be a number'),
   }),
@@ -108,7 +108,7 @@ const networkFaults = [
     { ...directedSpan, breaks: v.optional(flag, false), datagrams: v.optional(flag, true) },
   ),
   describedVariant(
-    'echo',
+    'duplicate',
     'a fraction of the stream messages to these nodes is duplicated, up to `late` later',
     { nodes, share, late: span, span },
   ),
@@ -117,11 +117,11 @@ const networkFaults = [
 const diskFaults = [
   describedVariant('disk', 'the disk `works`, `fails` or `hangs`', { nodes, storing, span }),
   describedVariant(
-    'writes',
-    'disk writes take up to `most`; a crash loses those that have not completed',
+    'slow disk',
+    'disk writes take up to `maxLatency`; a crash loses those that have not completed',
     {
       nodes,
-      most: span,
+      maxLatency: span,
       span,
     },
   ),
@@ -154,10 +154,10 @@ const commandSteps = [
     value: text,
   }),
   describedVariant(
-    'wall',
-    'the wall clock is `off` milliseconds ahead from now on, even after a restart; 0 ' +
+    'clock offset',
+    'the wall clock is `offset` milliseconds ahead from now on, even after a restart; 0 ' +
       'corrects it',
-    { nodes, off: v.number('must be a number') },
+    { nodes, offset: v.number('must be a number') },
   ),
 ] as const
 

@@ -21,7 +21,7 @@ export function toFileProblem(issue: Issue, kinds: readonly string[]): FileProbl
   if (issue.type === 'strict_object' && issue.expected === 'never') {
     return { path, message: 'unknown field' }
   }
-  if (issue.type === 'variant' && /\.(fault|act)\.kind$/.test(path)) {
+  if (issue.type === 'variant' && /\.(fault|action)\.kind$/.test(path)) {
     const closest = findClosestName(String(issue.input), kinds)
     const hint =
       closest === undefined ? `expected one of ${kinds.join(', ')}` : `did you mean ${closest}?`

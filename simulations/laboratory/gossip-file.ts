@@ -11,6 +11,7 @@ import type { FaultStep } from '../fault.js'
 import type { PlannedNode, Scenario } from '../scenario.js'
 import { createNodes } from '../scenarios/cluster.js'
 import { drawPoissonChurn } from '../scenarios/poisson-churn.js'
+import { GOSSIP_ALIASES, TranslatedDocument } from './deprecated-names.js'
 import {
   toNodeReferences,
   listFaultNodes,
@@ -35,6 +36,13 @@ const PROFILES: readonly Profile[] = ['lan', 'calm', 'wan']
 
 /** @param defaultName the scenario's name if the file gives none */
 export function parseGossipScenario(value: unknown, defaultName: string): GossipFileResult {
+  const document = new TranslatedDocument(value, GOSSIP_ALIASES)
+  const result = validateScenario(document.value, defaultName)
+  if (result.kind !== 'invalid') return result
+  return { kind: 'invalid', problems: document.restorePaths(result.problems) }
+}
+
+function validateScenario(value: unknown, defaultName: string): GossipFileResult {
   const parsed = v.safeParse(gossipScenarioSchema, value)
   if (!parsed.success)
     return {
@@ -142,7 +150,7 @@ function buildScenario(
   defaultName: string,
   random: Random,
 ): Scenario {
-  const { name = defaultName, settled, links, calm } = file
+  const { name = defaultName, settled, links, recoveryPhase } = file
   const { profile = 'lan', chosen } = resolveFileSettings(file)
   const churns = file.steps.flatMap(({ at, fault }) =>
     fault.kind === 'churn' ? [{ at, churn: fault }] : [],
@@ -161,9 +169,18 @@ function buildScenario(
   const churnSteps = churns.flatMap(({ at, churn }) =>
     drawPoissonChurn(churn.nodes ?? others, churn, at, random),
   )
-  const trouble = file.trouble ?? times.reduce((a, b) => Math.max(a, b), 0)
+  const faultPhase = file.faultPhase ?? times.reduce((a, b) => Math.max(a, b), 0)
   const settings = { profile, ...chosen }
-  return { name, nodes, settled, links, settings, steps: [...steps, ...churnSteps], trouble, calm }
+  return {
+    name,
+    nodes,
+    settled,
+    links,
+    settings,
+    steps: [...steps, ...churnSteps],
+    faultPhase,
+    recoveryPhase,
+  }
 }
 
 /** A churn without `nodes` affects the nodes that no other step references. */

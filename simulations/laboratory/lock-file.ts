@@ -1,10 +1,11 @@
 /**
  * Parses a lock scenario from a file, such as the swarm writes for a failure. Only lock
- * scenarios have `voters`. The field names are those of stored files; `LockScenario` explains them.
+ * scenarios have `voters`. `LockScenario` explains the fields.
  */
 import * as v from 'valibot'
 import type { LockFault, LockScenario } from '../locks/lock-scenario.js'
 import { MAX_LOCK_VOTERS } from '../../src/cluster/record/record.js'
+import { LOCK_ALIASES, TranslatedDocument } from './deprecated-names.js'
 import {
   listFaultNodes,
   toFileProblem,
@@ -20,9 +21,12 @@ export type LockFileResult =
   | { readonly kind: 'invalid'; readonly problems: readonly FileProblem[] }
 
 const lockActions = [
-  v.strictObject({ kind: v.literal('hand over'), nodes: names, span }),
-  v.strictObject({ kind: v.literal('end ring'), but: name, span }),
-  v.strictObject({ kind: v.picklist(['reborn', 'seat', 'give up']), nodes: names }),
+  v.strictObject({ kind: v.literal('graceful restart'), nodes: names, span }),
+  v.strictObject({ kind: v.literal('lose ring'), survivor: name, span }),
+  v.strictObject({
+    kind: v.picklist(['new generation', 'reconfigure', 'force voters']),
+    nodes: names,
+  }),
 ] as const
 
 const LOCK_ACTION_KINDS: readonly string[] = [...disturbances, ...lockActions].flatMap(
@@ -35,14 +39,14 @@ const lockScenarioSchema = v.strictObject({
   /** The number of agents, from the start of the list, that are lock voters. */
   voters: integerInRange(1, MAX_LOCK_VOTERS),
   load: v.strictObject({
-    callers: integerInRange(0, 1000),
+    clientsPerAgent: integerInRange(0, 1000),
     names: integerInRange(1, 10_000),
-    once: v.optional(share, 0),
+    uniqueNameShare: v.optional(share, 0),
     hold: span,
     pause: span,
-    hasty: v.optional(share, 0),
+    cancelledShare: v.optional(share, 0),
   }),
-  texts: v.optional(
+  register: v.optional(
     v.strictObject({ writers: integerInRange(0, 1000), pause: v.optional(span, 20) }),
     {
       writers: 0,
@@ -50,19 +54,19 @@ const lockScenarioSchema = v.strictObject({
   ),
   ttl: span,
   link: v.optional(link, {}),
-  isWild: v.optional(v.boolean('must be true or false'), false),
-  writes: v.optional(span, 0),
-  news: v.optional(span, 20),
-  mourned: v.optional(share, 0),
-  clocks: v.optional(v.array(rate, 'must be a list of rates'), []),
+  usesDatagrams: v.optional(v.boolean('must be true or false'), false),
+  maxWriteLatency: v.optional(span, 0),
+  maxConfigurationDelay: v.optional(span, 20),
+  releaseOnExitShare: v.optional(share, 0),
+  clockRates: v.optional(v.array(rate, 'must be a list of rates'), []),
   steps: v.optional(
     v.array(
-      v.strictObject({ at: span, act: v.variant('kind', [...disturbances, ...lockActions]) }),
+      v.strictObject({ at: span, action: v.variant('kind', [...disturbances, ...lockActions]) }),
       'must be a list of steps',
     ),
     [],
   ),
-  trouble: span,
+  faultPhase: span,
 })
 
 export function isLockScenario(value: unknown): boolean {
@@ -71,6 +75,13 @@ export function isLockScenario(value: unknown): boolean {
 
 /** @param defaultName the scenario's name if the file gives none */
 export function parseLockScenario(value: unknown, defaultName: string): LockFileResult {
+  const document = new TranslatedDocument(value, LOCK_ALIASES)
+  const result = validateScenario(document.value, defaultName)
+  if (result.kind !== 'invalid') return result
+  return { kind: 'invalid', problems: document.restorePaths(result.problems) }
+}
+
+function validateScenario(value: unknown, defaultName: string): LockFileResult {
   const parsed = v.safeParse(lockScenarioSchema, value)
   if (!parsed.success)
     return {
@@ -93,20 +104,20 @@ function toPlannedNode(agent: string) {
   return { name: agent, dc: 'dc1', rack: 'rack1', startAt: 0 }
 }
 
-function listStepNodes({ act }: { readonly act: LockFault }, index: number) {
-  return { path: `steps.${index}.act`, names: listActionNodes(act) }
+function listStepNodes({ action }: { readonly action: LockFault }, index: number) {
+  return { path: `steps.${index}.action`, names: listActionNodes(action) }
 }
 
-function listActionNodes(act: LockFault): NodeReference[] {
-  switch (act.kind) {
-    case 'hand over':
-    case 'reborn':
-    case 'seat':
-    case 'give up':
-      return act.nodes.map((agent, i): NodeReference => [`nodes.${i}`, agent])
-    case 'end ring':
-      return [['but', act.but]]
+function listActionNodes(action: LockFault): NodeReference[] {
+  switch (action.kind) {
+    case 'graceful restart':
+    case 'new generation':
+    case 'reconfigure':
+    case 'force voters':
+      return action.nodes.map((agent, i): NodeReference => [`nodes.${i}`, agent])
+    case 'lose ring':
+      return [['survivor', action.survivor]]
     default:
-      return listFaultNodes(act)
+      return listFaultNodes(action)
   }
 }

@@ -1,6 +1,7 @@
 /** Parses a ring-change scenario from a file, validating each field and then the whole. */
 import * as v from 'valibot'
 import type { RingAction, RingScenario } from '../data/ring-scenario.js'
+import { hasField, RING_ALIASES, TranslatedDocument } from './deprecated-names.js'
 import {
   listFaultNodes,
   toFileProblem,
@@ -14,13 +15,20 @@ export type RingFileResult =
   | { readonly kind: 'ring'; readonly ring: RingScenario }
   | { readonly kind: 'invalid'; readonly problems: readonly FileProblem[] }
 
-/** Only ring-change scenarios have `founders`. */
+/** Only ring-change scenarios have `initialSize`. */
 export function isRingScenario(value: unknown): boolean {
-  return typeof value === 'object' && value !== null && 'founders' in value
+  return hasField(value, 'initialSize', RING_ALIASES)
 }
 
 /** @param defaultName the scenario's name if the file gives none */
 export function parseRingScenario(value: unknown, defaultName: string): RingFileResult {
+  const document = new TranslatedDocument(value, RING_ALIASES)
+  const result = validateScenario(document.value, defaultName)
+  if (result.kind !== 'invalid') return result
+  return { kind: 'invalid', problems: document.restorePaths(result.problems) }
+}
+
+function validateScenario(value: unknown, defaultName: string): RingFileResult {
   const parsed = v.safeParse(ringScenarioSchema, value)
   if (!parsed.success)
     return {
@@ -28,68 +36,82 @@ export function parseRingScenario(value: unknown, defaultName: string): RingFile
       problems: parsed.issues.map((issue) => toFileProblem(issue, RING_ACTION_KINDS)),
     }
   const file = parsed.output
-  const problems = [...validateNodeReferences(file), ...validateFounders(file)]
+  const problems = [...validateNodeReferences(file), ...validateInitialSize(file)]
   if (problems.length > 0) return { kind: 'invalid', problems }
   const { name = defaultName, ...rest } = file
   return { kind: 'ring', ring: { name, ...rest, steps: sortByTime(file.steps) } }
 }
 
-function validateNodeReferences({ nodes, steps, absent, past }: RingScenarioFile): FileProblem[] {
-  const stepReferences = steps.map(({ act }, i) => ({
-    path: `steps.${i}.act`,
-    names: listActionNodes(act),
+function validateNodeReferences({
+  nodes,
+  steps,
+  deadNode,
+  prelude,
+}: RingScenarioFile): FileProblem[] {
+  const stepReferences = steps.map(({ action }, i) => ({
+    path: `steps.${i}.action`,
+    names: listActionNodes(action),
   }))
-  const absentReferences: NodeReference[] = absent === undefined ? [] : [['node', absent.node]]
-  const pastReferences = (past?.moved ?? []).map((name, i): NodeReference => [`moved.${i}`, name])
-  if (past?.shutdown?.staysDown !== undefined)
-    pastReferences.push(['shutdown.staysDown', past.shutdown.staysDown])
+  const deadNodeReferences: NodeReference[] =
+    deadNode === undefined ? [] : [['node', deadNode.node]]
+  const preludeReferences = (prelude?.moved ?? []).map((name, i): NodeReference => [
+    `moved.${i}`,
+    name,
+  ])
+  if (prelude?.shutdown?.staysDown !== undefined)
+    preludeReferences.push(['shutdown.staysDown', prelude.shutdown.staysDown])
   return validateNodeNames(nodes, [
     ...stepReferences,
-    { path: 'absent', names: absentReferences },
-    { path: 'past', names: pastReferences },
+    { path: 'deadNode', names: deadNodeReferences },
+    { path: 'prelude', names: preludeReferences },
   ])
 }
 
-function validateFounders({ founders, nodes }: RingScenarioFile): FileProblem[] {
-  if (nodes.slice(0, founders).some(({ tieBreaker }) => tieBreaker === true))
-    return [{ path: 'founders', message: 'a tie-breaker cannot bootstrap the ring' }]
-  if (founders <= nodes.length) return []
-  return [{ path: 'founders', message: `there are only ${nodes.length} nodes (got ${founders})` }]
+function validateInitialSize({ initialSize, nodes }: RingScenarioFile): FileProblem[] {
+  if (nodes.slice(0, initialSize).some(({ tieBreaker }) => tieBreaker === true))
+    return [{ path: 'initialSize', message: 'a tie-breaker cannot bootstrap the ring' }]
+  if (initialSize <= nodes.length) return []
+  return [
+    { path: 'initialSize', message: `there are only ${nodes.length} nodes (got ${initialSize})` },
+  ]
 }
 
-function listActionNodes(act: RingAction): NodeReference[] {
-  switch (act.kind) {
-    case 'ask': {
-      const node = 'node' in act.request ? act.request.node : undefined
-      return [['by', act.by], ...toOptionalReference('request.node', node)]
+function listActionNodes(action: RingAction): NodeReference[] {
+  switch (action.kind) {
+    case 'request': {
+      const node = 'node' in action.request ? action.request.node : undefined
+      return [['by', action.by], ...toOptionalReference('request.node', node)]
     }
-    case 'ambush':
+    case 'mid-move crash':
       return [
-        ...act.nodes.map((name, i): NodeReference => [`nodes.${i}`, name]),
-        ['by', act.by],
-        ...toOptionalReference('cancels', act.cancels),
+        ...action.nodes.map((name, i): NodeReference => [`nodes.${i}`, name]),
+        ['by', action.by],
+        ...toOptionalReference('cancels', action.cancels),
       ]
     case 'replace':
       return [
-        ['node', act.node],
-        ['by', act.by],
+        ['node', action.node],
+        ['by', action.by],
       ]
     case 'settings':
-      return [['node', act.node], ...toOptionalReference('replaces', act.replaces)]
-    case 'rot':
-    case 'lose':
-    case 'recall':
-      return [['node', act.node]]
-    case 'full':
-    case 'hang':
-    case 'ahead':
-      return act.nodes.map((name, i): NodeReference => [`nodes.${i}`, name])
-    case 'return':
-      return [['node', act.node], ...act.to.map((name, i): NodeReference => [`to.${i}`, name])]
+      return [['node', action.node], ...toOptionalReference('replaces', action.replaces)]
+    case 'corrupt rows':
+    case 'lose rows':
+    case 'restore rows':
+      return [['node', action.node]]
+    case 'disk full':
+    case 'disk hang':
+    case 'future timestamps':
+      return action.nodes.map((name, i): NodeReference => [`nodes.${i}`, name])
+    case 'late return':
+      return [
+        ['node', action.node],
+        ...action.to.map((name, i): NodeReference => [`to.${i}`, name]),
+      ]
     case 'trap':
-      return act.to.map((name, i): NodeReference => [`to.${i}`, name])
+      return action.to.map((name, i): NodeReference => [`to.${i}`, name])
     default:
-      return listFaultNodes(act)
+      return listFaultNodes(action)
   }
 }
 

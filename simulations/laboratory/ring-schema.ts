@@ -1,5 +1,7 @@
-/** The schema of a ring-change scenario file, such as the swarm writes for a failure. The field
- * names are those of stored files; `RingScenario` explains them. */
+/**
+ * The schema of a ring-change scenario file, such as the swarm writes for a failure.
+ * `RingScenario` explains the fields.
+ */
 import * as v from 'valibot'
 import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import { links, name, names, span, integerInRange } from './common-schema.js'
@@ -8,13 +10,18 @@ import { plannedNode } from './scenario-schema.js'
 
 const flag = v.boolean('must be true or false')
 const YEAR_MS = 365 * 86_400_000
-const copies = integerInRange(1, 16)
+const replicationFactor = integerInRange(1, 16)
 const dc = v.exactOptional(name)
 
 const requests = [
-  v.strictObject({ kind: v.literal('create'), keyspace: name, copies, dc }),
+  v.strictObject({ kind: v.literal('create'), keyspace: name, replicationFactor, dc }),
   v.strictObject({ kind: v.literal('drop keyspace'), keyspace: name }),
-  v.strictObject({ kind: v.literal('alter'), keyspace: v.exactOptional(name), copies, dc }),
+  v.strictObject({
+    kind: v.literal('alter'),
+    keyspace: v.exactOptional(name),
+    replicationFactor,
+    dc,
+  }),
   v.strictObject({ kind: v.literal('decommission'), node: name, force: v.optional(flag, false) }),
   v.strictObject({ kind: v.literal('remove'), node: name, loseData: v.optional(flag, false) }),
   v.strictObject({ kind: v.literal('rebalance') }),
@@ -32,18 +39,18 @@ const trapEffect = v.picklist(
   ['crash', 'stall', 'cut off', 'late', 'slow disk', 'lost disk'],
   'must be crash, stall, cut off, late, slow disk or lost disk',
 )
-/** Further nodes that a `trap` or `return` affects; usually empty. */
+/** Further nodes that a `trap` or `late return` affects; usually empty. */
 const others = v.array(name, 'must be a list of names')
 const request = v.variant('kind', requests, `must have a kind: ${REQUEST_KINDS.join(', ')}`)
 
 const rowFaults = [
-  v.strictObject({ kind: v.literal('rot'), node: name, oneIn: integerInRange(1, 10_000) }),
-  v.strictObject({ kind: v.literal('lose'), node: name, oneIn: integerInRange(1, 10_000) }),
-  v.strictObject({ kind: v.literal('recall'), node: name }),
-  v.strictObject({ kind: v.literal('full'), nodes: names, span }),
-  v.strictObject({ kind: v.literal('hang'), nodes: names, span }),
+  v.strictObject({ kind: v.literal('corrupt rows'), node: name, oneIn: integerInRange(1, 10_000) }),
+  v.strictObject({ kind: v.literal('lose rows'), node: name, oneIn: integerInRange(1, 10_000) }),
+  v.strictObject({ kind: v.literal('restore rows'), node: name }),
+  v.strictObject({ kind: v.literal('disk full'), nodes: names, span }),
+  v.strictObject({ kind: v.literal('disk hang'), nodes: names, span }),
   v.strictObject({
-    kind: v.literal('ahead'),
+    kind: v.literal('future timestamps'),
     nodes: names,
     oneIn: integerInRange(1, 10_000),
     // Not a `span`, whose limit is too low: a clock may be years ahead.
@@ -53,9 +60,9 @@ const rowFaults = [
 
 const ringActions = [
   ...rowFaults,
-  v.strictObject({ kind: v.literal('ask'), by: name, request }),
+  v.strictObject({ kind: v.literal('request'), by: name, request }),
   v.strictObject({
-    kind: v.literal('ambush'),
+    kind: v.literal('mid-move crash'),
     nodes: names,
     by: name,
     cancels: v.exactOptional(name),
@@ -69,7 +76,7 @@ const ringActions = [
     to: v.optional(others, []),
   }),
   v.strictObject({
-    kind: v.literal('return'),
+    kind: v.literal('late return'),
     node: name,
     late: span,
     to: v.optional(others, []),
@@ -94,19 +101,19 @@ export const RING_ACTION_KINDS: readonly string[] = [
 export const ringScenarioSchema = v.strictObject({
   name: v.optional(name),
   /** The number of nodes, from the start of the list, that bootstrap the ring. */
-  founders: integerInRange(1, 64),
+  initialSize: integerInRange(1, 64),
   nodes: v.pipe(
     v.array(v.strictObject({ ...plannedNode.entries, tieBreaker: v.exactOptional(flag) })),
     v.minLength(1, 'must not be empty'),
   ),
   links: v.optional(links, []),
   tokens: integerInRange(1, 1024),
-  copies,
+  replicationFactor,
   load: v.strictObject({
     clients: integerInRange(0, 1000),
     keys: integerInRange(1, 10_000),
     pause: span,
-    guards: v.optional(v.boolean(), false),
+    fencing: v.optional(v.boolean(), false),
     deletions: v.exactOptional(integerInRange(1, 1000)),
     atOne: v.exactOptional(v.boolean()),
     batches: v.exactOptional(v.boolean()),
@@ -115,12 +122,12 @@ export const ringScenarioSchema = v.strictObject({
     bursts: v.exactOptional(v.boolean()),
     longValues: v.exactOptional(v.boolean()),
     longKeys: v.exactOptional(v.boolean()),
-    isServed: v.exactOptional(v.boolean()),
+    mustSucceed: v.exactOptional(v.boolean()),
   }),
   /** The maximum disk latency for a row. */
-  disk: v.optional(span, 0),
+  maxRowLatency: v.optional(span, 0),
   /** The maximum disk latency for node state. */
-  writes: v.optional(span, 0),
+  maxWriteLatency: v.optional(span, 0),
   /** Limits of the storage engine: the maximum key length, and the scan time per row. */
   engine: v.exactOptional(
     v.strictObject({
@@ -140,7 +147,7 @@ export const ringScenarioSchema = v.strictObject({
     }),
   ),
   /** What happens to the ring before clients and faults start. */
-  past: v.exactOptional(
+  prelude: v.exactOptional(
     v.strictObject({
       settings: v.exactOptional(integerInRange(0, 4096)),
       death: v.exactOptional(v.strictObject({ node: name, ago: span })),
@@ -167,30 +174,32 @@ export const ringScenarioSchema = v.strictObject({
   ),
   steps: v.optional(
     v.array(
-      v.strictObject({ at: span, act: v.variant('kind', [...faults, ...ringActions]) }),
+      v.strictObject({ at: span, action: v.variant('kind', [...faults, ...ringActions]) }),
       'must be a list of steps',
     ),
     [],
   ),
-  trouble: span,
+  faultPhase: span,
   /** The mean interval between the repair rounds that a node leads. */
-  repairs: v.exactOptional(span),
-  outside: v.exactOptional(span),
+  repairInterval: v.exactOptional(span),
+  storeFailureInterval: v.exactOptional(span),
   /**
    * A node that stays dead after the fault phase, and the deadline for all work that does not need
    * it.
    */
-  absent: v.exactOptional(v.strictObject({ node: name, within: span })),
+  deadNode: v.exactOptional(v.strictObject({ node: name, within: span })),
   /** Whether a datacenter fails at the very end. Locks and ring changes must survive that. */
   failover: v.exactOptional(flag),
   /** Whether a datacenter is lost for good and removed at the very end. */
   removesDatacenter: v.exactOptional(flag),
   /** Whether crashed nodes stay dead in the recovery phase. */
   staysDead: v.exactOptional(flag),
-  advised: v.exactOptional(flag),
-  afterwards: v.exactOptional(v.array(v.variant('kind', rowFaults), 'must be a list of acts')),
+  followsAdvice: v.exactOptional(flag),
+  finalRowFaults: v.exactOptional(
+    v.array(v.variant('kind', rowFaults), 'must be a list of faults'),
+  ),
   /** Nodes that start on an older build, and when each is upgraded. */
-  released: v.exactOptional(
+  olderBuilds: v.exactOptional(
     v.array(v.strictObject({ name, until: span }), 'must be a list of nodes'),
   ),
 })

@@ -58,6 +58,7 @@ const churn = describedVariant(
 )
 
 export const stepSchemas = [...faults, churn] as const
+export const stepFault = v.variant('kind', stepSchemas)
 export const STEP_KIND_NAMES: readonly string[] = [...FAULT_KIND_NAMES, 'churn']
 
 export const settings = v.record(
@@ -92,13 +93,13 @@ export const gossipScenarioSchema = v.strictObject({
     v.array(
       v.strictObject({
         at: v.pipe(span, v.description('Start time of the step, from the start of the run.')),
-        fault: v.variant('kind', stepSchemas),
+        fault: stepFault,
       }),
       'must be a list of steps',
     ),
     [],
   ),
-  trouble: v.optional(
+  faultPhase: v.optional(
     v.pipe(
       span,
       v.description(
@@ -106,7 +107,7 @@ export const gossipScenarioSchema = v.strictObject({
       ),
     ),
   ),
-  calm: v.optional(
+  recoveryPhase: v.optional(
     v.pipe(
       span,
       v.description('Length of the fault-free period, by whose end all nodes must have converged.'),

@@ -2,7 +2,9 @@
  * `murmur simulate schema`: the scenario file format as JSON Schema, for completion and validation
  * in editors.
  */
-import { toJsonSchema, type ConversionConfig } from '@valibot/to-json-schema'
+import { toJsonSchema, type ConversionConfig, type JsonSchema } from '@valibot/to-json-schema'
+import type { GenericSchema } from 'valibot'
+import { assertDefined } from '../../src/base/assert.js'
 import {
   acceptedNames,
   documentedName,
@@ -10,7 +12,14 @@ import {
   type Setting,
 } from '../../src/base/settings.js'
 import { gossipSettings } from '../../src/gossip/settings.js'
-import { NODE_FORMS, gossipScenarioSchema, settings } from './scenario-schema.js'
+import { GOSSIP_ALIASES } from './deprecated-names.js'
+import {
+  NODE_FORMS,
+  gossipScenarioSchema,
+  settings,
+  stepFault,
+  stepSchemas,
+} from './scenario-schema.js'
 
 const CONVERSION_CONFIG = {
   // Describe values as written, before strings such as `20 s` are parsed.
@@ -21,26 +30,68 @@ const CONVERSION_CONFIG = {
 } as const satisfies ConversionConfig
 
 export function scenarioSchema(): object {
-  return toJsonSchema(gossipScenarioSchema, {
+  const schema = toJsonSchema(gossipScenarioSchema, {
     ...CONVERSION_CONFIG,
     overrideSchema: ({ valibotSchema }) => {
       if (valibotSchema === settings) return settingsSchema()
+      if (valibotSchema === stepFault) return faultSchema()
       return valibotSchema === gossipScenarioSchema.entries.nodes ? nodesSchema() : undefined
     },
   })
+  const aliases = Object.entries(GOSSIP_ALIASES.fields).map(([alias, name]): [string, object] => [
+    alias,
+    markDeprecated(schema.properties?.[name], name),
+  ])
+  return { ...schema, properties: { ...schema.properties, ...Object.fromEntries(aliases) } }
+}
+
+function faultSchema(): JsonSchema {
+  const current = new Map<string, JsonSchema>(
+    stepSchemas.map((step) => [step.entries.kind.literal, toNestedSchema(step)]),
+  )
+  const deprecated = Object.entries(GOSSIP_ALIASES.kinds).map(([alias, entry]) => {
+    const schema = assertDefined(current.get(entry.kind), `the schema of ${entry.kind}`)
+    const renamed = withDeprecatedFields(schema, 'fields' in entry ? entry.fields : {})
+    const properties = { ...renamed.properties, kind: { const: alias } }
+    return markDeprecated({ ...renamed, properties }, entry.kind)
+  })
+  return { oneOf: [...current.values(), ...deprecated] }
+}
+
+/** @param aliases maps deprecated field names to current ones */
+function withDeprecatedFields(
+  schema: JsonSchema,
+  aliases: Readonly<Record<string, string>>,
+): JsonSchema {
+  const toAlias = (name: string): string =>
+    Object.keys(aliases).find((alias) => aliases[alias] === name) ?? name
+  const { properties = {}, required = [] } = schema
+  return {
+    ...schema,
+    properties: Object.fromEntries(
+      Object.entries(properties).map(([name, field]) => [toAlias(name), field]),
+    ),
+    required: required.map(toAlias),
+  }
+}
+
+function markDeprecated(schema: JsonSchema | boolean | undefined, currentName: string) {
+  const description = `Deprecated alias of ${currentName}.`
+  return { ...(typeof schema === 'object' && schema), deprecated: true, description }
+}
+
+function toNestedSchema(source: GenericSchema): JsonSchema {
+  const schema = toJsonSchema(source, CONVERSION_CONFIG)
+  // Only the root schema declares `$schema`.
+  delete schema.$schema
+  return schema
 }
 
 function nodesSchema() {
-  const forms = NODE_FORMS.map((form) => {
-    const schema = toJsonSchema(form, CONVERSION_CONFIG)
-    // Only the root schema declares `$schema`.
-    delete schema.$schema
-    return schema
-  })
   return {
     description:
       'A count (named n1, n2, ...), a count spread over datacenters and racks, or a list.',
-    anyOf: forms,
+    anyOf: NODE_FORMS.map(toNestedSchema),
   }
 }
 

@@ -15,18 +15,18 @@ const FAULT_KINDS = [
   'restart',
   'restart',
   'stall',
-  'hand over',
-  'reborn',
+  'graceful restart',
+  'new generation',
   'disk',
-  'writes',
+  'slow disk',
   'cut',
   'cut',
   'partition',
   'lag',
-  'echo',
+  'duplicate',
   'slow',
-  'seat',
-  'seat',
+  'reconfigure',
+  'reconfigure',
 ] as const
 
 /** 'sever' cuts the same agent off again and again. All other kinds are those of `LockFault`. */
@@ -57,14 +57,14 @@ const ALL_FAULTS_PROFILE: FaultProfile = {
  * Makes leases expire, or nearly expire: one agent intermittently loses contact with some voters.
  */
 const LEASE_EXPIRY_PROFILE: FaultProfile = {
-  kinds: ['sever', 'sever', 'sever', 'sever', 'restart', 'stall', 'writes'],
+  kinds: ['sever', 'sever', 'sever', 'sever', 'restart', 'stall', 'slow disk'],
   hold: [5000, 20_000],
   pause: [20],
   meanStepIntervals: [300, 700],
 }
 /** Makes leases expire while the voters are being reconfigured. */
 const RECONFIGURATION_PROFILE: FaultProfile = {
-  kinds: ['sever', 'sever', 'seat', 'seat', 'restart', 'cut'],
+  kinds: ['sever', 'sever', 'reconfigure', 'reconfigure', 'restart', 'cut'],
   hold: [200, 5000],
   pause: [20, 200],
   meanStepIntervals: [300, 700],
@@ -94,9 +94,9 @@ const DELAYED_REPLIES_SEED_REMAINDER = 43
  */
 const FAULTS_REQUIRING_DISK: readonly LockFault['kind'][] = [
   'restart',
-  'hand over',
+  'graceful restart',
   'disk',
-  'writes',
+  'slow disk',
 ]
 const NO_VALUE_LOAD: ValueLoad = { writers: 0, pause: 0 }
 /**
@@ -121,16 +121,16 @@ export function generateLockScenario(seed: number): LockScenario {
     name: `locks-${seed}`,
     agents,
     voters: random.pick([1, 3, 3, 3, 5].filter((voterCount) => voterCount <= count)),
-    load: hasValueWriters ? { ...load, callers: 1 } : load,
-    texts: hasValueWriters ? generateValueLoad(random.fork('texts')) : NO_VALUE_LOAD,
+    load: hasValueWriters ? { ...load, clientsPerAgent: 1 } : load,
+    register: hasValueWriters ? generateValueLoad(random.fork('texts')) : NO_VALUE_LOAD,
     ttl: LOCK_TTL_MS,
     ...generateNetwork(random.fork('network')),
-    writes: random.pick([0, 0, 5, 50, 300]),
-    news: random.pick([20, 500, 3000]),
-    mourned: seed % EXIT_RELEASE_SEED_MODULUS === EXIT_RELEASE_SEED_REMAINDER ? 0.8 : 0,
-    clocks: generateClockRates(random.fork('clocks'), count, rareCase === 0),
+    maxWriteLatency: random.pick([0, 0, 5, 50, 300]),
+    maxConfigurationDelay: random.pick([20, 500, 3000]),
+    releaseOnExitShare: seed % EXIT_RELEASE_SEED_MODULUS === EXIT_RELEASE_SEED_REMAINDER ? 0.8 : 0,
+    clockRates: generateClockRates(random.fork('clocks'), count, rareCase === 0),
     steps: generateSteps(random.fork('steps'), profile, agents, faultPhaseMs, rareCase),
-    trouble: faultPhaseMs,
+    faultPhase: faultPhaseMs,
   }
   if (seed % MANY_WRITERS_SEED_MODULUS === VALUE_SEED_REMAINDER) return withManyWriters(scenario)
   if (seed % RING_LOSS_SEED_MODULUS === RING_LOSS_SEED_REMAINDER)
@@ -149,10 +149,14 @@ export function generateLockScenario(seed: number): LockScenario {
 function withRingLoss(random: Random, scenario: LockScenario): LockScenario {
   const ringLosses = Array.from({ length: random.pick([1, 1, 2]) }, (): LockStep => {
     const durationMs = random.pick([0, 1000, 3 * LOCK_TTL_MS]) * random.between(0.5, 1.5)
-    const fault = { kind: 'end ring', but: random.pick(scenario.agents), span: durationMs } as const
-    return { at: random.between(0, scenario.trouble), act: fault }
+    const fault = {
+      kind: 'lose ring',
+      survivor: random.pick(scenario.agents),
+      span: durationMs,
+    } as const
+    return { at: random.between(0, scenario.faultPhase), action: fault }
   })
-  const others = scenario.steps.filter(({ act }) => !FAULTS_REQUIRING_DISK.includes(act.kind))
+  const others = scenario.steps.filter(({ action }) => !FAULTS_REQUIRING_DISK.includes(action.kind))
   return { ...scenario, steps: [...others, ...ringLosses].sort((a, b) => a.at - b.at) }
 }
 
@@ -169,31 +173,48 @@ function withMidBallotRestart(random: Random, scenario: LockScenario): LockScena
   const durationMs = random.between(1, 2) * lagMs
   const partitionMs = cutAt + durationMs + CLIENT_STOP_MS + random.between(0, LOCK_TTL_MS)
   const steps: LockStep[] = [
-    { at: 0, act: { kind: 'cut', from: voters, to: voters, span: partitionMs } },
-    { at: 0, act: { kind: 'lag', from: voters, to: nodes, by: lagMs, span: cutAt + durationMs } },
+    { at: 0, action: { kind: 'cut', from: voters, to: voters, span: partitionMs } },
+    {
+      at: 0,
+      action: { kind: 'lag', from: voters, to: nodes, by: lagMs, span: cutAt + durationMs },
+    },
     {
       at: cutAt,
-      act: { kind: 'cut', from: nodes, to: random.sample(voters, 2), span: durationMs },
+      action: { kind: 'cut', from: nodes, to: random.sample(voters, 2), span: durationMs },
     },
-    { at: cutAt + durationMs, act: { kind: 'restart', nodes, disk: 'kept' } },
+    { at: cutAt + durationMs, action: { kind: 'restart', nodes, disk: 'kept' } },
   ]
-  const load = { callers: 1, names: 1, once: 0, hold: 5 * LOCK_TTL_MS, pause: 20, hasty: 0 }
+  const load = {
+    clientsPerAgent: 1,
+    names: 1,
+    uniqueNameShare: 0,
+    hold: 5 * LOCK_TTL_MS,
+    pause: 20,
+    cancelledShare: 0,
+  }
   const agents = [...voters, ...nodes]
   return {
     ...scenario,
     agents,
     voters: 3,
     load,
-    clocks: [],
+    clockRates: [],
     steps,
-    trouble: partitionMs + LOCK_TTL_MS,
+    faultPhase: partitionMs + LOCK_TTL_MS,
   }
 }
 
 function withManyWriters(scenario: LockScenario): LockScenario {
   const agents = Array.from({ length: MANY_WRITERS_COUNT }, (_, index) => `n${index + 1}`)
-  const load = { callers: 0, names: 1, once: 0, hold: 0, pause: 0, hasty: 0 }
-  return { ...scenario, agents, load, texts: { writers: 1, pause: 5000 } }
+  const load = {
+    clientsPerAgent: 0,
+    names: 1,
+    uniqueNameShare: 0,
+    hold: 0,
+    pause: 0,
+    cancelledShare: 0,
+  }
+  return { ...scenario, agents, load, register: { writers: 1, pause: 5000 } }
 }
 
 /**
@@ -208,13 +229,21 @@ function withRotatingPartition(random: Random, scenario: LockScenario): LockScen
   for (let at = random.between(500, LOCK_TTL_MS); at < faultPhaseMs;) {
     const durationMs = Math.min(random.between(1.1, 1.7) * LOCK_TTL_MS, faultPhaseMs - at)
     const to = [`n${1 + (voter++ % 3)}`]
-    steps.push({ at, act: { kind: 'cut', from: [holder], to, span: durationMs } })
+    steps.push({ at, action: { kind: 'cut', from: [holder], to, span: durationMs } })
     at += durationMs * random.between(0.95, 1.2)
-    if (random.int(3) === 0) steps.push({ at, act: { kind: 'restart', nodes: to, disk: 'kept' } })
+    if (random.int(3) === 0)
+      steps.push({ at, action: { kind: 'restart', nodes: to, disk: 'kept' } })
   }
-  const load = { callers: 1, names: 1, once: 0, hold: 10 * LOCK_TTL_MS, pause: 20, hasty: 0 }
+  const load = {
+    clientsPerAgent: 1,
+    names: 1,
+    uniqueNameShare: 0,
+    hold: 10 * LOCK_TTL_MS,
+    pause: 20,
+    cancelledShare: 0,
+  }
   const link = { ...scenario.link, loss: 0, lateMax: 100 }
-  return { ...scenario, voters: 3, load, link, clocks: [], steps, trouble: faultPhaseMs }
+  return { ...scenario, voters: 3, load, link, clockRates: [], steps, faultPhase: faultPhaseMs }
 }
 
 /**
@@ -228,15 +257,15 @@ function withDelayedReplies(random: Random, scenario: LockScenario): LockScenari
   const pause = LOCK_TTL_MS / 2
   const cuts = ['n1', 'n2', 'n1', 'n3'].map((voter, index): LockStep => {
     const fault = { kind: 'cut', from: ['n4'], to: [voter], span: periodMs - pause } as const
-    return { at: LOCK_TTL_MS + index * periodMs, act: fault }
+    return { at: LOCK_TTL_MS + index * periodMs, action: fault }
   })
   const faultPhaseMs = LOCK_TTL_MS + cuts.length * periodMs
   const steps: LockStep[] = [
     // Only n4 can take the lock at first.
-    { at: 0, act: { kind: 'cut', from: voters, to: voters, span: pause } },
+    { at: 0, action: { kind: 'cut', from: voters, to: voters, span: pause } },
     {
       at: LOCK_TTL_MS,
-      act: {
+      action: {
         kind: 'lag',
         from: ['n1'],
         to: ['n2', 'n3'],
@@ -246,7 +275,14 @@ function withDelayedReplies(random: Random, scenario: LockScenario): LockScenari
     },
     ...cuts,
   ]
-  const load = { callers: 1, names: 1, once: 0, hold: 20 * LOCK_TTL_MS, pause: 20, hasty: 0 }
+  const load = {
+    clientsPerAgent: 1,
+    names: 1,
+    uniqueNameShare: 0,
+    hold: 20 * LOCK_TTL_MS,
+    pause: 20,
+    cancelledShare: 0,
+  }
   const link = { ...scenario.link, loss: 0, lateMax: 100 }
   return {
     ...scenario,
@@ -254,20 +290,20 @@ function withDelayedReplies(random: Random, scenario: LockScenario): LockScenari
     voters: 3,
     load,
     link,
-    clocks: [],
+    clockRates: [],
     steps,
-    trouble: faultPhaseMs,
+    faultPhase: faultPhaseMs,
   }
 }
 
 function generateLoad(random: Random, { hold, pause }: FaultProfile): LockScenario['load'] {
   return {
-    callers: random.pick([1, 1, 2, 3]),
+    clientsPerAgent: random.pick([1, 1, 2, 3]),
     names: random.pick([1, 1, 2, 4]),
-    once: random.pick([0, 0, 0.3]),
+    uniqueNameShare: random.pick([0, 0, 0.3]),
     hold: random.pick(hold),
     pause: random.pick(pause),
-    hasty: random.pick([0, 0, 0.3, 0.8]),
+    cancelledShare: random.pick([0, 0, 0.3, 0.8]),
   }
 }
 
@@ -275,7 +311,7 @@ function generateValueLoad(random: Random): ValueLoad {
   return { writers: random.pick([1, 1, 2]), pause: random.pick([5, 50, 500]) }
 }
 
-function generateNetwork(random: Random): Pick<LockScenario, 'link' | 'isWild'> {
+function generateNetwork(random: Random): Pick<LockScenario, 'link' | 'usesDatagrams'> {
   const delay = random.pick([
     { kind: 'uniform', from: 0.2, to: 0.8 },
     { kind: 'uniform', from: 1, to: 40 },
@@ -291,7 +327,7 @@ function generateNetwork(random: Random): Pick<LockScenario, 'link' | 'isWild'> 
       late,
       lateMax: random.pick([100, 3000, 15_000]),
     },
-    isWild: random.int(2) === 0,
+    usesDatagrams: random.int(2) === 0,
   }
 }
 
@@ -321,7 +357,7 @@ function generateSteps(
       kind === 'sever'
         ? createOneWayPartition(random, victim, agents, remainingMs)
         : generateFault(random, kind, agents, remainingMs)
-    steps.push({ at, act: fault })
+    steps.push({ at, action: fault })
   }
   const extra =
     rareCase === 1
@@ -331,7 +367,7 @@ function generateSteps(
         : undefined
   if (extra === undefined) return steps
   const at = random.between(faultPhaseMs / 4, faultPhaseMs)
-  return [...steps, { at, act: extra }].sort((a, b) => a.at - b.at)
+  return [...steps, { at, action: extra }].sort((a, b) => a.at - b.at)
 }
 
 /**
@@ -343,7 +379,7 @@ function createStaleDiskRestart(random: Random, agents: readonly string[]): Lock
 }
 
 function createMajorityLoss(random: Random, agents: readonly string[]): LockFault {
-  return { kind: 'give up', nodes: random.sample(agents, random.pick([1, 3, 5])) }
+  return { kind: 'force voters', nodes: random.sample(agents, random.pick([1, 3, 5])) }
 }
 
 /** Cuts one agent off from some others, in one direction. */
@@ -377,14 +413,14 @@ function generateFault(
     case 'restart':
       return { kind, nodes, disk: 'kept' }
     case 'stall':
-    case 'hand over':
+    case 'graceful restart':
       return { kind, nodes, span: durationMs }
-    case 'reborn':
+    case 'new generation':
       return { kind, nodes }
     case 'disk':
       return { kind, nodes, storing: random.pick(['fails', 'hangs']), span: durationMs }
-    case 'writes':
-      return { kind, nodes, most: random.pick([50, 1000]), span: durationMs }
+    case 'slow disk':
+      return { kind, nodes, maxLatency: random.pick([50, 1000]), span: durationMs }
     case 'cut':
       return random.int(2) === 0
         ? { kind, from: nodes, to: random.sample(others, others.length), span: durationMs }
@@ -402,11 +438,11 @@ function generateFault(
       }
     case 'lag':
       return { kind, from: nodes, to: others, by: random.pick([30, 400]), span: durationMs }
-    case 'echo':
+    case 'duplicate':
       return { kind, nodes, share: 0.3, late: random.pick([50, 3000]), span: durationMs }
     case 'slow':
       return { kind, nodes, perInput: random.pick([1, 10]), span: durationMs }
-    case 'seat':
+    case 'reconfigure':
       return { kind, nodes: random.sample(agents, random.pick([1, 3, 3, 5])) }
   }
 }

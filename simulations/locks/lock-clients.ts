@@ -71,7 +71,9 @@ export class SimulatedLockClients {
 
   /** Starts the clients of an agent that has just started. */
   startOnHost(host: VirtualLockHost): void {
-    this.pauses.scheduleFirstRequests(host, this.load.callers, () => this.requestRandomLocks(host))
+    this.pauses.scheduleFirstRequests(host, this.load.clientsPerAgent, () =>
+      this.requestRandomLocks(host),
+    )
   }
 
   /** Stops the clients of an agent that is shutting down gracefully. Their work ends at once. */
@@ -215,14 +217,14 @@ export class SimulatedLockClients {
   }
 
   private requestRandomLocks(host: VirtualLockHost): void {
-    const wantsBatch = this.load.callers > 1 && this.random.int(6) === 0
+    const wantsBatch = this.load.clientsPerAgent > 1 && this.random.int(6) === 0
     const isBatch = wantsBatch && this.clients.size < MAX_CLIENTS_FOR_BATCHES
     this.requestLocks(host, this.pickLockNames(isBatch ? LOCKS_PER_BATCH : 1), false)
   }
 
   private pickLockNames(count: number): string[] {
-    const { names, once } = this.load
-    if (this.random.between(0, 1) < once) return [`once ${++this.uniqueNameCount}`]
+    const { names, uniqueNameShare } = this.load
+    if (this.random.between(0, 1) < uniqueNameShare) return [`once ${++this.uniqueNameCount}`]
     const all = Array.from({ length: names }, (_, number) => `lock ${number + 1}`)
     return this.random.sample(all, count)
   }
@@ -252,7 +254,7 @@ export class SimulatedLockClients {
         heldLock: undefined,
       }
       this.clients.set(claim, client)
-      if (isFinal || this.random.between(0, 1) >= this.load.hasty) continue
+      if (isFinal || this.random.between(0, 1) >= this.load.cancelledShare) continue
       const timeout: Millis = this.random.between(0, 2 * this.load.hold)
       this.world.whenAwake(host, startCount, timeout, () => this.cancelRequest(client))
     }

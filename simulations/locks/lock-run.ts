@@ -119,7 +119,7 @@ class LockRun {
       world,
       this.valueChecks,
       this.random.fork('texts'),
-      scenario.texts,
+      scenario.register,
     )
     world.onTold = ({ by, event }) => {
       if (event.kind === 'lock.unanswered' && event.query === LIST_QUERY_ID)
@@ -133,16 +133,16 @@ class LockRun {
   run(): LockOutcome {
     const { world, scenario, checks } = this
     world.hosts.forEach((host, index) => {
-      host.maxExtraWriteLatency = scenario.writes
-      world.setClockRate(host, scenario.clocks[index] ?? 1)
+      host.maxExtraWriteLatency = scenario.maxWriteLatency
+      world.setClockRate(host, scenario.clockRates[index] ?? 1)
       this.start(host)
     })
-    for (const { at, act } of scenario.steps) {
+    for (const { at, action } of scenario.steps) {
       this.runUntil(at)
       if (checks.violations.length > 0) return this.createOutcome(null)
-      this.perform(act)
+      this.perform(action)
     }
-    this.runUntil(scenario.trouble)
+    this.runUntil(scenario.faultPhase)
     return this.createOutcome(checks.violations.length > 0 ? null : this.runLivenessPhase())
   }
 
@@ -163,19 +163,21 @@ class LockRun {
   private perform(fault: LockFault): void {
     const { world, checks } = this
     switch (fault.kind) {
-      case 'hand over':
+      case 'graceful restart':
         return fault.nodes.forEach((name) => this.drain(world.host(name), fault.span))
-      case 'reborn':
+      case 'new generation':
         checks.count('agents reborn')
-        return fault.nodes.forEach((name) => world.tell(world.host(name), { kind: 'reborn' }))
-      case 'seat':
+        return fault.nodes.forEach((name) =>
+          world.tell(world.host(name), { kind: 'new generation' }),
+        )
+      case 'reconfigure':
         if (!world.configurations.reconfigure(this.findEligibleVoters(fault.nodes))) return
         checks.count('committees changed')
         return world.broadcastRecord()
-      case 'give up':
+      case 'force voters':
         return this.loseMajority(fault.nodes)
-      case 'end ring':
-        return this.loseRing(world.host(fault.but), fault.span)
+      case 'lose ring':
+        return this.loseRing(world.host(fault.survivor), fault.span)
       case 'crash':
       case 'restart':
       case 'outage':
@@ -213,7 +215,7 @@ class LockRun {
   private releaseOnExit({ node, address }: VirtualLockHost): void {
     const { world, scenario, checks } = this
     const random = this.random.fork(`death at ${world.now}`)
-    if (node === undefined || random.between(0, 1) >= scenario.mourned) return
+    if (node === undefined || random.between(0, 1) >= scenario.releaseOnExitShare) return
     checks.count('deaths told')
     for (const { to, bytes } of node.locks.createExitMessages())
       if (random.int(5) > 0)

@@ -51,18 +51,18 @@ async function simplifyEnvironment(
 ): Promise<LockScenario> {
   const { load, link } = scenario
   const simpler: readonly Partial<LockScenario>[] = [
-    { clocks: [] },
-    { writes: 0 },
-    { isWild: false },
-    { mourned: 0 },
+    { clockRates: [] },
+    { maxWriteLatency: 0 },
+    { usesDatagrams: false },
+    { releaseOnExitShare: 0 },
     { link: {} },
     { link: { ...link, loss: 0 } },
     { link: { ...link, late: 0 } },
     { link: { ...link, repeated: 0 } },
-    { load: { ...load, names: 1, once: 0 } },
-    { load: { ...load, callers: 1 } },
-    { load: { ...load, hasty: 0 } },
-    { texts: { writers: 0, pause: 0 } },
+    { load: { ...load, names: 1, uniqueNameShare: 0 } },
+    { load: { ...load, clientsPerAgent: 1 } },
+    { load: { ...load, cancelledShare: 0 } },
+    { register: { writers: 0, pause: 0 } },
   ]
   let best = scenario
   for (const change of simpler) {

@@ -33,9 +33,9 @@ export interface LockWorldOptions {
   readonly usualTtl?: Millis
   readonly link: Partial<Link>
   /** Whether stream messages are sent as datagrams, as in `LockScenario`. */
-  readonly isWild: boolean
+  readonly usesDatagrams: boolean
   /** Maximum delay until an agent learns of a new voter configuration. */
-  readonly news: Millis
+  readonly maxConfigurationDelay: Millis
 }
 
 /** Delay until an agent fetches a newer voter configuration after a message has revealed it. */
@@ -137,7 +137,7 @@ export class LockWorld extends Kernel<LockAgent, LockInput, LockEvent> {
    * delay.
    */
   start(host: VirtualLockHost): void {
-    this.begin(host, [{ kind: 'seat', configuration: this.getConfiguration(host) }])
+    this.begin(host, [{ kind: 'reconfigure', configuration: this.getConfiguration(host) }])
     this.scheduleRecordDelivery(host)
   }
 
@@ -156,7 +156,7 @@ export class LockWorld extends Kernel<LockAgent, LockInput, LockEvent> {
    */
   deliverRecord(host: VirtualLockHost, index: number): void {
     this.recordIndexByHost.set(host, index)
-    this.tell(host, { kind: 'seat', configuration: this.getConfiguration(host) })
+    this.tell(host, { kind: 'reconfigure', configuration: this.getConfiguration(host) })
   }
 
   /** Makes the next start of an agent use an earlier ring record, as a stale disk does. */
@@ -221,7 +221,7 @@ export class LockWorld extends Kernel<LockAgent, LockInput, LockEvent> {
   }
 
   private scheduleRecordDelivery(host: VirtualLockHost): void {
-    this.after(this.deliveryRandom.between(0, this.settings.news), () =>
+    this.after(this.deliveryRandom.between(0, this.settings.maxConfigurationDelay), () =>
       this.deliverNewestRecord(host),
     )
   }
@@ -281,7 +281,7 @@ export class LockWorld extends Kernel<LockAgent, LockInput, LockEvent> {
           time: () => this.wallTime,
         },
         generation: host.startCount * GENERATIONS_PER_START,
-        unreliableStreams: this.settings.isWild,
+        unreliableStreams: this.settings.usesDatagrams,
         onOutdatedConfiguration: () =>
           this.after(CATCH_UP_DELAY_MS, () => this.deliverNewestRecord(host)),
       },

@@ -21,10 +21,10 @@ export function findImpairedNodes({ nodes, steps }: Scenario): ReadonlySet<strin
 function listImpairedByFault(fault: Fault): readonly string[] {
   switch (fault.kind) {
     case 'stall':
-    case 'blink':
+    case 'intermittent stall':
     case 'slow':
-    case 'crowd':
-    case 'clock':
+    case 'cpu contention':
+    case 'clock jump':
     case 'drift':
     case 'lossy':
     case 'disk':

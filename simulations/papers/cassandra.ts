@@ -21,8 +21,8 @@ const CRASH_AT_MS = 60_000
 const scenario = createScenario('detection', {
   nodes: createNodes(NODE_COUNT),
   steps: [{ at: CRASH_AT_MS, fault: { kind: 'crash', nodes: [nodeName(NODE_COUNT - 1)] } }],
-  trouble: CRASH_AT_MS,
-  calm: 35_000,
+  faultPhase: CRASH_AT_MS,
+  recoveryPhase: 35_000,
 })
 
 export const cassandraPaper: Paper = {

@@ -32,8 +32,8 @@ export const bootstrapScenario = defineScenario({
       settled: false,
       nodes,
       steps: [],
-      trouble: spread,
-      calm: 30_000,
+      faultPhase: spread,
+      recoveryPhase: 30_000,
     })
   },
 })

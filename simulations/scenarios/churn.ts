@@ -43,8 +43,8 @@ export const churnScenario = defineScenario({
       span,
       random.fork('churn'),
     )
-    const trouble = WARM_UP_MS + span + DOWNTIME_MS
-    return createScenario('churn', { nodes, steps, trouble, calm: 20_000 })
+    const faultPhase = WARM_UP_MS + span + DOWNTIME_MS
+    return createScenario('churn', { nodes, steps, faultPhase, recoveryPhase: 20_000 })
   },
 })
 

@@ -36,7 +36,7 @@ export function listNodeNames(nodes: readonly PlannedNode[]): string[] {
 /** By default, the nodes start as a formed cluster on fault-free links. */
 export function createScenario(
   name: string,
-  fields: Pick<Scenario, 'nodes' | 'steps' | 'trouble' | 'calm'> & Partial<Scenario>,
+  fields: Pick<Scenario, 'nodes' | 'steps' | 'faultPhase' | 'recoveryPhase'> & Partial<Scenario>,
 ): Scenario {
   return { name, settled: true, links: [], settings: { profile: 'lan' }, ...fields }
 }

@@ -49,9 +49,9 @@ export const convergenceScenario = defineScenario({
     return createScenario('convergence', {
       nodes,
       steps,
-      trouble: publishAt,
+      faultPhase: publishAt,
       // Loss causes false alarms, from which the cluster must recover.
-      calm: loss > 0 ? 20_000 : 5000,
+      recoveryPhase: loss > 0 ? 20_000 : 5000,
     })
   },
 })

@@ -25,7 +25,12 @@ export const detectionScenario = defineScenario({
     const steps = [
       { at: WARM_UP_MS, fault: { kind: 'crash', nodes: selectVictims(nodes, crash) } },
     ] as const
-    return createScenario('detection', { nodes, steps, trouble: WARM_UP_MS, calm: 30_000 })
+    return createScenario('detection', {
+      nodes,
+      steps,
+      faultPhase: WARM_UP_MS,
+      recoveryPhase: 30_000,
+    })
   },
 })
 

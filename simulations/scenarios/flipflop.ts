@@ -46,8 +46,8 @@ export const flipflopScenario = defineScenario({
     return createScenario('flipflop', {
       nodes,
       steps,
-      trouble: WARM_UP_MS + FAULT_DURATION_MS,
-      calm: 30_000,
+      faultPhase: WARM_UP_MS + FAULT_DURATION_MS,
+      recoveryPhase: 30_000,
     })
   },
 })

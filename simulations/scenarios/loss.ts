@@ -37,6 +37,11 @@ export const lossScenario = defineScenario({
       { at: WARM_UP_MS + span / 2, fault: { kind: 'crash', nodes: [nodeName(count - 1)] } },
     ]
     const nodes = createNodes(count)
-    return createScenario('loss', { nodes, steps, trouble: WARM_UP_MS + span, calm: 20_000 })
+    return createScenario('loss', {
+      nodes,
+      steps,
+      faultPhase: WARM_UP_MS + span,
+      recoveryPhase: 20_000,
+    })
   },
 })

@@ -53,7 +53,7 @@ export const noiseScenario = defineScenario({
     const steps = noisy.flatMap((name) => drawNoise(name, end, random))
     const dead = victim === 'noisy' ? names.slice(0, 1) : names.slice(-1)
     steps.push({ at: end, fault: { kind: 'outage', nodes: dead } })
-    return createScenario('noise', { nodes, steps, trouble: end, calm: 60_000 })
+    return createScenario('noise', { nodes, steps, faultPhase: end, recoveryPhase: 60_000 })
   },
 })
 

@@ -36,6 +36,11 @@ export const partitionScenario = defineScenario({
     const steps: FaultStep[] = [
       { at: WARM_UP_MS, fault: { kind: 'partition', sides: [side], span } },
     ]
-    return createScenario('partition', { nodes, steps, trouble: WARM_UP_MS + span, calm: 30_000 })
+    return createScenario('partition', {
+      nodes,
+      steps,
+      faultPhase: WARM_UP_MS + span,
+      recoveryPhase: 30_000,
+    })
   },
 })

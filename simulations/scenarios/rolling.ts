@@ -37,7 +37,7 @@ export const rollingRestartScenario = defineScenario({
         { at: at + down, fault: { kind: 'restart', nodes: [name], disk: 'kept' } },
       ]
     })
-    const trouble = WARM_UP_MS + count * (down + gap)
-    return createScenario('rolling', { nodes, steps, trouble, calm: 20_000 })
+    const faultPhase = WARM_UP_MS + count * (down + gap)
+    return createScenario('rolling', { nodes, steps, faultPhase, recoveryPhase: 20_000 })
   },
 })

@@ -19,13 +19,13 @@ export const smallClusterScenario = defineScenario({
       { at: WARM_UP_MS + 20_000, fault: { kind: 'restart', nodes, disk: 'kept' } },
       { at: WARM_UP_MS + 40_000, fault: { kind: 'leave', nodes } },
     ]
-    const trouble = WARM_UP_MS + 40_000
+    const faultPhase = WARM_UP_MS + 40_000
     return createScenario('small', {
       settled: false,
       nodes: createNodes(count),
       steps,
-      trouble,
-      calm: 10_000,
+      faultPhase,
+      recoveryPhase: 10_000,
     })
   },
 })

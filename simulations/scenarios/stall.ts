@@ -63,8 +63,13 @@ export const stallScenario = defineScenario({
     const nodes = createNodes(count)
     const slow = listNodeNames(nodes).slice(-Math.min(stalled, count - 1))
     const times = { stop, run, span, what }
-    const blink = { kind: 'blink', nodes: slow, ...times } as const
+    const blink = { kind: 'intermittent stall', nodes: slow, ...times } as const
     const steps: FaultStep[] = [{ at: WARM_UP_MS, fault: blink }]
-    return createScenario('stall', { nodes, steps, trouble: WARM_UP_MS + span, calm: RECOVERY_MS })
+    return createScenario('stall', {
+      nodes,
+      steps,
+      faultPhase: WARM_UP_MS + span,
+      recoveryPhase: RECOVERY_MS,
+    })
   },
 })

@@ -52,8 +52,8 @@ export const wanScenario = defineScenario({
       links: interDatacenterLinks,
       settings: { profile: 'wan' },
       steps,
-      trouble: crashAt,
-      calm: 60_000,
+      faultPhase: crashAt,
+      recoveryPhase: 60_000,
     })
   },
 })

@@ -17,10 +17,10 @@ export const FAULT_KINDS = [
   'ban',
   'publish',
   'stall',
-  'blink',
+  'intermittent stall',
   'slow',
-  'crowd',
-  'clock',
+  'cpu contention',
+  'clock jump',
   'drift',
   'cut',
   'flipflop',
@@ -33,7 +33,7 @@ export const FAULT_KINDS = [
 
 export type FaultKind = (typeof FAULT_KINDS)[number]
 
-type Crowd = Extract<Fault, { kind: 'crowd' }>
+type Crowd = Extract<Fault, { kind: 'cpu contention' }>
 
 /** The state of the nodes after the faults drawn so far. */
 export interface FaultDrawState {
@@ -76,13 +76,13 @@ export function drawFault(
     case 'publish':
       return drawCommand(random, kind, state)
     case 'stall':
-    case 'blink':
+    case 'intermittent stall':
     case 'slow':
-    case 'clock':
+    case 'clock jump':
     case 'drift':
     case 'disk':
       return drawHostFault(random, kind, pickSome(random, state.names), span)
-    case 'crowd':
+    case 'cpu contention':
       return { ...drawCpuContention(random, state.names), span }
     case 'cut':
     case 'flipflop':
@@ -145,14 +145,14 @@ function drawCommand(random: Random, kind: 'ban' | 'publish', state: FaultDrawSt
 
 function drawHostFault(
   random: Random,
-  kind: 'stall' | 'blink' | 'slow' | 'clock' | 'drift' | 'disk',
+  kind: 'stall' | 'intermittent stall' | 'slow' | 'clock jump' | 'drift' | 'disk',
   nodes: readonly string[],
   span: Millis,
 ): Fault {
   switch (kind) {
     case 'stall':
       return { kind, nodes, span }
-    case 'blink':
+    case 'intermittent stall':
       return {
         kind,
         nodes,
@@ -162,7 +162,7 @@ function drawHostFault(
       }
     case 'slow':
       return { kind, nodes, perInput: random.pick([0.1, 1, 10, 40]), span }
-    case 'clock':
+    case 'clock jump':
       return { kind, nodes, jump: random.pick([-3_600_000, -5000, 400, 5000, 60_000]) }
     case 'drift':
       return { kind, nodes, rate: random.pick([0.8, 0.95, 1.05, 1.25]), span }
@@ -177,7 +177,7 @@ function drawHostFault(
 function drawCpuContention(random: Random, names: readonly string[]): Omit<Crowd, 'span'> {
   const count = random.pick([Math.ceil(names.length / 2), names.length, names.length])
   return {
-    kind: 'crowd',
+    kind: 'cpu contention',
     nodes: random.sample(names, count),
     cores: random.pick([1, 1, 2]),
     step: random.pick([1, 5, 20, 50]),

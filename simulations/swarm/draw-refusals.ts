@@ -40,9 +40,9 @@ const PROBE_DISRUPTING_KINDS: readonly Fault['kind'][] = [
   'flipflop',
   'partition',
   'slow',
-  'crowd',
+  'cpu contention',
   'stall',
-  'blink',
+  'intermittent stall',
 ]
 
 /** The time after which a fault has no further effect. */

@@ -46,22 +46,22 @@ export function drawScenario(seed: number): Scenario {
   const random = Random.from(seed).fork('scenario')
   const profile = random.pick(['lan', 'lan', 'lan', 'lan', 'calm', 'wan'] as const)
   const nodes = drawNodes(random.fork('nodes'))
-  const trouble = Math.round(random.between(25_000, 80_000))
-  const steps = drawSteps(random.fork('steps'), nodes, trouble)
+  const faultPhase = Math.round(random.between(25_000, 80_000))
+  const steps = drawSteps(random.fork('steps'), nodes, faultPhase)
   const names = nodes.map(({ name }) => name)
-  const refusals = drawRefusals(random.fork('refusals'), names, steps, trouble)
+  const refusals = drawRefusals(random.fork('refusals'), names, steps, faultPhase)
   const scenario = {
     name: `swarm-${seed}`,
     nodes,
     links: drawLinks(random.fork('links'), nodes),
     settings: { profile, ...drawSettings(random.fork('settings')) },
     steps: [...steps, ...refusals],
-    trouble: trouble + 1000,
-    calm: CONVERGENCE_TIMEOUT_MS[profile],
+    faultPhase: faultPhase + 1000,
+    recoveryPhase: CONVERGENCE_TIMEOUT_MS[profile],
   }
   const churn = random.fork('churn')
   return churn.between(0, 1) < CHURN_SHARE
-    ? addChurn(churn, scenario, SEED_COUNT, trouble)
+    ? addChurn(churn, scenario, SEED_COUNT, faultPhase)
     : scenario
 }
 
@@ -120,7 +120,7 @@ function drawSettings(random: Random): Partial<GossipSettings> {
   }
 }
 
-function drawSteps(random: Random, nodes: readonly PlannedNode[], trouble: Millis): FaultStep[] {
+function drawSteps(random: Random, nodes: readonly PlannedNode[], faultPhase: Millis): FaultStep[] {
   const enabled = removeIncompatibleKinds(FAULT_KINDS.filter(() => random.int(3) === 0))
   const state: FaultDrawState = {
     lastGenerationAt: new Map(nodes.map(({ name, startAt }) => [name, startAt ?? 0])),
@@ -133,18 +133,18 @@ function drawSteps(random: Random, nodes: readonly PlannedNode[], trouble: Milli
   const meanInterval = random.pick([1000, 3000, 8000])
   for (
     let at = random.between(2000, 10_000);
-    at < trouble;
+    at < faultPhase;
     at += random.between(0, 2 * meanInterval)
   ) {
     if (enabled.length === 0) break
-    const fault = drawFault(random, random.pick(enabled), state, { now: at, end: trouble })
+    const fault = drawFault(random, random.pick(enabled), state, { now: at, end: faultPhase })
     if (fault !== undefined) steps.push({ at: Math.round(at), fault })
   }
   return [
     ...steps,
-    ...(enabled.includes('crowd') ? [drawSharedCore(random, state, trouble)] : []),
-    ...restartSeeds(state, trouble + 100, enabled.includes('disk')),
-    ...drawFinalCrash(random, state, trouble + PARTITION_RECOVERY_MS),
+    ...(enabled.includes('cpu contention') ? [drawSharedCore(random, state, faultPhase)] : []),
+    ...restartSeeds(state, faultPhase + 100, enabled.includes('disk')),
+    ...drawFinalCrash(random, state, faultPhase + PARTITION_RECOVERY_MS),
   ]
 }
 
@@ -153,7 +153,7 @@ function drawSharedCore(random: Random, { names }: FaultDrawState, at: Millis): 
   const drawn = random.pick(IDLE_CPU_SHARES)
   const share = names.length < LARGE_CLUSTERS.from ? drawn : 0.2
   const step = (1000 * share) / (IDLE_STEPS_PER_SECOND * names.length)
-  return { at, fault: { kind: 'crowd', nodes: names, cores: 1, step } }
+  return { at, fault: { kind: 'cpu contention', nodes: names, cores: 1, step } }
 }
 
 /** Once the cluster has healed, some processes or machines crash permanently. */
@@ -167,7 +167,7 @@ function drawFinalCrash(random: Random, { names }: FaultDrawState, at: Millis): 
 
 /** Excludes clock jumps if stale disks are enabled: with both, a node could reuse a generation. */
 function removeIncompatibleKinds(enabled: readonly FaultKind[]): FaultKind[] {
-  return enabled.filter((kind) => kind !== 'clock' || !enabled.includes('old disk'))
+  return enabled.filter((kind) => kind !== 'clock jump' || !enabled.includes('old disk'))
 }
 
 /**

@@ -152,7 +152,7 @@ async function shortenFaults(scenario: Scenario, fails: Fails): Promise<Scenario
     }
   }
   const last = best.steps.reduce((end, { at }) => Math.max(end, at), 0)
-  const shortened = { ...best, trouble: Math.ceil(last / 1000) * 1000 + 1000 }
+  const shortened = { ...best, faultPhase: Math.ceil(last / 1000) * 1000 + 1000 }
   return getFaultPhaseEnd(shortened) < getFaultPhaseEnd(best) && (await fails(shortened))
     ? shortened
     : best

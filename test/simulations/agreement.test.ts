@@ -11,7 +11,7 @@ type Damage = (table: MemberTable, index: number) => void
 /** Damages one node's entry for n70 in a cluster whose tables share pages. */
 function listReportedHosts(observer: string, damage: Damage): string[] {
   const nodes = createNodes(140)
-  const scenario = createScenario('test', { nodes, steps: [], trouble: 0, calm: 0 })
+  const scenario = createScenario('test', { nodes, steps: [], faultPhase: 0, recoveryPhase: 0 })
   const world = new World({ seed: 1 })
   world.settle(nodes.map(({ name }) => world.add(name)))
   const table = world.host(observer).node?.table

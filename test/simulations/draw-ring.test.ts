@@ -8,15 +8,15 @@ test('row corruption or loss is never combined with a permanently lost disk', ()
   const runs = Array.from({ length: SEEDS }, (_, seed) => drawRingScenario(seed))
   const losing = runs.filter(({ steps }) =>
     steps.some(
-      ({ act }) =>
-        (act.kind === 'trap' && act.what === 'lost disk') ||
-        (act.kind === 'restart' && act.disk === 'lost'),
+      ({ action }) =>
+        (action.kind === 'trap' && action.what === 'lost disk') ||
+        (action.kind === 'restart' && action.disk === 'lost'),
     ),
   )
   expect(losing.length).toBeGreaterThan(SEEDS / 40)
-  for (const { name, steps, afterwards } of losing) {
-    const isDamaging = steps.some(({ act }) => act.kind === 'rot')
-    expect({ name, isDamaging, afterwards }).toEqual({ name, isDamaging: false })
+  for (const { name, steps, finalRowFaults } of losing) {
+    const isDamaging = steps.some(({ action }) => action.kind === 'corrupt rows')
+    expect({ name, isDamaging, finalRowFaults }).toEqual({ name, isDamaging: false })
   }
 })
 

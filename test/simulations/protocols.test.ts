@@ -28,8 +28,8 @@ function runProtocol(
   const scenario = createScenario('test', {
     nodes: createNodes(6),
     steps: steps.map(([time, fault]) => ({ at: time, fault })),
-    trouble: steps.at(-1)?.[0] ?? 0,
-    calm: 30_000,
+    faultPhase: steps.at(-1)?.[0] ?? 0,
+    recoveryPhase: 30_000,
     ...overrides,
   })
   const running = new CustomProtocolRun(scenario, 1, { protocol, settings })
@@ -46,7 +46,7 @@ describe.each(membershipProtocols)('$name', (protocol) => {
       [15_000, crash('n1')],
       [45_000, { kind: 'start', nodes: ['n1'] }],
     ]
-    const summary = runProtocol(protocol, steps, { settled: false, calm: 10_000 })
+    const summary = runProtocol(protocol, steps, { settled: false, recoveryPhase: 10_000 })
     expect(summary).toMatchObject({ detectionMissed: 0, arrivalMissed: 0 })
     expect(summary['detectionLastMs']).toBeGreaterThan(0)
     expect(summary['wholeMs']).toBeGreaterThan(0)
@@ -57,7 +57,10 @@ describe.each(membershipProtocols)('$name', (protocol) => {
     (nodes) => {
       const steps = nodes.map((name, i) => [i + 1, { kind: 'readdress', nodes: [name] }] as const)
       const cut: Fault = { kind: 'link', link: { loss: 1 }, span: 100 }
-      const summary = runProtocol(protocol, [[0, cut], ...steps], { settled: false, calm: 10_000 })
+      const summary = runProtocol(protocol, [[0, cut], ...steps], {
+        settled: false,
+        recoveryPhase: 10_000,
+      })
       expect(summary['wholeMs']).toBeGreaterThan(0)
     },
   )
@@ -68,7 +71,7 @@ describe.each(membershipProtocols)('$name', (protocol) => {
       ['n3', 'n4', 'n5', 'n6'],
     ]
     const steps: Steps = [[1000, { kind: 'partition', sides, span: 40_000 }]]
-    const summary = runProtocol(protocol, steps, { trouble: 41_000, calm: 10_000 })
+    const summary = runProtocol(protocol, steps, { faultPhase: 41_000, recoveryPhase: 10_000 })
     expect(summary['troubledCalledDown']).toBeGreaterThanOrEqual(8)
     expect(summary['agreedMs']).toBeGreaterThan(0)
   })
@@ -88,7 +91,7 @@ describe('phi-accrual', () => {
   test('one lost heartbeat causes false alarms unless a minimum deviation is set', () => {
     const steps: Steps = [[15_000, { kind: 'link', link: { loss: 1 }, span: 1000 }]]
     const steady = {
-      calm: 5000,
+      recoveryPhase: 5000,
       links: [{ link: { delay: { kind: 'constant', of: 1 } } }],
     } as const
     expect(runProtocol(phiAccrual, steps, steady)['falseAlarms']).toBe(6 * 5)
@@ -111,7 +114,7 @@ describe('cassandra', () => {
     const stall: Fault = { kind: 'stall', nodes: ['n6'], span: 40_000 }
     const inboundLoss: Fault = { kind: 'lossy', nodes: ['n6'], way: 'in', share: 1, span: 40_000 }
     const alarms = (fault: Fault) =>
-      runProtocol(cassandra, [[10_000, fault]], { calm: 45_000 })['falseAlarms']
+      runProtocol(cassandra, [[10_000, fault]], { recoveryPhase: 45_000 })['falseAlarms']
     expect([alarms(inboundLoss), alarms(stall)]).toEqual([5, 0])
   })
 
@@ -120,20 +123,22 @@ describe('cassandra', () => {
       [1000, { kind: 'publish', node: 'n1', key: 'load', value: '7' }],
       [9000, { kind: 'leave', nodes: ['n6'] }],
     ]
-    const summary = runProtocol(cassandra, steps, { calm: 3000 })
+    const summary = runProtocol(cassandra, steps, { recoveryPhase: 3000 })
     expect(summary).toMatchObject({ factMissed: 0, departureMissed: 0 })
     expect(summary['departureLastMs']).toBeLessThan(10)
   })
 
   test('drops oversized metadata without failing the run', () => {
     const long: Fault = { kind: 'publish', node: 'n1', key: 'load', value: '7'.repeat(70_000) }
-    expect(runProtocol(cassandra, [[1000, long]], { calm: 3000 })['factMissed']).toBeGreaterThan(0)
+    expect(
+      runProtocol(cassandra, [[1000, long]], { recoveryPhase: 3000 })['factMissed'],
+    ).toBeGreaterThan(0)
   })
 })
 
 describe('rapid', () => {
   test('removes nodes that crash together in one step', () => {
-    const more = { nodes: createNodes(20), calm: 8000 }
+    const more = { nodes: createNodes(20), recoveryPhase: 8000 }
     const summary = runProtocol(rapid, [[1000, crash('n3', 'n9', 'n14', 'n20')]], more)
     expect(summary).toMatchObject({ viewSizes: 1, detectionMissed: 0, falseAlarms: 0 })
   })
@@ -147,7 +152,7 @@ describe('rapid', () => {
       [1000, crash('n6')],
       [4000, { kind: 'start', nodes: ['n6'] }],
     ]
-    expect(runProtocol(rapid, steps, { calm: 15_000 })).toMatchObject({
+    expect(runProtocol(rapid, steps, { recoveryPhase: 15_000 })).toMatchObject({
       falseAlarms: 0,
       arrivalMissed: 0,
     })

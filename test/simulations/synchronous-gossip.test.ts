@@ -53,7 +53,7 @@ describe.each(EPIDEMIC_MODES)('%s', (mode) => {
       fault: { kind: 'publish', node, key: 'k', value: 'v' } as const,
     }))
     const [group] = await sweep({
-      scenario: { nodes: 8, settled: true, calm: 1000, steps },
+      scenario: { nodes: 8, settled: true, recoveryPhase: 1000, steps },
       protocols: [mode],
       seeds: [1],
     })

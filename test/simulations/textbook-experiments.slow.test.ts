@@ -26,7 +26,7 @@ test.each([
       scenario: {
         nodes: model.nodes,
         settled: true,
-        calm: 1000,
+        recoveryPhase: 1000,
         links: [{ link: { loss: model.loss } }],
         steps: [{ at: 200, fault: { kind: 'publish', node: 'n1', key: 'k', value: 'v' } }],
       },

@@ -188,7 +188,7 @@ let recording = new Recording()
 export function recordTrace(seed: number): Trace | undefined {
   const scenario = generateLockScenario(seed)
   const isSafe = hasAccurateClocks(scenario) && hasNoStaleDisks(scenario)
-  if (!isSafe || scenario.texts.writers > 0) return undefined
+  if (!isSafe || scenario.register.writers > 0) return undefined
   recording = new Recording()
   const { violations } = runLockScenario(scenario, seed)
   return { steps: recording.finish(), violations }

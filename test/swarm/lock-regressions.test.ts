@@ -10,39 +10,46 @@ const BASE_SCENARIO = {
   agents: ['n1', 'n2', 'n3', 'n4'],
   voters: 3,
   ttl: 2000,
-  isWild: false,
-  mourned: 0,
-  texts: { writers: 0, pause: 0 },
-  clocks: [],
+  usesDatagrams: false,
+  releaseOnExitShare: 0,
+  register: { writers: 0, pause: 0 },
+  clockRates: [],
 } as const
 
 const cutStep = (at: number, from: string[], to: string[], span: number): LockStep => ({
   at,
-  act: { kind: 'cut', from, to, span },
+  action: { kind: 'cut', from, to, span },
 })
 const reconfigureStep = (at: number, ...nodes: string[]): LockStep => ({
   at,
-  act: { kind: 'seat', nodes },
+  action: { kind: 'reconfigure', nodes },
 })
 const restartStep = (at: number, disk: 'kept' | 'old', ...nodes: string[]): LockStep => ({
   at,
-  act: { kind: 'restart', nodes, disk },
+  action: { kind: 'restart', nodes, disk },
 })
 
 test('a session that expires just after the faults end may delay its waiters without a violation', () => {
   const scenario: LockScenario = {
     ...BASE_SCENARIO,
     name: 'a session that expires after the faults',
-    writes: 300,
-    news: 20,
-    load: { callers: 1, names: 1, once: 0, hold: 5000, pause: 20, hasty: 0 },
+    maxWriteLatency: 300,
+    maxConfigurationDelay: 20,
+    load: {
+      clientsPerAgent: 1,
+      names: 1,
+      uniqueNameShare: 0,
+      hold: 5000,
+      pause: 20,
+      cancelledShare: 0,
+    },
     link: { delay: { kind: 'uniform', from: 0.2, to: 0.8 }, loss: 0.2, repeated: 0.1 },
     steps: [
       cutStep(4370, ['n2', 'n3', 'n4'], ['n1'], 910),
       reconfigureStep(5170, 'n3'),
       cutStep(5400, ['n2'], ['n3', 'n4'], 1170),
     ],
-    trouble: 6570,
+    faultPhase: 6570,
   }
   expect(runLockScenario(scenario, 68).violations).toEqual([])
 })
@@ -51,9 +58,16 @@ test('it is no violation that nothing is granted after the only voter detects it
   const scenario: LockScenario = {
     ...BASE_SCENARIO,
     name: 'a stale disk that is detected late',
-    writes: 0,
-    news: 3000,
-    load: { callers: 1, names: 2, once: 0.3, hold: 5000, pause: 20, hasty: 0 },
+    maxWriteLatency: 0,
+    maxConfigurationDelay: 3000,
+    load: {
+      clientsPerAgent: 1,
+      names: 2,
+      uniqueNameShare: 0.3,
+      hold: 5000,
+      pause: 20,
+      cancelledShare: 0,
+    },
     link: { delay: { kind: 'uniform', from: 1, to: 40 }, loss: 0.02, repeated: 0.1, lateMax: 3000 },
     steps: [
       cutStep(1400, ['n1', 'n2'], ['n3'], 580),
@@ -64,7 +78,7 @@ test('it is no violation that nothing is granted after the only voter detects it
       restartStep(3130, 'old', 'n1'),
       restartStep(3470, 'kept', 'n4'),
     ],
-    trouble: 4550,
+    faultPhase: 4550,
   }
   const { violations, counts } = runLockScenario(scenario, 10)
   expect(violations).toEqual([])
@@ -79,12 +93,19 @@ test('a late reply to one register read is not taken as a reply to the next read
     ...BASE_SCENARIO,
     name: 'value registers with late messages',
     agents: ['n1', 'n2', 'n3'],
-    writes: 0,
-    news: 500,
+    maxWriteLatency: 0,
+    maxConfigurationDelay: 500,
     steps: [],
-    trouble: 6300,
-    load: { callers: 1, names: 4, once: 0, hold: 1000, pause: 2000, hasty: 0.3 },
-    texts: { writers: 2, pause: 5 },
+    faultPhase: 6300,
+    load: {
+      clientsPerAgent: 1,
+      names: 4,
+      uniqueNameShare: 0,
+      hold: 1000,
+      pause: 2000,
+      cancelledShare: 0.3,
+    },
+    register: { writers: 2, pause: 5 },
     link: { delay: { kind: 'uniform', from: 1, to: 40 }, loss: 0.2, late: 0.02, lateMax: 3000 },
   }
   expect(runLockScenario(scenario, 20_068).violations).toEqual([])

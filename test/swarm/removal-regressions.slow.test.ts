@@ -18,15 +18,15 @@ function createRun(datacenters: readonly string[], more: Partial<RingScenario>):
   const scenario: RingScenario = {
     name: 'datacenter removal',
     nodes: datacenters.map((dc, i) => ({ name: `n${i + 1}`, dc, rack: 'rack1', startAt: 0 })),
-    founders: datacenters.length,
+    initialSize: datacenters.length,
     links: [],
     tokens: 2,
-    copies: 3,
+    replicationFactor: 3,
     load: { clients: 2, keys: 4, pause: 250 },
-    disk: 4,
-    writes: 0,
+    maxRowLatency: 4,
+    maxWriteLatency: 0,
     steps: [],
-    trouble: 40_000,
+    faultPhase: 40_000,
     ...more,
   }
   return new RingRun(scenario, 1)
@@ -45,7 +45,12 @@ test('a rollback does not wait for a lost datacenter that has most replicas, and
       summarizedMoves: 1,
       chunkBytes: 512,
     },
-    steps: [{ at: 2000, act: { kind: 'ask', by: 'n4', request: { kind: 'alter', copies: 1 } } }],
+    steps: [
+      {
+        at: 2000,
+        action: { kind: 'request', by: 'n4', request: { kind: 'alter', replicationFactor: 1 } },
+      },
+    ],
   })
   const { world } = run
   const { onTold } = world
@@ -76,7 +81,10 @@ test.each([
   'after a removal, every replica has the $level writes that only one survivor held',
   async ({ level, remote }) => {
     const datacenters = ['dc1', 'dc1', 'dc1', ...Array<string>(remote).fill('dc2')]
-    const run = createRun(datacenters, { load: { clients: 0, keys: 1, pause: 1000 }, trouble: 0 })
+    const run = createRun(datacenters, {
+      load: { clients: 0, keys: 1, pause: 1000 },
+      faultPhase: 0,
+    })
     await run.run(true)
     const { world, checks } = run
     const survivors = listHostsIn(run, 'dc1')
@@ -115,7 +123,11 @@ test.each([
 )
 
 test('the external stores of a removed datacenter that boots again are never reported as up to date', async () => {
-  const run = createRun(['dc1', 'dc2', 'dc2'], { outside: 8000, repairs: 300, trouble: 1000 })
+  const run = createRun(['dc1', 'dc2', 'dc2'], {
+    storeFailureInterval: 8000,
+    repairInterval: 300,
+    faultPhase: 1000,
+  })
   await run.run(true)
   const { world, checks } = run
   const [survivor, lost] = [world.host('n1'), listHostsIn(run, 'dc2')]

@@ -10,14 +10,14 @@ import type {
 
 const ask = (at: number, by: string, request: OperatorRequest): RingStep => ({
   at,
-  act: { kind: 'ask', by, request },
+  action: { kind: 'request', by, request },
 })
 const reweight = (at: number, by: string, weight: number): RingStep =>
   ask(at, by, { kind: 'reweight', node: 'n2', weight })
 
 test('more than one scenario in twenty changes a weight', () => {
   const drawn = Array.from({ length: 200 }, (_, i) => drawRingScenario(i + 1)).filter(({ steps }) =>
-    steps.some(({ act }) => act.kind === 'ask' && act.request.kind === 'reweight'),
+    steps.some(({ action }) => action.kind === 'request' && action.request.kind === 'reweight'),
   )
   expect(drawn.length).toBeGreaterThan(10)
 })
@@ -28,8 +28,8 @@ test.each<[string, number, readonly RingStep[]]>([
     0.25,
     [
       reweight(2000, 'n1', 0.25),
-      { at: 2600, act: { kind: 'crash', nodes: ['n1', 'n2'] } },
-      { at: 7000, act: { kind: 'start', nodes: ['n1', 'n2'] } },
+      { at: 2600, action: { kind: 'crash', nodes: ['n1', 'n2'] } },
+      { at: 7000, action: { kind: 'start', nodes: ['n1', 'n2'] } },
     ],
   ],
   [
@@ -42,7 +42,10 @@ test.each<[string, number, readonly RingStep[]]>([
     'a cancellation',
     0.5,
     [
-      { at: 1900, act: { kind: 'writes', nodes: ['n3', 'n4'], span: 8000, most: 3000 } },
+      {
+        at: 1900,
+        action: { kind: 'slow disk', nodes: ['n3', 'n4'], span: 8000, maxLatency: 3000 },
+      },
       reweight(2000, 'n1', 0.25),
       // A cancel does nothing before its agent has seen the movement, which the slow disks delay.
       ...Array.from({ length: 40 }, (_, i) => ask(2200 + 200 * i, 'n5', { kind: 'cancel' })),
@@ -52,7 +55,16 @@ test.each<[string, number, readonly RingStep[]]>([
   'a weight change with %s loses no row and ends at the weight %d',
   async (name, weight, steps) => {
     const scenario: RingScenario = {
-      ...{ name, steps, founders: 5, tokens: 8, copies: 3, disk: 400, writes: 20, trouble: 12_000 },
+      ...{
+        name,
+        steps,
+        initialSize: 5,
+        tokens: 8,
+        replicationFactor: 3,
+        maxRowLatency: 400,
+        maxWriteLatency: 20,
+        faultPhase: 12_000,
+      },
       nodes: ['n1', 'n2', 'n3', 'n4', 'n5'].map((node) => ({
         name: node,
         dc: 'dc1',

@@ -9,26 +9,26 @@ import { RowStore } from '../../simulations/data/row-store.js'
 
 const NODE_NAMES = ['n1', 'n2', 'n3', 'n4']
 const corruptRowsStep = (at: number, node: string) =>
-  ({ at, act: { kind: 'rot', node, oneIn: 2 } }) as const
+  ({ at, action: { kind: 'corrupt rows', node, oneIn: 2 } }) as const
 
 /** n4 joins during the run, so that streaming also reads corrupt rows. */
 const scenario: RingScenario = {
   name: 'rotting rows',
-  founders: 3,
+  initialSize: 3,
   nodes: NODE_NAMES.map((name) => ({ name, dc: 'dc1', rack: 'r1', startAt: 0 })),
   links: [],
   tokens: 4,
-  copies: 3,
+  replicationFactor: 3,
   load: { clients: 4, keys: 8, pause: 100 },
-  disk: 5,
-  writes: 0,
+  maxRowLatency: 5,
+  maxWriteLatency: 0,
   steps: [
     corruptRowsStep(3000, 'n1'),
-    { at: 3500, act: { kind: 'start', nodes: ['n4'] } },
+    { at: 3500, action: { kind: 'start', nodes: ['n4'] } },
     corruptRowsStep(6000, 'n2'),
     corruptRowsStep(9000, 'n3'),
   ],
-  trouble: 12_000,
+  faultPhase: 12_000,
 }
 
 afterEach(() => {
@@ -53,23 +53,26 @@ test('with checksums disabled, the history checker detects the corruption', asyn
  */
 const corruptionDuringMove: RingScenario = {
   name: 'damaged while its range moves',
-  founders: 3,
+  initialSize: 3,
   nodes: NODE_NAMES.slice(0, 3).map((name) => ({ name, dc: 'dc1', rack: 'rack1', startAt: 0 })),
   links: [],
   tokens: 1,
-  copies: 2,
-  load: { clients: 6, keys: 10, pause: 40, guards: false },
-  disk: 4,
-  writes: 0,
+  replicationFactor: 2,
+  load: { clients: 6, keys: 10, pause: 40, fencing: false },
+  maxRowLatency: 4,
+  maxWriteLatency: 0,
   steps: [
-    { at: 0, act: { kind: 'writes', nodes: ['n3'], most: 500, span: 5786 } },
-    { at: 1530, act: { kind: 'ask', by: 'n1', request: { kind: 'alter', copies: 3 } } },
-    { at: 2161, act: { kind: 'disk', nodes: ['n3'], storing: 'fails', span: 300 } },
-    { at: 2250, act: { kind: 'restart', nodes: ['n3'], disk: 'kept' } },
-    { at: 3584, act: { kind: 'disk', nodes: ['n1', 'n2', 'n3'], storing: 'fails', span: 1500 } },
-    { at: 5408, act: { kind: 'rot', node: 'n2', oneIn: 1 } },
+    { at: 0, action: { kind: 'slow disk', nodes: ['n3'], maxLatency: 500, span: 5786 } },
+    {
+      at: 1530,
+      action: { kind: 'request', by: 'n1', request: { kind: 'alter', replicationFactor: 3 } },
+    },
+    { at: 2161, action: { kind: 'disk', nodes: ['n3'], storing: 'fails', span: 300 } },
+    { at: 2250, action: { kind: 'restart', nodes: ['n3'], disk: 'kept' } },
+    { at: 3584, action: { kind: 'disk', nodes: ['n1', 'n2', 'n3'], storing: 'fails', span: 1500 } },
+    { at: 5408, action: { kind: 'corrupt rows', node: 'n2', oneIn: 1 } },
   ],
-  trouble: 5418,
+  faultPhase: 5418,
 }
 
 test('a write at ONE may survive only on a new replica if its sole old replica is corrupt', async () => {

@@ -123,7 +123,13 @@ test('publish, leave and ban faults apply to the named nodes (seed 6)', () => {
 })
 
 test('a blink fault pauses a node repeatedly (seed 7)', () => {
-  const fault: Fault = { kind: 'blink', nodes: ['n2'], stop: 1900, run: 100, span: 8000 }
+  const fault: Fault = {
+    kind: 'intermittent stall',
+    nodes: ['n2'],
+    stop: 1900,
+    run: 100,
+    span: 8000,
+  }
   const { world } = runWithFault(7, fault, 9000)
   const stalls = findEvents(world, 'node.stalled')
   expect(stalls.length).toBeGreaterThan(2)
@@ -194,7 +200,7 @@ describe('network faults', () => {
       if (via === 'stream') received.push(bytes[0] ?? 0)
       return []
     }
-    injectFault(world, { kind: 'echo', nodes: ['n2'], share: 0.5, late: 200, span: 1000 })
+    injectFault(world, { kind: 'duplicate', nodes: ['n2'], share: 0.5, late: 200, span: 1000 })
     for (let value = 0; value < 40; value++)
       world.drive(one, () => [{ kind: 'stream', to: other.address, bytes: Uint8Array.of(value) }])
     world.run(1000)
@@ -261,7 +267,7 @@ test('a disk fault fails writes for the given span (seed 13)', () => {
 test('a slow disk keeps writes in order, and a crash loses pending writes (seed 15)', () => {
   const { world } = formCluster(2, { seed: 15 })
   const host = world.host('n2')
-  injectFault(world, { kind: 'writes', nodes: ['n2'], most: 500, span: 1000 })
+  injectFault(world, { kind: 'slow disk', nodes: ['n2'], maxLatency: 500, span: 1000 })
   const written: string[] = []
   const write = host.write.bind(host)
   host.write = (key, bytes) => {

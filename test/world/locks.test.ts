@@ -51,7 +51,7 @@ test('a crashed host keeps its locks until its TTL expires', () => {
 test('a lock is granted by voters whose disks are slow', () => {
   const { world, hosts, clients, first } = createLockCluster()
   const nodes = hosts.map(({ name }) => name)
-  injectFault(world, { kind: 'writes', nodes, most: 5000, span: 60_000 })
+  injectFault(world, { kind: 'slow disk', nodes, maxLatency: 5000, span: 60_000 })
   const requests = Array.from({ length: 20 }, (_, i) => clients.acquire(first, `slow ${i}`))
   for (const request of requests) clients.waitForGrant(request)
 })

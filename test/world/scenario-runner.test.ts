@@ -19,8 +19,8 @@ const scenario: Scenario = {
     { at: 20_000, fault: { kind: 'partition', sides: [['n1', 'n2']], span: 10_000 } },
     { at: 33_000, fault: { kind: 'publish', node: 'n1', key: 'a', value: 'b' } },
   ],
-  trouble: 34_000,
-  calm: 30_000,
+  faultPhase: 34_000,
+  recoveryPhase: 30_000,
 }
 
 test('a scenario with faults passes, and its counters reflect the faults', () => {

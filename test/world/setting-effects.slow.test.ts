@@ -37,7 +37,7 @@ const MIN_RATIO = 1.25
 
 const LEAVE: Fault = { kind: 'leave', nodes: ['n8'] }
 const RECURRING_PAUSES: Fault = {
-  kind: 'blink',
+  kind: 'intermittent stall',
   nodes: ['n8'],
   stop: 4000,
   run: 6000,

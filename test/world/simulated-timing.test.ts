@@ -135,7 +135,7 @@ describe('a clock', () => {
 
   test('that jumps is detected by the node as a process pause (seed 23)', () => {
     const { world } = formCluster(6, { seed: 23 })
-    injectFault(world, { kind: 'clock', nodes: ['n3'], jump: 30_000 })
+    injectFault(world, { kind: 'clock jump', nodes: ['n3'], jump: 30_000 })
     world.run(10_000)
     expect(findEvents(world, 'node.stalled').map(({ by }) => by)).toEqual(['n3'])
     expect(listMarkedDown(world)).toEqual([])

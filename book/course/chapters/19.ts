@@ -17,7 +17,7 @@ const toleratesIsolation: Check = {
     const nodes = cluster(20, seed)
     nodes.run(20_000)
     const times = { stop: 8000, run: 2000, span: 60_000 }
-    nodes.fault({ kind: 'blink', nodes: STOPPED, ...times, what: 'sockets' })
+    nodes.fault({ kind: 'intermittent stall', nodes: STOPPED, ...times, scope: 'sockets' })
     nodes.run(30_000)
     nodes.fault({ kind: 'crash', nodes: ['n9'] })
     nodes.run(40_000)

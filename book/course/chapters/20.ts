@@ -66,7 +66,7 @@ const restarts: Check = {
     nodes.run(15_000)
     for (const name of nodes.names) {
       // The first restart is cut short before the slow disk has written anything.
-      nodes.fault({ kind: 'writes', nodes: [name], most: 4000, span: 500 })
+      nodes.fault({ kind: 'slow disk', nodes: [name], maxLatency: 4000, span: 500 })
       nodes.fault({ kind: 'restart', nodes: [name], disk: 'kept' })
       release(name, 'never kept')
       nodes.run(500)

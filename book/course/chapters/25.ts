@@ -61,7 +61,7 @@ const ignoresClocks: Check = {
   shipped: false,
   run: ({ cluster }, seed) => {
     const nodes = cluster(5, seed)
-    nodes.fault({ kind: 'clock', nodes: ['n1'], jump: 60_000 })
+    nodes.fault({ kind: 'clock jump', nodes: ['n1'], jump: 60_000 })
     // Each later coordinator restarts first, so that it remembers no timestamp.
     const writes = { n1: 'tea', n2: 'milk', n3: 'juice', n4: 'coffee', n5: 'cocoa' }
     for (const [by, value] of Object.entries(writes)) {

@@ -144,7 +144,7 @@ const waitsForOldReplicas: Check = {
     clients.change('n1', OLD_MEMBERS)
     nodes.run(6000)
     // Duplicates of the `done` messages of stage 1 keep arriving during stage 2.
-    nodes.fault({ kind: 'echo', nodes: nodes.names, share: 1, late: 3000, span: 10_000 })
+    nodes.fault({ kind: 'duplicate', nodes: nodes.names, share: 1, late: 3000, span: 10_000 })
     // n6 joins last, so that the old members have reported stage 1 many times.
     nodes.fault({ kind: 'partition', sides: [['n6']], span: 3000 })
     clients.change('n1', NEW_MEMBERS)

@@ -48,12 +48,12 @@ export const ofMembers: Figures = {
       runs.map(([name, nodes]) => {
         nodes.run(20_000)
         nodes.fault({
-          kind: 'blink',
+          kind: 'intermittent stall',
           nodes: sick,
           stop: 8000,
           run: 2000,
           span: 60_000,
-          what: 'sockets',
+          scope: 'sockets',
         })
         nodes.run(60_000)
         const times = timesOf(

@@ -6,6 +6,7 @@ import type { gossipSettings, Profile } from '../../../src/gossip/settings.js'
 import type { Violation } from '../../checks/check.js'
 import type { InformedSample } from '../../measures/informed.js'
 import type { MeasureName } from '../../measures/labels.js'
+import type { WithDeprecatedNames } from '../deprecated-names.js'
 import type { gossipScenarioSchema } from '../scenario-schema.js'
 import type { Distribution } from '../sweep/tally.js'
 
@@ -25,7 +26,7 @@ export type ScenarioName =
   | 'small'
 
 /** A custom scenario, with the fields of a scenario file. */
-export type ScenarioDocument = v.InferInput<typeof gossipScenarioSchema>
+export type ScenarioDocument = WithDeprecatedNames<v.InferInput<typeof gossipScenarioSchema>>
 
 /** The value of a scenario's option, or of a setting. */
 export type ParameterValue = number | string | boolean

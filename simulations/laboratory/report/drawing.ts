@@ -35,7 +35,7 @@ export const palette = {
   ablated: 'var(--warn)',
   theory: 'var(--well)',
   /** The time of a fault. */
-  trouble: 'var(--bad)',
+  fault: 'var(--bad)',
 } as const
 
 interface Frame {

@@ -76,7 +76,7 @@ const COLOURS = [
   palette.ours,
   palette.ablated,
   palette.theory,
-  palette.trouble,
+  palette.fault,
   palette.text,
   palette.other,
 ]

@@ -16,15 +16,15 @@ interface Band {
 export function createFaultMarks(scenario: Scenario): Plot.Markish[] {
   const bands = scenario.steps
     .map(({ at, fault }): Band => {
-      const what = fault.kind === 'blink' ? 'repeated pauses' : fault.kind
+      const what = fault.kind === 'intermittent stall' ? 'repeated pauses' : fault.kind
       return { from: at / 1000, to: (at + getFaultDuration(fault)) / 1000, what }
     })
     .slice(0, MAX_FAULT_BANDS)
   const periods = bands.filter(({ from, to }) => to > from)
   const instants = bands.filter(({ from, to }) => to === from)
   return [
-    Plot.rectX(periods, { x1: 'from', x2: 'to', fill: palette.trouble, fillOpacity: 0.14 }),
-    Plot.ruleX(instants, { x: 'from', stroke: palette.trouble, strokeWidth: 1.5 }),
+    Plot.rectX(periods, { x1: 'from', x2: 'to', fill: palette.fault, fillOpacity: 0.14 }),
+    Plot.ruleX(instants, { x: 'from', stroke: palette.fault, strokeWidth: 1.5 }),
     Plot.text(selectLabelledBands(bands), {
       x: 'from',
       text: 'what',
@@ -52,7 +52,7 @@ function selectLabelledBands(bands: readonly Band[]): Band[] {
 
 /** Spans the whole run, so that all plots line up. */
 export function secondsAxis(scenario: Scenario): Plot.ScaleOptions {
-  const end = getFaultPhaseEnd(scenario) + scenario.calm
+  const end = getFaultPhaseEnd(scenario) + scenario.recoveryPhase
   return { label: 'simulated seconds', labelArrow: 'none', domain: [0, end / 1000] }
 }
 

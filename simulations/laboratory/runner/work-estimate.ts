@@ -29,7 +29,7 @@ export class WorkEstimate {
   constructor(scenario: Scenario) {
     const { nodes, steps, settled } = scenario
     this.nodes = nodes.length
-    this.end = getFaultPhaseEnd(scenario) + scenario.calm
+    this.end = getFaultPhaseEnd(scenario) + scenario.recoveryPhase
     const starts = nodes.flatMap(({ startAt }) =>
       startAt === null || (settled === true && startAt === 0)
         ? []

@@ -62,7 +62,7 @@ class PatroniSimulation implements PatroniOutcome {
   constructor(seed: number) {
     this.random = Random.from(seed).fork('patroni')
     const agents = ['n1', 'n2', 'n3', 'n4'].slice(0, this.random.pick([3, 4]))
-    const options = { ttl: 2000, link: {}, isWild: false, news: 20 }
+    const options = { ttl: 2000, link: {}, usesDatagrams: false, maxConfigurationDelay: 20 }
     const world = new LockWorld({ ...options, seed, agents, voters: 3 })
     this.world = world
     world.promises = () => this.promises.drain()

@@ -181,7 +181,7 @@ test.each([
 })
 
 test('a new voter that reached too few previous voters finishes its state transfer from an active voter', () => {
-  const cluster = new LockCluster(5, 5, { news: 0 })
+  const cluster = new LockCluster(5, 5, { maxConfigurationDelay: 0 })
   const { world } = cluster
   const late = cluster.host('n3')
   const reachable = ['n1', 'n3'].map((name) => cluster.host(name))
@@ -214,7 +214,7 @@ test('voters that take over from a reset voter set also wait for old sessions to
   const announceToOthers = (): void => {
     const configuration = world.configurations.newest
     for (const host of world.live)
-      if (host !== holder) world.tell(host, { kind: 'seat', configuration })
+      if (host !== holder) world.tell(host, { kind: 'reconfigure', configuration })
     world.run(100)
   }
   world.configurations.reset(world.getHostIds(['n3', 'n4', 'n5']))

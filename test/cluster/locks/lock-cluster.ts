@@ -29,7 +29,13 @@ export class LockCluster {
   /** @param voters how many of the agents, starting with n1, are lock voters */
   constructor(agents: number, voters: number, options: Partial<LockWorldOptions> = {}) {
     const names = Array.from({ length: agents }, (_, index) => `n${index + 1}`)
-    const defaults = { seed: 1, ttl: LEASE_TTL_MS, link: {}, isWild: false, news: 20 }
+    const defaults = {
+      seed: 1,
+      ttl: LEASE_TTL_MS,
+      link: {},
+      usesDatagrams: false,
+      maxConfigurationDelay: 20,
+    }
     this.world = new LockWorld({ ...defaults, ...options, agents: names, voters })
     for (const host of this.world.hosts) this.world.start(host)
     this.world.run(100)

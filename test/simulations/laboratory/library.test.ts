@@ -52,7 +52,7 @@ test('a sweep of a relay chain measures one hop per node, and the informed fract
       settled: true,
       links: [{ link: { delay: { kind: 'constant', of: 10 } } }],
       steps: [PUBLISH],
-      calm: 1000,
+      recoveryPhase: 1000,
     }),
     vary: { nodes: [3, 5] },
     protocols: [{ use: relay, name: 'relay' }],

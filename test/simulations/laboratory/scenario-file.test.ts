@@ -42,7 +42,7 @@ describe('the scenario schema', () => {
     ['an unknown setting', { nodes: 3, settings: { relais: 3 } }],
     ['a value out of its bounds', { nodes: 3, settings: { relays: 99 } }],
     ['an unknown fault', { nodes: 3, steps: [{ at: 1, fault: { kind: 'krash' } }] }],
-    ['a time without a unit', { nodes: 3, calm: 'long' }],
+    ['a time without a unit', { nodes: 3, recoveryPhase: 'long' }],
     ['a node without a name', { nodes: [{ dc: 'dc1' }] }],
   ])('rejects %s, as the parser does', (_, file) => {
     expect(check(file)).toBe(false)
@@ -87,7 +87,7 @@ describe('churn', () => {
     const [one, same, other] = [parseScenario(file), parseScenario(file), parseScenario(file, 2)]
     expect(same).toEqual(one)
     expect(other.steps).not.toEqual(one.steps)
-    expect(other.trouble).toBe(one.trouble)
+    expect(other.faultPhase).toBe(one.faultPhase)
   })
 })
 

@@ -272,44 +272,44 @@ describe('a scenario file', () => {
 
   test('with ring changes has all its problems reported, and runs if valid', async () => {
     const ring = {
-      founders: 2,
+      initialSize: 2,
       nodes: [{ name: 'n1' }, { name: 'n2' }],
       tokens: 4,
-      copies: 2,
+      replicationFactor: 2,
       load: { clients: 2, keys: 4, pause: 250 },
-      steps: [{ at: '1 s', act: { kind: 'ask', by: 'n1', request: { kind: 'rebalance' } } }],
-      trouble: '2 s',
+      steps: [{ at: '1 s', action: { kind: 'request', by: 'n1', request: { kind: 'rebalance' } } }],
+      faultPhase: '2 s',
     }
     const findProblemPaths = (change: object): unknown => {
       const parsed = parseRingScenario({ ...ring, ...change }, 'mine')
       return parsed.kind === 'invalid' ? parsed.problems.map(({ path }) => path) : parsed
     }
-    const steps = (act: object): unknown => findProblemPaths({ steps: [{ at: 1, act }] })
-    expect(findProblemPaths({ founders: 0, copies: 1.5, speed: 1 })).toEqual([
-      'founders',
+    const steps = (action: object): unknown => findProblemPaths({ steps: [{ at: 1, action }] })
+    expect(findProblemPaths({ initialSize: 0, replicationFactor: 1.5, speed: 1 })).toEqual([
+      'initialSize',
       'copies',
       'speed',
     ])
-    expect(findProblemPaths({ founders: 3 })).toEqual(['founders'])
-    expect(steps({ kind: 'ask', by: 'n1', request: { kind: 'pray' } })).toEqual([
-      'steps.0.act.request.kind',
+    expect(findProblemPaths({ initialSize: 3 })).toEqual(['initialSize'])
+    expect(steps({ kind: 'request', by: 'n1', request: { kind: 'pray' } })).toEqual([
+      'steps.0.action.request.kind',
     ])
     const mistyped = parseRingScenario(
-      { ...ring, steps: [{ at: 1, act: { kind: 'trapp' } }] },
+      { ...ring, steps: [{ at: 1, action: { kind: 'trapp' } }] },
       'mine',
     )
     expect(mistyped.kind === 'invalid' ? mistyped.problems : mistyped).toEqual([
-      { path: 'steps.0.act.kind', message: 'unknown fault "trapp", did you mean trap?' },
+      { path: 'steps.0.action.kind', message: 'unknown fault "trapp", did you mean trap?' },
     ])
     expect(steps({ kind: 'trap', on: 'proposed', wait: 1, what: 'hug', span: 1 })).toEqual([
-      'steps.0.act.what',
+      'steps.0.action.what',
     ])
     const late = { kind: 'trap', on: 'changed', wait: 1, what: 'late', span: 1 }
-    expect(steps({ ...late, to: ['n9'] })).toEqual(['steps.0.act.to.0'])
-    expect(steps({ kind: 'replace', node: 'n2', by: 'n3' })).toEqual(['steps.0.act.by'])
-    expect(steps({ kind: 'ask', by: 'n1', request: { kind: 'decommission', node: 'n9' } })).toEqual(
-      ['steps.0.act.request.node'],
-    )
+    expect(steps({ ...late, to: ['n9'] })).toEqual(['steps.0.action.to.0'])
+    expect(steps({ kind: 'replace', node: 'n2', by: 'n3' })).toEqual(['steps.0.action.by'])
+    expect(
+      steps({ kind: 'request', by: 'n1', request: { kind: 'decommission', node: 'n9' } }),
+    ).toEqual(['steps.0.action.request.node'])
 
     const context = new FakeContext()
     context.cwd = folder
