@@ -53,7 +53,12 @@ export class LocalHealthCheck implements Check {
     const isUndisturbed =
       this.hasReliableLinks &&
       !this.faultPeriods.some(([from, to]) => now >= from && now <= to + HEALTH_RECOVERY_MS)
-    if (isUndisturbed || !this.context.exemptions.allow('health while the network or others fail'))
+    if (
+      isUndisturbed ||
+      !this.context.exemptions.allow(
+        'local health worsens during faults of the network or of other nodes',
+      )
+    )
       this.context.report(host, `distrusts itself: ${event.score}`)
   }
 

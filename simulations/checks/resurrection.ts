@@ -43,7 +43,7 @@ export class ResurrectionCheck implements Check {
       host.hadStaleDisk && generation < goneGeneration && !isPresent(after.state)
     if (
       !isFromStaleDisk ||
-      !this.context.exemptions.allow('a node with an earlier disk knows the dead as down')
+      !this.context.exemptions.allow('a node with a stale disk lists a departed member as down')
     )
       this.context.report(
         host,

@@ -68,8 +68,9 @@ export class SuspicionTimeoutCheck implements Check {
       hasTimedOut ||
       this.isDead(instance, now) ||
       (isAwaitingGeneration &&
-        exemptions.allow('a node that has not stored its generation yet looks dead')) ||
-      (this.isCutOffFromOnlyPeer(host, now) && exemptions.allow('two nodes cannot ask a third'))
+        exemptions.allow('a node is silent until it has persisted its generation')) ||
+      (this.isCutOffFromOnlyPeer(host, now) &&
+        exemptions.allow('a cluster of two nodes has no relay for indirect probes'))
     )
       return
     const timing = since === undefined ? 'without a suspicion' : `${Math.round(now - since)} ms`
@@ -105,7 +106,7 @@ export class SuspicionTimeoutCheck implements Check {
 
   /** A forward clock jump ends suspicions early, and other nodes adopt the result. */
   private recordPrematureDown(instanceId: InstanceId, incarnation: number): void {
-    this.context.exemptions.allow('a clock that has jumped ends suspicions early')
+    this.context.exemptions.allow('a clock jump ends suspicions early')
     this.prematureDowns.set(
       instanceId,
       (this.prematureDowns.get(instanceId) ?? new Set()).add(incarnation),

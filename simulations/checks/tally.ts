@@ -9,33 +9,27 @@ import type { VirtualHost } from '../host.js'
 import type { SentMessage } from '../network.js'
 import type { Check, HostStep, MemberChange } from './check.js'
 
-/** The keys are in print order. They are fields of the JSON output, so they must not change. */
+/** The keys are in print order. */
 const INITIAL_COUNTS = {
   steps: 0,
   messages: 0,
   frames: 0,
   starts: 0,
-  /** Members that a node added to its table. */
-  met: 0,
+  'members added': 0,
   suspicions: 0,
   refutations: 0,
-  /** Members marked down. */
-  verdicts: 0,
-  /** Suspected members that were alive again. */
-  revived: 0,
-  /** Members that were alive again after being down. */
-  heals: 0,
+  'members marked down': 0,
+  'suspicions cleared': 0,
+  'down members back up': 0,
   'tombstones made': 0,
   'tombstones dropped': 0,
   bans: 0,
   /** New generations that nodes chose without a restart. */
-  reborn: 0,
-  /** Starts with members restored from disk. */
-  restored: 0,
+  'new generations': 0,
+  'starts from disk': 0,
   syncs: 0,
   stalls: 0,
-  /** Received metadata updates. */
-  facts: 0,
+  'metadata updates': 0,
   nacks: 0,
   cuts: 0,
   views: 0,
@@ -55,7 +49,7 @@ export class RunTally implements Check {
     this.addNodeCounters(host)
     this.nodes.set(host, node)
     this.counts.starts++
-    if (node.table.size > 1) this.counts.restored++
+    if (node.table.size > 1) this.counts['starts from disk']++
   }
 
   onChange({ change: { row, before, after } }: MemberChange): void {
@@ -65,11 +59,11 @@ export class RunTally implements Check {
       if (before !== null && after.incarnation > before.incarnation) counts.refutations++
     } else if (after.state !== before?.state) {
       if (after.state === 'suspect') counts.suspicions++
-      else if (after.state === 'down') counts.verdicts++
+      else if (after.state === 'down') counts['members marked down']++
       else if (isGone(after.state)) counts['tombstones made']++
-      else if (before === null) counts.met++
-      else if (before.state === 'suspect') counts.revived++
-      else if (before.state === 'down') counts.heals++
+      else if (before === null) counts['members added']++
+      else if (before.state === 'suspect') counts['suspicions cleared']++
+      else if (before.state === 'down') counts['down members back up']++
     }
   }
 
@@ -102,9 +96,9 @@ export class RunTally implements Check {
 
 const COUNT_BY_EVENT: Partial<Record<NodeEvent['kind'], CountName>> = {
   'self.banned': 'bans',
-  'self.reborn': 'reborn',
+  'self.reborn': 'new generations',
   'node.stalled': 'stalls',
-  'member.facts': 'facts',
+  'member.facts': 'metadata updates',
   'cut.detected': 'cuts',
   'view.changed': 'views',
   'store.failed': 'store failures',

@@ -118,6 +118,13 @@ const WEIGHTED_LEVELS: readonly ConsistencyLevel[] = [
   'EACH_QUORUM',
 ]
 
+const COUNT_BY_ERROR_CODE = {
+  guarded: 'operations fenced',
+  unavailable: 'operations unavailable',
+  refused: 'operations rejected',
+  timeout: 'operations timed out',
+} as const
+
 const LOCK_NAME = 'till'
 /** The length of a key that is too long for some engines. */
 const LONG_KEY_LENGTH = 80
@@ -406,8 +413,8 @@ export class SimulatedClients {
       level === 'ALL' || this.observer.getRowStore(host.hostId).hangsUntil > startedAt
     if (
       trouble === 'guarded' ||
-      (key.length === LONG_KEY_LENGTH && exemptions.allow('a key that some engines do not take')) ||
-      (isNeeded && exemptions.allow('an operation that needs the disk that hangs'))
+      (key.length === LONG_KEY_LENGTH && exemptions.allow('a key is too long for some engines')) ||
+      (isNeeded && exemptions.allow('an operation needs a hung disk'))
     )
       return
     this.observer.reportViolation(
@@ -589,9 +596,9 @@ export class SimulatedClients {
 
   private countOutcome(outcome: RowOperationOutcome): void {
     const { observer } = this
-    if (outcome.kind === 'failed') return observer.count(`operations ${outcome.trouble}`)
+    if (outcome.kind === 'failed') return observer.count(COUNT_BY_ERROR_CODE[outcome.trouble])
     observer.count(outcome.kind === 'row' ? 'reads' : 'writes')
-    if (outcome.attempts > 1) observer.count('operations tried again')
+    if (outcome.attempts > 1) observer.count('operations retried')
     if (outcome.kind === 'row' && outcome.repaired.length > 0) observer.count('read repairs')
   }
 }

@@ -106,7 +106,7 @@ export class DataNode extends Node {
     const plane = new ObservedDataPlane(this.storeRing ?? cluster, {
       at: (time) => this.time(time),
     })
-    plane.onStale = () => count('stale refusals')
+    plane.onStale = () => count('stale-epoch rejections')
     const command = (nodeCommand: NodeCommand): void => {
       if (nodeCommand.kind === 'behind') count('catch-ups')
       process.defer((step, at) => step.push(...super.command(nodeCommand, at)))

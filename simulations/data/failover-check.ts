@@ -53,7 +53,7 @@ export async function checkFailover(world: World, checks: RingChecks): Promise<v
  */
 export function checkHealthAfterFailover(world: World, checks: RingChecks): void {
   const { counts, exemptions, newest } = checks
-  const hadStaleDisk = counts['old disks restored'] + counts['lost disks found again'] > 0
+  const hadStaleDisk = counts['stale disks restored'] + counts['lost disks found again'] > 0
   for (const host of world.hosts) {
     if (isHealthy(host) || !newest?.members.some(({ hostId }) => hostId === host.hostId)) continue
     const reportsStaleDisk =

@@ -293,7 +293,7 @@ export class RecordChainChecks {
   private exemptLostDisk(hostId: string, epoch: number): boolean {
     return (
       (this.lostDisks.get(hostId) ?? 0) >= epoch &&
-      this.listener.exemptions.allow('the disk that showed it is lost')
+      this.listener.exemptions.allow('the disk that held the evidence of a vote was lost')
     )
   }
 

@@ -94,9 +94,7 @@ export class RequestOrder {
       cancelled === undefined ? hasSameSubject(change, later) : isSameChange(change, cancelled)
     if (!isConflict) return false
     if (request.intent.stamp >= other.intent.stamp)
-      return !this.exemptions.allow(
-        'the clocks of two agents have reversed the order of their requests',
-      )
+      return !this.exemptions.allow('clock skew has reversed the order of two requests')
     return true
   }
 }

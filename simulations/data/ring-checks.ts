@@ -69,16 +69,16 @@ const LINEARIZABILITY_INTERVAL_MS: Millis = 500
 
 const COUNT_BY_EVENT: Partial<Record<NodeEvent['kind'], RingCount>> = {
   'ring.lost': 'ballots lost',
-  'ring.frozen': 'frozen minorities',
-  'ring.laggards': 'laggards passed over',
-  'ring.muted': 'nodes muted',
-  'ring.withdrawn': 'intents withdrawn',
-  'clock.differs': 'clocks found wrong',
+  'ring.frozen': 'nodes without quorum',
+  'ring.laggards': 'slow nodes skipped',
+  'ring.muted': 'stale ring voters',
+  'ring.withdrawn': 'requests withdrawn',
+  'clock.differs': 'clock errors detected',
 }
 
 const COUNT_BY_DISK_FAULT = {
   lost: 'disks lost',
-  old: 'old disks restored',
+  old: 'stale disks restored',
   found: 'lost disks found again',
 } as const satisfies Record<string, RingCount>
 
@@ -160,7 +160,7 @@ export class RingChecks implements ClientObserver, ReplicaStates {
 
   /** Records a row that a coordinator with a wrong clock has rewritten. */
   onRowRestamped(key: Uint8Array, value: Uint8Array): void {
-    this.counts['rows stamped ahead']++
+    this.counts['future timestamps']++
     const row = assertDefined(decodeRowEntry({ key, value }), 'a row')
     const name = assertDefined(readUtf8(row.key), 'the key of a client')
     const text = decodeClientValue(value)
@@ -181,20 +181,20 @@ export class RingChecks implements ClientObserver, ReplicaStates {
   }
 
   /** Records that a disk lost rows or was replaced by a stale one. */
-  onRowsRolledBack(what: 'rows lost' | 'rows recalled', rows: number): void {
+  onRowsRolledBack(what: 'rows lost' | 'rows back from a backup', rows: number): void {
     this.counts[what] += rows
     this.history.recordReplicaLoss()
   }
 
   /** Checks that a node which reports a stale disk really has one. */
   onStaleDiskDetected(host: VirtualHost): void {
-    this.counts['old rows told']++
+    this.counts['stale disks detected']++
     if (!this.getRowStore(host.hostId).isStale)
       this.reportViolation('old rows', host, 'its rows are reported as stale, but are its latest')
   }
 
   onRowsCorrupted(rows: number): void {
-    this.counts['rows damaged'] += rows
+    this.counts['rows corrupted'] += rows
   }
 
   count(what: string, amount = 1): void {
@@ -226,7 +226,7 @@ export class RingChecks implements ClientObserver, ReplicaStates {
       this.decommissioned.add(host.hostId)
     if (event.kind === 'ring.intended') this.onRequestSubmitted(host, event.id)
     if (event.kind === 'ring.lost' && event.reason.includes('still answers'))
-      this.counts['heard while given up']++
+      this.counts['removals voted down']++
     if (event.kind === 'ring.conflict')
       this.reportViolation('chain', host, 'two records of one epoch met')
   }
@@ -322,7 +322,9 @@ export class RingChecks implements ClientObserver, ReplicaStates {
    */
   checkAuthoritative({ node }: VirtualHost): boolean {
     const isCurrent = (node instanceof DataNode ? node.servingEpoch : 0) >= this.dataLossEpoch
-    return isCurrent || !this.exemptions.allow('a coordinator knows nothing of data given up')
+    return (
+      isCurrent || !this.exemptions.allow("a coordinator's record predates an accepted data loss")
+    )
   }
 
   /** Records a write that a coordinator acknowledged using the replicas of the given epoch. */
@@ -374,8 +376,11 @@ export class RingChecks implements ClientObserver, ReplicaStates {
     const { newest, disks, counts } = this
     const [host] = this.hosts()
     if (newest === undefined || host === undefined) return
-    const hasDiskFaults = counts['rows lost'] + counts['rows damaged'] > 0
-    if (hasDiskFaults && this.exemptions.allow('floors where disks have lost or damaged rows'))
+    const hasDiskFaults = counts['rows lost'] + counts['rows corrupted'] > 0
+    if (
+      hasDiskFaults &&
+      this.exemptions.allow('purge watermarks are not checked after rows were lost or corrupted')
+    )
       return
     for (const what of findWatermarkViolations(newest, disks, includeFormerReplicas))
       this.reportViolation('floors', host, what)
@@ -389,10 +394,10 @@ export class RingChecks implements ClientObserver, ReplicaStates {
     const { newest, history, counts, time } = this
     const [host] = this.hosts()
     if (newest === undefined || host === undefined) return
-    const hasCorruptRows = counts['rows damaged'] > 0
+    const hasCorruptRows = counts['rows corrupted'] > 0
     if (
       hasCorruptRows &&
-      this.exemptions.allow('damaged rows may be the only copies of writes at ONE')
+      this.exemptions.allow('a corrupt row may be the only replica of a write at ONE')
     )
       return
     const keyspace = newest.keyspaces.find(({ name }) => name === KEYSPACE)
@@ -616,11 +621,12 @@ export class RingChecks implements ClientObserver, ReplicaStates {
     const mayBeUnaware = (id: HostId, epoch: number): boolean =>
       this.removals.wasRemovedWithDataLoss(id) && (this.confirmedEpochs.get(id) ?? 0) < epoch
     const skipped = findReplicasSkippedByRollback(parent, record, mayBeUnaware)
-    if (skipped.length > 0) this.exemptions.allow('a rollback skips nodes whose data is given up')
+    if (skipped.length > 0)
+      this.exemptions.allow('a rollback skips nodes that are removed with data loss')
     for (const [hostId, epoch] of skipped) this.skippedEpochs.set(hostId, epoch)
     const abandoned = findAbandonedReplicas(parent, record, mayBeUnaware)
     if (abandoned.length === 0) return
-    this.counts['data given up']++
+    this.counts['removals with data loss']++
     this.dataLossEpoch = record.epoch
     for (const hostId of abandoned) this.abandoned.add(hostId)
     this.checkLinearizability()

@@ -1,17 +1,17 @@
 /**
  * Coverage counters for a ring-change run. A count that stays 0 across a whole swarm means that the
- * case was never tested. The names appear in the swarm's JSON report, so they cannot change.
+ * case was never tested.
  */
 export const INITIAL_RING_COUNTS = {
   'ballots won': 0,
   'ballots lost': 0,
   'catch-ups': 0,
   /** Nodes that found themselves without a quorum of voters. */
-  'frozen minorities': 0,
+  'nodes without quorum': 0,
   /** Barriers that were passed without waiting for slow nodes. */
-  'laggards passed over': 0,
+  'slow nodes skipped': 0,
   /** Nodes that stopped voting because their disk is stale. */
-  'nodes muted': 0,
+  'stale ring voters': 0,
   'majorities lost': 0,
   'datacenters lost': 0,
   /** The loss of a datacenter in a ring with a tie-breaker. */
@@ -21,7 +21,7 @@ export const INITIAL_RING_COUNTS = {
   'rings recovered online': 0,
   /** Datacenter removals that were cancelled, or withdrawn because the datacenter returned. */
   'removals given up': 0,
-  'old disks restored': 0,
+  'stale disks restored': 0,
   'lost disks found again': 0,
   /** Movements by kind, and by the stage that they entered. */
   'join prepare': 0,
@@ -44,57 +44,52 @@ export const INITIAL_RING_COUNTS = {
   'withdrawals in prepare': 0,
   'withdrawals in back': 0,
   /** Removals that an operator confirmed although they lose data. */
-  'data given up': 0,
-  /** Failed writes of a node's state. */
-  'writes refused': 0,
-  'clocks found wrong': 0,
+  'removals with data loss': 0,
+  'state write failures': 0,
+  'clock errors detected': 0,
   'advice followed': 0,
   /** Change requests that their agent withdrew. */
-  'intents withdrawn': 0,
+  'requests withdrawn': 0,
   /** Ballots that failed because the member to remove was still responding. */
-  'heard while given up': 0,
+  'removals voted down': 0,
   /** Movements in which each range was streamed from one source. */
-  'copies of the replaced': 0,
+  'single-source streams': 0,
   /** Movements in which some range was merged from several sources. */
-  'copies merged': 0,
+  'multi-source streams': 0,
   'ranges dropped': 0,
   reads: 0,
   writes: 0,
   /** Requests that a replica rejected because of their epoch. */
-  'stale refusals': 0,
-  'operations tried again': 0,
+  'stale-epoch rejections': 0,
+  'operations retried': 0,
   'read repairs': 0,
   snapshots: 0,
-  /** Advances of a purge watermark. */
-  'floors raised': 0,
-  /** Purged tombstones. */
-  'marks forgotten': 0,
+  'purge watermarks raised': 0,
+  'tombstones purged': 0,
   /** Replicas that repair found to have lost rows. */
-  'replicas in doubt': 0,
+  'replicas with lost rows': 0,
   'rows lost': 0,
   /** Deleted rows that a restored backup brought back. */
-  'rows recalled': 0,
-  /** Stale disks that a node detected. */
-  'old rows told': 0,
+  'rows back from a backup': 0,
+  'stale disks detected': 0,
   /** Upgrades of a node from an older build. */
-  'programs exchanged': 0,
+  'nodes upgraded': 0,
   /** Lost connections of external stores. */
-  'stores broken off': 0,
+  'stores disconnected': 0,
   'stores compared': 0,
   'stores up to date': 0,
-  /** Row writes that failed on a full disk. */
-  'rows refused': 0,
-  'rows damaged': 0,
+  'writes on a full disk': 0,
+  'rows corrupted': 0,
   /** Corrupt rows that were restored or overwritten. */
-  'rows mended': 0,
+  'corrupt rows restored': 0,
   /** Rows that were rewritten with a future timestamp. */
-  'rows stamped ahead': 0,
+  'future timestamps': 0,
   'writes repeated': 0,
   /** Failed client operations, by error code. */
-  'operations guarded': 0,
+  'operations fenced': 0,
   'operations unavailable': 0,
-  'operations refused': 0,
-  'operations timeout': 0,
+  'operations rejected': 0,
+  'operations timed out': 0,
 } as const
 
 /** The names of the checks, as they are shown with a violation. */

@@ -398,7 +398,7 @@ export class RingRun {
   private supervise(name: string): void {
     const { world, checks } = this
     const host = world.host(name)
-    checks.count('writes refused')
+    checks.count('state write failures')
     if (host.node?.running === true) return
     world.crash(host)
     const { startCount } = host
@@ -447,7 +447,7 @@ export class RingRun {
     const { world, checks } = this
     const host = world.host(name)
     this.olderBuilds.delete(name)
-    checks.count('programs exchanged')
+    checks.count('nodes upgraded')
     if (host.node === undefined) return
     world.crash(host)
     world.start(host, world.seedsOf(host))

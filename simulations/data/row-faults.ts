@@ -52,7 +52,7 @@ export interface RowFaultTarget {
   onRowRestamped(key: Uint8Array, version: Uint8Array): void
   onRowsCorrupted(rows: number): void
   /** Called when a disk loses rows or is restored from a backup. */
-  onRowsRolledBack(what: 'rows lost' | 'rows recalled', rows: number): void
+  onRowsRolledBack(what: 'rows lost' | 'rows back from a backup', rows: number): void
 }
 
 export function applyRowFault(world: World, stores: RowFaultTarget, action: RowFault): void {
@@ -65,7 +65,7 @@ export function applyRowFault(world: World, stores: RowFaultTarget, action: RowF
     case 'restore rows': {
       const host = world.host(action.node)
       world.crash(host)
-      stores.onRowsRolledBack('rows recalled', getStore(action.node).restoreBackup())
+      stores.onRowsRolledBack('rows back from a backup', getStore(action.node).restoreBackup())
       return void world.start(host, world.seedsOf(host))
     }
     case 'disk full':

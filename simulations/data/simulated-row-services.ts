@@ -188,7 +188,7 @@ export class SimulatedRowServices {
         sendCommand: (command) => this.command(command),
         log: () => undefined,
         reportFinding: ({ code }) => {
-          if (code === 'rows.lost') deps.count('replicas in doubt')
+          if (code === 'rows.lost') deps.count('replicas with lost rows')
         },
         onStaleDisk: () => deps.onStaleDisk(),
       })
@@ -223,7 +223,7 @@ export class SimulatedRowServices {
   updateCounters(): void {
     const { purgedTombstones = 0 } = this.services?.repairReplica ?? {}
     if (purgedTombstones > this.purgedTombstones)
-      this.deps.count('marks forgotten', purgedTombstones - this.purgedTombstones)
+      this.deps.count('tombstones purged', purgedTombstones - this.purgedTombstones)
     this.purgedTombstones = purgedTombstones
   }
 
@@ -258,7 +258,7 @@ export class SimulatedRowServices {
     const subranges = [...(this.sources.get(move)?.values() ?? [])]
     rows.streamedAtEpoch = Math.max(rows.streamedAtEpoch, this.epochs.get(move) ?? 0)
     const isMerged = subranges.some((replicas) => replicas.size > 1)
-    count(isMerged ? 'copies merged' : 'copies of the replaced')
+    count(isMerged ? 'multi-source streams' : 'single-source streams')
   }
 
   /** Deletes rows for range cleanup, and reports them to the checks. */

@@ -89,7 +89,8 @@ export interface StoreAgentDeps {
   readonly claimChecks: StoreClaimChecker
   readonly sendCommand: (command: NodeCommand) => void
   onRangeCleaned(range: ObsoleteRange, deleted: readonly Entry[]): void
-  count: StoreProcessDeps['count'] & ((what: 'rows refused' | 'floors raised') => void)
+  count: StoreProcessDeps['count'] &
+    ((what: 'writes on a full disk' | 'purge watermarks raised') => void)
 }
 
 export class StoreAgent implements StoreAgentApi {
@@ -155,7 +156,9 @@ export class StoreAgent implements StoreAgentApi {
     }
     this.missedLog = rows.missedWrites.openLog(deps, diskDelay)
     this.keyValue = new KeyValue({
-      ...createStoreAdapters(rows, cluster.self, diskDelay, () => deps.count('rows refused')),
+      ...createStoreAdapters(rows, cluster.self, diskDelay, () =>
+        deps.count('writes on a full disk'),
+      ),
       cluster: deps.agentView,
       plane: deps.plane,
       rpc: { ask: (...request) => this.failIfStoreDown(rows.missedWrites.call(rpc, ...request)) },
@@ -226,7 +229,7 @@ export class StoreAgent implements StoreAgentApi {
       this.external.replica.handleRequest(request, (response) => {
         const { record } = this.deps.cluster
         if (response?.kind === 'raised') {
-          this.deps.count('floors raised')
+          this.deps.count('purge watermarks raised')
           if (record !== undefined) this.deps.claimChecks.checkRepaired(request, record)
         }
         // Check before responding, because peers may then report all segments as up to date.

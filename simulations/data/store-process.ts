@@ -105,7 +105,7 @@ export interface StoreProcessDeps {
   ): void
   /** Called when rows of ranges that the store no longer owns are deleted. */
   onRangeCleaned(obsolete: ObsoleteRange, deleted: readonly Entry[]): void
-  count(what: 'stores broken off' | 'stores compared' | 'marks forgotten', more?: number): void
+  count(what: 'stores disconnected' | 'stores compared' | 'tombstones purged', more?: number): void
 }
 
 /**
@@ -218,7 +218,7 @@ export class StoreProcess {
     const { deps } = this
     if (!this.isConnected) return
     this.isConnected = false
-    deps.count('stores broken off')
+    deps.count('stores disconnected')
     this.unsubscribe()
     this.isDown = deps.random.int(2) === 0
     if (this.isDown) {
@@ -373,7 +373,7 @@ export class StoreProcess {
   private purgeTombstones(order: Extract<StoreRepairOrder, { kind: 'raise' }>): void {
     this.raiseWatermarks(order, { purgeWatermark: order.upTo })
     const purged = this.deps.rows.purgeTombstones(this.readRange(order).entries)
-    this.deps.count('marks forgotten', purged)
+    this.deps.count('tombstones purged', purged)
   }
 
   /** @returns undefined if the other store is down or does not respond */

@@ -29,7 +29,10 @@ const SCAN_BATCH_ROWS = 4
 export type DiskDelay = () => Promise<unknown>
 
 interface StorageObserver {
-  count(what: 'rows refused' | 'rows mended' | 'floors raised', appended?: number): void
+  count(
+    what: 'writes on a full disk' | 'corrupt rows restored' | 'purge watermarks raised',
+    appended?: number,
+  ): void
   /** Called when a purge watermark rises. */
   onWatermarkRaised(): void
   onScanned(rows: number): void
@@ -92,7 +95,7 @@ export class VirtualStorage implements Storage {
   async write(changes: readonly Change[]): Promise<void> {
     await this.delays.write()
     if (this.rows.diskFullFaults > 0) {
-      this.observer.count('rows refused')
+      this.observer.count('writes on a full disk')
       failedWrites.set(this.rows, changes)
       throw createDiskFullError()
     }
@@ -100,9 +103,9 @@ export class VirtualStorage implements Storage {
       throw new StorageError('failed', 'A key is too long.', 'Write shorter keys.')
     this.applyFailedWrite()
     const raisesAny = changes.some((change) => this.raisesWatermark(change))
-    this.observer.count('rows mended', this.rows.write(changes))
+    this.observer.count('corrupt rows restored', this.rows.write(changes))
     if (!raisesAny) return
-    this.observer.count('floors raised')
+    this.observer.count('purge watermarks raised')
     this.observer.onWatermarkRaised()
   }
 
@@ -148,7 +151,8 @@ export class VirtualStorage implements Storage {
   /** Applies the last failed write, if there is one. */
   private applyFailedWrite(): void {
     const changes = failedWrites.get(this.rows)
-    if (changes !== undefined) this.observer.count('rows mended', this.rows.write(changes))
+    if (changes !== undefined)
+      this.observer.count('corrupt rows restored', this.rows.write(changes))
     failedWrites.delete(this.rows)
   }
 

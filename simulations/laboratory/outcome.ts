@@ -3,9 +3,11 @@ import { assertDefined } from '../../src/base/assert.js'
 import type { RunOutcome } from '../run.js'
 import type { Summary } from '../measures/summary.js'
 import type { SimulationPlan } from './plan.js'
+import { toJsonCounts } from './released-keys.js'
 import type { VariantResult } from './run-plan.js'
 
-export interface SimulateJson extends Omit<RunOutcome, 'measures'> {
+export interface SimulateJson extends Omit<RunOutcome, 'counts' | 'measures'> {
+  readonly counts: Readonly<Record<string, number>>
   readonly measures: RunOutcome['measures'] & Readonly<Record<string, unknown>>
 }
 
@@ -23,6 +25,7 @@ export function createJsonOutcome(
   const outcome = assertDefined(measured.outcome, 'the outcome of the protocol as shipped')
   return {
     ...outcome,
+    ...toJsonCounts(outcome),
     passed: measured.complete && outcome.passed,
     measures: {
       ...outcome.measures,

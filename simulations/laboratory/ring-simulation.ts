@@ -9,6 +9,7 @@ import { Transcript } from '../transcript.js'
 import { CommandFailure, usageError } from '../../src/cli/failure.js'
 import { createColours, type Colours, type CommandContext } from '../../src/cli/command-context.js'
 import type { SimulateOptions } from './options.js'
+import { toJsonCounts } from './released-keys.js'
 import { formatTranscript, toTranscriptFilter } from './show.js'
 import { formatCounts, formatExemptions } from './swarm/swarm-text.js'
 
@@ -71,7 +72,7 @@ async function runTrial(
   const transcript = filter && new Transcript(filter)
   const trial = await runOnce(transcript)
   const passed = trial.violation === null
-  const json = JSON.stringify({ scenario: scenario.name, passed, ...trial })
+  const json = JSON.stringify({ scenario: scenario.name, passed, ...trial, ...toJsonCounts(trial) })
   context.out.write(formatTranscript(transcript?.lines() ?? []))
   context.out.write(
     options.json ? `${json}\n` : formatTrial(scenario, trial, createColours(context)),

@@ -87,13 +87,13 @@ export class LockChecks {
     if (grants.holders.size > 1) {
       this.multiplyHeld.add(name)
       if ([...grants.holders].some((each) => !this.isRunning(each)))
-        this.exemptions.allow('a former holder stands still, and so does nothing with its lock')
+        this.exemptions.allow('a former holder is paused, and so cannot use its lock')
     }
     this.checkMutualExclusion()
     const { expired } = grants
     grants.expired = undefined
     if (expired === undefined || expired.host === host) return
-    this.count('taken over from the silent')
+    this.count('grants after expiry')
     const since = this.now() - expired.at
     if (since < MIN_TAKEOVER_DELAY_MS) {
       const what = `${name} is granted ${since} ms after ${expired.host} lost it`

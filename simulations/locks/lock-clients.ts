@@ -132,12 +132,10 @@ export class SimulatedLockClients {
     if (event.kind !== 'lock.lost') return
     const client = this.clients.get(event.claim)
     if (client === undefined) return
-    this.checks.count(
-      event.why === 'silence' ? 'locks lost by silence' : 'locks lost by beginning anew',
-    )
+    this.checks.count(event.why === 'silence' ? 'leases expired' : 'locks lost in a reset')
     const isLate =
       this.world.isLate(host) &&
-      this.checks.exemptions.allow('a process that stood still learns late that its lock is lost')
+      this.checks.exemptions.allow('a paused process learns late that its lock is lost')
     this.removeClient(client, event.why === 'silence' && !isLate, 0)
     if (client.isFinal) this.requestFinalLocks(host, [client.name], client.holdMs)
     else this.pauses.schedule(host, client.startCount, () => this.requestRandomLocks(host))
@@ -177,7 +175,7 @@ export class SimulatedLockClients {
       if (this.clients.get(claim) !== client) return
       const last = world.canSendHeartbeat(host) ? world.now : lastHeartbeatAt
       if (world.now - last < CLIENT_HEARTBEAT_TIMEOUT_MS) return this.watchHeartbeats(client, last)
-      this.checks.count('commands ended by silence')
+      this.checks.count('commands timed out')
       this.removeClient(client, false, 0)
       world.whenAwake(host, startCount, CLIENT_STOP_MS, () => {
         world.tell(host, { kind: 'lock.release', claims: [claim] })
@@ -197,16 +195,16 @@ export class SimulatedLockClients {
         host,
         `${name} lost a count under token ${token}`,
       )
-    this.checks.count(outcome === 'written' ? 'counted by token' : 'refused by token')
+    this.checks.count(outcome === 'written' ? 'fenced writes accepted' : 'fenced writes rejected')
   }
 
   private release(client: SimulatedLockClient): void {
-    if (this.clients.has(client.claim)) this.releaseAndContinue(client, 'locks given back')
+    if (this.clients.has(client.claim)) this.releaseAndContinue(client, 'locks released')
   }
 
   private cancelRequest(client: SimulatedLockClient): void {
     if (client.heldLock === undefined && this.clients.has(client.claim))
-      this.releaseAndContinue(client, 'attempts given up')
+      this.releaseAndContinue(client, 'requests cancelled')
   }
 
   private releaseAndContinue(client: SimulatedLockClient, outcome: LockCount): void {
@@ -276,7 +274,7 @@ export class SimulatedLockClients {
     if (heldLock === undefined) return
     if (expired) this.checks.recordExpiry(heldLock)
     if (!isCommand || stopSignalDelay === undefined) return this.checks.recordWorkEnd(heldLock)
-    this.checks.count('commands told to end')
+    this.checks.count('commands signalled')
     const stopDuration = this.commandRandom.between(0, WORK_STOP_MS * (1 - MAX_CLOCK_DRIFT))
     this.world.after(stopSignalDelay + stopDuration, () => this.checks.recordWorkEnd(heldLock))
   }

@@ -156,7 +156,7 @@ class LockRun {
       !world.configurations.recordTransfer(host.hostId, transferredEpoch)
     )
       return
-    checks.count('committees copied')
+    checks.count('state transfers')
     world.broadcastRecord()
   }
 
@@ -166,13 +166,13 @@ class LockRun {
       case 'graceful restart':
         return fault.nodes.forEach((name) => this.drain(world.host(name), fault.span))
       case 'new generation':
-        checks.count('agents reborn')
+        checks.count('agents in a new generation')
         return fault.nodes.forEach((name) =>
           world.tell(world.host(name), { kind: 'new generation' }),
         )
       case 'reconfigure':
         if (!world.configurations.reconfigure(this.findEligibleVoters(fault.nodes))) return
-        checks.count('committees changed')
+        checks.count('reconfigurations')
         return world.broadcastRecord()
       case 'force voters':
         return this.loseMajority(fault.nodes)
@@ -197,7 +197,7 @@ class LockRun {
   /** A stale disk may also lack the ring records after the configuration that it last voted in. */
   private rollBackRecords(names: readonly string[]): void {
     const { world, checks } = this
-    checks.count('old disks')
+    checks.count('stale disks')
     for (const host of names.map((name) => world.host(name))) {
       const restored = restoreLocks(host.backupDisk)
       const since = restored.kind === 'corrupt' ? 0 : restored.locks.status.configurationEpoch
@@ -216,7 +216,7 @@ class LockRun {
     const { world, scenario, checks } = this
     const random = this.random.fork(`death at ${world.now}`)
     if (node === undefined || random.between(0, 1) >= scenario.releaseOnExitShare) return
-    checks.count('deaths told')
+    checks.count('crashes reported')
     for (const { to, bytes } of node.locks.createExitMessages())
       if (random.int(5) > 0)
         world.after(CLIENT_STOP_MS + random.pick([0, 50, 5000]), () =>
@@ -281,7 +281,7 @@ class LockRun {
       (host) => !this.removedHosts.has(host) && (isSoleVoter || host !== survivor),
     )
     if (ended.length === 0) return
-    checks.count('rings ended')
+    checks.count('ephemeral rings lost')
     valueChecks.recordReset()
     for (const host of ended) {
       this.clients.kill(host)
@@ -309,7 +309,7 @@ class LockRun {
     const { world } = this
     const newVoters = this.findEligibleVoters(names)
     if (newVoters.length === 0) return
-    this.checks.count('begun anew')
+    this.checks.count('lock state resets')
     this.valueChecks.recordReset()
     this.gracePeriodEnd = this.world.now + GRACE_PERIOD_MS
     world.configurations.reset(newVoters)
@@ -438,7 +438,7 @@ class LockRun {
         !voters.includes(host.hostId) ||
         this.findActiveVoters(voters).length > majority(voters.length)
       if (!mayCrash || random.int(4) === 0) continue
-      checks.count('died in line')
+      checks.count('waiters crashed')
       clients.kill(host)
       world.crash(host)
     }
@@ -509,7 +509,7 @@ class LockRun {
 
   private createOutcome(servedAfter: Millis | null): LockOutcome {
     const { world, checks, nodeMillis } = this
-    for (const host of world.live) if (hasStaleDisk(host)) checks.count('voters muted')
+    for (const host of world.live) if (hasStaleDisk(host)) checks.count('stale lock voters')
     return {
       violations: checks.violations,
       counts: checks.counts,

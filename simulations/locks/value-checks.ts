@@ -62,7 +62,9 @@ export class ValueChecks {
   /** Checks the response to a read or a write. */
   checkResponse(operation: ValueOperation, { token, text, made }: ValueEvent): void {
     const { host, query, after, minToken, resetCount } = operation
-    this.checks.count(after === null ? 'texts read' : made ? 'texts changed' : 'changes outrun')
+    this.checks.count(
+      after === null ? 'register reads' : made ? 'register writes' : 'register conflicts',
+    )
     // There is no guarantee for operations that began before a reset.
     if (!this.isLinearizable || resetCount !== this.resetCount) return
     if (token < minToken) this.reportViolation(host, `text ${token} is older than ${minToken}`)

@@ -82,7 +82,7 @@ test('it is no violation that nothing is granted after the only voter detects it
   }
   const { violations, counts } = runLockScenario(scenario, 10)
   expect(violations).toEqual([])
-  expect(counts['voters muted']).toBe(1)
+  expect(counts['stale lock voters']).toBe(1)
   // With this seed the disk predates the node becoming a voter, and no peer remembers a later
   // write.
   expect(runLockScenario(scenario, 2).violations).toEqual([])

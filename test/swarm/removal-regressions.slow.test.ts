@@ -70,7 +70,7 @@ test('a rollback does not wait for a lost datacenter that has most replicas, and
 
   const { violations, excused } = await run.run(true)
   expect(violations).toEqual([])
-  expect(excused['a rollback skips nodes whose data is given up']).toBe(1)
+  expect(excused['a rollback skips nodes that are removed with data loss']).toBe(1)
   expect(run.checks.newest?.members).toHaveLength(2)
 })
 

@@ -135,7 +135,7 @@ test.each([
   'a ring whose disks were all rolled back counts as a new ring, seed %s',
   async (_, scenario, seed) => {
     const { violations, counts } = await runRing(toBareScenario(scenario), seed)
-    expect(counts['old disks restored']).toBe(2)
+    expect(counts['stale disks restored']).toBe(2)
     expect(counts.writes).toBeGreaterThan(0)
     expect(counts['majorities lost']).toBe(1)
     expect(violations).toEqual([])
@@ -171,7 +171,7 @@ const removedWhileAlive: RingScenario = {
 
 test('writes acknowledged by a node that is unaware of its removal may be lost, seed 353167', async () => {
   const { violations, counts } = await runRing(toBareScenario(removedWhileAlive), 353_167)
-  expect(counts['data given up']).toBe(1)
+  expect(counts['removals with data loss']).toBe(1)
   expect(violations).toEqual([])
 })
 
@@ -210,15 +210,15 @@ const downWithStaleDisk: RingScenario = {
 
 test('a stale disk restored on a down node during the rollback of its join causes no violation, seed 354025', async () => {
   const { violations, counts } = await runRing(toBareScenario(downWithStaleDisk), 354_025)
-  expect(counts['old disks restored']).toBe(1)
+  expect(counts['stale disks restored']).toBe(1)
   expect(violations).toEqual([])
 })
 
 /** Counters that must be non-zero for a run to be meaningful. */
 const REQUIRED_COUNTERS = [
-  'marks forgotten',
-  'replicas in doubt',
-  'rows recalled',
+  'tombstones purged',
+  'replicas with lost rows',
+  'rows back from a backup',
   'rows lost',
 ] as const
 
@@ -284,7 +284,7 @@ test('a voter whose disk writes fail is not replaced as if its disk were stale',
   const run = new RingRun(toBareScenario(scenario), 456)
   const { violations, counts } = await run.run(true)
   expect(violations).toEqual([])
-  expect(counts['writes refused']).toBeGreaterThan(0)
+  expect(counts['state write failures']).toBeGreaterThan(0)
   expect(run.world.hosts.map(({ name }) => name)).toEqual(listNodeNames(4))
 })
 
@@ -308,7 +308,7 @@ test('a joining node streams from the other replicas if its source has a stale d
   const run = new RingRun(scenario, 1)
   const { violations, counts } = await run.run(true)
   expect(violations).toEqual([])
-  expect(counts).toMatchObject({ 'nodes muted': 1, 'copies merged': 1 })
+  expect(counts).toMatchObject({ 'stale ring voters': 1, 'multi-source streams': 1 })
   // The node with the stale disk did not have to be stopped.
   expect(run.world.host('n4').node).toBeDefined()
 })
@@ -460,7 +460,7 @@ test('an external store that lags behind its removal with data loss may lose wri
   }
   const { violations, counts } = await runRing(toBareScenario(scenario), 2802)
   expect(violations).toEqual([])
-  expect(counts['data given up']).toBe(1)
+  expect(counts['removals with data loss']).toBe(1)
 })
 
 test('another replica may acknowledge a write at ONE that the fence on the coordinator rejects', async () => {
@@ -602,7 +602,7 @@ test('the operator keeps a paused node when another node of the same advice cann
   const run = new RingRun(scenario, 1)
   const { violations, counts } = await run.run(true)
   expect(violations).toEqual([])
-  expect(counts['data given up']).toBe(0)
+  expect(counts['removals with data loss']).toBe(0)
   expect(run.checks.newest?.members.map(({ name }) => name)).toContain('n4')
 })
 

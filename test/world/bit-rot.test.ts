@@ -78,5 +78,5 @@ const corruptionDuringMove: RingScenario = {
 test('a write at ONE may survive only on a new replica if its sole old replica is corrupt', async () => {
   const { violations, counts } = await runRing(corruptionDuringMove, 4)
   expect(violations).toEqual([])
-  expect(counts['rows damaged']).toBeGreaterThan(0)
+  expect(counts['rows corrupted']).toBeGreaterThan(0)
 })

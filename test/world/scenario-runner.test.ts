@@ -27,8 +27,13 @@ test('a scenario with faults passes, and its counters reflect the faults', () =>
   const { violations, passed, counts, measures } = runScenario(scenario, 1)
   expect(violations).toEqual([])
   expect(passed).toBe(true)
-  const { suspicions, verdicts, heals, facts } = counts
-  expect(Math.min(suspicions, verdicts, heals, facts)).toBeGreaterThan(0)
+  const required = [
+    'suspicions',
+    'members marked down',
+    'down members back up',
+    'metadata updates',
+  ] as const
+  expect(Math.min(...required.map((name) => counts[name]))).toBeGreaterThan(0)
   expect(counts['tombstones made']).toBeGreaterThanOrEqual(5)
   expect(counts['tombstones dropped']).toBeGreaterThan(0)
   expect(measures.agreedAfter).toBeLessThan(10_000)

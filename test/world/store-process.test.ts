@@ -50,7 +50,7 @@ test('a slow external store finishes streaming despite repeated interruptions', 
       schedule.add(now + 1, () => callback({ writeBarrier: 0, purgeWatermark: 0, entries: [] })),
     onRangeCleaned: () => undefined,
     count: (what) => {
-      if (what === 'stores broken off') interruptions++
+      if (what === 'stores disconnected') interruptions++
     },
   })
   while (acknowledged.length === 0 && now < 2 * MINUTE) {

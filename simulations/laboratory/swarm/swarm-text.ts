@@ -2,7 +2,6 @@
  * Formats the outcome of a swarm as text: coverage counts, and each failure with the command that
  * reproduces it.
  */
-import { getCounterLabel } from './counter-labels.js'
 import type { Violation } from '../../checks/check.js'
 import { formatPaddedTable } from '../../../src/cli/layout/table.js'
 import type { Colours } from '../../../src/cli/command-context.js'
@@ -44,9 +43,7 @@ export function formatSwarmResult(
     ...failures
       .slice(0, MAX_PRINTED_FAILURES)
       .flatMap((failure) => formatFailure(failure, colours)),
-    ...(idle.length === 0
-      ? []
-      : [`${colours.yellow('not covered')}: ${idle.map(getCounterLabel).join(', ')}`]),
+    ...(idle.length === 0 ? [] : [`${colours.yellow('not covered')}: ${idle.join(', ')}`]),
     formatVerdict(failures.length, survey.runs === options.runs && idle.length === 0, colours),
   ]
   return lines.map((line) => `${line.trimEnd()}\n`).join('')
@@ -59,7 +56,7 @@ export function formatCounts(counts: Readonly<Record<string, number>>): string[]
     Array.from({ length: COLUMNS }, (__, column) => cells[column * height + row] ?? ['', '']),
   )
   return formatPaddedTable(
-    rows.map((row) => row.flatMap(([name, count]) => [getCounterLabel(name), String(count)])),
+    rows.map((row) => row.flatMap(([name, count]) => [name, String(count)])),
   ).map((line) => `  ${line}`)
 }
 

@@ -5,6 +5,7 @@ import { CommandFailure } from '../../../src/cli/failure.js'
 import { createColours, type CommandContext } from '../../../src/cli/command-context.js'
 import { withProgress } from '../progress.js'
 import { writeReport } from '../options.js'
+import { toCounterKey, toJsonCounts } from '../released-keys.js'
 import { formatTranscript, toTranscriptFilter } from '../show.js'
 import { WorkerPool } from '../worker-pool.js'
 import { surveySeeds, type SwarmSurvey } from './survey.js'
@@ -44,7 +45,15 @@ export async function runSwarm(options: SwarmOptions, context: CommandContext): 
     const failures = await shrinkFailures(pool, survey.failures, shrinkOptions, context)
     const uncovered = survey.runs >= MIN_RUNS_FOR_COVERAGE[getSwarmKind(options)] ? survey.idle : []
     const passed = complete && failures.length === 0 && uncovered.length === 0
-    const json = { ...survey, passed, complete, seed: options.seed, failures }
+    const json = {
+      ...survey,
+      ...toJsonCounts(survey),
+      idle: survey.idle.map(toCounterKey),
+      passed,
+      complete,
+      seed: options.seed,
+      failures,
+    }
     const text = formatSwarmResult(options, survey, failures, uncovered, createColours(context))
     if (complete) context.out.write(await collectTranscript(pool, survey, options))
     context.out.write(options.json ? `${JSON.stringify(json)}\n` : text)
