@@ -81,9 +81,9 @@ interface EpochPropagation {
 function trackPropagation(world: World): Map<number, EpochPropagation> {
   const propagations = new Map<number, EpochPropagation>()
   const from = world.now
-  const { onTold } = world
-  world.onTold = (emitted) => {
-    onTold(emitted)
+  const { onEvent } = world
+  world.onEvent = (emitted) => {
+    onEvent(emitted)
     const { event, at } = emitted
     if (event.kind !== 'ring.proposed' && event.kind !== 'ring.changed') return
     const propagation = propagations.get(event.epoch) ?? { proposedAt: at - from, appliedAt: [] }
@@ -130,10 +130,10 @@ function benchAutoReplace(count: number): void {
   const world = createWorldWithRing({ nodes: count, config })
   const prepared = new Set<string>()
   let cut = Infinity
-  const { onTold } = world
+  const { onEvent } = world
   const from = world.now
-  world.onTold = (emitted) => {
-    onTold(emitted)
+  world.onEvent = (emitted) => {
+    onEvent(emitted)
     const { event } = emitted
     if (event.kind === 'cut.detected') cut = Math.min(cut, emitted.at - from)
     if (event.kind === 'ring.changed')

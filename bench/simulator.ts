@@ -86,14 +86,14 @@ class InstrumentedWorld {
     const { world } = this
     const checked = scenario !== null
     if (checked) this.inspector = new Inspector(world, scenario, 'world', gossipChecks)
-    const { onTold } = world
+    const { onEvent } = world
     const { onSent } = world.network
     world.network.onSent = (message) => {
       this.sent++
       onSent?.(message)
     }
-    world.onTold = (emitted) => {
-      if (checked) onTold(emitted)
+    world.onEvent = (emitted) => {
+      if (checked) onEvent(emitted)
       const { kind } = emitted.event
       if (kind === 'view.changed' || kind === 'cut.detected' || kind === 'member.down')
         this.events.push(emitted)

@@ -59,7 +59,7 @@ export function scheduleFaults(world: World, steps: readonly FaultStep[]): void 
 export function injectFault(world: World, fault: Fault): void {
   const sendCommand = (names: readonly string[], command: NodeCommand): void =>
     names.forEach((name) => {
-      world.tell(world.host(name), command)
+      world.sendCommand(world.host(name), command)
     })
   switch (fault.kind) {
     case 'leave':

@@ -32,9 +32,9 @@ export interface KernelOptions<M, E> {
   /** Overrides of the default link. */
   readonly links?: readonly LinkOverride[]
   /** Creates a host's state machine at each start. */
-  readonly birth: (host: VirtualHost<M>, now: Millis, random: Random) => M
+  readonly createMachine: (host: VirtualHost<M>, now: Millis, random: Random) => M
   /** Whether the process exits after its machine emits this event. */
-  readonly ends?: (event: E) => boolean
+  readonly isExitEvent?: (event: E) => boolean
 }
 
 /** An event emitted by a state machine. The kernel reads only its kind. */
@@ -95,17 +95,17 @@ const DEFAULT_LOCATION: HostLocation = { dc: 'dc1', rack: 'rack1' }
 export class Kernel<M extends Machine<C, E>, C, E extends MachineEvent> {
   /** The hosts in order of creation; bounded by the scenario. */
   readonly hosts: VirtualHost<M>[] = []
-  /** All emitted events, unless `onTold` was replaced; bounded by the length of the run. */
-  readonly told: KernelEvent<E>[] = []
+  /** All emitted events, unless `onEvent` was replaced; bounded by the length of the run. */
+  readonly events: KernelEvent<E>[] = []
   /** Called for every event that a machine emits. Replace it to avoid retaining the events. */
-  onTold: (entry: KernelEvent<E>) => void = (entry) => void this.told.push(entry)
+  onEvent: (entry: KernelEvent<E>) => void = (entry) => void this.events.push(entry)
   /** Called after every step of a host's machine. */
   onStep: (host: VirtualHost<M>) => void = () => undefined
   /**
-   * Used by `flow`. Resolves once all async code of the machines is blocked; returns undefined if
+   * Used by `runAsync`. Resolves once all async code of the machines is blocked; returns undefined if
    * none is runnable.
    */
-  promises: () => Promise<void> | undefined = () => undefined
+  drainPromises: () => Promise<void> | undefined = () => undefined
   readonly network: Network<M>
   /** The total number of steps of all machines. */
   steps = 0
@@ -181,13 +181,13 @@ export class Kernel<M extends Machine<C, E>, C, E extends MachineEvent> {
   /**
    * Starts a host's process: creates its machine from the disk, and sends it the initial commands.
    */
-  begin(host: VirtualHost<M>, commands: readonly C[]): M {
+  startProcess(host: VirtualHost<M>, commands: readonly C[]): M {
     host.resetForStart()
     // The label seeds the generator, so rewording it would change every run.
     const random = this.random.fork(`${addressForIndex(host.index)} life ${host.startCount}`)
-    const node = this.options.birth(host, host.clock.at(this.nowMicros), random)
+    const node = this.options.createMachine(host, host.clock.at(this.nowMicros), random)
     host.node = node
-    for (const command of commands) this.tell(host, command)
+    for (const command of commands) this.sendCommand(host, command)
     return node
   }
 
@@ -268,7 +268,7 @@ export class Kernel<M extends Machine<C, E>, C, E extends MachineEvent> {
   }
 
   /** Sends a command to a host's machine, and applies the effects. */
-  tell(host: VirtualHost<M>, command: C): void {
+  sendCommand(host: VirtualHost<M>, command: C): void {
     this.drive(host, (node, now) => node.command(command, now))
   }
 
@@ -319,22 +319,22 @@ export class Kernel<M extends Machine<C, E>, C, E extends MachineEvent> {
   /**
    * Like `run`, for machines with async code: time advances only once all of that code is blocked.
    */
-  async flow(span: Millis): Promise<void> {
+  async runAsync(span: Millis): Promise<void> {
     const until = this.nowMicros + toMicros(span)
     const { heap } = this
-    await this.promises()
+    await this.drainPromises()
     while (heap.next <= until) {
       heap.pop()
       this.nowMicros = heap.time
       this.dispatch(heap.kind, heap.a, heap.b, heap.payload)
-      const pending = this.promises()
+      const pending = this.drainPromises()
       if (pending !== undefined) await pending
     }
     this.nowMicros = until
   }
 
   /** Like `until`, for machines with async code. */
-  async flowUntil(
+  async runAsyncUntil(
     condition: () => boolean,
     limit: Millis,
     step: Millis = 50,
@@ -342,7 +342,7 @@ export class Kernel<M extends Machine<C, E>, C, E extends MachineEvent> {
     const from = this.now
     while (!condition()) {
       if (this.now - from >= limit) return undefined
-      await this.flow(step)
+      await this.runAsync(step)
     }
     return this.now - from
   }
@@ -468,8 +468,8 @@ export class Kernel<M extends Machine<C, E>, C, E extends MachineEvent> {
         return this.scheduleWrite(host, effect)
       case 'event':
         trace.addText(effect.event.kind)
-        this.onTold({ at: this.now, by: host.name, event: effect.event })
-        if (host.exitsOnStop && this.options.ends?.(effect.event) === true) this.crash(host)
+        this.onEvent({ at: this.now, by: host.name, event: effect.event })
+        if (host.exitsOnStop && this.options.isExitEvent?.(effect.event) === true) this.crash(host)
         return
       default:
         return assertNever(effect)

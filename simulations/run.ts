@@ -182,7 +182,7 @@ export class GossipRun {
   private resolveSeeds(): void {
     const { world } = this
     for (const host of world.live) {
-      world.tell(host, { kind: 'seeds', addresses: world.seedsOf(host) })
+      world.sendCommand(host, { kind: 'seeds', addresses: world.seedsOf(host) })
     }
   }
 

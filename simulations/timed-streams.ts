@@ -22,7 +22,7 @@ export function runTimedStreams(
   { min, max }: { readonly min: Millis; readonly max: Millis },
 ): void {
   const random = Random.from(1)
-  world.onTold = ({ by, event }) => {
+  world.onEvent = ({ by, event }) => {
     if (event.kind === 'ring.copy')
       runStream(world, world.host(by), event, random.between(min, max))
   }
@@ -38,13 +38,13 @@ function runStream(world: World, host: VirtualHost, stream: PendingStream, durat
   const report = (elapsed: Millis): void => {
     const running = elapsed < duration ? [computeProgress(stream, elapsed, duration)] : []
     const value = encodeStreamProgress(running)
-    world.tell(host, { kind: 'publish', key: STREAMING_METADATA_KEY, value })
+    world.sendCommand(host, { kind: 'publish', key: STREAMING_METADATA_KEY, value })
     if (value !== null) scheduleReport(elapsed)
   }
   const scheduleReport = (elapsed: Millis): void =>
     schedule(STREAMING_REPORT_INTERVAL_MS, () => report(elapsed + STREAMING_REPORT_INTERVAL_MS))
   scheduleReport(0)
-  schedule(duration, () => world.tell(host, { kind: 'copied', move: stream.move }))
+  schedule(duration, () => world.sendCommand(host, { kind: 'copied', move: stream.move }))
 }
 
 function computeProgress(

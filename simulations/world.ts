@@ -54,15 +54,15 @@ export class World extends Kernel<Node, NodeCommand, NodeEvent> {
     }
     super({
       ...options,
-      birth: (host, now, random) => createNode(common, host, now, random),
-      ends: isExitEvent,
+      createMachine: (host, now, random) => createNode(common, host, now, random),
+      isExitEvent,
     })
   }
 
   /** Starts a host's node from the state on its disk. A gossip-only member always starts as new. */
   start(host: VirtualHost, seeds: readonly Address[] = []): Node {
     if (host.isGossipOnly) this.loseDisk(host)
-    return this.begin(host, [{ kind: 'seeds', addresses: seeds }, { kind: 'start' }])
+    return this.startProcess(host, [{ kind: 'seeds', addresses: seeds }, { kind: 'start' }])
   }
 
   /** Adds and starts a cluster of `count` hosts, with the first one as seed. */

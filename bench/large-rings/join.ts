@@ -53,7 +53,7 @@ const startJoin: StartChange = (world) => {
 const startAlter: StartChange = (world) => {
   runTimedStreams(world, STREAM_MS)
   const replication = networkTopologyStrategy({ dc1: 4 })
-  world.tell(world.host('n0'), {
+  world.sendCommand(world.host('n0'), {
     kind: 'intend',
     wish: { kind: 'alter', name: 'shop', replication },
   })
@@ -62,7 +62,7 @@ const startAlter: StartChange = (world) => {
 
 function measureChange(world: World, startChange: StartChange, afterMs: number) {
   const members = world.hosts.length
-  world.onTold = () => undefined
+  world.onEvent = () => undefined
   world.run(WARM_UP_MS)
   const beforeIdle = countBytesSent(world)
   world.run(IDLE_SAMPLE_MS)

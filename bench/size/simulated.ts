@@ -31,7 +31,7 @@ class Cluster {
 
   constructor(nodes: number, isRestarting: boolean) {
     const { world } = this
-    world.onTold = ({ at, by, event }) => {
+    world.onEvent = ({ at, by, event }) => {
       if (event.kind !== 'member.down' || this.restarting.has(by)) return
       const detectedAt = this.crashes.get(event.member.name)?.detectedAt
       if (detectedAt?.has(by) === false) detectedAt.set(by, at)
@@ -42,7 +42,7 @@ class Cluster {
     for (const { index, at: when } of isRestarting ? scheduleRestarts(nodes) : []) {
       const host = at(world.hosts, index)
       this.restarting.add(host.name)
-      world.after(when, () => world.tell(host, { kind: 'drain' }))
+      world.after(when, () => world.sendCommand(host, { kind: 'drain' }))
       world.after(when + RESTART_DOWNTIME_MS, () => void world.start(host, world.seedsOf(host)))
     }
   }

@@ -80,7 +80,7 @@ class Infection {
       rounds: 0,
       seed: this.seed++,
     })
-    kernel.onTold = ({ by }) => void this.informed.add(by)
+    kernel.onEvent = ({ by }) => void this.informed.add(by)
     kernel.network.onSent = (sent) => this.sent(sent)
     return kernel
   }

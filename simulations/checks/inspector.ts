@@ -64,7 +64,7 @@ export class Inspector {
     world.network.onSent = (message) => {
       for (const check of sendHooks) check.onSend(message)
     }
-    world.onTold = ({ at, by, event }) => {
+    world.onEvent = ({ at, by, event }) => {
       const host = world.host(by)
       for (const check of eventHooks) check.onEvent(event, host, at)
     }

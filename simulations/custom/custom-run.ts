@@ -79,9 +79,9 @@ export class CustomProtocolRun implements MeasurableRun {
     this.kernel = new Kernel<CustomProtocolNode, ScenarioCommand, SimulatedMemberEvent>({
       seed,
       links: scenario.links,
-      birth: (host, now, random) => this.createNode(host, now, random),
+      createMachine: (host, now, random) => this.createNode(host, now, random),
     })
-    this.kernel.onTold = ({ at, by, event }) => this.handleEvent(this.kernel.host(by), event, at)
+    this.kernel.onEvent = ({ at, by, event }) => this.handleEvent(this.kernel.host(by), event, at)
     this.end = getFaultPhaseEnd(scenario) + scenario.recoveryPhase
     this.schedule(onSetup)
   }
@@ -146,7 +146,7 @@ export class CustomProtocolRun implements MeasurableRun {
 
   private startHost(host: Host): void {
     if (host.node !== undefined) return
-    this.kernel.begin(host, [])
+    this.kernel.startProcess(host, [])
     this.record(host, { kind: 'gossip.started', self: { generation: host.startCount } })
     // Run an empty step, because the kernel reads a machine's wake-up time only after a step.
     this.kernel.drive(host, () => [])
@@ -194,7 +194,7 @@ export class CustomProtocolRun implements MeasurableRun {
       case 'leave':
       case 'drain':
         for (const host of fault.nodes.map((name) => kernel.host(name))) {
-          kernel.tell(host, { kind: 'leave' })
+          kernel.sendCommand(host, { kind: 'leave' })
           kernel.crash(host)
         }
         return
@@ -202,7 +202,7 @@ export class CustomProtocolRun implements MeasurableRun {
         return fault.nodes.forEach((name) => this.startHost(kernel.host(name)))
       case 'publish': {
         const { key, value } = fault
-        return kernel.tell(kernel.host(fault.node), {
+        return kernel.sendCommand(kernel.host(fault.node), {
           kind: 'publish',
           key,
           value: encodeUtf8(value),

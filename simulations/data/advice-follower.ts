@@ -108,11 +108,11 @@ function runCommand(world: World, at: VirtualHost, argv: readonly string[]): str
     const members = at.node?.view(world.now).members ?? []
     const dead = members.find(({ name, liveness }) => name === nameOrId && liveness === 'down')
     const hostId = dead?.hostId ?? nameOrId
-    world.tell(at, { kind: 'ban', hostId, as: 'left' })
+    world.sendCommand(at, { kind: 'ban', hostId, as: 'left' })
     return ''
   }
   if (command === 'cluster' && nameOrId === 'bootstrap') {
-    world.tell(at, { kind: 'found' })
+    world.sendCommand(at, { kind: 'found' })
     return ''
   }
   if (command === 'datacenter') {
@@ -122,7 +122,7 @@ function runCommand(world: World, at: VirtualHost, argv: readonly string[]): str
   }
   const change = parseChangeCommand(world, at, argv.slice(1))
   if (typeof change === 'string') return change
-  if (change !== undefined) world.tell(at, { kind: 'intend', wish: change })
+  if (change !== undefined) world.sendCommand(at, { kind: 'intend', wish: change })
   return ''
 }
 

@@ -139,7 +139,7 @@ export class SimulatedOperator {
         })
         replacement.replaces = step.node
         world.start(replacement, [this.host.address])
-        await world.flow(10_000)
+        await world.runAsync(10_000)
         return
       }
       case 'join': {

@@ -10,7 +10,10 @@ import { levelWithFence } from '../../src/features/kv/core/store/row-fence.js'
 import type { ConsistencyLevel } from '../../src/base/consistency-level.js'
 import type { KeyValue, PutResult } from '../../src/features/kv/core/requests/key-value.js'
 import { MIN_DIGESTED_VERSION_BYTES } from '../../src/features/kv/core/requests/digest-reads.js'
-import type { RowOperationOutcome } from '../../src/features/kv/core/requests/coordinator.js'
+import type {
+  RowErrorCode,
+  RowOperationOutcome,
+} from '../../src/features/kv/core/requests/coordinator.js'
 import {
   compareHlcTimes,
   isTooFarAhead,
@@ -37,7 +40,7 @@ import type { World } from '../world.js'
 import type { CoordinatorInfo, ReadLowerBound, ClientHistory } from './history.js'
 import { DataNode } from './data-node.js'
 import { decodeClientValue, KEYSPACE } from './keyspace.js'
-import type { RingCheckName } from './ring-counts.js'
+import type { RingCheckName, RingCount } from './ring-counts.js'
 import type { RowStore } from './row-store.js'
 import { getWatermarkTime } from '../../src/features/kv/core/store/write-rules.js'
 import type { FencingOrderCheck } from './fencing-order.js'
@@ -118,12 +121,12 @@ const WEIGHTED_LEVELS: readonly ConsistencyLevel[] = [
   'EACH_QUORUM',
 ]
 
-const COUNT_BY_ERROR_CODE = {
+const COUNT_BY_ERROR_CODE: Partial<Record<RowErrorCode, RingCount>> = {
   guarded: 'operations fenced',
   unavailable: 'operations unavailable',
   refused: 'operations rejected',
   timeout: 'operations timed out',
-} as const
+}
 
 const LOCK_NAME = 'till'
 /** The length of a key that is too long for some engines. */
@@ -596,7 +599,11 @@ export class SimulatedClients {
 
   private countOutcome(outcome: RowOperationOutcome): void {
     const { observer } = this
-    if (outcome.kind === 'failed') return observer.count(COUNT_BY_ERROR_CODE[outcome.trouble])
+    if (outcome.kind === 'failed') {
+      const name = COUNT_BY_ERROR_CODE[outcome.trouble]
+      if (name !== undefined) observer.count(name)
+      return
+    }
     observer.count(outcome.kind === 'row' ? 'reads' : 'writes')
     if (outcome.attempts > 1) observer.count('operations retried')
     if (outcome.kind === 'row' && outcome.repaired.length > 0) observer.count('read repairs')

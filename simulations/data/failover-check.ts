@@ -26,7 +26,7 @@ export async function checkFailover(world: World, checks: RingChecks): Promise<v
     checks.reportViolation('failover', first, 'gets no lock although all members are up')
     return
   }
-  await world.flow(SETTLE_MS)
+  await world.runAsync(SETTLE_MS)
   const lost = checks.newest && findMostCriticalDatacenter(checks.newest)
   const survivor = listMembersIfHealthy(world, checks).find(({ dc }) => dc !== lost)
   if (lost === undefined || survivor === undefined) return
@@ -36,14 +36,14 @@ export async function checkFailover(world: World, checks: RingChecks): Promise<v
   for (const host of world.live.filter(({ dc }) => dc === lost)) world.crash(host)
   const deadline = world.now + FAILOVER_TIMEOUT_MS
   const setting = { name: 'app.lost', value: lost }
-  world.tell(survivor, { kind: 'intend', wish: { kind: 'configure', ...setting } })
+  world.sendCommand(survivor, { kind: 'intend', wish: { kind: 'configure', ...setting } })
   if (!(await acquireLock(world, survivor, 2, FAILOVER_TIMEOUT_MS))) {
     checks.reportViolation('failover', survivor, `gets no lock without ${lost}`)
     return
   }
   const hasSetting = (): boolean =>
     survivor.node?.record?.record.config.some(({ name }) => name === setting.name) === true
-  if ((await world.flowUntil(hasSetting, deadline - world.now, POLL_INTERVAL_MS)) === undefined)
+  if ((await world.runAsyncUntil(hasSetting, deadline - world.now, POLL_INTERVAL_MS)) === undefined)
     checks.reportViolation('failover', survivor, `cannot change the ring without ${lost}`)
 }
 
@@ -100,13 +100,16 @@ async function acquireLock(
   timeout: Millis,
 ): Promise<boolean> {
   let isGranted = false
-  const { onTold } = world
-  world.onTold = (emitted) => {
-    onTold(emitted)
+  const { onEvent } = world
+  world.onEvent = (emitted) => {
+    onEvent(emitted)
     isGranted ||= emitted.event.kind === 'lock.granted' && emitted.event.claim === claim
   }
-  world.tell(host, { kind: 'lock.acquire', claims: [{ claim, name: `lock${claim}`, note: '' }] })
-  await world.flowUntil(() => isGranted, timeout, POLL_INTERVAL_MS)
-  world.onTold = onTold
+  world.sendCommand(host, {
+    kind: 'lock.acquire',
+    claims: [{ claim, name: `lock${claim}`, note: '' }],
+  })
+  await world.runAsyncUntil(() => isGranted, timeout, POLL_INTERVAL_MS)
+  world.onEvent = onEvent
   return isGranted
 }

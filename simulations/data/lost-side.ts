@@ -70,7 +70,7 @@ export class LostSide {
     const listRunning = (): VirtualHost[] => hosts.filter(isRunning)
     while (listRunning().length > 0 && world.now < until + RUNNING_NOTICE_MS) {
       for (const host of listRunning()) this.write(host)
-      await world.flow(REQUEST_INTERVAL_MS)
+      await world.runAsync(REQUEST_INTERVAL_MS)
     }
     for (const { name } of listRunning()) this.report(`${name} was removed, but keeps running`)
   }

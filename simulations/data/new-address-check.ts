@@ -27,11 +27,11 @@ export async function checkNewAddress(
   )
   const isShown = (): boolean =>
     members.every(({ node }) => node?.identityOf(host.hostId)?.address === host.address)
-  if ((await world.flowUntil(isShown, GOSSIP_TIMEOUT_MS, 250)) === undefined) {
+  if ((await world.runAsyncUntil(isShown, GOSSIP_TIMEOUT_MS, 250)) === undefined) {
     checks.reportViolation('waits', host, 'is not shown at its new address')
     return
   }
   const { unread } = clients.readAll('ALL')
-  if ((await world.flowUntil(() => unread.size === 0, REQUEST_TIMEOUT_MS, 250)) === undefined)
+  if ((await world.runAsyncUntil(() => unread.size === 0, REQUEST_TIMEOUT_MS, 250)) === undefined)
     checks.reportViolation('waits', host, `has a new address, and ${unread.size} reads at ALL fail`)
 }

@@ -15,7 +15,7 @@ export async function playPrelude(
 ): Promise<void> {
   for (const name of moved) {
     injectFault(world, { kind: 'readdress', nodes: [name] })
-    await world.flow(ROLLING_INTERVAL)
+    await world.runAsync(ROLLING_INTERVAL)
     await converge()
   }
   if (shutdown === undefined) return
@@ -25,11 +25,11 @@ export async function playPrelude(
   for (const name of staysDown === undefined ? restarted : [staysDown, ...restarted]) {
     if (how === 'drain') {
       injectFault(world, { kind: 'drain', nodes: [name] })
-      await world.flow(ROLLING_INTERVAL)
+      await world.runAsync(ROLLING_INTERVAL)
     }
     injectFault(world, { kind: how === 'drain' ? 'crash' : 'outage', nodes: [name] })
   }
-  await world.flow(downtime)
+  await world.runAsync(downtime)
   injectFault(world, { kind: 'start', nodes: restarted })
   await converge()
 }

@@ -70,7 +70,7 @@ export function removeDatacenter(
   )
   if (plan.kind === 'rejected') return undefined
   const preview = previewDatacenterRemoval(plan, datacenters, record)
-  for (const command of plan.commands) world.tell(host, command)
+  for (const command of plan.commands) world.sendCommand(host, command)
   const isRejected = plan.isRecovery && node.ringView().recovery === undefined
   return isRejected ? undefined : { record, preview }
 }
@@ -186,7 +186,7 @@ class RemovalEpisode {
       if (isFirst && !dryRun.preview.recovery && random.int(3) === 0) {
         if (await this.giveUpRemoval(dryRun, operators)) return true
       } else if (isFirst) this.disturbRemoval(dryRun.preview.recovery)
-      await world.flow(OPERATOR_INTERVAL_MS)
+      await world.runAsync(OPERATOR_INTERVAL_MS)
     }
     if (!this.isRemoved) this.violations.add(`datacenter ${this.dc} was not removed`)
     return false
@@ -208,19 +208,19 @@ class RemovalEpisode {
    */
   private async giveUpRemoval(dryRun: DryRun, operators: readonly VirtualHost[]): Promise<boolean> {
     const { world, random, lost } = this
-    await world.flow(random.pick([0, 300, 1000]))
+    await world.runAsync(random.pick([0, 300, 1000]))
     for (const host of random.int(4) > 0 ? operators : []) {
       const moves = host.node?.record?.record.moves ?? []
       const requests = host.node?.ringView().localRequests ?? []
       const removals = [...moves, ...requests.map(({ id, wish: { kind } }) => ({ id, kind }))]
       for (const { id, kind } of removals)
         if (kind === 'remove')
-          world.tell(host, { kind: 'intend', wish: { kind: 'cancel', move: id } })
+          world.sendCommand(host, { kind: 'intend', wish: { kind: 'cancel', move: id } })
     }
-    await world.flow(random.pick([0, OPERATOR_INTERVAL_MS]))
+    await world.runAsync(random.pick([0, OPERATOR_INTERVAL_MS]))
     lost.reconnect()
-    await world.flow(RUNNING_NOTICE_MS)
-    await world.flowUntil(() => this.stableRecord !== undefined, REMOVAL_TIMEOUT_MS, 250)
+    await world.runAsync(RUNNING_NOTICE_MS)
+    await world.runAsyncUntil(() => this.stableRecord !== undefined, REMOVAL_TIMEOUT_MS, 250)
     const outcome = this.stableRecord
     if (outcome === undefined) return false
     if (lost.hosts.some(({ hostId }) => findBannedNode(outcome, hostId)?.as === 'removed'))
@@ -240,7 +240,7 @@ class RemovalEpisode {
       const record = this.stableRecord
       return node !== undefined && !(record && findRingMember(record, hostId))
     }
-    await world.flowUntil(() => !this.joiners.some(isOutside), REMOVAL_TIMEOUT_MS, 250)
+    await world.runAsyncUntil(() => !this.joiners.some(isOutside), REMOVAL_TIMEOUT_MS, 250)
     for (const host of this.joiners) {
       if (isOutside(host)) violations.add(`${host.name} runs, but does not join the newest ring`)
       if (host.node !== undefined || dryRun?.preview.cancelledJoins.includes(host.name)) continue
@@ -252,7 +252,7 @@ class RemovalEpisode {
   }
 
   private observe(): void {
-    const { onStep, onTold } = this.world
+    const { onStep, onEvent } = this.world
     this.world.onStep = (host) => {
       onStep(host)
       this.dropDepartedSurvivors(host)
@@ -262,8 +262,8 @@ class RemovalEpisode {
       if (isOldRing && this.joiners.includes(host) && findRingMember(record, host.hostId))
         this.admittedByOldRing.add(host)
     }
-    this.world.onTold = (emitted) => {
-      onTold(emitted)
+    this.world.onEvent = (emitted) => {
+      onEvent(emitted)
       const { by, event } = emitted
       if (!('claim' in event) || event.claim < FIRST_CLAIM) return
       if (event.kind === 'lock.lost' && by === this.holder) this.holder = undefined
@@ -278,14 +278,19 @@ class RemovalEpisode {
   }
 
   private askForLock(host: VirtualHost, claim: number): void {
-    this.world.tell(host, { kind: 'lock.acquire', claims: [{ claim, name: LOCK_NAME, note: '' }] })
+    this.world.sendCommand(host, {
+      kind: 'lock.acquire',
+      claims: [{ claim, name: LOCK_NAME, note: '' }],
+    })
   }
 
   private async acquireLock(host: VirtualHost, claim: number): Promise<void> {
     const { world, tokens } = this
     const before = tokens.length
     this.askForLock(host, claim)
-    if ((await world.flowUntil(() => tokens.length > before, LOCK_TIMEOUT_MS, 250)) === undefined)
+    if (
+      (await world.runAsyncUntil(() => tokens.length > before, LOCK_TIMEOUT_MS, 250)) === undefined
+    )
       this.violations.add(`${host.name} was granted no lock`)
   }
 
@@ -298,7 +303,7 @@ class RemovalEpisode {
       members.every(({ hostId, address }) => host.node?.addressOf(hostId) === address)
     for (const { name } of members) {
       injectFault(world, { kind: 'readdress', nodes: [name] })
-      await world.flowUntil(() => members.every(isSettled), RESTART_TIMEOUT_MS, 250)
+      await world.runAsyncUntil(() => members.every(isSettled), RESTART_TIMEOUT_MS, 250)
     }
   }
 
@@ -312,7 +317,7 @@ class RemovalEpisode {
       // The hints for those survivors are then lost with the datacenter.
       this.mayCoordinate = (host) => this.lost.hosts.includes(host)
     }
-    await world.flow(hasClients ? CLIENT_LEAD_MS : 0)
+    await world.runAsync(hasClients ? CLIENT_LEAD_MS : 0)
     if (situation === 'change') await this.startRingChange()
     if (situation === 'joins') await this.startJoins()
   }
@@ -329,7 +334,7 @@ class RemovalEpisode {
       { kind: 'rebalance', bar: 1001 },
       ...initial.keyspaces.map(({ name }) => ({ kind: 'alter', name, replication }) as const),
     ]
-    world.tell(random.pick(members), { kind: 'intend', wish: random.pick(changes) })
+    world.sendCommand(random.pick(members), { kind: 'intend', wish: random.pick(changes) })
     await this.awaitEpoch(world.live, initial.epoch + random.int(3), OPERATOR_INTERVAL_MS)
   }
 
@@ -348,7 +353,7 @@ class RemovalEpisode {
 
   private async awaitEpoch(hosts: readonly VirtualHost[], epoch: number, timeout: Millis) {
     const hasEpoch = ({ node }: VirtualHost): boolean => (node?.record?.record.epoch ?? 0) >= epoch
-    await this.world.flowUntil(() => hosts.some(hasEpoch), timeout, 1)
+    await this.world.runAsyncUntil(() => hosts.some(hasEpoch), timeout, 1)
   }
 
   /** Schedules the crash of a survivor and, during a recovery, the return of the lost side. */

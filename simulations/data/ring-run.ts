@@ -201,7 +201,7 @@ export class RingRun {
         )
       },
     })
-    this.world.promises = () => this.promises.drain()
+    this.world.drainPromises = () => this.promises.drain()
     checks.history.purgesTombstones = scenario.repairInterval !== undefined
     checks.isUnattended = scenario.policies !== undefined
     checks.usesExternalStores = scenario.storeFailureInterval !== undefined
@@ -219,7 +219,7 @@ export class RingRun {
       host.hostId = host.node?.self ?? host.hostId
       checks.afterStep(host)
     }
-    this.world.onTold = ({ by, event }) => {
+    this.world.onEvent = ({ by, event }) => {
       checks.onEvent(this.world.host(by), event)
       this.traps.onEvent(by, event)
       if (event.kind === 'store.failed') this.supervise(by)
@@ -295,7 +295,7 @@ export class RingRun {
       if (at === 0 && action.kind === 'clock offset') performAction(world, action)
     for (const host of initialMembers) world.start(host, world.seedsOf(host))
     const [first] = initialMembers
-    await world.flowUntil(
+    await world.runAsyncUntil(
       () => initialMembers.every(({ node }) => node?.record !== undefined),
       BOOTSTRAP_TIMEOUT_MS,
     )
@@ -303,12 +303,12 @@ export class RingRun {
       checks.reportViolation('liveness', world.host('n1'), 'no agreement on a first record')
       return
     }
-    world.tell(first, {
+    world.sendCommand(first, {
       kind: 'intend',
       wish: createKeyspaceChange(world, KEYSPACE, scenario.replicationFactor),
     })
     const isDone = (): boolean => initialMembers.every(({ node }) => hasKeyspace(node))
-    if ((await world.flowUntil(isDone, BOOTSTRAP_TIMEOUT_MS)) === undefined)
+    if ((await world.runAsyncUntil(isDone, BOOTSTRAP_TIMEOUT_MS)) === undefined)
       checks.reportViolation('liveness', first, 'no agreement on a first keyspace')
   }
 
@@ -318,7 +318,7 @@ export class RingRun {
     const entries = Object.entries(settings)
     if (first === undefined || entries.length === 0) return
     for (const [name, value] of entries)
-      world.tell(first, { kind: 'intend', wish: { kind: 'configure', name, value } })
+      world.sendCommand(first, { kind: 'intend', wish: { kind: 'configure', name, value } })
     await this.advance(OPERATOR_INTERVAL_MS)
   }
 
@@ -327,7 +327,7 @@ export class RingRun {
     const { world, checks } = this
     const unfinished = (): string[] =>
       checks.newest === undefined ? [] : checks.policies.findUnfinished(checks.newest)
-    await world.flowUntil(
+    await world.runAsyncUntil(
       () => this.shouldStop || unfinished().length === 0,
       within,
       OPERATOR_INTERVAL_MS,
@@ -356,13 +356,13 @@ export class RingRun {
     const { prelude = {} } = this.scenario
     const { settings, death } = prelude
     await playPrelude(world, prelude, () =>
-      world.flowUntil(() => isRingConverged(world), BOOTSTRAP_TIMEOUT_MS),
+      world.runAsyncUntil(() => isRingConverged(world), BOOTSTRAP_TIMEOUT_MS),
     )
     const [first] = world.live
     if (settings !== undefined) await this.preloadEntries(createCustomSettings(settings))
     if (death === undefined || first === undefined) return
     const wish = { kind: 'configure', name: 'autoReplace', value: 'true' } as const
-    world.tell(first, { kind: 'intend', wish })
+    world.sendCommand(first, { kind: 'intend', wish })
     await this.idle(OPERATOR_INTERVAL_MS)
     world.crash(world.host(death.node))
     await this.idle(death.ago)
@@ -372,7 +372,7 @@ export class RingRun {
     const { world } = this
     const { thresholds } = this.scenario
     if (thresholds === undefined) return
-    await world.flowUntil(() => isRingConverged(world), BOOTSTRAP_TIMEOUT_MS)
+    await world.runAsyncUntil(() => isRingConverged(world), BOOTSTRAP_TIMEOUT_MS)
     await this.preloadEntries(toThresholdEntries(thresholds))
   }
 
@@ -391,7 +391,7 @@ export class RingRun {
     }
     checks.preloadRecord(encoded)
     for (const host of initialMembers) world.start(host, world.seedsOf(host))
-    await world.flowUntil(() => isRingConverged(world), BOOTSTRAP_TIMEOUT_MS)
+    await world.runAsyncUntil(() => isRingConverged(world), BOOTSTRAP_TIMEOUT_MS)
   }
 
   /** Restarts an agent that has stopped because its disk failed. */
@@ -465,8 +465,11 @@ export class RingRun {
       await this.intervene()
       const [host] = world.live.filter(({ node }) => node?.record !== undefined)
       if (host !== undefined)
-        world.tell(host, { kind: 'intend', wish: { kind: 'upgrade', features: this.features } })
-      await world.flowUntil(isDone, OPERATOR_INTERVAL_MS, 250)
+        world.sendCommand(host, {
+          kind: 'intend',
+          wish: { kind: 'upgrade', features: this.features },
+        })
+      await world.runAsyncUntil(isDone, OPERATOR_INTERVAL_MS, 250)
     }
     return isDone()
   }
@@ -477,7 +480,7 @@ export class RingRun {
     const { deadNode } = this.scenario
     if (deadNode === undefined) return
     const isDone = (): boolean => checks.overdueRows.length === 0
-    await world.flowUntil(isDone, deadNode.within, 250)
+    await world.runAsyncUntil(isDone, deadNode.within, 250)
     const [first] = checks.overdueRows
     if (first !== undefined)
       checks.reportViolation(
@@ -497,7 +500,7 @@ export class RingRun {
     const isDone = (): boolean =>
       isRingConverged(world) &&
       world.live.every(({ node }) => node?.ringView().pendingRequests.length === 0)
-    if ((await world.flowUntil(isDone, CONVERGENCE_TIMEOUT_MS, 1000)) !== undefined) return
+    if ((await world.runAsyncUntil(isDone, CONVERGENCE_TIMEOUT_MS, 1000)) !== undefined) return
     const what = `the doctor's advice does not end a wait: ${formatBlockedChanges(world)}`
     checks.reportViolation('waits', world.host('n1'), what)
   }
@@ -513,7 +516,7 @@ export class RingRun {
     const isSettled = (): boolean =>
       isRingConverged(world, (record, move) => isBlockedForGood(world, record, move))
     while (!agreed && this.hasVoterQuorum && world.now - from < CONVERGENCE_TIMEOUT_MS) {
-      agreed = (await world.flowUntil(isSettled, OPERATOR_INTERVAL_MS, 250)) !== undefined
+      agreed = (await world.runAsyncUntil(isSettled, OPERATOR_INTERVAL_MS, 250)) !== undefined
       if (!agreed) await this.intervene()
     }
     if (!this.hasVoterQuorum || (agreed && !this.hasSurvivingQuorums))
@@ -524,7 +527,7 @@ export class RingRun {
     // Nodes that left together stop only when gossip tells them that the others have the record.
     const areAllNotified = (): boolean => checks.unnotifiedDecommissions.length === 0
     if (agreed && !areAllNotified())
-      await world.flowUntil(areAllNotified, OPERATOR_INTERVAL_MS, 250)
+      await world.runAsyncUntil(areAllNotified, OPERATOR_INTERVAL_MS, 250)
     if (agreed) checks.checkDecommissionsNotified()
     if (agreed) checks.checkRequestOutcomes()
     if (!agreed)
@@ -555,7 +558,7 @@ export class RingRun {
     // The failover check leaves a datacenter down.
     if (this.scenario.failover === true && checks.counts['datacenters lost'] > 0) {
       this.restartCrashedHosts()
-      await world.flowUntil(
+      await world.runAsyncUntil(
         () => this.isFullyConverged && canRunRemovalEpisode(world),
         BOOTSTRAP_TIMEOUT_MS,
         250,
@@ -610,7 +613,7 @@ export class RingRun {
     const until = world.now + waiting * CONVERGENCE_TIMEOUT_MS
     while (world.now < until) {
       if (
-        (await world.flowUntil(
+        (await world.runAsyncUntil(
           () => checks.haveAllJoined && isRingConverged(world),
           OPERATOR_INTERVAL_MS,
           250,
@@ -630,7 +633,7 @@ export class RingRun {
     for (let i = 0; i < MAX_FINDINGS_FOLLOWED; i++) {
       await adviceFollower.followNextFinding()
       if (
-        (await world.flowUntil(
+        (await world.runAsyncUntil(
           () => adviceFollower.openFindings.length === 0,
           ADVICE_TIMEOUT_MS,
           1000,
@@ -684,10 +687,10 @@ export class RingRun {
     if (checks.corruptRowCount > 0 && !(await this.checkAllRowsReadable('ALL'))) return
     // The slowest replicas respond to a write long after the client has its result.
     const isDone = (): boolean => !checks.hasPendingWrites && this.clients.isIdle
-    await world.flowUntil(isDone, MAX_WRITE_RESPONSE_MS, 250)
+    await world.runAsyncUntil(isDone, MAX_WRITE_RESPONSE_MS, 250)
     for (const host of world.live)
       world.drive(host, (node, now) => (node instanceof DataNode ? node.failPendingCalls(now) : []))
-    await world.flow(0)
+    await world.runAsync(0)
     checks.checkAtEnd()
     await this.checkSnapshot()
     if (this.scenario.engine?.perRow !== undefined) await this.awaitHandover()
@@ -712,7 +715,7 @@ export class RingRun {
     // Repair is blocked by lost members until they are removed.
     for (let i = 0; i < MAX_REMOVAL_ATTEMPTS && !this.isFullyConverged; i++) {
       await this.intervene()
-      await world.flowUntil(() => this.isFullyConverged, OPERATOR_INTERVAL_MS, 250)
+      await world.runAsyncUntil(() => this.isFullyConverged, OPERATOR_INTERVAL_MS, 250)
     }
     if (!this.isFullyConverged && checks.exemptions.allow('no repair while a member is gone'))
       return
@@ -791,7 +794,7 @@ export class RingRun {
     let backlog: number
     do {
       backlog = this.storedHintCount
-      if ((await this.world.flowUntil(isSaved, REPAIR_TIMEOUT_MS, 250)) !== undefined) return
+      if ((await this.world.runAsyncUntil(isSaved, REPAIR_TIMEOUT_MS, 250)) !== undefined) return
     } while (
       this.storedHintCount < backlog &&
       this.hasSurvivingQuorums &&
@@ -820,13 +823,14 @@ export class RingRun {
   private async awaitEqualReplicas(): Promise<boolean> {
     const { world, checks } = this
     const isDone = (): boolean => this.shouldStop || checks.unrepairedRows.length === 0
-    if ((await world.flowUntil(isDone, REPAIR_TIMEOUT_MS, 250)) !== undefined)
+    if ((await world.runAsyncUntil(isDone, REPAIR_TIMEOUT_MS, 250)) !== undefined)
       return !this.shouldStop
     // Ranges may be moving to a node that requested to join and was then lost.
     await this.intervene()
     // Repair skips rows with future timestamps until that time arrives.
     this.isWaiting = true
-    const isLate = (await world.flowUntil(isDone, FUTURE_ROW_REPAIR_TIMEOUT_MS, 1000)) === undefined
+    const isLate =
+      (await world.runAsyncUntil(isDone, FUTURE_ROW_REPAIR_TIMEOUT_MS, 1000)) === undefined
     this.isWaiting = false
     if (!isLate) return true
     for (const what of checks.unrepairedRows)
@@ -841,7 +845,7 @@ export class RingRun {
   private async awaitHandover(): Promise<boolean> {
     const { world, checks } = this
     const isDone = (): boolean => this.shouldStop || checks.rowsAtFormerReplicas.length === 0
-    if ((await world.flowUntil(isDone, REPAIR_TIMEOUT_MS, 250)) !== undefined)
+    if ((await world.runAsyncUntil(isDone, REPAIR_TIMEOUT_MS, 250)) !== undefined)
       return !this.shouldStop
     for (const what of checks.rowsAtFormerReplicas)
       checks.reportViolation('repair', world.host('n1'), `${what} after all rounds`)
@@ -865,7 +869,7 @@ export class RingRun {
     const { unread } = this.clients.readAll(level)
     const listOverdue = (): string[] =>
       [...unread].filter((key) => checks.newest && hasReplicaQuorum(world, checks.newest, key))
-    await world.flowUntil(() => listOverdue().length === 0, READ_ALL_TIMEOUT_MS, 250)
+    await world.runAsyncUntil(() => listOverdue().length === 0, READ_ALL_TIMEOUT_MS, 250)
     const overdue = listOverdue()
     for (let i = overdue.length; i < unread.size; i++)
       checks.exemptions.allow('a row without a majority of its replicas cannot be read')
@@ -899,7 +903,7 @@ export class RingRun {
     const { world } = this
     if (span <= 0) return
     this.nodeMillis += span * world.live.length
-    await world.flow(span)
+    await world.runAsync(span)
   }
 
   private announceDiskLoss(action: RingAction): void {

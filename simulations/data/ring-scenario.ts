@@ -206,7 +206,7 @@ export function performAction(
     case 'request': {
       const host = world.host(action.by)
       const change = toRingChange(world, action.request, action.by)
-      return change && world.tell(host, { kind: 'intend', wish: change })
+      return change && world.sendCommand(host, { kind: 'intend', wish: change })
     }
     case 'replace': {
       const host = world.host(action.by)

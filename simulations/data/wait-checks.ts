@@ -29,7 +29,7 @@ const MAX_QUIET_PERIODS = 5
 export async function checkWaits(world: World, checks: RingChecks): Promise<void> {
   for (let i = 0, before; i < MAX_QUIET_PERIODS && before !== checks.newest; i++) {
     before = checks.newest
-    await world.flow(QUIET_MS)
+    await world.runAsync(QUIET_MS)
   }
   const record = checks.newest
   const host = world.live.find(({ node }) => node?.record?.record.epoch === record?.epoch)

@@ -129,17 +129,17 @@ function simulateFailover({ stores, news, seed }: LessonValues, wait: number): F
   scheduleFault(kernel, CRASH_AT_MS + ELECTION_MS, { kind: 'start', nodes })
   const moved: number[] = []
   for (let time = 0; time <= END_MS; time += SAMPLE_INTERVAL_MS) {
-    moved.push(countMoves(kernel.told))
+    moved.push(countMoves(kernel.events))
     kernel.run(SAMPLE_INTERVAL_MS)
   }
   const before = at(moved, CRASH_AT_MS / SAMPLE_INTERVAL_MS)
-  const next = kernel.told.find(
+  const next = kernel.events.find(
     ({ at: time, event }) => time > CRASH_AT_MS && event.kind === 'decides',
   )
   return {
     cumulativeMoves: moved,
     movesBeforeCrash: before,
-    movesAfterCrash: countMoves(kernel.told) - before,
+    movesAfterCrash: countMoves(kernel.events) - before,
     timeWithoutDecisions: (next?.at ?? END_MS) - CRASH_AT_MS,
   }
 }

@@ -134,18 +134,18 @@ function runTrial({ nodes, wait, delay }: LessonValues, jitter: Millis, seed: nu
   const link = { delay: { kind: 'uniform', from: delay / 3, to: delay } } as const
   const kernel = toyCluster(nodes, { seed, link }, (context) => new Voter(settings, context))
   // With too little jitter, no leader may ever be elected.
-  const first = kernel.until(() => filterLeaderEvents(kernel.told).length > 0, ELECTION_LIMIT_MS)
+  const first = kernel.until(() => filterLeaderEvents(kernel.events).length > 0, ELECTION_LIMIT_MS)
   if (first === undefined) return { time: Infinity, splitVotes: Infinity }
   kernel.run(CRASH_DELAY_MS + (seed % 50))
-  const leader = filterLeaderEvents(kernel.told).at(-1)
-  const from = { at: kernel.now, told: kernel.told.length }
+  const leader = filterLeaderEvents(kernel.events).at(-1)
+  const from = { at: kernel.now, told: kernel.events.length }
   scheduleFault(kernel, 0, { kind: 'crash', nodes: [leader?.by ?? 'n1'] })
   const found = kernel.until(
-    () => filterLeaderEvents(kernel.told.slice(from.told)).length > 0,
+    () => filterLeaderEvents(kernel.events.slice(from.told)).length > 0,
     ELECTION_LIMIT_MS,
     10,
   )
-  const since = kernel.told.slice(from.told)
+  const since = kernel.events.slice(from.told)
   const next = filterLeaderEvents(since)[0]
   if (found === undefined || next === undefined) return { time: Infinity, splitVotes: Infinity }
   const candidateTerms = new Set(

@@ -73,9 +73,9 @@ function simulateRumor(rumor: RumorOptions): RumorResult {
   startRumor(kernel)
   // Stop in the middle of a round, when its messages have arrived and the next has not begun.
   kernel.run(ROUND_MS / 2)
-  kernel.until(() => kernel.told.length === rumor.nodes - 1, MAX_ROUNDS * ROUND_MS, ROUND_MS)
+  kernel.until(() => kernel.events.length === rumor.nodes - 1, MAX_ROUNDS * ROUND_MS, ROUND_MS)
   return {
-    receiptRounds: [0, ...kernel.told.map(({ at: time }) => Math.ceil(time / ROUND_MS))],
+    receiptRounds: [0, ...kernel.events.map(({ at: time }) => Math.ceil(time / ROUND_MS))],
     messages: kernel.hosts.reduce((sum, { packetsSent }) => sum + packetsSent, 0),
   }
 }

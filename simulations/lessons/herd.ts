@@ -112,7 +112,7 @@ export const herdLesson = defineLesson(
 function simulateRebalance(stores: number, settings: StoreSettings, seed: number): RebalanceResult {
   const kernel = toyCluster(stores, { seed }, (context) => new Store(settings, context))
   const emptyStore = at(kernel.hosts, stores - 1)
-  kernel.tell(emptyStore, ['hold', '0'])
+  kernel.sendCommand(emptyStore, ['hold', '0'])
   const newStoreLoads: number[] = []
   for (let time = 0; time <= END_MS; time += SAMPLE_INTERVAL_MS) {
     newStoreLoads.push(emptyStore.node?.load ?? 0)
@@ -120,7 +120,7 @@ function simulateRebalance(stores: number, settings: StoreSettings, seed: number
   }
   const loads = kernel.hosts.map(({ node }) => node?.load ?? 0)
   const mean = loads.reduce((sum, load) => sum + load, 0) / stores
-  return { newStoreLoads, moves: kernel.told.length, imbalance: Math.max(...loads) / mean }
+  return { newStoreLoads, moves: kernel.events.length, imbalance: Math.max(...loads) / mean }
 }
 
 function plotNewStoreLoad(

@@ -124,26 +124,26 @@ function simulateJoin(
   const others = kernel.hosts.slice(1, nodes - 1).map(({ name }) => name)
   const from = kernel.hosts.map(({ name }) => name)
   scheduleFault(kernel, 0, { kind: 'cut', from, to: [at(others, 0)], span: deaf })
-  kernel.tell(joiner, ['learn'])
+  kernel.sendCommand(joiner, ['learn'])
   for (let i = 0; i * WRITE_INTERVAL_MS < END_MS; i++) {
     const host = kernel.host(at(others, i % others.length))
-    kernel.after(i * WRITE_INTERVAL_MS, () => kernel.tell(host, ['write', String(i)]))
+    kernel.after(i * WRITE_INTERVAL_MS, () => kernel.sendCommand(host, ['write', String(i)]))
   }
   const owner = at(kernel.hosts, 0)
   // With fencing, the old owner learns the new ring before streaming starts.
-  if (fence) kernel.after(delay, () => kernel.tell(owner, ['learn']))
+  if (fence) kernel.after(delay, () => kernel.sendCommand(owner, ['learn']))
   let unaware = 0
   kernel.after(delay, () => {
     unaware = kernel.hosts.filter(({ node }) => node?.knows === false).length
   })
   kernel.run(END_MS)
-  const eventsAfterStreaming = kernel.told.filter(
+  const eventsAfterStreaming = kernel.events.filter(
     ({ by, at: time }) => by === owner.name && time > delay,
   )
   const stored = eventsAfterStreaming.filter(({ event }) => event.kind === 'kept')
   return {
     lost: stored.filter(({ event }) => event.ring === 'old').length,
-    rejected: kernel.told.filter(({ event }) => event.kind === 'refused').length,
+    rejected: kernel.events.filter(({ event }) => event.kind === 'refused').length,
     unaware,
   }
 }

@@ -135,7 +135,7 @@ function collectObserverBands(
   observer: string,
   subject: Address,
 ): Band[] {
-  const changes = kernel.told.filter(({ by, event }) => by === observer && event.peer === subject)
+  const changes = kernel.events.filter(({ by, event }) => by === observer && event.peer === subject)
   const bands: Band[] = []
   let [from, state] = [0, 0]
   for (const { at: time, event } of changes) {

@@ -135,10 +135,10 @@ function measureReads(
   )
   const client = at(kernel.hosts, replicas)
   for (let i = 0; i < writes; i++) {
-    kernel.tell(client, ['write'])
+    kernel.sendCommand(client, ['write'])
     kernel.run(WRITE_INTERVAL_MS)
   }
-  const reads = kernel.told.map(({ event }) => event)
+  const reads = kernel.events.map(({ event }) => event)
   return {
     stale: reads.filter(({ stale }) => stale).length / reads.length,
     median: quantile(

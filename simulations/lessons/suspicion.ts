@@ -137,12 +137,12 @@ function simulateDetector(
   })
   scheduleFault(kernel, CRASH_AT_MS, { kind: 'crash', nodes: [victim.name] })
   kernel.run(END_MS)
-  const early = kernel.told.filter(({ at: time, event }) => event.own && time < CRASH_AT_MS)
+  const early = kernel.events.filter(({ at: time, event }) => event.own && time < CRASH_AT_MS)
   const falseDeaths = new Set(early.map(({ event }) => `${event.peer} ${event.incarnation}`))
   const detections = kernel.hosts
     .filter((host) => host !== victim)
     .map(({ name }) =>
-      kernel.told.find(
+      kernel.events.find(
         ({ at: time, by, event }) =>
           time >= CRASH_AT_MS && by === name && event.peer === victim.address,
       ),

@@ -94,12 +94,12 @@ function measureCost(wait: Millis, loss: number, slow: number, nodes: number, se
   const victim = at(kernel.hosts, nodes - 1)
   scheduleFault(kernel, CRASH_AT_MS, { kind: 'crash', nodes: [victim.name] })
   kernel.run(END_MS)
-  const alarms = kernel.told.filter(
+  const alarms = kernel.events.filter(
     ({ at: time, event }) => time < CRASH_AT_MS && event.kind === 'down',
   )
   const detection = kernel.hosts
     .filter((host) => host !== victim)
-    .map(({ name }) => findDetectionSeconds(kernel.told, name, victim.address))
+    .map(({ name }) => findDetectionSeconds(kernel.events, name, victim.address))
   return {
     falseAlarms: alarms.length / (CRASH_AT_MS / 60_000),
     detectionSeconds: Math.max(...detection),

@@ -178,7 +178,7 @@ export class SimulatedLockClients {
       this.checks.count('commands timed out')
       this.removeClient(client, false, 0)
       world.whenAwake(host, startCount, CLIENT_STOP_MS, () => {
-        world.tell(host, { kind: 'lock.release', claims: [claim] })
+        world.sendCommand(host, { kind: 'lock.release', claims: [claim] })
         if (client.isFinal) this.requestFinalLocks(host, [client.name], client.holdMs)
         else this.pauses.schedule(host, startCount, () => this.requestRandomLocks(host))
       })
@@ -210,7 +210,7 @@ export class SimulatedLockClients {
   private releaseAndContinue(client: SimulatedLockClient, outcome: LockCount): void {
     this.checks.count(outcome)
     this.removeClient(client)
-    this.world.tell(client.host, { kind: 'lock.release', claims: [client.claim] })
+    this.world.sendCommand(client.host, { kind: 'lock.release', claims: [client.claim] })
     this.pauses.schedule(client.host, client.startCount, () => this.requestRandomLocks(client.host))
   }
 
@@ -256,7 +256,7 @@ export class SimulatedLockClients {
       const timeout: Millis = this.random.between(0, 2 * this.load.hold)
       this.world.whenAwake(host, startCount, timeout, () => this.cancelRequest(client))
     }
-    this.world.tell(host, { kind: 'lock.acquire', claims })
+    this.world.sendCommand(host, { kind: 'lock.acquire', claims })
   }
 
   /**

@@ -121,7 +121,7 @@ class LockRun {
       this.random.fork('texts'),
       scenario.register,
     )
-    world.onTold = ({ by, event }) => {
+    world.onEvent = ({ by, event }) => {
       if (event.kind === 'lock.unanswered' && event.query === LIST_QUERY_ID)
         this.listTimedOut = true
       this.clients.handleEvent(world.host(by), event)
@@ -168,7 +168,7 @@ class LockRun {
       case 'new generation':
         checks.count('agents in a new generation')
         return fault.nodes.forEach((name) =>
-          world.tell(world.host(name), { kind: 'new generation' }),
+          world.sendCommand(world.host(name), { kind: 'new generation' }),
         )
       case 'reconfigure':
         if (!world.configurations.reconfigure(this.findEligibleVoters(fault.nodes))) return
@@ -246,7 +246,7 @@ class LockRun {
     if (host.node === undefined) return
     checks.count('agents drained')
     clients.stopOnHost(host)
-    world.tell(host, { kind: 'lock.end' })
+    world.sendCommand(host, { kind: 'lock.end' })
     const startCount = host.startCount
     world.after(DRAIN_MS, () => host.startCount === startCount && world.crash(host))
     world.after(DRAIN_MS + durationMs, () => {
@@ -407,7 +407,7 @@ class LockRun {
       after: randomName(),
       prefix: randomName(),
     } as const
-    world.tell(random.pick(world.live), { ...query, most: 10 })
+    world.sendCommand(random.pick(world.live), { ...query, most: 10 })
     world.run(LIST_TIMEOUT_MS)
     if (this.listTimedOut)
       checks.reportViolation('list', 'all', `nobody answers ${JSON.stringify(query)}`)

@@ -77,7 +77,7 @@ export class LockWorld extends Kernel<LockAgent, LockInput, LockEvent> {
   private readonly addresses = new Map<HostId, Address>()
 
   constructor(options: LockWorldOptions) {
-    super({ ...options, birth: (host, now, random) => this.createAgent(host, now, random) })
+    super({ ...options, createMachine: (host, now, random) => this.createAgent(host, now, random) })
     this.settings = options
     this.deliveryRandom = this.random.fork('news')
     for (const name of options.agents) {
@@ -137,7 +137,7 @@ export class LockWorld extends Kernel<LockAgent, LockInput, LockEvent> {
    * delay.
    */
   start(host: VirtualLockHost): void {
-    this.begin(host, [{ kind: 'reconfigure', configuration: this.getConfiguration(host) }])
+    this.startProcess(host, [{ kind: 'reconfigure', configuration: this.getConfiguration(host) }])
     this.scheduleRecordDelivery(host)
   }
 
@@ -156,7 +156,7 @@ export class LockWorld extends Kernel<LockAgent, LockInput, LockEvent> {
    */
   deliverRecord(host: VirtualLockHost, index: number): void {
     this.recordIndexByHost.set(host, index)
-    this.tell(host, { kind: 'reconfigure', configuration: this.getConfiguration(host) })
+    this.sendCommand(host, { kind: 'reconfigure', configuration: this.getConfiguration(host) })
   }
 
   /** Makes the next start of an agent use an earlier ring record, as a stale disk does. */

@@ -101,7 +101,7 @@ export class ValueWriters {
     const operation = this.checks.startOperation(host.name, isWrite ? token : null, query)
     writer.operation = operation
     this.pending.set(query, writer)
-    this.world.tell(
+    this.world.sendCommand(
       host,
       isWrite
         ? {

@@ -27,8 +27,8 @@ export class LockWorkload {
 
   constructor(world: World) {
     this.world = world
-    const previousListener = world.onTold
-    world.onTold = (emitted) => {
+    const previousListener = world.onEvent
+    world.onEvent = (emitted) => {
       previousListener(emitted)
       const { event } = emitted
       if (!isLockEvent(event) || !('claim' in event)) return
@@ -48,7 +48,7 @@ export class LockWorkload {
       if (!isAlive(each)) this.requests.delete(claim)
       else if (each.isHeld) {
         this.requests.delete(claim)
-        this.world.tell(each.host, { kind: 'lock.release', claims: [claim] })
+        this.world.sendCommand(each.host, { kind: 'lock.release', claims: [claim] })
       }
     }
     for (const host of this.world.hosts) if (host.node !== undefined) this.requestLocks(host)
@@ -76,7 +76,7 @@ export class LockWorkload {
     }))
     for (const { claim, name } of claims)
       this.requests.set(claim, { host, node, name, isHeld: false })
-    if (claims.length > 0) this.world.tell(host, { kind: 'lock.acquire', claims })
+    if (claims.length > 0) this.world.sendCommand(host, { kind: 'lock.acquire', claims })
   }
 }
 

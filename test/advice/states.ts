@@ -114,11 +114,11 @@ function withRestoredDisks(count: number, hostIndexes: readonly number[]): Boots
 function publishFinding(world: World, host: VirtualHost, code: FindingCode, what: string): void {
   const finding = { code, grave: true, what, ...createAdvice('Fix it.') }
   const value = encodeFindings([finding])
-  world.tell(host, { kind: 'publish', key: FINDINGS_METADATA_KEY, value })
+  world.sendCommand(host, { kind: 'publish', key: FINDINGS_METADATA_KEY, value })
 }
 
 function clearFindings(world: World, host: VirtualHost): void {
-  world.tell(host, { kind: 'publish', key: FINDINGS_METADATA_KEY, value: null })
+  world.sendCommand(host, { kind: 'publish', key: FINDINGS_METADATA_KEY, value: null })
 }
 
 function withPartition(
@@ -185,7 +185,11 @@ function withWipedNode(count: number): Scenario {
 }
 
 function publishEncryption(world: World, host: VirtualHost, keyState: string): void {
-  world.tell(host, { kind: 'publish', key: ENCRYPTION_METADATA_KEY, value: encodeUtf8(keyState) })
+  world.sendCommand(host, {
+    kind: 'publish',
+    key: ENCRYPTION_METADATA_KEY,
+    value: encodeUtf8(keyState),
+  })
 }
 
 /**
@@ -410,14 +414,14 @@ function withPendingReplacement(): Scenario {
   const { world, hosts } = withCrashedNodes(3, 1, 2)
   const replacement = world.add('n4')
   replacement.replaces = 'n3'
-  const previousListener = world.onTold
+  const previousListener = world.onEvent
   const publish = (value: Uint8Array | null): void =>
-    world.tell(replacement, { kind: 'publish', key: FINDINGS_METADATA_KEY, value })
+    world.sendCommand(replacement, { kind: 'publish', key: FINDINGS_METADATA_KEY, value })
   const findings = {
     report: (finding: Finding) => publish(encodeFindings([finding], FEATURE_LEVELS.findingSteps)),
     clear: () => publish(null),
   }
-  world.onTold = (emitted) => {
+  world.onEvent = (emitted) => {
     previousListener(emitted)
     const record = (): RingRecord | undefined => replacement.node?.record?.record
     if (emitted.by === replacement.name && !isLockEvent(emitted.event))
@@ -544,11 +548,11 @@ function withLaggingReplica(): Scenario {
   const [first] = hosts
   const value = encodeMissedWrites([missed])
   if (first !== undefined)
-    world.tell(first, { kind: 'publish', key: MISSED_WRITES_METADATA_KEY, value })
+    world.sendCommand(first, { kind: 'publish', key: MISSED_WRITES_METADATA_KEY, value })
   world.run(3000)
   const fix = (): void => {
     if (first !== undefined)
-      world.tell(first, { kind: 'publish', key: MISSED_WRITES_METADATA_KEY, value: null })
+      world.sendCommand(first, { kind: 'publish', key: MISSED_WRITES_METADATA_KEY, value: null })
   }
   return { world, hosts, applyManualFix: fix }
 }
@@ -592,7 +596,7 @@ function duringLeaseGracePeriod(): Scenario {
     const resetAt = 1_700_000_000_000 + world.now
     const findings = [createFinding('locks.resting', { resetAt, until: resetAt + 60_000 })]
     const value = encodeFindings(findings, FEATURE_LEVELS.findingSteps)
-    world.tell(host, { kind: 'publish', key: FINDINGS_METADATA_KEY, value })
+    world.sendCommand(host, { kind: 'publish', key: FINDINGS_METADATA_KEY, value })
   }
   world.run(3000)
   return { world, hosts }

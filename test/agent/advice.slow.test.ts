@@ -120,7 +120,7 @@ function clusterWithDeadSoleReadReplica(): BootstrappedCluster {
     first.node?.record?.record.moves[0]?.stage === wanted
   world.until(() => (joiningHost.node?.ringView().copies.length ?? 0) > 0, 30_000)
   for (const { move } of joiningHost.node?.ringView().copies ?? [])
-    world.tell(joiningHost, { kind: 'copied', move })
+    world.sendCommand(joiningHost, { kind: 'copied', move })
   world.until(isAt('read-new'), 30_000, 1)
   world.crash(joiningHost)
   world.run(10_000)

@@ -22,12 +22,12 @@ export function createVirtualAgentSources(world: World, host: VirtualHost): Agen
     ring,
     // The simulated cluster has no rows to repair.
     triggerRepair: () => Promise.resolve({ notified: [host.hostId], unreachable: [] }),
-    addSeeds: (seeds) => world.tell(host, { kind: 'seeds', addresses: seeds }),
+    addSeeds: (seeds) => world.sendCommand(host, { kind: 'seeds', addresses: seeds }),
     evidence: (hostId) => node().evidence(hostId),
     command: (command) => {
-      const before = world.told.length
-      world.tell(host, command)
-      const rejections = world.told
+      const before = world.events.length
+      world.sendCommand(host, command)
+      const rejections = world.events
         .slice(before)
         .flatMap(({ event }) => (event.kind === 'command.refused' ? [event] : []))
       return rejections[0]

@@ -232,7 +232,7 @@ test('a publish command cannot overwrite the token metadata of a node', () => {
   const { world, hosts } = formCluster(3, { seed: 3 })
   const owner = nth(hosts, 0)
   const before = createRingStatus(getGossipView(world, owner)).nodes
-  world.tell(owner, { kind: 'publish', key: TOKENS_METADATA_KEY, value: new Uint8Array(8) })
+  world.sendCommand(owner, { kind: 'publish', key: TOKENS_METADATA_KEY, value: new Uint8Array(8) })
   world.run(3000)
   const after = createRingStatus(getGossipView(world, nth(hosts, 1))).nodes
   expect(after.map(({ tokens }) => tokens)).toEqual(before.map(({ tokens }) => tokens))

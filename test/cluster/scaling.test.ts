@@ -37,7 +37,7 @@ test('a voter looks up only a few members when one leaves', () => {
   world.settle(world.hosts)
   const others = world.hosts.filter(({ name }) => !voters.includes(name))
   const forget = (index: number): void =>
-    world.tell(voter, { kind: 'ban', hostId: at(others, index).hostId, as: 'left' })
+    world.sendCommand(voter, { kind: 'ban', hostId: at(others, index).hostId, as: 'left' })
   forget(0)
   const lookups = jest.spyOn(MemberTable.prototype, 'indexOfHost')
   forget(1)
@@ -50,7 +50,7 @@ test('a node without a ring does not iterate over all members when one leaves', 
   const world = createWorld()
   world.settle(world.hosts)
   const iterations = jest.spyOn(Peers.prototype, 'all')
-  world.tell(world.host('n0'), { kind: 'ban', hostId: world.host('n1').hostId, as: 'left' })
+  world.sendCommand(world.host('n0'), { kind: 'ban', hostId: world.host('n1').hostId, as: 'left' })
   expect(world.host('n0').node?.table.present).toBe(NODES - 1)
   expect(iterations).not.toHaveBeenCalled()
 })

@@ -82,7 +82,7 @@ export class Scene {
     const link = { delay: { kind: 'constant', of: 1 } } as const
     const world = new World({ seed: SEED, link, settings: this.settings })
     world.network.onSent = (sent) => this.onSent(sent)
-    world.onTold = ({ by, event }) => this.onEvent(by, event)
+    world.onEvent = ({ by, event }) => this.onEvent(by, event)
     return world
   }
 

@@ -32,7 +32,7 @@ function countGossipedMembers(
   world.start(joiner)
   beforeJoin?.(world, joiner)
   gossiped.clear()
-  world.tell(joiner, { kind: 'seeds', addresses: world.seedsOf(joiner) })
+  world.sendCommand(joiner, { kind: 'seeds', addresses: world.seedsOf(joiner) })
   world.run(100)
   const { live } = world
   expect(live.filter(({ node }) => node?.table.present !== live.length)).toEqual([])
@@ -56,10 +56,10 @@ test('tombstones do not count toward the large-cluster threshold', () => {
     for (const host of world.hosts.slice(10, joiner.index)) {
       world.crash(host)
       for (const each of world.hosts.slice(0, 10))
-        world.tell(each, { kind: 'ban', hostId: host.hostId, as: 'removed' })
+        world.sendCommand(each, { kind: 'ban', hostId: host.hostId, as: 'removed' })
     }
     // After the restart, the node loads the tombstones from its disk.
-    world.tell(joiner, { kind: 'seeds', addresses: world.seedsOf(joiner) })
+    world.sendCommand(joiner, { kind: 'seeds', addresses: world.seedsOf(joiner) })
     world.run(10_000)
     world.crash(joiner)
     world.start(joiner)

@@ -53,12 +53,12 @@ test('a rollback does not wait for a lost datacenter that has most replicas, and
     ],
   })
   const { world } = run
-  const { onTold } = world
+  const { onEvent } = world
   // dc1 is lost while a majority of the old replicas, all in dc1, is still in the first stage.
   const lost = (): VirtualHost[] => listHostsIn(run, 'dc1')
   let isLost = false
-  world.onTold = (emitted) => {
-    onTold(emitted)
+  world.onEvent = (emitted) => {
+    onEvent(emitted)
     const stage = world.host(emitted.by).node?.record?.record.moves[0]?.stage
     if (isLost || stage !== 'read-new') return
     isLost = true
@@ -97,7 +97,7 @@ test.each([
       }).length
 
     for (const host of away) world.crash(host)
-    await world.flow(DETECTION_MS)
+    await world.runAsync(DETECTION_MS)
     const outcomes: string[] = []
     const write = async (keyValue: KeyValue, key: string): Promise<void> => {
       const row = { keyspace: KEYSPACE, key: encodeUtf8(key), value: encodeUtf8('new') }
@@ -108,15 +108,15 @@ test.each([
       world.drive(world.host('n4'), (node, now) =>
         node instanceof DataNode ? node.coordinate((store) => void write(store, key), now) : [],
       )
-    await world.flow(3000)
+    await world.runAsync(3000)
     for (const host of listHostsIn(run, 'dc2')) world.crash(host)
     for (const host of away) world.start(host, world.seedsOf(host))
-    await world.flow(DETECTION_MS)
+    await world.runAsync(DETECTION_MS)
     expect(outcomes).toEqual(keys.map(() => 'written'))
     expect(survivors.map(countRows)).toEqual([40, 0, 0])
 
     removeDatacenter(world, world.host('n1'), 'dc2')
-    await world.flowUntil(() => checks.newest?.members.length === 3, 60_000, 250)
+    await world.runAsyncUntil(() => checks.newest?.members.length === 3, 60_000, 250)
     expect(survivors.map(countRows)).toEqual([40, 40, 40])
     expect(checks.violations).toEqual([])
   },
@@ -132,17 +132,17 @@ test('the external stores of a removed datacenter that boots again are never rep
   const { world, checks } = run
   const [survivor, lost] = [world.host('n1'), listHostsIn(run, 'dc2')]
   for (const host of lost) world.crash(host)
-  await world.flow(DETECTION_MS)
+  await world.runAsync(DETECTION_MS)
   removeDatacenter(world, survivor, 'dc2')
-  await world.flowUntil(() => checks.newest?.members.length === 1, 60_000, 250)
+  await world.runAsyncUntil(() => checks.newest?.members.length === 1, 60_000, 250)
   const before = checks.quorumAckedRows
   run.clients.resume(250, (host) => host === survivor)
-  await world.flow(3000)
+  await world.runAsync(3000)
   run.clients.stop()
   expect(checks.quorumAckedRows).not.toEqual(before)
 
   for (const host of lost) world.start(host, world.seedsOf(host))
-  await world.flow(DETECTION_MS)
+  await world.runAsync(DETECTION_MS)
   expect(checks.violations).toEqual([])
   expect(world.live.map(({ name }) => name)).toEqual(['n1'])
 })

@@ -73,14 +73,14 @@ test('a rollback does not skip a partitioned joining node that is the only read 
   }
   const run = new RingRun(scenario, 1)
   const { world } = run
-  const { onTold } = world
+  const { onEvent } = world
   const isReadFrom = () => {
     const moves = world.host('n5').node?.record?.record.moves ?? []
     return moves.some(({ stage }) => stage === 'read-new')
   }
   let isCutOff = false
-  world.onTold = (emitted) => {
-    onTold(emitted)
+  world.onEvent = (emitted) => {
+    onEvent(emitted)
     if (isCutOff || emitted.by !== 'n5' || emitted.event.kind !== 'ring.changed' || !isReadFrom())
       return
     isCutOff = true

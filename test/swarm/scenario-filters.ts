@@ -39,7 +39,7 @@ export const followsAdvice: ScenarioFilter = ({ followsAdvice, steps }) =>
 /** At least four nodes bootstrap with slow links and disks, so that their ballots compete. */
 export const hasSlowBootstrap: ScenarioFilter = ({ initialSize, links, maxWriteLatency }) =>
   initialSize >= 4 &&
-  writes >= 200 &&
+  maxWriteLatency >= 200 &&
   links.some(({ link: { delay } }) => delay?.kind === 'uniform' && delay.from >= 20)
 
 /** A ring change is requested while disk writes fail on a majority of the initial nodes. */

@@ -55,7 +55,7 @@ test('a removal that the voters rejected does not take effect with the next chan
   world.network.passes = () => true
   const requester = nth(hosts, 0)
   for (const { id } of getRingView(requester).localRequests)
-    world.tell(requester, { kind: 'withdraw', id })
+    world.sendCommand(requester, { kind: 'withdraw', id })
   world.run(60_000)
   const lost = findEvents(world, 'ring.lost').map(({ event }) => event)
   expect(lost).toMatchObject([{ reason: expect.stringContaining('n5 still answers') }])

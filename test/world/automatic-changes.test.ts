@@ -45,7 +45,7 @@ function createRing(settings: Readonly<Record<string, string>> = {}) {
   const stream = (): void => {
     for (const host of world.live.filter(({ name }) => !slow.has(name)))
       for (const { move } of host.node?.ringView().copies ?? [])
-        world.tell(host, { kind: 'copied', move })
+        world.sendCommand(host, { kind: 'copied', move })
     world.after(2 * SECOND, stream)
   }
   stream()
@@ -57,7 +57,7 @@ function createRing(settings: Readonly<Record<string, string>> = {}) {
     slow,
     start: (host: VirtualHost) => world.start(host, world.seedsOf(host)),
     stop: (host: VirtualHost) => {
-      world.tell(host, { kind: 'drain' })
+      world.sendCommand(host, { kind: 'drain' })
       world.run(2 * SECOND)
       world.crash(host)
     },
@@ -113,7 +113,8 @@ describe('autoReplace', () => {
     for (const host of world.live) world.stall(host, 10 * MINUTE)
     const since = world.now
     world.run(10 * MINUTE - 1)
-    for (const host of world.live) world.tell(host, { kind: 'behind', epoch: 0, by: n1.hostId })
+    for (const host of world.live)
+      world.sendCommand(host, { kind: 'behind', epoch: 0, by: n1.hostId })
     // A request to remove n4 would be published as metadata, even if it were withdrawn at once.
     expect(findEvents(world, 'member.facts', since)).toEqual([])
     expect(findEvents(world, 'node.stalled', since)).toHaveLength(3)
@@ -140,7 +141,7 @@ describe('autoReplace', () => {
 
   test('keeps a node that left on purpose, also after gossip has forgotten it', () => {
     const { world, hosts, n4, start, listBans } = createRing(AUTO_REPLACE)
-    world.tell(n4, { kind: 'leave' })
+    world.sendCommand(n4, { kind: 'leave' })
     world.run(5 * SECOND)
     for (const host of hosts) world.crash(host)
     world.run(80 * HOUR)

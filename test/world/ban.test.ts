@@ -17,7 +17,7 @@ function crashAndBan(seed: number, as: 'removed' | 'left') {
   const victim = nth(hosts, 4)
   world.crash(victim)
   world.run(8000)
-  world.tell(nth(hosts, 0), { kind: 'ban', hostId: victim.hostId, as })
+  world.sendCommand(nth(hosts, 0), { kind: 'ban', hostId: victim.hostId, as })
   world.run(3000)
   return { world, hosts, victim, observedStates: listObservedStates(world, world.live, victim) }
 }
@@ -59,7 +59,7 @@ describe.each(seeds(1, 2))('a dead member that is removed (seed %i)', (seed) => 
 test('a member banned while it lives stops at once (seed 3)', () => {
   const { world, hosts } = formCluster(5, { seed: 3 })
   const victim = nth(hosts, 2)
-  world.tell(nth(hosts, 0), { kind: 'ban', hostId: victim.hostId, as: 'replaced' })
+  world.sendCommand(nth(hosts, 0), { kind: 'ban', hostId: victim.hostId, as: 'replaced' })
   world.run(1500)
   expect(findEvents(world, 'self.banned').map(({ event }) => event.as)).toEqual(['replaced'])
   expect(listObservedStates(world, world.live, victim)).toEqual([
@@ -75,7 +75,7 @@ test('a ban survives a full cluster restart, and the banned node cannot rejoin (
   const victim = nth(hosts, 3)
   world.crash(victim)
   world.run(8000)
-  world.tell(nth(hosts, 0), { kind: 'ban', hostId: victim.hostId, as: 'removed' })
+  world.sendCommand(nth(hosts, 0), { kind: 'ban', hostId: victim.hostId, as: 'removed' })
   world.run(3000)
   for (const host of world.live) world.crash(host)
   world.run(1000)
@@ -90,8 +90,8 @@ test('banning an unknown host or the local node is rejected with a reason (seed 
   const { world, hosts } = formCluster(2, { seed: 5 })
   const self = nth(hosts, 0)
   const unknown = '00000000-0000-0000-0000-000000000001'
-  world.tell(self, { kind: 'ban', hostId: unknown, as: 'removed' })
-  world.tell(self, { kind: 'ban', hostId: self.hostId, as: 'removed' })
+  world.sendCommand(self, { kind: 'ban', hostId: unknown, as: 'removed' })
+  world.sendCommand(self, { kind: 'ban', hostId: self.hostId, as: 'removed' })
   const reasons = findEvents(world, 'command.refused').map(({ event }) => event.reason)
   expect(reasons).toEqual(['unknown host ID', 'a node cannot ban itself'])
   world.run(3000)
@@ -103,7 +103,7 @@ test('banning an already removed member is rejected, and it stays removed (seed 
   const [victim, other] = [nth(hosts, 2), nth(hosts, 1)]
   world.crash(victim)
   const ban = (as: 'removed' | 'replaced') =>
-    world.tell(other, { kind: 'ban', hostId: victim.hostId, as })
+    world.sendCommand(other, { kind: 'ban', hostId: victim.hostId, as })
   ban('removed')
   ban('replaced')
   ban('removed')
@@ -135,7 +135,7 @@ test('removed hosts do not count toward membersMax, and new nodes still converge
     world.start(host, [nth(hosts, 0).address])
     expect(world.until(() => hasGossipConverged(world), 5000)).toBeDefined()
     world.crash(host)
-    world.tell(nth(hosts, 0), { kind: 'ban', hostId: host.hostId, as: 'removed' })
+    world.sendCommand(nth(hosts, 0), { kind: 'ban', hostId: host.hostId, as: 'removed' })
     world.run(3000)
   }
   expect(hasGossipConverged(world)).toBe(true)

@@ -37,7 +37,8 @@ function startBatch() {
   world.run(10_000)
   const finishStreams = (targets: readonly VirtualHost[]): void => {
     for (const host of targets)
-      for (const { move } of getRingView(host).copies) world.tell(host, { kind: 'copied', move })
+      for (const { move } of getRingView(host).copies)
+        world.sendCommand(host, { kind: 'copied', move })
     world.run(2000)
   }
   const listStreams = (name: string) =>
@@ -111,7 +112,8 @@ test('a majority of the voters that leaves together stays until the others have 
   for (const { hostId } of leaving) submitChange(world, n1, { kind: 'leave', hostId, force: false })
   world.run(5000)
   for (const host of staying)
-    for (const { move } of getRingView(host).copies) world.tell(host, { kind: 'copied', move })
+    for (const { move } of getRingView(host).copies)
+      world.sendCommand(host, { kind: 'copied', move })
   // The others still acknowledge the last stage, but do not learn that the batch has completed.
   world.network.passes = (_, to) =>
     !staying.includes(to) || getRingRecord(to).moves[0]?.stage !== 'read-new'

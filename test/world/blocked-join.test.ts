@@ -57,7 +57,7 @@ test.each(['left', 'removed'] as const)(
     world.crash(joiningNode)
     world.run(15_000)
     expect(getRingView(n1).pendingRequests).toHaveLength(1)
-    world.tell(n1, { kind: 'ban', hostId: joiningNode.hostId, as })
+    world.sendCommand(n1, { kind: 'ban', hostId: joiningNode.hostId, as })
     world.run(5000)
     expect(
       world.live.flatMap((host) => [
@@ -78,7 +78,7 @@ test.each(['to', 'from'])('doctor names a blocked TCP link %s a node that cannot
   const links = [{ name, hostId, address, connection: 'silent' as const }]
   const finding = createFinding('tcp.blocked', { links })
   const value = encodeFindings([finding], getRingRecord(n1).features)
-  world.tell(reporter, { kind: 'publish', key: FINDINGS_METADATA_KEY, value })
+  world.sendCommand(reporter, { kind: 'publish', key: FINDINGS_METADATA_KEY, value })
   world.run(3000)
   expect(getAdvice()).toMatchObject([{ do: 'mend' }, ...finding.steps])
 })

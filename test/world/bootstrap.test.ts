@@ -99,9 +99,9 @@ describe('ring bootstrap', () => {
     const world = new World({ seed: 6 })
     const hosts = world.boot(3)
     world.run(3000)
-    world.tell(nth(hosts, 1), { kind: 'found' })
+    world.sendCommand(nth(hosts, 1), { kind: 'found' })
     waitForRingRecord(world, hosts, ({ members }) => members.length === 3)
-    world.tell(nth(hosts, 1), { kind: 'found' })
+    world.sendCommand(nth(hosts, 1), { kind: 'found' })
     expect(findEvents(world, 'command.refused').map(({ event }) => event.reason)).toEqual([
       'this node already belongs to a ring',
     ])
@@ -111,7 +111,7 @@ describe('ring bootstrap', () => {
     const world = new World({ seed: 1, expect: 3 })
     const hosts = world.boot(2)
     world.run(3000)
-    world.tell(nth(hosts, 0), { kind: 'found' })
+    world.sendCommand(nth(hosts, 0), { kind: 'found' })
     waitForRingRecord(world, hosts, ({ members }) => members.length === 2)
     const late = world.add('n3')
     world.start(late, world.seedsOf(late))
@@ -127,7 +127,7 @@ describe('ring bootstrap', () => {
         [...hosts].sort((a, b) => (a.hostId < b.hostId ? 1 : -1)),
         0,
       )
-      world.tell(highestId, { kind: 'found' })
+      world.sendCommand(highestId, { kind: 'found' })
       const late = world.add('n4')
       world.start(late, world.seedsOf(late))
       waitForRingRecord(world, world.hosts, ({ members }) => members.length === 4)

@@ -91,7 +91,7 @@ function addAndRemoveMember(
   }
   waitForRingRecord(world, founders, (record) => record.members.length === founders.length, 60_000)
   // A real agent stops once it has been decommissioned.
-  if (host.node !== undefined) world.tell(host, { kind: 'leave' })
+  if (host.node !== undefined) world.sendCommand(host, { kind: 'leave' })
 }
 
 const cases = seeds(1, 2, 3).flatMap((seed) =>

@@ -187,7 +187,7 @@ test("a removed node's skewed clock is not reported when it tries to rejoin", ()
   const [first, removed] = [nth(hosts, 0), nth(hosts, 3)]
   world.crash(removed)
   world.run(15_000)
-  world.tell(first, { kind: 'ban', hostId: removed.hostId, as: 'removed' })
+  world.sendCommand(first, { kind: 'ban', hostId: removed.hostId, as: 'removed' })
   world.run(5000)
   restartWithClockOffset(world, removed, -YEAR_MS)
   world.run(10_000)
@@ -200,7 +200,7 @@ test('a node outvoted by two skewed clocks returns to its own once both have lef
   for (const skewed of hosts.slice(1)) world.setClock(skewed, 3_600_000)
   world.run(10_000)
   expect(getGossipView(world, accurate).clocks).toMatchObject([{ name: accurate.name }])
-  for (const skewed of hosts.slice(1)) world.tell(skewed, { kind: 'leave' })
+  for (const skewed of hosts.slice(1)) world.sendCommand(skewed, { kind: 'leave' })
   world.run(CLOCK_SAMPLE_TTL_MS + 5000)
   expect(getGossipView(world, accurate).clocks).toEqual([])
   expect(findEvents(world, 'clock.agrees').at(-1)).toMatchObject({ by: accurate.name })
@@ -216,7 +216,7 @@ test('skewed nodes whose only message is their leave are ignored, and do not out
     world.start(skewed, [accurate.address])
     world.run(100)
     world.network.passes = () => true
-    world.tell(skewed, { kind: 'leave' })
+    world.sendCommand(skewed, { kind: 'leave' })
     world.run(5000)
     expect(listObservedStates(world, [accurate], skewed)).toEqual(['unknown'])
   }

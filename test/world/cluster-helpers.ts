@@ -98,7 +98,7 @@ export function findEvents<K extends NodeEventKind>(
   kind: K,
   since = 0,
 ): EmittedEvent<K>[] {
-  return world.told.flatMap(({ at, by, event }) =>
+  return world.events.flatMap(({ at, by, event }) =>
     at >= since && isEventKind(event, kind) ? [{ at, by, event }] : [],
   )
 }

@@ -139,7 +139,7 @@ test('a crash is reported as a cut even while other nodes keep leaving (seed 1)'
   world.crash(nth(hosts, 1))
   for (const host of hosts.slice(5)) {
     world.run(2000)
-    world.tell(host, { kind: 'leave' })
+    world.sendCommand(host, { kind: 'leave' })
   }
   expect(findEvents(world, 'cut.detected').filter(({ by }) => by === 'n1')).toHaveLength(1)
 })

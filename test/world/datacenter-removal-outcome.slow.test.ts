@@ -34,10 +34,10 @@ function createCluster(
     make: (options, now) => new Node({ ...options, features }, now),
   })
   const { world } = cluster
-  world.onTold = ({ by, event }) => {
+  world.onEvent = ({ by, event }) => {
     if (event.kind !== 'ring.copy') return
     const report = { kind: 'copied', move: event.move } as const
-    world.after(STREAMING_MS, () => world.tell(world.host(by), report))
+    world.after(STREAMING_MS, () => world.sendCommand(world.host(by), report))
   }
   const replication = networkTopologyStrategy(sizes)
   submitChange(world, nth(world.hosts, 0), { kind: 'create', name: 'shop', replication })

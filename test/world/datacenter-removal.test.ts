@@ -226,7 +226,7 @@ test('a recovery that waits for a dead survivor completes once that is removed t
   world.run(DETECTION_MS)
   world.crash(dead)
   const lost = hostsIn('dc2').map(({ hostId }) => hostId)
-  world.tell(first, { kind: 'recover', lost, datacenters: ['dc2'] })
+  world.sendCommand(first, { kind: 'recover', lost, datacenters: ['dc2'] })
   world.run(DETECTION_MS)
   expect(getRingView(first).recovery?.waitingFor).toEqual([dead.hostId])
 

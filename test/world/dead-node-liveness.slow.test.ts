@@ -50,7 +50,7 @@ function bootstrapWithData(count: number, features: number, replicas = 3): Boots
 function completeStreams(world: World): void {
   for (const host of world.live)
     for (const { move } of host.node?.ringView().copies ?? [])
-      world.tell(host, { kind: 'copied', move })
+      world.sendCommand(host, { kind: 'copied', move })
   world.after(500, () => completeStreams(world))
 }
 

@@ -39,7 +39,7 @@ function runWithStreaming(world: World, seconds: number): void {
   for (let i = 0; i < seconds; i++) {
     for (const host of world.live)
       for (const { id } of host.node?.record?.record.moves ?? [])
-        world.tell(host, { kind: 'copied', move: id })
+        world.sendCommand(host, { kind: 'copied', move: id })
     world.run(1000)
   }
 }
@@ -138,7 +138,10 @@ test('lock voters that die one at a time are replaced, and a held lock stays hel
     0,
   )
   const acquire = (claim: number): void =>
-    world.tell(holder, { kind: 'lock.acquire', claims: [{ claim, name: `l${claim}`, note: '' }] })
+    world.sendCommand(holder, {
+      kind: 'lock.acquire',
+      claims: [{ claim, name: `l${claim}`, note: '' }],
+    })
   acquire(1)
   for (const victim of listVoters().slice(0, 3)) {
     world.crash(victim)

@@ -52,7 +52,7 @@ function hasExactMembers(hosts: readonly VirtualHost[]): (record: RingRecord) =>
 function canAcquireLock(world: World, host: VirtualHost): boolean {
   const since = world.now
   const requestId = Math.round(since)
-  world.tell(host, {
+  world.sendCommand(host, {
     kind: 'lock.acquire',
     claims: [{ claim: requestId, name: `at ${requestId}`, note: '' }],
   })

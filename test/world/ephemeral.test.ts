@@ -86,7 +86,7 @@ function leaveGracefully(world: World, host: VirtualHost): Millis | undefined {
   const isDecommissioned = (): boolean =>
     findEvents(world, 'ring.decommissioned', since).some(({ by }) => by === host.name)
   const elapsedMs = world.until(isDecommissioned, 10_000, 1)
-  world.tell(host, { kind: 'leave' })
+  world.sendCommand(host, { kind: 'leave' })
   world.until(() => host.node === undefined, 1000)
   return elapsedMs
 }
@@ -119,7 +119,7 @@ test("a new instance at a killed member's address can acquire locks before that 
   world.move(next, address)
   world.start(next, [by.address])
   world.run(1000)
-  world.tell(next, { kind: 'lock.acquire', claims: [{ claim: 1, name: 'free', note: '' }] })
+  world.sendCommand(next, { kind: 'lock.acquire', claims: [{ claim: 1, name: 'free', note: '' }] })
   expect(world.until(() => findEvents(world, 'lock.granted').length > 0, 1000)).toBeDefined()
   expect(listRingMembers(getRingRecord(by))).toEqual(['n1', 'n2', 'n3'])
 })
@@ -151,7 +151,7 @@ test('a member removed during a pause loses its lock and rejoins with a new host
     { claim: 1, name: 'held', note: '' },
     { claim: 2, name: 'held', note: '' },
   ]
-  world.tell(paused, { kind: 'lock.acquire', claims })
+  world.sendCommand(paused, { kind: 'lock.acquire', claims })
   world.run(1000)
   world.stall(paused, 60_000)
   world.run(65_000)
@@ -177,12 +177,15 @@ test.each([
     const { world, hosts } = bootstrapCluster(3, { seed: 1, make: createNode })
     const holder = nth(hosts, 0)
     world.run(12_000)
-    world.tell(holder, { kind: 'lock.acquire', claims: [{ claim: 1, name: 'held', note: '' }] })
+    world.sendCommand(holder, {
+      kind: 'lock.acquire',
+      claims: [{ claim: 1, name: 'held', note: '' }],
+    })
     world.run(1000)
     const lost: { why: string; hasTime: boolean }[] = []
-    const { onTold } = world
-    world.onTold = (emitted) => {
-      onTold(emitted)
+    const { onEvent } = world
+    world.onEvent = (emitted) => {
+      onEvent(emitted)
       if (emitted.event.kind !== 'lock.lost') return
       const until = assertDefined(holder.node, 'it runs').locksHeldUntil
       lost.push({
@@ -191,7 +194,7 @@ test.each([
       })
     }
     if (pauseMs > 0) world.stall(holder, pauseMs)
-    else world.tell(nth(hosts, 1), { kind: 'ban', hostId: holder.hostId, as: 'removed' })
+    else world.sendCommand(nth(hosts, 1), { kind: 'ban', hostId: holder.hostId, as: 'removed' })
     world.run(pauseMs + 5000)
     expect(lost).toMatchObject([{ hasTime }])
     expect(findEvents(world, 'self.reborn').map(({ by }) => by)).toEqual(['n1'])
@@ -250,7 +253,7 @@ test('new nodes bootstrap a new ring even long after a majority left', () => {
   const first = nth(hosts, 0)
   const formerClusterId = first.node?.ringView().clusterId
   world.run(12_000)
-  for (const host of hosts.slice(1)) world.tell(host, { kind: 'leave' })
+  for (const host of hosts.slice(1)) world.sendCommand(host, { kind: 'leave' })
   world.run(60_000)
   expect(first.node?.table.size).toBe(1)
   const liveHosts = [first, startJoiningHost(world, 'n4'), startJoiningHost(world, 'n5')]
@@ -268,7 +271,7 @@ test.each(['killed', 'shut down'])(
     expect(world.until(() => hosts.every(hasVoted), 9000, 1)).toBeDefined()
     expect(hosts.some(hasRing)).toBe(false)
     if (ending === 'killed') world.crash(nth(hosts, 0))
-    else world.tell(nth(hosts, 0), { kind: 'leave' })
+    else world.sendCommand(nth(hosts, 0), { kind: 'leave' })
     const liveHosts = [...hosts.slice(1), startJoiningHost(world, 'n4')]
     expect(world.until(() => liveHosts.every(hasRing), 30_000)).toBeDefined()
     const isComplete = (record: RingRecord): boolean =>
@@ -295,7 +298,7 @@ test('fencing tokens exceed those of earlier rings if any bootstrap node is ephe
     new Node({ ...options, ephemeral: host.name === 'n3', lockTtl: 5000 }, now)
   const { world, hosts } = bootstrapCluster(3, { seed: 6, make: createMixedNode })
   const claims = [{ claim: 1, name: 'job', note: '' }]
-  world.tell(nth(hosts, 0), { kind: 'lock.acquire', claims })
+  world.sendCommand(nth(hosts, 0), { kind: 'lock.acquire', claims })
   expect(world.until(() => findEvents(world, 'lock.granted').length > 0, 20_000)).toBeDefined()
   expect(findEvents(world, 'lock.granted')[0]?.event.token).toBeGreaterThan(1e12)
 })
@@ -379,7 +382,7 @@ test('a waiter that has outlasted many redeploys gets the lock within 2 s of its
   const claims = [{ claim: 1, name: 'job', note: '' }]
   world.run(12_000)
   for (const host of [holder, waiter]) {
-    world.tell(host, { kind: 'lock.acquire', claims })
+    world.sendCommand(host, { kind: 'lock.acquire', claims })
     world.run(1000)
   }
   let third = nth(hosts, 2)
@@ -390,7 +393,7 @@ test('a waiter that has outlasted many redeploys gets the lock within 2 s of its
     world.run(10_000)
   }
   // New lock voters do not respond until their state transfer has finished.
-  world.tell(holder, { kind: 'lock.release', claims: [1] })
+  world.sendCommand(holder, { kind: 'lock.release', claims: [1] })
   world.stall(waiter, 100)
   const since = world.now
   leaveGracefully(world, holder)
@@ -457,7 +460,7 @@ test('a node that restarts under a new identity contacts its former peers even i
   const paused = nth(hosts, 2)
   // Simulates a seed list that filled up with members from earlier restarts.
   const addresses = Array.from({ length: 64 }, (_, i) => `10.9.0.${i}:7946`)
-  world.tell(paused, { kind: 'seeds', addresses })
+  world.sendCommand(paused, { kind: 'seeds', addresses })
   world.run(12_000)
   world.stall(paused, 20_000)
   world.until(() => findEvents(world, 'self.reborn').length > 0, 40_000)

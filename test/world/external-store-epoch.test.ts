@@ -19,7 +19,7 @@ test('a movement waits until a majority of external stores serve its epoch', () 
   const { world, hosts } = bootstrapCluster(3, { seed: 1, keepsData: true })
   createShopKeyspace(world, hosts)
   const initialEpoch = getRingEpoch(nth(hosts, 0))
-  for (const host of hosts) world.tell(host, { kind: 'served', epoch: initialEpoch })
+  for (const host of hosts) world.sendCommand(host, { kind: 'served', epoch: initialEpoch })
   const n4 = startJoiningHost(world, 'n4')
   expect(
     world.until(() => hosts.every((host) => getRingEpoch(host) > initialEpoch), 20_000),
@@ -27,7 +27,7 @@ test('a movement waits until a majority of external stores serve its epoch', () 
   const joinEpoch = getRingEpoch(nth(hosts, 0))
   // All nodes have the new epoch, but a store may still be writing only to the old replicas.
   const [one, two, slow] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2)]
-  world.tell(one, { kind: 'served', epoch: joinEpoch })
+  world.sendCommand(one, { kind: 'served', epoch: joinEpoch })
   world.run(10_000)
   expect(getRingView(n4).copies).toEqual([])
   // The reported epoch survives a restart of the agent.
@@ -41,12 +41,13 @@ test('a movement waits until a majority of external stores serve its epoch', () 
   expect(laggingStores.map(({ evidence }) => evidence)).toEqual(
     ['n2', 'n3'].map((node) => ({ node, servingEpoch: initialEpoch, epoch: joinEpoch })),
   )
-  world.tell(two, { kind: 'served', epoch: joinEpoch })
+  world.sendCommand(two, { kind: 'served', epoch: joinEpoch })
   expect(world.until(() => getRingView(n4).copies.length > 0, 10_000)).toBeDefined()
   expect(getRingView(slow).served).toBe(initialEpoch)
-  for (const { move } of getRingView(n4).copies) world.tell(n4, { kind: 'copied', move })
+  for (const { move } of getRingView(n4).copies) world.sendCommand(n4, { kind: 'copied', move })
   world.until(() => getRingEpoch(one) > joinEpoch, 10_000)
-  for (const host of [one, two]) world.tell(host, { kind: 'served', epoch: getRingEpoch(one) })
+  for (const host of [one, two])
+    world.sendCommand(host, { kind: 'served', epoch: getRingEpoch(one) })
   waitForRingRecord(world, world.hosts, ({ members }) =>
     members.every(({ state }) => state === 'normal'),
   )
@@ -58,7 +59,7 @@ test("a store's first report must be the current epoch, and later reports cannot
   const first = nth(hosts, 0)
   const epoch = getRingEpoch(first)
   const reportEpoch = (reported: number | null): number | null => {
-    world.tell(first, { kind: 'served', epoch: reported })
+    world.sendCommand(first, { kind: 'served', epoch: reported })
     world.run(100)
     return getRingView(first).served
   }

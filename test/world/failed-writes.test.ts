@@ -93,7 +93,7 @@ test('finished streaming is acknowledged only after the acknowledgement has been
   world.until(() => findEvents(world, 'ring.copy').length > 0, 9000)
   fourth.diskMode = 'fails'
   const { move } = nth(findEvents(world, 'ring.copy'), 0).event
-  world.tell(fourth, { kind: 'copied', move })
+  world.sendCommand(fourth, { kind: 'copied', move })
   world.run(10_000)
   expect(listRingMembers(getRingRecord(nth(hosts, 0)))).toEqual(['n1', 'n2', 'n3', 'n4 joining'])
   fourth.diskMode = 'works'

@@ -78,9 +78,12 @@ test('two clusters that list each other as seeds stay separate (seed 3)', () => 
     foreignHost.cluster = 'elsewhere'
     world.start(foreignHost, foreignHost === first ? [] : [first.address])
   }
-  for (const host of hosts) world.tell(host, { kind: 'seeds', addresses: [first.address] })
+  for (const host of hosts) world.sendCommand(host, { kind: 'seeds', addresses: [first.address] })
   for (const foreignHost of foreignHosts) {
-    world.tell(foreignHost, { kind: 'seeds', addresses: [nth(hosts, 0).address, first.address] })
+    world.sendCommand(foreignHost, {
+      kind: 'seeds',
+      addresses: [nth(hosts, 0).address, first.address],
+    })
   }
   world.run(20_000)
   expect(hasGossipConverged(world, hosts)).toBe(true)
@@ -123,7 +126,7 @@ describe('two rings with the same cluster name', () => {
     const { world, hosts, foreignHosts } = bootstrapTwoRings(5)
     const listMemberNames = (host: VirtualHost) =>
       getGossipView(world, host).members.map(({ name }) => name)
-    world.tell(nth(hosts, 0), { kind: 'seeds', addresses: [nth(foreignHosts, 0).address] })
+    world.sendCommand(nth(hosts, 0), { kind: 'seeds', addresses: [nth(foreignHosts, 0).address] })
     world.run(40_000)
     for (const host of hosts) expect(listMemberNames(host)).toEqual(['n1', 'n2'])
     for (const foreignHost of foreignHosts)
@@ -209,13 +212,13 @@ test.each(Array.from({ length: sample(40, 8) }, (_, i) => i + 20))(
     const isSeedDown = random.int(2) === 0
     if (isSeedDown) world.crash(seedHost)
     const initialSeeds = random.int(2) === 0 ? [] : [address]
-    world.begin(newHost, [
+    world.startProcess(newHost, [
       { kind: 'seeds', addresses: initialSeeds, unresolved: true },
       { kind: 'start' },
     ])
     world.run(random.between(0, 8000))
     expect(getGossipView(world, newHost).members).toHaveLength(1)
-    world.tell(newHost, { kind: 'seeds', addresses: resolvedSeeds })
+    world.sendCommand(newHost, { kind: 'seeds', addresses: resolvedSeeds })
     world.run(random.between(0, 3000))
     if (isSeedDown) world.start(seedHost, [nth(foreignHosts, 1).address])
     waitForRingRecord(world, [...foreignHosts, newHost], ({ members }) => members.length === 3)

@@ -89,7 +89,7 @@ function hashTrace(seed: number): { hash: number; messages: number } {
   const hosts = world.boot(6)
   world.after(5000, () => hosts.slice(4).forEach((host) => world.crash(host)))
   world.run(15_000)
-  for (const { at, by, event } of world.told)
+  for (const { at, by, event } of world.events)
     hash = hashString(hash, `${at} ${by} ${serializeEvent(event)}`)
   return { hash, messages }
 }
@@ -123,7 +123,7 @@ test("a node with a small datagram limit still accepts its peers' larger datagra
   const hosts = world.boot(5)
   const value = new Uint8Array(200)
   for (const host of hosts)
-    for (const key of ['a', 'b', 'c', 'd']) world.tell(host, { kind: 'publish', key, value })
+    for (const key of ['a', 'b', 'c', 'd']) world.sendCommand(host, { kind: 'publish', key, value })
   world.run(5000)
   world.start(world.add('small'), [hosts[1]?.address ?? ''])
   expect(world.until(() => hasGossipConverged(world), 3000)).toBeDefined()

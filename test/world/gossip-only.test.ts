@@ -81,7 +81,7 @@ describe('past instances of a gossip-only member', () => {
     const app = addMember(world, 'app', nth(hosts, 0))
     world.run(2000)
     world.crash(nth(hosts, 1))
-    world.tell(app, { kind: 'leave' })
+    world.sendCommand(app, { kind: 'leave' })
     world.run(30_000)
     const { members } = getGossipView(world, nth(hosts, 0))
     expect(members.map(({ name }) => name).sort()).toEqual(['n1', 'n2'])
@@ -134,10 +134,10 @@ describe('a quick restart', () => {
     const { world, hosts } = formCluster(1, { seed: 5 })
     addMember(world, 'app', nth(hosts, 0))
     world.run(5000)
-    const since = world.told.length
+    const since = world.events.length
     injectFault(world, { kind: 'restart', nodes: ['app'], disk: 'kept' })
     world.run(50)
-    const kinds = world.told
+    const kinds = world.events
       .slice(since)
       .flatMap(({ by, event }) => (by === 'n1' ? event.kind : []))
     expect(kinds).toEqual(['member.down', 'member.up'])
@@ -216,7 +216,7 @@ test('a rejected member is told that the table is full, and joins once there is 
   )
   expect(getLibrary(late).membersAtJoin).toBeUndefined()
   expect(getGossipView(world, seed).fullTable).toEqual({ node: 'm0', maxMembers: 2 })
-  world.tell(nth(hosts, 1), { kind: 'leave' })
+  world.sendCommand(nth(hosts, 1), { kind: 'leave' })
   world.run(20_000)
   expect(listNames(seed)).toEqual(['late', 'm0'])
   expect(getLibrary(late).membersAtJoin).toHaveLength(2)
@@ -236,7 +236,7 @@ describe('when joined resolves', () => {
           ({ metadata }) => 'tokens' in metadata,
         )
         expect(complete).toHaveLength(8)
-        world.tell(late, { kind: 'leave' })
+        world.sendCommand(late, { kind: 'leave' })
       }
     },
   )
@@ -284,7 +284,7 @@ test('a leave is announced if it directly follows a change that discards deleted
   world.run(1000)
   takeEvents(seed)
   setMetadata(world, member, { b: 'x'.repeat(990) })
-  world.tell(member, { kind: 'leave' })
+  world.sendCommand(member, { kind: 'leave' })
   world.run(5000)
   expect(findEvents(world, 'self.reborn')).toHaveLength(1)
   expect(takeEvents(seed).at(-1)).toBe('leave m1')
@@ -296,9 +296,9 @@ test('a node that left does not bring back a member whose tombstone expired whil
   // The third node has the second as down, and misses its leave.
   world.crash(second)
   world.run(10_000)
-  world.tell(third, { kind: 'leave' })
+  world.sendCommand(third, { kind: 'leave' })
   world.run(1000)
-  world.tell(first, { kind: 'ban', hostId: second.hostId, as: 'left' })
+  world.sendCommand(first, { kind: 'ban', hostId: second.hostId, as: 'left' })
   world.run(20_000)
   injectFault(world, { kind: 'partition', sides: [['n3']], span: MINUTE_MS })
   world.start(third, [first.address])

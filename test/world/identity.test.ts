@@ -31,7 +31,7 @@ test('a name conflict is reported again if it recurs (seed 2)', () => {
   const twin = world.add('n2')
   world.start(twin, [nth(hosts, 0).address])
   world.run(8000)
-  world.tell(twin, { kind: 'leave' })
+  world.sendCommand(twin, { kind: 'leave' })
   world.run(8000)
   world.start(twin)
   world.run(8000)

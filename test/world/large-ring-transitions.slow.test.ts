@@ -33,7 +33,7 @@ test('a large ring changes at level 5, and a member that missed its upgrade catc
   // Preloaded metadata raises no events, so no voter sees the level that a member reported before
   // the preload, until that member's metadata changes.
   for (const host of world.hosts)
-    world.tell(host, { kind: 'publish', key: 'version', value: Uint8Array.of(6) })
+    world.sendCommand(host, { kind: 'publish', key: 'version', value: Uint8Array.of(6) })
   const first = nth(world.hosts, 0)
   submitChange(world, first, { kind: 'configure', name: 'app.count', value: '1' })
   waitForRingRecord(
@@ -74,7 +74,7 @@ test.each([
     for (const host of lost) world.crash(host)
     world.run(25_000)
     const survivor = nth(world.live, 0)
-    world.tell(survivor, {
+    world.sendCommand(survivor, {
       kind: 'recover',
       lost: lost.map(({ hostId }) => hostId),
       datacenters: [],

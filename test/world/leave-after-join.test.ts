@@ -14,17 +14,17 @@ test.each([1, 2, 3, 4, 5])(
     world.run(1000)
     world.start(bob, alice === undefined ? [] : [alice.address])
     const isBobUp = (): boolean =>
-      world.told.some(
+      world.events.some(
         ({ by, event }) => by === 'n1' && event.kind === 'member.up' && event.member.name === 'bob',
       )
     expect(world.until(isBobUp, 5000, 1)).toBeDefined()
     world.run(5)
-    world.tell(bob, { kind: 'leave' })
+    world.sendCommand(bob, { kind: 'leave' })
     world.run(20)
-    const kinds = world.told.filter(({ by }) => by === 'n1').map(({ event }) => event.kind)
+    const kinds = world.events.filter(({ by }) => by === 'n1').map(({ event }) => event.kind)
     expect(kinds).toContain('member.left')
     world.crash(bob)
     world.run(20_000)
-    expect(world.told.map(({ event }) => event.kind)).not.toContain('member.down')
+    expect(world.events.map(({ event }) => event.kind)).not.toContain('member.down')
   },
 )

@@ -63,7 +63,7 @@ const CONTACTS: Readonly<Record<string, Contact>> = {
     stepMs: 1,
     prepare(world, hosts) {
       const restarted = nth(hosts, 1)
-      world.tell(restarted, { kind: 'drain' })
+      world.sendCommand(restarted, { kind: 'drain' })
       world.run(DISSEMINATION_MS)
       world.start(restarted)
       return runUntilNextMessage(world, restarted)
@@ -106,7 +106,7 @@ function departAfterContact(
   world.network.passes = () => true
   const since = world.now
   world.run(offsetMs)
-  world.tell(departing, { kind })
+  world.sendCommand(departing, { kind })
   world.run(SEED_STALL_MS + DISSEMINATION_MS)
   const suspicions = findEvents(world, 'member.suspect', since).filter(
     ({ event }) => event.member.hostId === departing.hostId,

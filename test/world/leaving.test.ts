@@ -27,7 +27,7 @@ describe.each([
   const { world, hosts } = formCluster(count, { seed })
   const leavingNode = nth(hosts, count - 1)
   const since = world.now
-  world.tell(leavingNode, { kind: 'leave' })
+  world.sendCommand(leavingNode, { kind: 'leave' })
   world.run(10)
   const immediateEvents = findEvents(world, 'member.left', since)
   world.run(12_000)
@@ -54,7 +54,7 @@ test('all peers learn of a leave although three in ten packets are lost (seed 5)
   const { link } = world.network.links
   world.network.links.link = { ...link, loss: 0.3 }
   const leavingNode = nth(hosts, 6)
-  world.tell(leavingNode, { kind: 'leave' })
+  world.sendCommand(leavingNode, { kind: 'leave' })
   world.run(10_000)
   expect(new Set(listObservedStates(world, world.live, leavingNode))).toEqual(new Set(['left']))
   expect(findEvents(world, 'member.down')).toEqual([])
@@ -64,7 +64,7 @@ test('the only peer learns of a leave even if the first leave message is lost (s
   const { world, hosts } = formCluster(2, { seed: 12 })
   const [observer, leavingNode] = [nth(hosts, 0), nth(hosts, 1)]
   world.network.passes = () => false
-  world.tell(leavingNode, { kind: 'leave' })
+  world.sendCommand(leavingNode, { kind: 'leave' })
   world.run(50)
   world.network.passes = () => true
   world.run(10_000)
@@ -78,7 +78,7 @@ describe.each(seeds(6, 7))(
     const [leavingNode, staleNode] = [nth(hosts, 1), nth(hosts, 4)]
     world.crash(staleNode)
     world.run(8000)
-    world.tell(leavingNode, { kind: 'leave' })
+    world.sendCommand(leavingNode, { kind: 'leave' })
     world.run(8000)
     const since = world.now
     world.start(staleNode)
@@ -103,7 +103,7 @@ test('a node that left can restart with a new generation (seed 8)', () => {
   const { world, hosts } = formCluster(5, { seed: 8 })
   const leavingNode = nth(hosts, 2)
   const before = findMemberView(world, leavingNode, leavingNode.hostId)?.generation ?? 0
-  world.tell(leavingNode, { kind: 'leave' })
+  world.sendCommand(leavingNode, { kind: 'leave' })
   world.run(5000)
   world.start(leavingNode)
   expect(world.until(() => hasGossipConverged(world), 3000)).toBeDefined()
@@ -116,11 +116,11 @@ test('a node that left can rejoin in the same process without suspecting its pee
   const { world, hosts } = formCluster(5, { seed: 9 })
   const leavingNode = nth(hosts, 2)
   leavingNode.exitsOnStop = false
-  world.tell(leavingNode, { kind: 'leave' })
+  world.sendCommand(leavingNode, { kind: 'leave' })
   world.run(60_000)
   expect(listObservedStates(world, hosts, leavingNode)).toEqual(['left', 'left', 'left', 'left'])
   const since = world.now
-  world.tell(leavingNode, { kind: 'rejoin' })
+  world.sendCommand(leavingNode, { kind: 'rejoin' })
   expect(world.until(() => hasGossipConverged(world), 3000)).toBeDefined()
   world.run(8000)
   expect(findEvents(world, 'member.suspect', since)).toEqual([])
@@ -132,7 +132,7 @@ describe.each(seeds(10, 11))('a node that drains (seed %i)', (seed) => {
   const { world, hosts } = formCluster(8, { seed })
   const drained = nth(hosts, 5)
   const since = world.now
-  world.tell(drained, { kind: 'drain' })
+  world.sendCommand(drained, { kind: 'drain' })
   world.run(1000)
   const immediateEvents = findEvents(world, 'member.down', since)
   world.run(10_000)
@@ -153,7 +153,7 @@ describe.each(seeds(10, 11))('a node that drains (seed %i)', (seed) => {
 
 test('the remaining node has a correct view after its only peer leaves (seed 12)', () => {
   const { world, hosts } = formCluster(2, { seed: 12 })
-  world.tell(nth(hosts, 0), { kind: 'leave' })
+  world.sendCommand(nth(hosts, 0), { kind: 'leave' })
   world.run(10_000)
   expect(hasGossipConverged(world, [nth(hosts, 1)])).toBe(true)
 })
@@ -205,7 +205,7 @@ describe.each(seeds(13, 14))(
 test('after a generation change, a node monitors exactly the members that list it as an observer (seed 1)', () => {
   const { world, hosts } = formCluster(12, { seed: 1 })
   const rejoined = nth(hosts, 4)
-  world.tell(rejoined, { kind: 'rejoin' })
+  world.sendCommand(rejoined, { kind: 'rejoin' })
   world.run(3000)
   const { members } = getGossipView(world, rejoined)
   const observed = members.filter(({ phi }) => phi !== null)
@@ -218,7 +218,7 @@ test('the evidence log shows that a drained member announced its own shutdown (s
   const [remaining, drained] = [nth(hosts, 0), nth(hosts, 1)]
   const lastEvidence = (): string | undefined =>
     remaining.node?.evidence(drained.hostId).at(-1)?.detail
-  world.tell(drained, { kind: 'drain' })
+  world.sendCommand(drained, { kind: 'drain' })
   world.run(1000)
   expect(lastEvidence()).toBe('it announced its shutdown')
 })
@@ -226,7 +226,7 @@ test('the evidence log shows that a drained member announced its own shutdown (s
 test('after a long outage, a member that had left is not retried as a seed (seed 1)', () => {
   const { world, hosts } = formCluster(2, { seed: 1 })
   const remaining = nth(hosts, 0)
-  world.tell(nth(hosts, 1), { kind: 'leave' })
+  world.sendCommand(nth(hosts, 1), { kind: 'leave' })
   world.run(1000)
   world.crash(remaining)
   world.setClock(remaining, 4 * 86_400_000)

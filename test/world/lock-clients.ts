@@ -18,8 +18,8 @@ export class LockClients {
 
   constructor(world: World) {
     this.world = world
-    const previousListener = world.onTold
-    world.onTold = (emitted) => {
+    const previousListener = world.onEvent
+    world.onEvent = (emitted) => {
       previousListener(emitted)
       if (isLockEvent(emitted.event))
         this.events.push({ at: world.now, by: emitted.by, event: emitted.event })
@@ -29,7 +29,7 @@ export class LockClients {
   /** @returns the ID of the lock request */
   acquire(host: VirtualHost, name: string): number {
     const requestId = ++this.lastRequestId
-    this.world.tell(host, {
+    this.world.sendCommand(host, {
       kind: 'lock.acquire',
       claims: [{ claim: requestId, name, note: host.name }],
     })
@@ -37,7 +37,7 @@ export class LockClients {
   }
 
   release(host: VirtualHost, ...requestIds: number[]): void {
-    this.world.tell(host, { kind: 'lock.release', claims: requestIds })
+    this.world.sendCommand(host, { kind: 'lock.release', claims: requestIds })
   }
 
   /** Returns the fencing token if the request currently holds its lock. */

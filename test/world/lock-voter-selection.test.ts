@@ -39,7 +39,7 @@ test('a ring bootstrapped by an operator also starts at the current feature leve
   const world = new World({ seed: SEED })
   const hosts = world.boot(3)
   world.run(3000)
-  world.tell(nth(hosts, 1), { kind: 'found' })
+  world.sendCommand(nth(hosts, 1), { kind: 'found' })
   waitForRingRecord(world, hosts, ({ features }) => features === MAX_FEATURE_LEVEL)
 })
 

@@ -22,12 +22,15 @@ let lastRequestId = 0
 /** @returns the ID of the lock request */
 function requestLock(world: World, host: VirtualHost, name: string): number {
   const requestId = ++lastRequestId
-  world.tell(host, { kind: 'lock.acquire', claims: [{ claim: requestId, name, note: host.name }] })
+  world.sendCommand(host, {
+    kind: 'lock.acquire',
+    claims: [{ claim: requestId, name, note: host.name }],
+  })
   return requestId
 }
 
 function releaseLock(world: World, host: VirtualHost, requestId: number): void {
-  world.tell(host, { kind: 'lock.release', claims: [requestId] })
+  world.sendCommand(host, { kind: 'lock.release', claims: [requestId] })
 }
 
 function findFencingToken(world: World, requestId: number): number | undefined {

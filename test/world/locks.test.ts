@@ -75,7 +75,7 @@ test('a holder that starts a new generation has time to stop before its lock is 
   clients.waitForGrant(request)
   const competingRequest = clients.acquire(waiter, 'doc')
   world.run(1000)
-  world.tell(holder, { kind: 'rejoin' })
+  world.sendCommand(holder, { kind: 'rejoin' })
   expect(world.until(() => clients.getFencingToken(request) === undefined, 5000, 1)).toBeDefined()
   expect(clients.waitForGrant(competingRequest)).toBeGreaterThan(90)
 })
@@ -109,7 +109,7 @@ test.each(['while it runs', 'before a restart'])(
     world.run(100)
     clients.waitForGrant(clients.acquire(host, 'early'))
     if (when === 'before a restart') {
-      world.tell(host, { kind: 'lock.end' })
+      world.sendCommand(host, { kind: 'lock.end' })
       world.run(100)
       world.crash(host)
     }

@@ -93,7 +93,7 @@ describe('a wrong clock', () => {
         instance.wallClockOffset = 5 * HOUR
         world.start(instance, [first.address])
         world.run(10_000)
-        if (ending === 'leaves') world.tell(instance, { kind: 'leave' })
+        if (ending === 'leaves') world.sendCommand(instance, { kind: 'leave' })
         else world.crash(instance)
         world.run(3000)
       }

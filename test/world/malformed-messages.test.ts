@@ -79,7 +79,7 @@ describe.each(seeds(1, 2, 3))('a flood of malformed messages (seed %i)', (seed) 
 
   test('changes no view and causes no event', () => {
     expect(listDistinctDigests(world)).toEqual(before)
-    expect(world.told.filter(({ at }) => at >= since)).toEqual([])
+    expect(world.events.filter(({ at }) => at >= since)).toEqual([])
   })
 })
 
@@ -108,18 +108,18 @@ function recordEventfulRun(seed: number): { world: World; sent: SentMessage[] } 
   const { world, hosts } = formCluster(7, { seed })
   const sent: SentMessage[] = []
   world.network.onSent = (message) => void sent.push(message)
-  world.tell(nth(hosts, 0), { kind: 'publish', key: 'load', value: new Uint8Array([1]) })
+  world.sendCommand(nth(hosts, 0), { kind: 'publish', key: 'load', value: new Uint8Array([1]) })
   world.stall(nth(hosts, 1), 1800)
   world.run(6000)
   world.crash(nth(hosts, 2))
   world.run(6000)
-  world.tell(nth(hosts, 3), { kind: 'leave' })
+  world.sendCommand(nth(hosts, 3), { kind: 'leave' })
   world.run(2000)
   world.crash(nth(hosts, 4))
   world.run(500)
   world.start(nth(hosts, 4))
   world.start(world.add('late'), [nth(hosts, 0).address])
-  world.tell(nth(hosts, 0), { kind: 'publish', key: 'load', value: new Uint8Array([2]) })
+  world.sendCommand(nth(hosts, 0), { kind: 'publish', key: 'load', value: new Uint8Array([2]) })
   world.run(8000)
   world.network.onSent = () => undefined
   return { world, sent }
@@ -135,7 +135,7 @@ describe.each(seeds(5, 6))('replaying every message of an eventful run (seed %i)
   })
   const digestsAfterReplay = listDistinctDigests(world)
   world.run(10_000)
-  const eventKinds = world.told.filter(({ at }) => at >= since).map(({ event }) => event.kind)
+  const eventKinds = world.events.filter(({ at }) => at >= since).map(({ event }) => event.kind)
 
   test('changes no view', () => {
     expect(sent.length).toBeGreaterThan(500)

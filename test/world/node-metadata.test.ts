@@ -42,11 +42,11 @@ describe.each(seeds(1, 2))('a small metadata entry (seed %i)', (seed) => {
   const { world, hosts } = formCluster(12, { seed })
   const owner = nth(hosts, 4)
   const since = world.now
-  world.tell(owner, { kind: 'publish', key: 'load', value: new Uint8Array([1, 2, 3]) })
+  world.sendCommand(owner, { kind: 'publish', key: 'load', value: new Uint8Array([1, 2, 3]) })
   const elapsedMs = world.until(() => haveAllValue(world, owner, 'load', [1, 2, 3]), 3000)
   const events = findEvents(world, 'member.facts', since)
   world.run(5000)
-  world.tell(owner, { kind: 'publish', key: 'load', value: null })
+  world.sendCommand(owner, { kind: 'publish', key: 'load', value: null })
   const deletedAfter = world.until(() => haveAllValue(world, owner, 'load', undefined), 3000)
 
   test('reaches all nodes within a second, with one event each', () => {
@@ -72,7 +72,7 @@ test('a large metadata entry is sent over a stream and arrives intact (seed 3)',
   world.network.onSent = ({ bytes, via }) => {
     if (via === 'stream') largest = Math.max(largest, bytes.length)
   }
-  world.tell(owner, { kind: 'publish', key: 'map', value })
+  world.sendCommand(owner, { kind: 'publish', key: 'map', value })
   expect(world.until(() => haveAllValue(world, owner, 'map', [...value]), 3000)).toBeDefined()
   expect(largest).toBeGreaterThan(20_000)
 })
@@ -91,7 +91,7 @@ test('60 KiB of metadata per node reaches all nodes, including one that restarts
       return host === except || (entry !== undefined && Buffer.compare(entry.value, value) === 0)
     })
   for (const each of entries)
-    world.tell(each.host, { kind: 'publish', key: `k${each.part}`, value: each.value })
+    world.sendCommand(each.host, { kind: 'publish', key: `k${each.part}`, value: each.value })
   expect(world.until(() => hosts.every((host) => hasAllEntries(host)), 5000, 100)).toBeDefined()
   const restarted = nth(hosts, 2)
   world.crash(restarted)
@@ -115,8 +115,12 @@ describe.each(seeds(4, 5))('rapid metadata updates with loss and reordering (see
   }
   for (let count = 1; count <= 40; count++) {
     world.after(count * 50, () => {
-      world.tell(owner, { kind: 'publish', key: 'count', value: new Uint8Array([count]) })
-      world.tell(owner, { kind: 'publish', key: `k${count}`, value: new Uint8Array([count]) })
+      world.sendCommand(owner, { kind: 'publish', key: 'count', value: new Uint8Array([count]) })
+      world.sendCommand(owner, {
+        kind: 'publish',
+        key: `k${count}`,
+        value: new Uint8Array([count]),
+      })
     })
   }
   world.run(4000)
@@ -145,7 +149,7 @@ test('publishing rejects entries over the quota or with an invalid key length (s
     ['k'.repeat(65), 1],
     ['huge', 40_000],
   ] as const) {
-    world.tell(owner, { kind: 'publish', key, value: new Uint8Array(size) })
+    world.sendCommand(owner, { kind: 'publish', key, value: new Uint8Array(size) })
   }
   const reasons = findEvents(world, 'command.refused').map(({ event }) => event.reason)
   expect(reasons).toHaveLength(4)
@@ -165,7 +169,7 @@ test('peers accept metadata from a node with a larger quota than their own (seed
   const { world, hosts } = formCluster(3, { seed: 7, make })
   const value = new Uint8Array(30_000)
   for (let key = 0; key < 15; key++)
-    world.tell(nth(hosts, 0), { kind: 'publish', key: `k${key}`, value })
+    world.sendCommand(nth(hosts, 0), { kind: 'publish', key: `k${key}`, value })
   expect(world.until(() => hasGossipConverged(world), 5000)).toBeDefined()
   expect(sumCounter(world, 'facts.overquota')).toBe(0)
 })
@@ -174,7 +178,7 @@ test('anti-entropy delivers metadata whose rumors were lost (seed 8)', () => {
   const { world, hosts } = formCluster(6, { seed: 8 })
   const [owner, unreachable] = [nth(hosts, 1), nth(hosts, 4)]
   world.network.passes = (_, to) => to !== unreachable
-  world.tell(owner, { kind: 'publish', key: 'zone', value: new Uint8Array([7]) })
+  world.sendCommand(owner, { kind: 'publish', key: 'zone', value: new Uint8Array([7]) })
   world.run(1400)
   expect(readMetadata(world, unreachable, owner, 'zone')).toBeUndefined()
   const before = sumCounter(world, 'syncs')
@@ -190,10 +194,10 @@ test('a node that missed an entry pulls it when the next one arrives (seed 10)',
   const { world, hosts } = formCluster(6, { seed: 10 })
   const [owner, unreachable] = [nth(hosts, 1), nth(hosts, 4)]
   world.network.passes = (_, to) => to !== unreachable
-  world.tell(owner, { kind: 'publish', key: 'first', value: new Uint8Array([1]) })
+  world.sendCommand(owner, { kind: 'publish', key: 'first', value: new Uint8Array([1]) })
   world.run(1200)
   world.network.passes = () => true
-  world.tell(owner, { kind: 'publish', key: 'second', value: new Uint8Array([2]) })
+  world.sendCommand(owner, { kind: 'publish', key: 'second', value: new Uint8Array([2]) })
   const elapsedMs = world.until(
     () => readMetadata(world, unreachable, owner, 'second') !== undefined,
     2000,
@@ -224,7 +228,11 @@ test('a node can join the ring even if its application has exhausted the metadat
   world.run(1)
   for (let size = 32_000, i = 0; size >= 1; size = Math.floor(size / 2), i++)
     for (const letter of 'ab')
-      world.tell(late, { kind: 'publish', key: `${letter}${i}`, value: new Uint8Array(size) })
+      world.sendCommand(late, {
+        kind: 'publish',
+        key: `${letter}${i}`,
+        value: new Uint8Array(size),
+      })
   const rejections = findEvents(world, 'command.refused').length
   expect(rejections).toBeGreaterThan(0)
   waitForRingRecord(world, [...hosts, late], ({ members }) => members.length === 4, 60_000)
@@ -233,8 +241,8 @@ test('a node can join the ring even if its application has exhausted the metadat
 
 test('deleting a nonexistent entry succeeds with a full quota', () => {
   const { world, hosts } = formCluster(1, { seed: 1, settings: { factQuota: 1024 } })
-  world.tell(nth(hosts, 0), { kind: 'publish', key: 'k', value: new Uint8Array(1000) })
-  world.tell(nth(hosts, 0), { kind: 'publish', key: 'other', value: null })
+  world.sendCommand(nth(hosts, 0), { kind: 'publish', key: 'k', value: new Uint8Array(1000) })
+  world.sendCommand(nth(hosts, 0), { kind: 'publish', key: 'other', value: null })
   expect(findEvents(world, 'command.refused')).toEqual([])
 })
 
@@ -244,7 +252,7 @@ test('an application may reuse its buffer for the next published value (seed 1)'
   const value = Buffer.alloc(1)
   for (const count of [1, 2]) {
     value[0] = count
-    world.tell(owner, { kind: 'publish', key: 'count', value })
+    world.sendCommand(owner, { kind: 'publish', key: 'count', value })
     world.run(1000)
     expect(readMetadata(world, other, owner, 'count')).toEqual([count])
   }
@@ -254,6 +262,6 @@ test("the ring's reserved metadata is accepted even with the smallest quota", ()
   const world = new World({ seed: 1, settings: { factQuota: 1024 } })
   const host = world.add('n1')
   world.start(host)
-  world.tell(host, { kind: 'publish', key: 'intents', value: new Uint8Array(8 * 1024) })
+  world.sendCommand(host, { kind: 'publish', key: 'intents', value: new Uint8Array(8 * 1024) })
   expect(findEvents(world, 'command.refused')).toEqual([])
 })

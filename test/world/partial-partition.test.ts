@@ -87,7 +87,11 @@ describe('detection of broken links', () => {
     const { world, hosts } = formCluster(9, { seed: 2 })
     const [a, b, c] = [nth(hosts, 0), nth(hosts, 8), nth(hosts, 1)]
     for (const host of [a, b, c])
-      world.tell(host, { kind: 'publish', key: STORE_KIND_METADATA_KEY, value: encodeUtf8('kv') })
+      world.sendCommand(host, {
+        kind: 'publish',
+        key: STORE_KIND_METADATA_KEY,
+        value: encodeUtf8('kv'),
+      })
     cutLink(world, a, c)
     world.run(20_000)
     const view = new ClusterView(assertDefined(a.node, 'a running node'), a.hostId, 'dc1')

@@ -67,7 +67,7 @@ describe.each(seeds(6, 7))('a member that left or crashed during a partition (se
   const [leavingNode, victim] = [nth(hosts, 0), nth(hosts, 1)]
   split(world, side)
   world.run(20_000)
-  world.tell(leavingNode, { kind: 'leave' })
+  world.sendCommand(leavingNode, { kind: 'leave' })
   world.crash(victim)
   world.run(20_000)
   heal(world)

@@ -44,7 +44,7 @@ class RingWithStores {
       return { hostId, name, address, dc, rack, tokens: 1, features: MAX_FEATURE_LEVEL }
     })
     const { bytes } = createInitialRecord(founders)
-    world.onTold = ({ by, event }) => {
+    world.onEvent = ({ by, event }) => {
       if (event.kind === 'ring.changed') world.after(20, () => this.serve(world.host(by)))
       if (event.kind === 'ring.drop') world.after(20, () => this.clean(world.host(by), event.epoch))
     }
@@ -71,12 +71,16 @@ class RingWithStores {
 
   serve(host: VirtualHost): void {
     if (host.node === undefined || this.stuckStores.has(host.name)) return
-    this.world.tell(host, { kind: 'served', epoch: getRingEpoch(host) })
+    this.world.sendCommand(host, { kind: 'served', epoch: getRingEpoch(host) })
   }
 
   private clean(host: VirtualHost, epoch: number): void {
     this.cleanedEpochs.set(host.name, epoch)
-    this.world.tell(host, { kind: 'publish', key: CLEANED_METADATA_KEY, value: encodeEpoch(epoch) })
+    this.world.sendCommand(host, {
+      kind: 'publish',
+      key: CLEANED_METADATA_KEY,
+      value: encodeEpoch(epoch),
+    })
   }
 
   /** Lists the epochs in the observers' views that `isWrong` rejects. */

@@ -47,7 +47,7 @@ function reportStream(world: World, host: VirtualHost, bytes: number, cause?: ''
   const waits = cause === undefined ? { waitsFor: [] } : { waitsFor: ['x'], causes: [cause] }
   const counts = { ranges: 2, rangesDone: 0, fraction: 0, bytesLeft: null, secondsLeft: null }
   const value = encodeStreamProgress([{ move, bytes, ...counts, ...waits }])
-  world.tell(host, { kind: 'publish', key: STREAMING_METADATA_KEY, value })
+  world.sendCommand(host, { kind: 'publish', key: STREAMING_METADATA_KEY, value })
 }
 
 test('a decommission is no finding while rows arrive, and becomes one when they stop', () => {
@@ -69,7 +69,7 @@ test('a decommissioned node is a finding only if its agent keeps running', () =>
   decommission(4)
   expect(collectCodes(5000)).toEqual([])
   const { id } = nth(getRingRecord(n1).moves, 0)
-  for (const host of world.live) world.tell(host, { kind: 'copied', move: id })
+  for (const host of world.live) world.sendCommand(host, { kind: 'copied', move: id })
   expect(collectCodes(8000)).toEqual([])
   expect(getRingRecord(n1).banned).toMatchObject([{ as: 'left' }])
   expect(collectCodes(8000)).toEqual(['node.banned'])

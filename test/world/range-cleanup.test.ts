@@ -40,7 +40,7 @@ function completeStreamsImmediately(world: World): void {
         by,
       )
       if (!completed.has(`${by} ${event.move}`))
-        world.tell(host, { kind: 'copied', move: event.move })
+        world.sendCommand(host, { kind: 'copied', move: event.move })
       completed.add(`${by} ${event.move}`)
     }
     return false

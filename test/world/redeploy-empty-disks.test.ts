@@ -33,7 +33,7 @@ function redeploy(
   const { world, hosts } = bootstrapCluster(3, { seed })
   world.run(5000)
   for (const host of hosts) {
-    world.tell(host, { kind: 'drain' })
+    world.sendCommand(host, { kind: 'drain' })
     world.run(1000)
     world.crash(host)
     world.loseDisk(host)

@@ -48,7 +48,7 @@ class RedeployScenario {
     this.instances = Array.from({ length: count }, (_, index) => world.add(`n${index + 1}`))
     // Instances with disks are a minority, so a quorum never depends on them.
     this.durable = new Set(random.int(3) === 0 ? this.instances.slice(0, 1) : [])
-    world.onTold = ({ by, event }) => {
+    world.onEvent = ({ by, event }) => {
       const host = world.host(by)
       if (event.kind === 'lock.granted') this.onGranted(host, event.claim, event.token)
       if (event.kind === 'lock.lost' || event.kind === 'lock.released')
@@ -68,7 +68,7 @@ class RedeployScenario {
     world.after(this.random.between(0, MAX_HOLD_MS), () => {
       if (host.node !== holder.node || host.node === undefined) return
       this.onLockEnded(requestId)
-      world.tell(host, { kind: 'lock.release', claims: [requestId] })
+      world.sendCommand(host, { kind: 'lock.release', claims: [requestId] })
       this.requestLock(host)
     })
   }
@@ -94,7 +94,7 @@ class RedeployScenario {
 
   private requestLock(host: VirtualHost): void {
     const claims = [{ claim: ++this.lastRequestId, name: 'job', note: '' }]
-    this.world.tell(host, { kind: 'lock.acquire', claims })
+    this.world.sendCommand(host, { kind: 'lock.acquire', claims })
   }
 
   private start(host: VirtualHost): void {
@@ -110,16 +110,19 @@ class RedeployScenario {
     const { world } = this
     const { node } = host
     if (node === undefined) return
-    world.tell(host, { kind: 'lock.end' })
+    world.sendCommand(host, { kind: 'lock.end' })
     if (!this.durable.has(host))
-      world.tell(host, { kind: 'intend', wish: { kind: 'leave', hostId: node.self, force: true } })
+      world.sendCommand(host, {
+        kind: 'intend',
+        wish: { kind: 'leave', hostId: node.self, force: true },
+      })
     const isDecommissioned = (): boolean =>
       node.record?.record.banned.some(({ hostId }) => hostId === node.self) ?? true
     const leaveWhenDecommissioned = (remainingMs: number): void => {
       if (host.node !== node) return
       if (remainingMs > 0 && !this.durable.has(host) && !isDecommissioned())
         world.after(100, () => leaveWhenDecommissioned(remainingMs - 100))
-      else world.tell(host, { kind: 'leave' })
+      else world.sendCommand(host, { kind: 'leave' })
     }
     leaveWhenDecommissioned(3000)
     world.after(4000 + downtimeMs, () => this.start(host))

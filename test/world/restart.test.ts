@@ -211,7 +211,7 @@ test.each(seeds(13, 14))(
 test('a node that left and restarted while partitioned rejoins after the partition heals (seed 15)', () => {
   const { world, hosts } = formCluster(4, { seed: 15 })
   const host = nth(hosts, 2)
-  world.tell(host, { kind: 'leave' })
+  world.sendCommand(host, { kind: 'leave' })
   world.run(3000)
   world.network.passes = (from, to) => (from === host) === (to === host)
   world.start(host)

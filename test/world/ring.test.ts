@@ -95,7 +95,7 @@ describe('a join', () => {
     const { move, tasks } = nth(findEvents(world, 'ring.copy'), 0).event
     const isOfShop = (label: string): boolean => label.startsWith('shop@')
     expect(tasks.every(({ keyspace, source }) => isOfShop(keyspace) && source !== null)).toBe(true)
-    world.tell(fourth, { kind: 'copied', move })
+    world.sendCommand(fourth, { kind: 'copied', move })
     waitForRingRecord(world, world.hosts, ({ members }) =>
       members.every(({ state }) => state === 'normal'),
     )

@@ -89,7 +89,7 @@ describe.each(seeds(5, 6))('two independently formed groups (seed %i)', (seed) =
 
   test('merge as soon as one gets a seed in the other', () => {
     expect(convergedSeparately).toBe(true)
-    world.tell(nth(hosts, 1), { kind: 'seeds', addresses: [nth(others, 2).address] })
+    world.sendCommand(nth(hosts, 1), { kind: 'seeds', addresses: [nth(others, 2).address] })
     expect(world.until(() => hasGossipConverged(world), 5000)).toBeDefined()
     expect(findEvents(world, 'member.suspect')).toEqual([])
   })
@@ -106,7 +106,7 @@ test('a split in which each side forgot the other heals by seeds (seed 7)', () =
   for (const host of right) world.start(host, [nth(right, 0).address])
   world.run(8000)
   world.network.passes = () => true
-  world.tell(nth(left, 0), { kind: 'seeds', addresses: [nth(right, 1).address] })
+  world.sendCommand(nth(left, 0), { kind: 'seeds', addresses: [nth(right, 1).address] })
   expect(world.until(() => hasGossipConverged(world), 5000)).toBeDefined()
 })
 

@@ -60,13 +60,16 @@ function startTicker(): {
   kernel: Kernel<Ticker, never, Beat>
   host: ReturnType<typeof addTickerHost>
 } {
-  const kernel = new Kernel<Ticker, never, Beat>({ seed: 1, birth: (_, now) => new Ticker(now) })
+  const kernel = new Kernel<Ticker, never, Beat>({
+    seed: 1,
+    createMachine: (_, now) => new Ticker(now),
+  })
   return { kernel, host: addTickerHost(kernel) }
 }
 
 function addTickerHost(kernel: Kernel<Ticker, never, Beat>) {
   const host = kernel.add('drum')
-  kernel.begin(host, [])
+  kernel.startProcess(host, [])
   return host
 }
 
@@ -109,7 +112,7 @@ describe('a slow host', () => {
     kernel.setInputTime(host, 20)
     for (let i = 0; i < 4; i++) kernel.inject(host.address, host.address, new Uint8Array(1))
     kernel.run(PERIOD_MS - 1)
-    expect(kernel.told.map(({ at }) => at)).toEqual([0, 20, 40, 60])
+    expect(kernel.events.map(({ at }) => at)).toEqual([0, 20, 40, 60])
   })
 
   test("recovers after the fault's span and is not marked down (seed 22)", () => {
@@ -128,9 +131,9 @@ describe('a clock', () => {
     kernel.run(50)
     kernel.jumpClock(host, 60)
     kernel.run(0)
-    expect(kernel.told.map(({ at, event }) => [at, event.now])).toEqual([[50, 110]])
+    expect(kernel.events.map(({ at, event }) => [at, event.now])).toEqual([[50, 110]])
     kernel.run(100)
-    expect(kernel.told.map(({ at }) => at)).toEqual([50, 140])
+    expect(kernel.events.map(({ at }) => at)).toEqual([50, 140])
   })
 
   test('that jumps is detected by the node as a process pause (seed 23)', () => {
@@ -149,8 +152,8 @@ describe('a clock', () => {
     const { kernel, host } = startTicker()
     kernel.setClockRate(host, rate)
     kernel.run(1000)
-    expect(kernel.told).toHaveLength(beats)
-    expect(kernel.told.at(-1)?.event.now).toBeCloseTo(beats * PERIOD_MS, 2)
+    expect(kernel.events).toHaveLength(beats)
+    expect(kernel.events.at(-1)?.event.now).toBeCloseTo(beats * PERIOD_MS, 2)
   })
 
   test('that drifted keeps its offset after returning to the normal rate (seed 24)', () => {

@@ -50,7 +50,7 @@ function runScenario(seed: number, useSnapshots: boolean): RunLog {
     )
   }
   const value = new Uint8Array(900).fill(seed)
-  world.after(12_000, () => world.tell(at(hosts, 1), { kind: 'publish', key: 'k', value }))
+  world.after(12_000, () => world.sendCommand(at(hosts, 1), { kind: 'publish', key: 'k', value }))
   world.after(15_000, () => world.stall(at(hosts, 2), 4000))
   world.after(20_000, () => world.crash(at(hosts, 3)))
   world.after(35_000, () => void world.start(at(hosts, 3), [at(hosts, 0).address]))
@@ -58,9 +58,9 @@ function runScenario(seed: number, useSnapshots: boolean): RunLog {
     world.network.passes = (from, to) => hosts.indexOf(from) < 3 === hosts.indexOf(to) < 3
   })
   world.after(60_000, () => (world.network.passes = () => true))
-  world.after(75_000, () => world.tell(at(hosts, 4), { kind: 'leave' }))
+  world.after(75_000, () => world.sendCommand(at(hosts, 4), { kind: 'leave' }))
   world.run(DURATION_MS)
-  for (const { at: time, by, event } of world.told) {
+  for (const { at: time, by, event } of world.events) {
     log.events.push(`${time} ${by} ${JSON.stringify(event)}`)
   }
   return log
@@ -109,10 +109,10 @@ describe('a node', () => {
     const { world, hosts } = bootstrapCluster(3, { seed: 6 })
     const host = at(hosts, 0)
     const claims = Array.from({ length: 1000 }, (_, i) => ({ claim: i + 1, name: 'a', note: '' }))
-    world.tell(host, { kind: 'lock.acquire', claims })
+    world.sendCommand(host, { kind: 'lock.acquire', claims })
     world.until(() => findEvents(world, 'lock.granted').length > 0, 60_000)
     host.node = deserializeNode(serializeNode(assertDefined(host.node, 'a node')))
-    world.tell(host, { kind: 'lock.release', claims: [1] })
+    world.sendCommand(host, { kind: 'lock.release', claims: [1] })
     world.run(1000)
     expect(findEvents(world, 'lock.granted').map(({ event }) => event.claim)).toEqual([1, 2])
   })

@@ -94,7 +94,7 @@ describe.each([PREVIOUS_RELEASE_LEVEL, MAX_FEATURE_LEVEL])('at feature level %i'
     submit(n2, { kind: 'remove', hostIds: [n1.hostId], loseData: false })
     const isDone = (): boolean => {
       for (const { id } of getRingRecord(n2).moves)
-        for (const host of world.live) world.tell(host, { kind: 'copied', move: id })
+        for (const host of world.live) world.sendCommand(host, { kind: 'copied', move: id })
       return getRingRecord(n2).members.length === 4
     }
     world.until(isDone, 60_000, 1000)

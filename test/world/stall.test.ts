@@ -164,7 +164,7 @@ test('a node without peers keeps a health score of 0 after a pause, since no ack
   world.crash(departing)
   world.run(5000)
   expect(scoreAfterStall()).toBeGreaterThan(0)
-  world.tell(remaining, { kind: 'ban', hostId: departing.hostId, as: 'left' })
+  world.sendCommand(remaining, { kind: 'ban', hostId: departing.hostId, as: 'left' })
   expect(getGossipView(world, remaining).health).toBe(0)
   expect(scoreAfterStall()).toBe(0)
 })

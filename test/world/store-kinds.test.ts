@@ -25,7 +25,7 @@ import {
 function publishStoreKind(world: World, hosts: readonly VirtualHost[], kind: string): void {
   const value = encodeUtf8(kind)
   for (const host of hosts)
-    world.tell(host, { kind: 'publish', key: STORE_KIND_METADATA_KEY, value })
+    world.sendCommand(host, { kind: 'publish', key: STORE_KIND_METADATA_KEY, value })
   world.run(2000)
 }
 
@@ -106,7 +106,7 @@ test.each([3, 1])(
 test('a node stopped with Ctrl-C and restarted with an empty disk replaces its former self', () => {
   const { world, hosts } = bootstrapCluster(3, { seed: 3 })
   const wiped = nth(hosts, 2)
-  world.tell(wiped, { kind: 'leave' })
+  world.sendCommand(wiped, { kind: 'leave' })
   world.run(1000)
   world.crash(wiped)
   world.loseDisk(wiped)
@@ -127,7 +127,7 @@ test('a joining node stopped with Ctrl-C while streaming does not block the next
   const listMembers = (): string[] => listRingMembers(getRingRecord(nth(hosts, 0)))
   const stopped = startJoiningHost(world, 'n4')
   world.until(() => listMembers().includes('n4 joining'), 10_000)
-  world.tell(stopped, { kind: 'leave' })
+  world.sendCommand(stopped, { kind: 'leave' })
   world.run(1000)
   world.crash(stopped)
   startJoiningHost(world, 'n5')

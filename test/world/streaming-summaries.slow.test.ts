@@ -87,7 +87,8 @@ function isStreaming(host: VirtualHost): boolean {
 
 function finishStreams(world: World, hosts: readonly VirtualHost[]): void {
   for (const host of hosts)
-    for (const { move } of getRingView(host).copies) world.tell(host, { kind: 'copied', move })
+    for (const { move } of getRingView(host).copies)
+      world.sendCommand(host, { kind: 'copied', move })
 }
 
 /** Returns a ring in which the targets have been asked to stream, and none has finished. */
@@ -135,7 +136,7 @@ describe('while most members of a large ring stream', () => {
     const world = createRing()
     const value = new TextEncoder().encode('kv')
     for (const host of world.hosts)
-      world.tell(host, { kind: 'publish', key: STORE_KIND_METADATA_KEY, value })
+      world.sendCommand(host, { kind: 'publish', key: STORE_KIND_METADATA_KEY, value })
     raiseReplicationFactor(world)
     world.run(5000)
     const targets = listMembers(world, 'non-voter').filter(isStreaming)
@@ -144,7 +145,7 @@ describe('while most members of a large ring stream', () => {
     const publish = (host: VirtualHost, waitsFor: string[]): void => {
       const progress = { move, ranges: 2, rangesDone: 1, fraction: 0.5, bytes: 1, waitsFor }
       const value = encodeStreamProgress([{ ...progress, bytesLeft: 1, secondsLeft: 1 }])
-      world.tell(host, { kind: 'publish', key: STREAMING_METADATA_KEY, value })
+      world.sendCommand(host, { kind: 'publish', key: STREAMING_METADATA_KEY, value })
     }
     finishStreams(world, [observer])
     publish(healthy, [])

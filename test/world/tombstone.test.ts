@@ -27,7 +27,7 @@ describe.each(seeds(1, 2))(
   (seed) => {
     const { world, hosts } = formCluster(5, { seed, settings })
     const leavingNode = nth(hosts, 3)
-    world.tell(leavingNode, { kind: 'leave' })
+    world.sendCommand(leavingNode, { kind: 'leave' })
     world.run(MIN_AGE_MS - 1000)
     const before = listObservedStates(world, world.live, leavingNode)
     world.run(3000)
@@ -57,11 +57,11 @@ test('a down member blocks tombstone collection until it is removed (seed 3)', (
   const [victim, leavingNode] = [nth(hosts, 1), nth(hosts, 3)]
   world.crash(victim)
   world.run(8000)
-  world.tell(leavingNode, { kind: 'leave' })
+  world.sendCommand(leavingNode, { kind: 'leave' })
   world.run(3 * MIN_AGE_MS)
   expect(listObservedStates(world, world.live, leavingNode)).toEqual(['left', 'left', 'left'])
   expect(listDistinctDigests(world)).toHaveLength(1)
-  world.tell(nth(hosts, 0), { kind: 'ban', hostId: victim.hostId, as: 'removed' })
+  world.sendCommand(nth(hosts, 0), { kind: 'ban', hostId: victim.hostId, as: 'removed' })
   world.run(3000)
   expect(listObservedStates(world, world.live, leavingNode)).toEqual([
     'unknown',
@@ -74,7 +74,7 @@ test('a down member blocks tombstone collection until it is removed (seed 3)', (
 test('a ban is never forgotten (seed 4)', () => {
   const { world, hosts } = formCluster(3, { seed: 4, settings })
   const victim = nth(hosts, 2)
-  world.tell(nth(hosts, 0), { kind: 'ban', hostId: victim.hostId, as: 'removed' })
+  world.sendCommand(nth(hosts, 0), { kind: 'ban', hostId: victim.hostId, as: 'removed' })
   world.run(5 * MIN_AGE_MS)
   expect(listObservedStates(world, world.live, victim)).toEqual(['removed', 'removed'])
 })
@@ -86,7 +86,7 @@ describe.each(seeds(5, 6))(
     const [staleNode, leavingNode] = [nth(hosts, 1), nth(hosts, 3)]
     world.crash(staleNode)
     world.run(8000)
-    world.tell(leavingNode, { kind: 'leave' })
+    world.sendCommand(leavingNode, { kind: 'leave' })
     world.run(3 * MIN_AGE_MS)
     const since = world.now
     world.start(staleNode)
@@ -144,11 +144,11 @@ test('a node that restarts with its clock set back does not resurrect a departed
   const [staleNode, leavingNode] = [nth(hosts, 1), nth(hosts, 3)]
   world.crash(leavingNode)
   world.run(3000)
-  world.tell(staleNode, { kind: 'leave' })
+  world.sendCommand(staleNode, { kind: 'leave' })
   world.run(1000)
   world.start(leavingNode)
   world.run(5000)
-  world.tell(leavingNode, { kind: 'leave' })
+  world.sendCommand(leavingNode, { kind: 'leave' })
   world.run(3 * MIN_AGE_MS)
   staleNode.wallClockOffset = -3_600_000
   const since = world.now
@@ -164,7 +164,7 @@ describe('a node that missed a leave and restarts in a partition (seed 9)', () =
   const { world, hosts } = formCluster(5, { seed: 9, settings })
   const [staleNode, leavingNode] = [nth(hosts, 1), nth(hosts, 3)]
   world.crash(staleNode)
-  world.tell(leavingNode, { kind: 'leave' })
+  world.sendCommand(leavingNode, { kind: 'leave' })
   world.run(MIN_AGE_MS / 2)
   const names = world.live.map(({ name }) => name)
   injectFault(world, { kind: 'partition', sides: [[staleNode.name], names], span: MIN_AGE_MS })
@@ -224,7 +224,7 @@ describe('digests agree while an expired tombstone is kept for a down member', (
 
   test('when the tombstone expires, and after a restart (seed 15)', () => {
     const { world, others, leaver: leavingNode } = createWithDownMember(15)
-    world.tell(leavingNode, { kind: 'leave' })
+    world.sendCommand(leavingNode, { kind: 'leave' })
     world.run(LONG_MIN_AGE_MS - 20_000)
     expect(measureDivergence(world, 40_000)).toBeLessThanOrEqual(2000)
     const restarted = nth(others, 1)
@@ -244,7 +244,7 @@ describe('digests agree while an expired tombstone is kept for a down member', (
     const { world, others, leaver: leavingNode } = createWithDownMember(17)
     const behind = nth(others, 1)
     world.setClock(behind, -2 * LONG_MIN_AGE_MS)
-    world.tell(leavingNode, { kind: 'leave' })
+    world.sendCommand(leavingNode, { kind: 'leave' })
     world.run(5000)
     world.crash(behind)
     world.setClock(behind, 0)
@@ -262,7 +262,7 @@ describe('digests agree while an expired tombstone is kept for a down member', (
     const isolated = nth(others, 1)
     world.network.passes = (from, to) => (from === isolated) === (to === isolated)
     world.run(10_000)
-    world.tell(leavingNode, { kind: 'leave' })
+    world.sendCommand(leavingNode, { kind: 'leave' })
     world.run(LONG_MIN_AGE_MS + 30_000)
     world.network.passes = () => true
     expect(world.until(() => listDistinctDigests(world).length === 1, 60_000)).toBeDefined()
@@ -274,7 +274,7 @@ test('a restart deletes persisted members that are older than tombstoneFloor (se
   const { world, hosts } = formCluster(4, { seed: 10, settings })
   const staleNode = nth(hosts, 1)
   world.crash(staleNode)
-  world.tell(nth(hosts, 3), { kind: 'leave' })
+  world.sendCommand(nth(hosts, 3), { kind: 'leave' })
   world.run(2 * MIN_AGE_MS)
   world.start(staleNode)
   world.run(100)
@@ -285,7 +285,7 @@ test('a restart deletes persisted members that are older than tombstoneFloor (se
 test('a node can rejoin after its tombstone was dropped (seed 7)', () => {
   const { world, hosts } = formCluster(4, { seed: 7, settings })
   const leavingNode = nth(hosts, 3)
-  world.tell(leavingNode, { kind: 'leave' })
+  world.sendCommand(leavingNode, { kind: 'leave' })
   world.run(2 * MIN_AGE_MS)
   world.start(leavingNode)
   expect(world.until(() => hasGossipConverged(world), 3000)).toBeDefined()
@@ -293,7 +293,7 @@ test('a node can rejoin after its tombstone was dropped (seed 7)', () => {
 
 test("a dropped tombstone's table slot is reused for a new node (seed 8)", () => {
   const { world, hosts } = formCluster(4, { seed: 8, settings })
-  world.tell(nth(hosts, 3), { kind: 'leave' })
+  world.sendCommand(nth(hosts, 3), { kind: 'leave' })
   world.run(MIN_AGE_MS + 3000)
   const next = world.add('next')
   world.start(next, [nth(hosts, 0).address])
@@ -305,7 +305,7 @@ test("a dropped tombstone's table slot is reused for a new node (seed 8)", () =>
 
 test('tombstones are dropped even if two new nodes took the last slot on different members (seed 1)', () => {
   const { world, hosts } = formCluster(5, { seed: 1, settings: { ...settings, membersMax: 6 } })
-  for (const leavingNode of hosts.slice(3)) world.tell(leavingNode, { kind: 'leave' })
+  for (const leavingNode of hosts.slice(3)) world.sendCommand(leavingNode, { kind: 'leave' })
   world.run(2000)
   const [first, second] = [nth(hosts, 0), nth(hosts, 1)]
   world.start(world.add('a'), [first.address])
@@ -323,7 +323,7 @@ test('tombstones are dropped even if two new nodes took the last slot on differe
 test('member.left is not repeated if one node keeps the tombstone longer than the others (seed 1)', () => {
   const { world, hosts } = formCluster(4, { seed: 1, settings: { tombstoneFloor: 30_000 } })
   world.stall(nth(hosts, 1), 5000)
-  world.tell(nth(hosts, 3), { kind: 'leave' })
+  world.sendCommand(nth(hosts, 3), { kind: 'leave' })
   world.run(45_000)
   const emitters = findEvents(world, 'member.left').map(({ by }) => by)
   expect(emitters.sort()).toEqual(['n1', 'n2', 'n3'])

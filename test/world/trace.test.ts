@@ -77,10 +77,10 @@ class Relay implements Machine<number, Count> {
 test('the kernel runs a custom state machine and produces a fixed trace hash', () => {
   const kernel = new Kernel<Relay, number, Count>({
     seed: 1,
-    birth: (_, __, random) => new Relay(random),
+    createMachine: (_, __, random) => new Relay(random),
   })
-  for (const name of ['a', 'b', 'c']) kernel.begin(kernel.add(name), [1])
+  for (const name of ['a', 'b', 'c']) kernel.startProcess(kernel.add(name), [1])
   kernel.run(1000)
-  expect(kernel.told.length).toBeGreaterThan(50)
+  expect(kernel.events.length).toBeGreaterThan(50)
   expect(kernel.traceHash).toBe('2ce61821939ad254')
 })

@@ -93,7 +93,7 @@ export function clusterOf(partsOf: (start: Start) => Parts): MakeCluster {
     const kernel = new Kernel<Node, readonly string[], NodeEvent>({
       seed,
       link,
-      birth: (host, now, random) => {
+      createMachine: (host, now, random) => {
         const hosts: readonly VirtualHost<Node>[] = kernel.hosts
         const known = hosts.filter(({ index }) => index < seeds).map(({ address }) => address)
         const peers = known.filter((address) => address !== host.address)
@@ -111,17 +111,18 @@ export function clusterOf(partsOf: (start: Start) => Parts): MakeCluster {
       if (messages.length === MESSAGES) messages.splice(0, MESSAGES / 10)
       messages.push(new Sent(at, from.name, nameOf.get(to) ?? to, bytes))
     }
-    for (const host of kernel.hosts) kernel.begin(host, [['start']])
+    for (const host of kernel.hosts) kernel.startProcess(host, [['start']])
     const reports = reporting(kernel, nameOf)
     return {
       names: kernel.hosts.map(({ name }) => name),
-      told: kernel.told,
+      told: kernel.events,
       messages,
       addressOf: (name) => kernel.host(name).address,
-      fault: (fault) => injectDisturbance(kernel, fault, (host) => kernel.begin(host, [['start']])),
+      fault: (fault) =>
+        injectDisturbance(kernel, fault, (host) => kernel.startProcess(host, [['start']])),
       ask: (name, ...words) => {
         const host = kernel.host(name)
-        if (host.node !== undefined) kernel.tell(host, words)
+        if (host.node !== undefined) kernel.sendCommand(host, words)
       },
       run: (span) => {
         // Run one second at a time, to detect an endless loop early.

@@ -10,7 +10,7 @@ import type { NodeEvent } from './node.js'
 export const shipped: MakeCluster = (count, seed, { link = {}, place } = {}) => {
   const world = new World({ seed, link })
   const told: KernelEvent<NodeEvent>[] = []
-  world.onTold = ({ at, by, event }) => {
+  world.onEvent = ({ at, by, event }) => {
     const known = toCourseEvent(event)
     if (known !== undefined) told.push({ at, by, event: known })
   }

@@ -30,7 +30,7 @@ export function createRumorCluster(options: RumorOptions): RumorCluster {
   const kernel: RumorCluster = new Kernel({
     seed,
     link: { loss },
-    birth: ({ name, address, dc, rack }, now, random) => {
+    createMachine: ({ name, address, dc, rack }, now, random) => {
       const node = { name, address, dc, rack, seeds: [], members: [], random, settings, now }
       return new CustomProtocolNode(name, new ReportedMembers(), () =>
         protocol.start({ ...node, initialMembers: kernel.hosts }),
@@ -39,7 +39,7 @@ export function createRumorCluster(options: RumorOptions): RumorCluster {
   })
   for (let i = 1; i <= nodes; i++) kernel.add(`n${i}`)
   for (const host of kernel.hosts) {
-    kernel.begin(host, [])
+    kernel.startProcess(host, [])
     // The kernel reads a machine's wake-up time only after a step.
     kernel.drive(host, () => [])
   }
@@ -48,5 +48,9 @@ export function createRumorCluster(options: RumorOptions): RumorCluster {
 
 /** The first node starts the rumor. */
 export function startRumor(kernel: RumorCluster): void {
-  kernel.tell(at(kernel.hosts, 0), { kind: 'publish', key: 'rumor', value: new Uint8Array() })
+  kernel.sendCommand(at(kernel.hosts, 0), {
+    kind: 'publish',
+    key: 'rumor',
+    value: new Uint8Array(),
+  })
 }

@@ -100,14 +100,14 @@ export function toyCluster<M extends Toy<E>, E extends MachineEvent>(
 ): ToyCluster<M, E> {
   const kernel: ToyCluster<M, E> = new Kernel<M, Words, E>({
     ...world,
-    birth: (host, now, random) => {
+    createMachine: (host, now, random) => {
       const addresses = kernel.hosts.map(({ address }) => address)
       const peers = addresses.filter((address) => address !== host.address)
       return make({ self: host.address, peers, random, now })
     },
   })
   for (let i = 1; i <= count; i++) kernel.add(`n${i}`)
-  for (const host of kernel.hosts) kernel.begin(host, [START])
+  for (const host of kernel.hosts) kernel.startProcess(host, [START])
   return kernel
 }
 
@@ -117,6 +117,6 @@ export function scheduleFault<M extends Toy<E>, E extends MachineEvent>(
   fault: Disturbance,
 ): void {
   kernel.after(after, () =>
-    injectDisturbance(kernel, fault, (host) => void kernel.begin(host, [START])),
+    injectDisturbance(kernel, fault, (host) => void kernel.startProcess(host, [START])),
   )
 }

@@ -65,8 +65,8 @@ class PatroniSimulation implements PatroniOutcome {
     const options = { ttl: 2000, link: {}, usesDatagrams: false, maxConfigurationDelay: 20 }
     const world = new LockWorld({ ...options, seed, agents, voters: 3 })
     this.world = world
-    world.promises = () => this.promises.drain()
-    world.onTold = ({ by, event }) => {
+    world.drainPromises = () => this.promises.drain()
+    world.onEvent = ({ by, event }) => {
       if (event.kind !== 'lock.text' && event.kind !== 'lock.unanswered') return
       this.pendingQueries.get(event.query)?.(event)
       this.pendingQueries.delete(event.query)
@@ -78,7 +78,7 @@ class PatroniSimulation implements PatroniOutcome {
   async runWithFaults(durationMs: Millis): Promise<void> {
     const { world, random } = this
     while (world.now < durationMs && this.violations.length === 0) {
-      await world.flow(random.between(1000, 20_000))
+      await world.runAsync(random.between(1000, 20_000))
       injectDisturbance(world, this.pickFault(), (host) => this.start(host))
     }
   }
@@ -160,7 +160,7 @@ class PatroniSimulation implements PatroniOutcome {
     const query = ++this.queries
     return new Promise((resolve) => {
       this.pendingQueries.set(query, resolve)
-      this.world.tell(host, { ...command, query })
+      this.world.sendCommand(host, { ...command, query })
     })
   }
 

@@ -467,7 +467,7 @@ describe('streaming that is blocked by a corrupt row', () => {
     const { world, hosts } = bootstrapCluster(1, { seed: 1 })
     const first = nth(hosts, 0)
     const value = encodeStreamProgress(streamer.progress())
-    world.tell(first, { kind: 'publish', key: STREAMING_METADATA_KEY, value })
+    world.sendCommand(first, { kind: 'publish', key: STREAMING_METADATA_KEY, value })
     const found = diagnose(getGossipView(world, first), getRingView(first), Date.now())
     return found.find(({ code }) => code === 'copy.waits')?.next
   }

@@ -24,14 +24,14 @@ function createCluster() {
   const self = world.add('self', { dc: 'dc1' })
   const endpoints = new EndpointParser(4)
   const addresses = new InternalAddresses('dc1', endpoints)
-  world.onTold = ({ by, event }) => {
+  world.onEvent = ({ by, event }) => {
     if (by === self.name && self.node) addresses.handleEvent(event, self.node.table)
   }
   world.start(self)
   const start = (host: VirtualHost, internal?: string): VirtualHost => {
     world.start(host, [self.address])
     const value = internal === undefined ? null : Buffer.from(internal)
-    world.tell(host, { kind: 'publish', key: INTERNAL_ADDRESS_METADATA_KEY, value })
+    world.sendCommand(host, { kind: 'publish', key: INTERNAL_ADDRESS_METADATA_KEY, value })
     world.run(3000)
     return host
   }
@@ -62,7 +62,7 @@ test.each([undefined, 'not an address', '[fd00::2]:7000'])(
 test('the internal address of a member that leaves is forgotten', () => {
   const { world, endpoints, start } = createCluster()
   const member = start(world.add('member', { dc: 'dc1' }), INTERNAL)
-  world.tell(member, { kind: 'leave' })
+  world.sendCommand(member, { kind: 'leave' })
   world.run(3000)
   expect(endpoints.getRoute(member.address)).toBe(member.address)
 })
@@ -73,7 +73,7 @@ test('a down member does not take the route of the live member that now has its 
   const start = (host: VirtualHost, internal: string): void => {
     world.start(host, [seed.address])
     const value = Buffer.from(internal)
-    world.tell(host, { kind: 'publish', key: INTERNAL_ADDRESS_METADATA_KEY, value })
+    world.sendCommand(host, { kind: 'publish', key: INTERNAL_ADDRESS_METADATA_KEY, value })
   }
   world.start(seed)
   start(old, '192.168.0.9:7000')
@@ -91,7 +91,7 @@ test('a down member does not take the route of the live member that now has its 
   const self = world.add('self')
   const endpoints = new EndpointParser(4)
   const addresses = new InternalAddresses('dc1', endpoints)
-  world.onTold = ({ by, event }) => {
+  world.onEvent = ({ by, event }) => {
     if (by === self.name && self.node) addresses.handleEvent(event, self.node.table)
   }
   world.start(self, [address])
@@ -110,7 +110,7 @@ test.each([
     const member = world.add('member', { dc: 'dc1' })
     world.start(member)
     const value = Buffer.from(INTERNAL)
-    world.tell(member, { kind: 'publish', key: INTERNAL_ADDRESS_METADATA_KEY, value })
+    world.sendCommand(member, { kind: 'publish', key: INTERNAL_ADDRESS_METADATA_KEY, value })
     world.run(3000)
     world.start(world.add('joiner', { dc }), [member.address, INTERNAL])
     world.run(3000)
@@ -124,7 +124,7 @@ test('the doctor names the internal address of a down member, within its datacen
   const [local, member, remote] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2)]
   for (const host of hosts) world.start(host, [local.address])
   const value = Buffer.from(INTERNAL)
-  world.tell(member, { kind: 'publish', key: INTERNAL_ADDRESS_METADATA_KEY, value })
+  world.sendCommand(member, { kind: 'publish', key: INTERNAL_ADDRESS_METADATA_KEY, value })
   waitForRingRecord(world, hosts, ({ epoch }) => epoch >= 1)
   world.crash(member)
   world.run(20_000)

@@ -38,11 +38,11 @@ function createFixture() {
     emit: (event, details, about) =>
       events.push(`${about?.name} ${'state' in details ? String(details.state) : event}`),
   })
-  world.onTold = ({ by, event }) => {
+  world.onEvent = ({ by, event }) => {
     if (by === 'n1' && !isLockEvent(event)) catalogue.handleMemberEvent(toEventPayload(event))
   }
   const publish = (name: string, key: string, value: Uint8Array | null): void =>
-    world.tell(world.host(name), { kind: 'publish', key, value })
+    world.sendCommand(world.host(name), { kind: 'publish', key, value })
   /** Runs the cluster, then returns the new events and whether the services' index grew. */
   const runAndCollect = async () => {
     const index = catalogue.getIndex('services')
@@ -70,13 +70,13 @@ test('each change of a service or its node emits exactly one event', async () =>
   publish('n2', UNHEALTHY_SERVICES_METADATA_KEY, null)
   expect(await runAndCollect()).toEqual([['n2 service.up'], true])
   // The node state changes while its metadata stays the same.
-  world.tell(world.host('n2'), { kind: 'drain' })
+  world.sendCommand(world.host('n2'), { kind: 'drain' })
   expect(await runAndCollect()).toEqual([['n2 down'], true])
   // The metadata changes while the node state stays the same.
   world.crash(world.host('n3'))
   world.start(world.host('n3'), [world.host('n1').address])
   expect(await runAndCollect()).toEqual([['n3 gone'], true])
-  world.tell(world.host('n4'), { kind: 'leave' })
+  world.sendCommand(world.host('n4'), { kind: 'leave' })
   expect(await runAndCollect()).toEqual([['n4 gone'], true])
   world.start(world.add('n5'), [world.host('n1').address])
   expect(await runAndCollect()).toEqual([[], false])

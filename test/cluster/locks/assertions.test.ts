@@ -43,7 +43,7 @@ test('well-formed but false messages and stale disks trigger no assertion', () =
       if (action < 10) cluster.acquire(name, 'doc')
       else if (action < 20) cluster.release(name, random.int(10))
       else if (action < 30)
-        world.tell(host, {
+        world.sendCommand(host, {
           kind: 'lock.write',
           query: step,
           name: VALUE_REGISTER,
@@ -58,7 +58,7 @@ test('well-formed but false messages and stale disks trigger no assertion', () =
         world.broadcastRecord()
       world.run(random.pick([0, 0, 1, 100]))
     }
-    grants += world.told.filter(({ event }) => event.kind === 'lock.granted').length
+    grants += world.events.filter(({ event }) => event.kind === 'lock.granted').length
   }
   expect(grants).toBeGreaterThan(0)
 })

@@ -36,7 +36,7 @@ test('lock names that are used once do not accumulate in memory or on disk', () 
   const { world } = cluster
   const entryCounts: number[] = []
   let releasedCount = 0
-  world.onTold = ({ event }) => {
+  world.onEvent = ({ event }) => {
     if (event.kind === 'lock.released') releasedCount++
   }
   for (let round = 0; round < rounds; round++) {
@@ -44,9 +44,9 @@ test('lock names that are used once do not accumulate in memory or on disk', () 
       const claim = round * locksPerRound + i + 1
       return { claim, name: `job ${claim}`, note: '' }
     })
-    world.tell(cluster.host('n2'), { kind: 'lock.acquire', claims })
+    world.sendCommand(cluster.host('n2'), { kind: 'lock.acquire', claims })
     world.run(50)
-    world.tell(cluster.host('n2'), {
+    world.sendCommand(cluster.host('n2'), {
       kind: 'lock.release',
       claims: claims.map(({ claim }) => claim),
     })
@@ -70,7 +70,7 @@ test('lock requests above the per-agent limit are rejected, and leaked locks are
     cluster.acquire('n4', `leak ${i}`),
   )
   world.run(5000)
-  const granted = world.told.filter(({ event }) => event.kind === 'lock.granted')
+  const granted = world.events.filter(({ event }) => event.kind === 'lock.granted')
   expect(granted).toHaveLength(leakedClaims.length)
   const excessClaims = Array.from({ length: 200_000 }, (_, i) => ({
     claim: -i,

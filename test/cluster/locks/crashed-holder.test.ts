@@ -11,7 +11,7 @@ import { LockCluster, LEASE_TTL_MS } from './lock-cluster.js'
  */
 function waitForFirstEvent(cluster: LockCluster, claim: number): string | undefined {
   const find = () =>
-    cluster.world.told.find(({ event }) => 'claim' in event && event.claim === claim)?.event.kind
+    cluster.world.events.find(({ event }) => 'claim' in event && event.claim === claim)?.event.kind
   cluster.world.until(() => find() !== undefined, 1000, 1)
   return find()
 }

@@ -214,7 +214,7 @@ test('voters that take over from a reset voter set also wait for old sessions to
   const announceToOthers = (): void => {
     const configuration = world.configurations.newest
     for (const host of world.live)
-      if (host !== holder) world.tell(host, { kind: 'reconfigure', configuration })
+      if (host !== holder) world.sendCommand(host, { kind: 'reconfigure', configuration })
     world.run(100)
   }
   world.configurations.reset(world.getHostIds(['n3', 'n4', 'n5']))

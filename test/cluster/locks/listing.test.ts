@@ -11,7 +11,7 @@ class QueryCluster extends LockCluster {
     const names: string[] = []
     for (let after: string | null = ''; after !== null;) {
       const query = ++this.queries
-      this.world.tell(this.host(by), { kind: 'lock.list', query, after, prefix: '', most })
+      this.world.sendCommand(this.host(by), { kind: 'lock.list', query, after, prefix: '', most })
       const page: LockEventOfKind<'lock.listed'> = this.waitForReply('lock.listed', query)
       names.push(...page.locks.map(({ name }) => name))
       after = page.next
@@ -21,7 +21,7 @@ class QueryCluster extends LockCluster {
 
   inspect(by: string, name: string): LockEventOfKind<'lock.seen'> {
     const query = ++this.queries
-    this.world.tell(this.host(by), { kind: 'lock.look', query, name })
+    this.world.sendCommand(this.host(by), { kind: 'lock.look', query, name })
     return this.waitForReply('lock.seen', query)
   }
 
@@ -43,7 +43,7 @@ class QueryCluster extends LockCluster {
     query: number,
   ): LockEventOfKind<K> {
     const find = () =>
-      this.world.told.flatMap(({ event }) =>
+      this.world.events.flatMap(({ event }) =>
         event.kind === kind && event.query === query ? [event as LockEventOfKind<K>] : [],
       )[0]
     this.world.until(() => find() !== undefined, 2000, 1)
@@ -119,8 +119,8 @@ test('the locks of an agent that has been dead for one TTL are reported free, ev
 test.each([255, 256])('listing with a prefix of %i characters returns an empty page', (size) => {
   const { world } = new QueryCluster(4, 3)
   const request = { kind: 'lock.list', query: 9, after: '', most: 10 } as const
-  world.tell(world.host('n4'), { ...request, prefix: 'x'.repeat(size) })
+  world.sendCommand(world.host('n4'), { ...request, prefix: 'x'.repeat(size) })
   world.run(3000)
-  const replies = world.told.flatMap(({ event }) => ('query' in event ? [event] : []))
+  const replies = world.events.flatMap(({ event }) => ('query' in event ? [event] : []))
   expect(replies).toEqual([{ kind: 'lock.listed', query: 9, locks: [], next: null }])
 })

@@ -52,12 +52,12 @@ export class LockCluster {
   acquire(by: string, name: string): number {
     const claim = ++this.claims
     const claims = [{ claim, name, note: by }]
-    this.world.tell(this.host(by), { kind: 'lock.acquire', claims })
+    this.world.sendCommand(this.host(by), { kind: 'lock.acquire', claims })
     return claim
   }
 
   release(by: string, claim: number): void {
-    this.world.tell(this.host(by), { kind: 'lock.release', claims: [claim] })
+    this.world.sendCommand(this.host(by), { kind: 'lock.release', claims: [claim] })
   }
 
   /** Restarts an agent. With a backup, its disk and its ring record are rolled back first. */
@@ -96,7 +96,7 @@ export class LockCluster {
     kind: K,
     claim: number,
   ): (LockEventOfKind<K> & { readonly at: Millis })[] {
-    return this.world.told.flatMap(({ at, event }) =>
+    return this.world.events.flatMap(({ at, event }) =>
       isEventOfKind(event, kind) && 'claim' in event && event.claim === claim
         ? [{ ...event, at }]
         : [],

@@ -11,16 +11,16 @@ function countEventsPerHandover(waiting: number): number[] {
   const cluster = new LockCluster(1, 1)
   const { world } = cluster
   const claims = Array.from({ length: waiting }, (_, i) => ({ claim: i + 1, name: 'a', note: '' }))
-  world.tell(cluster.host('n1'), { kind: 'lock.acquire', claims })
+  world.sendCommand(cluster.host('n1'), { kind: 'lock.acquire', claims })
   let last = cluster.waitForGrant(1)
   return [2, 3, 4, 5].map((claim) => {
-    const before = world.told.length
+    const before = world.events.length
     cluster.release('n1', claim - 1)
     const next = cluster.waitForGrant(claim)
     expect(next.token).toBeGreaterThan(last.token)
     last = next
     world.run(100)
-    return world.told.length - before
+    return world.events.length - before
   })
 }
 

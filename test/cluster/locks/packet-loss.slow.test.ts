@@ -31,9 +31,9 @@ function runContendingWriters(link: Partial<Link>, durationMs: Millis): Contenti
     const query = ++queries
     writerByQuery.set(query, by)
     const text = `${'x'.repeat(5000)}${query}`
-    world.tell(world.host(by), { kind: 'lock.write', query, name: NAME, after, text })
+    world.sendCommand(world.host(by), { kind: 'lock.write', query, name: NAME, after, text })
   }
-  world.onTold = ({ event }) => {
+  world.onEvent = ({ event }) => {
     if (event.kind !== 'lock.text' && event.kind !== 'lock.unanswered') return
     const by = assertDefined(writerByQuery.get(event.query), 'a pending write')
     writerByQuery.delete(event.query)
@@ -135,7 +135,7 @@ test('retransmission adapts to a slow lossless link, so short messages are sent 
     }
     for (const query of [1, 2]) {
       sent = 0
-      world.tell(cluster.host('n4'), {
+      world.sendCommand(cluster.host('n4'), {
         kind: 'lock.read',
         query,
         name: NAME,

@@ -56,7 +56,7 @@ test.each([
   world.run(2 * AFTER_STARTUP_MS)
 
   expect(cluster.eventsFor('lock.granted', waiting)).toEqual([])
-  const detectedBy = world.told.filter(({ event }) => event.kind === 'lock.muted')
+  const detectedBy = world.events.filter(({ event }) => event.kind === 'lock.muted')
   expect(detectedBy.map(({ by }) => by)).toEqual(['n1'])
 })
 

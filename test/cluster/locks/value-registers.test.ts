@@ -27,12 +27,12 @@ class RegisterCluster extends LockCluster {
 
   submit(by: string, request: RegisterRequest, name = NAME): number {
     const query = ++this.queries
-    this.world.tell(this.host(by), { ...request, query, name })
+    this.world.sendCommand(this.host(by), { ...request, query, name })
     return query
   }
 
   findResponse(query: number): LockEventOfKind<'lock.text' | 'lock.unanswered'> | undefined {
-    for (const { event } of this.world.told)
+    for (const { event } of this.world.events)
       if (event.kind === 'lock.text' || event.kind === 'lock.unanswered')
         if (event.query === query) return event
     return undefined
@@ -98,9 +98,15 @@ test('a register survives a restart of all voters and voter changes, and is not 
   expect(cluster.read('n1')).toMatchObject({ token, text: long })
   const lock = cluster.acquire('n1', 'a lock')
   cluster.waitForGrant(lock)
-  world.tell(cluster.host('n1'), { kind: 'lock.list', query: 1000, after: '', prefix: '', most: 1 })
+  world.sendCommand(cluster.host('n1'), {
+    kind: 'lock.list',
+    query: 1000,
+    after: '',
+    prefix: '',
+    most: 1,
+  })
   world.run(1000)
-  const listed = world.told.flatMap(({ event }) => (event.kind === 'lock.listed' ? [event] : []))
+  const listed = world.events.flatMap(({ event }) => (event.kind === 'lock.listed' ? [event] : []))
   expect(listed.flatMap(({ locks }) => locks.map(({ name }) => name))).toEqual(['a lock'])
 })
 

@@ -39,13 +39,19 @@ test('a waiter that crashed is dropped from the queue within three TTLs', () => 
   world.run(100)
   world.crash(cluster.host('n5'))
   world.run(3 * LEASE_TTL_MS)
-  world.tell(cluster.host('n2'), { kind: 'lock.list', query: 1, after: '', prefix: '', most: 10 })
+  world.sendCommand(cluster.host('n2'), {
+    kind: 'lock.list',
+    query: 1,
+    after: '',
+    prefix: '',
+    most: 10,
+  })
   world.run(100)
-  expect(world.told.at(-1)?.event).toMatchObject({ locks: [{ waiting: 1 }] })
-  world.tell(cluster.host('n2'), { kind: 'lock.look', query: 2, name: 'doc' })
+  expect(world.events.at(-1)?.event).toMatchObject({ locks: [{ waiting: 1 }] })
+  world.sendCommand(cluster.host('n2'), { kind: 'lock.look', query: 2, name: 'doc' })
   world.run(100)
   const report = { waiting: world.getHostIds(['n4']) }
-  expect(world.told.at(-1)?.event).toMatchObject({ sights: [report, report, report] })
+  expect(world.events.at(-1)?.event).toMatchObject({ sights: [report, report, report] })
 })
 
 test('existing and new waiters are notified when the voters lose their majority', () => {
@@ -101,7 +107,7 @@ test('an agent that has ended its session acquires no lock for its remaining wai
   cluster.release('n4', held)
   // The end message is delayed, and would otherwise close the session of the next holder.
   world.network.passes = (from) => from.name !== 'n4'
-  world.tell(cluster.host('n4'), { kind: 'lock.end' })
+  world.sendCommand(cluster.host('n4'), { kind: 'lock.end' })
   world.network.passes = () => true
   world.run(LEASE_TTL_MS)
   expect(cluster.eventsFor('lock.granted', next)).toEqual([])
@@ -112,7 +118,7 @@ test('a grant stores the note of the new holder, not that of a request withdrawn
   const { world } = cluster
   for (const host of world.hosts) host.maxExtraWriteLatency = 100
   const claims = ['gives up', 'gets it'].map((note, claim) => ({ claim, name: 'doc', note }))
-  world.tell(cluster.host('n4'), { kind: 'lock.acquire', claims })
+  world.sendCommand(cluster.host('n4'), { kind: 'lock.acquire', claims })
   let isProposed = false
   world.network.onSent = ({ bytes }) => {
     isProposed ||= Buffer.from(bytes).includes('gives up')
@@ -120,9 +126,11 @@ test('a grant stores the note of the new holder, not that of a request withdrawn
   world.until(() => isProposed, 1000, 1)
   cluster.release('n4', 0)
   const { token } = cluster.waitForGrant(1)
-  world.tell(cluster.host('n1'), { kind: 'lock.look', query: 1, name: 'doc' })
+  world.sendCommand(cluster.host('n1'), { kind: 'lock.look', query: 1, name: 'doc' })
   world.run(100)
-  expect(world.told.at(-1)?.event).toMatchObject({ value: { token, holder: { note: 'gets it' } } })
+  expect(world.events.at(-1)?.event).toMatchObject({
+    value: { token, holder: { note: 'gets it' } },
+  })
 })
 
 test('a release seen only by the last voter to reply lets the next agent acquire the lock without a retry storm', () => {

@@ -8,7 +8,7 @@ export const publish: Command = {
   run(scene, [label, key, size]) {
     const value = new Uint8Array(Number(requireArgument(size, 'a size')))
     const command = { kind: 'publish', key: requireArgument(key, 'a key'), value } as const
-    scene.world.tell(scene.host(requireArgument(label, 'a node')), command)
+    scene.world.sendCommand(scene.host(requireArgument(label, 'a node')), command)
     return scene.takeOutput()
   },
 }

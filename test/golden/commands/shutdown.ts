@@ -7,7 +7,7 @@ function createNodeCommand(kind: 'leave' | 'drain' | 'rejoin', description: stri
     usage: `${kind} NODE`,
     description,
     run(scene, labels) {
-      for (const label of labels) scene.world.tell(scene.host(label), { kind })
+      for (const label of labels) scene.world.sendCommand(scene.host(label), { kind })
       return scene.takeOutput()
     },
   }

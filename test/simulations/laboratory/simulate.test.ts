@@ -287,7 +287,7 @@ describe('a scenario file', () => {
     const steps = (action: object): unknown => findProblemPaths({ steps: [{ at: 1, action }] })
     expect(findProblemPaths({ initialSize: 0, replicationFactor: 1.5, speed: 1 })).toEqual([
       'initialSize',
-      'copies',
+      'replicationFactor',
       'speed',
     ])
     expect(findProblemPaths({ initialSize: 3 })).toEqual(['initialSize'])
