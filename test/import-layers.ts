@@ -95,7 +95,7 @@ const sublayers: Readonly<Record<string, readonly string[]>> = {
   'src/features/kv/core': ['store', 'requests', 'streaming', 'repair', 'contract'],
   'src/agent': [
     ...['system', 'events', 'keys', 'configuration', 'disk', 'net', 'health'],
-    ...['rpc', 'joining', 'api', 'process'],
+    ...['rpc', 'joining', 'api', 'process', 'runtime'],
   ],
   'src/cli': ['terminal', 'client', 'layout', 'queries', 'changes'],
 }

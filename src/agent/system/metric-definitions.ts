@@ -44,7 +44,11 @@ const CLUSTER = {
   health_score: gauge('Local health score: 0 is healthy; higher values lengthen probe timeouts.'),
   differing_views: gauge("Live members whose membership view differs from this agent's."),
   services: gauge('Service instances in the cluster.', 'service', 'state'),
-  streaming_remaining_bytes: gauge('Estimated data that a node has yet to stream.', 'node', 'host_id'),
+  streaming_remaining_bytes: gauge(
+    'Estimated data that a node has yet to stream.',
+    'node',
+    'host_id',
+  ),
 }
 
 const LOCKS = {

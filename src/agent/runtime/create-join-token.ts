@@ -1,0 +1,32 @@
+/** Creates the join token of a running agent's cluster. */
+import { msg, setting } from '../../base/message.js'
+import { openKeyring } from '../disk/keyring-file.js'
+import { OperatorError } from '../failure.js'
+import { isLivePeer } from '../health/readiness.js'
+import { encodeJoinToken } from '../keys/join-token.js'
+import { monotonic } from '../system/clock.js'
+import type { AgentComponents } from './components.js'
+
+/** @throws {OperatorError} if the cluster is not encrypted */
+export async function createJoinToken(components: AgentComponents): Promise<string> {
+  const { address, configuration, internalAddress, node } = components
+  const { keyring, cluster } = configuration
+  if (keyring === '')
+    throw new OperatorError(
+      'code.none',
+      `The cluster ${cluster} is not encrypted, so it has no join token.`,
+      msg`Start other agents with ${setting('seeds', address)}. A cluster created with
+          ${setting('new')} is encrypted and has a join token.`,
+    )
+  const [key] = (await openKeyring(keyring)).keys
+  const others = node.view(monotonic()).members.filter(isLivePeer)
+  const local = [address, internalAddress ?? []].flat()
+  const seeds = [...local, ...others.map((peer) => peer.address)]
+  return encodeJoinToken({
+    cluster,
+    seeds,
+    key,
+    ring: node.ringView().clusterId || undefined,
+    kv: configuration.kv,
+  })
+}

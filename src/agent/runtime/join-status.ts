@@ -1,0 +1,132 @@
+/**
+ * How far an agent has come in joining its cluster: the promise `joined`, its readiness, and the
+ * reasons why it is not in a ring.
+ */
+import type { Millis } from '../../base/machine.js'
+import { RING_METADATA_KEY } from '../../base/metadata-keys.js'
+import { toSentence } from '../../base/sentence.js'
+import type { Node } from '../../cluster/node.js'
+import { findBannedNode, findRingMember, type BannedNode } from '../../cluster/record/record.js'
+import type { Finding } from '../../cluster/reports/finding.js'
+import {
+  checkForeignSeeds,
+  checkMissingRing,
+  checkNotJoined,
+  explainMissingRing,
+} from '../../cluster/reports/no-ring.js'
+import { describeBannedNode } from '../../cluster/reports/start-flags.js'
+import type { HostId } from '../../gossip/identity.js'
+import type { ConnectivityMonitor } from '../health/connectivity-monitor.js'
+import type { LocalFindings } from '../health/local-findings.js'
+import {
+  computeReadiness,
+  listSeedProblems,
+  type NotReadyReason,
+  type Readiness,
+} from '../health/readiness.js'
+import { monotonic } from '../system/clock.js'
+import { deferred } from '../system/deferred.js'
+import type { AgentComponents } from './components.js'
+import type { SeedContact } from './seed-contact.js'
+
+export interface JoinStatusDeps {
+  readonly findings: LocalFindings
+  readonly connectivity: ConnectivityMonitor
+  readonly seeds: SeedContact
+  readonly isStopping: () => boolean
+  readonly getUptimeMs: () => Millis
+}
+
+export class JoinStatus {
+  readonly joined = deferred<undefined>()
+  private readonly components: AgentComponents
+  private readonly deps: JoinStatusDeps
+  private readonly node: Node
+  /** Whether any peer has ever been up. */
+  private hadPeer = false
+  private hasJoined = false
+
+  constructor(components: AgentComponents, deps: JoinStatusDeps) {
+    this.components = components
+    this.deps = deps
+    this.node = components.node
+  }
+
+  handleMemberUp(hostId: HostId): void {
+    if (hostId !== this.node.self) this.hadPeer = true
+    this.resolveJoinedIfDue()
+  }
+
+  /** Resolves `joined` once a peer has been up, or if there is no seed to wait for. */
+  resolveJoinedIfDue(): void {
+    if (this.hasJoined || this.isJoining) return
+    const isActive = this.node.running && !this.deps.isStopping() && this.banEntry === undefined
+    this.hasJoined =
+      this.hadPeer ||
+      (this.deps.seeds.isResolved && isActive && this.listSeedProblems().length === 0)
+    if (this.hasJoined) this.joined.resolve(undefined)
+  }
+
+  getReadiness(): Readiness {
+    const { node } = this
+    const record = node.record?.record
+    const isMember = record !== undefined && findRingMember(record, this.node.self) !== undefined
+    const outside = this.deps.findings.get('node.outside')
+    return computeReadiness({
+      isStopping: this.deps.isStopping(),
+      hasStarted: node.running,
+      banned: this.banReason,
+      rejected: outside && toSentence(outside.what),
+      seedProblems: this.listSeedProblems(),
+      ringSize: isMember ? record.members.length : 0,
+      uptimeMs: this.deps.getUptimeMs(),
+      isInLockGrace: node.hasQuietLocks(monotonic()),
+      isTakingItsPlace: this.isJoining || node.isTakingOver,
+      isDiskUnconfirmed: node.isAwaitingDiskConfirmation,
+    })
+  }
+
+  /** Returns the reason, if any, why this agent has not joined an existing ring. */
+  findReasonNotInRing(): Finding | undefined {
+    const { bootstrapObstacle } = this.components
+    if (this.node.record === undefined && bootstrapObstacle !== undefined) return bootstrapObstacle
+    return checkNotJoined(this.node.view(monotonic()), this.node.ringView())
+  }
+
+  explainNoRing(): Finding | undefined {
+    if (this.node.record !== undefined) return undefined
+    const view = this.deps.connectivity.view()
+    const ring = this.node.ringView()
+    const [finding] = [...checkForeignSeeds(view, ring), ...checkMissingRing(view, ring)]
+    return this.findReasonNotInRing() ?? finding ?? explainMissingRing(view, ring)
+  }
+
+  /** Whether this node has left the ring for good. */
+  get hasLeftRing(): boolean {
+    return this.banEntry?.as === 'left'
+  }
+
+  get banReason(): string | undefined {
+    return this.banEntry && describeBannedNode(this.banEntry, this.node.view(monotonic()))
+  }
+
+  /** The ring record's entry that bans this node, if any. */
+  private get banEntry(): BannedNode | undefined {
+    const record = this.node.record?.record
+    return record && findBannedNode(record, this.node.self)
+  }
+
+  /** Whether this agent is ephemeral and has not yet joined a ring that exists or is expected. */
+  private get isJoining(): boolean {
+    const record = this.node.record?.record
+    const { ephemeral, expect } = this.components.configuration
+    if (!ephemeral) return false
+    if (record !== undefined) return findRingMember(record, this.node.self) === undefined
+    return expect > 0 || this.node.said(RING_METADATA_KEY).size > 0
+  }
+
+  private listSeedProblems(): readonly NotReadyReason[] {
+    const { seeds, connectivity } = this.deps
+    return this.hadPeer ? [] : listSeedProblems(seeds.lookup.list(), connectivity.view())
+  }
+}

@@ -1,0 +1,99 @@
+/** The checks with which an agent diagnoses its own network, and the events that trigger them. */
+import type { Node, NodeEvent } from '../../cluster/node.js'
+import { AddressFamilyCheck } from '../health/address-family.js'
+import { ConnectivityMonitor } from '../health/connectivity-monitor.js'
+import type { LocalFindings } from '../health/local-findings.js'
+import { listDirectPeers, TCP_CHECK_INTERVAL_MS, TcpLinkCheck } from '../health/tcp-link-check.js'
+import { routesToSelf } from '../net/identity-check.js'
+import { probeTcpPort } from '../net/tcp-probe.js'
+import { monotonic, wallTime } from '../system/clock.js'
+import type { Scope } from '../system/scope.js'
+import type { AgentComponents } from './components.js'
+
+export class NetworkChecks {
+  readonly connectivity: ConnectivityMonitor
+  readonly tcpLinks: TcpLinkCheck
+  private readonly addressFamily: AddressFamilyCheck
+  private readonly node: Node
+  private readonly scope: Scope
+
+  /** @param scope runs the diagnoses, which a stop does not wait for */
+  constructor(components: AgentComponents, scope: Scope, findings: LocalFindings) {
+    const { address, node, transport, log } = components
+    this.node = node
+    this.scope = scope
+    this.addressFamily = new AddressFamilyCheck({
+      address,
+      canSendTo: (to) => transport.datagrams.canSendTo(to),
+      findings,
+    })
+    this.tcpLinks = new TcpLinkCheck({
+      listReachableMembers: () =>
+        listDirectPeers(node).filter((member) => transport.datagrams.canSendTo(member.address)),
+      getRoute: (to) => transport.endpoints.getRoute(to),
+      testConnection: probeTcpPort,
+      findings,
+      warn: (text) => log.say('warn', text),
+    })
+    this.connectivity = createConnectivityMonitor(components, findings)
+  }
+
+  start(): void {
+    this.scope.every(TCP_CHECK_INTERVAL_MS, () => this.tcpLinks.runRound())
+  }
+
+  handleEvent(event: NodeEvent): void {
+    const { connectivity, scope } = this
+    this.addressFamily.handleEvent(event)
+    switch (event.kind) {
+      case 'member.up':
+      case 'seed.joined':
+      case 'cluster.foreign':
+        connectivity.clearResolvedFindings()
+        break
+      case 'member.refuted':
+        scope.spawn(() => connectivity.handleRefutation(event.member.hostId))
+        break
+      case 'health.changed':
+        // Each suspicion of this node worsens its local health score.
+        scope.spawn(() => connectivity.handleRefutation(this.node.self))
+        break
+      case 'seed.silent':
+        scope.spawn(() => connectivity.diagnoseSilentSeed(event.address))
+        break
+      default:
+    }
+  }
+}
+
+function createConnectivityMonitor(
+  components: AgentComponents,
+  findings: LocalFindings,
+): ConnectivityMonitor {
+  const { address, configuration, encryption, features, log, node, scopes, transport } = components
+  return new ConnectivityMonitor({
+    address,
+    findings,
+    log: (level, text) => log.say(level, text),
+    view: () => node.view(monotonic()),
+    seeds: () => node.seeds(),
+    identity: (memberId) => node.identityOf(memberId),
+    getRoute: (to) => transport.endpoints.getRoute(to),
+    evidence: (memberId) => node.evidence(memberId),
+    now: wallTime,
+    sleep: (delayMs) => scopes.node.sleep(delayMs),
+    canSendTo: (to) => transport.datagrams.canSendTo(to),
+    isRejectedBy: async (seed) =>
+      node.ringView().foreignRings.some(({ from }) => from === seed) ||
+      ((await encryption?.waitIfRejectedBy(seed)) ?? false),
+    routesToSelf: (seed) => routesToSelf(seed, configuration.cluster, transport),
+    detectOneSidedEncryption: async (seed) => {
+      // An agent without a keyring needs this diagnosis too.
+      const all = [...features.enabled, ...(await features.loadDisabled('keyring'))]
+      const security = all.find((feature) => feature.security)?.security
+      const hasKeys = encryption !== undefined
+      return security?.detectOneSidedEncryption(seed, configuration.cluster, hasKeys)
+    },
+    isMember: () => node.record !== undefined,
+  })
+}

@@ -1,0 +1,150 @@
+/**
+ * Stops an agent. `drain` and `leave` first turn clients away, finish their requests and notify the
+ * peers. `now` skips those steps, as does a fatal error. All modes then close the agent's scopes.
+ */
+import type { AdvisedRejection } from '../../base/advice.js'
+import { describeValue } from '../../base/describe-value.js'
+import type { Millis } from '../../base/machine.js'
+import type { NodeCommand, NodeEvent } from '../../cluster/node.js'
+import type { StopMode } from '../api/sources.js'
+import { getPreviousMembership } from '../configuration/rejoin-advice.js'
+import { OperatorError } from '../failure.js'
+import type { Host } from '../feature.js'
+import { createFatalError } from '../process/fatal.js'
+import { monotonic } from '../system/clock.js'
+import { deferred, within } from '../system/deferred.js'
+import type { AgentComponents } from './components.js'
+
+/** How long an ephemeral agent waits to be removed from the ring. */
+const RING_LEAVE_TIMEOUT_MS: Millis = 3000
+/** How long to wait for peers to learn that this node is leaving. */
+const LEAVE_GOSSIP_TIMEOUT_MS: Millis = 1000
+
+export interface ShutdownDeps {
+  /** Submits a command to the node. Returns the rejection, if any. */
+  readonly command: (command: NodeCommand) => AdvisedRejection | undefined
+  readonly emit: Host['emit']
+  readonly hasLeftRing: () => boolean
+  /** Called first, and once. */
+  readonly onStopping: () => void
+  /** Called last, with the error for callers that still wait for the agent to start. */
+  readonly onStopped: (error: OperatorError) => void
+}
+
+export class Shutdown {
+  isStopping = false
+  private readonly components: AgentComponents
+  private readonly deps: ShutdownDeps
+  private readonly hasEnded = deferred<undefined>()
+  /** Resolves after `stop`, or rejects with the error that stopped the agent. */
+  readonly ended = this.hasEnded.promise
+  /** Resolved when peers have learned that this node is leaving. */
+  private readonly leftGossip = deferred<undefined>()
+  /** Resolved when this node has been decommissioned from the ring. */
+  private readonly decommissioned = deferred<undefined>()
+  /** Resolved by `stop('now')`, which cuts short the waits of an earlier stop. */
+  private readonly immediateStop = deferred<undefined>()
+  private failure: OperatorError | undefined
+
+  constructor(components: AgentComponents, deps: ShutdownDeps) {
+    this.components = components
+    this.deps = deps
+  }
+
+  async stop(how: StopMode): Promise<void> {
+    // Validate first, because a stop that fails halfway cannot be retried.
+    if (!['leave', 'drain', 'now'].includes(how))
+      throw new TypeError(
+        `The stop mode must be 'leave', 'drain' or 'now', not ${describeValue(how)}`,
+      )
+    if (how === 'now') this.immediateStop.resolve(undefined)
+    if (!this.isStopping) {
+      this.isStopping = true
+      await this.leaveGracefully(how)
+      await this.close(how)
+    }
+    await this.hasEnded.promise.catch(() => undefined)
+  }
+
+  stopWithError(error: OperatorError): void {
+    if (this.failure !== undefined) return
+    this.failure = error
+    void this.stop('now')
+  }
+
+  handleEvent(event: NodeEvent): void {
+    switch (event.kind) {
+      case 'self.left':
+        this.leftGossip.resolve(undefined)
+        break
+      case 'ring.decommissioned':
+        this.decommissioned.resolve(undefined)
+        void this.stop('leave')
+        break
+      case 'identity.conflict':
+      case 'self.banned': {
+        const { node, configuration } = this.components
+        const previous = getPreviousMembership(node.namedRecord?.record, node.self)
+        this.stopWithError(createFatalError(event, configuration, previous))
+        break
+      }
+      default:
+    }
+  }
+
+  /** Makes clients send new work to other nodes, and resolves once they have had time to do so. */
+  async withdraw(): Promise<void> {
+    for (const state of this.components.features.states) await state.withdraw?.()
+  }
+
+  private async leaveGracefully(how: StopMode): Promise<void> {
+    const { api, configuration, node } = this.components
+    this.deps.onStopping()
+    this.deps.emit('agent.stopping', { how })
+    if (how === 'now' || !node.view(monotonic()).started) return
+    await Promise.race([this.withdraw(), this.immediateStop.promise])
+    // Finish client requests before peers learn that this node is gone.
+    const drained = Promise.all([api?.drain(), this.drainFeatures()])
+    await Promise.race([drained, this.immediateStop.promise])
+    const { ephemeral } = configuration
+    if (ephemeral) await this.leaveRing()
+    // A node that has left the ring never returns either, so it must leave gossip, or peers would
+    // list it as down forever.
+    this.deps.command({ kind: ephemeral || this.deps.hasLeftRing() ? 'leave' : how })
+    const timeoutMs =
+      how === 'leave'
+        ? configuration.gossip.leaveWait + LEAVE_GOSSIP_TIMEOUT_MS
+        : LEAVE_GOSSIP_TIMEOUT_MS
+    await within(Promise.race([this.leftGossip.promise, this.immediateStop.promise]), timeoutMs)
+  }
+
+  private async drainFeatures(): Promise<void> {
+    for (const state of this.components.features.states.toReversed()) await state.drain?.()
+  }
+
+  /**
+   * An ephemeral agent never returns, so it leaves the ring to hand over its ring and lock votes.
+   */
+  private async leaveRing(): Promise<void> {
+    const change = { kind: 'leave', hostId: this.components.node.self, force: true } as const
+    // Rejected if the node is in no ring, or is its last member.
+    if (this.deps.command({ kind: 'intend', wish: change }) !== undefined) return
+    await within(
+      Promise.race([this.decommissioned.promise, this.immediateStop.promise]),
+      RING_LEAVE_TIMEOUT_MS,
+    )
+  }
+
+  private async close(how: StopMode): Promise<void> {
+    this.deps.emit('agent.stopped', { how })
+    await this.components.scopes.root.close()
+    const stoppedError = new OperatorError(
+      'agent.stopped',
+      'The agent was stopped before it was ready.',
+      'Start it again.',
+    )
+    this.deps.onStopped(this.failure ?? stoppedError)
+    if (this.failure === undefined) this.hasEnded.resolve(undefined)
+    else this.hasEnded.reject(this.failure)
+  }
+}
