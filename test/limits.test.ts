@@ -3,9 +3,8 @@ import { expect, test } from '@jest/globals'
 import { readFileSync } from 'node:fs'
 import { maxHeaderSize } from 'node:http'
 import { MAX_BODY_BYTES } from '../src/agent/api/body.js'
+import { READ_AHEAD_BYTES, READ_AHEAD_ROWS } from '../src/features/kv/agent/batch-reads.js'
 import {
-  READ_AHEAD_BYTES,
-  READ_AHEAD_ROWS,
   MAX_IN_FLIGHT_ROW_BYTES,
   MAX_UNSENT_BATCH_BYTES,
 } from '../src/features/kv/agent/kv-handlers.js'

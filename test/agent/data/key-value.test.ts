@@ -4,16 +4,11 @@ import { json } from 'node:stream/consumers'
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
 import * as v from 'valibot'
 import { HttpResponse } from '../../../src/agent/api/http-response.js'
-import {
-  getReplicas,
-  getRow,
-  putRow,
-  READ_AHEAD_ROWS,
-  parseRowQuery,
-  serveBatch,
-  rejectKvDisabled,
-  type RowQuery,
-} from '../../../src/features/kv/agent/kv-handlers.js'
+import { READ_AHEAD_ROWS } from '../../../src/features/kv/agent/batch-reads.js'
+import { serveBatch } from '../../../src/features/kv/agent/row-batches.js'
+import { rejectKvDisabled } from '../../../src/features/kv/agent/row-errors.js'
+import { parseRowQuery, type RowQuery } from '../../../src/features/kv/agent/row-query.js'
+import { getReplicas, getRow, putRow } from '../../../src/features/kv/agent/single-rows.js'
 import { startTimer as timer, machineClock } from '../../../src/agent/system/clock.js'
 import { ByteSemaphore } from '../../../src/base/byte-semaphore.js'
 import { rowSchemas } from '../../../src/client/row-schemas.js'

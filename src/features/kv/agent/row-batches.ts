@@ -1,0 +1,127 @@
+/** `POST /v1/kv/KEYSPACE`: validates a batch, and writes its rows or starts to read them. */
+import * as v from 'valibot'
+import { HttpResponse } from '../../../agent/api/http-response.js'
+import { rejectUnknownField } from '../../../agent/api/request-validation.js'
+import type { RowRequestKind } from '../../../agent/api/throughput.js'
+import { assertDefined } from '../../../base/assert.js'
+import type { RowSemaphores } from '../../../base/byte-semaphore.js'
+import { groupBy } from '../../../base/group-by.js'
+import { tryParseJson } from '../../../base/json.js'
+import { MAX_API_BATCH_ROWS, requestSchemas } from '../../../client/request-schemas.js'
+import type { KeyValue } from '../core/requests/key-value.js'
+import { withKeepaliveSpaces, streamBatchReads } from './batch-reads.js'
+import { SURROGATE_COLLISION, BUSY } from './row-errors.js'
+import { formatHlcTime } from './row-json.js'
+import { rejectMalformed, type RowQuery } from './row-query.js'
+import { createPutRequest, toWriteResponse } from './single-rows.js'
+import { estimateWriteRequestBytes } from './write-memory.js'
+
+type PutRequest = Parameters<KeyValue['put']>[0]
+
+/**
+ * Reads, writes or deletes a batch of rows. The response has one result per row, in order.
+ *
+ * @param onDone called when all rows have been written or read
+ * @param onLoneSurrogate called if a written key contains a lone surrogate
+ */
+export async function serveBatch(
+  kv: KeyValue,
+  rowQuery: RowQuery,
+  text: string,
+  semaphores: RowSemaphores,
+  onDone: (kind: RowRequestKind) => void = () => undefined,
+  onLoneSurrogate: () => void = () => undefined,
+): Promise<HttpResponse> {
+  const body = tryParseJson(text)
+  const unknownFieldError = rejectUnknownField(body, ['put', 'get', 'delete', 'encoding'])
+  if (unknownFieldError !== undefined) return unknownFieldError
+  const count = countBatchRows(body)
+  if (count > MAX_API_BATCH_ROWS)
+    return rejectMalformed(
+      `the batch has ${count} rows, and the limit is ${MAX_API_BATCH_ROWS}`,
+      'Split it into smaller batches.',
+    )
+  const read = v.safeParse(requestSchemas.batch, body)
+  if (!read.success)
+    return rejectMalformed('the body is not a valid batch', 'See docs/api.md for the format.')
+  // Read with backpressure: a small request can select more data than fits in memory.
+  if ('get' in read.output)
+    return new HttpResponse(
+      200,
+      withKeepaliveSpaces(streamBatchReads(kv, rowQuery, read.output.get, semaphores, onDone)),
+    )
+  const rows = listBatchWrites(read.output)
+  if (rows.some(([key]) => hasLoneSurrogate(key))) onLoneSurrogate()
+  const bytes = estimateWriteRequestBytes(text, rows.length)
+  const responses = await semaphores.inProgress.runWithPermit(bytes, () =>
+    putRows(kv, rowQuery, rows),
+  )
+  onDone('write')
+  if (responses === undefined) return BUSY
+  const results = responses.map(({ body }) => body)
+  return new HttpResponse(200, { results, seen: formatHlcTime(kv.clockTime) })
+}
+
+/** Returns the batch's writes as key-value pairs. A deletion has the value null. */
+function listBatchWrites(
+  batch: Exclude<v.InferOutput<typeof requestSchemas.batch>, { get: unknown }>,
+): readonly (readonly [string, Uint8Array | null])[] {
+  if ('delete' in batch) return batch.delete.map((key) => [key, null])
+  const { put, encoding } = batch
+  return put.map(([key, value]) => [key, Buffer.from(value, encoding)])
+}
+
+/** Counts the rows of a batch that is not yet validated, as the length of its longest list. */
+function countBatchRows(batch: unknown): number {
+  const fields = typeof batch === 'object' && batch !== null ? Object.values(batch) : []
+  return Math.max(0, ...fields.map((field: unknown) => (Array.isArray(field) ? field.length : 0)))
+}
+
+/**
+ * Writes or deletes a batch of rows. If a key appears twice, only its last value is written.
+ * Otherwise a retried batch, whose rows share one timestamp, would let the greater value win.
+ *
+ * @returns one response per row, in order
+ */
+async function putRows(
+  kv: KeyValue,
+  rowQuery: RowQuery,
+  rows: readonly (readonly [string, Uint8Array | null])[],
+): Promise<readonly HttpResponse[]> {
+  const colliding = findSurrogateCollisions(rows.map(([key]) => key))
+  const puts = rows.map(
+    ([key, value]) =>
+      [
+        key,
+        colliding.has(key) ? SURROGATE_COLLISION : createPutRequest(rowQuery, key, value),
+      ] as const,
+  )
+  const lastPutByKey = new Map<string, PutRequest>()
+  for (const [key, put] of puts) if (!(put instanceof HttpResponse)) lastPutByKey.set(key, put)
+  const all = await kv.putAll([...lastPutByKey.values()], rowQuery.patience)
+  const writeResult = new Map([...lastPutByKey.keys()].map((key, i) => [key, all[i]]))
+  return puts.map(([key, put]) =>
+    put instanceof HttpResponse
+      ? put
+      : toWriteResponse(
+          kv,
+          rowQuery,
+          key,
+          assertDefined(writeResult.get(key), 'the result of a write'),
+        ),
+  )
+}
+
+/** JSON can represent lone surrogates, but UTF-8 encoding turns each into U+FFFD. */
+const hasLoneSurrogate = (key: string): boolean => /\p{Cs}/u.test(key)
+
+/** Returns the keys with lone surrogates whose UTF-8 encoding collides with another of `keys`. */
+function findSurrogateCollisions(keys: readonly string[]): ReadonlySet<string> {
+  if (!keys.some(hasLoneSurrogate)) return new Set()
+  const byEncodedKey = groupBy([...new Set(keys)], (key) => key.replace(/\p{Cs}/gu, '\ufffd'))
+  return new Set(
+    [...byEncodedKey.values()].flatMap((all) =>
+      all.length > 1 ? all.filter(hasLoneSurrogate) : [],
+    ),
+  )
+}
