@@ -1,9 +1,11 @@
 /**
- * The lexical rules of a service's one-line form. An option is `KEY=VALUE`. Its value ends at
- * whitespace, unless it is enclosed in single or double quotes. An unquoted `command` takes the
- * rest of the service.
+ * The words of a service's one-line form: an address, then options.
+ *
+ *     web:8080 http=/health tag="blue, green" command=check --quiet
+ *
+ * An option is `KEY=VALUE`. Its value ends at whitespace, unless it is enclosed in single or double
+ * quotes. An unquoted `command` takes the rest of the service.
  */
-import { isLoopback } from '../../base/address.js'
 
 export interface ServiceOption {
   /** '' for a word that is not `KEY=VALUE`. */
@@ -14,91 +16,89 @@ export interface ServiceOption {
   readonly source: string
 }
 
+export const COMMAND_PREFIX = 'command='
+
+/** `NAME:PORT` or `NAME:HOST:PORT` as a whole word. The name contains a letter. */
+const ADDRESS_PATTERN = /^\s*(?:\d[\d-]*)?[a-z][\w.-]*:(?:[^\s,/]+:)?\d+(?=[\s,]|$)/
+/** Whitespace, and the key of any option except `command`. */
+const NEXT_OPTION_PATTERN = /^\s+(?:https?|every|heartbeat|tag|text\.[^\s=]*)=/
 /** Within double quotes, a backslash escapes a double quote or a backslash. */
-const QUOTED = String.raw`'[^']*'|"(?:[^"\\]|\\.)*"`
-const OPTION_KEY = String.raw`(?:https?|every|heartbeat|tag|text\.[^\s=]*)=`
-const SERVICE_NAME = String.raw`(?:\d[\d-]*)?[a-z][\w.-]*`
-const SERVICE_ADDRESS = String.raw`${SERVICE_NAME}:(?:[^\s,/]+:)?\d+`
-/** A comma can separate services only if another service follows, or nothing. */
-const SEPARATOR = String.raw`,(?=\s*(?:${SERVICE_ADDRESS}(?:[\s,]|$)|$))`
-
-/**
- * Quotes that are followed by anything but an option or another service belong to the shell, as in
- * `command="/opt/my app/check" --quiet`.
- */
-const QUOTED_COMMAND = String.raw`command=(?:${QUOTED})(?=\s*$|\s+${OPTION_KEY}|\s*${SEPARATOR})`
-const QUOTED_OPTION = String.raw`(?!command=)[^\s=]+=(?:${QUOTED})(?=$|\s|${SEPARATOR})`
-const QUOTED_TOKEN = String.raw`(?<quoted>${QUOTED_COMMAND}|${QUOTED_OPTION})`
-
-/** An address that is followed by nothing but what a service can have. */
-const SERVICE_START_PATTERN = new RegExp(
-  String.raw`^\s*${SERVICE_ADDRESS}(?:\s*(?:,|$)|\s+(?:${OPTION_KEY}|command=))`,
-  'i',
-)
-/** Matches a text that begins like `a.example:80`. */
-const DOTTED_NAME_PATTERN = /^\s*[\w-]*\./
-/** Captures the host of a final `HOST:PORT`. A range such as `80:90` has none. */
-const LAST_ENDPOINT_PATTERN = /(?<![\w.-])((?!\d+:)[\w.-]+|\[[\da-f:]+\]):\d+$/i
-/** Captures the host of an initial `HOST:PORT` that has no options. */
-const NEXT_ENDPOINT_PATTERN = /^([\w-]+):\d+\s*(?:,|$)/
-
-/** Splits a list of services at line breaks, and at the commas that are not part of a value. */
-export function splitServiceList(list: string): string[] {
-  return list.split('\n').flatMap(splitLine)
-}
-
-function splitLine(line: string): string[] {
-  const tokens = new RegExp(
-    String.raw`(?<=\s)(?:${QUOTED_TOKEN}|(?<command>command=))|(?<comma>${SEPARATOR})`,
-    'gi',
-  )
-  const services: string[] = []
-  let start = 0
-  let isInCommand = false
-  for (const { index, groups = {} } of line.matchAll(tokens)) {
-    if (groups['command'] !== undefined) isInCommand = true
-    if (groups['comma'] === undefined) continue
-    const [before, after] = [line.slice(start, index), line.slice(index + 1)]
-    if (isInCommand ? continuesCommand(before, after) : continuesOption(before, after)) continue
-    services.push(before)
-    start = index + 1
-    isInCommand = false
-  }
-  return [...services, line.slice(start)]
-}
-
-/** Whether a comma is part of a value such as `text.peers=a.example:1,b.example:2`. */
-function continuesOption(before: string, after: string): boolean {
-  return /=[^\s'"]*$/.test(before) && !/^\s/.test(after) && DOTTED_NAME_PATTERN.test(after)
-}
-
-/**
- * Whether a comma is part of an unquoted command. `command=pg_isready,web:80` is two services, but
- * `command=etcdctl --endpoints=e1:2379,e2:2379` is one.
- */
-function continuesCommand(before: string, after: string): boolean {
-  if (after.trim() === '') return false
-  if (!SERVICE_START_PATTERN.test(after) || DOTTED_NAME_PATTERN.test(after)) return true
-  const previousHost = LAST_ENDPOINT_PATTERN.exec(before)?.[1]
-  const nextHost = NEXT_ENDPOINT_PATTERN.exec(after)?.[1]
-  if (previousHost === undefined || nextHost === undefined) return false
-  // In `curl localhost:80,web:81`, `web` is a service: lists do not mix loopback with other hosts.
-  return !isLoopback(previousHost) || isLoopback(nextHost)
-}
+const QUOTED_OPTION_PATTERN = /^[^\s=]+=(?:'[^']*'|"(?:[^"\\]|\\.)*")/s
 
 /** Splits what follows a service's address into options. */
 export function scanOptions(text: string): ServiceOption[] {
-  const tokens = new RegExp(String.raw`${QUOTED_TOKEN}|command=.*|\S+`, 'gs')
-  return [...text.matchAll(tokens)].map(({ 0: source, groups }) => {
-    const [, key = '', value = ''] = /^([^=]+)=(.*)$/s.exec(source) ?? []
-    return { key, value: groups?.['quoted'] === undefined ? value : unquote(value), source }
-  })
+  const options: ServiceOption[] = []
+  let rest = text.trimStart()
+  while (rest !== '') {
+    const option = readOption(rest)
+    options.push(option)
+    rest = rest.slice(option.source.length).trimStart()
+  }
+  return options
 }
 
 /** Formats an option so that `scanOptions` reads the same value. */
 export function formatOption(key: string, value: string): string {
   const isPlain = /^[^\s,'"]+$/.test(value)
   return `${key}=${isPlain ? value : `"${value.replace(/["\\]/g, '\\$&')}"`}`
+}
+
+/**
+ * Returns the option at the start of `text`, if quotes enclose its whole value. They do not in
+ * `command="/opt/my app/check" --quiet`, where they belong to the shell.
+ */
+export function matchQuotedOption(text: string): string | undefined {
+  const source = QUOTED_OPTION_PATTERN.exec(text)?.[0]
+  if (source === undefined) return undefined
+  const rest = text.slice(source.length)
+  const isWholeValue = source.startsWith(COMMAND_PREFIX)
+    ? isBlank(rest) || startsWithOption(rest) || startsWithSeparator(rest.trimStart())
+    : rest === '' || /^\s/.test(rest) || startsWithSeparator(rest)
+  return isWholeValue ? source : undefined
+}
+
+/** Whether `text` starts with a comma that is followed by a service's address, or by nothing. */
+export function startsWithSeparator(text: string): boolean {
+  if (!text.startsWith(',')) return false
+  const rest = text.slice(1)
+  return isBlank(rest) || ADDRESS_PATTERN.test(rest)
+}
+
+/** Whether `text` starts with an address that is followed by an option, a comma or nothing. */
+export function startsWithService(text: string): boolean {
+  const address = ADDRESS_PATTERN.exec(text)?.[0]
+  if (address === undefined) return false
+  const rest = text.slice(address.length)
+  const next = rest.trimStart()
+  return (
+    next === '' || next.startsWith(',') || next.startsWith(COMMAND_PREFIX) || startsWithOption(rest)
+  )
+}
+
+export function isBlank(text: string): boolean {
+  return text.trim() === ''
+}
+
+function startsWithOption(text: string): boolean {
+  return NEXT_OPTION_PATTERN.test(text)
+}
+
+/** @param text starts with the option */
+function readOption(text: string): ServiceOption {
+  const quoted = matchQuotedOption(text)
+  if (quoted !== undefined) {
+    const option = splitOption(quoted)
+    return { ...option, value: unquote(option.value) }
+  }
+  if (text.startsWith(COMMAND_PREFIX)) return splitOption(text)
+  const wordEnd = text.search(/\s|$/)
+  return splitOption(text.slice(0, wordEnd))
+}
+
+function splitOption(source: string): ServiceOption {
+  const equals = source.indexOf('=')
+  if (equals <= 0) return { key: '', value: '', source }
+  return { key: source.slice(0, equals), value: source.slice(equals + 1), source }
 }
 
 function unquote(quoted: string): string {

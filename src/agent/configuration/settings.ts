@@ -13,7 +13,7 @@ import { DEFAULT_CLUSTER_NAME, DEFAULT_LOCATION } from '../../gossip/identity.js
 import { gossipSettings } from '../../gossip/settings.js'
 import { formatServiceMapping } from './service-mapping.js'
 import { parseServiceSetting } from './service-setting.js'
-import { splitServiceList } from './service-syntax.js'
+import { splitServiceList } from './service-list.js'
 import { isJoinToken, decodeJoinToken } from '../keys/join-token.js'
 import { validateAddress, validateHostAddress, validateName, validateSeed } from './validators.js'
 
