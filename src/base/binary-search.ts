@@ -6,7 +6,8 @@ import { at } from './assert.js'
  * @param predicate must be true for a prefix of the array and false for the rest
  */
 export function partitionPoint<T>(items: readonly T[], predicate: (item: T) => boolean): number {
-  let [low, high] = [0, items.length]
+  let low = 0
+  let high = items.length
   while (low < high) {
     const middle = (low + high) >>> 1
     if (predicate(at(items, middle))) low = middle + 1

@@ -65,7 +65,8 @@ export class LinkedQueue<Key, T> {
 
   /** Links two nodes as neighbours. Undefined stands for the front or back of the queue. */
   private link(previous: Key | undefined, next: Key | undefined): void {
-    const [left, right] = [this.nodes.get(previous), this.nodes.get(next)]
+    const left = this.nodes.get(previous)
+    const right = this.nodes.get(next)
     if (left === undefined) this.head = next
     else left.next = next
     if (right === undefined) this.tail = previous

@@ -152,8 +152,10 @@ export function resolveSettings(
         validName !== undefined && JSON.stringify(parsed.value) !== JSON.stringify(values[key])
       const problem =
         parsed.problem ?? (conflicts ? formatAliasConflict(validName ?? key) : undefined)
-      if (problem === undefined) [values[key], validName] = [parsed.value, name]
-      else problems.push({ setting: name, says: `${name}: ${problem}` })
+      if (problem === undefined) {
+        values[key] = parsed.value
+        validName = name
+      } else problems.push({ setting: name, says: `${name}: ${problem}` })
     }
   }
   return { values, problems }

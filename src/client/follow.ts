@@ -57,7 +57,8 @@ export async function* followEventStream(
   while (signal?.aborted !== true) {
     let body: Response['body'] | undefined
     try {
-      const [resumeAfter, previousUrl] = [lastEventId, currentUrl]
+      const resumeAfter = lastEventId
+      const previousUrl = currentUrl
       const buildRequest: RequestFactory = (url) => {
         const headers: Record<string, string> = { accept: 'text/event-stream' }
         if (

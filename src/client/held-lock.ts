@@ -181,7 +181,8 @@ export async function requestLock(
       ? agents.requestAny(path, () => requestOptions, true, hooks.preferredUrl)
       : agents.requestFirst(path, () => requestOptions))
     hooks.onAccepted(url)
-    const [lost, released] = [new AbortController(), new AbortController()]
+    const lost = new AbortController()
+    const released = new AbortController()
     const token = await waitForGrant(response, name, lost, released.signal, hooks)
     const doRelease = async (): Promise<void> => {
       released.abort()

@@ -47,7 +47,8 @@ interface WaitingMember {
 }
 
 /** The interval doubles, because pings to a dead member could keep a slow cluster overloaded. */
-const [PING_INTERVAL_MS, MAX_PING_INTERVAL_MS] = [500, 30_000]
+const PING_INTERVAL_MS = 500
+const MAX_PING_INTERVAL_MS = 30_000
 
 export class MemberList {
   private readonly gossip: MemberSource

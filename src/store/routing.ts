@@ -33,7 +33,8 @@ export class StoreRoutes {
 
   /** @throws if the keyspace does not exist */
   find(token: bigint): RangeRoute {
-    let [low, high] = [0, this.ranges.length]
+    let low = 0
+    let high = this.ranges.length
     while (low < high) {
       const middle = (low + high) >>> 1
       if ((this.ranges[middle]?.last ?? token) < token) low = middle + 1

@@ -12,7 +12,8 @@ export function computeKeyToken(key: string): bigint {
 
 /** Splits the range (left, right] where it wraps around the ring. */
 export function toIntervals(range: readonly [string, string]): TokenInterval[] {
-  const [left, right] = [BigInt(range[0]), BigInt(range[1])]
+  const left = BigInt(range[0])
+  const right = BigInt(range[1])
   if (left < right) return [{ first: left + 1n, last: right }]
   return [
     { first: WHOLE_RING.first, last: right },

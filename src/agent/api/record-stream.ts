@@ -95,10 +95,8 @@ export class RecordStream extends StreamSet {
     position: WatchPosition | number,
   ): WatchPosition | number {
     const ringHistory = this.ring()
-    const [next, oldest] = [
-      getNextEpoch(position, ringHistory),
-      ringHistory.history[0]?.record.epoch ?? 0,
-    ]
+    const next = getNextEpoch(position, ringHistory)
+    const oldest = ringHistory.history[0]?.record.epoch ?? 0
     if (next < oldest && !ringHistory.isFetchingHistory)
       response.end(`event: trimmed\ndata: ${JSON.stringify({ next, oldest })}\n\n`)
     const records = getRecordsAfter(position, ringHistory)

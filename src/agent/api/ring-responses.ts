@@ -34,7 +34,8 @@ export function serveStatus(
   countCritical: ReturnType<typeof createCriticalCounter>,
 ) {
   return withOptionalKeyspace({ ...query, epoch: undefined }, sources, (keyspace) => {
-    const [view, ring] = [sources.view(), sources.ring()]
+    const view = sources.view()
+    const ring = sources.ring()
     const { nodes, ...status } = createClusterStatus(view, keyspace, ring)
     const membersById = new Map(view.members.map((member) => [member.hostId, member]))
     const isNoneDown = nodes.every(({ liveness }) => liveness !== 'down')
@@ -131,7 +132,8 @@ function getRecordAtEpoch(
   const { history } = sources.ring()
   const found = history.find(({ record }) => String(record.epoch) === epoch)
   if (found !== undefined) return found
-  const [oldest, newest] = [history[0]?.record.epoch, history.at(-1)?.record.epoch]
+  const oldest = history[0]?.record.epoch
+  const newest = history.at(-1)?.record.epoch
   const message = `Epoch ${JSON.stringify(epoch)} is not in this agent's ring history.`
   const next = newest ? `Epochs ${oldest} to ${newest} are available.` : 'There is no ring yet.'
   return errorResponse(410, 'history.trimmed', message, next)

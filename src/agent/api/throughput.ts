@@ -124,10 +124,8 @@ function estimateQuantile(buckets: readonly number[], fraction: number): Millis 
   let cumulative = 0
   const i = buckets.findIndex((each) => (cumulative += each) >= count * fraction)
   const inBucket = buckets[i] ?? 0
-  const [lower, upper] = [
-    LATENCY_BUCKETS_MS[i - 1] ?? 0,
-    LATENCY_BUCKETS_MS[i] ?? LATENCY_BUCKETS_MS.at(-1) ?? 0,
-  ]
+  const lower = LATENCY_BUCKETS_MS[i - 1] ?? 0
+  const upper = LATENCY_BUCKETS_MS[i] ?? LATENCY_BUCKETS_MS.at(-1) ?? 0
   return (
     Math.round(
       (lower + ((upper - lower) * (count * fraction - (cumulative - inBucket))) / inBucket) * 100,

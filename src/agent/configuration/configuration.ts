@@ -311,7 +311,8 @@ function findMisspelledVariables(
   env: ConfigurationSources['env'],
 ): Readonly<Record<'refused' | 'warned', string[]>> {
   const names = [...VARIABLE_BY_SETTING.values()]
-  const [refused, warned]: [string[], string[]] = [[], []]
+  const refused: string[] = []
+  const warned: string[] = []
   for (const name of Object.keys(env)) {
     if (!name.startsWith('MURMUR_') || names.includes(name)) continue
     if (CLI_VARIABLES.includes(name) || SERVICE_LINK_PATTERN.test(name)) continue

@@ -45,7 +45,8 @@ export class LiveSettings {
       .filter((name) => this.appliers[name] !== undefined)
       .map((name) => {
         const setting = liveSettings[name]
-        const [value, initialValue] = [this.current[name], this.initial[name]]
+        const value = this.current[name]
+        const initialValue = this.initial[name]
         return {
           name,
           value,

@@ -55,7 +55,8 @@ export function createMessageStyle({ usual, of }: Origins): MessageStyle {
 function formatOptions(args: readonly string[]): string {
   const options = args.flatMap((arg, index) => {
     if (!arg.startsWith('--')) return []
-    const [key, value = '--'] = [flagToKey(arg.slice(2)), args[index + 1]]
+    const key = flagToKey(arg.slice(2))
+    const value = args[index + 1] ?? '--'
     return value.startsWith('--') ? key : `${key}: ${shellQuote(value)}`
   })
   return `\`${options.join(', ')}\``

@@ -103,7 +103,8 @@ async function readStoredFiles(directory: string): Promise<StoredFiles> {
   if (isNew && names.some((name) => /\.(log|ldb|sst)$/.test(name)))
     throw createCorruptStoreError(directory, 'CURRENT is missing')
   const manifest = isNew ? EMPTY_MANIFEST : await readManifest(directory)
-  const [live, kept]: [LoadedLog[], LoadedLog[]] = [[], []]
+  const live: LoadedLog[] = []
+  const kept: LoadedLog[] = []
   for (const file of listLogs(names)) {
     const isLive = file.number >= manifest.logNumber
     if (file.keptAt === undefined) {

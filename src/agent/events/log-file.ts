@@ -113,7 +113,8 @@ class RotatingFile implements LogOutput {
 
   private reopenIfMoved(): void {
     const { path } = this.file
-    const [previous, current] = [fstatSync(this.fd), statSync(path, { throwIfNoEntry: false })]
+    const previous = fstatSync(this.fd)
+    const current = statSync(path, { throwIfNoEntry: false })
     if (current?.ino === previous.ino) return
     const fd = openSync(path, 'a', previous.mode)
     // A file that another tool has created keeps what that tool chose.

@@ -35,6 +35,7 @@ export function findClusterMismatch(local: RpcHandshake, remote: RpcHandshake): 
     return `this node belongs to cluster ${local.cluster}, not ${remote.cluster}`
   if (local.clusterId === remote.clusterId || local.clusterId === '' || remote.clusterId === '')
     return undefined
-  const [ours, theirs] = [local.clusterId.slice(0, 12), remote.clusterId.slice(0, 12)]
+  const ours = local.clusterId.slice(0, 12)
+  const theirs = remote.clusterId.slice(0, 12)
   return `this node belongs to ring ${ours} of cluster ${local.cluster}, not ring ${theirs}`
 }

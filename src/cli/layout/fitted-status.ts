@@ -71,7 +71,8 @@ function formatWorstNodesFirst(
 ): string[] {
   const nodes = selectNodes(status, options).sort((a, b) => attentionRank(a) - attentionRank(b))
   const fit = nodes.length < rows ? nodes.length : Math.max(rows - 2, 0)
-  const [shown, hidden] = [nodes.slice(0, fit), nodes.slice(fit)]
+  const shown = nodes.slice(0, fit)
+  const hidden = nodes.slice(fit)
   const datacenters = new Set(nodes.map(({ dc }) => dc)).size > 1
   const table = fitToWidth({ ...options, showDatacenters: datacenters }, columns, (each) =>
     formatNodeTable(shown, each),

@@ -178,7 +178,9 @@ function parseProbe(get: FieldValues): NamedCheck['probe'] {
   const fields = listProbeFields(get)
   if (fields.length > 1)
     throw new ConsulError(400, `Invalid check: ${fields.join(' and ')} need separate checks`)
-  const [url, tcp, ttlMs] = [get(CHECK_FIELDS.HTTP), get(CHECK_FIELDS.TCP), get(CHECK_FIELDS.TTL)]
+  const url = get(CHECK_FIELDS.HTTP)
+  const tcp = get(CHECK_FIELDS.TCP)
+  const ttlMs = get(CHECK_FIELDS.TTL)
   if (url !== undefined) return parseHttpProbe(get, url)
   if (tcp !== undefined) {
     const address = splitAddress(tcp.startsWith(':') ? `localhost${tcp}` : tcp)

@@ -20,7 +20,8 @@ export const SERVICE_MAINTENANCE_PREFIX = '_service_maintenance:'
 const SERVICE_STATE_PREFIX = '_service_state:'
 
 /** Serf's numbers for the states of a member. */
-const [MEMBER_ALIVE, MEMBER_FAILED] = [1, 4]
+const MEMBER_ALIVE = 1
+const MEMBER_FAILED = 4
 /** Java clients require these fields. The agent does not speak Serf, so they are zero. */
 const SERF_VERSIONS = {
   ProtocolMin: 0,

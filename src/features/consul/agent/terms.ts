@@ -38,7 +38,8 @@ export function updateTerms(
   context: UpdateContext,
 ): ConsulDocument {
   if (before.keys === after.keys) return after
-  const [oldLeaders, newLeaders] = [findLeaders(before), findLeaders(after)]
+  const oldLeaders = findLeaders(before)
+  const newLeaders = findLeaders(after)
   let { terms } = after
   for (const key of new Set([...oldLeaders.keys(), ...newLeaders.keys()]))
     if (oldLeaders.get(key) !== newLeaders.get(key))

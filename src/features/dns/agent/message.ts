@@ -34,7 +34,8 @@ export function encodeResponse(response: DnsResponse): Buffer {
   const chunks = [head]
   let offset = head.length
   for (const record of sections.flat()) {
-    const [owner, body] = [names.compress(record.name), encodeRecordBody(record)]
+    const owner = names.compress(record.name)
+    const body = encodeRecordBody(record)
     offset += owner.length
     if (record.type === 'SRV') names.add(record.data.target, offset + BYTES_BEFORE_SRV_TARGET)
     offset += body.length

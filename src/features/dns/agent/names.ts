@@ -85,7 +85,8 @@ function matchRelativeName(
 ): NameMatch | undefined {
   const getInstances = (service: string): readonly DetailedServiceInstance[] =>
     data.getInstances(service).filter((each) => dc === undefined || each.dc.toLowerCase() === dc)
-  const [node, address] = [removeSuffix(name, 'node'), removeSuffix(name, 'addr')]
+  const node = removeSuffix(name, 'node')
+  const address = removeSuffix(name, 'addr')
   // If no node or address matches, fall through: a service may be named `node` or `addr`.
   return (
     matchHost(node === undefined ? undefined : data.getNodeHost(node, dc)) ??

@@ -15,7 +15,8 @@ import { computeFailureTolerance } from '../../../cluster/reports/stop-safety.js
 
 /** Reports the current findings, and how many further node failures the ring can tolerate. */
 export function createDoctorReport(sources: AgentSources) {
-  const [view, ring] = [sources.view(), sources.ring()]
+  const view = sources.view()
+  const ring = sources.ring()
   const findings = collectFindings(sources, view, ring).map((each) => {
     return { ...each, steps: each.steps.map(toApiStep) }
   })

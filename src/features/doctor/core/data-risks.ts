@@ -224,7 +224,8 @@ function checkRackSizes(record: RingRecord): Finding[] {
     const all = getRackOwnership(getPlacement(getTokenRing(record), replication))
     for (const [dc, racks] of groupBy(all, (each) => each.dc)) {
       const bySize = racks.toSorted((a, b) => a.nodes - b.nodes)
-      const [small, large] = [bySize[0], bySize.at(-1)]
+      const small = bySize[0]
+      const large = bySize.at(-1)
       if (small === undefined || large === undefined || findings.has(dc)) continue
       const { rack, nodes } = small
       const ratio = small.mean / large.mean

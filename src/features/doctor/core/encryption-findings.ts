@@ -210,7 +210,8 @@ function createRotationFinding(
   nodesWithKeys: readonly NodeEncryption[],
   all: readonly NodeEncryption[],
 ): Finding {
-  const [keyId, oldKeyIds] = [parseKeyId(newest), older.map(parseKeyId)]
+  const keyId = parseKeyId(newest)
+  const oldKeyIds = older.map(parseKeyId)
   /** Advises `step`, unless a node that is down would be cut off by it. */
   const report = (
     stage: RotationStage,

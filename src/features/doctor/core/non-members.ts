@@ -166,7 +166,8 @@ export function checkNonMembers(
   now: number,
   progress: RingProgress,
 ): Finding[] {
-  const [storeByHost, hostsInOtherRings] = [getStoreKinds(view), findHostsInOtherRings(ring)]
+  const storeByHost = getStoreKinds(view)
+  const hostsInOtherRings = findHostsInOtherRings(ring)
   const members = new Set(record.members.flatMap(({ hostId }) => storeByHost.get(hostId) ?? []))
   const reportsNonMembership = (member: MemberView): boolean =>
     decodeMemberFindings(member).some(({ code }) => code === 'node.outside')

@@ -144,7 +144,8 @@ function acknowledgeStreaming(sources: KvSources, move: string): HttpResponse {
 function rejectChangedStore(sources: KvSources): HttpResponse {
   const message =
     'The ID of the store differs from the one that it reported first: it has lost its data, or belongs to another node.'
-  const [view, ring] = [sources.view(), sources.ring()]
+  const view = sources.view()
+  const ring = sources.ring()
   const record = ring.current?.record
   const steps = record && adviseOnChangedStore(record, assessOutage(record, view, ring), view.self)
   return errorResponse(409, 'store.changed', message, addClusterFlags(steps ?? [], view))

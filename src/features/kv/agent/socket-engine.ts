@@ -172,7 +172,8 @@ class Connection {
 
 function decodeEntries(fields: readonly FrameField[]): Entry[] {
   return Array.from({ length: Math.ceil(fields.length / 2) }, (_, i) => {
-    const [key, value] = [fields[2 * i], fields[2 * i + 1]]
+    const key = fields[2 * i]
+    const value = fields[2 * i + 1]
     if (key && value) return { key, value }
     throw new Error('it returned an entry without a key or value')
   })

@@ -91,7 +91,8 @@ export function formatTopNodes(
 function formatLocations(nodes: readonly NodeStatus[]): ReadonlyMap<string, string> {
   const differs = (select: (node: NodeStatus) => string): boolean =>
     new Set(nodes.map(select)).size > 1
-  const [dcs, racks] = [differs(({ dc }) => dc), differs(({ rack }) => rack)]
+  const dcs = differs(({ dc }) => dc)
+  const racks = differs(({ rack }) => rack)
   if (!dcs && !racks) return new Map()
   return new Map(
     nodes.map(({ hostId, dc, rack }) => {

@@ -56,7 +56,8 @@ export async function openCertificate(
   const servers = new Set<Server>()
   let findings: FindingReporter | undefined
   /** The last problem and expiry warning logged, so that repeated reloads do not log them again. */
-  let [lastProblem, lastExpiryWarning] = ['', '']
+  let lastProblem = ''
+  let lastExpiryWarning = ''
 
   const getExpiryTime = (): number => Date.parse(new X509Certificate(pair.cert).validTo)
 

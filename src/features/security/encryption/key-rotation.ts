@@ -173,11 +173,9 @@ export function decodeKeyOffer(value: Uint8Array, localKeys: Keys): Key | undefi
   const [wrappingKeyId, id = 0] = value
   const key = localKeys.find((each) => each.id === wrappingKeyId)
   if (key === undefined || id === 0 || value.length !== OFFER_BYTES) return undefined
-  const [nonce, ciphertext, tag] = [
-    value.subarray(2, 2 + NONCE_BYTES),
-    value.subarray(2 + NONCE_BYTES, -GCM_TAG_BYTES),
-    value.subarray(-GCM_TAG_BYTES),
-  ]
+  const nonce = value.subarray(2, 2 + NONCE_BYTES)
+  const ciphertext = value.subarray(2 + NONCE_BYTES, -GCM_TAG_BYTES)
+  const tag = value.subarray(-GCM_TAG_BYTES)
   const cipher = createDecipheriv(CIPHER, deriveWrappingKey(key), nonce, {
     authTagLength: GCM_TAG_BYTES,
   })

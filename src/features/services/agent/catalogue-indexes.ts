@@ -39,9 +39,11 @@ export class CatalogueIndexes {
     after: readonly ServiceInstance[],
   ): void {
     const index = this.latest + 1
-    const [removedByName, addedByName] = [groupByName(before), groupByName(after)]
+    const removedByName = groupByName(before)
+    const addedByName = groupByName(after)
     for (const name of new Set([...removedByName.keys(), ...addedByName.keys()])) {
-      const [removed, added] = [removedByName.get(name) ?? [], addedByName.get(name) ?? []]
+      const removed = removedByName.get(name) ?? []
+      const added = addedByName.get(name) ?? []
       if (JSON.stringify(removed) === JSON.stringify(added)) continue
       this.latest = index
       this.latestServiceChange = index

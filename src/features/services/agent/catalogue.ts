@@ -204,7 +204,8 @@ export class Catalogue {
     this.serviceCount += after.length - before.length
     this.indexes.recordServiceChanges(before, after)
     this.changes.emit('change')
-    const [oldInstances, newInstances] = [indexByInstance(before), indexByInstance(after)]
+    const oldInstances = indexByInstance(before)
+    const newInstances = indexByInstance(after)
     for (const [key, instance] of newInstances)
       if (instance.state === 'up' && oldInstances.get(key)?.state !== 'up')
         this.host.emit('service.up', toServiceDetails(instance), toNodeRef(instance))

@@ -6,7 +6,8 @@ import { encodeServiceHealth, type AgentHealth } from '../../../cluster/reports/
  * The backoff for updates that change only a check's output. Some outputs contain the time, and
  * each update is gossiped to all nodes.
  */
-const [MIN_OUTPUT_UPDATE_MS, MAX_OUTPUT_UPDATE_MS]: readonly [Millis, Millis] = [250, 60_000]
+const MIN_OUTPUT_UPDATE_MS: Millis = 250
+const MAX_OUTPUT_UPDATE_MS: Millis = 60_000
 const ALL_HEALTHY: AgentHealth = { unhealthy: [], checks: [] }
 
 export class HealthPublisher {

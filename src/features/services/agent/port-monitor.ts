@@ -18,7 +18,8 @@ import {
 import type { Scope } from '../../../agent/system/scope.js'
 
 /** Delays after a failed connection attempt. With a port table, connecting is only a fallback. */
-const [RETRY_DELAY_MS, FALLBACK_RETRY_DELAY_MS]: readonly [Millis, Millis] = [500, 2000]
+const RETRY_DELAY_MS: Millis = 500
+const FALLBACK_RETRY_DELAY_MS: Millis = 2000
 const NOT_CHECKED = 'not checked yet'
 
 interface PortMonitorDeps {

@@ -72,7 +72,10 @@ export function assignShards(
     for (const quota of quotas) {
       if (quota.remaining === 0 && !(quota.hasFraction && extraShards > 0)) continue
       const weight = scramble(quota.seed, shard)
-      if (weight > bestWeight) [best, bestWeight] = [quota, weight]
+      if (weight > bestWeight) {
+        best = quota
+        bestWeight = weight
+      }
     }
     if (best === undefined) return noOwner
     if (best.remaining > 0) best.remaining--

@@ -146,7 +146,8 @@ function Lanes({ entries, nodes, timeline, now, selectedTime }: LanesProps) {
           {findUnavailableIntervals(entries, hostId, now)
             .filter(({ to }) => to >= timeline.from)
             .map(({ liveness, from, to }) => {
-              const [left, right] = [timeline.toPosition(from), timeline.toPosition(to)]
+              const left = timeline.toPosition(from)
+              const right = timeline.toPosition(to)
               const style = { left: percent(left), width: percent(right - left) }
               return <i key={from} class={liveness} style={style} />
             })}

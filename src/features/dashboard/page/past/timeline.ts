@@ -86,6 +86,8 @@ export function computeTicks({ from, toPosition }: Timeline, now: number): Tick[
  */
 function localToEpoch(local: number): number {
   const shown = new Date(local)
-  const [year, month, day] = [shown.getUTCFullYear(), shown.getUTCMonth(), shown.getUTCDate()]
+  const year = shown.getUTCFullYear()
+  const month = shown.getUTCMonth()
+  const day = shown.getUTCDate()
   return new Date(year, month, day, shown.getUTCHours()).getTime()
 }

@@ -30,7 +30,8 @@ export function computeRangeArcs(
   const downNodes = hasKeyspace ? nodes.filter((node) => getReplicaLiveness(node) === 'down') : []
   const down = new Set(downNodes.map(({ hostId }) => hostId))
   return (response?.ranges ?? []).map(({ range, replicas }) => {
-    const [from, right] = [tokenToTurn(range[0]), tokenToTurn(range[1])]
+    const from = tokenToTurn(range[0])
+    const right = tokenToTurn(range[1])
     const liveReplicas = replicas.filter((hostId) => !down.has(hostId)).length
     const hasMajority = liveReplicas * 2 > replicas.length
     const state =

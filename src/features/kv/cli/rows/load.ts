@@ -121,7 +121,8 @@ export async function verifyFile(
       uncertain.forEach((row, i) => mismatches.compareLegacy(row, results[i]))
     },
   )
-  const [missing, different] = [mismatches.keys('missing'), mismatches.keys('different')]
+  const missing = mismatches.keys('missing')
+  const different = mismatches.keys('different')
   const earlier = mismatches.keys('legacy')
   const mismatchCount = missing.length + different.length
   const found = rows - mismatchCount - failed.length

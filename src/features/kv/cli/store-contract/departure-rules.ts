@@ -127,7 +127,9 @@ async function sendTask(
 }
 
 async function testUnreportedEpoch(cluster: TestCluster): Promise<void> {
-  const [via, paused, restarted] = [cluster.node('n1'), cluster.node('n2'), cluster.node('n3')]
+  const via = cluster.node('n1')
+  const paused = cluster.node('n2')
+  const restarted = cluster.node('n3')
   const key = await findKeyOn(cluster, 'unreported', [via, paused, restarted])
   const { proxy } = restarted
   await cluster.killStore(restarted)

@@ -297,7 +297,8 @@ export class TestCluster {
 
   /** @param situation completes the sentence "n1 has X instead of Y ..." */
   async expectRowOn(node: TestNode, key: string, situation: string): Promise<void> {
-    const [found, expected] = [await this.readLocal(node, key), this.rows.get(key) ?? null]
+    const found = await this.readLocal(node, key)
+    const expected = this.rows.get(key) ?? null
     if (found === expected) return
     const values = `${formatValue(found)} instead of ${formatValue(expected)}`
     throw new KeyViolation(key, `${node.name} has ${values} ${situation}`)

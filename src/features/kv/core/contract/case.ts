@@ -36,7 +36,8 @@ export function expectThat(condition: boolean, expected: string): asserts condit
 
 /** Compares the values as JSON, so that the error can show where they differ. */
 export function expectSame(actual: unknown, expected: unknown, what: string): void {
-  const [a, b] = [serialize(actual), serialize(expected)]
+  const a = serialize(actual)
+  const b = serialize(expected)
   if (a === b) return
   const from = findFirstDifference(a, b)
   throw new ContractError(

@@ -224,7 +224,8 @@ async function testKeyOrder(engine: Engine): Promise<void> {
 }
 
 async function testCopiesBuffers(engine: Engine): Promise<void> {
-  const [key, value] = [toBytes('key'), toBytes('value')]
+  const key = toBytes('key')
+  const value = toBytes('value')
   await engine.write([{ key, value }])
   key.fill(0)
   value.fill(0)

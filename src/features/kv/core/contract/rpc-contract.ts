@@ -73,7 +73,8 @@ async function testConcurrentRequests({ server, ask }: Peers): Promise<void> {
   server.serve(createFakeService({ answer: (method, body) => [...body, method.length] }))
   const numbers = Array.from({ length: 50 }, (_, i) => i)
   const responses = await Promise.all(numbers.map((i) => ask('four', Uint8Array.of(i))))
-  const [found, expected] = [responses.map((response) => [...response]), numbers.map((i) => [i, 4])]
+  const found = responses.map((response) => [...response])
+  const expected = numbers.map((i) => [i, 4])
   expectSame(found, expected, 'the responses')
 }
 

@@ -111,7 +111,8 @@ export class Hints {
    * the lost totals may have recorded some.
    */
   private async countStoredHints(hostId: HostId): Promise<HintTotals> {
-    let [count, bytes] = [0, 0]
+    let count = 0
+    let bytes = 0
     for (let rest = getHintSpan(hostId); ;) {
       const stored = await this.readFirstHints(rest)
       const last = stored.at(-1)

@@ -121,7 +121,8 @@ export class WatermarkMap {
    * it.
    */
   lowestIn(span: Span): RepairWatermarks {
-    let [writeBarrier, purgeWatermark] = [Infinity, Infinity]
+    let writeBarrier = Infinity
+    let purgeWatermark = Infinity
     for (const { watermarks } of this.splitSpan(span)) {
       writeBarrier = Math.min(writeBarrier, watermarks.writeBarrier)
       purgeWatermark = Math.min(purgeWatermark, watermarks.purgeWatermark)
@@ -145,7 +146,8 @@ export class WatermarkMap {
     if (other.steps.length === this.steps.length && this.steps.every(isEqual)) return this
     const all = [...this.steps, ...other.steps].sort((a, b) => compareBytes(a.from, b.from))
     const steps = all.map(({ from }): Step => {
-      const [a, b] = [this.at(from), other.at(from)]
+      const a = this.at(from)
+      const b = other.at(from)
       const writeBarrier = Math.min(a.writeBarrier, b.writeBarrier)
       return {
         from,
@@ -178,7 +180,8 @@ export class WatermarkMap {
    * so this map must be derived from `current`.
    */
   changesFrom(current: WatermarkMap): readonly Change[] {
-    const [oldSteps, newSteps] = [new Set(current.steps), new Set(this.steps)]
+    const oldSteps = new Set(current.steps)
+    const newSteps = new Set(this.steps)
     const added = this.steps.filter((step) => !oldSteps.has(step))
     const removed = current.steps
       .filter((step) => !newSteps.has(step))

@@ -25,7 +25,8 @@ export class BucketHashes {
 
   add({ key, value }: Entry): void {
     const { view } = this
-    const [keyHash, valueHash] = [hashKey(key), hashKey(value)]
+    const keyHash = hashKey(key)
+    const valueHash = hashKey(value)
     const offset = (keyHash.lo % this.count) * BUCKET_HASH_BYTES
     // Mix in the key. Otherwise the same version of two rows would cancel out.
     view.setInt32(offset, view.getInt32(offset) ^ scramble(valueHash.hi, keyHash.lo))
