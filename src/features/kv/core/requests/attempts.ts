@@ -67,6 +67,8 @@ export interface ReplicaAttempt {
    * them.
    */
   hedge?(now: Millis): readonly AttemptRequest[]
+  /** Whether to wait for further responses, although the tally's requirements are met. */
+  isWaiting?(): boolean
   success(): AttemptSuccess
   /** Whether the row is corrupt on too many replicas to be recovered. */
   readonly isLost?: boolean
@@ -76,29 +78,39 @@ type WriteCommand = Extract<ReplicaCommand, { kind: 'write' }>
 type QueryCommand = Exclude<ReplicaCommand, { kind: 'write' }>
 export type ReadCommand = Extract<ReplicaCommand, { kind: 'read' }>
 
-/** Sends a write to all replicas, and counts those that have stored it durably. */
+/**
+ * Sends a write to all replicas, and counts those that have stored it durably.
+ * @param waitsForAllUntil until when to wait for the replicas that the requirements can do without
+ */
 export function createWriteAttempt(
   command: WriteCommand,
   requirements: readonly AckRequirement[],
   targets: AttemptTargets,
+  waitsForAllUntil = NEVER,
 ): ReplicaAttempt {
   const tally = new AckTally(requirements)
   let needsResend = false
-  return {
+  const attempt = {
     tally,
-    wakeAt: NEVER,
+    wakeAt: waitsForAllUntil,
     begin: () => requestFromLiveReplicas(command, targets, (hostId) => tally.reject(hostId)),
-    handleResponse: (replica, response) => {
+    handleResponse: (replica: HostId, response: ReplicaResponse | undefined) => {
       needsResend ||= response?.kind === 'open'
       if (response?.kind === 'written' || response?.kind === 'open') tally.accept(replica)
       else tally.reject(replica)
       return []
     },
-    success: () =>
+    hedge: () => {
+      attempt.wakeAt = NEVER
+      return []
+    },
+    isWaiting: (): boolean => attempt.wakeAt !== NEVER && tally.hasPendingReplicas,
+    success: (): AttemptSuccess =>
       needsResend
         ? { kind: 'open' }
         : { kind: 'written', missed: tally.failedReplicas, version: command.entry.value },
   }
+  return attempt
 }
 
 /**
@@ -133,11 +145,6 @@ export class QueryAttempt implements ReplicaAttempt {
     this.requirements = requirements
     this.targets = targets
     this.acceptsCorrupt = acceptsCorrupt
-  }
-
-  /** The latest timestamp that the replicas have reported so far. */
-  get latestTimestamp(): HlcTime {
-    return this.latest
   }
 
   begin(): readonly AttemptRequest[] {

@@ -10,10 +10,9 @@ import { InFlightMap } from '../../../../base/in-flight-map.js'
 import type { ConsistencyLevel } from '../../../../base/consistency-level.js'
 import type { Millis } from '../../../../base/machine.js'
 import type { ServiceClock } from '../../../../base/timers.js'
-import type { ReplicaPlan } from '../../../../cluster/plan/replica-plan.js'
-import type { RingRecord } from '../../../../cluster/record/record.js'
+import type { ReplicaPlan, ReplicaSet } from '../../../../cluster/plan/replica-plan.js'
 import { findReplicaPlan, type RingReader } from './coordinator.js'
-import type { DataPlane, GetRequest, PutRequest } from './data-plane.js'
+import type { BatchRow, GetRequest, PutRequest } from './data-plane.js'
 
 /**
  * Limits the keys and values in one batch, which must fit in an RPC message. A larger row is sent
@@ -21,12 +20,27 @@ import type { DataPlane, GetRequest, PutRequest } from './data-plane.js'
  */
 const MAX_BATCH_BYTES = 512 * 1024
 
+/** A batch has the deadline of its first row, so collecting takes only this part of the timeout. */
+const MAX_COLLECT_FRACTION = 0.1
+
 type RowRequest = GetRequest & Partial<Pick<PutRequest, 'value'>>
 
-export interface BatcherDeps {
+/** A request with the callback for its result. */
+export interface WaitingRow<Request, Result> extends BatchRow<Request> {
+  readonly resolve: (result: Result) => void
+}
+
+export interface BatcherDeps<Request, Result> {
   readonly cluster: RingReader
   readonly time: Pick<ServiceClock, 'now' | 'after'>
-  readonly plane: Pick<DataPlane<never>, 'getStorageKey'>
+  /** Whether such rows can share requests. If not, each runs at once, as a batch of one. */
+  readonly shouldBatch: (plan: ReplicaPlan, level: ConsistencyLevel) => boolean
+  /** Runs a batch, and calls `onFirstResult` when the first of its rows has a result. */
+  readonly run: (
+    rows: readonly WaitingRow<Request, Result>[],
+    deadline: Millis,
+    onFirstResult?: () => void,
+  ) => void
 }
 
 export interface BatchLimits {
@@ -37,23 +51,10 @@ export interface BatchLimits {
   readonly maxLingerMs: Millis
 }
 
-/** Requests for rows whose range is not moving under `record`. */
-export interface Batch<Request> {
-  readonly record: RingRecord
-  readonly plan: ReplicaPlan
-  readonly level: ConsistencyLevel
-  /** The deadline of the first request. */
-  readonly deadline: Millis
-  /** Each request with its storage key; bounded by `MAX_BATCH_BYTES` and `maxRows`. */
-  readonly rows: { readonly request: Request; readonly key: Uint8Array }[]
-}
-
-/** The result of each row of a batch, in order. It may end early if the other rows have none. */
-type BatchResults<Result> = Promise<readonly (Result | undefined)[]>
-
-interface PendingBatch<Request, Result> extends Batch<Request> {
+interface PendingBatch<Request, Result> {
+  /** Bounded by `MAX_BATCH_BYTES` and `maxRows`. */
+  readonly rows: WaitingRow<Request, Result>[]
   bytes: number
-  readonly results: BatchResults<Result>
   /** Stops collecting rows, and runs the batch. Only the first call has an effect. */
   readonly close: () => void
   /** While the batch lingers: how many rows the next batch waits for. */
@@ -61,93 +62,66 @@ interface PendingBatch<Request, Result> extends Batch<Request> {
 }
 
 export class Batcher<Request extends RowRequest, Result> {
-  private readonly deps: BatcherDeps
+  private readonly deps: BatcherDeps<Request, Result>
   private readonly limits: BatchLimits
-  private readonly run: (batch: Batch<Request>) => BatchResults<Result>
   /** The batch that is collecting rows, by group; bounded by the waiting callers. */
   private readonly collecting = new InFlightMap<string, PendingBatch<Request, Result>>()
   /** The latest batch that is running or lingers, by group; bounded by recent callers. */
   private readonly running = new InFlightMap<string, PendingBatch<Request, Result>>()
 
-  constructor(
-    deps: BatcherDeps,
-    limits: BatchLimits,
-    run: (batch: Batch<Request>) => BatchResults<Result>,
-  ) {
+  constructor(deps: BatcherDeps<Request, Result>, limits: BatchLimits) {
     this.deps = deps
     this.limits = limits
-    this.run = run
   }
 
-  /**
-   * Adds a request to a batch, and waits for its result.
-   * @returns undefined if the batch has none for it, its keyspace is unknown, or its range is moving
-   */
-  async add(request: Request, timeoutMs: Millis): Promise<Result | undefined> {
-    const { plane, cluster, time } = this.deps
-    const { record } = cluster
-    const key = plane.getStorageKey(request)
-    const plan = findReplicaPlan(cluster, key)
-    if (record === undefined || plan?.writes.length !== 1) return undefined
-    const { level, keyspace, value } = request
-    const replicas = plan.reads.members.map(({ id }) => id).sort()
-    const group = `${timeoutMs} ${level} ${keyspace} ${replicas.join()}`
-    const bytes = key.length + (value?.length ?? 0)
+  add(row: WaitingRow<Request, Result>, timeoutMs: Millis): void {
+    const { cluster, time, shouldBatch, run } = this.deps
+    const { level, keyspace, value } = row.request
+    const plan = findReplicaPlan(cluster, row.key)
+    const group = `${timeoutMs} ${level} ${keyspace} ${plan?.writes.map(listReplicas).join(' ')}`
+    const bytes = row.key.length + (value?.length ?? 0)
     let batch = this.collecting.get(group)
-    if (batch?.record !== record || !this.hasSpaceFor(batch, bytes)) {
+    if (batch === undefined || !this.hasSpaceFor(batch, bytes)) {
       batch?.close()
-      batch = this.open(group, { record, plan, level, deadline: time.now() + timeoutMs })
+      if (plan === undefined || !shouldBatch(plan, level)) return run([row], time.now() + timeoutMs)
+      batch = this.open(group, timeoutMs)
     }
     batch.bytes += bytes
-    const index = batch.rows.push({ request, key }) - 1
-    if (batch.rows.length === this.running.get(group)?.expectedRows) time.after(0, batch.close)
-    return (await batch.results)[index]
+    if (batch.rows.push(row) === this.running.get(group)?.expectedRows) time.after(0, batch.close)
   }
 
   private hasSpaceFor({ rows, bytes }: PendingBatch<Request, Result>, rowBytes: number): boolean {
     return rows.length < this.limits.maxRows && bytes + rowBytes <= MAX_BATCH_BYTES
   }
 
-  private open(
-    group: string,
-    { record, plan, level, deadline }: Omit<Batch<Request>, 'rows'>,
-  ): PendingBatch<Request, Result> {
-    let resolve: (results: BatchResults<Result>) => void
+  private open(group: string, timeoutMs: Millis): PendingBatch<Request, Result> {
+    const { time } = this.deps
+    const deadline = time.now() + timeoutMs
     const batch: PendingBatch<Request, Result> = {
-      record,
-      plan,
-      level,
-      deadline,
       rows: [],
       bytes: 0,
-      results: new Promise((resolveResults) => (resolve = resolveResults)),
       close: () => {
         if (this.collecting.get(group) !== batch) return
         this.collecting.delete(group)
         cancelTimer()
-        resolve(this.runBatch(group, batch))
+        this.runBatch(group, batch, deadline)
       },
       expectedRows: undefined,
     }
-    const delayMs = this.running.get(group) === undefined ? 0 : this.limits.maxCollectMs
-    const cancelTimer = this.deps.time.after(delayMs, batch.close)
+    const maxDelayMs = Math.min(this.limits.maxCollectMs, timeoutMs * MAX_COLLECT_FRACTION)
+    const cancelTimer = time.after(this.running.get(group) ? maxDelayMs : 0, batch.close)
     this.collecting.set(group, batch)
     return batch
   }
 
-  private async runBatch(
-    group: string,
-    batch: PendingBatch<Request, Result>,
-  ): BatchResults<Result> {
-    const { time } = this.deps
+  private runBatch(group: string, batch: PendingBatch<Request, Result>, deadline: Millis): void {
+    const { time, run } = this.deps
     this.running.set(group, batch)
     const startedAt = time.now()
-    try {
-      return await this.run(batch)
-    } finally {
-      // Lingering costs less than the batch that it saves, and leaves time for short timeouts.
-      this.linger(group, batch, Math.min(this.limits.maxLingerMs, (time.now() - startedAt) / 2))
-    }
+    // Lingering costs less than the batch that it saves, and leaves time for short timeouts.
+    run(batch.rows, deadline, () =>
+      this.linger(group, batch, Math.min(this.limits.maxLingerMs, (time.now() - startedAt) / 2)),
+    )
   }
 
   /**
@@ -166,4 +140,11 @@ export class Batcher<Request extends RowRequest, Result> {
     batch.expectedRows = concurrentRows
     this.deps.time.after(delayMs, startNextBatch)
   }
+}
+
+function listReplicas({ members }: ReplicaSet): string {
+  return members
+    .map(({ id }) => id)
+    .sort()
+    .join()
 }

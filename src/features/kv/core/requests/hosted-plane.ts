@@ -28,7 +28,7 @@ type Done = Extract<PlaneEffect<never>, { readonly kind: 'done' }>
 
 /** An action that the data plane's host must perform. */
 export type HostedEffect<Caller> =
-  | Exclude<PlaneEffect<Caller>, { readonly kind: 'write' | 'done' | 'moment' }>
+  | Exclude<PlaneEffect<Caller>, { readonly kind: 'write' | 'done' | 'moment' | 'batch' }>
   /**
    * Merge the entry into the store like `VersionedStore.put`, with origin `copy` if `repairs` is
    * set and `client` otherwise. Then call `handleWriteResult`.
@@ -142,6 +142,8 @@ export class HostedPlane<Caller> extends DataPlaneBase<Caller, HostedEffect<Call
       if (effect.kind === 'moment')
         return this.handleLatestTimestamp(effect.ticket, MAX_HLC_TIME, this.now)
       if (effect.kind === 'write') return [toHostEffect(effect)]
+      // No batch arises here: this plane starts none, and its host decodes none.
+      if (effect.kind === 'batch') return []
       if (effect.kind !== 'done') return [effect]
       const outcome = toClientOutcome(effect)
       const isInternal = outcome.kind === 'moment' || outcome.kind === 'open'

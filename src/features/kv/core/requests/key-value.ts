@@ -5,22 +5,21 @@
  */
 import { InFlightMap } from '../../../../base/in-flight-map.js'
 import type { Millis, Ticket } from '../../../../base/machine.js'
-import { createRowFailure, type ReplicaOperation, type RowOperationOutcome } from './coordinator.js'
+import { type ReplicaOperation, type RowOperationOutcome } from './coordinator.js'
 import { DataPlane, toClientOutcome } from './data-plane.js'
 import type { GetRequest, PlaneEffect, PutRequest, Serial, StartedRequest } from './data-plane.js'
-import { isTooFarAhead, MAX_HLC_TIME, type HlcTime } from '../hybrid-clock.js'
+import { isTooFarAhead, MAX_HLC_TIME, MIN_HLC_TIME, type HlcTime } from '../hybrid-clock.js'
 import type { VersionedStore } from '../store/versioned-store.js'
 import { isWriteAccepted } from './missed-write-tracker.js'
 import type { ClusterView } from '../cluster-view.js'
 import {
-  BATCH_READ_METHOD,
-  BATCH_WRITE_METHOD,
-  decodeReplicaRequest,
-  encodeReplicaReply,
-  REPLICA_REQUEST_METHOD,
+  decodeRequest,
+  encodeReply,
+  MAX_KEYS_PER_READ_BATCH,
+  MAX_ROWS_PER_BATCH,
 } from './request-codec.js'
-import { getCommandKey } from './request.js'
-import type { ReplicaResponse, ReplicaCommand, ReplicaReply } from './request.js'
+import { getCommandKey, listEntries } from './request.js'
+import type { BatchReply, ReplicaCommand, ReplicaResponse, ReplicaRequest } from './request.js'
 import { getReplicaPlan } from '../../../../cluster/plan/replica-plan.js'
 import {
   decodeRowLocation,
@@ -31,25 +30,28 @@ import {
 import { decodeVersionMillis, type RowTimestamp } from '../version.js'
 import type { Rpc, Service } from '../../../../base/rpc.js'
 import type { StoreReadResult } from './replica.js'
-import { DamagedRow, StorageError, type Entry, type Storage } from '../../../../base/storage.js'
+import {
+  countEntryBytes,
+  DamagedRow,
+  StorageError,
+  type Storage,
+} from '../../../../base/storage.js'
 import type { NodeCommand } from '../../../../cluster/node.js'
 import type { WriteResult } from '../store/write-rules.js'
 import { getKeyspaceLabel, type RingRecord } from '../../../../cluster/record/record.js'
 import type { HostId } from '../../../../gossip/identity.js'
 import { ByteSemaphore } from '../../../../base/byte-semaphore.js'
-import { BatchReads, type OverdueRead } from './batch-reads.js'
-import { BatchReplica } from './batch-replica.js'
-import { BatchSender, type BatchTarget } from './batch-sender.js'
-import { BatchWrites } from './batch-writes.js'
+import { Batcher, type BatchLimits, type WaitingRow } from './batcher.js'
+import { shouldBatchReads } from './merged-step.js'
 import { RequestCoalescer } from './request-coalescer.js'
-import { assertDefined } from '../../../../base/assert.js'
+import { at } from '../../../../base/assert.js'
 import { forEachDeferringErrors } from '../../../../base/for-all.js'
 import { isRestorableRemotely } from './datacenter-fencing.js'
 import { CorruptRowRepairer } from './corrupt-row-repair.js'
 import type { MissedLog } from './missed-log.js'
 import { ReplicaTransport } from './replica-transport.js'
 import type { Hash } from '../digester.js'
-import type { ScheduleTimer, ServiceClock } from '../../../../base/timers.js'
+import type { ServiceClock } from '../../../../base/timers.js'
 
 /** Further operations are rejected as busy. */
 const MAX_IN_FLIGHT_OPERATIONS = 4096
@@ -66,18 +68,25 @@ const BUSY_WINDOW_MS: Millis = 500
  */
 const RESTORE_TIMEOUT_MS: Millis = 1500
 const HINT_DELIVERY_TIMEOUT_MS: Millis = 5000
-/**
- * After this time, or half of their timeout, the rows of a batch are written individually. A single
- * write follows ring changes, and reports which replicas are to blame.
- */
-const BATCH_TIMEOUT_MS: Millis = 2000
+/** An import waits this long, or for half of its timeout, for replicas beyond its level. */
+const IMPORT_WAIT_MS: Millis = 2000
+const WRITE_LIMITS: BatchLimits = { maxRows: MAX_ROWS_PER_BATCH, maxCollectMs: 10, maxLingerMs: 2 }
+/** An import sends all of its rows at once, so there are none to linger for. */
+const IMPORT_LIMITS: BatchLimits = { ...WRITE_LIMITS, maxLingerMs: 0 }
+/** Reads do not linger, because another batch costs no disk sync. */
+const READ_LIMITS: BatchLimits = {
+  maxRows: MAX_KEYS_PER_READ_BATCH,
+  maxCollectMs: 5,
+  maxLingerMs: 0,
+}
 /**
  * Further writes to the replica wait, and so do their clients. If the replica does not count
  * towards a write's consistency level, it gets a hint instead.
  */
 export const MAX_IN_FLIGHT_BYTES_PER_REPLICA = 4 * 1024 * 1024
-/** Approximate memory per in-flight write, in addition to its row. */
-const WRITE_OVERHEAD_BYTES = 1024
+/** Approximate memory per in-flight write request and per row, in addition to keys and values. */
+const REQUEST_OVERHEAD_BYTES = 768
+const ROW_OVERHEAD_BYTES = 256
 /**
  * How often to recheck requests that are waiting for a newer ring record or for replicas to appear.
  */
@@ -92,6 +101,14 @@ const MAX_IDLE_TIMER_MS: Millis = 50
  * gossip may not have discovered them yet.
  */
 const STARTUP_GRACE_MS: Millis = 3000
+
+/** Stands for the reply to a write that was not sent, because its replica has too many in flight. */
+const QUEUE_FULL: BatchReply = {
+  answer: { kind: 'refused', why: 'too many writes to it are in flight' },
+  moment: MIN_HLC_TIME,
+}
+/** The reason for rejecting a batch whose epoch is outdated. */
+const RANGES_CHANGED = 'its ranges changed during the request'
 
 export interface KeyValueDeps {
   readonly cluster: ClusterView
@@ -151,12 +168,13 @@ export interface ReplicaReadResult {
   readonly response: ReplicaResponse | undefined
 }
 
-/** Receives the encoded reply to another node's request. */
-export type ReplyCallback = (reply: Uint8Array) => void
+/** Receives the reply to another node's request. */
+export type ReplyCallback = (reply: BatchReply) => void
 
 type Effects = readonly PlaneEffect<ReplyCallback>[]
 type DoneEffect = EffectOf<'done'>
 
+type WriteBatcher = Batcher<PutRequest, DoneEffect>
 type CallEffect = EffectOf<'call'>
 type WriteEffect = EffectOf<'write'>
 type EffectOf<Kind> = Extract<PlaneEffect<ReplyCallback>, { readonly kind: Kind }>
@@ -166,17 +184,12 @@ export class KeyValue implements Pick<Service, 'answer'> {
   private readonly deps: KeyValueDeps
   private readonly plane: DataPlane<ReplyCallback>
   private readonly transport: ReplicaTransport
-  private readonly batchReads: BatchReads
-  private readonly batchWrites: BatchWrites
-  private readonly batchSender: BatchSender
-  private readonly batchReplica: BatchReplica
+  private readonly writes: WriteBatcher
+  private readonly imports: WriteBatcher
+  private readonly reads: Batcher<GetRequest, DoneEffect>
   private readonly time: ServiceClock
-  /** The completion callback of each in-flight operation; at most `MAX_IN_FLIGHT_OPERATIONS`. */
-  private readonly doneCallbacks = new InFlightMap<Serial, (done: DoneEffect) => void>()
-  /**
-   * The backpressure state of each client write, by operation; bounded by the in-flight operations.
-   */
-  private readonly backpressure = new InFlightMap<Serial, WriteBackpressure>()
+  /** The clients of each in-flight operation; bounded by `MAX_IN_FLIGHT_OPERATIONS`. */
+  private readonly clients = new InFlightMap<Serial, WaitingClients>()
   private readonly timestampRequests: RequestCoalescer
   /** Limits the in-flight write bytes per replica. */
   private readonly writeSemaphores: Map<HostId, ByteSemaphore>
@@ -203,26 +216,19 @@ export class KeyValue implements Pick<Service, 'answer'> {
       time.after,
       cluster.untilLeavesRing,
     )
-    this.batchReplica = new BatchReplica({ ...deps, plane: this.plane })
-    const batchDeps = {
-      ...deps,
-      plane: this.plane,
-      transport: this.transport,
-      localReplica: this.batchReplica,
-      replicaTimeoutMs: REPLICA_TIMEOUT_MS,
-    }
-    this.batchReads = new BatchReads(batchDeps)
-    this.batchSender = new BatchSender({
-      ...batchDeps,
-      getWriteSemaphore: (hostId) => this.getWriteSemaphore(hostId),
-      onReplicaAccepted: (hostId) => deps.missedLog.onWriteAccepted(hostId),
-      onWriteMissed: (hostId, key) => this.recordMissedWrite(hostId, key),
-    })
-    this.batchWrites = new BatchWrites({
-      ...batchDeps,
-      sender: this.batchSender,
-      timestampRequests: this.timestampRequests,
-    })
+    // External stores answer neither timestamp queries nor batches.
+    const common = { cluster, time, shouldBatch: () => this.plane.canQueryTimestamps }
+    this.writes = new Batcher({ ...common, run: this.runWrites.bind(this, false) }, WRITE_LIMITS)
+    this.imports = new Batcher({ ...common, run: this.runWrites.bind(this, true) }, IMPORT_LIMITS)
+    this.reads = new Batcher(
+      {
+        ...common,
+        shouldBatch: (plan, level) =>
+          this.plane.canQueryTimestamps && shouldBatchReads(cluster, plan, level),
+        run: this.runReads.bind(this),
+      },
+      READ_LIMITS,
+    )
     this.corruptRows = new CorruptRowRepairer({
       store,
       warn,
@@ -270,118 +276,94 @@ export class KeyValue implements Pick<Service, 'answer'> {
     return this.plane.readClock(this.time.now())
   }
 
-  /**
-   * Writes or deletes a row.
-   * @param attemptedEntry the already timestamped write, if replicas may have stored it
-   */
-  async put(request: PutRequest, timeoutMs: Millis, attemptedEntry?: Entry): Promise<PutResult> {
-    if (this.isFull)
-      return attemptedEntry === undefined
-        ? { kind: 'busy' }
-        : this.createOverloadResult(attemptedEntry)
-    const now = (this.lastRequestAt = this.time.now())
-    const started = this.plane.put(request, now + timeoutMs, now, attemptedEntry)
-    if ('kind' in started) return started
-    const backpressure = new WriteBackpressure()
-    this.backpressure.set(started.operation, backpressure)
-    const done = await this.runOperation(started)
-    const { outcome } = done
-    if (outcome.kind === 'written' && !backpressure.isDrained)
-      await backpressure.waitUntilDrained(now + timeoutMs - this.time.now(), this.time.after)
-    this.backpressure.delete(started.operation)
-    if (this.shouldRetryDuringStartup(outcome, timeoutMs)) {
-      await this.time.sleep(POLL_INTERVAL_MS)
-      return this.put(request, now + timeoutMs - this.time.now(), done.tried)
-    }
-    const stamp = done.tried && decodeVersionTimestamp(done.tried.value)
-    return { kind: 'ended', outcome: toClientOutcome(done), ...(stamp && { stamp }) }
+  /** Writes or deletes a row, without waiting for others to share its batch. */
+  put(request: PutRequest, timeoutMs: Millis): Promise<PutResult> {
+    return this.writeRow(request, timeoutMs, undefined)
   }
 
-  /**
-   * Like `put`, but merges the write into a batch with concurrent ones if possible. That needs
-   * timestamp queries: without them, a batch does not supersede rows from a fast clock.
-   */
+  /** Writes or deletes a row, in one batch with concurrent writes to the same replicas. */
   putMerged(request: PutRequest, timeoutMs: Millis): Promise<PutResult> {
-    return this.plane.canQueryTimestamps
-      ? this.putInBatch(request, timeoutMs, 'quorum')
-      : this.put(request, timeoutMs)
+    return this.writeRow(request, timeoutMs, this.writes)
   }
 
   /**
-   * Writes many rows, in batches if possible and individually otherwise. A batch waits for slow
-   * replicas too, so that an import does not outrun them, and can report those that missed rows.
+   * Writes many rows. Their batches wait for slow replicas too, so that an import does not outrun
+   * them, and can report those that missed rows.
    */
   putAll(puts: readonly PutRequest[], timeoutMs: Millis): Promise<readonly PutResult[]> {
-    return Promise.all(puts.map((put) => this.putInBatch(put, timeoutMs, 'all')))
+    return Promise.all(puts.map((put) => this.writeRow(put, timeoutMs, this.imports)))
   }
 
-  private async putInBatch(
+  /** Reads a row, without waiting for others to share its batch. */
+  get(request: GetRequest, timeoutMs: Millis): Promise<GetResult> {
+    return this.readRow(request, timeoutMs, undefined)
+  }
+
+  /** Reads a row, in one batch with concurrent reads of the same replicas. */
+  getMerged(request: GetRequest, timeoutMs: Millis): Promise<GetResult> {
+    return this.readRow(request, timeoutMs, this.reads)
+  }
+
+  private async writeRow(
     request: PutRequest,
     timeoutMs: Millis,
-    waitsFor: BatchTarget['waitsFor'],
+    batcher: WriteBatcher | undefined,
   ): Promise<PutResult> {
-    if (this.closed) return { kind: 'busy' }
-    const deadline = (this.lastRequestAt = this.time.now()) + timeoutMs
-    const batchTimeoutMs = Math.min(BATCH_TIMEOUT_MS, timeoutMs / 2)
-    const attempt = await this.batchWrites.write(request, batchTimeoutMs, waitsFor)
-    if (attempt?.isWritten !== true)
-      return this.put(request, deadline - this.time.now(), attempt?.entry)
-    const { entry, missed, epoch } = attempt
-    return {
-      kind: 'ended',
-      outcome: { kind: 'written', missed, attempts: 1, version: entry.value, epoch },
-      stamp: assertDefined(decodeVersionTimestamp(entry.value), 'the timestamp of a write'),
-    }
-  }
-
-  /**
-   * Returns the failure for a write that some replicas may have stored, but that this node is too
-   * busy to continue.
-   */
-  private createOverloadResult({ value }: Entry): PutResult {
-    const reason = `${this.deps.cluster.self}: too many operations in flight`
-    return {
-      kind: 'ended',
-      outcome: createRowFailure('refused', this.record?.epoch ?? 0, reason),
-      stamp: assertDefined(decodeVersionTimestamp(value), 'the timestamp of a write'),
-    }
-  }
-
-  async get(request: GetRequest, timeoutMs: Millis): Promise<GetResult> {
     if (this.isFull) return { kind: 'busy' }
     const now = (this.lastRequestAt = this.time.now())
-    const { outcome } = await this.runOperation(this.plane.get(request, now + timeoutMs, now))
-    if (this.shouldRetryDuringStartup(outcome, timeoutMs)) {
+    if (!this.plane.observeClientTimestamps(request, now)) return { kind: 'too far ahead' }
+    const deadline = now + timeoutMs
+    const key = this.plane.getStorageKey(request)
+    let done = await new Promise<DoneEffect>((resolve) => {
+      if (batcher === undefined) this.runWrites(false, [{ request, key, resolve }], deadline)
+      else batcher.add({ request, key, resolve }, timeoutMs)
+    })
+    while (this.shouldRetryDuringStartup(done.outcome, deadline)) {
       await this.time.sleep(POLL_INTERVAL_MS)
-      return this.get(request, now + timeoutMs - this.time.now())
+      const row = { request, key, attemptedEntry: done.tried }
+      done = await new Promise((resolve) => this.runWrites(false, [{ ...row, resolve }], deadline))
     }
-    return { kind: 'ended', outcome }
+    const outcome = toClientOutcome(done)
+    const stamp = done.tried && decodeVersionTimestamp(done.tried.value)
+    return stamp === undefined ? { kind: 'ended', outcome } : { kind: 'ended', outcome, stamp }
   }
 
-  /** Like `get`, but merges the read into a batch with concurrent ones if possible. */
-  async getMerged(request: GetRequest, timeoutMs: Millis): Promise<GetResult> {
-    if (this.isFull) return { kind: 'busy' }
-    const deadline = (this.lastRequestAt = this.time.now()) + timeoutMs
-    const outcome = await this.batchReads.read(request, timeoutMs)
-    if (outcome === undefined) return this.get(request, deadline - this.time.now())
-    if (outcome.kind !== 'overdue') return { kind: 'ended', outcome }
-    // The batch keeps waiting, because a read that starts over may not end before the deadline.
-    const retry = this.retryOverdueRead(request, outcome, deadline - this.time.now())
-    const late = outcome.lateOutcome.then<GetResult>((lateOutcome) =>
-      lateOutcome === undefined ? retry : { kind: 'ended', outcome: lateOutcome },
-    )
-    return Promise.race([retry, late])
-  }
-
-  private async retryOverdueRead(
+  private async readRow(
     request: GetRequest,
-    { slowReplicas }: OverdueRead,
     timeoutMs: Millis,
+    batcher: Batcher<GetRequest, DoneEffect> | undefined,
   ): Promise<GetResult> {
     if (this.isFull) return { kind: 'busy' }
-    const command = { kind: 'read', key: this.plane.getStorageKey(request) } as const
-    const read = { level: request.level, command, slowReplicas }
-    return { kind: 'ended', outcome: await this.runInternal(read, timeoutMs) }
+    const deadline = (this.lastRequestAt = this.time.now()) + timeoutMs
+    const key = this.plane.getStorageKey(request)
+    const { outcome } = await new Promise<DoneEffect>((resolve) => {
+      if (batcher === undefined) this.runReads([{ request, key, resolve }], deadline)
+      else batcher.add({ request, key, resolve }, timeoutMs)
+    })
+    if (!this.shouldRetryDuringStartup(outcome, deadline)) return { kind: 'ended', outcome }
+    await this.time.sleep(POLL_INTERVAL_MS)
+    return this.get(request, deadline - this.time.now())
+  }
+
+  private runWrites(
+    isImport: boolean,
+    rows: readonly WaitingRow<PutRequest, DoneEffect>[],
+    deadline: Millis,
+    onFirstResult?: () => void,
+  ): void {
+    const now = this.time.now()
+    const waitUntil = isImport ? now + Math.min(IMPORT_WAIT_MS, (deadline - now) / 2) : undefined
+    const started = this.plane.startWrites(rows, deadline, now, waitUntil)
+    this.runOperation(started, new WaitingClients(rows, deadline, this.time, onFirstResult))
+  }
+
+  private runReads(
+    rows: readonly WaitingRow<GetRequest, DoneEffect>[],
+    deadline: Millis,
+    onFirstResult?: () => void,
+  ): void {
+    const started = this.plane.startReads(rows, deadline, this.time.now())
+    this.runOperation(started, new WaitingClients(rows, deadline, this.time, onFirstResult))
   }
 
   /**
@@ -427,37 +409,32 @@ export class KeyValue implements Pick<Service, 'answer'> {
 
   /** Handles a replica request from a coordinator on this or another node. */
   answer(method: string, body: Uint8Array): Promise<Uint8Array> {
-    if (method === BATCH_READ_METHOD || method === BATCH_WRITE_METHOD) {
-      this.lastRequestAt = this.time.now()
-      return method === BATCH_READ_METHOD
-        ? this.batchReplica.handleReadRequest(body)
-        : this.batchReplica.handleWriteRequest(body)
-    }
-    const request = method === REPLICA_REQUEST_METHOD ? decodeReplicaRequest(body) : undefined
+    const request = decodeRequest(method, body)
     if (request === undefined)
       return (
         this.transport.handleRequest(method, body) ??
         Promise.reject(new Error(`malformed ${method} request`))
       )
     const now = (this.lastRequestAt = this.time.now())
-    const reply =
-      request.ask.kind === 'moment' ? this.batchReplica.answerTimestampQuery(request) : undefined
-    if (reply !== undefined) return Promise.resolve(encodeReplicaReply(reply))
-    return new Promise((resolve) =>
-      this.performEffects(this.plane.handleRequest(resolve, request, now)),
-    )
+    return new Promise((resolve, reject) => {
+      const respond: ReplyCallback = (reply) => {
+        const bytes = encodeReply(request, reply)
+        if (bytes !== undefined) resolve(bytes)
+        else reject(new Error(reply.answer.kind === 'refused' ? reply.answer.why : RANGES_CHANGED))
+      }
+      this.performEffects(this.plane.handleRequest(respond, request, now))
+    })
   }
 
   /** Advances waiting requests. Call it when the ring record may have changed. */
   tick(): void {
     if (this.closed) return
-    this.batchSender.failDownReplicas()
     this.performEffects(this.plane.tick(this.time.now()))
   }
 
   close(): void {
     this.closed = true
-    this.batchSender.close()
+    this.performEffects(this.plane.close())
     this.cancelTimer()
   }
 
@@ -465,11 +442,11 @@ export class KeyValue implements Pick<Service, 'answer'> {
    * Whether to retry an operation that found too few live replicas, because this agent has just
    * started and may not have discovered them yet.
    */
-  private shouldRetryDuringStartup(outcome: RowOperationOutcome, timeoutMs: Millis): boolean {
+  private shouldRetryDuringStartup(outcome: RowOperationOutcome, deadline: Millis): boolean {
     const isUnavailable = outcome.kind === 'failed' && outcome.trouble === 'unavailable'
     return (
       isUnavailable &&
-      timeoutMs > POLL_INTERVAL_MS &&
+      deadline - this.time.now() > POLL_INTERVAL_MS &&
       this.time.now() - this.startedAt < (this.deps.startupGraceMs ?? STARTUP_GRACE_MS)
     )
   }
@@ -484,18 +461,20 @@ export class KeyValue implements Pick<Service, 'answer'> {
     timeoutMs: Millis,
   ): Promise<RowOperationOutcome> {
     const now = this.time.now()
-    const started = this.plane.startInternal(operation, now + timeoutMs, now)
-    return (await this.runOperation(started)).outcome
+    const deadline = now + timeoutMs
+    const { outcome } = await new Promise<DoneEffect>((resolve) => {
+      const clients = new WaitingClients([{ resolve }], deadline, this.time)
+      this.runOperation(this.plane.startInternal(operation, deadline, now), clients)
+    })
+    return outcome
   }
 
-  private runOperation({
-    operation,
-    effects,
-  }: StartedRequest<PlaneEffect<ReplyCallback>>): Promise<DoneEffect> {
-    return new Promise((resolve) => {
-      this.doneCallbacks.set(operation, resolve)
-      this.performEffects(effects)
-    })
+  private runOperation(
+    { operation, effects }: StartedRequest<PlaneEffect<ReplyCallback>>,
+    clients: WaitingClients,
+  ): void {
+    this.clients.set(operation, clients)
+    this.performEffects(effects)
   }
 
   /** Performs the data plane's effects. Feeding back their results may cause further effects. */
@@ -513,7 +492,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
         this.performCall(effect)
         break
       case 'reply':
-        effect.to(encodeReplicaReply(effect.reply))
+        effect.to(effect.reply)
         break
       case 'write':
         this.write(effect)
@@ -524,6 +503,10 @@ export class KeyValue implements Pick<Service, 'answer'> {
         else this.performEffects(this.plane.handleReadResult(effect.ticket, value, this.time.now()))
         break
       }
+      case 'batch':
+        if (at(effect.commands, 0).kind === 'write') this.writeBatch(effect)
+        else void this.readBatch(effect)
+        break
       case 'bid':
         void this.presentToken(effect)
         break
@@ -534,38 +517,39 @@ export class KeyValue implements Pick<Service, 'answer'> {
         this.deps.sendCommand(effect)
         break
       case 'missed':
-        this.recordMissedWrite(effect.by, effect.key)
+        this.missedWrites++
+        this.recordMiss(effect.by, effect.key, this.deps.cluster.isPresent(effect.by))
         break
       case 'done':
-        this.doneCallbacks.get(effect.operation)?.(effect)
-        this.doneCallbacks.delete(effect.operation)
+        if (this.clients.get(effect.operation)?.respond(effect) === 0)
+          this.clients.delete(effect.operation)
     }
   }
 
-  /** Records that a replica missed an acknowledged write, and stores a hint. */
-  private recordMissedWrite(hostId: HostId, key: Uint8Array): void {
-    const { cluster, missedLog, hints } = this.deps
-    this.missedWrites++
+  /**
+   * Records that a replica lacks a write, and stores a hint.
+   * @param isUp whether the replica can be expected to accept the next write
+   */
+  private recordMiss(hostId: HostId, key: Uint8Array, isUp: boolean): void {
+    const { missedLog, hints } = this.deps
     const keyspace = decodeRowKeyspace(key) ?? ''
-    if (cluster.isPresent(hostId)) missedLog.recordMissWhileUp(hostId, keyspace)
+    if (isUp) missedLog.recordMissWhileUp(hostId, keyspace)
     else missedLog.recordMissWhileDown(hostId, keyspace)
     hints?.add(hostId, key)
   }
 
-  /** Records whether a replica accepted a write, and stores a hint if it did not. */
+  /** Records whether a replica accepted a request to write rows. */
   private recordWriteResult(
     hostId: HostId,
-    key: Uint8Array,
+    commands: readonly ReplicaCommand[],
     response: ReplicaResponse | undefined,
   ): void {
     const accepted = isWriteAccepted(response)
     // During shutdown the store and connections are closed, so failures say nothing about the
     // replica.
     if (accepted === undefined || this.closed) return
-    const { missedLog, hints } = this.deps
-    if (accepted) return missedLog.onWriteAccepted(hostId)
-    missedLog.recordMissWhileDown(hostId, decodeRowKeyspace(key) ?? '')
-    hints?.add(hostId, key)
+    if (accepted) this.deps.missedLog.onWriteAccepted(hostId)
+    else for (const command of commands) this.recordMiss(hostId, getCommandKey(command), false)
   }
 
   private getWriteSemaphore(to: HostId): ByteSemaphore {
@@ -594,8 +578,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
       void this.timestampRequests.request(request).then((reply) => this.handleReply(effect, reply))
       return
     }
-    const backpressure = this.backpressure.get(operation)
-    const bytes = estimateWriteMemory(request.ask)
+    const bytes = estimateWriteMemory(request)
     const semaphore = bytes === 0 ? undefined : this.getWriteSemaphore(to)
     const send = (): void => {
       void this.transport.send(request, REPLICA_TIMEOUT_MS, effect).then((reply) => {
@@ -604,26 +587,21 @@ export class KeyValue implements Pick<Service, 'answer'> {
       })
     }
     if (semaphore === undefined || semaphore.tryAcquire(bytes)) return send()
-    if (effect.isBackground === true) return this.skipCall(effect)
-    backpressure?.begin()
+    if (effect.isBackground === true)
+      return this.performEffects(this.plane.handleReply(effect.call, QUEUE_FULL, this.time.now()))
+    const clients = this.clients.get(operation)
+    clients?.beginWrite()
     void semaphore.acquire(bytes).then((acquired) => {
-      backpressure?.end()
       if (acquired) send()
-      // Waiting for capacity timed out, so the replica misses the write.
-      else this.handleReply(effect, undefined)
+      else this.handleReply(effect, QUEUE_FULL)
+      clients?.endWrite()
     })
-  }
-
-  /** Stores a hint instead of sending a write to a replica whose queue is full. */
-  private skipCall({ call, to, request }: CallEffect): void {
-    this.deps.hints?.add(to, getCommandKey(request.ask))
-    this.performEffects(this.plane.handleCallFailure(call, this.time.now()))
   }
 
   /** @param reply undefined if no reply arrived */
   private handleReply(
-    { call, to, request: { ask } }: CallEffect,
-    reply: ReplicaReply | undefined,
+    { call, to, request: { ask, batch } }: CallEffect,
+    reply: BatchReply | undefined,
   ): void {
     const { plane } = this
     const now = this.time.now()
@@ -632,29 +610,57 @@ export class KeyValue implements Pick<Service, 'answer'> {
         ? plane.handleCallFailure(call, now)
         : plane.handleReply(call, reply, now),
     )
-    if (ask.kind === 'write') this.recordWriteResult(to, ask.entry.key, reply?.answer)
+    if (ask.kind === 'write') this.recordWriteResult(to, batch ?? [ask], reply?.answer)
   }
 
   private write(effect: WriteEffect): void {
     const { ticket, entry, origin, operation = 0 } = effect
-    const backpressure = this.backpressure.get(operation)
-    backpressure?.begin()
+    const clients = this.clients.get(operation)
+    clients?.beginWrite()
     /** @param result undefined if the store failed */
     const complete = (result: WriteResult | undefined, reason?: string): void => {
       this.performEffects(
         this.plane.handleWriteResult(ticket, result !== undefined, this.time.now(), reason, result),
       )
-      backpressure?.end()
-      this.recordWriteResult(this.deps.cluster.self, entry.key, result)
+      clients?.endWrite()
+      this.recordWriteResult(this.deps.cluster.self, [{ kind: 'write', entry }], result)
       if (result?.kind === 'gone') this.deps.onDeletionDisputed?.(entry.key)
     }
-    const failed = (error: unknown): void =>
-      complete(undefined, isDiskFull(error) ? 'disk is full' : undefined)
+    const failed = (error: unknown): void => complete(undefined, describeStoreError(error))
     void this.deps.store
       .put(entry, origin)
       .then(complete, (error: unknown) =>
         this.replaceCorruptRow(effect, error).then(complete, failed),
       )
+  }
+
+  private writeBatch({ ticket, commands, operation = 0 }: EffectOf<'batch'>): void {
+    const { plane, time } = this
+    const clients = this.clients.get(operation)
+    clients?.beginWrite()
+    const complete = (effects: Effects, response?: ReplicaResponse): void => {
+      this.performEffects(effects)
+      clients?.endWrite()
+      this.recordWriteResult(this.deps.cluster.self, commands, response)
+    }
+    void this.deps.store.putAll(listEntries(commands)).then(
+      (results) =>
+        complete(plane.handleBatchWriteResults(ticket, results, time.now()), { kind: 'written' }),
+      (error: unknown) =>
+        complete(plane.handleWriteResult(ticket, false, time.now(), describeStoreError(error))),
+    )
+  }
+
+  /** A row that fails to load has no result. Its own read then reports or restores it. */
+  private async readBatch({ ticket, commands }: EffectOf<'batch'>): Promise<void> {
+    const keys = commands.map(getCommandKey)
+    const cached = keys.map((key) => this.deps.storage.recent?.(key))
+    const load = async (key: Uint8Array, index: number) => {
+      const value = cached[index] === undefined ? await this.readLocal(key) : cached[index]
+      return typeof value === 'string' ? undefined : value
+    }
+    const versions = cached.includes(undefined) ? await Promise.all(keys.map(load)) : cached
+    this.performEffects(this.plane.handleBatchReadResults(ticket, versions, this.time.now()))
   }
 
   /**
@@ -759,46 +765,70 @@ export class KeyValue implements Pick<Service, 'answer'> {
 }
 
 /**
- * Delays a write's response until the row is on the local disk and has been sent to all other
- * replicas. Otherwise clients would write at the speed of the fastest replicas, and the queues of
- * the others would grow.
+ * The clients of one operation. The response to a write is delayed until its batch is on the local
+ * disk and has been sent to all other replicas. Otherwise clients would write at the speed of the
+ * fastest replicas, and the queues of the others would grow.
  */
-class WriteBackpressure {
-  private pending = 0
-  private wake = (): void => undefined
+class WaitingClients {
+  private readonly rows: readonly { readonly resolve: (done: DoneEffect) => void }[]
+  private readonly deadline: Millis
+  private readonly time: ServiceClock
+  private onFirstResult: (() => void) | undefined
+  private unfinishedCount: number
+  /** The writes that are in the local store, or queued for another replica. */
+  private pendingWriteCount = 0
+  /** Written rows that wait for those; bounded by the rows. */
+  private readonly delayed: DoneEffect[] = []
+  private cancelTimer: (() => void) | undefined
 
-  get isDrained(): boolean {
-    return this.pending === 0
+  constructor(
+    rows: WaitingClients['rows'],
+    deadline: Millis,
+    time: ServiceClock,
+    onFirstResult?: () => void,
+  ) {
+    this.rows = rows
+    this.deadline = deadline
+    this.time = time
+    this.onFirstResult = onFirstResult
+    this.unfinishedCount = rows.length
   }
 
-  begin(): void {
-    this.pending++
+  beginWrite(): void {
+    this.pendingWriteCount++
   }
 
-  end(): void {
-    if (--this.pending === 0) this.wake()
+  endWrite(): void {
+    if (--this.pendingWriteCount === 0) this.resolveDelayed()
   }
 
-  /**
-   * Resolves when nothing is pending, or after the timeout. Call it at most once, and only while
-   * work is pending.
-   */
-  waitUntilDrained(millis: Millis, after: ScheduleTimer): Promise<void> {
-    return new Promise((resolve) => {
-      const cancelTimer = after(millis, resolve)
-      this.wake = () => {
-        cancelTimer()
-        resolve()
-      }
-    })
+  /** @returns the number of rows that have no outcome yet */
+  respond(done: DoneEffect): number {
+    const { time } = this
+    if (done.outcome.kind !== 'written' || this.pendingWriteCount === 0) this.resolve(done)
+    else if (this.delayed.push(done) === 1)
+      this.cancelTimer = time.after(this.deadline - time.now(), () => this.resolveDelayed())
+    return --this.unfinishedCount
+  }
+
+  private resolveDelayed(): void {
+    this.cancelTimer?.()
+    for (const done of this.delayed.splice(0)) this.resolve(done)
+  }
+
+  private resolve(done: DoneEffect): void {
+    const { onFirstResult } = this
+    this.onFirstResult = undefined
+    at(this.rows, done.index).resolve(done)
+    onFirstResult?.()
   }
 }
 
-/** Returns the approximate memory of an in-flight write; 0 for other commands. */
-function estimateWriteMemory(command: ReplicaCommand): number {
-  return command.kind === 'write'
-    ? command.entry.value.length + command.entry.key.length + WRITE_OVERHEAD_BYTES
-    : 0
+/** Returns the approximate memory of an in-flight write; 0 for other requests. */
+function estimateWriteMemory({ ask, batch = [ask] }: ReplicaRequest): number {
+  if (ask.kind !== 'write') return 0
+  const rowBytes = countEntryBytes(listEntries(batch)) + batch.length * ROW_OVERHEAD_BYTES
+  return REQUEST_OVERHEAD_BYTES + rowBytes
 }
 
 /**
@@ -811,6 +841,11 @@ function isHintResolved(outcome: RowOperationOutcome): boolean {
 
 function isDiskFull(error: unknown): boolean {
   return error instanceof StorageError && error.trouble === 'full'
+}
+
+/** Returns the reason to show for a failed write, if more is known than a generic storage error. */
+function describeStoreError(error: unknown): string | undefined {
+  return isDiskFull(error) ? 'disk is full' : undefined
 }
 
 /** Maps a store error to the failure value that the replica state machine expects. */

@@ -1,21 +1,17 @@
 /** The order in which a coordinator prefers the replicas of a row. */
 import type { Millis } from '../../../../base/machine.js'
 import { includesReplica, type ReplicaPlan } from '../../../../cluster/plan/replica-plan.js'
-import type { HostId } from '../../../../gossip/identity.js'
 import type { Member } from '../../../../ring/member.js'
 import type { AttemptContext } from './attempt-targets.js'
 
 /**
  * Orders the replicas that a read may contact. The criteria, most important first: the replica is
  * up to date, is in the local datacenter, keeps the range after a movement, and is fast.
- *
- * @param slowReplicas replicas that have already kept this read waiting, and so come last
  */
 export function orderForRead(
   { reads, writes }: ReplicaPlan,
   context: AttemptContext,
   now: Millis,
-  slowReplicas?: readonly HostId[],
 ): readonly Member[] {
   const { ring } = context
   // A replica that keeps the range counts towards both the old and the new set. Reading those
@@ -24,8 +20,7 @@ export function orderForRead(
     writes.every((replicaSet) => includesReplica(replicaSet, id)),
   )
   const localFirst = preferLocalDc(stayingFirst, ring.dc)
-  const order = moveToFront(localFirst, ({ id }) => ring.isBehind?.(id) !== true)
-  return slowReplicas ? moveToFront(order, ({ id }) => !slowReplicas.includes(id)) : order
+  return moveToFront(localFirst, ({ id }) => ring.isBehind?.(id) !== true)
 }
 
 /** Orders the replicas that a query before a write may contact: local ones first, then by speed. */

@@ -3,36 +3,25 @@
  * that wrap a plain request: forwarding and digest reads.
  */
 import type { Millis } from '../../../../base/machine.js'
-import type { Rpc } from '../../../../base/rpc.js'
+import { RpcError, type Rpc } from '../../../../base/rpc.js'
 import { withTimeout, type ServiceClock } from '../../../../base/timers.js'
 import type { HostId } from '../../../../gossip/identity.js'
 import type { ClusterView } from '../cluster-view.js'
 import type { Hash } from '../digester.js'
+import { MIN_HLC_TIME } from '../hybrid-clock.js'
 import { DigestReads, MIN_DIGESTED_VERSION_BYTES, restoreOmittedVersion } from './digest-reads.js'
 import { Forwarder } from './forwarder.js'
-import { FORWARD_METHOD } from './forwarding-codec.js'
+import { FORWARD_METHOD, type ForwardRequest } from './forwarding-codec.js'
 import { ReplicaRouter } from './replica-router.js'
 import {
   BATCH_READ_METHOD,
-  BATCH_WRITE_METHOD,
-  decodeBatchReply,
-  decodeReadBatchReply,
-  decodeReplicaReply,
+  decodeReply,
   DIGEST_READ_METHOD,
-  encodeReadBatch,
-  encodeReplicaRequest,
-  encodeWriteBatch,
+  encodeRequest,
+  getRequestMethod,
   REPLICA_REQUEST_METHOD,
 } from './request-codec.js'
-import type {
-  BatchReply,
-  ReadBatchReply,
-  ReadBatchRequest,
-  ReplicaCallOptions,
-  ReplicaReply,
-  ReplicaRowRequest,
-  WriteBatchRequest,
-} from './request.js'
+import type { BatchReply, ReplicaCallOptions, ReplicaRequest } from './request.js'
 
 export interface ReplicaTransportDeps {
   readonly cluster: Pick<
@@ -69,56 +58,16 @@ export class ReplicaTransport {
 
   /** Sends a request to a replica, which may be this node. Resolves to undefined without a reply. */
   send(
-    request: ReplicaRowRequest,
+    request: ReplicaRequest,
     timeout: Millis,
     options?: ReplicaCallOptions,
-  ): Promise<ReplicaReply | undefined> {
-    if (this.router.mayForward(request.to)) return this.sendRouted(request, timeout, options)
-    const body = encodeReplicaRequest(request)
-    return this.ask(request.to, REPLICA_REQUEST_METHOD, body, timeout).then(
-      decodeReplicaReply,
-      ignoreFailure,
-    )
-  }
-
-  /** Sends a batch to a replica. Resolves to undefined if the outcome is unknown. */
-  async sendBatch(
-    batch: WriteBatchRequest,
-    timeout: Millis,
-    isBackground: boolean,
   ): Promise<BatchReply | undefined> {
-    const { to, epoch, entries: rows } = batch
-    const method = BATCH_WRITE_METHOD
-    if (!this.router.mayForward(to))
-      return this.ask(to, method, encodeWriteBatch(batch), timeout).then(
-        decodeBatchReply,
-        ignoreFailure,
-      )
-    const encode = (): Uint8Array => encodeWriteBatch(batch)
-    const routed = await this.router.send({
-      to,
-      epoch,
-      method,
-      encode,
-      rows,
-      timeout,
-      isBackground,
-    })
-    const reply = routed && decodeBatchReply(routed.bytes)
-    // A row that the replica rejected the second time may have been stored the first time.
-    return routed?.isRepeated === true && reply?.rejected.size !== 0 ? undefined : reply
-  }
-
-  /** Whether a request to this replica may need a forwarder. */
-  mayForward(to: HostId): boolean {
-    return this.router.mayForward(to)
-  }
-
-  /** Sends a batch of reads directly to a replica. Resolves to undefined without a reply. */
-  sendReadBatch(batch: ReadBatchRequest, timeout: Millis): Promise<ReadBatchReply | undefined> {
-    return this.ask(batch.to, BATCH_READ_METHOD, encodeReadBatch(batch), timeout).then(
-      decodeReadBatchReply,
-      ignoreFailure,
+    const method = getRequestMethod(request)
+    if (method !== BATCH_READ_METHOD && this.router.mayForward(request.to))
+      return this.sendRouted(request, method, timeout, options)
+    return this.ask(request.to, method, encodeRequest(request), timeout).then(
+      (bytes) => decodeReply(request, bytes),
+      request.batch === undefined ? ignoreFailure : toBatchRefusal,
     )
   }
 
@@ -132,26 +81,25 @@ export class ReplicaTransport {
   }
 
   private async sendRouted(
-    request: ReplicaRowRequest,
+    request: ReplicaRequest,
+    method: ForwardRequest['method'],
     timeout: Millis,
     { isBackground = false, knownVersion }: ReplicaCallOptions = {},
-  ): Promise<ReplicaReply | undefined> {
-    const { to, epoch, ask: command } = request
+  ): Promise<BatchReply | undefined> {
+    const { to, epoch, ask: command, batch } = request
     const usesDigest =
       knownVersion !== undefined && knownVersion.length >= MIN_DIGESTED_VERSION_BYTES
     const routed = await this.router.send({
       to,
       epoch,
-      method: usesDigest ? DIGEST_READ_METHOD : REPLICA_REQUEST_METHOD,
+      method: usesDigest ? DIGEST_READ_METHOD : method,
       encode: () =>
-        usesDigest
-          ? this.digestReads.encodeRequest(request, knownVersion)
-          : encodeReplicaRequest(request),
-      rows: command.kind === 'write' ? command : undefined,
+        usesDigest ? this.digestReads.encodeRequest(request, knownVersion) : encodeRequest(request),
+      rows: command.kind === 'write' ? (batch ?? command) : undefined,
       timeout,
       isBackground,
     })
-    const reply = routed && decodeReplicaReply(routed.bytes)
+    const reply = routed && decodeReply(request, routed.bytes)
     if (reply === undefined) return undefined
     if (usesDigest) return restoreOmittedVersion(reply, knownVersion)
     return routed?.isRepeated === true ? { ...reply, isRepeated: true } : reply
@@ -175,6 +123,12 @@ export class ReplicaTransport {
     const lane = method === FORWARD_METHOD ? 'forward' : 'rows'
     return rpc.ask(address, method, body, { timeout, lane })
   }
+}
+
+/** A replica that does not serve a batch gives its reason in an RPC error. */
+function toBatchRefusal(error: unknown): BatchReply | undefined {
+  if (!(error instanceof RpcError) || error.trouble !== 'refused') return undefined
+  return { answer: { kind: 'refused', why: error.message }, moment: MIN_HLC_TIME }
 }
 
 function ignoreFailure(): undefined {

@@ -22,20 +22,24 @@ import {
 import { MAX_RPC_PAYLOAD_BYTES } from '../../../../base/rpc.js'
 import type { HostId } from '../../../../gossip/identity.js'
 import { hostId } from '../../../../cluster/record/fields.js'
-import type {
-  ReplicaResponse,
-  ReplicaCommand,
-  WriteBatchRequest,
-  BatchReply,
-  ReadBatchReply,
-  ReadBatchRequest,
-  ReplicaReply,
-  ReplicaRowRequest,
+import {
+  createBatchResponse,
+  getCommandKey,
+  listEntries,
+  type BatchReply,
+  type BatchResults,
+  type ReplicaCommand,
+  type ReplicaReply,
+  type ReplicaRequest,
+  type ReplicaResponse,
+  type ReplicaRowRequest,
 } from './request.js'
+import type { HlcTime } from '../hybrid-clock.js'
 import {
   MAX_STORAGE_KEY_BYTES,
   countEntryBytes,
   MAX_STORAGE_VALUE_BYTES,
+  type Entry,
 } from '../../../../base/storage.js'
 import { FenceToken, RowGuard } from '../version.js'
 
@@ -126,6 +130,25 @@ const responseCodec = mapCodec(
   (decoded): ReplicaResponse => (decoded.kind === 'none' ? { kind: 'row', value: null } : decoded),
 )
 const ReplyCodec = withHeader([VERSION], struct({ moment: hlcTime, answer: responseCodec }))
+
+interface WriteBatchRequest extends Omit<ReplicaRowRequest, 'ask'> {
+  readonly entries: readonly Entry[]
+}
+
+interface WriteBatchReply {
+  readonly clockTime: HlcTime
+  /** The indexes of the rows that the replica did not store. */
+  readonly rejected: ReadonlySet<number>
+}
+
+interface ReadBatchRequest extends Omit<ReplicaRowRequest, 'ask'> {
+  readonly keys: readonly Uint8Array[]
+}
+
+interface ReadBatchReply {
+  readonly clockTime: HlcTime
+  readonly versions: BatchResults
+}
 
 export const MAX_ROWS_PER_BATCH = 4096
 /** The two length prefixes of a key and a value together. */
@@ -232,7 +255,7 @@ export function decodeWriteBatch(bytes: Uint8Array): WriteBatchRequest | undefin
   return decodeBytes(BatchCodec, bytes)
 }
 
-export function encodeBatchReply(reply: BatchReply): Uint8Array {
+export function encodeBatchReply(reply: WriteBatchReply): Uint8Array {
   return encodeToBytes(
     BatchReplyCodec,
     reply,
@@ -240,7 +263,7 @@ export function encodeBatchReply(reply: BatchReply): Uint8Array {
   )
 }
 
-export function decodeBatchReply(bytes: Uint8Array): BatchReply | undefined {
+export function decodeBatchReply(bytes: Uint8Array): WriteBatchReply | undefined {
   return decodeBytes(BatchReplyCodec, bytes)
 }
 
@@ -271,6 +294,61 @@ export function encodeReadBatchReply({ clockTime, versions }: ReadBatchReply): U
 
 export function decodeReadBatchReply(bytes: Uint8Array): ReadBatchReply | undefined {
   return decodeBytes(ReadBatchReplyCodec, bytes)
+}
+
+/** Returns the RPC method for a request. */
+export function getRequestMethod({ ask, batch }: ReplicaRequest) {
+  if (batch === undefined) return REPLICA_REQUEST_METHOD
+  return ask.kind === 'write' ? BATCH_WRITE_METHOD : BATCH_READ_METHOD
+}
+
+/** Encodes a request in the format of its method. */
+export function encodeRequest(request: ReplicaRequest): Uint8Array {
+  const { epoch, by, to, ask, batch } = request
+  if (batch === undefined) return encodeReplicaRequest(request)
+  if (ask.kind !== 'write')
+    return encodeReadBatch({ epoch, by, to, keys: batch.map(getCommandKey) })
+  return encodeWriteBatch({ epoch, by, to, entries: listEntries(batch) })
+}
+
+export function decodeRequest(method: string, bytes: Uint8Array): ReplicaRequest | undefined {
+  if (method === REPLICA_REQUEST_METHOD) return decodeReplicaRequest(bytes)
+  const writes = method === BATCH_WRITE_METHOD ? decodeWriteBatch(bytes) : undefined
+  const reads = method === BATCH_READ_METHOD ? decodeReadBatch(bytes) : undefined
+  const batch =
+    writes?.entries.map((entry): ReplicaCommand => ({ kind: 'write', entry })) ??
+    reads?.keys.map((rowKey): ReplicaCommand => ({ kind: 'read', key: rowKey }))
+  const header = writes ?? reads
+  const ask = batch?.[0]
+  return header && ask && { epoch: header.epoch, by: header.by, to: header.to, ask, batch }
+}
+
+/**
+ * Encodes the reply to a request. Returns undefined if the replica did not serve a batch, which the
+ * formats of batches cannot express.
+ */
+export function encodeReply(request: ReplicaRequest, reply: BatchReply): Uint8Array | undefined {
+  if (request.batch === undefined) return encodeReplicaReply(reply)
+  const { moment: clockTime, results } = reply
+  if (results === undefined) return undefined
+  if (request.ask.kind !== 'write') return encodeReadBatchReply({ clockTime, versions: results })
+  const rejected = new Set<number>()
+  results.forEach((result, index) => result === undefined && rejected.add(index))
+  return encodeBatchReply({ clockTime, rejected })
+}
+
+export function decodeReply(request: ReplicaRequest, bytes: Uint8Array): BatchReply | undefined {
+  const { ask, batch } = request
+  if (batch === undefined) return decodeReplicaReply(bytes)
+  const answer = createBatchResponse(request)
+  if (ask.kind !== 'write') {
+    const read = decodeReadBatchReply(bytes)
+    return read && { answer, moment: read.clockTime, results: read.versions }
+  }
+  const written = decodeBatchReply(bytes)
+  if (written === undefined) return undefined
+  const results = batch.map((_, index) => (written.rejected.has(index) ? undefined : null))
+  return { answer, moment: written.clockTime, results }
 }
 
 function estimateCommandBytes(command: ReplicaCommand): number {

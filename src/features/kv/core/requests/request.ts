@@ -67,33 +67,18 @@ export interface FetchRecordEffect {
   readonly by: HostId
 }
 
-/** Many rows for one replica to write. The other fields are as in `ReplicaRowRequest`. */
-export interface WriteBatchRequest extends Omit<ReplicaRowRequest, 'ask'> {
-  readonly entries: readonly Entry[]
-}
-
-export interface BatchReply {
-  /** The replica's clock time, for the coordinator's clock to follow. */
-  readonly clockTime: HlcTime
-  /** The indexes of the rows that the replica rejected. */
-  readonly rejected: ReadonlySet<number>
-}
-
-/** Many rows for one replica to read. The other fields are as in `ReplicaRowRequest`. */
-export interface ReadBatchRequest extends Omit<ReplicaRowRequest, 'ask'> {
-  /** Storage keys. */
-  readonly keys: readonly Uint8Array[]
+/** A request for one row, or for several. */
+export interface ReplicaRequest extends ReplicaRowRequest {
+  /** For several rows: their plain writes, or their reads. `ask` is the first of them. */
+  readonly batch?: readonly ReplicaCommand[] | undefined
 }
 
 /**
- * The stored version of each row of a batch: null if there is none, and undefined if the row needs
- * a single read.
+ * A replica's result for each row of a batch. For a read it is the stored version, or null if there
+ * is none; for a write, null once it is stored. It is undefined if the row needs a request of its
+ * own.
  */
-export type BatchVersions = readonly (Uint8Array | null | undefined)[]
-
-export interface ReadBatchReply extends Pick<BatchReply, 'clockTime'> {
-  readonly versions: BatchVersions
-}
+export type BatchResults = readonly (Uint8Array | null | undefined)[]
 
 /** A replica's response to a command. */
 export type ReplicaResponse =
@@ -157,7 +142,23 @@ export interface ReplicaReply {
   readonly isRepeated?: true
 }
 
+/** The reply to a `ReplicaRequest`. */
+export interface BatchReply extends ReplicaReply {
+  /** Set if the replica has served a batch. `answer` then says only that it has. */
+  readonly results?: BatchResults | undefined
+}
+
+/** Returns the response with which a replica reports that it has served a batch. */
+export function createBatchResponse({ ask }: ReplicaRequest): ReplicaResponse {
+  return ask.kind === 'write' ? { kind: 'written' } : { kind: 'row', value: null }
+}
+
 /** Returns the storage key of the row that a command refers to. */
 export function getCommandKey(command: ReplicaCommand): Uint8Array {
   return command.kind === 'write' ? command.entry.key : command.key
+}
+
+/** Returns the rows that the commands write. */
+export function listEntries(commands: readonly ReplicaCommand[]): Entry[] {
+  return commands.filter((command) => command.kind === 'write').map(({ entry }) => entry)
 }
