@@ -216,20 +216,6 @@ test.each(['before', 'during'])(
   },
 )
 
-test.each([0, HEDGE_DELAY_MS])(
-  'a read is repeated if the ring record of the coordinator changes during its batch, with replicas that are %i ms late',
-  async (delayMs) => {
-    const cluster = await DatacenterCluster.start([3])
-    cluster.getExtraDelay = () => delayMs
-    const read = getMerged(cluster, 'apple')
-    await cluster.advance(LOCAL_ROUND_TRIP_MS - 0.5)
-    for (const name of cluster.names) cluster.banAt(name, 'n19')
-    await cluster.run(read)
-    const epoch = cluster.getNode('n11').kv.record?.epoch
-    expect(await read).toMatchObject({ outcome: { kind: 'row', epoch } })
-  },
-)
-
 test('each row of a slow batch gets its own version, or is repaired if the replicas disagree', async () => {
   const cluster = await DatacenterCluster.start([3])
   const keys = createKeys(3)

@@ -122,7 +122,7 @@ test('a fenced row fails alone, and the rest of its batch is written', async () 
   expect(await cluster.run(fenced)).toMatchObject({ outcome: 'guarded' })
 })
 
-test('a replica that rejects an acknowledged batch gets its rows as single writes', async () => {
+test('a replica that lacks the ring record of an acknowledged write stores it once it has the record', async () => {
   const cluster = await DatacenterCluster.start([3])
   const { ring } = cluster.getNode('n13')
   const { records } = ring

@@ -4,7 +4,6 @@ import { assertDefined } from '../../src/base/assert.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
 import { MIN_HLC_TIME } from '../../src/features/kv/core/hybrid-clock.js'
 import { HEDGE_DELAY_MS } from '../../src/features/kv/core/requests/attempt-targets.js'
-import { REPLICA_REQUEST_METHOD } from '../../src/features/kv/core/requests/request-codec.js'
 import { encodeRowVersion } from '../../src/features/kv/core/version.js'
 import { DatacenterCluster, LOCAL_ROUND_TRIP_MS } from './datacenter-cluster.js'
 
@@ -91,7 +90,7 @@ test('a silent replica delays the timestamp query of one batch, and later ones a
   expect(await write(cluster)).toEqual({ outcome: 'written', millis: WRITE_MS })
 })
 
-test('a batch leaves its rows to single writes as soon as a replica reports a newer ring record', async () => {
+test('a timestamp query starts again as soon as a replica reports a newer ring record', async () => {
   const cluster = await DatacenterCluster.start([3])
   const getFirstQueried = (): string => assertDefined(cluster.calls[0], 'a request').to
   for (const name of ['n12', 'n13']) cluster.banAt(name, 'n19')
@@ -100,18 +99,4 @@ test('a batch leaves its rows to single writes as soon as a replica reports a ne
   const { outcome, millis } = await write(cluster)
   expect(outcome).toBe('written')
   expect(millis).toBeLessThanOrEqual(LOCAL_ROUND_TRIP_MS + HEDGE_DELAY_MS + WRITE_MS)
-})
-
-test('a batch is not sent if the ring record of its coordinator changes during the timestamp query', async () => {
-  const cluster = await DatacenterCluster.start([3])
-  const methods: string[] = []
-  cluster.losesReply = (method) => {
-    methods.push(method)
-    return false
-  }
-  cluster.time.after(0.75 * LOCAL_ROUND_TRIP_MS, () => {
-    for (const name of cluster.names) cluster.banAt(name, 'n19')
-  })
-  expect(await write(cluster)).toMatchObject({ outcome: 'written' })
-  expect(new Set(methods)).toEqual(new Set([REPLICA_REQUEST_METHOD]))
 })

@@ -175,30 +175,6 @@ test('a batched write that reached a replica is not reported as unavailable', as
   kv.close()
 })
 
-test('a batch falls back to single writes if the ring changes during its timestamp read', async () => {
-  const shop = withKeyspace(bootstrapRing('n1', 'n2', 'n3'))
-  const timestampReply = encodeReplicaReply({
-    answer: { kind: 'moment', latest: MIN_HLC_TIME },
-    moment: MIN_HLC_TIME,
-  })
-  const calledMethods: string[] = []
-  let epoch = 0
-  const { kv, node } = createNode(shop, (_, method) => {
-    calledMethods.push(method)
-    const record = { ...shop.record, features: 4, epoch }
-    if (epoch > 0) node.records = [...node.records.slice(0, 1), { ...shop, record }]
-    return Promise.resolve(timestampReply)
-  })
-  // Warm up: the store must scan its rows to learn its latest timestamp.
-  await kv.putAll([{ ...APPLE, keyspace: 'shop', level: 'ONE' }], 200)
-  calledMethods.length = 0
-  epoch = shop.record.epoch + 1
-  await kv.putAll([{ ...APPLE, keyspace: 'shop', level: 'QUORUM' }], 200)
-  expect(calledMethods).toContain('kv/ask')
-  expect(calledMethods).not.toContain('kv/batch')
-  kv.close()
-})
-
 test.each([undefined, { lock: 'till', token: 7 }])(
   'a coordinator that is a replica stores a write before acknowledging it (fence: %j)',
   async (fence) => {
