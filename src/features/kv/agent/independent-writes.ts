@@ -8,7 +8,7 @@ import { HttpResponse } from '../../../agent/api/http-response.js'
 import type { ByteSemaphore } from '../../../base/byte-semaphore.js'
 import { tryParseJson } from '../../../base/json.js'
 import { MAX_API_BATCH_ROWS, requestSchemas } from '../../../client/request-schemas.js'
-import { estimateWriteRequestBytes } from './write-memory.js'
+import { estimateWriteRequestBytes } from './write-admission.js'
 
 const LONE_SURROGATE = errorResponse(
   400,

@@ -14,7 +14,7 @@ import { SURROGATE_COLLISION, BUSY } from './row-errors.js'
 import { formatHlcTime } from './row-json.js'
 import { rejectMalformed, type RowQuery } from './row-query.js'
 import { createPutRequest, toWriteResponse } from './single-rows.js'
-import { estimateWriteRequestBytes } from './write-memory.js'
+import { estimateWriteRequestBytes } from './write-admission.js'
 
 type PutRequest = Parameters<KeyValue['put']>[0]
 
