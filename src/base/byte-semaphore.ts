@@ -64,6 +64,11 @@ export class ByteSemaphore {
     return true
   }
 
+  /** Whether the queue has space for a caller that needs this many bytes. */
+  canQueue(bytes: number): boolean {
+    return this.waitingBytes + bytes <= this.capacity * MAX_QUEUE_FACTOR
+  }
+
   /**
    * Waits for capacity.
    * @returns true on success, in which case the caller must call `release`; false on timeout or if
@@ -71,7 +76,7 @@ export class ByteSemaphore {
    */
   acquire(bytes: number): Promise<boolean> {
     if (this.tryAcquire(bytes)) return Promise.resolve(true)
-    if (this.waitingBytes + bytes > this.capacity * MAX_QUEUE_FACTOR) return Promise.resolve(false)
+    if (!this.canQueue(bytes)) return Promise.resolve(false)
     return new Promise((resolve) => {
       const waiter: Waiter = {
         bytes,

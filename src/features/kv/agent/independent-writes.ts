@@ -8,7 +8,7 @@ import { HttpResponse } from '../../../agent/api/http-response.js'
 import type { ByteSemaphore } from '../../../base/byte-semaphore.js'
 import { tryParseJson } from '../../../base/json.js'
 import { MAX_API_BATCH_ROWS, requestSchemas } from '../../../client/request-schemas.js'
-import { estimateWriteRequestBytes } from './write-admission.js'
+import { getWriteCost } from './write-admission.js'
 
 const LONE_SURROGATE = errorResponse(
   400,
@@ -37,7 +37,7 @@ export async function serveIndependentWrites(
     return errorResponse(400, 'kv.malformed', `Invalid request: ${field} ${problem}.`, next)
   }
   const { writes } = parsed.output
-  return semaphore.runWithPermit(estimateWriteRequestBytes(body, writes.length), async () => {
+  return semaphore.runWithPermit(getWriteCost(body.length, writes.length), async () => {
     const writing = writes.map((write) => {
       if (/\p{Cs}/u.test(write.key)) return Promise.resolve(LONE_SURROGATE)
       return writeRow(

@@ -18,6 +18,7 @@ import { serveBatch } from './row-batches.js'
 import { ROW_TOO_LONG, BATCH_TOO_LONG, BUSY, rejectKvDisabled } from './row-errors.js'
 import { parseRowQuery, type RowQuery } from './row-query.js'
 import { putRow, getRow, getReplicas } from './single-rows.js'
+import { getWriteCost, MAX_BATCH_COST } from './write-admission.js'
 
 /** Memory reserved for a row before it is read and its size is known. Most rows are smaller. */
 const ESTIMATED_ROW_BYTES: number = 64 * 1024
@@ -56,6 +57,18 @@ export function createKvHandlers(sources: KvSources, throughput: Throughput) {
     return rowQuery instanceof HttpResponse ? rowQuery : handle(sources.kv, rowQuery)
   }
 
+  /**
+   * Returns the body of a batch. While the queue is full, it is rejected unparsed, because parsing
+   * alone would take the CPU time of the admitted requests.
+   */
+  const readBatchBody = async (
+    routeRequest: Pick<RouteRequest<SingleRowRoute>, 'request' | 'response'>,
+  ): Promise<string | HttpResponse> => {
+    const body = await readText(routeRequest.request, routeRequest.response, BATCH_TOO_LONG)
+    if (body instanceof HttpResponse) return body
+    return semaphores.inProgress.canQueue(MAX_BATCH_COST) ? body : BUSY
+  }
+
   const handleSingleRow = async (
     routeRequest: RouteRequest<SingleRowRoute>,
   ): Promise<HttpResponse> => {
@@ -66,7 +79,7 @@ export function createKvHandlers(sources: KvSources, throughput: Throughput) {
     const result = await withRowQuery(routeRequest, (kv, rowQuery) => {
       if (body instanceof HttpResponse) return body
       return semaphores.inProgress.runWithPermit(
-        isRead ? ESTIMATED_ROW_BYTES : (body?.length ?? 0),
+        isRead ? ESTIMATED_ROW_BYTES : getWriteCost(body?.length ?? 0, 1),
         () => (isRead ? getRow(kv, rowQuery, params.key) : putRow(kv, rowQuery, params.key, body)),
       )
     })
@@ -79,7 +92,7 @@ export function createKvHandlers(sources: KvSources, throughput: Throughput) {
     'DELETE /v1/kv/:keyspace/:key': handleSingleRow,
     'POST /v1/kv/:keyspace': async (routeRequest) => {
       const startedAt = performance.now()
-      const body = await readText(routeRequest.request, routeRequest.response, BATCH_TOO_LONG)
+      const body = await readBatchBody(routeRequest)
       return withRowQuery(routeRequest, async (kv, rowQuery) => {
         if (body instanceof HttpResponse) return body
         return serveBatch(
@@ -94,7 +107,7 @@ export function createKvHandlers(sources: KvSources, throughput: Throughput) {
     },
     'POST /v1/kv/:keyspace/writes': async (routeRequest) => {
       const startedAt = performance.now()
-      const body = await readText(routeRequest.request, routeRequest.response, BATCH_TOO_LONG)
+      const body = await readBatchBody(routeRequest)
       const result = await withRowQuery(routeRequest, (kv, rowQuery) => {
         if (body instanceof HttpResponse) return body
         return serveIndependentWrites(body, semaphores.inProgress, async (key, value) => {

@@ -14,7 +14,7 @@ import { SURROGATE_COLLISION, BUSY } from './row-errors.js'
 import { formatHlcTime } from './row-json.js'
 import { rejectMalformed, type RowQuery } from './row-query.js'
 import { createPutRequest, toWriteResponse } from './single-rows.js'
-import { estimateWriteRequestBytes } from './write-admission.js'
+import { getWriteCost } from './write-admission.js'
 
 type PutRequest = Parameters<KeyValue['put']>[0]
 
@@ -52,7 +52,7 @@ export async function serveBatch(
     )
   const rows = listBatchWrites(read.output)
   if (rows.some(([key]) => hasLoneSurrogate(key))) onLoneSurrogate()
-  const bytes = estimateWriteRequestBytes(text, rows.length)
+  const bytes = getWriteCost(text.length, rows.length)
   const responses = await semaphores.inProgress.runWithPermit(bytes, () =>
     putRows(kv, rowQuery, rows),
   )

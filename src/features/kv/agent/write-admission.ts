@@ -1,11 +1,17 @@
-/** How much a request with many writes counts towards the limit on client data in flight. */
-
 /**
- * Approximate memory per row that is being written, in addition to its key and value. It bounds the
- * number of tiny rows, because rows in batches do not count as operations of the data plane.
+ * How much a write request counts towards the limit on client data in flight. The limit admits only
+ * as much work as a node finishes well within the default timeout. Otherwise all admitted rows would
+ * compete, and time out together.
  */
-const ROW_OVERHEAD_BYTES = 1024
+import { MAX_BODY_BYTES } from '../../../agent/api/body.js'
+import { MAX_API_BATCH_ROWS } from '../../../client/request-schemas.js'
 
-export function estimateWriteRequestBytes(body: string, rowCount: number): number {
-  return body.length + rowCount * ROW_OVERHEAD_BYTES
+/** What a row counts in addition to its size. It stands for CPU time, and admits 4,096 tiny rows. */
+const ROW_COST_BYTES = 8 * 1024
+
+export function getWriteCost(bodyBytes: number, rowCount: number): number {
+  return bodyBytes + rowCount * ROW_COST_BYTES
 }
+
+/** What a batch may count, which is all that is known of it before it is parsed. */
+export const MAX_BATCH_COST: number = getWriteCost(MAX_BODY_BYTES, MAX_API_BATCH_ROWS)
