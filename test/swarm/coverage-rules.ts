@@ -52,10 +52,10 @@ const DECIDING_FILES: readonly string[] = [
   ...inFolder('cluster/plan', 'committee voter-placement'),
   // Quorums.
   ...inFolder('cluster/plan', 'affected-ranges local-replacement replica-plan stages'),
-  ...inFolder(`${KV}/requests`, 'attempts batch-reads batch-replica batch-sender consistency'),
+  ...inFolder(`${KV}/requests`, 'attempts consistency merged-step'),
   ...inFolder(`${KV}/requests`, 'coordinator datacenter-fencing epoch-fence read-attempt replica'),
   // Timestamps.
-  ...inFolder(`${KV}/requests`, 'batch-writes data-plane steps timestamp-query'),
+  ...inFolder(`${KV}/requests`, 'data-plane steps'),
   ...inFolder(KV, 'hybrid-clock store/latest-timestamp store/row-fence'),
   ...inFolder('gossip', 'precedence table/cluster-clock table/generation'),
   // Deletions.
@@ -73,10 +73,10 @@ const UNREACHED_FUNCTIONS: Readonly<Record<string, Readonly<Record<string, reado
     'cluster/locks/session-table.ts': ['timeSinceRenewal'],
     'cluster/locks/configuration-probe.ts': ['get isPending'],
     'cluster/locks/lock-queries.ts': ['resolveLockValue', 'showsLiveHolder'],
-    [`${KV}/requests/batch-sender.ts`]: ['close'],
+    [`${KV}/requests/data-plane.ts`]: ['close'],
   },
   'They are for users of the library, and an agent does not run them': {
-    [`${KV}/requests/data-plane.ts`]: ['getLatencies'],
+    [`${KV}/requests/data-plane.ts`]: ['getLatencies', 'put', 'get'],
     [`${KV}/store/versioned-store.ts`]: ['merge'],
   },
   'No scenario has a forced or contested bootstrap': {

@@ -27,7 +27,7 @@ function sendWrites(semaphore: ByteSemaphore, startWrites: StartWrites): Promise
 test.each([
   { requests: 'batches', send: sendBatch },
   { requests: 'merged writes', send: sendWrites },
-])('while replicas are silent, $requests of tiny rows queue after 32,768 rows', ({ send }) => {
+])('while replicas are silent, $requests of tiny rows queue after 4,096 rows', ({ send }) => {
   const semaphore = new ByteSemaphore(MAX_IN_FLIGHT_ROW_BYTES, () => () => undefined)
   let rowsInFlight = 0
   const startWrites: StartWrites = (rowCount) => {
@@ -35,6 +35,6 @@ test.each([
     return new Promise(() => undefined)
   }
   for (let i = 0; i < 40; i++) void send(semaphore, startWrites)
-  expect(rowsInFlight).toBeGreaterThan(30_000)
-  expect(rowsInFlight).toBeLessThanOrEqual(32_768)
+  expect(rowsInFlight).toBeGreaterThan(3000)
+  expect(rowsInFlight).toBeLessThanOrEqual(4096)
 })
