@@ -19,7 +19,8 @@ async function prepareJoin() {
   const cluster = await DatacenterCluster.start([3])
   const { records } = cluster.getNode('n11').ring
   const current = assertDefined(records.at(-1), 'a record')
-  const joining = applyChanges(current, [{ kind: 'join', who: createJoiningNode('n14') }])
+  const who = createJoiningNode('n14', 8, current.record.features)
+  const joining = applyChanges(current, [{ kind: 'join', who }])
   const isMoving = (key: string): boolean => {
     const location = assertDefined(decodeRowLocation(cluster.getStorageKey(key)), 'a location')
     return getReplicaPlan(joining.record, location)?.writes.length === 2

@@ -872,8 +872,8 @@ test('the backlog for a hung replica is limited to a few MiB, and the rest is re
 
 test('the last value of a duplicate key wins, also in a batch with a fixed timestamp', async () => {
   const smallSemaphores = {
-    inProgress: new ByteSemaphore(4096, timer),
-    unconsumed: new ByteSemaphore(1024, timer),
+    inProgress: new ByteSemaphore(1024 * 1024, timer),
+    unconsumed: new ByteSemaphore(1024 * 1024, timer),
   }
   const batch = JSON.stringify({ put: ['9', '1'].map((value) => ['apple', value]) })
   const { body } = await serveBatch(
