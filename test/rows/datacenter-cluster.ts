@@ -202,7 +202,9 @@ export class DatacenterCluster {
 
   /** The nodes for which there is a hint of the row. */
   listHinted(key: string): string[] {
-    return this.names.filter((name) => this.hints.has(`${name} ${this.getStorageKey(key).join()}`))
+    const suffix = ` ${this.getStorageKey(key).join()}`
+    const hints = [...this.hints].filter((hint) => hint.endsWith(suffix))
+    return hints.map((hint) => hint.slice(0, -suffix.length)).sort()
   }
 
   private async call(
