@@ -97,6 +97,35 @@ test.each(SITUATIONS.flatMap((each) => METHODS.map((method) => ({ ...each, metho
   },
 )
 
+test.each(SITUATIONS.filter(({ name }) => name.startsWith('a replica')))(
+  'an import of more rows than a replica can queue keeps its rate if $name',
+  async ({ prepare }) => {
+    const measureImport = async (cluster: DatacenterCluster): Promise<number> => {
+      const value = new Uint8Array(400_000)
+      const row = { keyspace: 'shop', value, level: 'QUORUM', seen: MIN_HLC_TIME } as const
+      const { kv } = cluster.getNode('n11')
+      // The first write finds out which replicas answer timestamp queries quickly.
+      await cluster.request('batch', 'QUORUM', 'first')
+      const startedAt = cluster.time.now
+      const importRows = async (): Promise<void> => {
+        for (const key of KEYS.slice(0, 60)) {
+          const [result] = await kv.putAll([{ ...row, key: encodeUtf8(key) }], TIMEOUT_MS)
+          expect(result).toMatchObject({ outcome: { kind: 'written' } })
+        }
+      }
+      let hasEnded = false
+      const importing = importRows().finally(() => (hasEnded = true))
+      await cluster.time.until(() => hasEnded, Infinity)
+      await importing
+      return cluster.time.now - startedAt
+    }
+    const healthyMs = await measureImport(await DatacenterCluster.start([3]))
+    const faulty = await DatacenterCluster.start([3])
+    await prepare(faulty)
+    expect(healthyMs / (await measureImport(faulty))).toBeGreaterThanOrEqual(0.8)
+  },
+)
+
 test.each(METHODS)('with %s, only the fenced row of a batch is sent again', async (method) => {
   const cluster = await DatacenterCluster.start([3])
   await storeEverywhere(cluster, 'row 7', {

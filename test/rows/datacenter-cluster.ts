@@ -220,7 +220,7 @@ export class DatacenterCluster {
     const exchange = async (): Promise<Uint8Array> => {
       await travel(from, to, oneWayMs)
       if (this.refuses(from, to)) throw new RpcError('unreachable', 'connection refused')
-      const response = await this.getNode(to).kv.answer(method, body)
+      const response = await this.getNode(to).kv.answer(method, body).catch(throwRefusal)
       logged.bytes += response.length
       if (this.losesReply(method)) throw new RpcError('broken', 'connection lost')
       await travel(to, from, oneWayMs + this.getExtraDelay(to))
@@ -230,6 +230,11 @@ export class DatacenterCluster {
     if (response === undefined) throw new RpcError('timeout', 'no response')
     return response
   }
+}
+
+/** Reports a handler's error as the RPC layer does. */
+function throwRefusal(error: unknown): never {
+  throw new RpcError('refused', String(error))
 }
 
 function describeResult(result: GetResult | PutResult): string | null {

@@ -1,7 +1,7 @@
 /** LOCAL_QUORUM and LOCAL_ONE neither wait for another datacenter nor are answered by one. */
 import { describe, expect, test } from '@jest/globals'
 import { MAX_IN_FLIGHT_BYTES_PER_REPLICA } from '../../src/features/kv/core/requests/key-value.js'
-import { DatacenterCluster, REMOTE_ROUND_TRIP_MS } from './datacenter-cluster.js'
+import { DatacenterCluster, LOCAL_ROUND_TRIP_MS, REMOTE_ROUND_TRIP_MS } from './datacenter-cluster.js'
 
 const LARGE_VALUE = 'x'.repeat(400_000)
 /** Enough large writes to fill the queue of a silent replica, and two more. */
@@ -38,6 +38,7 @@ describe.each(['LOCAL_QUORUM', 'LOCAL_ONE'] as const)('%s', (level) => {
     const cluster = await DatacenterCluster.start([3, 3])
     cluster.markDown(...REMOTE_NODES)
     expect(await cluster.request('batch', level, 'apple')).toMatchObject({ outcome: 'written' })
+    await cluster.advance(LOCAL_ROUND_TRIP_MS)
     expect(await cluster.listHolders('apple')).toEqual(['n11', 'n12', 'n13'])
     expect(cluster.listHinted('apple')).toEqual(REMOTE_NODES)
   })

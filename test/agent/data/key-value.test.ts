@@ -34,6 +34,7 @@ import {
   createJoiningNode,
   withKeyspace,
 } from '../../cluster/fixture.js'
+import { until } from '../../until.js'
 import { mustExist } from './streaming-fixtures.js'
 
 const NAMES = ['n1', 'n2', 'n3'] as const
@@ -355,15 +356,23 @@ describe('batch writes', () => {
     const reread = await getRow(getService(last), createQuery(), 'key 7')
     expect(reread.body).toMatchObject({ value: '0.80' })
   }
-  /** Checks that a batch does not undo a write made while the batch waits for a slow n3. */
+  /** Holds back the replies of n2 and n3 to batches until `reply` resolves. */
+  const delayBatchReplies = (reply: Deferred<undefined>, onReply?: (name: string) => void): void => {
+    for (const name of ['n2', 'n3']) {
+      const service = getService(name)
+      const originalAnswer = service.answer.bind(service)
+      jest.spyOn(service, 'answer').mockImplementation(async (method, body) => {
+        if (method !== 'kv/batch') return originalAnswer(method, body)
+        const response = await originalAnswer(method, body).finally(() => reply.promise)
+        onReply?.(name)
+        return response
+      })
+    }
+  }
+  /** Checks that a batch does not undo a write made while the batch waits for its quorum. */
   const expectNotUndone = async (): Promise<void> => {
     const reply = deferred<undefined>()
-    const slow = mustExist(services.get('n3'))
-    const originalAnswer = slow.answer.bind(slow)
-    jest.spyOn(slow, 'answer').mockImplementation(async (method, body) => {
-      if (method === 'kv/batch') await reply.promise
-      return originalAnswer(method, body)
-    })
+    delayBatchReplies(reply)
     const batch = write()
     while ((await countRows('n1')) < pairs.length) await yieldToEventLoop()
     await overwriteDuringBatch(batch, reply, 'n1')
@@ -387,7 +396,7 @@ describe('batch writes', () => {
     expect(await write()).toMatchObject({ results: missed })
   })
 
-  test('are retried row by row if a replica does not respond', async () => {
+  test('succeed if a replica is unreachable, and record it as missing the rows', async () => {
     unreachable.add('n3')
     expect(await write()).toMatchObject({ results: written.map(({ key }) => ({ key })) })
     expect(await countRows('n2')).toBe(pairs.length)
@@ -396,12 +405,8 @@ describe('batch writes', () => {
 
   test('do not undo a later write when a replica fails', async () => {
     const reply = deferred<undefined>()
-    const slow = mustExist(services.get('n3'))
-    const originalAnswer = slow.answer.bind(slow)
-    jest.spyOn(slow, 'answer').mockImplementation(async (method, body) => {
-      if (method !== 'kv/batch') return originalAnswer(method, body)
-      await reply.promise
-      throw new RpcError('broken', 'n3 is gone')
+    delayBatchReplies(reply, (name) => {
+      if (name === 'n3') throw new RpcError('broken', 'n3 is gone')
     })
     const batch = write()
     while ((await countRows('n1')) + (await countRows('n2')) < 2 * pairs.length)
@@ -463,8 +468,9 @@ describe('batch writes', () => {
       await originalWrite(changes)
       if (records.length === 1) records.push(applyChanges(ring, [{ ...change, loseData: false }]))
     })
-    const missed = written.map(({ key }) => ({ key, missed: ['n2'] }))
-    expect(await write()).toMatchObject({ results: missed })
+    expect(await write()).toMatchObject({ results: written.map(({ key }) => ({ key })) })
+    await until(() => reportedMisses.size > 0)
+    expect([...reportedMisses]).toEqual([expect.stringContaining(hostIdFor('n2'))])
   })
 })
 
@@ -865,6 +871,7 @@ test('the backlog for a hung replica is limited to a few MiB, and the rest is re
     putRow(getService('n1'), createQuery(), `row ${i}`, large),
   )
   for (const { status } of await Promise.all(writeResult)) expect(status).toBe(200)
+  await until(() => reportedMisses.size > 0)
   expect(hung.get('n3')).toBeGreaterThan(0)
   expect(hung.get('n3')).toBeLessThan(5 * 1024 * 1024)
   expect([...reportedMisses]).toEqual([expect.stringContaining(hostIdFor('n3'))])

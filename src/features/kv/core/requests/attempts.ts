@@ -67,8 +67,6 @@ export interface ReplicaAttempt {
    * them.
    */
   hedge?(now: Millis): readonly AttemptRequest[]
-  /** Whether to wait for further responses, although the tally's requirements are met. */
-  isWaiting?(): boolean
   success(): AttemptSuccess
   /** Whether the row is corrupt on too many replicas to be recovered. */
   readonly isLost?: boolean
@@ -78,39 +76,29 @@ type WriteCommand = Extract<ReplicaCommand, { kind: 'write' }>
 type QueryCommand = Exclude<ReplicaCommand, { kind: 'write' }>
 export type ReadCommand = Extract<ReplicaCommand, { kind: 'read' }>
 
-/**
- * Sends a write to all replicas, and counts those that have stored it durably.
- * @param waitsForAllUntil until when to wait for the replicas that the requirements can do without
- */
+/** Sends a write to all replicas, and counts those that have stored it durably. */
 export function createWriteAttempt(
   command: WriteCommand,
   requirements: readonly AckRequirement[],
   targets: AttemptTargets,
-  waitsForAllUntil = NEVER,
 ): ReplicaAttempt {
   const tally = new AckTally(requirements)
   let needsResend = false
-  const attempt = {
+  return {
     tally,
-    wakeAt: waitsForAllUntil,
+    wakeAt: NEVER,
     begin: () => requestFromLiveReplicas(command, targets, (hostId) => tally.reject(hostId)),
-    handleResponse: (replica: HostId, response: ReplicaResponse | undefined) => {
+    handleResponse: (replica, response) => {
       needsResend ||= response?.kind === 'open'
       if (response?.kind === 'written' || response?.kind === 'open') tally.accept(replica)
       else tally.reject(replica)
       return []
     },
-    hedge: () => {
-      attempt.wakeAt = NEVER
-      return []
-    },
-    isWaiting: (): boolean => attempt.wakeAt !== NEVER && tally.hasPendingReplicas,
-    success: (): AttemptSuccess =>
+    success: () =>
       needsResend
         ? { kind: 'open' }
         : { kind: 'written', missed: tally.failedReplicas, version: command.entry.value },
   }
-  return attempt
 }
 
 /**

@@ -184,13 +184,6 @@ export class AckTally {
     for (const { from } of this.requirements) for (const hostId of from) this.reject(hostId)
   }
 
-  /** Whether a replica that counts has neither responded nor failed. */
-  get hasPendingReplicas(): boolean {
-    const isPending = (id: HostId): boolean =>
-      !this.accepted.includes(id) && !this.failed.includes(id)
-    return this.requirements.some(({ from }) => from.some(isPending))
-  }
-
   /** Replicas that rejected the request or are down, sorted by host ID. */
   get failedReplicas(): readonly HostId[] {
     return [...this.failed].sort()

@@ -68,11 +68,7 @@ const BUSY_WINDOW_MS: Millis = 500
  */
 const RESTORE_TIMEOUT_MS: Millis = 1500
 const HINT_DELIVERY_TIMEOUT_MS: Millis = 5000
-/** An import waits this long, or for half of its timeout, for replicas beyond its level. */
-const IMPORT_WAIT_MS: Millis = 2000
 const WRITE_LIMITS: BatchLimits = { maxRows: MAX_ROWS_PER_BATCH, maxCollectMs: 10, maxLingerMs: 2 }
-/** An import sends all of its rows at once, so there are none to linger for. */
-const IMPORT_LIMITS: BatchLimits = { ...WRITE_LIMITS, maxLingerMs: 0 }
 /** Reads do not linger, because another batch costs no disk sync. */
 const READ_LIMITS: BatchLimits = {
   maxRows: MAX_KEYS_PER_READ_BATCH,
@@ -80,8 +76,8 @@ const READ_LIMITS: BatchLimits = {
   maxLingerMs: 0,
 }
 /**
- * Further writes to the replica wait, and so do their clients. If the replica does not count
- * towards a write's consistency level, it gets a hint instead.
+ * Further writes to the replica queue, which delays only the clients that need its response. It gets
+ * a hint if the queue is full or too slow, or if it does not count towards the consistency level.
  */
 export const MAX_IN_FLIGHT_BYTES_PER_REPLICA = 4 * 1024 * 1024
 /** Approximate memory per in-flight write request and per row, in addition to keys and values. */
@@ -185,7 +181,6 @@ export class KeyValue implements Pick<Service, 'answer'> {
   private readonly plane: DataPlane<ReplyCallback>
   private readonly transport: ReplicaTransport
   private readonly writes: WriteBatcher
-  private readonly imports: WriteBatcher
   private readonly reads: Batcher<GetRequest, DoneEffect>
   private readonly time: ServiceClock
   /** The clients of each in-flight operation; bounded by `MAX_IN_FLIGHT_OPERATIONS`. */
@@ -218,8 +213,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
     )
     // External stores answer neither timestamp queries nor batches.
     const common = { cluster, time, shouldBatch: () => this.plane.canQueryTimestamps }
-    this.writes = new Batcher({ ...common, run: this.runWrites.bind(this, false) }, WRITE_LIMITS)
-    this.imports = new Batcher({ ...common, run: this.runWrites.bind(this, true) }, IMPORT_LIMITS)
+    this.writes = new Batcher({ ...common, run: this.runWrites.bind(this) }, WRITE_LIMITS)
     this.reads = new Batcher(
       {
         ...common,
@@ -286,12 +280,9 @@ export class KeyValue implements Pick<Service, 'answer'> {
     return this.writeRow(request, timeoutMs, this.writes)
   }
 
-  /**
-   * Writes many rows. Their batches wait for slow replicas too, so that an import does not outrun
-   * them, and can report those that missed rows.
-   */
+  /** Writes many rows, in as few batches as possible. */
   putAll(puts: readonly PutRequest[], timeoutMs: Millis): Promise<readonly PutResult[]> {
-    return Promise.all(puts.map((put) => this.writeRow(put, timeoutMs, this.imports)))
+    return Promise.all(puts.map((put) => this.putMerged(put, timeoutMs)))
   }
 
   /** Reads a row, without waiting for others to share its batch. */
@@ -315,13 +306,13 @@ export class KeyValue implements Pick<Service, 'answer'> {
     const deadline = now + timeoutMs
     const key = this.plane.getStorageKey(request)
     let done = await new Promise<DoneEffect>((resolve) => {
-      if (batcher === undefined) this.runWrites(false, [{ request, key, resolve }], deadline)
+      if (batcher === undefined) this.runWrites([{ request, key, resolve }], deadline)
       else batcher.add({ request, key, resolve }, timeoutMs)
     })
     while (this.shouldRetryDuringStartup(done.outcome, deadline)) {
       await this.time.sleep(POLL_INTERVAL_MS)
       const row = { request, key, attemptedEntry: done.tried }
-      done = await new Promise((resolve) => this.runWrites(false, [{ ...row, resolve }], deadline))
+      done = await new Promise((resolve) => this.runWrites([{ ...row, resolve }], deadline))
     }
     const outcome = toClientOutcome(done)
     const stamp = done.tried && decodeVersionTimestamp(done.tried.value)
@@ -346,14 +337,11 @@ export class KeyValue implements Pick<Service, 'answer'> {
   }
 
   private runWrites(
-    isImport: boolean,
     rows: readonly WaitingRow<PutRequest, DoneEffect>[],
     deadline: Millis,
     onFirstResult?: () => void,
   ): void {
-    const now = this.time.now()
-    const waitUntil = isImport ? now + Math.min(IMPORT_WAIT_MS, (deadline - now) / 2) : undefined
-    const started = this.plane.startWrites(rows, deadline, now, waitUntil)
+    const started = this.plane.startWrites(rows, deadline, this.time.now())
     this.runOperation(started, new WaitingClients(rows, deadline, this.time, onFirstResult))
   }
 
@@ -573,7 +561,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
   }
 
   private performCall(effect: CallEffect): void {
-    const { to, request, operation } = effect
+    const { to, request } = effect
     if (request.ask.kind === 'moment') {
       void this.timestampRequests.request(request).then((reply) => this.handleReply(effect, reply))
       return
@@ -589,12 +577,9 @@ export class KeyValue implements Pick<Service, 'answer'> {
     if (semaphore === undefined || semaphore.tryAcquire(bytes)) return send()
     if (effect.isBackground === true)
       return this.performEffects(this.plane.handleReply(effect.call, QUEUE_FULL, this.time.now()))
-    const clients = this.clients.get(operation)
-    clients?.beginWrite()
     void semaphore.acquire(bytes).then((acquired) => {
       if (acquired) send()
       else this.handleReply(effect, QUEUE_FULL)
-      clients?.endWrite()
     })
   }
 
@@ -769,8 +754,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
 
 /**
  * The clients of one operation. The response to a write is delayed until its batch is on the local
- * disk and has been sent to all other replicas. Otherwise clients would write at the speed of the
- * fastest replicas, and the queues of the others would grow.
+ * disk, so that clients cannot fill the queue of the local store.
  */
 class WaitingClients {
   private readonly rows: readonly { readonly resolve: (done: DoneEffect) => void }[]
@@ -778,7 +762,7 @@ class WaitingClients {
   private readonly time: ServiceClock
   private onFirstResult: (() => void) | undefined
   private unfinishedCount: number
-  /** The writes that are in the local store, or queued for another replica. */
+  /** The writes that are in the local store. */
   private pendingWriteCount = 0
   /** Written rows that wait for those; bounded by the rows. */
   private readonly delayed: DoneEffect[] = []
