@@ -4,7 +4,7 @@
  * and feeds back the results.
  */
 import { InFlightMap } from '../../../../base/in-flight-map.js'
-import type { Millis, Ticket } from '../../../../base/machine.js'
+import { NEVER, type Millis, type Ticket } from '../../../../base/machine.js'
 import { type ReplicaOperation, type RowOperationOutcome } from './coordinator.js'
 import { DataPlane, toClientOutcome } from './data-plane.js'
 import type { GetRequest, PlaneEffect, PutRequest, Serial, StartedRequest } from './data-plane.js'
@@ -193,9 +193,8 @@ export class KeyValue implements Pick<Service, 'answer'> {
   private lastRequestAt: Millis = -BUSY_WINDOW_MS
   private readonly startedAt: Millis
   private cancelTimer: () => void = () => undefined
-  /** When the timer fires; Infinity if it is not set. */
-  private timerAt: Millis = Infinity
-  private isTimerUpdateScheduled = false
+  /** When the timer fires; `NEVER` if it is not set. */
+  private timerAt: Millis = NEVER
   private closed = false
 
   constructor(deps: KeyValueDeps) {
@@ -470,7 +469,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
     try {
       forEachDeferringErrors(effects, (effect) => this.perform(effect))
     } finally {
-      this.scheduleTimerUpdate()
+      this.updateTimer()
     }
   }
 
@@ -725,28 +724,20 @@ export class KeyValue implements Pick<Service, 'answer'> {
     return isRestorableRemotely(second.value) ? second : first
   }
 
-  /** Updates the timer at most once per event-loop tick, because that scans all operations. */
-  private scheduleTimerUpdate(): void {
-    if (this.isTimerUpdateScheduled) return
-    this.isTimerUpdateScheduled = true
-    this.time.after(0, () => this.updateTimer())
-  }
-
   private updateTimer(): void {
-    this.isTimerUpdateScheduled = false
     const { plane, time } = this
     const now = time.now()
-    const at = Math.min(plane.wakeAt, plane.hasHeldRequests ? now + POLL_INTERVAL_MS : Infinity)
+    const pollAt = plane.hasHeldRequests ? now + POLL_INTERVAL_MS : NEVER
+    const dueAt = Math.min(plane.nextStepBound, pollAt)
     // Keep an earlier timer. Firing early is harmless, and most operations finish long before their
     // deadline.
-    const isSoonEnough =
-      at < Infinity ? this.timerAt <= at : this.timerAt <= now + MAX_IDLE_TIMER_MS
-    if (this.closed || isSoonEnough) return
+    const isSoonEnough = this.timerAt <= (dueAt === NEVER ? now + MAX_IDLE_TIMER_MS : dueAt)
+    if (this.closed || isSoonEnough || this.timerAt === dueAt) return
     this.cancelTimer()
-    this.timerAt = at
-    if (at === Infinity) return
-    this.cancelTimer = time.after(Math.max(1, at - now), () => {
-      this.timerAt = Infinity
+    this.timerAt = dueAt
+    if (dueAt === NEVER) return
+    this.cancelTimer = time.after(Math.max(1, dueAt - now), () => {
+      this.timerAt = NEVER
       this.tick()
     })
   }
