@@ -1,7 +1,11 @@
 /** LOCAL_QUORUM and LOCAL_ONE neither wait for another datacenter nor are answered by one. */
 import { describe, expect, test } from '@jest/globals'
 import { MAX_IN_FLIGHT_BYTES_PER_REPLICA } from '../../src/features/kv/core/requests/key-value.js'
-import { DatacenterCluster, LOCAL_ROUND_TRIP_MS, REMOTE_ROUND_TRIP_MS } from './datacenter-cluster.js'
+import {
+  DatacenterCluster,
+  LOCAL_ROUND_TRIP_MS,
+  REMOTE_ROUND_TRIP_MS,
+} from './datacenter-cluster.js'
 
 const LARGE_VALUE = 'x'.repeat(400_000)
 /** Enough large writes to fill the queue of a silent replica, and two more. */

@@ -357,7 +357,10 @@ describe('batch writes', () => {
     expect(reread.body).toMatchObject({ value: '0.80' })
   }
   /** Holds back the replies of n2 and n3 to batches until `reply` resolves. */
-  const delayBatchReplies = (reply: Deferred<undefined>, onReply?: (name: string) => void): void => {
+  const delayBatchReplies = (
+    reply: Deferred<undefined>,
+    onReply?: (name: string) => void,
+  ): void => {
     for (const name of ['n2', 'n3']) {
       const service = getService(name)
       const originalAnswer = service.answer.bind(service)

@@ -597,7 +597,8 @@ export class KeyValue implements Pick<Service, 'answer'> {
     // A batch is refused without a reason, which may be an outdated epoch. The data plane reports
     // the rows that it acknowledges nevertheless.
     const isRefusedBatch = batch !== undefined && reply?.answer.kind === 'refused'
-    if (ask.kind === 'write' && !isRefusedBatch) this.recordWriteResult(to, batch ?? [ask], reply?.answer)
+    if (ask.kind === 'write' && !isRefusedBatch)
+      this.recordWriteResult(to, batch ?? [ask], reply?.answer)
   }
 
   private write(effect: WriteEffect): void {
