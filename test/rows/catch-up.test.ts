@@ -73,6 +73,21 @@ async function createFixture(
   const publishedGenerations: number[] = []
   const caughtUpReports: string[] = []
   const peers = new Map<string, CatchUp>()
+  /** A node sleeps only after a poll that has left it behind. */
+  let sleepCount = 0
+  const time: WorkerClock = {
+    now: () => machineClock.now(),
+    sleep: (_, stop) => {
+      sleepCount++
+      return machineClock.sleep(1, stop)
+    },
+  }
+  /** Waits until the node has completed a poll, and is either up to date or about to poll again. */
+  const awaitPoll = (): Promise<void> => {
+    const sleepsBefore = sleepCount
+    const isUpToDate = (): boolean => publishedGenerations.at(-1) === GENERATION
+    return until(() => sleepCount > sleepsBefore || isUpToDate(), 'a poll to complete')
+  }
   const ask = (to: string, method: string, body: Uint8Array): Promise<Uint8Array> =>
     peers.get(to)?.answer(method, body) ??
     Promise.reject(
@@ -87,7 +102,7 @@ async function createFixture(
       rpc: { ask },
       repairer: { progress: repairProgress },
       startHintReplay: () => undefined,
-      time: machineClock,
+      time,
       staleRepairTarget,
       onCaughtUp: (hostId) => caughtUpReports.push(hostId),
       sendCommand: (command) => {
@@ -111,6 +126,7 @@ async function createFixture(
     repairProgress,
     caughtUpReports,
     metadata,
+    awaitPoll,
   }
 }
 
@@ -150,13 +166,15 @@ test('a response requested before local health degraded is ignored', async () =>
 })
 
 test("after a peer's hints overflow, the node is up to date once repair passes that time", async () => {
-  const { node, hints, publishedGenerations, repairProgress, caughtUpReports } =
+  const { node, hints, publishedGenerations, repairProgress, caughtUpReports, awaitPoll } =
     await createFixture()
   hints.add(hostIdFor('n1'), new Uint8Array(31).fill(0x61))
   await hints.close()
   expect(hints.getPending(hostIdFor('n1'))).toEqual({ count: 0, lastUnhintedMissAt: NOW })
   node.handleEvent(GOSSIP_STARTED)
+  await awaitPoll()
   expect(caughtUpReports).toEqual([])
+  expect(publishedGenerations).toEqual([])
   repairProgress.push({ keyspace: 'shop@2', upTo: NOW, waitsFor: [], since: 0, marks: 0 })
   await until(() => publishedGenerations.length > 0, 'the node to be up to date')
   expect(publishedGenerations).toEqual([GENERATION])
@@ -219,12 +237,13 @@ test('a node with a stale disk stays behind until repair passes its start time',
 })
 
 test('a stale disk detected before a restart keeps the node behind until repair completes', async () => {
-  const { node, publishedGenerations, repairProgress } = await createFixture(START_TIME)
+  const { node, publishedGenerations, repairProgress, awaitPoll } = await createFixture(START_TIME)
   const progress = { keyspace: 'shop@2', waitsFor: [], since: 0, marks: 0 }
   repairProgress.push({ ...progress, upTo: START_TIME - 1 })
   node.handleEvent(GOSSIP_STARTED)
   expect(node.markStale()).toBeUndefined()
   node.pollIfMissingOwnWrites()
+  await awaitPoll()
   expect(publishedGenerations).toEqual([])
   repairProgress[0] = { ...progress, upTo: START_TIME }
   await until(() => publishedGenerations.length > 0, 'repair to complete')
