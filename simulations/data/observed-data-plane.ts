@@ -1,7 +1,8 @@
 /** The `DataPlane` of a simulated node, with hooks for the checks. */
 import type { Millis } from '../../src/base/machine.js'
 import type { ReplyCallback } from '../../src/features/kv/core/requests/key-value.js'
-import { DataPlane, type PutRequest } from '../../src/features/kv/core/requests/data-plane.js'
+import { DataPlane } from '../../src/features/kv/core/requests/data-plane.js'
+import type { PutRequest } from '../../src/features/kv/core/requests/client-request.js'
 import type { ReplicaReply } from '../../src/features/kv/core/requests/request.js'
 import { decodeVersionTimestamp } from '../../src/features/kv/core/row.js'
 import type { Entry } from '../../src/base/storage.js'

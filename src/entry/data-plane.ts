@@ -45,7 +45,9 @@ export type {
   HostedOutcome as DataPlaneOutcome,
   HostedStartResult as DataPlaneStartResult,
 } from '../features/kv/core/requests/hosted-plane.js'
-export type { PutRequest, Serial, WallClock } from '../features/kv/core/requests/data-plane.js'
+export type { PutRequest } from '../features/kv/core/requests/client-request.js'
+export type { WallClock } from '../features/kv/core/requests/data-plane.js'
+export type { Serial } from '../features/kv/core/requests/plane-effects.js'
 export type {
   RingReader,
   RowErrorCode,

@@ -5,7 +5,8 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import { encodeUtf8 } from '../../src/base/utf8.js'
-import { DataPlane, type PlaneEffect } from '../../src/features/kv/core/requests/data-plane.js'
+import { DataPlane } from '../../src/features/kv/core/requests/data-plane.js'
+import type { PlaneEffect } from '../../src/features/kv/core/requests/plane-effects.js'
 import { MAX_CLOCK_AHEAD_MS, MIN_HLC_TIME } from '../../src/features/kv/core/hybrid-clock.js'
 import type { ReplicaResponse } from '../../src/features/kv/core/requests/request.js'
 import { encodeRowEntry, decodeVersionTimestamp } from '../../src/features/kv/core/row.js'

@@ -59,7 +59,7 @@ const DECIDING_FILES: readonly string[] = [
   ...inFolder(KV, 'hybrid-clock store/latest-timestamp store/row-fence'),
   ...inFolder('gossip', 'precedence table/cluster-clock table/generation'),
   // Deletions.
-  ...inFolder(`${KV}/store`, 'repair-watermarks versioned-store write-rules'),
+  ...inFolder(`${KV}/store`, 'repair-watermarks stored-row-reader versioned-store write-rules'),
   ...inFolder(`${KV}/repair`, 'repair-replica round round-admission'),
   `${KV}/streaming/range-cleaner.ts`,
   'gossip/table/tombstones.ts',

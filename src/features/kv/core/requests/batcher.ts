@@ -12,7 +12,7 @@ import type { Millis } from '../../../../base/machine.js'
 import type { ServiceClock } from '../../../../base/timers.js'
 import type { ReplicaPlan, ReplicaSet } from '../../../../cluster/plan/replica-plan.js'
 import { findReplicaPlan, type RingReader } from './coordinator.js'
-import type { BatchRow, GetRequest, PutRequest } from './data-plane.js'
+import type { BatchRow, GetRequest, PutRequest } from './client-request.js'
 
 /**
  * Limits the keys and values in one batch, which must fit in an RPC message. A larger row is sent
@@ -87,7 +87,8 @@ export class Batcher<Request extends RowRequest, Result> {
       batch = this.open(group, timeoutMs)
     }
     batch.bytes += bytes
-    if (batch.rows.push(row) === this.running.get(group)?.expectedRows) time.after(0, batch.close)
+    batch.rows.push(row)
+    if (batch.rows.length === this.running.get(group)?.expectedRows) time.after(0, batch.close)
   }
 
   private hasSpaceFor({ rows, bytes }: PendingBatch<Request, Result>, rowBytes: number): boolean {

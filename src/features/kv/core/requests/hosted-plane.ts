@@ -11,20 +11,19 @@ import { getTokenToRecord } from '../store/row-fence.js'
 import type { RowTimestamp } from '../version.js'
 import type { Entry } from '../../../../base/storage.js'
 import type { RowOperationOutcome } from './coordinator.js'
+import type { PutRequest, TooFarAhead } from './client-request.js'
+import { DataPlaneBase } from './data-plane.js'
 import {
-  DataPlaneBase,
   toClientOutcome,
+  type DoneEffect,
   type PlaneEffect,
-  type PutRequest,
   type StartedRequest,
-  type TooFarAhead,
-} from './data-plane.js'
+} from './plane-effects.js'
 
 /** The result of a read or write. */
 export type HostedOutcome = Exclude<RowOperationOutcome, { readonly kind: 'moment' | 'open' }>
 
 type Write = Extract<PlaneEffect<never>, { readonly kind: 'write' }>
-type Done = Extract<PlaneEffect<never>, { readonly kind: 'done' }>
 
 /** An action that the data plane's host must perform. */
 export type HostedEffect<Caller> =
@@ -34,7 +33,7 @@ export type HostedEffect<Caller> =
    * set and `client` otherwise. Then call `handleWriteResult`.
    */
   | (Write & { readonly repairs?: true })
-  | (Done & { readonly outcome: HostedOutcome })
+  | (DoneEffect & { readonly outcome: HostedOutcome })
 
 /** The result of starting a write. */
 export type HostedStartResult<Caller> =

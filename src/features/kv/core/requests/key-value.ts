@@ -6,8 +6,17 @@
 import { InFlightMap } from '../../../../base/in-flight-map.js'
 import { NEVER, type Millis, type Ticket } from '../../../../base/machine.js'
 import { type ReplicaOperation, type RowOperationOutcome } from './coordinator.js'
-import { DataPlane, toClientOutcome } from './data-plane.js'
-import type { GetRequest, PlaneEffect, PutRequest, Serial, StartedRequest } from './data-plane.js'
+import { DataPlane } from './data-plane.js'
+import type { GetRequest, PutRequest } from './client-request.js'
+import {
+  toClientOutcome,
+  type DoneEffect,
+  type PlaneEffect,
+  type Serial,
+  type StartedRequest,
+} from './plane-effects.js'
+import { describeStoreError, LocalRowAccess } from './local-row-access.js'
+import { WaitingClients } from './waiting-clients.js'
 import { isTooFarAhead, MAX_HLC_TIME, MIN_HLC_TIME, type HlcTime } from '../hybrid-clock.js'
 import type { VersionedStore } from '../store/versioned-store.js'
 import { isWriteAccepted } from './missed-write-tracker.js'
@@ -18,8 +27,15 @@ import {
   MAX_KEYS_PER_READ_BATCH,
   MAX_ROWS_PER_BATCH,
 } from './request-codec.js'
-import { getCommandKey, listEntries } from './request.js'
-import type { BatchReply, ReplicaCommand, ReplicaResponse, ReplicaRequest } from './request.js'
+import { getCommandKey, listEntries, REPLICA_TIMEOUT_MS } from './request.js'
+import type { StoreReadResult } from './replica.js'
+import type {
+  BatchReply,
+  BatchResults,
+  ReplicaCommand,
+  ReplicaResponse,
+  ReplicaRequest,
+} from './request.js'
 import { getReplicaPlan } from '../../../../cluster/plan/replica-plan.js'
 import {
   decodeRowLocation,
@@ -27,15 +43,9 @@ import {
   encodeRowKey,
   decodeVersionTimestamp,
 } from '../row.js'
-import { decodeVersionMillis, type RowTimestamp } from '../version.js'
+import type { RowTimestamp } from '../version.js'
 import type { Rpc, Service } from '../../../../base/rpc.js'
-import type { StoreReadResult } from './replica.js'
-import {
-  countEntryBytes,
-  DamagedRow,
-  StorageError,
-  type Storage,
-} from '../../../../base/storage.js'
+import { countEntryBytes, type Storage } from '../../../../base/storage.js'
 import type { NodeCommand } from '../../../../cluster/node.js'
 import type { WriteResult } from '../store/write-rules.js'
 import { getKeyspaceLabel, type RingRecord } from '../../../../cluster/record/record.js'
@@ -55,8 +65,6 @@ import type { ServiceClock } from '../../../../base/timers.js'
 
 /** Further operations are rejected as busy. */
 const MAX_IN_FLIGHT_OPERATIONS = 4096
-/** As long as the longest client operation. */
-const REPLICA_TIMEOUT_MS: Millis = 30_000
 /**
  * For this long after a request the node counts as busy with clients, and background work backs
  * off.
@@ -168,11 +176,8 @@ export interface ReplicaReadResult {
 export type ReplyCallback = (reply: BatchReply) => void
 
 type Effects = readonly PlaneEffect<ReplyCallback>[]
-type DoneEffect = EffectOf<'done'>
-
 type WriteBatcher = Batcher<PutRequest, DoneEffect>
 type CallEffect = EffectOf<'call'>
-type WriteEffect = EffectOf<'write'>
 type EffectOf<Kind> = Extract<PlaneEffect<ReplyCallback>, { readonly kind: Kind }>
 
 export class KeyValue implements Pick<Service, 'answer'> {
@@ -180,6 +185,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
   private readonly deps: KeyValueDeps
   private readonly plane: DataPlane<ReplyCallback>
   private readonly transport: ReplicaTransport
+  private readonly localRows: LocalRowAccess
   private readonly writes: WriteBatcher
   private readonly reads: Batcher<GetRequest, DoneEffect>
   private readonly time: ServiceClock
@@ -227,6 +233,11 @@ export class KeyValue implements Pick<Service, 'answer'> {
       warn,
       fetchFromReplicas: (key) => this.fetchCorruptRow(key),
       time: () => Math.max(this.plane.latestTime.millis, cluster.time(time.now())),
+    })
+    this.localRows = new LocalRowAccess({
+      ...deps,
+      corruptRows: this.corruptRows,
+      plane: this.plane,
     })
     store.restoreRow = (key) => this.corruptRows.restore(key)
     store.onLostRowOverwritten = (key) => this.corruptRows.onOverwritten(key)
@@ -300,7 +311,8 @@ export class KeyValue implements Pick<Service, 'answer'> {
     batcher: WriteBatcher | undefined,
   ): Promise<PutResult> {
     if (this.isFull) return { kind: 'busy' }
-    const now = (this.lastRequestAt = this.time.now())
+    const now = this.time.now()
+    this.lastRequestAt = now
     if (!this.plane.observeClientTimestamps(request, now)) return { kind: 'too far ahead' }
     const deadline = now + timeoutMs
     const key = this.plane.getStorageKey(request)
@@ -324,7 +336,9 @@ export class KeyValue implements Pick<Service, 'answer'> {
     batcher: Batcher<GetRequest, DoneEffect> | undefined,
   ): Promise<GetResult> {
     if (this.isFull) return { kind: 'busy' }
-    const deadline = (this.lastRequestAt = this.time.now()) + timeoutMs
+    const now = this.time.now()
+    this.lastRequestAt = now
+    const deadline = now + timeoutMs
     const key = this.plane.getStorageKey(request)
     const { outcome } = await new Promise<DoneEffect>((resolve) => {
       if (batcher === undefined) this.runReads([{ request, key, resolve }], deadline)
@@ -402,7 +416,8 @@ export class KeyValue implements Pick<Service, 'answer'> {
         this.transport.handleRequest(method, body) ??
         Promise.reject(new Error(`malformed ${method} request`))
       )
-    const now = (this.lastRequestAt = this.time.now())
+    const now = this.time.now()
+    this.lastRequestAt = now
     return new Promise((resolve, reject) => {
       const respond: ReplyCallback = (reply) => {
         const bytes = encodeReply(request, reply)
@@ -484,18 +499,17 @@ export class KeyValue implements Pick<Service, 'answer'> {
       case 'write':
         this.write(effect)
         break
-      case 'read': {
-        const value = this.deps.storage.recent?.(effect.key)
-        if (value === undefined) void this.read(effect.ticket, effect.key)
-        else this.performEffects(this.plane.handleReadResult(effect.ticket, value, this.time.now()))
+      case 'read':
+        this.read(effect)
         break
-      }
       case 'batch':
         if (at(effect.commands, 0).kind === 'write') this.writeBatch(effect)
-        else void this.readBatch(effect)
+        else this.readBatch(effect)
         break
       case 'bid':
-        void this.presentToken(effect)
+        void this.localRows
+          .presentToken(effect.key, effect.bid)
+          .then((value) => this.reportRead(effect.ticket, value))
         break
       case 'moment':
         this.reportLatestTimestamp(effect.ticket)
@@ -508,9 +522,14 @@ export class KeyValue implements Pick<Service, 'answer'> {
         this.recordMiss(effect.by, effect.key, this.deps.cluster.isPresent(effect.by))
         break
       case 'done':
-        if (this.clients.get(effect.operation)?.respond(effect) === 0)
-          this.clients.delete(effect.operation)
+        this.respondToClient(effect)
     }
+  }
+
+  private respondToClient(done: DoneEffect): void {
+    const clients = this.clients.get(done.operation)
+    clients?.respond(done)
+    if (clients?.isFinished === true) this.clients.delete(done.operation)
   }
 
   /**
@@ -601,9 +620,9 @@ export class KeyValue implements Pick<Service, 'answer'> {
       this.recordWriteResult(to, batch ?? [ask], reply?.answer)
   }
 
-  private write(effect: WriteEffect): void {
-    const { ticket, entry, origin, operation = 0 } = effect
-    const clients = this.clients.get(operation)
+  private write(effect: EffectOf<'write'>): void {
+    const { ticket, entry, origin, operation } = effect
+    const clients = operation === undefined ? undefined : this.clients.get(operation)
     clients?.beginWrite()
     /** @param result undefined if the store failed */
     const complete = (result: WriteResult | undefined, reason?: string): void => {
@@ -618,13 +637,13 @@ export class KeyValue implements Pick<Service, 'answer'> {
     void this.deps.store
       .put(entry, origin)
       .then(complete, (error: unknown) =>
-        this.replaceCorruptRow(effect, error).then(complete, failed),
+        this.localRows.replaceCorruptRow(effect, error).then(complete, failed),
       )
   }
 
-  private writeBatch({ ticket, commands, operation = 0 }: EffectOf<'batch'>): void {
+  private writeBatch({ ticket, commands, operation }: EffectOf<'batch'>): void {
     const { plane, time } = this
-    const clients = this.clients.get(operation)
+    const clients = operation === undefined ? undefined : this.clients.get(operation)
     clients?.beginWrite()
     const complete = (effects: Effects, response?: ReplicaResponse): void => {
       this.performEffects(effects)
@@ -639,68 +658,22 @@ export class KeyValue implements Pick<Service, 'answer'> {
     )
   }
 
-  /** A row that fails to load has no result. Its own read then reports or restores it. */
-  private async readBatch({ ticket, commands }: EffectOf<'batch'>): Promise<void> {
-    const keys = commands.map(getCommandKey)
-    const cached = keys.map((key) => this.deps.storage.recent?.(key))
-    const load = async (key: Uint8Array, index: number) => {
-      const value = cached[index] === undefined ? await this.readLocal(key) : cached[index]
-      return typeof value === 'string' ? undefined : value
-    }
-    const versions = cached.includes(undefined) ? await Promise.all(keys.map(load)) : cached
-    this.performEffects(this.plane.handleBatchReadResults(ticket, versions, this.time.now()))
+  private read({ ticket, key }: EffectOf<'read'>): void {
+    const cached = this.deps.storage.recent?.(key)
+    if (cached !== undefined) this.reportRead(ticket, cached)
+    else void this.localRows.read(key).then((value) => this.reportRead(ticket, value))
   }
 
-  /**
-   * Overwrites a corrupt row with a write that is known to be newer.
-   * @throws the original error otherwise
-   */
-  private async replaceCorruptRow(effect: WriteEffect, error: unknown): Promise<WriteResult> {
-    const { entry } = effect
-    const { store } = this.deps
-    if (!(error instanceof DamagedRow) || !this.corruptRows.isNewerThanCorruption(entry))
-      throw error
-    // The corrupt row may have had a fencing token, in which case a newer timestamp does not
-    // decide.
-    if (await store.mayHaveFencedRows()) throw error
-    // The corrupt row may also have had a timestamp from a fast clock, which would hide this write
-    // on replicas that are now down.
-    const { millis } = this.plane.canQueryTimestamps
-      ? await store.getLatestTimestamp()
-      : MAX_HLC_TIME
-    if (
-      millis < MAX_HLC_TIME.millis &&
-      millis > decodeVersionMillis(entry.value) + REPLICA_TIMEOUT_MS
-    )
-      throw error
-    const result = await store.replace(entry.key, entry.value, effect.origin)
-    if (result.kind === 'written') this.corruptRows.onOverwritten(entry.key)
-    return result
-  }
-
-  private async presentToken({ ticket, key, bid }: EffectOf<'bid'>): Promise<void> {
-    const failed = (error: unknown): StoreReadResult =>
-      error instanceof DamagedRow && this.corruptRows.isLost(key) ? 'damaged' : toReadFailure(error)
-    const existing = await this.deps.store.presentToken(key, bid).catch(failed)
-    this.performEffects(this.plane.handleReadResult(ticket, existing, this.time.now()))
-  }
-
-  private async read(ticket: Ticket, key: Uint8Array): Promise<void> {
-    let value = await this.readLocal(key)
-    // Do not wait for a restore that is already running: replicas on which the same row is corrupt
-    // would deadlock.
-    if (value === 'damaged' && !this.corruptRows.isRestoring(key)) {
-      const restoreResult = await this.corruptRows.restore(key).catch(() => 'lost')
-      if (restoreResult === 'restored') value = await this.readLocal(key)
-    }
+  private reportRead(ticket: Ticket, value: StoreReadResult): void {
     this.performEffects(this.plane.handleReadResult(ticket, value, this.time.now()))
   }
 
-  private readLocal(key: Uint8Array): Promise<StoreReadResult> {
-    return this.deps.storage.get(key).then(
-      (found) => found ?? null,
-      (error: unknown) => (error instanceof DamagedRow ? 'damaged' : toReadFailure(error)),
-    )
+  private readBatch({ ticket, commands }: EffectOf<'batch'>): void {
+    const report = (versions: BatchResults): void =>
+      this.performEffects(this.plane.handleBatchReadResults(ticket, versions, this.time.now()))
+    const versions = this.localRows.readBatch(commands.map(getCommandKey))
+    if (versions instanceof Promise) void versions.then(report)
+    else report(versions)
   }
 
   /**
@@ -744,65 +717,6 @@ export class KeyValue implements Pick<Service, 'answer'> {
   }
 }
 
-/**
- * The clients of one operation. The response to a write is delayed until its batch is on the local
- * disk, so that clients cannot fill the queue of the local store.
- */
-class WaitingClients {
-  private readonly rows: readonly { readonly resolve: (done: DoneEffect) => void }[]
-  private readonly deadline: Millis
-  private readonly time: ServiceClock
-  private onFirstResult: (() => void) | undefined
-  private unfinishedCount: number
-  /** The writes that are in the local store. */
-  private pendingWriteCount = 0
-  /** Written rows that wait for those; bounded by the rows. */
-  private readonly delayed: DoneEffect[] = []
-  private cancelTimer: (() => void) | undefined
-
-  constructor(
-    rows: WaitingClients['rows'],
-    deadline: Millis,
-    time: ServiceClock,
-    onFirstResult?: () => void,
-  ) {
-    this.rows = rows
-    this.deadline = deadline
-    this.time = time
-    this.onFirstResult = onFirstResult
-    this.unfinishedCount = rows.length
-  }
-
-  beginWrite(): void {
-    this.pendingWriteCount++
-  }
-
-  endWrite(): void {
-    if (--this.pendingWriteCount === 0) this.resolveDelayed()
-  }
-
-  /** @returns the number of rows that have no outcome yet */
-  respond(done: DoneEffect): number {
-    const { time } = this
-    if (done.outcome.kind !== 'written' || this.pendingWriteCount === 0) this.resolve(done)
-    else if (this.delayed.push(done) === 1)
-      this.cancelTimer = time.after(this.deadline - time.now(), () => this.resolveDelayed())
-    return --this.unfinishedCount
-  }
-
-  private resolveDelayed(): void {
-    this.cancelTimer?.()
-    for (const done of this.delayed.splice(0)) this.resolve(done)
-  }
-
-  private resolve(done: DoneEffect): void {
-    const { onFirstResult } = this
-    this.onFirstResult = undefined
-    at(this.rows, done.index).resolve(done)
-    onFirstResult?.()
-  }
-}
-
 /** Returns the approximate memory of an in-flight write; 0 for other requests. */
 function estimateWriteMemory({ ask, batch = [ask] }: ReplicaRequest): number {
   if (ask.kind !== 'write') return 0
@@ -816,18 +730,4 @@ function estimateWriteMemory({ ask, batch = [ask] }: ReplicaRequest): number {
 function isHintResolved(outcome: RowOperationOutcome): boolean {
   if (outcome.kind !== 'failed') return true
   return outcome.trouble === 'no keyspace' && outcome.epoch > 0
-}
-
-function isDiskFull(error: unknown): boolean {
-  return error instanceof StorageError && error.trouble === 'full'
-}
-
-/** Returns the reason to show for a failed write, if more is known than a generic storage error. */
-function describeStoreError(error: unknown): string | undefined {
-  return isDiskFull(error) ? 'disk is full' : undefined
-}
-
-/** Maps a store error to the failure value that the replica state machine expects. */
-function toReadFailure(error: unknown): 'full' | undefined {
-  return isDiskFull(error) ? 'full' : undefined
 }

@@ -59,7 +59,8 @@ export function groupBySteps<Row extends RowStep>(
       ? open.find((each) => isSameStep(at(each, 0).step, step))
       : undefined
     if (group !== undefined) {
-      if (group.push(row) === MAX_KEYS_PER_READ_BATCH && step.command.kind === 'read')
+      group.push(row)
+      if (group.length === MAX_KEYS_PER_READ_BATCH && step.command.kind === 'read')
         open.splice(open.indexOf(group), 1)
       continue
     }

@@ -313,14 +313,29 @@ export function encodeRequest(request: ReplicaRequest): Uint8Array {
 
 export function decodeRequest(method: string, bytes: Uint8Array): ReplicaRequest | undefined {
   if (method === REPLICA_REQUEST_METHOD) return decodeReplicaRequest(bytes)
-  const writes = method === BATCH_WRITE_METHOD ? decodeWriteBatch(bytes) : undefined
+  if (method === BATCH_WRITE_METHOD) {
+    const writes = decodeWriteBatch(bytes)
+    if (writes === undefined) return undefined
+    return createBatchRequest(
+      writes,
+      writes.entries.map((entry) => ({ kind: 'write', entry })),
+    )
+  }
   const reads = method === BATCH_READ_METHOD ? decodeReadBatch(bytes) : undefined
-  const batch =
-    writes?.entries.map((entry): ReplicaCommand => ({ kind: 'write', entry })) ??
-    reads?.keys.map((rowKey): ReplicaCommand => ({ kind: 'read', key: rowKey }))
-  const header = writes ?? reads
-  const ask = batch?.[0]
-  return header && ask && { epoch: header.epoch, by: header.by, to: header.to, ask, batch }
+  if (reads === undefined) return undefined
+  return createBatchRequest(
+    reads,
+    reads.keys.map((rowKey) => ({ kind: 'read', key: rowKey })),
+  )
+}
+
+/** Returns undefined for an empty batch, which is malformed. */
+function createBatchRequest(
+  { epoch, by, to }: Omit<ReplicaRowRequest, 'ask'>,
+  batch: readonly ReplicaCommand[],
+): ReplicaRequest | undefined {
+  const [first] = batch
+  return first === undefined ? undefined : { epoch, by, to, ask: first, batch }
 }
 
 /**
@@ -333,7 +348,7 @@ export function encodeReply(request: ReplicaRequest, reply: BatchReply): Uint8Ar
   if (results === undefined) return undefined
   if (request.ask.kind !== 'write') return encodeReadBatchReply({ clockTime, versions: results })
   const rejected = new Set<number>()
-  results.forEach((result, index) => result === undefined && rejected.add(index))
+  for (const [index, result] of results.entries()) if (result === undefined) rejected.add(index)
   return encodeBatchReply({ clockTime, rejected })
 }
 

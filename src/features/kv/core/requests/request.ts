@@ -9,6 +9,9 @@ import type { HlcTime } from '../hybrid-clock.js'
 import type { Entry } from '../../../../base/storage.js'
 import type { FenceToken, RowGuard } from '../version.js'
 
+/** How long a coordinator waits for a replica: as long as the longest client operation. */
+export const REPLICA_TIMEOUT_MS: Millis = 30_000
+
 /** The operation that a coordinator requests from a replica. */
 export type ReplicaCommand =
   /**

@@ -25,10 +25,8 @@ import {
   DamagedRow,
   mayBeSingleRowFailure,
   NO_OP_CHANGE,
-  StorageError,
   spanAfter,
   countEntryBytes,
-  successorKey,
   type Change,
   type Entry,
   type Span,
@@ -43,6 +41,7 @@ import {
   type FenceToken,
 } from '../version.js'
 import { TIMESTAMP_BOUND_KEY, LatestTimestampTracker } from './latest-timestamp.js'
+import { MAX_CONCURRENT_LOOKUPS, StoredRowReader, type EntryVisitor } from './stored-row-reader.js'
 
 const EMPTY = new Uint8Array()
 /** `!g`, which sorts before all row keys. It is written with the store's first fenced row. */
@@ -53,24 +52,6 @@ const HAS_FENCED_ROWS_MARKER: Entry = { key: Uint8Array.of(0x21, 0x67), value: U
  * whole batch, so this bounds its memory.
  */
 export const MAX_GROUP_COMMIT_BYTES = 4 * 1024 * 1024
-/**
- * Bounds memory: each stored value may be as large as `MAX_STORAGE_VALUE_BYTES`, even if the
- * incoming versions are small.
- */
-const MAX_CONCURRENT_LOOKUPS = 16
-/**
- * The higher limit that applies while the stored rows turn out to be small or absent, as in an
- * import.
- */
-const MAX_SMALL_ROW_LOOKUPS = 256
-/** A group of lookups counts as small if its values total at most this much. */
-const SMALL_LOOKUP_BYTES = 256 * 1024
-/**
- * A scan falls back to lookups after skipping this many unrelated rows per wanted entry, but no
- * fewer than `MIN_SKIP_BUDGET` in total.
- */
-const MAX_SKIPPED_PER_ENTRY = 4
-const MIN_SKIP_BUDGET = 1000
 /**
  * After this many tasks in a row have failed, the store is assumed to be at fault, and batches are
  * no longer bisected.
@@ -143,6 +124,7 @@ export class VersionedStore {
   /** Called for each unrecoverable row that has been overwritten. */
   onLostRowOverwritten: ((key: Uint8Array) => void) | undefined
   private readonly storage: Storage
+  private readonly reader: StoredRowReader
   private readonly awaitMoreWrites: (() => Promise<unknown>) | undefined
   /** Tasks not yet assigned to a batch; bounded by the waiting callers. */
   private readonly lanes: Record<Task['lane'], QueuedTask[]> = { rows: [], ranges: [] }
@@ -166,6 +148,7 @@ export class VersionedStore {
   /** @param awaitMoreWrites waits briefly for more rows, so that they share a batch */
   constructor(storage: Storage, awaitMoreWrites?: () => Promise<unknown>) {
     this.storage = storage
+    this.reader = new StoredRowReader(storage, (key) => this.lostKeys.has(key.join()))
     this.awaitMoreWrites = awaitMoreWrites
   }
 
@@ -175,7 +158,7 @@ export class VersionedStore {
    */
   merge(entries: readonly Entry[]): Promise<void> {
     const changes: Task['changes'] = () =>
-      this.computeMergeChanges((visit) => this.visitByLookup(entries, visit))
+      this.computeMergeChanges((visit) => this.reader.visitByLookup(entries, visit))
     return this.enqueueWithRestore({ lane: 'ranges', bytes: countEntryBytes(entries), changes })
   }
 
@@ -202,7 +185,7 @@ export class VersionedStore {
     }
     const changes: Task['changes'] = () => {
       const cached = this.storage.recent?.(key)
-      return cached === undefined ? this.readStored(key).then(decide) : decide(cached ?? undefined)
+      return cached === undefined ? this.reader.read(key).then(decide) : decide(cached ?? undefined)
     }
     const task: Task = { lane: 'rows', bytes: key.length + value.length, changes }
     return new Promise((resolve, fail) => {
@@ -236,10 +219,12 @@ export class VersionedStore {
         else decide(entry, cached ?? undefined, index)
       })
       if (uncached.length === 0) return planned
-      return this.visitByLookup(
-        uncached.map((index) => at(entries, index)),
-        (entry, current, i) => decide(entry, current, at(uncached, i)),
-      ).then(() => planned)
+      return this.reader
+        .visitByLookup(
+          uncached.map((index) => at(entries, index)),
+          (entry, current, i) => decide(entry, current, at(uncached, i)),
+        )
+        .then(() => planned)
     }
     await this.enqueueWithRestore({ lane: 'rows', bytes: countEntryBytes(entries), changes })
     return result
@@ -349,7 +334,7 @@ export class VersionedStore {
   mergeSorted(entries: readonly Entry[], fromFormerOwner = false): Promise<void> {
     if (entries.length === 0) return Promise.resolve()
     const changes = async (): Promise<readonly Change[]> => {
-      const all = await this.computeMergeChanges((visit) => this.visitSorted(entries, visit))
+      const all = await this.computeMergeChanges((visit) => this.reader.visitSorted(entries, visit))
       const skipLost = fromFormerOwner && this.lostKeys.size > 0
       return skipLost ? all.filter(({ key }) => !this.lostKeys.has(key.join())) : all
     }
@@ -406,7 +391,7 @@ export class VersionedStore {
       allowed = isAllowed()
       if (!allowed || entries.length === 0) return []
       const isCurrent: boolean[] = []
-      await this.visitSorted(
+      await this.reader.visitSorted(
         entries,
         (entry, current, index) => (isCurrent[index] = isUnchanged(entry, current)),
       )
@@ -426,7 +411,7 @@ export class VersionedStore {
     const changes = async (): Promise<readonly Change[]> => {
       // Use lookups, because a scan would read all the rows between the tombstones.
       purges = []
-      await this.visitByLookup(tombstones, (tombstone, current) => {
+      await this.reader.visitByLookup(tombstones, (tombstone, current) => {
         const { key, value } = tombstone
         const left = purgeIfBelowWatermark(value, this.getWatermarks(key).purgeWatermark)
         if (isUnchanged(tombstone, current) && left !== value) purges.push({ key, value: left })
@@ -445,7 +430,9 @@ export class VersionedStore {
    */
   async containsAll(entries: readonly Entry[]): Promise<boolean> {
     await this.ensureWatermarksLoaded()
-    const missing = await this.computeMergeChanges((visit) => this.visitSorted(entries, visit))
+    const missing = await this.computeMergeChanges((visit) =>
+      this.reader.visitSorted(entries, visit),
+    )
     return missing.length === 0
   }
 
@@ -496,18 +483,6 @@ export class VersionedStore {
     if (oldest !== undefined && this.lostKeys.size >= MAX_TRACKED_LOST_ROWS)
       this.lostKeys.delete(oldest)
     this.lostKeys.add(key.join())
-  }
-
-  /** Returns the stored version of a row, or undefined if it is absent or unrecoverable. */
-  private async readStored(key: Uint8Array): Promise<Uint8Array | undefined> {
-    const cached = this.storage.recent?.(key)
-    if (cached !== undefined) return cached ?? undefined
-    try {
-      return await this.storage.get(key)
-    } catch (error) {
-      if (error instanceof DamagedRow && this.lostKeys.has(key.join())) return undefined
-      throw error
-    }
   }
 
   private enqueue(task: Task): Promise<void> {
@@ -734,86 +709,6 @@ export class VersionedStore {
     })
     return changes.flat()
   }
-
-  /**
-   * Visits each entry with its stored version. Uses one scan, unless the entries are few or sparse.
-   *
-   * @param entries at least one, in key order
-   */
-  private async visitSorted(entries: readonly Entry[], visit: EntryVisitor): Promise<void> {
-    try {
-      if (entries.length > MAX_CONCURRENT_LOOKUPS && (await this.tryVisitByScan(entries, visit)))
-        return
-    } catch (error) {
-      if (!(error instanceof StorageError) || error.trouble !== 'damaged') throw error
-    }
-    // Lookups also work around a corrupt row that merely lies between these entries.
-    await this.visitByLookup(entries, visit)
-  }
-
-  /** Visits each entry with its stored version, using point lookups. */
-  private async visitByLookup(entries: readonly Entry[], visit: EntryVisitor): Promise<void> {
-    let size = MAX_CONCURRENT_LOOKUPS
-    for (let from = 0; from < entries.length;) {
-      const chunk = entries.slice(from, from + size)
-      const current = await this.readManyStored(chunk.map(({ key }) => key))
-      let bytes = 0
-      chunk.forEach((entry, i) => {
-        bytes += current[i]?.length ?? 0
-        visit(entry, current[i], from + i)
-      })
-      from += chunk.length
-      size =
-        bytes > SMALL_LOOKUP_BYTES
-          ? MAX_CONCURRENT_LOOKUPS
-          : Math.min(2 * size, MAX_SMALL_ROW_LOOKUPS)
-    }
-  }
-
-  /**
-   * Returns the stored version of each row, or undefined for one that is absent or unrecoverable.
-   */
-  private async readManyStored(
-    keys: readonly Uint8Array[],
-  ): Promise<readonly (Uint8Array | undefined)[]> {
-    if (keys.length >= MAX_CONCURRENT_LOOKUPS) {
-      // If a corrupt row fails the batched read, the individual lookups below identify it.
-      const current = await this.storage.getEach?.(keys).catch(() => undefined)
-      if (current !== undefined) return current
-    }
-    const found: (Uint8Array | undefined)[] = []
-    for (let from = 0; from < keys.length; from += MAX_CONCURRENT_LOOKUPS) {
-      const chunk = keys
-        .slice(from, from + MAX_CONCURRENT_LOOKUPS)
-        .map((key) => this.readStored(key))
-      found.push(...(await Promise.all(chunk)))
-    }
-    return found
-  }
-
-  /**
-   * Visits each entry with its stored version, using one scan. Rejects if any row between the first
-   * and last entry is corrupt.
-   *
-   * @returns false if it gave up because of too many unrelated rows
-   */
-  private async tryVisitByScan(entries: readonly Entry[], visit: EntryVisitor): Promise<boolean> {
-    let skipBudget = Math.max(MAX_SKIPPED_PER_ENTRY * entries.length, MIN_SKIP_BUDGET)
-    const from = at(entries, 0).key
-    const to = successorKey(at(entries, entries.length - 1).key)
-    let index = 0
-    for await (const batch of this.storage.scan({ from, to })) {
-      for (const { key, value } of batch) {
-        for (; compareBytes(at(entries, index).key, key) < 0; index++)
-          visit(at(entries, index), undefined, index)
-        if (compareBytes(at(entries, index).key, key) !== 0) skipBudget--
-        else visit(at(entries, index), value, index++)
-      }
-      if (skipBudget < 0) return false
-    }
-    entries.slice(index).forEach((entry, i) => visit(entry, undefined, index + i))
-    return true
-  }
 }
 
 /** Removes the tasks of the next batch from a lane. */
@@ -822,12 +717,6 @@ function takeBatch(lane: QueuedTask[]): readonly QueuedTask[] {
   const firstExcluded = lane.findIndex(({ task }, i) => task.isExclusive === true || i >= size)
   return lane.splice(0, firstExcluded < 0 ? size : Math.max(1, firstExcluded))
 }
-
-/**
- * Receives an entry, its stored version (undefined if absent) and its index. It may be called twice
- * for the same entry.
- */
-type EntryVisitor = (entry: Entry, current: Uint8Array | undefined, index: number) => void
 
 function isUnchanged({ value }: Entry, current: Uint8Array | undefined): boolean {
   return current !== undefined && compareBytes(value, current) === 0
