@@ -54,14 +54,14 @@ function measureCpuSeconds(work: () => void): number {
 
 /** Each popped event pushes a later one, so the heap keeps its size. */
 function benchHeap(): void {
-  const heap = new EventHeap<undefined>()
+  const heap = new EventHeap<number>()
   let state = 1
   const wait = (): number => (state = Math.imul(state, 1664525) + 1013904223) >>> 12
-  for (let i = 0; i < HEAP_SIZE; i++) heap.push(wait(), 1, i, 0, undefined)
+  for (let i = 0; i < HEAP_SIZE; i++) heap.push(wait(), i)
   const seconds = measureCpuSeconds(() => {
     for (let i = 0; i < EVENTS; i++) {
-      heap.pop()
-      heap.push(heap.time + wait(), 1, heap.a, 0, undefined)
+      const time = heap.nextTime
+      heap.push(time + wait(), heap.pop())
     }
   })
   console.log(`heap of ${HEAP_SIZE}: ${(EVENTS / seconds / 1e6).toFixed(1)} M events/s`)

@@ -8,7 +8,8 @@ import type { Address, Machine, Millis } from '../src/base/machine.js'
 import type { NetworkFault } from './network-faults.js'
 import { toMicros } from './clock.js'
 import type { VirtualHost } from './host.js'
-import type { Kernel, MachineEvent } from './kernel.js'
+import type { Kernel } from './kernel.js'
+import type { MachineEvent } from './process-driver.js'
 import type { LinkOverride } from './links.js'
 
 export type Disturbance =

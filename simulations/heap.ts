@@ -1,135 +1,114 @@
 /**
  * A priority queue of events by time. Ties are broken by insertion order, so that runs are
- * deterministic. An event is four numbers and one reference, stored in parallel arrays to avoid
- * allocation.
+ * deterministic. Sifting moves only numbers in typed arrays, because this is the simulator's hot
+ * path.
  */
-import { assert } from '../src/base/assert.js'
+import { assert, assertDefined } from '../src/base/assert.js'
 
 const ARITY_BITS = 2
 /** A 4-ary tree is half as deep as a binary one. */
 const ARITY = 1 << ARITY_BITS
+const INITIAL_CAPACITY = 64
 
 export class EventHeap<T> {
   size = 0
-  /**
-   * The fields of the most recently popped event: its time, its kind, two numbers and a payload.
-   */
-  time = 0
-  kind = 0
-  a = 0
-  b = 0
-  payload: T | undefined
-  private pushed = 0
-  /** By heap index; like all arrays below, bounded by the scheduled events. */
-  private times = new Float64Array(64)
-  private orders = new Float64Array(64)
-  /**
-   * Maps a heap index to the slot that holds the event's other fields, so that sifting need not
-   * move them. The entries from `size` on are the free slots.
-   */
-  private slots = new Int32Array(64)
-  /** By slot, like the arrays below. */
-  private kinds = new Uint8Array(64)
-  private firsts = new Float64Array(64)
-  private seconds = new Float64Array(64)
+  private pushCount = 0
+  /** The time of each event, by heap index. */
+  private times = new Float64Array(INITIAL_CAPACITY)
+  /** The insertion order of each event, by heap index. */
+  private orders = new Float64Array(INITIAL_CAPACITY)
+  /** The index into `events`, by heap index. The entries from `size` on are the free slots. */
+  private slots = Int32Array.from({ length: INITIAL_CAPACITY }, (_, slot) => slot)
   /** By slot; bounded by the scheduled events. */
-  private readonly payloads: (T | undefined)[] = []
+  private readonly events: (T | undefined)[] = []
 
-  constructor() {
-    for (let slot = 0; slot < this.slots.length; slot++) this.slots[slot] = slot
-  }
-
-  /** The time of the next event, Infinity when there is none. */
-  get next(): number {
+  /** The time of the earliest event; Infinity if there is none. */
+  get nextTime(): number {
     return this.size === 0 ? Infinity : (this.times[0] ?? 0)
   }
 
-  push(time: number, kind: number, a: number, b: number, payload: T): void {
+  push(time: number, event: T): void {
     assert(Number.isInteger(time), 'event times are integers')
     if (this.size === this.slots.length) this.grow()
     const slot = this.slots[this.size] ?? 0
-    this.kinds[slot] = kind
-    this.firsts[slot] = a
-    this.seconds[slot] = b
-    this.payloads[slot] = payload
-    this.siftUp(this.size++, time, this.pushed++, slot)
+    this.events[slot] = event
+    this.siftUp(this.size++, time, this.pushCount++, slot)
   }
 
-  /** Removes the earliest event, and exposes it through the public fields. */
-  pop(): void {
-    assert(this.size > 0, 'the heap is not empty')
+  /** Removes and returns the earliest event. */
+  pop(): T {
     const slot = this.slots[0] ?? 0
-    this.time = this.times[0] ?? 0
-    this.kind = this.kinds[slot] ?? 0
-    this.a = this.firsts[slot] ?? 0
-    this.b = this.seconds[slot] ?? 0
-    this.payload = this.payloads[slot]
-    this.payloads[slot] = undefined
+    const event = assertDefined(this.events[slot], 'an event in the heap')
+    this.events[slot] = undefined
     const last = --this.size
     this.siftDown(this.times[last] ?? 0, this.orders[last] ?? 0, this.slots[last] ?? 0)
     this.slots[last] = slot
+    return event
   }
 
+  /** Inserts an entry at index `from`, or above it if its ancestors are later. */
   private siftUp(from: number, time: number, order: number, slot: number): void {
-    const { times, orders, slots } = this
+    const { times } = this
     let index = from
     while (index > 0) {
       const parent = (index - 1) >> ARITY_BITS
       // The new event was added last, so it stays below others with the same time.
       if ((times[parent] ?? 0) <= time) break
-      times[index] = times[parent] ?? 0
-      orders[index] = orders[parent] ?? 0
-      slots[index] = slots[parent] ?? 0
+      this.move(parent, index)
       index = parent
     }
-    times[index] = time
-    orders[index] = order
-    slots[index] = slot
+    this.set(index, time, order, slot)
   }
 
+  /** Inserts an entry at the root, or below it if its descendants are earlier. */
   private siftDown(time: number, order: number, slot: number): void {
-    const { times, orders, slots, size } = this
+    const { times, orders, size } = this
     let index = 0
     for (;;) {
-      const child = this.earliestChild(index)
+      const child = this.findEarliestChild(index)
       if (child >= size) break
-      const at = times[child] ?? 0
-      if (time < at || (time === at && order < (orders[child] ?? 0))) break
-      times[index] = at
-      orders[index] = orders[child] ?? 0
-      slots[index] = slots[child] ?? 0
+      const childTime = times[child] ?? 0
+      if (time < childTime || (time === childTime && order < (orders[child] ?? 0))) break
+      this.move(child, index)
       index = child
     }
-    times[index] = time
-    orders[index] = order
-    slots[index] = slot
+    this.set(index, time, order, slot)
   }
 
-  private earliestChild(index: number): number {
+  /** Returns an index of at least `size` if the entry has no child. */
+  private findEarliestChild(index: number): number {
     const { times, orders } = this
-    let best = ARITY * index + 1
-    const end = Math.min(best + ARITY, this.size)
-    for (let child = best + 1; child < end; child++) {
-      const [time, least] = [times[child] ?? 0, times[best] ?? 0]
-      const winsTie = time === least && (orders[child] ?? 0) < (orders[best] ?? 0)
-      if (time < least || winsTie) best = child
+    let earliest = ARITY * index + 1
+    const end = Math.min(earliest + ARITY, this.size)
+    for (let child = earliest + 1; child < end; child++) {
+      const time = times[child] ?? 0
+      const earliestTime = times[earliest] ?? 0
+      const winsTie = time === earliestTime && (orders[child] ?? 0) < (orders[earliest] ?? 0)
+      if (time < earliestTime || winsTie) earliest = child
     }
-    return best
+    return earliest
+  }
+
+  private move(from: number, to: number): void {
+    this.set(to, this.times[from] ?? 0, this.orders[from] ?? 0, this.slots[from] ?? 0)
+  }
+
+  private set(index: number, time: number, order: number, slot: number): void {
+    this.times[index] = time
+    this.orders[index] = order
+    this.slots[index] = slot
   }
 
   private grow(): void {
     const oldCapacity = this.slots.length
     this.times = copyInto(this.times, new Float64Array(oldCapacity * 2))
     this.orders = copyInto(this.orders, new Float64Array(oldCapacity * 2))
-    this.firsts = copyInto(this.firsts, new Float64Array(oldCapacity * 2))
-    this.seconds = copyInto(this.seconds, new Float64Array(oldCapacity * 2))
     this.slots = copyInto(this.slots, new Int32Array(oldCapacity * 2))
-    this.kinds = copyInto(this.kinds, new Uint8Array(oldCapacity * 2))
     for (let slot = oldCapacity; slot < this.slots.length; slot++) this.slots[slot] = slot
   }
 }
 
-function copyInto<T extends Float64Array | Int32Array | Uint8Array>(from: T, into: T): T {
+function copyInto<T extends Float64Array | Int32Array>(from: T, into: T): T {
   into.set(from)
   return into
 }

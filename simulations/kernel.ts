@@ -1,28 +1,22 @@
 /**
- * A discrete-event simulator for deterministic state machines. Each host runs one machine; the
- * kernel carries messages over links with delay and loss, and simulates disks, pauses, crashes and
- * restarts in virtual time. The seed determines every random choice, and a hash over all events
- * shows whether two runs were identical.
+ * A discrete-event simulator for deterministic state machines. Each host runs one machine. The
+ * kernel is the interface through which scenarios and tests start, crash and disturb hosts, and
+ * advance virtual time. `Network` carries the messages, and `ProcessDriver` steps the machines.
+ *
+ * The seed determines every random choice, and a hash over all steps shows whether two runs were
+ * identical.
  */
-import { assertNever, at, assertDefined } from '../src/base/assert.js'
-import { NEVER } from '../src/base/machine.js'
-import type {
-  Address,
-  Channel,
-  Effect,
-  StreamCloseReason,
-  Machine,
-  Millis,
-} from '../src/base/machine.js'
-import type { Ticket } from '../src/base/machine.js'
+import { assertDefined } from '../src/base/assert.js'
+import type { Address, Channel, Effect, Machine, Millis } from '../src/base/machine.js'
 import { Random } from '../src/base/random.js'
 import { hostIdFromWords, type HostId } from '../src/gossip/identity.js'
 import { toMicros, type Micros } from './clock.js'
-import { EventHeap } from './heap.js'
-import { VirtualHost, type ProcessInput, type HostLocation } from './host.js'
+import { VirtualHost, type HostLocation } from './host.js'
 import { FAULT_FREE_LINK, Links, type Link, type LinkOverride } from './links.js'
 import { Network } from './network.js'
+import { ProcessDriver, type MachineEvent } from './process-driver.js'
 import { Processor } from './processor.js'
+import { VirtualScheduler } from './scheduler.js'
 import { RunTrace } from './trace.js'
 
 export interface KernelOptions<M, E> {
@@ -37,11 +31,7 @@ export interface KernelOptions<M, E> {
   readonly isExitEvent?: (event: E) => boolean
 }
 
-/** An event emitted by a state machine. The kernel reads only its kind. */
-export interface MachineEvent {
-  readonly kind: string
-}
-
+/** An event that a machine has emitted. */
 export interface KernelEvent<E> {
   readonly at: Millis
   /** The name of the host. */
@@ -49,49 +39,11 @@ export interface KernelEvent<E> {
   readonly event: E
 }
 
-interface Write {
-  readonly ticket: Ticket
-  readonly key: string
-  readonly bytes: Uint8Array | null
-}
-
-interface StreamClosure {
-  readonly peer: Address
-  readonly why: StreamCloseReason
-}
-
-type Payload = Uint8Array | StreamClosure | Write | (() => void) | undefined
-
-/** A crash before a write completes loses the write. */
-const BASE_WRITE_LATENCY_US: Micros = 1000
-
-/** Like an event loop, a process checks its timer after this many inputs from its backlog. */
-const MAX_INPUTS_BEFORE_TIMER = 32
-
-/**
- * The kinds of scheduled events. The comments give the meaning of each event's two numeric fields.
- */
-const EVENT_KIND = {
-  /** A callback; the numbers are unused. */
-  callback: 0,
-  /**
-   * The indexes of the destination and source addresses. The host that owns the destination at
-   * delivery receives the message.
-   */
-  datagram: 1,
-  frame: 2,
-  /**
-   * This kind and those below: the host index and start count. The event is dropped if the host has
-   * restarted since.
-   */
-  closed: 3,
-  written: 4,
-  wake: 5,
-  resume: 6,
-} as const
-
 const DEFAULT_LOCATION: HostLocation = { dc: 'dc1', rack: 'rack1' }
+/** The default interval at which `until` and `runAsyncUntil` test their condition. */
+const POLL_INTERVAL_MS: Millis = 50
 
+/** `M` is the type of the state machines, `C` of their commands, and `E` of their events. */
 export class Kernel<M extends Machine<C, E>, C, E extends MachineEvent> {
   /** The hosts in order of creation; bounded by the scenario. */
   readonly hosts: VirtualHost<M>[] = []
@@ -102,63 +54,68 @@ export class Kernel<M extends Machine<C, E>, C, E extends MachineEvent> {
   /** Called after every step of a host's machine. */
   onStep: (host: VirtualHost<M>) => void = () => undefined
   /**
-   * Used by `runAsync`. Resolves once all async code of the machines is blocked; returns undefined if
-   * none is runnable.
+   * Set by runs whose machines have async code. Resolves once all of that code is blocked, or
+   * returns undefined if none is runnable.
    */
   drainPromises: () => Promise<void> | undefined = () => undefined
   readonly network: Network<M>
-  /** The total number of steps of all machines. */
-  steps = 0
-  /** The source address of the message that is being delivered, if any. */
-  private deliveringFrom: Address | undefined
   protected readonly random: Random
   private readonly options: KernelOptions<M, E>
-  /** The hosts by name; bounded by the run. */
-  private readonly byName = new Map<string, VirtualHost<M>>()
-  private readonly heap = new EventHeap<Payload>()
+  /** Bounded by the scenario. */
+  private readonly hostsByName = new Map<string, VirtualHost<M>>()
+  private readonly scheduler = new VirtualScheduler()
   private readonly trace = new RunTrace()
-  private nowMicros: Micros = 0
-  private readonly networkRandom: Random
-  private readonly diskRandom: Random
+  private readonly driver: ProcessDriver<M, C, E>
 
   constructor(options: KernelOptions<M, E>) {
     this.options = options
     this.random = Random.from(options.seed)
-    this.networkRandom = this.random.fork('network')
-    this.diskRandom = this.random.fork('disks')
-    const links = new Links(
-      this.networkRandom,
-      { ...FAULT_FREE_LINK, ...options.link },
-      options.links,
-    )
+    const defaultLink = { ...FAULT_FREE_LINK, ...options.link }
+    const links = new Links(this.random.fork('network'), defaultLink, options.links)
     this.network = new Network(links, {
-      deliver: (at, via, to, from, bytes) => {
-        this.heap.push(
-          at,
-          via === 'stream' ? EVENT_KIND.frame : EVENT_KIND.datagram,
-          to,
-          from,
-          bytes,
-        )
-      },
-      close: (at, host, peer, why) => {
-        this.heap.push(at, EVENT_KIND.closed, host.index, host.startCount, { peer, why })
-      },
+      deliver: (time, via, toIndex, from, bytes) =>
+        this.scheduler.schedule(time, () => {
+          // The address may have moved to another host while the message was in flight.
+          const host = this.network.owner(toIndex)
+          if (host !== undefined) this.driver.deliver(host, from, bytes, via)
+        }),
+      close: (time, host, peer, why) =>
+        this.driver.scheduleInput(host, time, { kind: 'closed', peer, why }),
+    })
+    this.driver = new ProcessDriver({
+      scheduler: this.scheduler,
+      network: this.network,
+      trace: this.trace,
+      diskRandom: this.random.fork('disks'),
+      onEvent: (host, event) => this.handleEvent(host, event),
+      onStep: (host) => this.onStep(host),
     })
   }
 
+  /** The virtual time. Each host has its own clock, which may differ from it. */
   get now(): Millis {
-    return this.nowMicros / 1000
+    return this.scheduler.now / 1000
+  }
+
+  /** The total number of steps of all machines. */
+  get steps(): number {
+    return this.driver.steps
   }
 
   /** The host whose message caused the current step; undefined for timers and commands. */
   get sender(): VirtualHost<M> | undefined {
-    return this.deliveringFrom === undefined ? undefined : this.network.at(this.deliveringFrom)
+    const { currentSender } = this.driver
+    return currentSender === undefined ? undefined : this.network.at(currentSender)
   }
 
-  /** A hash of all events so far, as 16 hexadecimal digits. */
+  /** A hash of all steps so far, as 16 hexadecimal digits. */
   get traceHash(): string {
     return this.trace.hash
+  }
+
+  /** The hosts whose processes are running. */
+  get live(): VirtualHost<M>[] {
+    return this.hosts.filter((host) => host.node !== undefined)
   }
 
   /** Adds a host without starting it. */
@@ -168,46 +125,59 @@ export class Kernel<M extends Machine<C, E>, C, E extends MachineEvent> {
     const fullLocation = { ...DEFAULT_LOCATION, ...location }
     const host = new VirtualHost<M>(name, index, fullLocation, hostId, addressForIndex(index))
     this.hosts.push(host)
-    this.byName.set(name, host)
+    this.hostsByName.set(name, host)
     this.network.attach(host)
     return host
   }
 
   /** Returns the host with this name, which must exist. */
   host(name: string): VirtualHost<M> {
-    return assertDefined(this.byName.get(name), `host ${name}`)
+    return assertDefined(this.hostsByName.get(name), `host ${name}`)
   }
 
-  /**
-   * Starts a host's process: creates its machine from the disk, and sends it the initial commands.
-   */
+  /** Creates a host's machine from its disk, and sends it the initial commands. */
   startProcess(host: VirtualHost<M>, commands: readonly C[]): M {
     host.resetForStart()
     // The label seeds the generator, so rewording it would change every run.
     const random = this.random.fork(`${addressForIndex(host.index)} life ${host.startCount}`)
-    const node = this.options.createMachine(host, host.clock.at(this.nowMicros), random)
+    const node = this.options.createMachine(host, host.clock.at(this.scheduler.now), random)
     host.node = node
     for (const command of commands) this.sendCommand(host, command)
     return node
+  }
+
+  /** Sends a command to a host's machine, and performs the effects. */
+  sendCommand(host: VirtualHost<M>, command: C): void {
+    this.drive(host, (node, now) => node.command(command, now))
+  }
+
+  /** Runs one step of a host's machine now, even if the host is paused. */
+  drive(host: VirtualHost<M>, step: (node: M, now: Millis) => readonly Effect<E>[]): void {
+    this.driver.runStep(host, step)
+  }
+
+  /** Delivers arbitrary bytes to a host, such as a malformed message or a late duplicate. */
+  inject(to: Address, from: Address, bytes: Uint8Array, via: Channel = 'datagram'): void {
+    const host = this.network.at(to)
+    if (host !== undefined) this.driver.deliver(host, from, bytes, via)
   }
 
   /** Kills a host's process immediately. The disk is retained. */
   crash(host: VirtualHost<M>): void {
     if (host.node !== undefined) host.diedAt = this.now
     host.stopProcess()
-    this.network.closeConnections(host, this.nowMicros)
+    this.network.closeConnections(host, this.scheduler.now)
   }
 
+  /** Closes the connection between two hosts at both ends. */
   breakConnection(one: VirtualHost<M>, other: VirtualHost<M>): void {
-    this.network.breakConnection(one, other, this.nowMicros)
+    this.network.breakConnection(one, other, this.scheduler.now)
   }
 
   /** Wipes a host's disk, and with it the identity, so that the host restarts as a new node. */
   loseDisk(host: VirtualHost<M>): void {
-    host.changeDisk(
-      this.drawHostId(`${addressForIndex(host.index)} after life ${host.startCount}`),
-      new Map(),
-    )
+    const hostId = this.drawHostId(`${addressForIndex(host.index)} after life ${host.startCount}`)
+    host.changeDisk(hostId, new Map())
   }
 
   /** Changes a host's address. Messages to the old address are lost from now on. */
@@ -218,14 +188,13 @@ export class Kernel<M extends Machine<C, E>, C, E extends MachineEvent> {
   }
 
   /** Pauses a host's process, as SIGSTOP does. */
-  stall(host: VirtualHost<M>, span: Millis): void {
-    this.pauseUntil(host, this.nowMicros + toMicros(span))
+  stall(host: VirtualHost<M>, duration: Millis): void {
+    this.driver.pauseUntil(host, this.timeAfter(duration))
   }
 
   /** Blocks a host's sockets in both directions, while its timers keep firing. */
-  blockSockets(host: VirtualHost<M>, span: Millis): void {
-    host.blockedUntil = Math.max(host.blockedUntil, this.nowMicros + toMicros(span))
-    this.heap.push(host.blockedUntil, EVENT_KIND.resume, host.index, host.startCount, undefined)
+  blockSockets(host: VirtualHost<M>, duration: Millis): void {
+    this.driver.blockSocketsUntil(host, this.timeAfter(duration))
   }
 
   /** Sets the processing time of each input; 0 restores full speed. */
@@ -233,9 +202,9 @@ export class Kernel<M extends Machine<C, E>, C, E extends MachineEvent> {
     host.timePerInput = toMicros(perInput)
   }
 
-  /** Makes hosts share `cores` cores. Each step of a machine occupies one for `step`. */
-  shareCores(hosts: readonly VirtualHost<M>[], cores: number, step: Millis): Processor {
-    const processor = new Processor(cores, toMicros(step))
+  /** Makes hosts share `cores` cores. Each step of a machine occupies one for `stepTime`. */
+  shareCores(hosts: readonly VirtualHost<M>[], cores: number, stepTime: Millis): Processor {
+    const processor = new Processor(cores, toMicros(stepTime))
     for (const host of hosts) host.processor = processor
     return processor
   }
@@ -246,270 +215,95 @@ export class Kernel<M extends Machine<C, E>, C, E extends MachineEvent> {
    */
   jumpClock(host: VirtualHost<M>, by: Millis): void {
     if (by < 0) host.wallClockOffset += by
-    else host.clock.jump(this.nowMicros, by)
-    this.rearm(host)
+    else host.clock.jump(this.scheduler.now, by)
+    this.driver.resetTimer(host)
   }
 
-  /** @param rate clock seconds per second of world time */
+  /** @param rate clock seconds per second of virtual time */
   setClockRate(host: VirtualHost<M>, rate: number): void {
-    host.clock.setRate(this.nowMicros, rate)
-    this.rearm(host)
+    host.clock.setRate(this.scheduler.now, rate)
+    this.driver.resetTimer(host)
   }
 
-  /** Calls `callback` after `span` of world time. */
-  after(span: Millis, callback: () => void): void {
-    this.heap.push(
-      this.nowMicros + Math.max(0, toMicros(span)),
-      EVENT_KIND.callback,
-      0,
-      0,
-      callback,
-    )
-  }
-
-  /** Sends a command to a host's machine, and applies the effects. */
-  sendCommand(host: VirtualHost<M>, command: C): void {
-    this.drive(host, (node, now) => node.command(command, now))
-  }
-
-  /** Runs one step of a host's machine now, even if the host is paused. */
-  drive(host: VirtualHost<M>, step: (node: M, now: Millis) => readonly Effect<E>[]): void {
-    const { node } = host
-    if (node !== undefined) this.applyEffects(host, step(node, host.clock.at(this.nowMicros)))
-  }
-
-  /** Delivers arbitrary bytes to a host, such as a malformed message or a late duplicate. */
-  inject(to: Address, from: Address, bytes: Uint8Array, via: Channel = 'datagram'): void {
-    const host = this.network.at(to)
-    if (host !== undefined) this.deliver(host, from, bytes, via)
+  /** Calls `callback` after `delay` of virtual time. */
+  after(delay: Millis, callback: () => void): void {
+    this.scheduler.schedule(this.timeAfter(Math.max(0, delay)), callback)
   }
 
   /**
-   * Advances virtual time by `span`.
+   * Advances virtual time by `duration`.
    *
-   * @param maxEvents stop early after this many events
-   * @returns whether the whole span has elapsed
+   * @param maxTasks stop early after this many scheduled tasks
+   * @returns whether the whole duration has elapsed
    */
-  run(span: Millis, maxEvents = Infinity): boolean {
-    const until = this.nowMicros + toMicros(span)
-    const { heap } = this
-    for (let eventCount = 0; heap.next <= until; eventCount++) {
-      if (eventCount >= maxEvents) return false
-      heap.pop()
-      this.nowMicros = heap.time
-      this.dispatch(heap.kind, heap.a, heap.b, heap.payload)
+  run(duration: Millis, maxTasks = Infinity): boolean {
+    const { scheduler } = this
+    const end = this.timeAfter(duration)
+    for (let taskCount = 0; scheduler.hasTaskBy(end); taskCount++) {
+      if (taskCount >= maxTasks) return false
+      scheduler.runNextTask()
     }
-    this.nowMicros = until
+    scheduler.advanceTo(end)
     return true
   }
 
   /**
-   * Advances time until a condition holds.
-   * @returns the elapsed time; undefined if it exceeded `limit`
+   * Advances virtual time until a condition holds.
+   * @returns the elapsed time; undefined on timeout
    */
-  until(condition: () => boolean, limit: Millis, step: Millis = 50): Millis | undefined {
-    const from = this.now
+  until(
+    condition: () => boolean,
+    timeout: Millis,
+    interval = POLL_INTERVAL_MS,
+  ): Millis | undefined {
+    const start = this.now
     while (!condition()) {
-      if (this.now - from >= limit) return undefined
-      this.run(step)
+      if (this.now - start >= timeout) return undefined
+      this.run(interval)
     }
-    return this.now - from
+    return this.now - start
   }
 
-  /**
-   * Like `run`, for machines with async code: time advances only once all of that code is blocked.
-   */
-  async runAsync(span: Millis): Promise<void> {
-    const until = this.nowMicros + toMicros(span)
-    const { heap } = this
+  /** Like `run`, for machines with async code: time advances only while that code is blocked. */
+  async runAsync(duration: Millis): Promise<void> {
+    const { scheduler } = this
+    const end = this.timeAfter(duration)
     await this.drainPromises()
-    while (heap.next <= until) {
-      heap.pop()
-      this.nowMicros = heap.time
-      this.dispatch(heap.kind, heap.a, heap.b, heap.payload)
+    while (scheduler.hasTaskBy(end)) {
+      scheduler.runNextTask()
       const pending = this.drainPromises()
       if (pending !== undefined) await pending
     }
-    this.nowMicros = until
+    scheduler.advanceTo(end)
   }
 
   /** Like `until`, for machines with async code. */
   async runAsyncUntil(
     condition: () => boolean,
-    limit: Millis,
-    step: Millis = 50,
+    timeout: Millis,
+    interval = POLL_INTERVAL_MS,
   ): Promise<Millis | undefined> {
-    const from = this.now
+    const start = this.now
     while (!condition()) {
-      if (this.now - from >= limit) return undefined
-      await this.runAsync(step)
+      if (this.now - start >= timeout) return undefined
+      await this.runAsync(interval)
     }
-    return this.now - from
+    return this.now - start
   }
 
-  /** The hosts whose processes are running. */
-  get live(): VirtualHost<M>[] {
-    return this.hosts.filter((host) => host.node !== undefined)
+  private timeAfter(duration: Millis): Micros {
+    return this.scheduler.now + toMicros(duration)
   }
 
-  private drawHostId(purpose: string): HostId {
-    const ids = this.random.fork(purpose)
-    return hostIdFromWords(ids.bits(), ids.bits(), ids.bits(), ids.bits())
+  private handleEvent(host: VirtualHost<M>, event: E): void {
+    this.onEvent({ at: this.now, by: host.name, event })
+    if (host.exitsOnStop && this.options.isExitEvent?.(event) === true) this.crash(host)
   }
 
-  private dispatch(kind: number, a: number, b: number, payload: Payload): void {
-    if (payload instanceof Uint8Array) {
-      const host = this.network.owner(a)
-      const via = kind === EVENT_KIND.frame ? 'stream' : 'datagram'
-      if (host !== undefined) this.deliver(host, this.network.addressOf(b), payload, via)
-      return
-    }
-    if (typeof payload === 'function') return payload()
-    const host = at(this.hosts, a)
-    if (host.startCount !== b || host.node === undefined) return
-    // Only the most recently scheduled wake event counts; superseded ones stay on the heap.
-    if (kind === EVENT_KIND.wake)
-      return this.nowMicros === host.armedAt ? this.wake(host) : undefined
-    if (kind === EVENT_KIND.resume) return this.resume(host)
-    if (payload !== undefined)
-      this.handleInput(
-        host,
-        'peer' in payload ? toClosedInput(payload) : this.completeWrite(host, payload),
-      )
+  private drawHostId(label: string): HostId {
+    const random = this.random.fork(label)
+    return hostIdFromWords(random.bits(), random.bits(), random.bits(), random.bits())
   }
-
-  private deliver(host: VirtualHost<M>, from: Address, bytes: Uint8Array, via: Channel): void {
-    const { node } = host
-    if (node === undefined) return
-    const pausedUntil = Math.max(host.pausedUntil, host.blockedUntil)
-    if (this.nowMicros < pausedUntil) return host.addToBacklog({ kind: 'arrive', from, bytes, via })
-    this.deliveringFrom = from
-    this.applyEffects(host, node.receive(from, bytes, via, host.clock.at(this.nowMicros)))
-    this.deliveringFrom = undefined
-  }
-
-  private handleInput(host: VirtualHost<M>, input: ProcessInput): void {
-    if (input.kind === 'arrive') return this.deliver(host, input.from, input.bytes, input.via)
-    if (this.nowMicros < host.pausedUntil) return host.addToBacklog(input)
-    const { node } = host
-    const now = host.clock.at(this.nowMicros)
-    if (node === undefined) return
-    if (input.kind === 'stored') this.applyEffects(host, node.stored(input.ticket, input.ok, now))
-    else this.applyEffects(host, node.closed(input.peer, input.why, now))
-  }
-
-  private completeWrite(host: VirtualHost<M>, { ticket, key, bytes }: Write): ProcessInput {
-    const ok = host.diskMode === 'works'
-    if (ok) host.write(key, bytes)
-    return { kind: 'stored', ticket, ok }
-  }
-
-  private wake(host: VirtualHost<M>): void {
-    host.armedAt = NEVER
-    const { node } = host
-    if (node === undefined || this.nowMicros < host.pausedUntil) return
-    // Times are rounded up to microseconds, so within the last microsecond defer to the machine's
-    // own deadline.
-    if (this.nowMicros + 1 < host.dueAt) return this.armAt(host, host.dueAt)
-    const now = host.clock.at(this.nowMicros)
-    if (node.wakeAt <= now) this.applyEffects(host, node.wake(now))
-    else this.arm(host)
-  }
-
-  private pauseUntil(host: VirtualHost<M>, until: Micros): void {
-    host.pausedUntil = Math.max(host.pausedUntil, until)
-    this.heap.push(until, EVENT_KIND.resume, host.index, host.startCount, undefined)
-  }
-
-  /**
-   * Handles the inputs that arrived during a pause in the order of a real process: messages first,
-   * then timers.
-   */
-  private resume(host: VirtualHost<M>): void {
-    while (this.nowMicros >= Math.max(host.pausedUntil, host.blockedUntil)) {
-      if (host.node === undefined) return
-      const input =
-        host.inputsSinceTimer < MAX_INPUTS_BEFORE_TIMER ? host.takeFromBacklog() : undefined
-      if (input === undefined) {
-        host.inputsSinceTimer = 0
-        this.wake(host)
-        if (!host.hasBacklog) return
-      } else {
-        host.inputsSinceTimer++
-        this.handleInput(host, input)
-      }
-    }
-  }
-
-  private applyEffects(host: VirtualHost<M>, effects: readonly Effect<E>[]): void {
-    const { trace } = this
-    this.steps++
-    trace.addNumber(this.nowMicros)
-    trace.addNumber(host.index)
-    for (const effect of effects) this.applyEffect(host, effect)
-    this.onStep(host)
-    if (host.timePerInput > 0) this.pauseUntil(host, this.nowMicros + host.timePerInput)
-    if (host.processor !== undefined) this.pauseUntil(host, host.processor.work(this.nowMicros))
-    this.arm(host)
-  }
-
-  private applyEffect(host: VirtualHost<M>, effect: Effect<E>): void {
-    const { trace } = this
-    const sentAt = Math.max(this.nowMicros, host.blockedUntil)
-    switch (effect.kind) {
-      case 'send':
-        trace.addBytes(effect.bytes)
-        return this.network.sendDatagram(host, effect.to, effect.bytes, sentAt)
-      case 'stream':
-        trace.addBytes(effect.bytes)
-        return this.network.sendFrame(host, effect.to, effect.bytes, sentAt, effect.hold)
-      case 'persist':
-        trace.addText(effect.key)
-        return this.scheduleWrite(host, effect)
-      case 'event':
-        trace.addText(effect.event.kind)
-        this.onEvent({ at: this.now, by: host.name, event: effect.event })
-        if (host.exitsOnStop && this.options.isExitEvent?.(effect.event) === true) this.crash(host)
-        return
-      default:
-        return assertNever(effect)
-    }
-  }
-
-  private rearm(host: VirtualHost<M>): void {
-    host.armedAt = NEVER
-    this.arm(host)
-  }
-
-  private arm(host: VirtualHost<M>): void {
-    const { node } = host
-    if (node === undefined) return
-    host.dueAt = Math.max(this.nowMicros, host.clock.when(node.wakeAt))
-    this.armAt(host, host.dueAt)
-  }
-
-  private armAt(host: VirtualHost<M>, when: Micros): void {
-    if (when >= host.armedAt) return
-    host.armedAt = when
-    this.heap.push(when, EVENT_KIND.wake, host.index, host.startCount, undefined)
-  }
-
-  private scheduleWrite(host: VirtualHost<M>, write: Write): void {
-    if (host.diskMode === 'hangs') return
-    const extraLatency =
-      host.maxExtraWriteLatency > 0
-        ? toMicros(this.diskRandom.between(0, host.maxExtraWriteLatency))
-        : 0
-    host.lastWriteDoneAt = Math.max(
-      this.nowMicros + BASE_WRITE_LATENCY_US + extraLatency,
-      host.lastWriteDoneAt,
-    )
-    this.heap.push(host.lastWriteDoneAt, EVENT_KIND.written, host.index, host.startCount, write)
-  }
-}
-
-function toClosedInput({ peer, why }: StreamClosure): ProcessInput {
-  return { kind: 'closed', peer, why }
 }
 
 function addressForIndex(index: number): Address {

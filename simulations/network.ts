@@ -1,5 +1,4 @@
 /** Carries messages between addresses, subject to link properties and network faults. */
-import { at } from '../src/base/assert.js'
 import {
   NEVER,
   type Address,
@@ -36,9 +35,10 @@ export interface SentMessage<M = Node> {
   readonly via: Channel
 }
 
-/** Lets the network schedule events in the kernel. Addresses are passed by index. */
+/** Lets the network schedule inputs in the kernel. */
 export interface DeliveryScheduler<M> {
-  deliver(at: Micros, via: Channel, to: number, from: number, bytes: Uint8Array): void
+  /** @param to the index of the destination address, see `owner` */
+  deliver(at: Micros, via: Channel, to: number, from: Address, bytes: Uint8Array): void
   close(at: Micros, host: VirtualHost<M>, peer: Address, why: StreamCloseReason): void
 }
 
@@ -56,8 +56,6 @@ export class Network<M> {
   private readonly scheduler: DeliveryScheduler<M>
   /** The index of each address ever used; bounded by the run. */
   private readonly addressIndexes = new Map<Address, number>()
-  /** The addresses by index; bounded by the run. */
-  private readonly addresses: Address[] = []
   /** The current host of each address, by index; bounded by the run. */
   private readonly owners: (VirtualHost<M> | undefined)[] = []
 
@@ -67,8 +65,7 @@ export class Network<M> {
   }
 
   attach(host: VirtualHost<M>): void {
-    host.addressIndex = this.registerAddress(host.address)
-    this.owners[host.addressIndex] = host
+    this.owners[this.registerAddress(host.address)] = host
   }
 
   detach(host: VirtualHost<M>): void {
@@ -86,17 +83,12 @@ export class Network<M> {
     return this.owners[index]
   }
 
-  addressOf(index: number): Address {
-    return at(this.addresses, index)
-  }
-
   /** Returns the index of an address, and assigns one if the address is new. */
-  registerAddress(address: Address): number {
+  private registerAddress(address: Address): number {
     const existing = this.addressIndexes.get(address)
     if (existing !== undefined) return existing
-    const index = this.addresses.length
+    const index = this.owners.length
     this.addressIndexes.set(address, index)
-    this.addresses.push(address)
     this.owners.push(undefined)
     return index
   }
@@ -117,10 +109,10 @@ export class Network<M> {
     const first = sentAt === NEVER ? NEVER : this.links.drawDatagramArrival(link, loss, sentAt)
     if (first === NEVER) return
     const lag = this.faults.getLag(from.index, target.index)
-    this.scheduler.deliver(first + lag, 'datagram', destination, from.addressIndex, bytes)
+    this.scheduler.deliver(first + lag, 'datagram', destination, from.address, bytes)
     const second = this.links.drawDuplicateArrival(link, sentAt)
     if (second === NEVER) return
-    this.scheduler.deliver(second + lag, 'datagram', destination, from.addressIndex, bytes)
+    this.scheduler.deliver(second + lag, 'datagram', destination, from.address, bytes)
   }
 
   sendFrame(
@@ -149,11 +141,11 @@ export class Network<M> {
     }
     if (hold === 'own') this.connections.open(from, target)
     const destination = this.registerAddress(to)
-    this.scheduler.deliver(arrival, 'stream', destination, from.addressIndex, bytes)
-    const echo = this.faults.findDuplicateFault(target.index)
-    const late = echo === undefined ? NEVER : this.links.drawFrameDuplicateDelay(echo)
+    this.scheduler.deliver(arrival, 'stream', destination, from.address, bytes)
+    const duplication = this.faults.findDuplicateFault(target.index)
+    const late = duplication === undefined ? NEVER : this.links.drawFrameDuplicateDelay(duplication)
     if (late < NEVER)
-      this.scheduler.deliver(arrival + late, 'stream', destination, from.addressIndex, bytes)
+      this.scheduler.deliver(arrival + late, 'stream', destination, from.address, bytes)
   }
 
   /**

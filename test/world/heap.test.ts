@@ -9,48 +9,39 @@ test('entries are popped by time, and in insertion order for equal times', () =>
   const operation = fc.oneof(fc.nat(9), fc.constant(null))
   fc.assert(
     fc.property(fc.array(operation, { maxLength: 400 }), (operations) => {
-      const heap = new EventHeap<string>()
+      const heap = new EventHeap<number>()
       const model: { time: number; order: number }[] = []
       const popAndCompare = (): void => {
         model.sort((a, b) => a.time - b.time || a.order - b.order)
         const first = model.shift()
         if (first === undefined) return
-        expect(heap.next).toBe(first.time)
-        heap.pop()
-        expect([heap.time, heap.kind, heap.a, heap.b, heap.payload]).toEqual([
-          first.time,
-          first.order % 7,
-          first.order,
-          -first.order,
-          `${first.order}`,
-        ])
+        expect(heap.nextTime).toBe(first.time)
+        expect(heap.pop()).toBe(first.order)
       }
       operations.forEach((time, order) => {
         if (time === null) return popAndCompare()
-        heap.push(time, order % 7, order, -order, `${order}`)
+        heap.push(time, order)
         model.push({ time, order })
       })
       while (heap.size > 0) popAndCompare()
       expect(model).toEqual([])
-      expect(heap.next).toBe(Infinity)
+      expect(heap.nextTime).toBe(Infinity)
     }),
   )
 })
 
 test('the heap grows beyond its initial capacity and stays sorted', () => {
-  const heap = new EventHeap<undefined>()
-  for (let i = 0; i < 5000; i++) heap.push((i * 7919) % 5003, 1, i, 0, undefined)
+  const heap = new EventHeap<number>()
+  for (let i = 0; i < 5000; i++) heap.push((i * 7919) % 5003, i)
   const times: number[] = []
   while (heap.size > 0) {
+    times.push(heap.nextTime)
     heap.pop()
-    times.push(heap.time)
   }
   expect(times).toHaveLength(5000)
   expect(times).toEqual([...times].sort((a, b) => a - b))
 })
 
 test('a time that is not a whole number of microseconds throws', () => {
-  expect(() => new EventHeap<undefined>().push(0.5, 0, 0, 0, undefined)).toThrow(
-    'event times are integers',
-  )
+  expect(() => new EventHeap<number>().push(0.5, 0)).toThrow('event times are integers')
 })

@@ -29,7 +29,7 @@ export function bound(stop: (why: string) => void): void {
   EventHeap.prototype.pop = function () {
     turns = 0
     if (this.size > MOST) giveUp(FLOOD)
-    pop.call(this)
+    return pop.call(this) as unknown
   }
 }
 

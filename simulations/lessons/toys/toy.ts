@@ -7,7 +7,8 @@ import type { Address, Channel, Effect, Machine, Millis } from '../../../src/bas
 import type { Random } from '../../../src/base/random.js'
 import { encodeUtf8, readUtf8 } from '../../../src/base/utf8.js'
 import { injectDisturbance, type Disturbance } from '../../disturbance.js'
-import { Kernel, type MachineEvent } from '../../kernel.js'
+import { Kernel } from '../../kernel.js'
+import type { MachineEvent } from '../../process-driver.js'
 import type { Link } from '../../links.js'
 
 /** A message or a command: its name, followed by its arguments. */
