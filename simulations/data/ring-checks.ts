@@ -33,7 +33,7 @@ import {
   findWatermarkViolations,
 } from './replica-convergence.js'
 import { MissedWriteChecks, type RunningDisks } from './missed-write-checks.js'
-import type { ClientObserver } from './clients.js'
+import type { ClientObserver } from './client-checks.js'
 import { decodeClientValue, KEYSPACE } from './keyspace.js'
 import {
   createLossPredicate,

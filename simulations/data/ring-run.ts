@@ -205,13 +205,7 @@ export class RingRun {
     checks.history.purgesTombstones = scenario.repairInterval !== undefined
     checks.isUnattended = scenario.policies !== undefined
     checks.usesExternalStores = scenario.storeFailureInterval !== undefined
-    this.clients = new SimulatedClients(
-      this.world,
-      checks.history,
-      checks,
-      random.fork('clients'),
-      scenario.load,
-    )
+    this.clients = new SimulatedClients(this.world, checks, random.fork('clients'), scenario.load)
     this.adviceFollower = new AdviceFollower(this.world, () => checks.count('advice followed'))
     this.traps = new Traps(this.world, (host) => checks.beforeDiskLoss(host, 'lost'))
     this.world.onStep = (host) => {
