@@ -28,7 +28,7 @@ export class AdviceFollower {
   }
 
   /** Makes it impossible to start the nodes that are down now. */
-  giveUpCrashedHosts(): void {
+  abandonCrashedHosts(): void {
     for (const { node, hostId, startCount } of this.world.hosts)
       if (node === undefined && startCount > 0) this.lostForGood.add(hostId)
   }

@@ -20,7 +20,7 @@ export const INITIAL_RING_COUNTS = {
   'datacenters removed': 0,
   'rings recovered online': 0,
   /** Datacenter removals that were cancelled, or withdrawn because the datacenter returned. */
-  'removals given up': 0,
+  'removals abandoned': 0,
   'stale disks restored': 0,
   'lost disks found again': 0,
   /** Movements by kind, and by the stage that they entered. */

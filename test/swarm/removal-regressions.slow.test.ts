@@ -32,7 +32,7 @@ function createRun(datacenters: readonly string[], more: Partial<RingScenario>):
   return new RingRun(scenario, 1)
 }
 
-function listHostsIn({ world }: RingRun, datacenter: string): VirtualHost[] {
+function listHostsIn({ cluster: { world } }: RingRun, datacenter: string): VirtualHost[] {
   return world.hosts.filter(({ dc }) => dc === datacenter)
 }
 
@@ -52,7 +52,7 @@ test('a rollback does not wait for a lost datacenter that has most replicas, and
       },
     ],
   })
-  const { world } = run
+  const { world } = run.cluster
   const { onEvent } = world
   // dc1 is lost while a majority of the old replicas, all in dc1, is still in the first stage.
   const lost = (): VirtualHost[] => listHostsIn(run, 'dc1')
@@ -71,7 +71,7 @@ test('a rollback does not wait for a lost datacenter that has most replicas, and
   const { violations, excused } = await run.run(true)
   expect(violations).toEqual([])
   expect(excused['a rollback skips nodes that are removed with data loss']).toBe(1)
-  expect(run.checks.newest?.members).toHaveLength(2)
+  expect(run.cluster.checks.newest?.members).toHaveLength(2)
 })
 
 test.each([
@@ -86,7 +86,7 @@ test.each([
       faultPhase: 0,
     })
     await run.run(true)
-    const { world, checks } = run
+    const { world, checks } = run.cluster
     const survivors = listHostsIn(run, 'dc1')
     const away = survivors.slice(1)
     const keys = Array.from({ length: 40 }, (_, i) => `key${i}`)
@@ -129,16 +129,16 @@ test('the external stores of a removed datacenter that boots again are never rep
     faultPhase: 1000,
   })
   await run.run(true)
-  const { world, checks } = run
+  const { world, checks } = run.cluster
   const [survivor, lost] = [world.host('n1'), listHostsIn(run, 'dc2')]
   for (const host of lost) world.crash(host)
   await world.runAsync(DETECTION_MS)
   removeDatacenter(world, survivor, 'dc2')
   await world.runAsyncUntil(() => checks.newest?.members.length === 1, 60_000, 250)
   const before = checks.quorumAckedRows
-  run.clients.resume(250, (host) => host === survivor)
+  run.cluster.clients.resume(250, (host) => host === survivor)
   await world.runAsync(3000)
-  run.clients.stop()
+  run.cluster.clients.stop()
   expect(checks.quorumAckedRows).not.toEqual(before)
 
   for (const host of lost) world.start(host, world.seedsOf(host))

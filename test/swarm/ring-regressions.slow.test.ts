@@ -72,7 +72,7 @@ test('a rollback does not skip a partitioned joining node that is the only read 
     ],
   }
   const run = new RingRun(scenario, 1)
-  const { world } = run
+  const { world } = run.cluster
   const { onEvent } = world
   const isReadFrom = () => {
     const moves = world.host('n5').node?.record?.record.moves ?? []
@@ -285,7 +285,7 @@ test('a voter whose disk writes fail is not replaced as if its disk were stale',
   const { violations, counts } = await run.run(true)
   expect(violations).toEqual([])
   expect(counts['state write failures']).toBeGreaterThan(0)
-  expect(run.world.hosts.map(({ name }) => name)).toEqual(listNodeNames(4))
+  expect(run.cluster.world.hosts.map(({ name }) => name)).toEqual(listNodeNames(4))
 })
 
 test('a joining node streams from the other replicas if its source has a stale disk', async () => {
@@ -310,7 +310,7 @@ test('a joining node streams from the other replicas if its source has a stale d
   expect(violations).toEqual([])
   expect(counts).toMatchObject({ 'stale ring voters': 1, 'multi-source streams': 1 })
   // The node with the stale disk did not have to be stopped.
-  expect(run.world.host('n4').node).toBeDefined()
+  expect(run.cluster.world.host('n4').node).toBeDefined()
 })
 
 test('the final snapshot of a run waits for nodes that have all just restarted', async () => {
@@ -357,8 +357,8 @@ test('a write whose hint is lost in a crash of its coordinator may wait for repa
   const run = new RingRun(toBareScenario(scenario), 12_929)
   const { violations } = await run.run(true)
   expect(violations).toEqual([])
-  const { missedWrites } = run.checks.getRowStore(run.world.host('n2').hostId)
-  const { hostId } = run.world.host('n3')
+  const { missedWrites } = run.cluster.checks.getRowStore(run.cluster.world.host('n2').hostId)
+  const { hostId } = run.cluster.world.host('n3')
   expect(
     missedWrites.earlierHints.map((hints) => missedWrites.hasLostHints(hints, hostId)),
   ).toEqual([true])
@@ -565,7 +565,7 @@ test('the operator forgets a node whose host has only the data directory of a re
   const run = new RingRun(toBareScenario(scenario), 2588)
   const { violations } = await run.run(true)
   expect(violations).toEqual([])
-  const { world } = run
+  const { world } = run.cluster
   const members = world.host('n2').node?.view(world.now).members ?? []
   const departures = members.filter(({ name }) => name === 'n7').map(({ gone }) => gone)
   expect(departures.sort()).toEqual(['left', 'removed'])
@@ -603,7 +603,7 @@ test('the operator keeps a paused node when another node of the same advice cann
   const { violations, counts } = await run.run(true)
   expect(violations).toEqual([])
   expect(counts['removals with data loss']).toBe(0)
-  expect(run.checks.newest?.members.map(({ name }) => name)).toContain('n4')
+  expect(run.cluster.checks.newest?.members.map(({ name }) => name)).toContain('n4')
 })
 
 test('a snapshot finishes although a backlog of hints takes most of the rate limit', async () => {
@@ -690,7 +690,7 @@ test.each([
     const { violations, excused } = await run.run(true)
     expect(violations).toEqual([])
     expect(excused['no liveness without a quorum of voters'] ?? 0).toBe(excusedRuns)
-    expect(run.checks.newest?.members).toHaveLength(members)
+    expect(run.cluster.checks.newest?.members).toHaveLength(members)
   },
 )
 
@@ -711,7 +711,7 @@ test('an ephemeral node whose join is rolled back joins under a new host ID', as
   const run = new RingRun(scenario, 627)
   const { violations } = await run.run(true)
   expect(violations).toEqual([])
-  const { members = [], banned = [] } = run.checks.newest ?? {}
+  const { members = [], banned = [] } = run.cluster.checks.newest ?? {}
   expect(members.map(({ name }) => name).sort()).toEqual(['n1', 'n2', 'n3', 'n5', 'n6'])
   expect(banned.map(({ name }) => name).sort()).toEqual(['n4', 'n6'])
 })

@@ -76,7 +76,7 @@ test.each<[string, number, readonly RingStep[]]>([
     }
     const run = new RingRun(scenario, 1)
     expect((await run.run(false)).violations).toEqual([])
-    const history = run.world.host('n5').node?.ringView().history ?? []
+    const history = run.cluster.world.host('n5').node?.ringView().history ?? []
     expect(history.some(({ record }) => record.moves.some(({ reweights }) => reweights))).toBe(true)
     const member = history.at(-1)?.record.members.find((each) => each.name === 'n2')
     expect(member?.weight).toBe(weight * 1000)
