@@ -52,7 +52,7 @@ async function removeDatacenter(cluster: RingCluster): Promise<void> {
     start: (mayCoordinate) => clients.resume(MIN_CLIENT_PAUSE_MS, mayCoordinate),
     onLoss: (dc) => {
       if (checks.newest !== undefined)
-        survivingWrites = listSurvivingWrites(checks.newest, dc, checks.history, checks)
+        survivingWrites = listSurvivingWrites(checks.newest, dc, checks.history, checks.serving)
     },
     stop: () => clients.stop(),
   }
@@ -62,6 +62,6 @@ async function removeDatacenter(cluster: RingCluster): Promise<void> {
   for (const violation of result.violations) cluster.reportViolation('removal', violation)
   if (result.outcome === 'kept' || result.violations.length > 0 || checks.newest === undefined)
     return
-  for (const { name } of findUnreadableWrites(checks.newest, survivingWrites, checks))
+  for (const { name } of findUnreadableWrites(checks.newest, survivingWrites, checks.serving))
     cluster.reportViolation('removal', `QUORUM can miss ${name}, which a survivor holds`)
 }

@@ -43,9 +43,9 @@ export async function checkRepair(
  */
 export async function checkHandoverCompletes(cluster: RingCluster): Promise<boolean> {
   const { checks } = cluster
-  const isDone = (): boolean => cluster.shouldStop || checks.rowsAtFormerReplicas.length === 0
+  const isDone = (): boolean => cluster.shouldStop || checks.replicas.rowsAtFormerReplicas.length === 0
   if (await cluster.waitFor(isDone, REPAIR_TIMEOUT_MS)) return !cluster.shouldStop
-  reportUnrepaired(cluster, checks.rowsAtFormerReplicas)
+  reportUnrepaired(cluster, checks.replicas.rowsAtFormerReplicas)
   return false
 }
 
@@ -75,7 +75,7 @@ async function checkReplicasConverge(
   operator: RingOperator,
 ): Promise<boolean> {
   const { checks } = cluster
-  const isDone = (): boolean => cluster.shouldStop || checks.unrepairedRows.length === 0
+  const isDone = (): boolean => cluster.shouldStop || checks.replicas.unrepairedRows.length === 0
   if (await cluster.waitFor(isDone, REPAIR_TIMEOUT_MS)) return !cluster.shouldStop
   // Ranges may be moving to a node that requested to join and was then lost.
   await operator.intervene()
@@ -83,7 +83,7 @@ async function checkReplicasConverge(
   cluster.isIdle = true
   const hasConverged = await cluster.waitFor(isDone, FUTURE_ROW_TIMEOUT_MS, FUTURE_ROW_POLL_MS)
   cluster.isIdle = false
-  if (!hasConverged) reportUnrepaired(cluster, checks.unrepairedRows)
+  if (!hasConverged) reportUnrepaired(cluster, checks.replicas.unrepairedRows)
   return hasConverged
 }
 
@@ -95,7 +95,7 @@ async function backUpAndMutateRows(cluster: RingCluster, operator: RingOperator)
   const { world, checks, clients } = cluster
   if (!(await checkHandoverCompletes(cluster))) return false
   if (!(await checkReplicasConverge(cluster, operator))) return false
-  checks.checkNoLostWrites()
+  checks.replicas.checkNoLostWrites()
   for (const { hostId } of world.hosts) checks.getRowStore(hostId).takeBackup()
   clients.mutateRandomRows()
   await cluster.advance(MAX_WRITE_RESPONSE_MS)

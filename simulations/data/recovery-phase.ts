@@ -79,8 +79,8 @@ export async function checkProgressWithDeadNode(
   { node, within }: NonNullable<RingScenario['deadNode']>,
 ): Promise<void> {
   const { world, checks } = cluster
-  await cluster.waitFor(() => checks.overdueRows.length === 0, within)
-  const [overdue] = checks.overdueRows
+  await cluster.waitFor(() => checks.replicas.overdueRows.length === 0, within)
+  const [overdue] = checks.replicas.overdueRows
   if (overdue !== undefined)
     checks.reportViolation('progress', world.host(node), `is dead, and for ${within} ms ${overdue}`)
 }

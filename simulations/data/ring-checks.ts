@@ -3,13 +3,10 @@
  * Most checks are implemented in their own files.
  */
 import type { Millis } from '../../src/base/machine.js'
-import { assertDefined } from '../../src/base/assert.js'
+import { assertDefined, at } from '../../src/base/assert.js'
 import { encodeUtf8, readUtf8 } from '../../src/base/utf8.js'
-import { includesReplica, getReplicaPlan } from '../../src/cluster/plan/replica-plan.js'
-import { decodeRowLocation, decodeRowEntry, encodeRowKey } from '../../src/features/kv/core/row.js'
+import { decodeRowEntry, encodeRowKey } from '../../src/features/kv/core/row.js'
 import type { Entry } from '../../src/base/storage.js'
-import { isTombstoneVersion } from '../../src/features/kv/core/version.js'
-import type { ObsoleteRange } from '../../src/cluster/ring-event.js'
 import type { NodeEvent } from '../../src/cluster/node.js'
 import { expandPaxosMessage } from '../../src/cluster/changes/delta-messages.js'
 import { isRingMessage, decodeRingMessage } from '../../src/cluster/changes/message.js'
@@ -25,26 +22,12 @@ import type { HostId } from '../../src/gossip/identity.js'
 import type { Violation } from '../checks/check.js'
 import { Exemptions } from '../checks/exemptions.js'
 import type { VirtualHost } from '../host.js'
-import {
-  hasFutureTimestamp,
-  findRowsAtFormerReplicas,
-  decodeClientKey,
-  findUnrepairedRows,
-  findWatermarkViolations,
-} from './replica-convergence.js'
-import { MissedWriteChecks, type RunningDisks } from './missed-write-checks.js'
 import type { ClientObserver } from './client-checks.js'
 import { decodeClientValue, KEYSPACE } from './keyspace.js'
-import {
-  createLossPredicate,
-  findAbandonedReplicas,
-  findReplicasSkippedByRollback,
-} from './data-loss.js'
 import { CommandEffectChecks } from './command-effect-checks.js'
 import { RemovalChecks } from './removal-checks.js'
 import { ClientHistory } from './history.js'
 import { OperationHistory } from './operation-history.js'
-import { QuorumOverlapCheck, type ReplicaStates } from './overlap.js'
 import { PolicyChecks } from './policy-checks.js'
 import {
   INITIAL_RING_COUNTS,
@@ -52,11 +35,12 @@ import {
   type RingCount,
   type RingCounts,
 } from './ring-counts.js'
-import { DataNode } from './data-node.js'
 import { PlanDeterminismCheck } from './replanning.js'
 import { RecordChainChecks } from './record-chain-checks.js'
+import { ReplicaChecks } from './replica-checks.js'
+import type { RingCheckContext } from './ring-check-context.js'
+import { ServingChecks } from './serving-checks.js'
 import { RowStore } from './row-store.js'
-import { ServeDecisionCache } from './serve-decisions.js'
 import { StoreClaimChecks } from './store-claims.js'
 import { WorkBudget } from './work-budget.js'
 import { RequestOutcomeChecks, type RequestViolation } from './request-outcome-checks.js'
@@ -82,7 +66,7 @@ const COUNT_BY_DISK_FAULT = {
   found: 'lost disks found again',
 } as const satisfies Record<string, RingCount>
 
-export class RingChecks implements ClientObserver, ReplicaStates {
+export class RingChecks implements ClientObserver, RingCheckContext {
   readonly history: ClientHistory
   readonly operations: OperationHistory
   private linearizabilityCheckedAt: Millis = 0
@@ -90,42 +74,28 @@ export class RingChecks implements ClientObserver, ReplicaStates {
   readonly exemptions = new Exemptions()
   /** At most `MAX_VIOLATIONS`. */
   readonly violations: Violation[] = []
-  private readonly hosts: () => readonly VirtualHost[]
-  private readonly now: () => Millis
+  readonly hosts: () => readonly VirtualHost[]
+  readonly now: () => Millis
   private readonly chainChecks: RecordChainChecks
-  private readonly overlap: QuorumOverlapCheck
-  private serveDecisions = new ServeDecisionCache()
   private readonly replanning = new PlanDeterminismCheck()
   private readonly removals = new RemovalChecks(this.exemptions)
-  private readonly missedWrites = new MissedWriteChecks()
   private readonly requestChecks = new RequestOutcomeChecks()
   private readonly requestOrder = new RequestOrder(this.exemptions)
   private readonly commandEffects = new CommandEffectChecks(this.exemptions)
   private readonly work = new WorkBudget()
   readonly policies: PolicyChecks
+  readonly replicas = new ReplicaChecks(this)
+  readonly serving: ServingChecks
   /** Whether no operator intervenes, see `Policies`. */
   isUnattended = false
   readonly claimChecks = new StoreClaimChecks(this)
   usesExternalStores = false
   /** By host id; bounded by the disks of the run. */
   private readonly stores = new Map<HostId, RowStore>()
-  /** The last epoch seen at each node; bounded by the disks of the run. */
-  private readonly epochs = new Map<HostId, number>()
-  /**
-   * The highest epoch that each node ever confirmed, even if its disk was rolled back; bounded by
-   * the disks of the run.
-   */
-  private readonly confirmedEpochs = new Map<HostId, number>()
   /**
    * Nodes that were notified of their decommission and may exit; bounded by the disks of the run.
    */
   private readonly decommissioned = new Set<HostId>()
-  /** The epoch of the last record that applied an accepted data loss; 0 if there is none. */
-  private dataLossEpoch = 0
-  /** Nodes whose rows an operator has given up; bounded by the disks of the run. */
-  private readonly abandoned = new Set<HostId>()
-  /** The epoch of a rollback that did not wait for a node; bounded by the disks of the run. */
-  private readonly skippedEpochs = new Map<HostId, number>()
 
   constructor(hosts: () => readonly VirtualHost[], now: () => Millis, dcs: readonly string[]) {
     this.hosts = hosts
@@ -138,18 +108,18 @@ export class RingChecks implements ClientObserver, ReplicaStates {
       count: (what) => this.count(what),
       reportViolation: (check, host, what) => this.reportViolation(check, host, what),
       onRecordCommitted: (encoded, parent) => this.onRecordCommitted(encoded, parent),
-      onRecovery: (record) => {
-        this.overlap.restartAt(record)
-        this.serveDecisions = new ServeDecisionCache()
-      },
+      onRecovery: (record) => this.serving.restartAt(record),
     })
     this.policies = new PolicyChecks(hosts, (check, host, what) =>
       this.reportViolation(check, host, what),
     )
-    this.overlap = new QuorumOverlapCheck(this.chainChecks.records, this)
+    this.serving = new ServingChecks(this, this.chainChecks.records)
   }
 
-  /** Returns a node's row store, creating it on first use. */
+  findRowStore(hostId: HostId): RowStore | undefined {
+    return this.stores.get(hostId)
+  }
+
   getRowStore(hostId: HostId): RowStore {
     const existing = this.stores.get(hostId)
     if (existing !== undefined) return existing
@@ -173,11 +143,8 @@ export class RingChecks implements ClientObserver, ReplicaStates {
 
   /** Checks the operations that clients have completed since the last call. */
   checkLinearizability(): void {
-    const [host] = this.hosts()
     this.linearizabilityCheckedAt = this.now()
-    if (host !== undefined)
-      for (const what of this.operations.takeViolations())
-        this.reportViolation('history', host, what)
+    this.reportClusterViolations('history', this.operations.takeViolations())
   }
 
   /** Records that a disk lost rows or was replaced by a stale one. */
@@ -197,8 +164,9 @@ export class RingChecks implements ClientObserver, ReplicaStates {
     this.counts['rows corrupted'] += rows
   }
 
-  count(what: string, amount = 1): void {
-    if (isCount(what)) this.counts[what] += amount
+  /** Movements are counted by kind and stage, and not all combinations have a counter. */
+  count(name: string, amount = 1): void {
+    if (isCount(name)) this.counts[name] += amount
   }
 
   reportViolation(check: RingCheckName, host: VirtualHost, what: string): void {
@@ -208,27 +176,40 @@ export class RingChecks implements ClientObserver, ReplicaStates {
       this.exemptions.allow('the newest record was lost with most disks')
     )
       return
-    const at = Math.round(this.now())
-    this.violations.push({ at, check, host: host.name, what })
+    this.violations.push({ at: Math.round(this.now()), check, host: host.name, what })
+  }
+
+  reportClusterViolations(check: RingCheckName, descriptions: readonly string[]): void {
+    const [host] = this.hosts()
+    if (host === undefined) return
+    for (const description of descriptions) this.reportViolation(check, host, description)
   }
 
   onEvent(host: VirtualHost, event: NodeEvent): void {
     const counted = COUNT_BY_EVENT[event.kind]
     if (counted !== undefined) this.counts[counted]++
-    if (event.kind === 'ring.withdrawn')
-      this.requestChecks.recordWithdrawal(host, event.wish, event.code)
-    if (event.kind === 'ring.refused') this.requestChecks.recordRejection(host)
-    if (event.kind === 'ring.refused') this.policies.noteRejection(host)
-    if (event.kind === 'ring.decommissioned') this.decommissioned.add(host.hostId)
-    // A node that restarts after it has left is told so by a finding instead.
-    const restored = event.kind === 'gossip.started' ? host.node?.record?.record : undefined
-    if (restored !== undefined && findBannedNode(restored, host.hostId)?.as === 'left')
-      this.decommissioned.add(host.hostId)
-    if (event.kind === 'ring.intended') this.onRequestSubmitted(host, event.id)
-    if (event.kind === 'ring.lost' && event.reason.includes('still answers'))
-      this.counts['removals voted down']++
-    if (event.kind === 'ring.conflict')
-      this.reportViolation('chain', host, 'two records of one epoch met')
+    switch (event.kind) {
+      case 'ring.intended':
+        return this.onRequestSubmitted(host, event.id)
+      case 'ring.withdrawn':
+        return       this.requestChecks.recordWithdrawal(host, event.wish, event.code)
+      case 'ring.refused':
+        this.requestChecks.recordRejection(host)
+        return this.policies.noteRejection(host)
+      case 'ring.lost':
+        if (event.reason.includes('still answers')) this.counts['removals voted down']++
+        return
+      case 'ring.conflict':
+        return this.reportViolation('chain', host, 'two different records have the same epoch')
+      case 'ring.decommissioned':
+        this.decommissioned.add(host.hostId)
+        return
+      case 'gossip.started':
+        // A node that restarts after it has left is notified by a finding instead.
+        if (hasLeftRing(host)) this.decommissioned.add(host.hostId)
+        return
+      default:
+    }
   }
 
   onSend(host: VirtualHost, bytes: Uint8Array): void {
@@ -277,20 +258,12 @@ export class RingChecks implements ClientObserver, ReplicaStates {
 
   /** Checks a host after a step of its node. */
   afterStep(host: VirtualHost): void {
-    const { node } = host
-    const epoch = node instanceof DataNode ? node.servingEpoch : 0
     if (this.now() >= this.linearizabilityCheckedAt + LINEARIZABILITY_INTERVAL_MS)
       this.checkLinearizability()
     this.removals.updateEndedRequests(this.now())
     this.chainChecks.afterStep(host)
     this.policies.afterStep(host, this.newest, this.now())
-    if (epoch === 0 || this.epochs.get(host.hostId) === epoch) return
-    this.epochs.set(host.hostId, epoch)
-    this.confirmedEpochs.set(
-      host.hostId,
-      Math.max(epoch, this.confirmedEpochs.get(host.hostId) ?? 0),
-    )
-    this.checkOverlap(host, [...this.history.keys])
+    this.serving.afterStep(host)
   }
 
   /** Registers a record that was written to all disks directly, without consensus. */
@@ -298,7 +271,6 @@ export class RingChecks implements ClientObserver, ReplicaStates {
     this.chainChecks.preloadRecord(encoded)
   }
 
-  /** The newest agreed record. */
   get newest(): RingRecord | undefined {
     return this.chainChecks.records.at(-1)
   }
@@ -317,108 +289,19 @@ export class RingChecks implements ClientObserver, ReplicaStates {
 
   /**
    * Whether this coordinator's responses are checked. They are not while the record by which it
-   * serves predates an accepted data loss, which counts as an exemption. An external store may serve
-   * by an older record than its agent has.
+   * serves predates an accepted data loss, which counts as an exemption.
    */
-  checkAuthoritative({ node }: VirtualHost): boolean {
-    const isCurrent = (node instanceof DataNode ? node.servingEpoch : 0) >= this.dataLossEpoch
-    return (
-      isCurrent || !this.exemptions.allow("a coordinator's record predates an accepted data loss")
-    )
+  checkAuthoritative(host: VirtualHost): boolean {
+    if (!this.serving.predatesDataLoss(host)) return true
+    this.exemptions.allow("a coordinator's record predates an accepted data loss")
+    return false
   }
 
   /** Records a write that a coordinator acknowledged using the replicas of the given epoch. */
   onWriteAcknowledged(host: VirtualHost, key: string, version: Uint8Array, epoch: number): void {
     const record = this.chainChecks.records.find((agreed) => agreed.epoch === epoch)
-    const { hints } = this.getRowStore(host.hostId).missedWrites
-    if (record !== undefined)
-      this.missedWrites.add({ key, version, coordinator: host.hostId, hints, record })
-    this.checkKeyOverlap(key)
-  }
-
-  /** Whether any coordinator still awaits a replica's response to a write. */
-  get hasPendingWrites(): boolean {
-    return this.live.some((hostId) => this.getRowStore(hostId).missedWrites.hasPendingWrites)
-  }
-
-  private get live(): HostId[] {
-    return this.hosts().flatMap(({ node, hostId }) => (node === undefined ? [] : [hostId]))
-  }
-
-  /** The number of acknowledged rows that are corrupt at a replica. */
-  get corruptRowCount(): number {
-    const { newest } = this
-    return newest === undefined ? 0 : this.missedWrites.findCorruptRows(newest, this.disks).length
-  }
-
-  /** The rows that still differ between replicas or still have tombstones. */
-  get unrepairedRows(): readonly string[] {
-    const { newest, disks, time } = this
-    return newest === undefined ? [] : findUnrepairedRows(newest, disks, time)
-  }
-
-  /** The rows that former replicas have yet to hand over. */
-  get rowsAtFormerReplicas(): readonly string[] {
-    const { newest, disks } = this
-    return newest === undefined ? [] : findRowsAtFormerReplicas(newest, disks)
-  }
-
-  /** The cluster time in epoch milliseconds, according to a live node. */
-  private get time(): Millis {
-    return this.hosts().flatMap(({ node }) => node?.time(this.now()) ?? [])[0] ?? 0
-  }
-
-  /**
-   * Checks the replicas' purge watermarks, unless disks have lost or corrupted rows. See
-   * `findWatermarkViolations`.
-   */
-  checkWatermarks(includeFormerReplicas: boolean): void {
-    const { newest, disks, counts } = this
-    const [host] = this.hosts()
-    if (newest === undefined || host === undefined) return
-    const hasDiskFaults = counts['rows lost'] + counts['rows corrupted'] > 0
-    if (
-      hasDiskFaults &&
-      this.exemptions.allow('purge watermarks are not checked after rows were lost or corrupted')
-    )
-      return
-    for (const what of findWatermarkViolations(newest, disks, includeFormerReplicas))
-      this.reportViolation('floors', host, what)
-  }
-
-  /**
-   * Checks, once all replicas are equal, that no acknowledged write is lost at any consistency
-   * level. Skipped if disks corrupted rows, which may have been the only copies of writes at ONE.
-   */
-  checkNoLostWrites(): void {
-    const { newest, history, counts, time } = this
-    const [host] = this.hosts()
-    if (newest === undefined || host === undefined) return
-    const hasCorruptRows = counts['rows corrupted'] > 0
-    if (
-      hasCorruptRows &&
-      this.exemptions.allow('a corrupt row may be the only replica of a write at ONE')
-    )
-      return
-    const keyspace = newest.keyspaces.find(({ name }) => name === KEYSPACE)
-    for (const name of history.keys) {
-      const key = encodeRowKey(
-        keyspace === undefined ? KEYSPACE : getKeyspaceLabel(keyspace),
-        encodeUtf8(name),
-      )
-      const replicaPlan = getReplicaPlan(
-        newest,
-        assertDefined(decodeRowLocation(key), 'the place of a row'),
-      )
-      const existing = (replicaPlan?.reads.members ?? []).map(({ id }) =>
-        this.getRowStore(id).get(key),
-      )
-      const [first] = existing
-      if (first === undefined || hasFutureTimestamp(existing, time)) continue
-      const violation = history.checkAfterRepair(name, first)
-      if (violation !== undefined)
-        this.reportViolation('lost', host, `${violation}, once all replicas were equal`)
-    }
+    if (record !== undefined) this.replicas.recordWrite(host, key, version, record)
+    this.serving.checkOverlap(at(this.hosts(), 0), key)
   }
 
   /** The latest writes that a majority acknowledged. */
@@ -435,29 +318,7 @@ export class RingChecks implements ClientObserver, ReplicaStates {
 
   /** Reports a false statement by an agent about an external store. */
   reportStoreViolation(what: string): void {
-    const [host] = this.hosts()
-    if (host !== undefined) this.reportViolation('sayings', host, what)
-  }
-
-  private get disks(): RunningDisks {
-    return { live: this.live, getRowStore: (hostId) => this.getRowStore(hostId) }
-  }
-
-  /** Checks at the end of a run that all missed writes are reported and no row is still corrupt. */
-  checkAtEnd(): void {
-    const { newest, disks } = this
-    const [host] = this.hosts()
-    if (newest === undefined || host === undefined) return
-    for (const what of this.missedWrites.findUnreportedMisses(newest, disks))
-      this.reportViolation('behind', host, what)
-    for (const what of this.missedWrites.findCorruptRows(newest, disks))
-      this.reportViolation('rot', host, what)
-  }
-
-  /** The writes that live replicas still miss although a majority of the replicas is alive. */
-  get overdueRows(): readonly string[] {
-    const { newest, disks } = this
-    return newest === undefined ? [] : this.missedWrites.findOverdueMisses(newest, disks)
+    this.reportClusterViolations('sayings', [what])
   }
 
   /** Checks that no request which could be applied is overdue. */
@@ -482,13 +343,7 @@ export class RingChecks implements ClientObserver, ReplicaStates {
     const { newest } = this
     if (newest === undefined) return
     this.reportRequestViolations(this.requestChecks.findViolations(newest, this.hosts()))
-    this.reportOrder(this.requestOrder.checkEnd(newest))
-  }
-
-  private reportOrder(violations: readonly string[]): void {
-    const [host] = this.hosts()
-    if (host !== undefined)
-      for (const what of violations) this.reportViolation('request order', host, what)
+    this.reportClusterViolations('request order', this.requestOrder.checkEnd(newest))
   }
 
   private reportRequestViolations(violations: readonly RequestViolation[]): void {
@@ -519,123 +374,35 @@ export class RingChecks implements ClientObserver, ReplicaStates {
     )
   }
 
-  private checkKeyOverlap(key: string): void {
-    const [host] = this.hosts()
-    if (host !== undefined) this.checkOverlap(host, [key])
-  }
-
-  /**
-   * Checks invariant I6 after a node deletes rows: according to its record, other nodes own the
-   * range, the range is not moving, and all owners have confirmed that record.
-   *
-   * @param record the record on which the node based the deletion, if not its current one
-   */
-  checkRangeCleanup(
-    host: VirtualHost,
-    { keyspace, owners }: ObsoleteRange,
-    deleted: readonly Entry[],
-    record = host.node?.record?.record,
-  ): void {
-    this.counts['ranges dropped']++
-    const report = (why: string): void =>
-      this.reportViolation('deletion', host, `deleted rows of ${keyspace} ${why}`)
-    if (record === undefined) return report('without a record')
-    for (const { key } of deleted) {
-      const replicaPlan = getReplicaPlan(
-        record,
-        assertDefined(decodeRowLocation(key), 'the place of a row'),
-      )
-      if (replicaPlan === undefined) return report('that are of no keyspace')
-      if (replicaPlan.writes.length > 1) return report('while their range moves')
-      if (includesReplica(replicaPlan.reads, host.hostId)) return report('that it keeps')
-      const ids = replicaPlan.reads.members.map(({ id }) => id)
-      const late = ids.find((id) => (this.confirmedEpochs.get(id) ?? 0) < record.epoch)
-      if (late !== undefined) return report(`before ${late} had confirmed`)
-      if (!ids.every((id) => owners.includes(id)))
-        return report('of which it did not know the owners')
-    }
-    const names = new Set(deleted.map(({ key }) => decodeClientKey(key)))
-    this.checkOverlap(
-      host,
-      [...this.history.keys].filter((name) => names.has(name)),
-    )
-  }
-
-  serves(hostId: HostId, epoch: number, kind: 'read' | 'write', key: Uint8Array): boolean {
-    const host = this.hosts().find((other) => other.hostId === hostId)
-    // A replica never serves a corrupt row.
-    if (this.stores.get(hostId)?.isCorrupt(key) === true) return false
-    const node = host?.node
-    // An abandoned node may serve until it learns of its removal, see `checkAuthoritative`.
-    if (host === undefined || this.abandoned.has(hostId)) return false
-    if ((this.confirmedEpochs.get(hostId) ?? 0) < (this.skippedEpochs.get(hostId) ?? 0))
-      return false
-    // A node that is down will resume with the latest record it had. This holds even for a stale
-    // disk, because the node consults its peers first.
-    if (!(node instanceof DataNode)) {
-      const applied = this.confirmedEpochs.get(hostId) ?? 0
-      return !this.serveDecisions.isEpochStale(this.chainChecks.records, applied, epoch, key)
-    }
-    // An external store may have an earlier record than its agent.
-    const command =
-      kind === 'read' ? ({ kind, key } as const) : { kind, entry: { key, value: key } }
-    const decision = node.getStoreDecision({ epoch, by: hostId, to: hostId, ask: command })
-    if (decision !== undefined) return decision.kind === 'serve' || decision.kind === 'behind'
-    if (!node.canServeRows(hostId) || node.record === undefined) return false
-    return this.serveDecisions.serves(node.clusterView.history, hostId, epoch, kind, key)
-  }
-
-  hasSeenVersion(hostId: HostId, key: Uint8Array, version: Uint8Array): boolean {
-    const rows = this.stores.get(hostId)
-    // An external store has a single watermark per streamed range, so it may have purged a
-    // tombstone above it.
-    const mayBePurged =
-      this.usesExternalStores && rows?.get(key) === null && isTombstoneVersion(version)
-    return mayBePurged || (rows?.hasSeenVersion(key, version) ?? false)
-  }
-
-  private checkOverlap(host: VirtualHost, keys: readonly string[]): void {
-    for (const key of keys)
-      for (const { check, what } of this.overlap.findViolations(
-        key,
-        this.history.getQuorumVersion(key),
-      ))
-        this.reportViolation(check, host, `${key}: ${what}`)
-  }
-
   private onRecordCommitted(encoded: EncodedRecord, parent: EncodedRecord): readonly string[] {
     this.counts['ballots won']++
     this.detectAcceptedDataLoss(encoded.record, parent.record)
     this.policies.checkRemovals(parent.record, encoded.record, this.now())
     if (this.isUnattended) this.policies.checkJoins(encoded.record)
-    this.reportOrder(this.requestOrder.checkRecord(parent.record, encoded.record, this.hosts()))
-    const [host] = this.hosts()
-    for (const what of this.commandEffects.findViolations(parent, encoded.record, this.hosts()))
-      if (host !== undefined) this.reportViolation('dry run', host, what)
+    this.reportClusterViolations('request order', this.requestOrder.checkRecord(parent.record, encoded.record, this.hosts()))
+    this.reportClusterViolations('dry run', this.commandEffects.findViolations(parent, encoded.record, this.hosts()))
     return this.removals.findViolations(parent, encoded, (id) =>
       this.chainChecks.requestCheck.wasCancelled(id, parent.record),
     )
   }
 
   private detectAcceptedDataLoss(record: RingRecord, parent: RingRecord): void {
-    const mayBeUnaware = (id: HostId, epoch: number): boolean =>
-      this.removals.wasRemovedWithDataLoss(id) && (this.confirmedEpochs.get(id) ?? 0) < epoch
-    const skipped = findReplicasSkippedByRollback(parent, record, mayBeUnaware)
-    if (skipped.length > 0)
-      this.exemptions.allow('a rollback skips nodes that are removed with data loss')
-    for (const [hostId, epoch] of skipped) this.skippedEpochs.set(hostId, epoch)
-    const abandoned = findAbandonedReplicas(parent, record, mayBeUnaware)
-    if (abandoned.length === 0) return
+    const isLost = this.serving.recordDataLoss(parent, record, (hostId) =>
+      this.removals.wasRemovedWithDataLoss(hostId),
+    )
+    if (isLost === undefined) return
     this.counts['removals with data loss']++
-    this.dataLossEpoch = record.epoch
-    for (const hostId of abandoned) this.abandoned.add(hostId)
     this.checkLinearizability()
-    const isLost = createLossPredicate(parent, this.abandoned, this)
-    for (const each of [this.history, this.operations, this.missedWrites, this.claimChecks])
-      each.acceptDataLoss(isLost)
+    for (const check of [this.history, this.operations, this.replicas, this.claimChecks])
+      check.acceptDataLoss(isLost)
   }
 }
 
-function isCount(what: string): what is RingCount {
-  return what in INITIAL_RING_COUNTS
+function hasLeftRing({ node, hostId }: VirtualHost): boolean {
+  const record = node?.record?.record
+  return record !== undefined && findBannedNode(record, hostId)?.as === 'left'
+}
+
+function isCount(name: string): name is RingCount {
+  return name in INITIAL_RING_COUNTS
 }

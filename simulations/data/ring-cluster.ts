@@ -213,13 +213,13 @@ export class RingCluster {
             },
       count: (name, amount) => checks.count(name, amount),
       onStaleDisk: () => checks.onStaleDiskDetected(host),
-      onWatermarkRaised: () => checks.checkWatermarks(true),
+      onWatermarkRaised: () => checks.replicas.checkWatermarks('current and former'),
       onPrematureFailure: (call) => checks.reportViolation('connections', host, `abandons ${call}`),
       onScanned: (rows) => checks.onRowsScanned(host, rows),
       onChunkStreamed: (chunkId) => checks.onChunkStreamed(host, chunkId),
       onSend: (bytes) => checks.onSend(host, bytes),
       onRangeCleaned: (range, deleted, record) =>
-        checks.checkRangeCleanup(host, range, deleted, record),
+        checks.serving.checkRangeCleanup(host, range, deleted, record),
       markRunnable: () => this.promises.markRunnable(host.name, () => this.flush(host)),
     }
   }
