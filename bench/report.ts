@@ -1,6 +1,6 @@
 /** Renders the benchmark report as Markdown from the saved results. */
 import { isRecord } from './lab.js'
-import { renderMissedTargets } from './reasons.js'
+import { renderMissedTargets } from './missed-targets.js'
 import { renderRequestSection } from './requests/report.js'
 import { renderRingSection } from './ring-report.js'
 import {
@@ -10,7 +10,7 @@ import {
   IDLE_BUDGET,
   rows,
   type RowFigures,
-} from './rows.js'
+} from './serf-measures.js'
 import { median, formatMedianAndRange } from './statistics.js'
 
 export type PartName =

@@ -108,7 +108,7 @@ function sendRequest({ name, port }: (typeof balancers)[number]): void {
 }
 
 async function startInstance(number: number): Promise<ChildProcess> {
-  const instance = fork('bench/services-copy.mjs', [`web${number}`, `127.7.0.${number}`, SEED])
+  const instance = fork('bench/service-instance.mjs', [`web${number}`, `127.7.0.${number}`, SEED])
   await once(instance, 'message')
   return instance
 }

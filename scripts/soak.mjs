@@ -85,7 +85,7 @@ const parts = {
   upgrade: seededScriptPart('bench/upgrade.ts'),
   deaths: seededScriptPart('bench/deaths.ts'),
   encryption: seededScriptPart('bench/encryption.ts'),
-  missed: singleRunPart('bench/missed.ts'),
+  missed: singleRunPart('bench/missed-writes.ts'),
   bytes: singleRunPart('bench/repair-bytes.ts'),
   hints: singleRunPart('bench/repair.ts', '--what', 'hints'),
   comparing: singleRunPart('bench/repair.ts', '--what', 'compare'),

@@ -4,7 +4,7 @@
  * throughput and latency. The removal times are also measured for three Consul servers. Needs
  * Debian's dnsperf.
  *
- *   npm run build && CONSUL=PATH node --import tsx bench/services-ends.ts
+ *   npm run build && CONSUL=PATH node --import tsx bench/service-discovery.ts
  */
 import { fork, spawn, spawnSync, type ChildProcess } from 'node:child_process'
 import { Resolver } from 'node:dns/promises'
@@ -95,7 +95,7 @@ async function waitForInstances(name: string | undefined, count: number): Promis
 
 await sleep(10_000)
 for (let round = 0; round < ROUNDS; round++) {
-  const host = fork('bench/services-copy.mjs', [`h${round}`, `127.8.1.${round + 1}`, SEED])
+  const host = fork('bench/service-instance.mjs', [`h${round}`, `127.8.1.${round + 1}`, SEED])
   children.push(host)
   await once(host, 'message')
   await waitForInstances('web', 1)

@@ -3,7 +3,7 @@
  * ranges are streamed to it at the default throttle. Uses real agents on loopback. The results are
  * in docs/benchmarks.md.
  *
- *   node --import tsx bench/foreground.ts [--agents 4] [--rows 25000] [--bytes 4000] [--clients 4]
+ *   node --import tsx bench/latency-during-join.ts [--agents 4] [--rows 25000] [--bytes 4000] [--clients 4]
  *     [--runs 3] [-- AGENT FLAGS]
  */
 import { writeFileSync } from 'node:fs'

@@ -3,7 +3,7 @@
  * command to trigger that. `--after` seconds after its restart the other agents are killed, and its
  * rows are counted at level ONE. Uses real agents on loopback. Exits with 1 if a row is missing.
  *
- *   node --import tsx bench/missed.ts [--rows 500] [--after 10] [--runs 3] [--program FILE]
+ *   node --import tsx bench/missed-writes.ts [--rows 500] [--after 10] [--runs 3] [--program FILE]
  */
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'

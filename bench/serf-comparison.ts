@@ -3,7 +3,7 @@
  * Rows with the same experiment and arguments share their runs.
  */
 import { runLabExperiment, getNumbersAtPath, type LabMeasurement, type System } from './lab.js'
-import { rows, type RowFigures, type RowPlan } from './rows.js'
+import { rows, type RowFigures, type RowPlan } from './serf-measures.js'
 
 type Runs = Readonly<Record<System, readonly LabMeasurement[]>>
 

@@ -3,7 +3,7 @@
  * Five clusters per system sit idle together and are then measured one at a time. The idle period
  * also lasts until stdin closes, so that `bench/main.ts` can run other parts meanwhile.
  *
- *   node --import tsx bench/rested.ts [--minutes 60] [--rounds 5] [--json] < /dev/null
+ *   node --import tsx bench/idle-locks.ts [--minutes 60] [--rounds 5] [--json] < /dev/null
  */
 import { fork, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'

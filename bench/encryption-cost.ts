@@ -12,7 +12,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { formatKeyLine, generateKey } from '../src/agent/keys/keyring.js'
 import { ClusterKey } from '../src/features/security/encryption/session.js'
 import { connectTunnel } from '../src/features/security/encryption/tunnels.js'
-import { measureEncryptionCpuRatio } from './beside.js'
+import { measureEncryptionCpuRatio } from './encryption-cpu-ratio.js'
 import { runLabExperiment, getNumberAtPath } from './lab.js'
 
 const AGENTS = '30'

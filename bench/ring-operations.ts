@@ -3,7 +3,7 @@
  * No operation may block the event loop for more than 50 ms. Each run uses a fresh process, so that
  * the code is cold; figures are medians of five runs.
  *
- *   node --import tsx bench/steps.ts
+ *   node --import tsx bench/ring-operations.ts
  */
 import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
