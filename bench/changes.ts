@@ -43,10 +43,10 @@ function createHostId(index: number): string {
 }
 
 function benchPlanner(count: number): void {
-  const founders = Array.from({ length: count }, (_, i) =>
+  const initialMembers = Array.from({ length: count }, (_, i) =>
     createJoiningNode(i, createHostId(i), `10.0.0.1:${i + 1}`),
   )
-  const parent = createInitialRecord(founders)
+  const parent = createInitialRecord(initialMembers)
   const joiner = createJoiningNode(count, createHostId(count), `10.0.0.2:1`)
   const changes = {
     join: { kind: 'join', who: joiner },

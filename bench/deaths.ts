@@ -246,7 +246,7 @@ const changes = {
     await alter()
     const isApplied = async () => (await fetchReplicationFactor()) === LOW_REPLICATION_FACTOR
     return {
-      what: `the keyspace gets ${LOW_REPLICATION_FACTOR} copies instead of ${HIGH_REPLICATION_FACTOR}`,
+      what: `the replication factor changes from ${HIGH_REPLICATION_FACTOR} to ${LOW_REPLICATION_FACTOR}`,
       isApplied,
       resubmit: alter,
     }

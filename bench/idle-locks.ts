@@ -43,7 +43,7 @@ else await runRound(client, Number(round) % 2 === 0)
 
 async function runParent(): Promise<void> {
   await ensureBuilt()
-  const folder = mkdtempSync(join(tmpdir(), 'murmur-rested-'))
+  const folder = mkdtempSync(join(tmpdir(), 'murmur-idle-locks-'))
   try {
     const client = buildGoClient(folder)
     const children: ChildProcess[] = []
@@ -55,11 +55,11 @@ async function runParent(): Promise<void> {
       children.push(child)
       await nextMessage(child)
     }
-    console.error('all rest')
+    console.error('all clusters are idle')
     await Promise.all([sleep(Number(values.minutes) * 60_000), text(process.stdin)])
     const rounds: Round[] = []
     for (const child of children) {
-      child.send('end of the rest')
+      child.send('measure')
       rounds.push((await nextMessage(child)) as Round)
     }
     const figures = buildFigures(rounds)
@@ -77,11 +77,11 @@ async function runParent(): Promise<void> {
  */
 async function runRound(client: string, isEtcdFirst: boolean): Promise<void> {
   const sendToParent = (message: unknown): unknown => process.send?.(message)
-  const folder = mkdtempSync(join(tmpdir(), 'murmur-rested-'))
+  const folder = mkdtempSync(join(tmpdir(), 'murmur-idle-locks-'))
   try {
     const end = once(process, 'message')
     const ours = measureAgentLocks(COUNTS, async () => {
-      sendToParent('rests')
+      sendToParent('idle')
       await end
       if (isEtcdFirst) await theirs
     })
@@ -106,21 +106,21 @@ function buildFigures(rounds: readonly Round[]): Figure[] {
   const getSlowestLock = ({ together }: LockMeasurement): number => Math.max(...together.lock)
   const kinds: readonly [string, (measurement: LockMeasurement) => number][] = [
     [
-      'a lock and its release REST, the first',
+      'a lock and its release IDLE, first request',
       (measurement) => sumLockAndRelease(measurement)[0] ?? Number.NaN,
     ],
     [
-      'a lock and its release REST, median',
+      'a lock and its release IDLE, median',
       (measurement) => quantile(sumLockAndRelease(measurement), 0.5),
     ],
     [
-      'a lock and its release REST, p99',
+      'a lock and its release IDLE, p99',
       (measurement) => quantile(sumLockAndRelease(measurement), 0.99),
     ],
-    [`${COUNTS.together} locks side by side REST, the last`, getSlowestLock],
+    [`${COUNTS.together} locks at once IDLE, slowest`, getSlowestLock],
   ]
   return kinds.map(([what, select]) => ({
-    what: what.replace('REST', `after at least ${values.minutes} minutes of rest`),
+    what: what.replace('IDLE', `after ${values.minutes} idle minutes`),
     unit: 'ms',
     ours: rounds.map(({ ours }) => select(ours)),
     bar: { etcd: rounds.map(({ theirs }) => select(theirs)) },

@@ -4,9 +4,9 @@
  *
  *   npm run bench                       everything (about three hours)
  *   npm run bench -- codec swim         selected parts: codec, swim, ring, ring-balance, data,
- *                                       requests, rested, outage, takeover, encryption
- *   npm run bench -- killed outage      failure detection time (20 minutes)
- *   npm run bench -- steady --most 2    rows whose name contains a word, with fewer runs
+ *                                       requests, idle-locks, outage, takeover, encryption
+ *   npm run bench -- crash outage       failure detection time (20 minutes)
+ *   npm run bench -- traffic --max-runs 2 rows whose name contains a word, with fewer runs
  *   npm run bench -- report             only regenerates the report
  */
 import { execFile, execFileSync } from 'node:child_process'
@@ -29,7 +29,7 @@ const RESULTS_PATH = 'bench/results.json'
 delete process.env['NODE_EXTRA_CA_CERTS']
 
 const args = process.argv.slice(2)
-const maxRunsIndex = args.indexOf('--most')
+const maxRunsIndex = args.indexOf('--max-runs')
 const maxRuns = maxRunsIndex < 0 ? Infinity : Number(args.splice(maxRunsIndex, 2)[1])
 const results = readResults()
 const isSelected = (part: string): boolean => args.length === 0 || args.includes(part)
@@ -39,7 +39,7 @@ if (args.join() !== 'report') {
   process.env['DIST_IS_BUILT'] = 'all'
 }
 /** The clusters of this part stay idle while the other parts are measured. */
-const finishRested = isSelected('rested') ? await startPart('rested') : undefined
+const finishIdleLocks = isSelected('idle-locks') ? await startPart('idle-locks') : undefined
 if (isSelected('codec')) await runPart('codec')
 if (isSelected('swim')) await runPart('swim')
 if (isSelected('ring')) await runPart('ring')
@@ -51,12 +51,12 @@ if (isSelected('takeover')) await runPart('takeover')
 if (isSelected('encryption')) await runEncryption()
 if (args.includes('report')) writeResults()
 const PARTS = [
-  ...['codec', 'swim', 'ring', 'ring-balance', 'data', 'requests', 'rested', 'outage'],
+  ...['codec', 'swim', 'ring', 'ring-balance', 'data', 'requests', 'idle-locks', 'outage'],
   ...['takeover', 'encryption', 'report'],
 ]
 const rowFilters = args.filter((word) => !PARTS.includes(word))
 if (args.length === 0 || rowFilters.length > 0) await runSerfComparison(rowFilters)
-await finishRested?.()
+await finishIdleLocks?.()
 
 async function runPart(part: PartName): Promise<void> {
   const end = await startPart(part)
@@ -70,7 +70,7 @@ async function runPart(part: PartName): Promise<void> {
  *   prerequisite is missing
  */
 async function startPart(part: PartName): Promise<(() => Promise<void>) | undefined> {
-  const missingTools = ['requests', 'rested'].includes(part)
+  const missingTools = ['requests', 'idle-locks'].includes(part)
     ? await checkEtcdPrerequisites()
     : undefined
   if (missingTools !== undefined) {
@@ -93,7 +93,7 @@ async function startPart(part: PartName): Promise<(() => Promise<void>) | undefi
   // The idle part may fail while other parts run. Its error is thrown when its result is awaited.
   void running.catch(() => undefined)
   // Wait for its clusters to start before measuring anything else.
-  if (part === 'rested' && running.child.stderr !== null) await once(running.child.stderr, 'data')
+  if (part === 'idle-locks' && running.child.stderr !== null) await once(running.child.stderr, 'data')
   return async () => {
     running.child.stdin?.end()
     const line = (await running).stdout.trim()

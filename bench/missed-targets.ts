@@ -10,36 +10,35 @@ interface Reason {
 
 const REASONS: readonly Reason[] = [
   {
-    rowPattern: /^a lock(?!.*of rest)/,
+    rowPattern: /^a lock(?!.*idle minutes)/,
     explanation:
       'a lock with a new name takes two round trips to the voters (prepare, then accept), while the ' +
       'etcd leader needs one. A lock that the same agent held last takes one round trip.',
   },
   {
-    rowPattern: /^a lock.*the first/,
+    rowPattern: /^a lock.*first request/,
     explanation:
       'agents close connections after five idle seconds, and the first lock reopens them. After 30 idle ' +
-      'seconds it took 8.7 ms, against 6.8 ms with open connections (medians of four).',
+      'seconds it takes 8.7 ms, against 6.8 ms with open connections (medians of four).',
   },
   {
-    rowPattern: /^a lock.*rest, p99/,
+    rowPattern: /^a lock.*idle minutes, p99/,
     explanation:
       'V8 discards the optimized code of idle voters. During these 500 locks it optimizes about sixty ' +
       'functions of each voter again, on the two cores that they share. With optimization disabled ' +
-      'after 30 idle seconds, the p99 was 3.7 ms instead of 7.7 (medians of three).',
+      'after 30 idle seconds, the p99 is 3.7 ms instead of 7.7 (medians of three).',
   },
   {
-    rowPattern: /^a lock.*rest, median/,
+    rowPattern: /^a lock.*idle minutes, median/,
     explanation:
-      'the pairs of one run ranged from 0.96 to 1.35 times the median of etcd, which is more than the miss. ' +
-      'Another run on the same day gave 1.00.',
+      'the miss is within the noise: the pairs of one run range from 0.96 to 1.35 times the median of etcd.',
   },
   {
     rowPattern: /^a write at QUORUM/,
     explanation:
       'a coordinator first reads the latest timestamp from a majority, so that clock skew cannot lose the ' +
-      'write. Compared with 1ad6ef40, which did not, a write takes 1.3 to 1.6 times as long with 1 to ' +
-      '128 clients, and 1.4 to 1.5 times as long with a fencing token (`bench/row-writes.ts`, medians of three, on a busy machine).',
+      'write. That makes a write take 1.3 to 1.6 times as long with 1 to ' +
+      '128 clients, and 1.4 to 1.5 times as long with a fencing token (`bench/row-writes.ts`, medians of three).',
   },
   {
     rowPattern: /^the same by three members in turn/,
@@ -48,7 +47,7 @@ const REASONS: readonly Reason[] = [
       'that phase first.',
   },
   {
-    rowPattern: /^from the last readiness/,
+    rowPattern: /^convergence after the last agent/,
     explanation:
       'all agents start on two cores, and a Node process needs far more CPU time to start than a Go process.',
   },
@@ -71,5 +70,5 @@ export function renderMissedTargets(lines: readonly string[]): string[] {
   const others = names.filter((name) => !REASONS.some(({ rowPattern }) => rowPattern.test(name)))
   const unexplained =
     others.length === 0 ? [] : [`- ${others.join('; ')}: the reason is not known.`]
-  return ['## Missed bars', '', ...explained, ...unexplained, '']
+  return ['## Missed targets', '', ...explained, ...unexplained, '']
 }

@@ -3,7 +3,7 @@
  * requests to shard owners, and the leader runs a timer. Reports how long the timer and the shards
  * were unavailable after each exit, and whether either ever had two owners.
  *
- *   npm run build && node --import tsx bench/redeploy.ts [SIGTERM | SIGKILL] [rounds] [redlock-copy.ts]
+ *   npm run build && node --import tsx bench/redeploy.ts [SIGTERM | SIGKILL] [rounds] [redlock-instance.ts]
  */
 import { fork, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
@@ -17,14 +17,14 @@ interface InstanceReport {
   readonly at: number
 }
 
-const [signal = 'SIGTERM', rounds = '10', program = 'redeploy-copy.mjs'] = process.argv.slice(2)
+const [signal = 'SIGTERM', rounds = '10', program = 'redeploy-instance.mjs'] = process.argv.slice(2)
 const BASE_PORT = 20_000 + (process.pid % 20_000)
 const seeds = [0, 1, 2].map((number) => `127.0.0.1:${BASE_PORT + number}`).join()
 /**
  * Delay between one instance joining and the next being stopped. With Redlock it must exceed the
  * lease.
  */
-const RESTART_INTERVAL_MS = program === 'redeploy-copy.mjs' ? 2000 : 7000
+const RESTART_INTERVAL_MS = program === 'redeploy-instance.mjs' ? 2000 : 7000
 
 let lastTick = 0
 let tickGap = 0

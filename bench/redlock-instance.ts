@@ -2,7 +2,7 @@
  * The baseline for `redeploy.ts`: a service instance that uses Redlock to elect the runner of a
  * timer. Needs a Redis server and a folder with the packages `redlock@5.0.0-beta.2` and `ioredis`:
  *
- *   REDLOCK=FOLDER REDIS_URL=redis://127.0.0.1:PORT node --import tsx bench/redeploy.ts SIGKILL 8 redlock-copy.ts
+ *   REDLOCK=FOLDER REDIS_URL=redis://127.0.0.1:PORT node --import tsx bench/redeploy.ts SIGKILL 8 redlock-instance.ts
  */
 import { createRequire } from 'node:module'
 import { join } from 'node:path'

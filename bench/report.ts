@@ -20,7 +20,7 @@ export type PartName =
   | 'ring-balance'
   | 'data'
   | 'requests'
-  | 'rested'
+  | 'idle-locks'
   | 'outage'
   | 'takeover'
   | 'encryption'
@@ -45,12 +45,10 @@ function renderMainSection(results: Results): string[] {
     '',
     '<!-- Written by `npm run bench` from results.json. -->',
     '',
-    `Machine of the last run: ${results.machine}; rows of another day may be another's. Median`,
-    '(least-most, how many), or a sum with its parts. Both systems',
-    "ran in turn on the same machine; `serf` is Debian 12's package (0.9.4~ds1-1+b13), LAN profile, ours",
-    'at default settings. Clusters are real processes in network namespaces of their own, measured by the',
-    'lines they print, one cluster at a time. Memory is the mean over all agents, 45 s after the cluster',
-    'is whole. `npm run bench` repeats all; what it lacks, it names.',
+    `Machine of the last run: ${results.machine}. Rows with an earlier date may come from another.`,
+    'Each figure is a median with its range and the number of runs, or a sum with its terms.',
+    "Serf is Debian 12's package (0.9.4~ds1-1+b13) with the LAN profile; Murmuration has its default",
+    'settings. Both run in turn on the same machine. bench/README.md describes the method.',
     '',
     ...renderSerfTable(results),
     '',
@@ -59,21 +57,21 @@ function renderMainSection(results: Results): string[] {
     ...renderEncryption(results),
     ...renderRingSection(results.parts),
     ...renderStreaming(results),
-    ...renderRequestSection(results.parts.requests, results.parts.rested),
+    ...renderRequestSection(results.parts.requests, results.parts['idle-locks']),
   ]
 }
 
 function renderExtraSection(results: Results): string[] {
-  return ['## Beside it', '', ...renderCodec(results), ...renderSwim(results), '']
+  return ['## Other measurements', '', ...renderCodec(results), ...renderSwim(results), '']
 }
 
 function renderSerfTable(results: Results): string[] {
-  const head = ['| what | serf | murmur | bar | holds | measured |', '|---|---|---|---|---|---|']
+  const head = ['| measure | Serf | murmur | target | met | date |', '|---|---|---|---|---|---|']
   const lines = rows.map((plan) => {
     const row = results.rows[plan.name]
     if (row === undefined) return `| ${plan.name} | | | ${formatRowTarget(plan)} | not measured | |`
     const meetsTarget = meetsRowTarget(plan, row)
-    const failed = (count: number): string => (count === 0 ? '' : `, ${count} gave up`)
+    const failed = (count: number): string => (count === 0 ? '' : `, ${count} timed out`)
     const cells = [
       plan.name,
       `${formatRowValues(plan, row.serf)}${failed(row.failed.serf)}`,
@@ -90,14 +88,13 @@ function renderSerfTable(results: Results): string[] {
 /** Compares outage detection with the released build, which has no liveness connections. */
 function renderOutage(results: Results): string[] {
   const part = results.parts.outage
-  const what =
-    'A whole machine of 30 goes, and nothing is closed or refused: the last live agent knows'
-  if (part === undefined) return [`${what} after a time that was not measured yet.`, '']
-  const [ours, released] = [toNumbers(part.figures['ours']), toNumbers(part.figures['released'])]
-  const meetsTarget = median(ours) <= 1.1 * median(released)
+  if (part === undefined) return []
+  const current = toNumbers(part.figures['ours'])
+  const released = toNumbers(part.figures['released'])
   return [
-    `${what} after ${formatMedianAndRange(ours)} s; the released build in the same run ${formatMedianAndRange(released)} s. The bar is no later,`,
-    `within a tenth: ${meetsTarget ? 'holds' : '**missed**'}. ${part.at}.`,
+    `Outage of 1 of 30 hosts, without closed or refused connections: all agents detect it in ${formatMedianAndRange(current)} s,`,
+    `and those of the released build in ${formatMedianAndRange(released)} s. The target is at most 10 % slower:`,
+    `${formatVerdict(median(current) <= 1.1 * median(released))}. ${part.at}.`,
     '',
   ]
 }
@@ -108,13 +105,13 @@ function renderTakeover({ parts: { takeover: part } }: Results): string[] {
   const getNumbers = (name: string): readonly number[] => toNumbers(part.figures[name])
   const withoutHelper = getNumbers('leadsAlone')
   return [
-    'Three copies of a program that runs an agent, each in a process of its own, on a machine with other work for both cores.',
-    `The one that leads is killed with \`kill -9\`: another one leads after ${formatMedianAndRange(getNumbers('leads'))} s, and every part of a shared`,
-    `group has an owner again after ${formatMedianAndRange(getNumbers('parts'))} s. ${part.at}.`,
+    'Failover among three instances of an application with an embedded agent, on a busy machine.',
+    `After \`kill -9\` of the leader, another is elected in ${formatMedianAndRange(getNumbers('leads'))} s,`,
+    `and every shard has an owner again in ${formatMedianAndRange(getNumbers('parts'))} s. ${part.at}.`,
     ...(withoutHelper.length === 0
       ? []
       : [
-          `If all that it had started is killed too, \`--lock-ttl\` has to pass: ${formatMedianAndRange(withoutHelper)} s.`,
+          `If its child processes are killed too, the lease must expire (\`--lock-ttl\`): ${formatMedianAndRange(withoutHelper)} s.`,
         ]),
     '',
   ]
@@ -127,27 +124,31 @@ function renderEncryption(results: Results): string[] {
     const figures = part.figures[kind]
     return toNumbers(isRecord(figures) ? figures[what] : undefined)
   }
-  const verdict = (meetsTarget: boolean): string => (meetsTarget ? 'holds' : '**missed**')
-  const [bytes, cpu, memory] = [
-    getNumbers('sealed', 'bytes'),
-    getNumbers('sealed', 'cpu'),
-    getNumbers('sealed', 'memory'),
-  ]
-  const limits = {
-    cpu: IDLE_BUDGET.cpu * IDLE_BUDGET.sealed,
-    memory: IDLE_BUDGET.memory * IDLE_BUDGET.sealed,
-  }
-  const [ratios, turns] = [toNumbers(part.figures['ratios']), toNumbers(part.figures['turns'])]
+  const traffic = getNumbers('sealed', 'bytes')
+  const serfTraffic = getNumbers('serf', 'bytes')
+  const cpu = getNumbers('sealed', 'cpu')
+  const memory = getNumbers('sealed', 'memory')
+  const maxCpu = IDLE_BUDGET.cpu * IDLE_BUDGET.encryptionFactor
+  const maxMemory = IDLE_BUDGET.memory * IDLE_BUDGET.encryptionFactor
+  const cpuRatios = toNumbers(part.figures['ratios'])
+  const longestTicks = toNumbers(part.figures['turns'])
   return [
-    `With a keyring a steady agent of 30 sends ${formatMedianAndRange(bytes)} B/s, serf with its own ${formatMedianAndRange(getNumbers('serf', 'bytes'))} B/s; the bar is`,
-    `no more: ${verdict(median(bytes) <= median(getNumbers('serf', 'bytes')))}. It takes ${formatMedianAndRange(cpu)} ms/s of processor time, serf ${formatMedianAndRange(getNumbers('serf', 'cpu'))};`,
-    `the bar is ${limits.cpu.toFixed(1)}: ${verdict(median(cpu) <= limits.cpu)}. It takes ${formatMedianAndRange(memory)} MiB of memory; the bar is ${limits.memory.toFixed(0)}:`,
-    `${verdict(median(memory) <= limits.memory)}. Beside 30 agents without one, from 45 s after the start on, it takes ${formatMedianAndRange(ratios)} times as much processor`,
-    'time as those.',
-    `While 1,000 peers connect at once no turn of an agent takes longer than`,
-    `${formatMedianAndRange(turns)} ms of processor time; the bar is 50: ${verdict(median(turns) <= 50)}. ${part.at}.`,
+    `An idle agent among 30, with encryption (${part.at}):`,
+    '',
+    `- Traffic: ${formatMedianAndRange(traffic)} B/s. The target is at most that of Serf with encryption,`,
+    `  ${formatMedianAndRange(serfTraffic)} B/s: ${formatVerdict(median(traffic) <= median(serfTraffic))}.`,
+    `- CPU time: ${formatMedianAndRange(cpu)} ms/s; Serf: ${formatMedianAndRange(getNumbers('serf', 'cpu'))} ms/s.`,
+    `  The target is ${maxCpu.toFixed(1)}: ${formatVerdict(median(cpu) <= maxCpu)}.`,
+    `- CPU time relative to an unencrypted cluster, from 45 s after the start: ${formatMedianAndRange(cpuRatios)}.`,
+    `- Memory: ${formatMedianAndRange(memory)} MiB. The target is ${maxMemory.toFixed(0)}: ${formatVerdict(median(memory) <= maxMemory)}.`,
+    `- Longest event-loop tick while 1,000 peers connect at once: ${formatMedianAndRange(longestTicks)} ms of CPU time.`,
+    `  The target is 50: ${formatVerdict(median(longestTicks) <= 50)}.`,
     '',
   ]
+}
+
+function formatVerdict(meetsTarget: boolean): string {
+  return meetsTarget ? 'met' : '**missed**'
 }
 
 function toNumbers(value: unknown): number[] {
@@ -160,9 +161,9 @@ function renderCodec(results: Results): string[] {
   const { bytes, own, json } = part.figures
   const isFast = isRecord(own) && Number(own['median']) >= 3e6
   return [
-    `- Codec, a ping with six updates (${String(bytes)} bytes), encoded, taken and decoded: ${formatMillions(own)}`,
-    `  million round trips a second of processor time; JSON of the same content in the same run ${formatMillions(json)}.`,
-    `  The bar is 3 million, kept by a processor on which JSON reached 0.19: ${isFast ? 'holds' : '**missed**'}. ${part.at}.`,
+    `- Codec, a ping with six updates (${String(bytes)} bytes), encoded, copied and decoded: ${formatMillions(own)}`,
+    `  million round trips per second of CPU time; JSON of the same content in the same run ${formatMillions(json)}.`,
+    `  The target is 3 million, on a processor on which JSON reaches 0.19: ${formatVerdict(isFast)}. ${part.at}.`,
   ]
 }
 
@@ -172,20 +173,17 @@ function renderSwim(results: Results): string[] {
   const figure = (name: string): string => Number(part.figures[name]).toFixed(1)
   return [
     `- \`swim\` 0.6.0 (with overrides, in one process, ${String(part.figures['members'])} members, one probe a second,`,
-    `  suspicion 5 s): all see all after ${figure('wholeSeconds')} s, a silent member seen dead after`,
+    `  suspicion 5 s): convergence after ${figure('wholeSeconds')} s, a silent member is marked down after`,
     `  ${figure('firstSeconds')} s by the first and ${figure('lastSeconds')} s by the last,`,
-    `  ${figure('cpuMsPerSecond')} ms of processor time a second and member. ${part.at}.`,
+    `  ${figure('cpuMsPerSecond')} ms of CPU time per second and member. ${part.at}.`,
   ]
 }
 
 function formatMillions(spread: unknown): string {
   if (typeof spread !== 'object' || spread === null) return '?'
   const { median, min, max }: Record<string, number> = { ...spread }
-  return [median, min, max]
-    .map((value) => ((value ?? Number.NaN) / 1e6).toFixed(2))
-    .reduce((text, value, i) =>
-      i === 0 ? value : i === 1 ? `${text} (${value}` : `${text}-${value})`,
-    )
+  const format = (value = Number.NaN): string => (value / 1e6).toFixed(2)
+  return `${format(median)} (${format(min)}-${format(max)})`
 }
 
 /** The section on range streaming, with a target for each figure. */
@@ -200,29 +198,29 @@ function renderStreaming(results: Results): string[] {
   const meetsTarget = (isMet: boolean): string => (isMet ? 'yes' : '**no**')
   const share = ((figure('copy') / slower) * 100).toFixed(0)
   return [
-    '## Moving rows',
+    '## Range streaming',
     '',
     `${figure('rows')} rows of ${(figure('bytes') / figure('rows')).toFixed(0)} bytes, ` +
       `loopback, LevelDB, both processes on this machine. Medians of ${figure('runs')} runs. ${part.at}.`,
     '',
-    '| what | measured | bar | holds |',
+    '| measure | result | target | met |',
     '|---|---|---|---|',
     `| transport alone, checksums on, two processes | ${speed('transport')} | ` +
       `at least 200 MB/s | ${meetsTarget(figure('transport') >= 200e6)} |`,
-    `| store to store, over the slower of scan (${speed('scan')}) and synced batches ` +
+    `| store to store, relative to the slower of scan (${speed('scan')}) and synced batches ` +
       `(${speed('write')}) | ${share} % (${speed('copy')}) | at least 60 % | ` +
       `${meetsTarget(figure('copy') >= 0.6 * slower)} |`,
-    `| the same, with both copies compared by digests afterwards | ${speed('whole')} | | |`,
-    `| bytes on the wire over bytes of rows | ${figure('overhead')} | at most 1.05 | ` +
+    `| the same, with both replicas compared by digests afterwards | ${speed('whole')} | | |`,
+    `| bytes on the wire per byte of rows | ${figure('overhead')} | at most 1.05 | ` +
       `${meetsTarget(figure('overhead') <= 1.05)} |`,
-    `| private memory it takes: target ${mebibytes('targetMemory')}, source ` +
+    `| private memory: target ${mebibytes('targetMemory')}, source ` +
       `${mebibytes('sourceMemory')} | | at most 64 MiB | ${meetsTarget(memory <= 64 * 2 ** 20)} |`,
-    `| transport by processor time of the drawing side | ${speed('transportByProcessor')} | | |`,
+    `| transport, per CPU time of the receiver | ${speed('transportByProcessor')} | | |`,
     '',
     ...(part.figures['earlierTargetMemory'] === undefined
       ? []
       : [
-          `This was repeated: in an earlier run of the same sitting the target took ${mebibytes('earlierTargetMemory')}.`,
+          `In another run, the target used ${mebibytes('earlierTargetMemory')}.`,
           '',
         ]),
   ]

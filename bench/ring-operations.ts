@@ -57,7 +57,7 @@ function printReport(): void {
     return new Map(steps.map((step) => [step, median(runs.map((run) => run[step] ?? NaN))]))
   })
   const head = SIZES.map((size) => `${size.nodes} x ${size.tokens}`)
-  console.log(`| processor time, ms | ${head.join(' | ')} |\n|---|${'---|'.repeat(SIZES.length)}`)
+  console.log(`| CPU time, ms | ${head.join(' | ')} |\n|---|${'---|'.repeat(SIZES.length)}`)
   for (const step of columns[0]?.keys() ?? []) {
     const cells = columns.map((column) => (column.get(step) ?? NaN).toFixed(1))
     console.log(`| ${step} | ${cells.join(' | ')} |`)
@@ -89,19 +89,19 @@ function measureSteps(count: number, tokens: number): Costs {
     if (result.kind === 'nothing') throw new Error(`${name}: ${JSON.stringify(result.blocked)}`)
     return assertDefined(encodeRecord(result.record), 'a record that fits')
   }
-  const founders = Array.from({ length: count }, (_, i) => createJoiningNode(i, tokens))
-  const view = createGossipView(founders)
+  const initialMembers = Array.from({ length: count }, (_, i) => createJoiningNode(i, tokens))
+  const view = createGossipView(initialMembers)
 
-  const first = step('found', () => createFirstRecord(founders, 0))
+  const first = step('bootstrap', () => createFirstRecord(initialMembers, 0))
   const read = assertDefined(
-    step('read a record', () => decodeRecord(first.bytes)),
+    step('decode a record', () => decodeRecord(first.bytes)),
     'a record',
   )
   step('status', () => createClusterStatus(view, undefined, undefined))
   const create: RingChange = { kind: 'create', name: 'shop', replication: simpleStrategy(3) }
   const ring = applyChange('create a keyspace', read, create)
-  step('write a record', () => encodeRecord(ring.record))
-  step('ring', () =>
+  step('encode a record', () => encodeRecord(ring.record))
+  step('ring status', () =>
     createRingStatus(view, { name: 'shop', replication: simpleStrategy(3), from: 'record' }, ring),
   )
   const views = { peers: [], foreignRings: [] } as Partial<RingView> as RingView
@@ -115,12 +115,12 @@ function measureSteps(count: number, tokens: number): Costs {
       0,
     ),
   )
-  step('what may fail', () => computeFailureTolerance(ring.record, view, views))
+  step('failure tolerance', () => computeFailureTolerance(ring.record, view, views))
   const joiner = createJoiningNode(count, tokens)
   const joining = applyChange('plan a join', ring, { kind: 'join', who: joiner })
   step('preview a join', () => createChangePreview(ring.record, joining.record, new Map()))
   const [move] = joining.record.moves
-  step('copies of a joiner', () =>
+  step('plan the streams of a join', () =>
     planStreamTasks(joining.record, assertDefined(move, 'a move'), joiner.hostId),
   )
   plan('plan a second join', joining, { kind: 'join', who: createJoiningNode(count + 1, tokens) })
@@ -137,18 +137,18 @@ function measureSteps(count: number, tokens: number): Costs {
     by,
     loseData: false,
   })
-  applyChange('plan another number of copies', ring, {
+  applyChange('plan a replication change', ring, {
     ...create,
     kind: 'alter',
     replication: simpleStrategy(2),
   })
-  step('spare ranges', () => findObsoleteRanges(ring.record, createHostId(1)))
-  step('who may be given up', () =>
+  step('find obsolete ranges', () => findObsoleteRanges(ring.record, createHostId(1)))
+  step('find removable nodes', () =>
     findSafelyRemovable(ring.record, [createHostId(1)], new Set([createHostId(1)])),
   )
-  step('levelling, looked at', () => isWorthRebalancing(ring.record))
+  step('rebalance check, even ring', () => isWorthRebalancing(ring.record))
   const uneven = { ...ring.record, members: ring.record.members.filter((_, i) => i % 4 !== 1) }
-  step('levelling after leaves', () => isWorthRebalancing(uneven))
+  step('rebalance check, uneven ring', () => isWorthRebalancing(uneven))
   return costs
 }
 

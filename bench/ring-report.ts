@@ -71,7 +71,7 @@ function buildSpeedRows({ hash, small, large, plans }: v.InferOutput<typeof Ring
   const rateRows = (what: string, pick: (row: Row) => number, min: number): TableRow[] => {
     const [name, peer] = findBestPeer(peers, pick, (a, b) => a > b)
     const peerCell = `${formatMillions(peer)} (${name})`
-    const target = `>= ${min} M/s, above the peer`
+    const target = `>= ${min} M/s, faster than the library`
     return [
       [
         `${what}, from a key of 16 bytes`,
@@ -81,10 +81,10 @@ function buildSpeedRows({ hash, small, large, plans }: v.InferOutput<typeof Ring
         pick(bytes) >= min * 1e6,
       ],
       [
-        `${what}, from a text`,
+        `${what}, from a string`,
         formatMillions(pick(text)),
         peerCell,
-        'above the peer',
+        'faster than the library',
         pick(text) > peer,
       ],
     ]
@@ -112,18 +112,18 @@ function buildSpeedRows({ hash, small, large, plans }: v.InferOutput<typeof Ring
   const driver = `${formatMillions(hash.driver ?? 0)} (cassandra-driver)`
   return [
     ['tokens of 16-byte keys', formatMillions(hash.own), driver, '>= 8 times', times >= 8],
-    ...rateRows('owners, 100 nodes x 256 tokens', ({ owners }) => owners, 5),
-    ...rateRows('replica lists there, RF 3, three racks', ({ lists }) => lists, 2),
+    ...rateRows('owner lookups, 100 nodes x 256 tokens', ({ owners }) => owners, 5),
+    ...rateRows('replica lookups, 100 nodes x 256 tokens, RF 3, three racks', ({ lists }) => lists, 2),
     costRow(
-      'memory of that ring, with the replicas of all ranges asked',
+      'memory of that ring, with all replica lists cached',
       ({ kib }) => kib,
       'KiB',
       614,
     ),
-    costRow('build it', ({ build }) => build, 'ms', 5),
-    costRow("one node's change", ({ add }) => add, 'ms', 1),
-    ['owners, 1,000 nodes x 256 tokens', formatMillions(largeRow.owners), '', '', true],
-    ['replica lists there', formatMillions(largeRow.lists), '', '', true],
+    costRow('build that ring', ({ build }) => build, 'ms', 5),
+    costRow('add one node to it', ({ add }) => add, 'ms', 1),
+    ['owner lookups, 1,000 nodes x 256 tokens', formatMillions(largeRow.owners), '', '', true],
+    ['replica lookups, 1,000 nodes x 256 tokens', formatMillions(largeRow.lists), '', '', true],
     [
       'plan a join to 1,000 nodes x 16 tokens, first call, the slowest of 1, 3 and 10 racks',
       `${plan.toFixed(0)} ms`,
@@ -139,7 +139,7 @@ function buildBalanceRows({ racks: all }: v.InferOutput<typeof Balance>): TableR
     const where = racks === 1 ? 'no racks' : `${racks} racks`
     return [
       [
-        `largest share over its rack's mean, 6 to 100 nodes, ${where}`,
+        `largest ownership relative to the rack's mean, 6 to 100 nodes, ${where}`,
         grown.toFixed(3),
         '',
         '<= 1.05',
@@ -147,7 +147,7 @@ function buildBalanceRows({ racks: all }: v.InferOutput<typeof Balance>): TableR
       ],
       [`after halving and rebalancing, ${where}`, halved.toFixed(3), '', '<= 1.08', halved <= 1.08],
       [
-        `data moved for that over the unavoidable, ${where}`,
+        `data moved for that, relative to the minimum, ${where}`,
         cost.toFixed(2),
         '',
         '<= 1.3',

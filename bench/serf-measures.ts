@@ -8,7 +8,7 @@ export interface RowPlan {
   readonly name: string
   readonly experiment: string
   readonly args: readonly string[]
-  /** Number of fresh clusters. Serf uses `theirs` instead, if that is set. */
+  /** Number of fresh clusters. Serf uses `serfRuns` instead, if that is set. */
   readonly runs: number
   readonly serfRuns?: number
   /** Dotted path of the value in the lab's result. `aggregation` selects how the values are aggregated. */
@@ -18,14 +18,14 @@ export interface RowPlan {
   /**
    * The target: at most a multiple of Serf's result, at most a fixed number, or fewer than Serf.
    */
-  readonly target: { readonly times: number } | { readonly most: number } | { readonly fewer: true }
+  readonly target: { readonly times: number } | { readonly max: number } | { readonly fewer: true }
 }
 
 /**
  * Budget of an idle agent: CPU in ms per second, memory in MiB, and the factor allowed with
  * encryption.
  */
-export const IDLE_BUDGET = { cpu: 4, memory: 70, sealed: 4 / 3 } as const
+export const IDLE_BUDGET = { cpu: 4, memory: 70, encryptionFactor: 4 / 3 } as const
 
 /** Six kills per fresh cluster. */
 const TOTAL_KILLS = 54
@@ -48,14 +48,14 @@ export interface RowFigures {
 }
 
 export const rows: readonly RowPlan[] = [
-  killRow(': the last live agent knows', 'last', 's', { most: 0.7 }, 'median'),
-  killRow(', the slowest', 'last', 's', { most: 1 }, 'max'),
-  killRow(': others called down', 'false_failed', 'events', { fewer: true }, 'sum'),
-  createRowPlan('3 of 30 are killed at once', 'detect', detectArgs(3), 2, 'last', 's', {
-    most: 0.8,
+  killRow(': detection by all agents', 'last', 's', { max: 0.7 }, 'median'),
+  killRow(': slowest detection', 'last', 's', { max: 1 }, 'max'),
+  killRow(': false positives', 'false_failed', 'events', { fewer: true }, 'sum'),
+  createRowPlan('crash of 3 of 30: detection by all agents', 'detect', detectArgs(3), 2, 'last', 's', {
+    max: 0.8,
   }),
   createRowPlan(
-    'graceful leave of one of 30 known to all',
+    'propagation of a graceful leave, 30 agents',
     'detect',
     [...detectArgs(1), '--how', 'leave'],
     1,
@@ -66,20 +66,20 @@ export const rows: readonly RowPlan[] = [
     },
   ),
   bootstrapRow(30, { times: 1 }),
-  bootstrapRow(60, { most: 3 }),
+  bootstrapRow(60, { max: 3 }),
   createRowPlan(
-    'all views whole after a 60 s partition heals (starts spread over 40 s)',
+    'convergence after a 60 s partition heals (starts spread over 40 s)',
     'partition',
     ['--n', '30', '--secs', '60', '--over', '40', '--jitter', '0'],
     3,
     'whole_s',
     's',
-    { most: 5 },
+    { max: 5 },
   ),
   ...[30, 60, 100].flatMap((n) => steadyRows(n)),
-  stressRow('false alarms, 8 of 32 stopped 8 s, running 0.5 s', 8, 8, 0.5, 3),
-  stressRow('false alarms, 16 of 32 stopped 8 s, running 0.1 s', 16, 8, 0.1, 3),
-  stressRow('false alarms, 16 of 32 stopped 16 s, running 0.1 s', 16, 16, 0.1, 3),
+  stressRow('false positives, 8 of 32 paused 8 s, running 0.5 s', 8, 8, 0.5, 3),
+  stressRow('false positives, 16 of 32 paused 8 s, running 0.1 s', 16, 8, 0.1, 3),
+  stressRow('false positives, 16 of 32 paused 16 s, running 0.1 s', 16, 16, 0.1, 3),
   lossRow(40),
   lossRow(50),
 ]
@@ -106,7 +106,7 @@ function killRow(
   aggregation: RowPlan['aggregation'],
 ): RowPlan {
   const row = createRowPlan(
-    `one of 30 is killed${name}`,
+    `crash of 1 of 30${name}`,
     'detect',
     detectArgs(1),
     TOTAL_KILLS / 6,
@@ -119,7 +119,7 @@ function killRow(
 }
 
 function bootstrapRow(n: number, target: RowPlan['target']): RowPlan {
-  const name = `from the last readiness to all views whole, ${n} agents`
+  const name = `convergence after the last agent is ready, ${n} agents`
   return createRowPlan(name, 'bootstrap', ['--n', `${n}`], 8, 'whole_after_ready_s', 's', target)
 }
 
@@ -128,7 +128,7 @@ function steadyRows(n: number): RowPlan[] {
   const runs = 2
   return [
     createRowPlan(
-      `steady bytes sent per agent, ${n}`,
+      `traffic of an idle agent, ${n}`,
       'steady',
       args,
       runs,
@@ -139,14 +139,14 @@ function steadyRows(n: number): RowPlan[] {
       },
     ),
     createRowPlan(
-      `CPU of a steady agent, ${n}`,
+      `CPU time of an idle agent, ${n}`,
       'steady',
       args,
       runs,
       'cpu_ms_per_s.median',
       'ms/s',
       {
-        most: IDLE_BUDGET.cpu,
+        max: IDLE_BUDGET.cpu,
       },
     ),
     createRowPlan(
@@ -157,7 +157,7 @@ function steadyRows(n: number): RowPlan[] {
       'rss_MiB.median',
       'MiB RSS',
       {
-        most: IDLE_BUDGET.memory,
+        max: IDLE_BUDGET.memory,
       },
     ),
   ]
@@ -184,7 +184,7 @@ function stressRow(name: string, slow: number, down: number, up: number, runs: n
 function lossRow(percent: number): RowPlan {
   const args = ['--n', '30', '--loss', `${percent}`, '--secs', '48', '--settle', '8']
   return createRowPlan(
-    `false alarms, ${percent} % loss`,
+    `false positives, ${percent} % loss`,
     'loss',
     args,
     4,
@@ -212,9 +212,9 @@ export function formatRowValues(plan: RowPlan, values: readonly number[]): strin
 }
 
 export function formatRowTarget(plan: RowPlan): string {
-  if ('most' in plan.target) return `at most ${plan.target.most} ${plan.unit}`
-  if (!('times' in plan.target)) return 'fewer where serf has any, else 0'
-  return plan.target.times === 1 ? "at most serf's" : `at most ${plan.target.times} of serf's`
+  if ('max' in plan.target) return `at most ${plan.target.max} ${plan.unit}`
+  if (!('times' in plan.target)) return 'fewer than Serf, or 0'
+  return plan.target.times === 1 ? "at most Serf's" : `at most ${plan.target.times} of Serf's`
 }
 
 /** Whether Murmuration meets the row's target; undefined if either system has no values. */
@@ -226,6 +226,6 @@ export function meetsRowTarget(
   if (failed.murmur > 0) return false
   const [a, b] = [aggregateValues(plan, ours), aggregateValues(plan, theirs)]
   if ('times' in plan.target) return a <= b * plan.target.times
-  if ('most' in plan.target) return a <= plan.target.most
+  if ('max' in plan.target) return a <= plan.target.max
   return b > 0 ? a < b : a === 0
 }

@@ -20,7 +20,7 @@ import { configurationOf } from '../src/agent/configuration/configuration.js'
 const AGENTS = 30
 const ROUNDS = 7
 const CONSUL_ROUNDS = 3
-/** Seed address for the agents and the `services-copy.mjs` instances. */
+/** Seed address for the agents and the `service-instance.mjs` instances. */
 const SEED = '127.8.0.1:7946'
 const CONSUL = process.env['CONSUL'] ?? 'consul'
 
