@@ -1,18 +1,18 @@
 /**
- * Makes each box "Change it" a line to edit and a button. All is read from what the box says without this
- * script: the difference, the command, and the comments behind its answer.
+ * Turns each "Change it" box into an editor with a run button. The diff, the command and the expected
+ * values come from the static content of the box.
  */
 import { changeOf, COMMAND, failuresIn, type Change, type Printed } from './change.js'
 import { button, row } from './controls.js'
 import { outcomeOf } from './runner.js'
 
-/** Something to predict. */
+/** A value that the reader predicts. */
 interface Asked {
   readonly label: string
   readonly of: (printed: Printed) => string
 }
 
-/** After so many milliseconds the reader is told that a run may be stopped. */
+/** After this time, the page offers to stop the run. */
 const LONG = 10_000
 
 function made<Name extends keyof HTMLElementTagNameMap>(
@@ -34,7 +34,7 @@ const CHECKS: Asked = {
       .join('; ') || 'none fails',
 }
 
-/** Of `<!-- changed: moved: remainder = 0.502 (Keys that move, %) -->`: a label that ends in % is of a share. */
+/** Parses `<!-- changed: moved: remainder = 0.502 (Keys that move, %) -->`. A final % marks a fraction. */
 function askedIn(box: HTMLElement): Asked[] {
   const claims = [...box.innerHTML.matchAll(/<!-- changed: .+?: (\w+) \S+ \S+ \((.+)\) -->/g)]
   if (claims.length === 0) return [CHECKS]
@@ -48,14 +48,14 @@ function askedIn(box: HTMLElement): Asked[] {
   }))
 }
 
-/** The lines without the indentation that all of them have: a phone is narrow. */
+/** Removes the common indentation, to fit narrow screens. */
 function flush(lines: string): string {
   const indents = lines.match(/^ *(?=\S)/gm) ?? ['']
   const least = Math.min(...indents.map(({ length }) => length))
   return lines.replace(new RegExp(`^ {${least}}`, 'gm'), '').trimEnd()
 }
 
-/** Stands in the place of the difference. */
+/** Creates the editor that replaces the diff. */
 function editor({ path, before, after }: Change): [HTMLElement, HTMLTextAreaElement] {
   const lines = made('textarea', '')
   lines.rows = 1
@@ -89,10 +89,10 @@ function editor({ path, before, after }: Change): [HTMLElement, HTMLTextAreaElem
   return [element, lines]
 }
 
-/** The reader's prediction, and beside it what the run gave. */
+/** Shows the reader's prediction next to the result of the run. */
 function prediction({ label, of }: Asked): {
   readonly element: HTMLElement
-  /** @returns the same as a sentence */
+  /** @returns the comparison as a sentence */
   show(printed: Printed | undefined): string
 } {
   const guess = made('input', '')

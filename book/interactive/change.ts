@@ -1,16 +1,16 @@
-/** A "Change it" of the book, as the page, its worker and the book's rules all read it. */
+/** Parses a "Change it" box. The page, its worker and the book's lint rules share this code. */
 
 export interface Change {
-  /** Of the file, from the root of the repository. */
+  /** The path of the file, relative to the repository. */
   readonly path: string
-  /** Whole lines, each with its end. */
+  /** Whole lines, including their line breaks. */
   readonly before: string
   readonly after: string
 }
 
-/** What the page asks of its worker. */
+/** A request from the page to its worker. */
 export interface Order extends Change {
-  /** As it is typed in a terminal. */
+  /** The command, as typed in a terminal. */
   readonly command: string
 }
 
@@ -21,10 +21,10 @@ export interface Printed {
   readonly figure: string
 }
 
-/** A reader's mistake is a sentence. */
+/** An error in the reader's code is reported as a message. */
 export type Outcome = Printed | { readonly kind: 'stopped'; readonly why: string }
 
-/** The two commands that a change is tried by: a lesson, or the checks of a chapter on the book's node. */
+/** The commands that can test a change: a lesson, or the checks of a chapter. */
 export const COMMAND = /node scripts\/lesson\.mjs ([\w -]+)|npm run mine -- ([\d.]+) --as solution/
 
 /** @param difference whose first line names the file, `--- simulations/protocols/epidemic.ts` */

@@ -1,8 +1,8 @@
-/** Small pieces of a page: labelled sliders, buttons, and a line of text that is read out. */
+/** Page controls: labelled sliders, buttons, and a status line for screen readers. */
 
 const SVG = 'http://www.w3.org/2000/svg'
 
-/** The places of a page that ask for this figure; the printed book has all pages in one. */
+/** Returns the containers of a figure. The printed book has all chapters on one page. */
 export function placesFor(figure: string): HTMLElement[] {
   const places = [...document.querySelectorAll<HTMLElement>(`.play[data-figure="${figure}"]`)]
   for (const place of places) place.replaceChildren()
@@ -34,7 +34,7 @@ export interface Slider {
   readonly value: number
 }
 
-/** @param onChange is called with every step of the hand */
+/** @param onChange called continuously while the slider is dragged */
 export function slider(
   label: string,
   range: {
@@ -80,7 +80,7 @@ export function button(label: string, act: () => void): HTMLButtonElement {
   return element
 }
 
-/** @param elements that stand side by side */
+/** @param elements are laid out in a row */
 export function row(...elements: readonly HTMLElement[]): HTMLElement {
   const element = document.createElement('div')
   element.className = 'controls'
@@ -90,7 +90,7 @@ export function row(...elements: readonly HTMLElement[]): HTMLElement {
 
 export interface Said {
   readonly element: HTMLElement
-  /** @param aloud for what is read out to those who do not see it */
+  /** @param aloud the text for screen readers */
   say(text: string, aloud?: boolean): void
 }
 

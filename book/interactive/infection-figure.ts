@@ -1,5 +1,5 @@
 /**
- * An infection to start and to disturb: the protocols of chapter 3 in the simulator, at one round per
+ * An interactive epidemic: the protocols of chapter 3 in the simulator, at one round per
  * second of real time.
  */
 import type { CustomProtocolNode } from '../../simulations/custom/custom-node.js'
@@ -32,7 +32,7 @@ class Infection {
   private readonly picture = drawing(SIZE, SIZE, LABEL)
   private readonly words = said()
   private readonly lines = shape('g', {})
-  /** One a node. */
+  /** One per node. */
   private readonly dots: readonly SVGElement[]
   private readonly fanOut
   private readonly loss
@@ -64,7 +64,7 @@ class Infection {
       row(
         button('Start an infection', () => this.start()),
         button('Kill a third', () => this.kill()),
-        button('Begin anew', () => this.reset()),
+        button('Reset', () => this.reset()),
       ),
       row(this.fanOut.element, this.loss.element, ways),
     )
@@ -90,12 +90,12 @@ class Infection {
     this.kernel = this.fresh()
     this.informed.clear()
     this.paint()
-    this.words.say('Nobody knows anything yet.')
+    this.words.say('No node has the rumor yet.')
   }
 
   private start(): void {
     if (this.running !== undefined) return
-    // Another infection starts afresh, but the dead stay dead.
+    // A new rumor starts from scratch, but dead nodes stay dead.
     const dead = this.kernel.hosts.filter(({ node }) => node === undefined)
     this.reset()
     for (const { name } of dead) this.kernel.crash(this.kernel.host(name))
@@ -140,7 +140,7 @@ class Infection {
     })
   }
 
-  /** A line for each message while it matters: red ones carry the rumor. */
+  /** Draws a line for each recent message. Red lines carry the rumor. */
   private sent({ from, to, bytes }: SentMessage<CustomProtocolNode>): void {
     const target = this.kernel.network.at(to)
     if (still.matches || target === undefined || this.running === undefined) return

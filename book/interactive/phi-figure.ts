@@ -1,4 +1,4 @@
-/** A phi curve to play with: the detector of the agents, fed by heartbeats that the sliders describe. */
+/** An interactive phi curve: the agents' detector, fed with heartbeats that the sliders describe. */
 import {
   END,
   phiCurve,

@@ -1,4 +1,4 @@
-/** Runs a change beside the page, in a worker that can be ended whatever the reader has typed. */
+/** Runs a change in a worker, which can be terminated whatever the reader has typed. */
 import type { Order, Outcome } from './change.js'
 
 declare global {
@@ -8,7 +8,7 @@ declare global {
 /** Set by mdBook. */
 declare const path_to_root: string
 
-/** Seconds: many times what the slowest change of the book takes. */
+/** In seconds; many times what the slowest change of the book takes. */
 const LIMIT = 90
 
 const MISSING =
@@ -17,7 +17,7 @@ const LATE = `No end after ${LIMIT} s, so the run was stopped. Does your change 
 
 let address: string | undefined
 
-/** A page from the disk may neither fetch a file nor start one as a worker, but it may load a script. */
+/** A page opened from disk cannot fetch a file or start it as a worker, but it can load a script. */
 function loaded(): Promise<string | undefined> {
   if (address !== undefined) return Promise.resolve(address)
   return new Promise((resolve) => {
@@ -32,7 +32,7 @@ function loaded(): Promise<string | undefined> {
   })
 }
 
-/** @param signal by which the reader stops it */
+/** @param signal lets the reader stop the run */
 export async function outcomeOf(order: Order, signal: AbortSignal): Promise<Outcome> {
   let worker: Worker | undefined
   let timer: ReturnType<typeof setTimeout> | undefined

@@ -80,7 +80,7 @@ export const electionLesson = defineLesson(
           `${values.nodes} nodes, messages take ${minDelay} to ${values.delay} ms,`,
           `${values.trials} leaders die for each row. Milliseconds without a leader; never: not in 12 s.`,
         ],
-        [['patience', 'median', '95 %', 'worst', 'split votes'], ...rows],
+        [['timeout', 'median', '95 %', 'worst', 'split votes'], ...rows],
       ),
       measures: Object.fromEntries(
         JITTERS_MS.flatMap((jitter, i) => [

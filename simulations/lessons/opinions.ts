@@ -118,7 +118,7 @@ function plotObserverViews(
     rows,
     marks: [
       { x: CUT_AT_MS / 1000, label: 'cut' },
-      ...(cut > 0 ? [{ x: (CUT_AT_MS + cut) / 1000, label: 'mended' }] : []),
+      ...(cut > 0 ? [{ x: (CUT_AT_MS + cut) / 1000, label: 'healed' }] : []),
       { x: CRASH_AT_MS / 1000, label: 'death' },
     ],
   })

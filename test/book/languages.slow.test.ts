@@ -125,7 +125,7 @@ describe('an external program used as a course part', () => {
   )
 
   test('times out once if it hangs, and is not run again', () => {
-    const PartClass = createScriptPart('exec sleep 600', { patience: 200 })
+    const PartClass = createScriptPart('exec sleep 600', { stepTimeout: 200 })
     expect(() => new PartClass(createStart())).toThrow(
       /silent for 0.2 s. End each step .* and flush/,
     )

@@ -158,15 +158,15 @@ function differences({ supersedes }: typeof solution): string[] {
 }
 
 const isTotalOrder: Check = {
-  promise: 'of two different updates, exactly one outranks the other',
-  question: 'If neither outranks the other, which one do two nodes end up with?',
+  promise: 'of two different updates, exactly one supersedes the other',
+  question: 'If neither supersedes the other, which one do two nodes end up with?',
   shipped: false,
   run: (subject) => {
     const file = written(subject)
     let pairs = 0
     const reflexive = everything.find((each) => file.supersedes(each, each))
     if (reflexive !== undefined)
-      return { ok: false, saw: `${formatUpdate(reflexive)} outranks itself` }
+      return { ok: false, saw: `${formatUpdate(reflexive)} supersedes itself` }
     for (const [i, a] of everything.entries())
       for (const b of everything.slice(i + 1)) {
         if (textOf(new Map([['', a]])) === textOf(new Map([['', b]]))) continue
@@ -174,7 +174,7 @@ const isTotalOrder: Check = {
         if (there === back)
           return {
             ok: false,
-            saw: `${formatUpdate(a)} and ${formatUpdate(b)}: ${there ? 'each outranks the other' : 'neither does'}`,
+            saw: `${formatUpdate(a)} and ${formatUpdate(b)}: ${there ? 'each supersedes the other' : 'neither does'}`,
           }
         pairs++
       }
@@ -209,7 +209,7 @@ export const chapter = chapterOf<typeof solution>({
       }),
     },
     {
-      bug: 'an update outranks itself',
+      bug: 'an update supersedes itself',
       breaks: 'of two different updates',
       plant: (file) => ({
         ...file,

@@ -69,7 +69,7 @@ function checkQuorumPairs(
             pairs++
             if ([...readers].some((node) => acks.has(node))) continue
             const move = `${replicas.old.join('')} to ${replicas.new.join('')}`
-            const has = [...acks].join(' and ') || 'nobody'
+            const has = [...acks].join(' and ') || 'no node'
             return `${move}: written in "${write.name}" to ${has}, read in "${read.name}" from ${[...readers].join(' and ')}`
           }
       }
@@ -93,7 +93,7 @@ function deriveReferenceStages(): Table {
     const { epoch, moves } = held.record
     const hosts = [n1, n2, n3, n4].map(({ hostId }) => hostId)
     const made = computePlan(held, {
-      requests: changes.map((wish) => createChangeRequest(n1.hostId, epoch, 0, wish)),
+      requests: changes.map((change) => createChangeRequest(n1.hostId, epoch, 0, change)),
       applied: hosts.map((hostId) => [hostId, epoch]),
       streamed: moves.flatMap(({ id }) => hosts.map((hostId) => [id, hostId] as const)),
     })
@@ -109,8 +109,8 @@ function deriveReferenceStages(): Table {
     replication,
   })
   const records = [before]
-  const wish = { kind: 'replace', hostId: n3.hostId, by: n4, loseData: false } as const
-  for (let held = after(before, wish); ; held = after(held)) {
+  const change = { kind: 'replace', hostId: n3.hostId, by: n4, loseData: false } as const
+  for (let held = after(before, change); ; held = after(held)) {
     records.push(held)
     if (held.record.moves.length === 0) break
   }
@@ -188,7 +188,7 @@ const fromOldToNew: Check = {
   run: ({ file }) => {
     const { stages } = file('stages') as typeof solution
     const ends = [stages[0], stages.at(-1)].map((stage) =>
-      stage === undefined ? 'nobody' : [...stage.writes, stage.reads].join(' '),
+      stage === undefined ? 'no node' : [...stage.writes, stage.reads].join(' '),
     )
     const saw = `${stages.length} stages`
     return { ok: ends.join() === 'old old,new new', saw }

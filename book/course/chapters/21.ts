@@ -56,13 +56,13 @@ function counting(ring: solution.RingEntry[], steps: { left: number }): solution
 }
 
 /** Fails at the first key whose replicas differ from the reference's. */
-function compared(subject: Subject, seed: number, racks: number, mostCopies: number): Verdict {
+function compared(subject: Subject, seed: number, racks: number, maxReplicationFactor: number): Verdict {
   const { tokenOf, ringOf, replicasOf } = written(subject)
   const random = Random.from(seed)
   for (let topology = 0; topology < TOPOLOGIES; topology++) {
     const members = membersOf(random, racks)
-    const copies = random.int(mostCopies) + 1
-    const theirs = new Placement(shippedRing(members), networkTopologyStrategy({ dc1: copies }))
+    const replicationFactor = random.int(maxReplicationFactor) + 1
+    const theirs = new Placement(shippedRing(members), networkTopologyStrategy({ dc1: replicationFactor }))
     const ring = ringOf(members)
     const steps = { left: 0 }
     const watched = counting(ring, steps)
@@ -73,7 +73,7 @@ function compared(subject: Subject, seed: number, racks: number, mostCopies: num
       const place = isOnToken ? random.pick(random.pick(members).tokens) : tokenOf(key)
       steps.left = 10_000
       const [mine, wanted] = [
-        replicasOf(watched, place, copies).join(' '),
+        replicasOf(watched, place, replicationFactor).join(' '),
         theirs
           .replicasOf(shippedToken(place))
           .map(({ id }) => id)
@@ -81,7 +81,7 @@ function compared(subject: Subject, seed: number, racks: number, mostCopies: num
       ]
       if (mine === wanted) continue
       const where = isOnToken ? `a key exactly at the token ${place}` : key
-      const size = `nodes ${members.length}, replication factor ${copies}`
+      const size = `nodes ${members.length}, replication factor ${replicationFactor}`
       return {
         ok: false,
         saw: `${where} maps to ${mine === '' ? 'no node' : mine}, but in the reference to ${wanted} (${size})`,
@@ -144,9 +144,9 @@ export const chapter = chapterOf<typeof solution>({
       breaks: 'each key has the same replicas',
       plant: (file) => ({
         ...file,
-        replicasOf: (ring: readonly solution.RingEntry[], place: number, copies: number) => {
-          const found = new Set(file.replicasOf(ring, place, copies))
-          for (let i = 0; found.size < copies; i++) found.add(ring[i % ring.length]?.name ?? '')
+        replicasOf: (ring: readonly solution.RingEntry[], place: number, replicationFactor: number) => {
+          const found = new Set(file.replicasOf(ring, place, replicationFactor))
+          for (let i = 0; found.size < replicationFactor; i++) found.add(ring[i % ring.length]?.name ?? '')
           return [...found]
         },
       }),
@@ -165,8 +165,8 @@ export const chapter = chapterOf<typeof solution>({
       breaks: 'each key has the same owner',
       plant: (file) => ({
         ...file,
-        replicasOf: (ring: readonly solution.RingEntry[], place: number, copies: number) =>
-          file.replicasOf(ring, place + 1, copies),
+        replicasOf: (ring: readonly solution.RingEntry[], place: number, replicationFactor: number) =>
+          file.replicasOf(ring, place + 1, replicationFactor),
       }),
     },
     {
@@ -174,11 +174,11 @@ export const chapter = chapterOf<typeof solution>({
       breaks: 'each key has the same replicas',
       plant: (file) => ({
         ...file,
-        replicasOf: (ring: readonly solution.RingEntry[], place: number, copies: number) =>
+        replicasOf: (ring: readonly solution.RingEntry[], place: number, replicationFactor: number) =>
           file.replicasOf(
             ring.map((post) => ({ ...post, rack: '' })),
             place,
-            copies,
+            replicationFactor,
           ),
       }),
     },

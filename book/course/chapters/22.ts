@@ -20,8 +20,8 @@ const DRAWS = 10
 const written = ({ file }: Subject): typeof solution => file('balance') as typeof solution
 
 /** The imbalance at a replication factor: the fullest node's share divided by the mean. */
-const imbalanceOf = (ring: Ring, copies = 1): number =>
-  getImbalance(getPlacement(ring, simpleStrategy(copies)))
+const imbalanceOf = (ring: Ring, replicationFactor = 1): number =>
+  getImbalance(getPlacement(ring, simpleStrategy(replicationFactor)))
 
 const shown = (ratio: number): string => ratio.toFixed(2)
 
@@ -73,9 +73,9 @@ const joins: Check = {
     const ratios = rings.map((members) => imbalanceOf(shippedRing(members)))
     const worst = Math.max(...ratios)
     const last = shippedRing(rings.at(-1) ?? [])
-    const copies = `${shown(imbalanceOf(last, 3))} with three replicas, and in the reference ${shown(imbalanceOf(getReferenceRing(), 3))}`
+    const replicated = `${shown(imbalanceOf(last, 3))} with three replicas, and in the reference ${shown(imbalanceOf(getReferenceRing(), 3))}`
     const when = worst > 1.1 ? ` when n${ratios.indexOf(worst) + 1} has joined` : ''
-    return { ok: worst <= 1.1, saw: `${shown(worst)} at most${when}; ${copies}` }
+    return { ok: worst <= 1.1, saw: `${shown(worst)} at most${when}; ${replicated}` }
   },
 }
 

@@ -1,11 +1,11 @@
-/** Agrees on the next ring: one ballot (Paxos) an epoch, voted on by the members of the last ring. */
+/** Agrees on the next ring by one Paxos instance per epoch. The current members are the voters. */
 import { NEVER, type Address, type Millis } from '../../../src/base/machine.js'
 import type { Random } from '../../../src/base/random.js'
 import { Part, type Start } from '../given/node.js'
 
 interface Vote {
   readonly epoch: number
-  /** No lower ballot counts any more. */
+  /** The acceptor rejects lower ballots. */
   readonly promised: number
   /** The ballot in which it accepted `members`, or 0. */
   readonly accepted: number
@@ -20,11 +20,11 @@ export class Ballot extends Part {
   protected readonly self: Address
   protected readonly random: Random
   protected ring = { epoch: 0, members: '' }
-  /** What this node would like the next ring to be. */
+  /** The ring that this node wants to propose. */
   protected wish = ''
-  /** The voter's: survives a crash. */
+  /** The acceptor's state, which is durable. */
   private vote: Vote
-  /** The proposer's: may be forgotten. */
+  /** The proposer's state, which a crash may lose. */
   protected ballot = 0
   private readonly yes = new Set<Address>()
   private value = { accepted: 0, members: '' }
@@ -44,20 +44,20 @@ export class Ballot extends Part {
     if (word === 'change') [this.wish, this.wakeAt] = [members, now]
   }
 
-  /** Asks for promises; again after a while, in a higher ballot, if nothing comes of it. */
+  /** Sends Prepare requests, and retries with a higher ballot after a timeout. */
   override due(now: Millis): void {
     const { place } = this
     const isIdle = this.wish === '' || place < 0
     this.wakeAt = isIdle ? NEVER : now + this.random.between(300, 900)
     if (isIdle) return
-    // Rounds of a hundred ballots: no two members ever use the same one.
+    // Each round has a hundred ballots, so that no two members use the same one.
     const round = Math.floor(Math.max(this.ballot, this.vote.promised) / 100) + 1
     this.ballot = round * 100 + place
     this.yes.clear()
     this.value = { accepted: 0, members: this.wish }
     this.vote = { ...this.vote, promised: this.ballot }
     const [epoch, ballot] = [this.ring.epoch + 1, this.ballot]
-    // Its own promise first: after a restart it must not use this ballot for another wish.
+    // The local promise comes first, so that a restarted node cannot reuse this ballot.
     this.keep(() => {
       for (const voter of this.voters) this.send(voter, 'promise?', epoch, ballot)
     })
@@ -83,7 +83,7 @@ export class Ballot extends Part {
     if (word === 'accepted') this.accepted(from)
   }
 
-  /** A vote must be on the disk before anybody hears of it. */
+  /** A vote must be durable before it is sent. */
   protected keep(then: () => void): void {
     this.save('vote', JSON.stringify(this.vote), then)
   }
@@ -91,10 +91,10 @@ export class Ballot extends Part {
   protected adopt(epoch: number, members: string): void {
     if (epoch <= this.ring.epoch) return
     this.ring = { epoch, members }
-    // It was a wish for this epoch: whoever still has one looks at the new ring first.
+    // The proposal was for the previous epoch, and may be obsolete now.
     this.wish = ''
     this.vote = unused(epoch + 1)
-    // On the disk first: other parts act by it, and must not fall back behind it.
+    // Persist first, because other modules act on the ring and must never see it go back.
     this.save('ring', JSON.stringify(this.ring), () => this.tell({ kind: 'ring', epoch, members }))
   }
 
@@ -103,7 +103,7 @@ export class Ballot extends Part {
   }
 
   private promised(from: Address, accepted: number, members: string): void {
-    // What may have been chosen already must be chosen again.
+    // A value that may already be chosen must be proposed again.
     if (accepted > this.value.accepted) this.value = { accepted, members }
     if (!this.isMajority(from)) return
     this.yes.clear()
@@ -120,7 +120,7 @@ export class Ballot extends Part {
     for (const voter of voters) this.showRing(voter)
   }
 
-  /** With this one, and not before. */
+  /** Whether this response completes a majority. */
   private isMajority(from: Address): boolean {
     return this.yes.add(from).size === Math.floor(this.voters.length / 2) + 1
   }

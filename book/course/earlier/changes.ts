@@ -1,4 +1,4 @@
-/** The operator's door: a change that can be asked for twice, tried dry, followed and refused. */
+/** The admin API for ring changes, with idempotent requests, dry runs, progress and rejections. */
 import { NEVER, type Address, type Millis } from '../../../src/base/machine.js'
 import { rejection, type AdminRequest, type Rejection, type NodeStatus } from '../given/change.js'
 import { Part, type Start, type NodeEvent } from '../given/node.js'
@@ -8,9 +8,9 @@ import { replicasOf, ringOf } from '../solution/ring.js'
 import type { Rows } from './rows.js'
 
 const FIELDS = ['node', 'to', 'seen', 'dry']
-const [TICK, PATIENCE] = [500, 10_000]
+const [TICK, REQUEST_TIMEOUT] = [500, 10_000]
 
-/** The share of all keys that get a copy on a node that had none: asked at a thousand places. */
+/** The fraction of keys that get a new replica, sampled at a thousand positions. */
 export function movedBetween(before: Ring, after: Ring): number {
   const [old, next] = [ringOf(before.members), ringOf(after.members)]
   const places = Array.from({ length: 1000 }, (_, i) => (i * 2 ** 32) / 1000)
@@ -30,9 +30,9 @@ interface Open {
 export class Changes extends Part {
   protected readonly self: Address
   protected readonly rows: Rows
-  /** Whom this node has heard of. */
+  /** The nodes that this node knows. */
   protected readonly known: Set<Address>
-  /** What was asked for here and is not so yet, by node. */
+  /** The pending requests that this node has received, by the node that they concern. */
   private readonly open = new Map<Address, Open>()
 
   constructor({ self, peers }: Start, rows: Rows) {
@@ -42,8 +42,8 @@ export class Changes extends Part {
     this.known = new Set([self, ...peers])
   }
 
-  override noticed(told: NodeEvent): void {
-    if (told.kind === 'fact') this.known.add(told.of)
+  override noticed(event: NodeEvent): void {
+    if (event.kind === 'fact') this.known.add(event.of)
   }
 
   override command(words: readonly string[], now: Millis): void {
@@ -68,7 +68,7 @@ export class Changes extends Part {
     if (!this.known.has(node))
       return rejection(
         'node.unknown',
-        `Nobody here knows ${node}.`,
+        `${node} is not a known node.`,
         'Start it, or look for a typing error.',
       )
     const standing = this.standingOf(node)
@@ -76,22 +76,22 @@ export class Changes extends Part {
     if (to === undefined || (to === standing.is && !this.open.has(node))) return standing
     if (to !== standing.is && seen !== standing.seen)
       return rejection('change.overtaken', `Change ${standing.seen} came since.`, 'Look again.')
-    const wish = standing.seen - (standing.seen % 2) + (to === 'in' ? 2 : 3)
-    const next = nextRing(this.rows.ring, new Map([[node, wish]])) ?? this.rows.ring
+    const number = standing.seen - (standing.seen % 2) + (to === 'in' ? 2 : 3)
+    const next = nextRing(this.rows.ring, new Map([[node, number]])) ?? this.rows.ring
     if (to === 'out' && next.members.length < 3)
       return rejection(
         'ring.small',
-        'A row would have fewer than three copies.',
+        'A row would have fewer than three replicas.',
         'Add a node first.',
       )
     const plan = { members: next.members.length, moved: movedBetween(this.rows.ring, next) }
     if (dry === true) return { ...standing, plan }
-    this.open.set(node, { to, seen, until: now + PATIENCE })
+    this.open.set(node, { to, seen, until: now + REQUEST_TIMEOUT })
     this.wakeAt = now
     return standing
   }
 
-  /** The node itself has to wish for it. Until its number has changed, it may not have heard. */
+  /** The node must publish the request itself. It is resent until the node's number changes. */
   override due(now: Millis): void {
     for (const [node, { to, seen, until }] of this.open)
       if (now >= until || this.standingOf(node).seen !== seen) this.open.delete(node)
@@ -99,7 +99,7 @@ export class Changes extends Part {
     this.wakeAt = this.open.size > 0 ? now + TICK : NEVER
   }
 
-  /** What comes twice or late was asked of another ring. */
+  /** Ignores duplicated and late requests, which refer to an earlier ring. */
   override receive(_from: Address, [to, seen]: readonly string[], now: Millis): void {
     if (Number(seen) !== this.standingOf(this.self).seen) return
     this.pass('ballot', [to === 'in' ? 'join' : 'leave'], now)

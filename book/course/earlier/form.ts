@@ -1,6 +1,6 @@
 /**
- * A `mine/` that was begun while `Moving` extended `Joining` and that extended `Ballot`. It is checked as it is,
- * and `take` goes on in its form, by the files of this folder.
+ * Supports a `mine/` folder in the legacy layout, in which `Moving` extends `Joining`, which extends
+ * `Ballot`. It is checked as it is, and `take` continues it with the files of this folder.
  */
 import type { Chapter, ChapterPart } from '../chapter.js'
 import { Ballot } from './ballot.js'
@@ -8,13 +8,13 @@ import { Joining } from './joining.js'
 import { Moving } from './moving.js'
 
 /**
- * They fit each other, and not those of the same names in `solution/`. A reader's folder may hold
- * older copies of some, so the methods and types that they share keep their names.
+ * These files are incompatible with those of the same names in `solution/`. A reader may have
+ * older versions of some, so the methods and types that they share keep their names.
  */
 export const FILES: readonly string[] =
   'ballot joining rows streaming moving repair lease recovery changes upgrade'.split(' ')
 
-/** Each takes the place of the one before. */
+/** Each module replaces the previous one. */
 const PARTS: Readonly<Record<string, ChapterPart>> = {
   ballot: {
     name: 'ballot',

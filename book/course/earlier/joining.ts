@@ -1,36 +1,36 @@
-/** Lets many join and leave at once: wishes are facts, and all compute the same next ring from them. */
+/** Concurrent joins and leaves: requests are gossiped, and all nodes compute the same next ring. */
 import type { Address, Millis } from '../../../src/base/machine.js'
 import type { Start, NodeEvent } from '../given/node.js'
 import { dealt, ringAt, type Ring } from '../given/ring.js'
 import { rebalance, tokensFor } from '../solution/balance.js'
 import { Ballot } from './ballot.js'
 
-/** Even: to be in; odd: to be out. The larger number is the later wish. */
+/** Each node's latest request: even to join, odd to leave. A later request has a higher number. */
 export type Wishes = ReadonlyMap<Address, number>
 
-/** The ring with all open wishes granted; undefined where none is open. */
-export function nextRing(ring: Ring, wishes: Wishes): Ring | undefined {
+/** Returns the ring with all pending requests applied; undefined if none is pending. */
+export function nextRing(ring: Ring, requests: Wishes): Ring | undefined {
   const isIn = (who: Address): boolean => ring.members.some(({ name }) => name === who)
   const open = [...wishes].filter(
-    ([who, wish]) => wish > (ring.granted[who] ?? 0) && isIn(who) === (wish % 2 === 1),
+    ([who, request]) => request > (ring.granted[who] ?? 0) && isIn(who) === (request % 2 === 1),
   )
   const wanted = new Map(open.sort(([a], [b]) => (a < b ? -1 : 1)))
   const stay = ring.members.filter(({ name }) => !wanted.has(name))
   if (wanted.size === 0 || stay.length === 0) return undefined
   let members = stay.length < ring.members.length ? rebalance(stay) : stay
-  for (const [name, wish] of wanted)
-    if (wish % 2 === 0) members = [...members, { name, rack: '', tokens: tokensFor(members) }]
+  for (const [name, request] of wanted)
+    if (request % 2 === 0) members = [...members, { name, rack: '', tokens: tokensFor(members) }]
   const granted = { ...ring.granted, ...Object.fromEntries(wanted) }
   return { members, granted, old: ring.members, stage: -1 }
 }
 
 export class Joining extends Ballot {
   protected readonly wishes = new Map<Address, number>()
-  /** `this.ring.members`, read. */
+  /** The parsed form of `this.ring.members`. */
   protected plan: Ring
-  /** What it has published in this life. */
+  /** The metadata that this node has published since it started. */
   private readonly published = new Map<string, number>()
-  /** Who knows the latest ring. */
+  /** The peer with the highest known epoch. */
   private ahead = { who: '', epoch: 0 }
 
   constructor(start: Start) {
@@ -51,20 +51,20 @@ export class Joining extends Ballot {
     if (word !== 'join' && word !== 'leave') return
     const granted = this.plan.granted[who] ?? 0
     const last = Math.max(this.wishes.get(who) ?? 0, granted)
-    // Whoever has an open wish of its own speaks for itself.
+    // A node's own pending request takes precedence.
     if (who !== this.self && last > granted) return
-    // It is wished for already.
+    // The same change has already been requested.
     if (last > 0 && (last % 2 === 1) === (word === 'leave')) return
-    const wish = last - (last % 2) + (word === 'join' ? 2 : 3)
-    this.wishes.set(who, wish)
-    if (who === this.self) this.save('wish', String(wish))
+    const request = last - (last % 2) + (word === 'join' ? 2 : 3)
+    this.wishes.set(who, request)
+    if (who === this.self) this.save('wish', String(request))
   }
 
-  override noticed(told: NodeEvent): void {
-    if (told.kind !== 'fact') return
-    const [who, value] = [told.of, Number(told.value)]
-    if (told.key === 'wish') this.wishes.set(who, Math.max(value, this.wishes.get(who) ?? 0))
-    if (told.key === 'ring' && value > this.ahead.epoch) this.ahead = { who, epoch: value }
+  override noticed(event: NodeEvent): void {
+    if (event.kind !== 'fact') return
+    const [who, value] = [event.of, Number(event.value)]
+    if (event.key === 'wish') this.wishes.set(who, Math.max(value, this.wishes.get(who) ?? 0))
+    if (event.key === 'ring' && value > this.ahead.epoch) this.ahead = { who, epoch: value }
   }
 
   override due(now: Millis): void {
@@ -81,7 +81,7 @@ export class Joining extends Ballot {
     return nextRing(this.plan, this.wishes)
   }
 
-  /** The ring to begin with, on the way to this one. */
+  /** Returns the first ring of the transition to `next`. */
   protected toward(next: Ring): Ring {
     return { ...next, old: this.plan.members }
   }
@@ -95,7 +95,7 @@ export class Joining extends Ballot {
     return this.plan.members.map(({ name }) => name)
   }
 
-  /** All members know the ring, and three are enough to speak of it; at first three of those before. */
+  /** The nodes that gossip the epoch: three members of the old ring, and three of the new. */
   protected get speakers(): readonly Address[] {
     const { old, members } = this.plan
     return [...old.slice(0, 3), ...members.slice(0, 3)].map(({ name }) => name)

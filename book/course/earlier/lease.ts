@@ -1,16 +1,16 @@
-/** One leader at a time: a lease from a majority of voters, and a token that the shard checks. */
+/** Elects one leader at a time, with a lease from a majority of voters and a fencing token. */
 import type { Address, Millis } from '../../../src/base/machine.js'
 import type { Random } from '../../../src/base/random.js'
 import { Part, type Start } from '../given/node.js'
 import type { Rows } from './rows.js'
 
-/** What only the leader may change. It has no clock and knows no leader, only tokens. */
+/** A value that only the leader may change. It checks fencing tokens, and needs no clock. */
 export class Shard {
   private value = 0
-  /** Kept with the value, wherever that is kept. */
+  /** The highest fencing token so far. It is stored with the value. */
   private newest = 0
 
-  /** Undefined: refused. */
+  /** Returns undefined if the token is rejected. */
   read(token: number): number | undefined {
     return this.admits(token) ? this.value : undefined
   }
@@ -28,14 +28,14 @@ export class Shard {
   }
 }
 
-/** The shard that is led: whoever keeps this key votes. */
+/** The replicas of this key are the voters. */
 const SHARD = 'shard'
-/** How long a vote serves a leader, from the moment at which it asked for it. */
+/** How long a vote is valid for the leader, counted from its request. */
 const LEASE = 3000
-/** How long a voter keeps its word: more, since its clock may run faster than the leader's. */
+/** How long a vote binds the voter. This is longer, because its clock may run faster. */
 const WORD = LEASE * 1.05
 /** How long a candidate waits for a majority. */
-const PATIENCE = 300
+const ELECTION_TIMEOUT = 300
 /** Each epoch has its own range of fencing tokens, above those of all earlier epochs. */
 const TOKENS_PER_EPOCH = 1_000_000
 
@@ -44,19 +44,19 @@ export class Lease extends Part {
   private readonly random: Random
   protected readonly rows: Rows
 
-  /** The voter's: its last vote, the highest token of all its votes, and until when it votes for no other. */
+  /** The voter's state: its last vote, the highest token that it voted for, and the expiry. */
   protected voted = { token: 0, by: '', highest: 0 }
   private boundUntil: Millis
   /** After a ring change, no leader is elected until the leases of earlier voters have expired. */
   private grace = { epoch: 0, end: -Infinity }
 
-  /** The candidate's: the last token that it used, and until when that is good. */
+  /** The candidate's state: its last token, and the expiry of that token. */
   private token = 0
   private until: Millis = 0
   private state: 'looks' | 'asks' | 'leads' = 'looks'
-  /** Voters that are bound to nobody, with the highest token that each knows. */
+  /** Voters that are free to vote, with the highest token that each knows. */
   private readonly free = new Map<Address, number>()
-  /** Voters that said yes, with the time at which they were asked. */
+  /** Voters that granted their vote, with the time of the request. */
   private readonly votes = new Map<Address, Millis>()
 
   constructor({ self, random, disk, now }: Start, rows: Rows) {
@@ -68,7 +68,7 @@ export class Lease extends Part {
     if (voted !== undefined) this.voted = JSON.parse(voted) as typeof this.voted
     // It may have voted just before it stopped.
     this.boundUntil = voted === undefined ? now : now + this.word
-    this.wakeAt = now + random.between(1, PATIENCE)
+    this.wakeAt = now + random.between(1, ELECTION_TIMEOUT)
   }
 
   override due(now: Millis): void {
@@ -76,8 +76,8 @@ export class Lease extends Part {
     if (this.state === 'leads') this.tell({ kind: 'stops', token: this.token })
     this.state = 'looks'
     this.free.clear()
-    this.wakeAt = now + this.random.between(PATIENCE, 2 * PATIENCE)
-    // A voter that is bound knows that somebody leads.
+    this.wakeAt = now + this.random.between(ELECTION_TIMEOUT, 2 * ELECTION_TIMEOUT)
+    // A bound voter knows that there is a leader.
     if (this.voters.has(this.self) && now >= this.boundUntil)
       for (const voter of this.voters) this.send(voter, 'free?', this.rows.epoch)
   }
@@ -85,7 +85,7 @@ export class Lease extends Part {
   override receive(from: Address, words: readonly string[], now: Millis): void {
     const [word, epoch, first, second, state] = words
     const [token, asked] = [Number(first), Number(second)]
-    // By another ring others vote.
+    // Another ring has other voters.
     if (Number(epoch) !== this.rows.epoch) return
     if (this.grace.epoch !== this.rows.epoch)
       this.grace = { epoch: this.rows.epoch, end: now + this.word }
@@ -101,7 +101,7 @@ export class Lease extends Part {
     if (word === 'yes' && token === this.token) this.count(from, asked, now)
   }
 
-  /** As a voter. A node that leads already is joined by those who had voted for another. */
+  /** Handles a vote request. Voters that supported another candidate accept an elected leader. */
   private vote(from: Address, token: number, asked: Millis, isLed: boolean, now: Millis): void {
     const { highest } = this.voted
     const isNew = now >= this.boundUntil && (this.joins(isLed) || token > highest)
@@ -118,16 +118,16 @@ export class Lease extends Part {
     return isLed
   }
 
-  /** To ask again by the same token renews a lease. */
+  /** A request with the same token renews the lease. */
   protected isAgain(token: number, from: Address): boolean {
     return token === this.voted.token && from === this.voted.by
   }
 
-  /** As a candidate, with a token above all that a majority knows. */
+  /** Campaigns with a token above all that a majority knows. */
   private stand(now: Millis): void {
     this.token = Math.max(this.token, this.rows.epoch * TOKENS_PER_EPOCH, ...this.free.values()) + 1
     this.state = 'asks'
-    this.until = now + PATIENCE
+    this.until = now + ELECTION_TIMEOUT
     this.votes.clear()
     this.ask(now)
   }
@@ -138,7 +138,7 @@ export class Lease extends Part {
     for (const voter of this.voters) this.send(voter, 'vote?', epoch, this.token, now, this.state)
   }
 
-  /** It leads as long as a majority is bound to it. */
+  /** The node leads as long as a majority is bound to it. */
   private count(from: Address, asked: Millis, now: Millis): void {
     if (this.state === 'looks') return
     this.votes.set(from, Math.max(asked, this.votes.get(from) ?? 0))
@@ -154,12 +154,12 @@ export class Lease extends Part {
     this.state = 'leads'
   }
 
-  /** Nobody is elected by answers that come too late. */
+  /** Responses that arrive too late elect no leader. */
   protected isOver(until: Millis, now: Millis): boolean {
     return until <= now
   }
 
-  /** For so long a voter votes for nobody else. */
+  /** Until then, the voter supports no other candidate. */
   protected get word(): Millis {
     return WORD
   }

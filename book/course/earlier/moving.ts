@@ -1,31 +1,31 @@
-/** A ring changes in stages: the next one begins when all that it counts on have reached this one. */
+/** Changes the ring in stages. A stage begins once the nodes that it relies on have completed the last. */
 import type { Address, Millis } from '../../../src/base/machine.js'
 import type { Ring } from '../given/ring.js'
 import { Joining, nextRing, type Wishes } from './joining.js'
 import { stages } from '../solution/stages.js'
 
-/** The first stage on the way to other members. While the old copies are read, a move may begin anew. */
+/** Returns the first stage of a move. A move may restart while reads still go to the old replicas. */
 export function beginMove(ring: Ring, next: Ring): Ring {
   if (ring.stage === -1) return { ...next, old: ring.members, stage: 1 }
   return stages[ring.stage]?.copies === true ? { ...next, old: ring.old, stage: 1 } : ring
 }
 
-/** What follows on a ring, of which some have done all that its stage asks; undefined: nothing yet. */
-export function nextStep(ring: Ring, wishes: Wishes, done: ReadonlySet<Address>): Ring | undefined {
-  const copies = stages.at(ring.stage)?.copies === true
-  const next = ring.stage === -1 || copies ? nextRing(ring, wishes) : undefined
+/** Returns the next ring, given the nodes that have completed the stage; undefined to keep waiting. */
+export function nextStep(ring: Ring, requests: Wishes, done: ReadonlySet<Address>): Ring | undefined {
+  const isStreaming = stages.at(ring.stage)?.copies === true
+  const next = ring.stage === -1 || isStreaming ? nextRing(ring, requests) : undefined
   if (next !== undefined) return beginMove(ring, next)
   if (ring.stage === -1) return undefined
-  const missing = (copies ? ring.members : ring.old).filter(({ name }) => !done.has(name))
-  if (missing.length > (copies ? 0 : 1)) return undefined
+  const missing = (isStreaming ? ring.members : ring.old).filter(({ name }) => !done.has(name))
+  if (missing.length > (isStreaming ? 0 : 1)) return undefined
   const isLast = ring.stage + 2 === stages.length
   return isLast ? { ...ring, old: [], stage: -1 } : { ...ring, stage: ring.stage + 1 }
 }
 
 export class Moving extends Joining {
-  /** For which ring this node has copied all rows. */
+  /** The epoch for which this node has streamed all rows. */
   private copied = -1
-  /** Who has done what this stage asks; the speakers know. */
+  /** The nodes that have completed this stage. Only the speakers receive their reports. */
   private readonly done = new Set<Address>()
 
   override command(words: readonly string[], now: Millis): void {

@@ -1,18 +1,18 @@
-/** Has a member put out that has been dead for long, and comes back after it was put out itself. */
+/** Removes members that have been down for long, and rejoins after this node was removed. */
 import type { Address, Millis } from '../../../src/base/machine.js'
 import { Part, type Start, type NodeEvent } from '../given/node.js'
 import type { Rows } from './rows.js'
 
-/** A short absence changes nothing: to copy all rows of a node is expensive. */
-const PATIENCE = 20_000
+/** A short absence changes nothing, because streaming all rows of a node is expensive. */
+const REMOVAL_DELAY = 20_000
 const TICK = 1000
 
 export class Recovery extends Part {
   private readonly self: Address
   private readonly rows: Rows
-  /** Since when each is called down; 0 until the next tick. */
+  /** When each peer was marked down; 0 until the next tick. */
   private readonly down = new Map<Address, Millis>()
-  /** Whom each member has missed for long, by its own word. */
+  /** The peers that each member reports as down for long. */
   private readonly voices = new Map<Address, readonly Address[]>()
   private said = ''
   protected wantsIn = true
@@ -24,13 +24,13 @@ export class Recovery extends Part {
     this.wakeAt = now + TICK
   }
 
-  override noticed(told: NodeEvent): void {
-    if (told.kind === 'up') this.down.delete(told.peer)
-    if (told.kind === 'down') this.down.set(told.peer, 0)
-    if (told.kind !== 'fact') return
-    if (told.key === 'missed') this.voices.set(told.of, told.value.split(','))
-    // Who has left on purpose stays out.
-    if (told.key === 'wish' && told.of === this.self) this.wantsIn = Number(told.value) % 2 === 0
+  override noticed(event: NodeEvent): void {
+    if (event.kind === 'up') this.down.delete(event.peer)
+    if (event.kind === 'down') this.down.set(event.peer, 0)
+    if (event.kind !== 'fact') return
+    if (event.key === 'missed') this.voices.set(event.of, event.value.split(','))
+    // A node that left on purpose does not rejoin.
+    if (event.key === 'wish' && event.of === this.self) this.wantsIn = Number(event.value) % 2 === 0
   }
 
   override due(now: Millis): void {
@@ -39,7 +39,7 @@ export class Recovery extends Part {
     const isPutOut = (granted[this.self] ?? 0) % 2 === 1
     if (isPutOut && this.wantsIn) this.pass('ballot', ['join'], now)
     for (const [peer, since] of this.down) if (since === 0) this.down.set(peer, now)
-    const gone = [...this.down].flatMap(([peer, since]) => (now - since < PATIENCE ? [] : [peer]))
+    const gone = [...this.down].flatMap(([peer, since]) => (now - since < REMOVAL_DELAY ? [] : [peer]))
     const text = gone.sort().join(',')
     if (text !== this.said) this.pass('facts', ['publish', 'missed', text], now)
     this.said = text

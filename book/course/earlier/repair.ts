@@ -1,4 +1,4 @@
-/** What the dead missed: hints for what is remembered, a tree of hashes for the rest. */
+/** Repairs missed writes: by hinted handoff where there are hints, and by a Merkle tree otherwise. */
 import type { Address, Millis } from '../../../src/base/machine.js'
 import { Part, type Start, type NodeEvent } from '../given/node.js'
 import { isNewer, packed, rowsIn, unpacked, type Row } from '../given/row.js'
@@ -17,12 +17,12 @@ function hash(text: string): number {
   return sum >>> 0
 }
 
-/** Where a key hangs in the tree: its way from the root, digit by digit. */
+/** The path of a key in the tree, one digit per level. */
 function wayTo(key: string): string {
   return hash(key).toString(16).padStart(8, '0')
 }
 
-/** One number for each branch behind a way: copies with the same rows have the same numbers. */
+/** Returns a hash for each branch below a path. Replicas with the same rows have the same hashes. */
 function hashesOf(rows: readonly Row[], way: string): number[] {
   const sums = DIGITS.map(() => 0)
   for (const { key, value, time } of rows) {
@@ -33,13 +33,13 @@ function hashesOf(rows: readonly Row[], way: string): number[] {
 }
 
 const TICK = 1000
-/** Keys remembered for each copy: what it missed beyond that the tree finds. */
+/** The maximum number of hints per replica. The tree finds what a replica missed beyond them. */
 const HINTS = 100
 
 export class Repair extends Part {
   private readonly self: Address
   protected readonly rows: Rows
-  /** Keys of rows that a copy has missed. */
+  /** The keys of the rows that each replica has missed. */
   private readonly hints = new Map<Address, Set<string>>()
   private turn = 0
 
@@ -50,13 +50,13 @@ export class Repair extends Part {
     this.wakeAt = now + random.between(0, TICK)
   }
 
-  /** `look ID KEY`: what this one copy has. */
+  /** `look ID KEY` reads the local replica only. */
   override command([, id = '', key = '']: readonly string[]): void {
     this.tell({ kind: 'read', id, value: this.rows.rows.get(key)?.value ?? '' })
   }
 
   override noticed(told: NodeEvent): void {
-    // Who wrote a row for a client may be no copy of it, and has nothing to give.
+    // A coordinator need not be a replica of the row, and then has nothing to hand off.
     if (told.kind !== 'missed' || !this.rows.rows.has(told.key)) return
     const keys = this.hints.get(told.copy) ?? new Set()
     if (keys.size < HINTS) this.hints.set(told.copy, keys.add(told.key))
@@ -68,7 +68,7 @@ export class Repair extends Part {
     const others = this.rows.ring.members.filter(({ name }) => name !== this.self)
     const other = others[this.turn++ % others.length]?.name ?? this.self
     const sums = this.sumsOf(other, '')
-    // While rows move, copies differ anyway.
+    // While rows move, replicas differ anyway.
     if (this.rows.ring.stage === -1 && sums.some((sum) => sum > 0))
       this.send(
         other,
@@ -80,7 +80,7 @@ export class Repair extends Part {
   override receive(from: Address, [what, first = '', ...words]: readonly string[]): void {
     if (what === 'row') this.rows.keep(unpacked(first), () => this.send(from, 'kept', first))
     if (what === 'kept') {
-      // Whoever answers is there again: it is given the next one at once.
+      // A replica that responds is back, so it gets the next hint at once.
       if (this.hints.get(from)?.delete(unpacked(first).key) === true) this.remind(from)
     }
     if (what === 'same?') {
@@ -91,14 +91,14 @@ export class Repair extends Part {
     if (what === 'leaf') this.exchange(from, first, rowsIn(words[0] ?? ''))
   }
 
-  /** Gives a copy one row that it has missed; whoever is away takes none. */
+  /** Sends a replica one row that it has missed. */
   private remind(copy: Address): void {
     const [key = ''] = this.hints.get(copy) ?? []
     const row = this.rows.rows.get(key)
     if (row !== undefined) this.send(copy, 'row', packed(row))
   }
 
-  /** Opens the branches that differ, and no others. */
+  /** Descends only into the branches that differ. */
   protected compare(from: Address, way: string, theirs: readonly number[]): void {
     const ours = this.sumsOf(from, way)
     for (const [i, digit] of DIGITS.entries()) {
@@ -110,7 +110,7 @@ export class Repair extends Part {
     }
   }
 
-  /** Takes what is newer there, and gives what is newer here. */
+  /** Exchanges the newer versions in both directions. */
   private exchange(from: Address, way: string, theirs: readonly Row[]): void {
     for (const row of this.behind(from, way)) {
       const other = theirs.find(({ key }) => key === row.key)
@@ -119,12 +119,12 @@ export class Repair extends Part {
     for (const row of theirs) this.rows.keep(row)
   }
 
-  /** One number for each branch behind this way. */
+  /** Returns a hash for each branch below this path. */
   protected sumsOf(other: Address, way: string): number[] {
     return hashesOf(this.behind(other, way), way)
   }
 
-  /** The rows of a branch that both keep. */
+  /** The rows of a branch that both nodes replicate. */
   protected behind(other: Address, way: string): Row[] {
     return [...this.rows.rows.values()].filter(({ key }) => {
       const keepers = this.rows.keepersOf(key).new

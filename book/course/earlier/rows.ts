@@ -1,4 +1,4 @@
-/** Rows in three copies: a majority of them answers, and none acts by another ring than the client's. */
+/** Stores rows on three replicas. A request needs a majority that uses the coordinator's ring. */
 import { NEVER, type Address, type Millis } from '../../../src/base/machine.js'
 import { Part, type Start, type NodeEvent } from '../given/node.js'
 import { ringAt, type Ring } from '../given/ring.js'
@@ -6,7 +6,7 @@ import { isNewer, packed, unpacked, unwritten, type Row } from '../given/row.js'
 import { replicasOf, ringOf, tokenOf, type RingEntry } from '../solution/ring.js'
 import { isWritten, stages, type Replicas, type Stage } from '../solution/stages.js'
 
-const [COPIES, TICK, PATIENCE] = [3, 200, 3000]
+const [REPLICATION_FACTOR, TICK, REQUEST_TIMEOUT] = [3, 200, 3000]
 const AFTER: Stage = { name: 'after', writes: ['new'], reads: 'new', copies: false }
 
 interface Request {
@@ -15,19 +15,19 @@ interface Request {
   what: 'read' | 'write'
   row: Row
   readonly until: Millis
-  /** What each copy has answered by this ring. */
+  /** Each replica's response under the current ring. */
   readonly answers: Map<Address, Row>
   isTold: boolean
 }
 
 export class Rows extends Part {
-  /** What this node keeps, by key. */
+  /** The rows that this node stores, by key. */
   readonly rows = new Map<string, Row>()
-  /** The ring by which it acts: chapters 26 to 29 look at it too. */
+  /** The ring that this node uses. Chapters 26 to 29 read it too. */
   epoch = 0
   ring!: Ring
   private posts: readonly RingEntry[][] = []
-  /** As computed for this ring. */
+  /** A cache for the current ring. */
   private readonly keepers = new Map<string, Replicas>()
   private readonly requests = new Map<string, Request>()
 
@@ -39,30 +39,30 @@ export class Rows extends Part {
       if (name.startsWith('row ')) this.rows.set(name.slice(4), unpacked(text))
   }
 
-  /** The copies of a key, before the move and after it. */
+  /** The replicas of a key, before the move and after it. */
   keepersOf(key: string): Replicas {
     const known = this.keepers.get(key)
     if (known !== undefined) return known
     const place = tokenOf(key)
-    const [old, after] = this.posts.map((posts) => replicasOf(posts, place, COPIES))
+    const [old, after] = this.posts.map((posts) => replicasOf(posts, place, REPLICATION_FACTOR))
     const found = { old: old ?? [], new: after ?? [] }
     this.keepers.set(key, found)
     return found
   }
 
-  /** Whom a request of a key is sent to, in this stage. */
+  /** The replicas that receive a request in the current stage. */
   copiesFor(what: string, key: string): ReadonlySet<Address> {
     const keepers = this.keepersOf(key)
     return new Set(this.stageFor(what).writes.flatMap((which) => keepers[which]))
   }
 
-  /** Whether enough of them have answered. */
+  /** Whether enough replicas have responded. */
   isEnough(what: string, key: string, answered: ReadonlySet<Address>): boolean {
     return isWritten(this.stageFor(what), this.keepersOf(key), answered)
   }
 
-  override noticed(told: NodeEvent): void {
-    if (told.kind === 'ring') this.follow(told.epoch, JSON.parse(told.members) as Ring)
+  override noticed(event: NodeEvent): void {
+    if (event.kind === 'ring') this.follow(event.epoch, JSON.parse(event.members) as Ring)
   }
 
   override command([what = '', id = '', key = '', ...words]: readonly string[], now: Millis): void {
@@ -70,7 +70,7 @@ export class Rows extends Part {
       isWrite: what === 'write',
       what: 'read',
       row: { key, value: words.join(' '), time: 0 },
-      until: now + PATIENCE,
+      until: now + REQUEST_TIMEOUT,
       answers: new Map(),
       isTold: false,
     }
@@ -97,13 +97,13 @@ export class Rows extends Part {
     if (what === 'ack') this.count(from, id, 'write', row)
   }
 
-  /** Keeps the newer version. @param then called once that is on the disk */
+  /** Stores the newer version. @param then called once that is durable */
   keep(row: Row, then?: () => void): void {
     if (isNewer(row, this.rows.get(row.key))) this.rows.set(row.key, row)
     this.save(`row ${row.key}`, packed(this.rows.get(row.key)), then)
   }
 
-  /** The fence: who acts by another ring is shown this one, and asks again. */
+  /** The epoch check: a sender with another ring is sent this one, and retries. */
   protected isFenced(epoch: number): boolean {
     return epoch !== this.epoch
   }
@@ -113,7 +113,7 @@ export class Rows extends Part {
     this.ring = ring
     this.posts = [ring.old, ring.members].map(ringOf)
     this.keepers.clear()
-    // Answers by another ring do not count in this one.
+    // Responses under another ring do not count.
     for (const { answers } of this.requests.values()) answers.clear()
   }
 
@@ -143,13 +143,13 @@ export class Rows extends Part {
     return answers.reduce((a, b) => (isNewer(b, a) ? b : a))
   }
 
-  /** What the table of chapter 15 says of a request: a read, too, waits for a majority. */
+  /** The replica sets in which a request needs a majority, by the table of chapter 15. */
   private stageFor(what: string): Stage {
     const stage = stages.at(this.ring.stage) ?? AFTER
     return what === 'read' ? { ...stage, writes: [stage.reads] } : stage
   }
 
-  /** Of a row that counts, some copies may know nothing. */
+  /** Some replicas may have missed an acknowledged write. */
   private end(id: string, { what, row, answers, isTold }: Request): void {
     this.requests.delete(id)
     if (!isTold) return this.tell({ kind: 'failed', id })

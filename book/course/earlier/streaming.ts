@@ -1,4 +1,4 @@
-/** When the ring has changed, each node fetches the rows that it is to keep from now on. */
+/** After a ring change, each node fetches the rows that it now replicates. */
 import { NEVER, type Address, type Millis } from '../../../src/base/machine.js'
 import { Part, type Start, type NodeEvent } from '../given/node.js'
 import { packed, rowsIn, type Row } from '../given/row.js'
@@ -11,7 +11,7 @@ const PAGE = 50
 
 export class Streaming extends Part {
   protected readonly rows: Rows
-  /** For which ring it copies, and how far it is with each member of the ring before. */
+  /** The epoch for which this node streams, and its progress with each member of the old ring. */
   private epoch = -1
   private readonly after = new Map<Address, string>()
 
@@ -30,7 +30,7 @@ export class Streaming extends Part {
     if (epoch !== this.epoch) {
       this.epoch = epoch
       this.after.clear()
-      // A later stage of the same move has nothing new to copy.
+      // A later stage of the same move has nothing new to stream.
       if (ring.stage === -1 || stages[ring.stage]?.copies === true)
         for (const { name } of ring.old) this.after.set(name, '')
       if (this.after.size === 0) this.finish(now)
@@ -60,7 +60,7 @@ export class Streaming extends Part {
     this.save('copied', epoch, () => this.pass('ballot', ['copied', epoch], now))
   }
 
-  /** The next rows that a member keeps from now on, and did not before. */
+  /** Returns the next rows that a member gains in this move. */
   private pageFor(member: Address, after: string): Row[] {
     const its = [...this.rows.rows.values()].filter(
       ({ key }) => key > after && this.isNewTo(member, key),
@@ -77,7 +77,7 @@ export class Streaming extends Part {
     return page.length < PAGE
   }
 
-  /** Of the three copies of a row two have been asked, even if one member is dead. */
+  /** Two of a row's three replicas have been read, even if one member is dead. */
   protected isEnough(): boolean {
     return this.after.size <= 1
   }

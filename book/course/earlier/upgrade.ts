@@ -1,4 +1,4 @@
-/** What a node says of itself, and how a cluster gets a new program by it while clients write. */
+/** Node metrics, and a rolling upgrade that uses them while clients write. */
 import { NEVER, type Address, type Millis } from '../../../src/base/machine.js'
 import type { Metrics, UpgradeAction, ObservedNode } from '../given/metrics.js'
 import { Part, type Start, type NodeEvent } from '../given/node.js'
@@ -8,7 +8,7 @@ export class Monitor extends Part {
   protected readonly rows: Rows
   private readonly program: number
   private readonly down = new Set<Address>()
-  /** What each node understands, by its own word. */
+  /** The version that each node has published. */
   protected readonly speaks = new Map<Address, number>()
   private counts = { leads: false, answered: 0, failed: 0 }
 
@@ -16,7 +16,7 @@ export class Monitor extends Part {
     super()
     this.rows = rows
     this.program = program
-    // A program of yesterday does not know this word, so it says nothing.
+    // The old version does not know this command, and publishes nothing.
     if (program > 1) this.wakeAt = now
   }
 
@@ -25,14 +25,14 @@ export class Monitor extends Part {
     this.pass('facts', ['publish', 'speaks', String(this.program)], now)
   }
 
-  override noticed(told: NodeEvent): void {
+  override noticed(event: NodeEvent): void {
     const { counts } = this
-    if (told.kind === 'down') this.down.add(told.peer)
-    if (told.kind === 'up') this.down.delete(told.peer)
-    if (told.kind === 'leads' || told.kind === 'stops') counts.leads = told.kind === 'leads'
-    if (told.kind === 'acked' || told.kind === 'read') counts.answered++
-    if (told.kind === 'failed') counts.failed++
-    if (told.kind === 'fact' && told.key === 'speaks') this.speaks.set(told.of, Number(told.value))
+    if (event.kind === 'down') this.down.add(event.peer)
+    if (event.kind === 'up') this.down.delete(event.peer)
+    if (event.kind === 'leads' || event.kind === 'stops') counts.leads = event.kind === 'leads'
+    if (event.kind === 'acked' || event.kind === 'read') counts.answered++
+    if (event.kind === 'failed') counts.failed++
+    if (event.kind === 'fact' && event.key === 'speaks') this.speaks.set(event.of, Number(event.value))
   }
 
   override command(): void {
@@ -47,24 +47,24 @@ export class Monitor extends Part {
     this.tell({ kind: 'answer', text: JSON.stringify(metrics) })
   }
 
-  /** Other parts ask this before they send something new. Whoever has said nothing is old. */
+  /** Modules check this before they send a new message. A node that publishes nothing is old. */
   get level(): number {
     return Math.min(...this.rows.ring.members.map(({ name }) => this.speaks.get(name) ?? 1))
   }
 }
 
-/** A request lives for three seconds. */
-const PATIENCE = 3000
+/** A request times out after three seconds. */
+const REQUEST_TIMEOUT = 3000
 
-/** What to do next, so that all nodes run program 2 in the end; undefined: nothing now. */
+/** Returns the next step of the upgrade to version 2; undefined to wait. */
 export function nextAction(nodes: readonly ObservedNode[]): UpgradeAction | undefined {
   const isWell = nodes.every(({ metrics }) => metrics?.isWhole === true && !metrics.moving)
   const isWorse = nodes.some(({ metrics }) => metrics?.program === 2 && metrics.failed > 0)
   if (!isWell || isWorse) return undefined
   const old = nodes.filter(({ metrics }) => metrics?.program === 1)
   const [next] = old.filter(({ drained }) => drained !== undefined)
-  if (next !== undefined) return (next.drained ?? 0) < PATIENCE ? undefined : { replace: next.name }
-  // The leader last: with each new one the shard stands still for some seconds.
+  if (next !== undefined) return (next.drained ?? 0) < REQUEST_TIMEOUT ? undefined : { replace: next.name }
+  // The leader is last, because each election makes the shard unavailable for some seconds.
   const first = old.find(({ metrics }) => metrics?.leads === false) ?? old[0]
   return first && { drain: first.name }
 }

@@ -12,12 +12,12 @@ import type { Subject } from '../chapter.js'
 import type { Cluster } from '../given/cluster.js'
 import type { NodeEvent } from '../given/node.js'
 
-/** Runs somebody's code, and gives an SVG. By the numbers of chapters. */
+/** Runs the code of a chapter, and returns an SVG. Keyed by chapter number. */
 export type Figures = Readonly<
   Record<number, (subject: Subject, seed: number) => string | Promise<string>>
 >
 
-/** From here on a lane is in this state, one of those of the figure; undefined: empty. */
+/** A lane is in this state from this time on; undefined leaves it empty. */
 export interface Turn {
   readonly at: number
   readonly state: string | undefined
@@ -29,7 +29,7 @@ export interface Lanes {
   readonly states: readonly string[]
   readonly lanes: readonly (readonly [name: string, turns: readonly Turn[]])[]
   readonly to: number
-  /** What the axis counts; or the names of its columns, each of width 1. */
+  /** The label of the axis, or the names of its columns, each of width 1. */
   readonly axis: string | readonly string[]
   readonly marks?: Plot['marks']
 }
@@ -84,7 +84,7 @@ export function lanes({ title, states, lanes: all, to, axis, marks = [] }: Lanes
   return renderSvgFrame(title, WIDTH, height, [...keys, ...bands, ...uprights, ...below])
 }
 
-/** From 0, with at most six round steps. */
+/** Returns an axis from 0, with at most six round steps. */
 function axisTo(label: string, most: number): Axis {
   const steps = [0.5, 1, 2, 5, 10, 20, 50, 100, 200, 500, 1000, 2000, 5000]
   const step = steps.find((each) => each * 6 >= most) ?? Math.ceil(most / 6)
@@ -109,7 +109,7 @@ export function curves(
   return renderLessonPlot({ title, x, y, series, marks })
 }
 
-/** How many of these times have come, second by second. */
+/** The cumulative number of these times, second by second. */
 export function counted(name: string, times: readonly Millis[], from: Millis, to: Millis): Series {
   const points = times
     .toSorted((a, b) => a - b)
@@ -117,7 +117,7 @@ export function counted(name: string, times: readonly Millis[], from: Millis, to
   return { name, as: 'steps', points: [[0, 0], ...points, [(to - from) / 1000, points.length]] }
 }
 
-/** What one node told, as turns in seconds since `from`; `first` holds before. */
+/** Converts a node's events to state changes, in seconds since `from`. `first` is the initial state. */
 export function turnsOf(
   { told }: Cluster,
   name: string,
@@ -132,7 +132,7 @@ export function turnsOf(
   return [{ ...first, at: -Infinity }, ...turns]
 }
 
-/** When a node leads, and by which number. */
+/** When a node leads, and with which fencing token. */
 export function reigns(nodes: Cluster, name: string, word: string): Turn[] {
   return turnsOf(nodes, name, 0, { state: undefined }, (event) => {
     if (event.kind === 'leads') return { state: 'leads', label: `${word} ${event.token}` }

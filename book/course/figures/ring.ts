@@ -18,14 +18,14 @@ const AROUND = 'position on the ring, in per cent'
 function rangesOf(
   { file }: Subject,
   members: readonly ring.Member[],
-  copies: number,
+  replicationFactor: number,
   stateOf: (keepers: string[]) => string | undefined,
 ): Turn[] {
   const { ringOf, replicasOf } = file('ring') as typeof ring
   const posts = ringOf(members)
   return [-1, ...posts.map(({ token }) => token)].map((token) => ({
     at: (token / 2 ** 32) * 100,
-    state: stateOf(replicasOf(posts, token + 1, copies)),
+    state: stateOf(replicasOf(posts, token + 1, replicationFactor)),
   }))
 }
 
@@ -161,15 +161,15 @@ export const ofRing: Figures = {
 
   23.1: (subject) => {
     const { nextRing } = subject.file('plan') as typeof plan
-    const wishes: [string, ChangeRequest][] = [
+    const requests: [string, ChangeRequest][] = [
       ['n2', { to: 'out', number: 1 }],
       ['n5', { to: 'in', number: 1 }],
     ]
     const last = firstRing(['n1', 'n2', 'n3', 'n4'])
     const rings = {
       last,
-      'n2, n5': nextRing(last, new Map(wishes)),
-      'n5, n2': nextRing(last, new Map(wishes.toReversed())),
+      'n2, n5': nextRing(last, new Map(requests)),
+      'n5, n2': nextRing(last, new Map(requests.toReversed())),
     }
     return lanes({
       title: 'n2 leaves and n5 joins: the next ring does not depend on the order of the requests',

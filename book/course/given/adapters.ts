@@ -13,7 +13,7 @@ import { parseInteger, parseRing } from './protocol.js'
 interface RingFile {
   readonly tokenOf: (key: string) => Token
   readonly ringOf: (members: readonly Member[]) => RingEntry[]
-  readonly replicasOf: (ring: readonly RingEntry[], position: Token, copies: number) => string[]
+  readonly replicasOf: (ring: readonly RingEntry[], position: Token, replicationFactor: number) => string[]
 }
 
 /** Returns the exports of `mine/ring.ts`. */
@@ -28,9 +28,9 @@ export function ringProgram(recipe: Recipe): RingFile {
       const words = members.flatMap(({ name, rack, tokens }) => [name, rack, tokens.join(',')])
       return running.call(['ring', ...words], '`return TOKEN NAME RACK...`', parseEntries)
     },
-    replicasOf: (ring, position, copies) => {
+    replicasOf: (ring, position, replicationFactor) => {
       const words = ring.flatMap(({ token, name, rack }) => [token, name, rack])
-      return running.call(['replicas', position, copies, ...words], '`return NAME...`', (names) => [
+      return running.call(['replicas', position, replicationFactor, ...words], '`return NAME...`', (names) => [
         ...names,
       ])
     },

@@ -17,7 +17,7 @@ export interface Watched {
   readonly cwd: string
   readonly input: number
   readonly output: number
-  readonly patience: Millis
+  readonly stepTimeout: Millis
   /** Of the process while it runs, else 0. */
   readonly pid: Int32Array
   /** Another number in each wait for the process, and 0 between them. */
@@ -43,13 +43,13 @@ export class Pipes {
   private readonly decoder = new StringDecoder('utf8')
   private text = ''
 
-  constructor(words: readonly string[], cwd: string, patience: Millis) {
+  constructor(words: readonly string[], cwd: string, stepTimeout: Millis) {
     const [input, to] = pipe()
     const [from, output] = pipe()
     this.to = to
     this.from = from
     const { pid, waiting } = this
-    const workerData: Watched = { words, cwd, input, output, patience, pid, waiting }
+    const workerData: Watched = { words, cwd, input, output, stepTimeout, pid, waiting }
     const options = { workerData, execArgv: [], trackUnmanagedFds: false }
     new Worker(new URL('watch.mjs', import.meta.url), options).unref()
   }

@@ -28,7 +28,7 @@ export interface Recipe {
   readonly build?: string
   readonly run: string
   /** The timeout for one step. */
-  readonly patience?: Millis
+  readonly stepTimeout?: Millis
 }
 
 /** A wrapped module: an instance in chapter 19, or a factory in chapter 20. */
@@ -152,8 +152,8 @@ class ProgramProcess {
   /** Writes a line and reads the response. After any error, the process is not used again. */
   private exchange<T>(line: string, readResponse: (pipes: Pipes) => T): T {
     if (this.silence !== undefined) throw this.silence
-    const { run, folder, patience = STEP_TIMEOUT_MS } = this.recipe
-    const pipes = (this.pipes ??= new Pipes(wordsOf(run), resolve(ROOT, folder), patience))
+    const { run, folder, stepTimeout = STEP_TIMEOUT_MS } = this.recipe
+    const pipes = (this.pipes ??= new Pipes(wordsOf(run), resolve(ROOT, folder), stepTimeout))
     started.add(this)
     try {
       pipes.write(line)
@@ -207,7 +207,7 @@ class ProgramProcess {
   }
 
   private without(line: string, { why, detail }: NoLine): Mistake {
-    const { run, folder, patience = STEP_TIMEOUT_MS } = this.recipe
+    const { run, folder, stepTimeout = STEP_TIMEOUT_MS } = this.recipe
     if (why === 'absent')
       return new Crash(
         `\`${run}\` cannot be started in ${folder} (${detail}). Install it, or correct \`run\` in the module's file in mine/.`,
@@ -223,7 +223,7 @@ class ProgramProcess {
     }
     const advice =
       'End each step with a line `done`, or each call with `return`, and flush; if it does, look for a loop.'
-    this.silence = new Crash(this.describe(line, `was silent for ${patience / 1000} s. ${advice}`))
+    this.silence = new Crash(this.describe(line, `was silent for ${stepTimeout / 1000} s. ${advice}`))
     return this.silence
   }
 }

@@ -8,7 +8,7 @@ import { workerData } from 'node:worker_threads'
 
 const LOOK = 100
 
-const { words, cwd, input, output, patience, pid, waiting } =
+const { words, cwd, input, output, stepTimeout, pid, waiting } =
   /** @type {import('./pipes.js').Watched} */ (workerData)
 
 const child = spawn(words[0] ?? '', words.slice(1), { cwd, stdio: [input, output, 2] })
@@ -21,12 +21,12 @@ const looking = setInterval(() => {
   const now = Atomics.load(waiting, 0)
   waited = now !== 0 && now === seen ? waited + LOOK : 0
   seen = now
-  if (waited >= patience) child.kill('SIGKILL')
+  if (waited >= stepTimeout) child.kill('SIGKILL')
 }, LOOK)
 
 child.on('error', (error) => last(`absent ${error.message}`))
 child.on('exit', (code, signal) =>
-  last(waited >= patience ? 'silent' : `ended ${signal ?? `status ${code}`}`),
+  last(waited >= stepTimeout ? 'silent' : `ended ${signal ?? `status ${code}`}`),
 )
 
 /** @param {string} how */
@@ -36,7 +36,7 @@ function last(how) {
   try {
     writeSync(output, `\0${how}\n`)
   } catch {
-    // Nobody listens any more.
+    // The parent has exited.
   }
   closeSync(output)
 }

@@ -30,11 +30,11 @@ export function ringOf(_members: readonly Member[]): RingEntry[] {
   return []
 }
 
-/** Returns the replicas of a position, primary first. `copies` is the replication factor. */
+/** Returns the replicas of a position, primary first. */
 export function replicasOf(
   _ring: readonly RingEntry[],
   _position: Token,
-  _copies: number,
+  _replicationFactor: number,
 ): string[] {
   // 3. Start at the first token at or after the position, wrapping around.
   // 4. Walk clockwise, and take each node at most once, until there are enough.

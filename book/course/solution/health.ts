@@ -14,7 +14,7 @@ const MAX_ISOLATION_MS = 20_000
 /** How long the clock stays stopped after a silence, so that refutations can arrive. */
 const REFUTATION_GRACE_MS = 3000
 
-// ANCHOR: patience
+// ANCHOR: timeout
 /**
  * Returns the length of silence at which phi reaches PHI. With random arrivals at a mean interval
  * of `gap`, a silence longer than t has the probability e^(-t / gap).
@@ -22,7 +22,7 @@ const REFUTATION_GRACE_MS = 3000
 function silenceTimeout(gap: Millis): Millis {
   return PHI * Math.LN10 * gap
 }
-// ANCHOR_END: patience
+// ANCHOR_END: timeout
 
 // ANCHOR: health
 export class LocalHealth extends Part {

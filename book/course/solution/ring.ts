@@ -39,16 +39,16 @@ export function ringOf(members: readonly Member[]): RingEntry[] {
 }
 
 // ANCHOR: replicas
-/** Returns the replicas of a position, primary first. `copies` is the replication factor. */
-export function replicasOf(ring: readonly RingEntry[], position: Token, copies: number): string[] {
+/** Returns the replicas of a position, primary first. */
+export function replicasOf(ring: readonly RingEntry[], position: Token, replicationFactor: number): string[] {
   const start = ring.findIndex(({ token }) => token >= position)
   const clockwise = start < 0 ? ring : [...ring.slice(start), ...ring.slice(0, start)]
   const racks = new Set(ring.map(({ rack }) => rack))
-  let repeats = copies - racks.size
+  let repeats = replicationFactor - racks.size
   const replicas: string[] = []
   const usedRacks = new Set<string>()
   for (const { name, rack } of clockwise) {
-    if (replicas.length === copies) break
+    if (replicas.length === replicationFactor) break
     if (replicas.includes(name)) continue
     if (usedRacks.has(rack) && repeats-- <= 0) continue
     usedRacks.add(rack)

@@ -1,11 +1,11 @@
 /**
- * A page can end its worker at any time, but a worker that runs out of memory takes the page with it. So
- * what fills the memory within seconds is counted: turns of the reader's loops, and events that wait.
+ * Stops runaway code. A page can terminate its worker, but a worker that runs out of memory crashes the
+ * page too. So this limits what fills memory within seconds: loop iterations and queued events.
  */
 import { EventHeap } from '../../../simulations/heap.js'
 
-/** Turns while the simulated clock stands still, and events in the simulator's queue. */
-const MOST = 1_000_000
+/** The limit on loop iterations without progress of virtual time, and on queued events. */
+const LIMIT = 1_000_000
 
 const ENDLESS =
   'A loop of yours has turned a million times in all, so the run was stopped. What would make it end? If it does end, the command above runs it in a terminal.'
@@ -13,31 +13,31 @@ const FLOOD =
   'A million messages and timers are waiting, so the run was stopped. Does each message cause more than one?'
 
 let turns = 0
-let tell: (why: string) => void
+let report: (why: string) => void
 
-/** Tells first: the checks of a chapter catch what is thrown, and go on. */
-function giveUp(why: string): never {
-  tell(why)
+/** Reports before it throws, because the checks of a chapter catch errors and continue. */
+function abort(why: string): never {
+  report(why)
   throw new Error(why)
 }
 
-/** Watches the queue of the simulator from now on. */
+/** Starts to monitor the simulator's event queue. */
 export function bound(stop: (why: string) => void): void {
-  tell = stop
+  report = stop
   // oxlint-disable-next-line typescript/unbound-method -- it is called with its heap
   const { pop } = EventHeap.prototype
   EventHeap.prototype.pop = function () {
     turns = 0
-    if (this.size > MOST) giveUp(FLOOD)
+    if (this.size > LIMIT) abort(FLOOD)
     return pop.call(this) as unknown
   }
 }
 
 export function turn(): void {
-  if (++turns > MOST) giveUp(ENDLESS)
+  if (++turns > LIMIT) abort(ENDLESS)
 }
 
-/** The lines with a call of `$turn` in each loop. */
+/** Inserts a call of `$turn` into each loop. */
 export function counted(lines: string): string {
   const words =
     lines.match(/\/\/.*|\/\*[^]*?\*\/|(['"`])(?:\\.|(?!\1).)*\1|\.?[\w$]+|\s+|[^]/g) ?? []

@@ -1,14 +1,14 @@
-/** The files that a reader may change travel as TypeScript, and become JavaScript in the reader's browser. */
+/** The files that a reader may change are sent as TypeScript, and compiled in the browser. */
 import { transform } from 'sucrase'
 import type { Change } from '../../interactive/change.js'
 import { counted, turn } from './bounds.js'
 
-/** What the reader typed cannot be read; the message says where. */
+/** The reader's code has a syntax error. The message gives its position. */
 export class Misspelt extends Error {}
 
 let change: Change | undefined
 
-/** Before any of these files is loaded. */
+/** Must be called before any of these files is loaded. */
 export function use(wanted: Change): void {
   change = wanted
 }
@@ -44,7 +44,7 @@ function compiled(source: string): Program {
 function changed(source: string, { before, after }: Change): Program {
   const [above = '', below = ''] = source.split(before)
   try {
-    // First as it was typed, so that a complaint is about that.
+    // Compile the original text first, so that errors refer to what the reader typed.
     compiled(above + after + below)
     return compiled(above + counted(after) + below)
   } catch (thrown) {

@@ -1,4 +1,4 @@
-/** The worker of a page: one change and one command in, what a terminal would print out. */
+/** The page's worker. It receives a change and a command, and returns the terminal output. */
 import { COMMAND, type Order, type Outcome, type Printed } from '../../interactive/change.js'
 import { bound } from './bounds.js'
 import { Misspelt, use } from './sources.js'
@@ -21,7 +21,7 @@ addEventListener('message', ({ data: order }) => {
   })
 })
 
-/** Its imports wait until the change is known. */
+/** The modules are imported only after the change has been applied. */
 async function printedBy(command: string): Promise<Printed> {
   const [, lesson, number] = COMMAND.exec(command) ?? []
   if (lesson !== undefined) {

@@ -15,11 +15,11 @@ export interface TokenOwner {
 export function replicasOf(
   ring: readonly TokenOwner[],
   range: number,
-  copies: number,
+  replicationFactor: number,
 ): TokenOwner[] {
   const taken: TokenOwner[] = []
-  let repeats = copies - new Set(ring.map(({ rack }) => rack)).size
-  for (let i = range; taken.length < copies; i++) {
+  let repeats = replicationFactor - new Set(ring.map(({ rack }) => rack)).size
+  for (let i = range; taken.length < replicationFactor; i++) {
     const next = at(ring, i % ring.length)
     if (taken.some(({ node }) => node === next.node)) continue
     if (taken.some(({ rack }) => rack === next.rack) && repeats-- <= 0) continue

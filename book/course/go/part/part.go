@@ -33,7 +33,7 @@ type Start struct {
 type Part interface {
 	// WakeAt says when Due is to be called: 0 is at once.
 	WakeAt() Millis
-	// Due is called when the deadline has passed. Set it anew, or the part is due again at once.
+	// Due is called when the deadline has passed. Set a new one, or the part is due again at once.
 	Due(out *Out, now Millis)
 	// Receive is given a message of the same part of another node.
 	Receive(out *Out, from string, words []string, now Millis)

@@ -21,8 +21,8 @@ fn ring_of(members: &[Member]) -> Vec<RingEntry> {
     Vec::new()
 }
 
-/// Returns the replicas of a position, primary first. `copies` is the replication factor.
-fn replicas_of(ring: &[RingEntry], position: Token, copies: usize) -> Vec<String> {
+/// Returns the replicas of a position, primary first. `rf` is the replication factor.
+fn replicas_of(ring: &[RingEntry], position: Token, rf: usize) -> Vec<String> {
     // 3. Start at the first token at or after the position, wrapping around.
     // 4. Walk clockwise, and take each node at most once, until there are enough.
     // 5. Skip racks that already have a replica, unless there are fewer racks than replicas.

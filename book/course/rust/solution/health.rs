@@ -19,13 +19,13 @@ const MAX_ISOLATION_MS: Millis = 20_000.0;
 /// The grace period for refutations after a silence.
 const REFUTATION_GRACE_MS: Millis = 3000.0;
 
-// ANCHOR: patience
+// ANCHOR: timeout
 /// The length of silence at which PHI is reached. With random arrivals, a silence longer than t has
 /// the probability e^(-t / gap).
 fn silence_timeout(gap: Millis) -> Millis {
     PHI * LN_10 * gap
 }
-// ANCHOR_END: patience
+// ANCHOR_END: timeout
 
 struct LocalHealth {
     inner: Inner,

@@ -30,15 +30,15 @@ fn ring_of(members: &[Member]) -> Vec<RingEntry> {
 }
 
 // ANCHOR: replicas
-/// Returns the replicas of a position, primary first. `copies` is the replication factor.
-fn replicas_of(ring: &[RingEntry], position: Token, copies: usize) -> Vec<String> {
+/// Returns the replicas of a position, primary first. `rf` is the replication factor.
+fn replicas_of(ring: &[RingEntry], position: Token, rf: usize) -> Vec<String> {
     let (before, after) = ring.split_at(ring.partition_point(|entry| entry.token < position));
     let racks: BTreeSet<_> = ring.iter().map(|entry| &entry.rack).collect();
-    let mut repeats = copies.saturating_sub(racks.len());
+    let mut repeats = rf.saturating_sub(racks.len());
     let mut replicas = Vec::new();
     let mut used_racks = BTreeSet::new();
     for RingEntry { name, rack, .. } in after.iter().chain(before) {
-        if replicas.len() == copies {
+        if replicas.len() == rf {
             break;
         }
         if replicas.contains(name) {

@@ -47,10 +47,10 @@ pub fn serve(
                     .flat_map(|entry| [entry.token.to_string(), entry.name, entry.rack])
                     .collect()
             }
-            ["call", "replicas", position, copies, ref words @ ..] => {
+            ["call", "replicas", position, rf, ref words @ ..] => {
                 let ring: Vec<_> = words.chunks(3).map(parse_entry).collect();
-                let copies = copies.parse().expect("a replication factor is a number");
-                replicas_of(&ring, parse_token(position), copies)
+                let rf = rf.parse().expect("a replication factor is a number");
+                replicas_of(&ring, parse_token(position), rf)
             }
             ref other => panic!("unknown call: {other:?}"),
         };

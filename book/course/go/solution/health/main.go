@@ -17,9 +17,9 @@ const (
 	respite = 3000   // grace period for refutations after a silence
 )
 
-// patience returns the length of silence at which phi is reached. With random arrivals, a silence
+// threshold returns the length of silence at which phi is reached. With random arrivals, a silence
 // longer than t has the probability e^(-t / gap).
-func patience(gap part.Millis) part.Millis { return phi * math.Ln10 * gap }
+func threshold(gap part.Millis) part.Millis { return phi * math.Ln10 * gap }
 
 type LocalHealth struct {
 	part.Base
@@ -71,5 +71,5 @@ func (d *LocalHealth) clock(now part.Millis) part.Millis {
 
 // doubted returns how much of the current silence is attributed to this node's isolation.
 func (d *LocalHealth) doubted(now part.Millis) part.Millis {
-	return min(most, max(0, now-d.heardAt-patience(d.gap)))
+	return min(most, max(0, now-d.heardAt-threshold(d.gap)))
 }

@@ -36,7 +36,7 @@ type probe struct {
 	relayAt, endAt part.Millis
 }
 
-var nobody = probe{relayAt: part.Never, endAt: part.Never}
+var noProbe = probe{relayAt: part.Never, endAt: part.Never}
 
 type Swim struct {
 	part.Base
@@ -63,7 +63,7 @@ func NewSwim(start part.Start) *Swim {
 		belief: belief,
 		news:   map[string]int{},
 		until:  map[string]part.Millis{},
-		probe:  nobody,
+		probe:  noProbe,
 		next:   start.Now + 1000*start.Random.Float64(),
 	}
 }
@@ -92,7 +92,7 @@ func (s *Swim) Receive(out *part.Out, from string, words []string, now part.Mill
 	case verb == "ack" && asker != s.self:
 		s.say(out, asker, "ack", subject, asker)
 	case verb == "ack" && subject == s.probe.target:
-		s.probe = nobody
+		s.probe = noProbe
 	}
 }
 
@@ -136,7 +136,7 @@ func (s *Swim) askOthers(out *part.Out) {
 
 func (s *Swim) accuse(out *part.Out, now part.Millis) {
 	target := s.probe.target
-	s.probe = nobody
+	s.probe = noProbe
 	if s.belief[target].state() == alive {
 		s.learn(out, target, s.belief[target]+1, now)
 	}
