@@ -180,7 +180,8 @@ async function joinOnce(): Promise<{ seconds: number; commits: number[]; barrier
   agents[0]?.command({ kind: 'intend', wish: { kind: 'create', name: 'shop', replication } })
   await until(() => agents.every((agent) => epochOf(agent) >= 2))
   const [commits, barriers]: [number[], number[]] = [[], []]
-  let [proposed, changed] = [0, 0]
+  let proposed = 0
+  let changed = 0
   for (const agent of agents)
     agent.subscribe(({ event }) => {
       const now = performance.now()

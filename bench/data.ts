@@ -183,8 +183,10 @@ async function measureOnce(): Promise<Record<string, number>> {
   const child = fork(scriptPath, args, { execArgv: process.execArgv })
   try {
     const report = createFigureReader(await nextMessage(child))
-    const [port, bytes] = [report('port'), report('bytes')]
-    const [write, scan] = [report('write'), report('scan')]
+    const port = report('port')
+    const bytes = report('bytes')
+    const write = report('write')
+    const scan = report('scan')
     const to = `127.0.0.1:${port}`
     const transport = await measureTransport(to)
     const memory = await watchMemory()

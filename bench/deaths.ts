@@ -35,7 +35,8 @@ const { values } = parseArgs({
 })
 /** Upper bound on the agents started in a run. Their ports lie below the ephemeral port range. */
 const MAX_AGENTS = 34
-const [FIRST_PORT, PORTS] = [20_000, 9000]
+const FIRST_PORT = 20_000
+const PORTS = 9000
 const COMMAND_TIMEOUT_MS = 240_000
 /** The ring is bootstrapped with this many agents of each build, and refilled after each change. */
 const AGENTS_PER_BUILD = 3

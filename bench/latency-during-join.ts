@@ -33,7 +33,9 @@ const { values, positionals: flags } = parseArgs({
     runs: { type: 'string', default: '3' },
   },
 })
-const [agents, rows, bytes] = [Number(values.agents), Number(values.rows), Number(values.bytes)]
+const agents = Number(values.agents)
+const rows = Number(values.rows)
+const bytes = Number(values.bytes)
 
 const WARMUP_MS = 5000
 const BASELINE_MS = 15_000

@@ -229,7 +229,8 @@ function findLongestToleratedPause(settings: Settings): number {
 function renderReport(): string {
   const sum = (pick: (row: (typeof grid)[number]) => number): number =>
     grid.reduce((total, row) => total + pick(row), 0)
-  const [plain, ours] = [sum((row) => row.plain.all), sum((row) => row.ours.all)]
+  const plain = sum((row) => row.plain.all)
+  const ours = sum((row) => row.ours.all)
   const formatPercent = (count: number): string => `${((100 * count) / plain).toFixed(2)} %`
   const formatMedian = (values: readonly number[]): string => `${median(values).toFixed(2)} s`
   const meetsTarget =

@@ -93,7 +93,8 @@ async function startPart(part: PartName): Promise<(() => Promise<void>) | undefi
   // The idle part may fail while other parts run. Its error is thrown when its result is awaited.
   void running.catch(() => undefined)
   // Wait for its clusters to start before measuring anything else.
-  if (part === 'idle-locks' && running.child.stderr !== null) await once(running.child.stderr, 'data')
+  if (part === 'idle-locks' && running.child.stderr !== null)
+    await once(running.child.stderr, 'data')
   return async () => {
     running.child.stdin?.end()
     const line = (await running).stdout.trim()

@@ -19,7 +19,8 @@ const { values } = parseArgs({
     program: { type: 'string' },
   },
 })
-const [rows, after] = [Number(values.rows), Number(values.after)]
+const rows = Number(values.rows)
+const after = Number(values.after)
 const ROWS_BEFORE_KILL = Math.floor(rows / 5)
 
 async function putRows(url: string, from: number, to: number): Promise<void> {

@@ -103,7 +103,8 @@ class Cluster {
   async disconnectLastAgent(): Promise<number> {
     const victim = this.agents.pop()
     if (victim === undefined) throw new Error('no agent is left')
-    const [since, before] = [performance.now(), this.events.length]
+    const since = performance.now()
+    const before = this.events.length
     ip('-n', this.bridgeNamespace, 'link', 'set', `to${victim.index}`, 'down')
     const downEvents = (): LoggedEvent[] =>
       this.events

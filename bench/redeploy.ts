@@ -96,7 +96,8 @@ const gaps = { timer: [] as number[], keys: [] as number[] }
 for (let round = 0; round < Number(rounds); round++)
   for (const [number, instance] of instances.entries()) {
     const wasLeader = owners.get('timer') === instance
-    ;[tickGap, slowestResponse] = [0, 0]
+    tickGap = 0
+    slowestResponse = 0
     const ended = once(instance, 'exit')
     instance.kill(signal as NodeJS.Signals)
     await ended

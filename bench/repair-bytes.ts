@@ -28,7 +28,8 @@ const { values } = parseArgs({
     changed: { type: 'string', default: '0.01' },
   },
 })
-const [rows, bytes] = [Number(values.rows), Number(values.bytes)]
+const rows = Number(values.rows)
+const bytes = Number(values.bytes)
 /** Every Nth row differs between the replicas. */
 const CHANGED_ROW_STEP = Math.round(1 / Number(values.changed))
 const WRITE_BATCH_ROWS = 20_000
@@ -124,11 +125,9 @@ try {
   for (const name of NAMES) await start(name)
   await waitForRepairIdle()
   const seconds = ((performance.now() - from) / 1000).toFixed(0)
-  const [sent, rounds, repairedRows] = [
-    await sumCounter('data_bytes_sent'),
-    await sumCounter('repair_segments'),
-    await sumCounter('repair_rows'),
-  ]
+  const sent = await sumCounter('data_bytes_sent')
+  const rounds = await sumCounter('repair_segments')
+  const repairedRows = await sumCounter('repair_rows')
   const differing = Math.ceil(rows / CHANGED_ROW_STEP)
   const maxBytes = bytes * (2 * differing + rows / 100)
   const formatMegabytes = (count: number): string => `${(count / 1e6).toFixed(2)} MB`

@@ -219,9 +219,6 @@ function renderStreaming(results: Results): string[] {
     '',
     ...(part.figures['earlierTargetMemory'] === undefined
       ? []
-      : [
-          `In another run, the target used ${mebibytes('earlierTargetMemory')}.`,
-          '',
-        ]),
+      : [`In another run, the target used ${mebibytes('earlierTargetMemory')}.`, '']),
   ]
 }

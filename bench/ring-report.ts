@@ -113,13 +113,12 @@ function buildSpeedRows({ hash, small, large, plans }: v.InferOutput<typeof Ring
   return [
     ['tokens of 16-byte keys', formatMillions(hash.own), driver, '>= 8 times', times >= 8],
     ...rateRows('owner lookups, 100 nodes x 256 tokens', ({ owners }) => owners, 5),
-    ...rateRows('replica lookups, 100 nodes x 256 tokens, RF 3, three racks', ({ lists }) => lists, 2),
-    costRow(
-      'memory of that ring, with all replica lists cached',
-      ({ kib }) => kib,
-      'KiB',
-      614,
+    ...rateRows(
+      'replica lookups, 100 nodes x 256 tokens, RF 3, three racks',
+      ({ lists }) => lists,
+      2,
     ),
+    costRow('memory of that ring, with all replica lists cached', ({ kib }) => kib, 'KiB', 614),
     costRow('build that ring', ({ build }) => build, 'ms', 5),
     costRow('add one node to it', ({ add }) => add, 'ms', 1),
     ['owner lookups, 1,000 nodes x 256 tokens', formatMillions(largeRow.owners), '', '', true],

@@ -51,9 +51,17 @@ export const rows: readonly RowPlan[] = [
   killRow(': detection by all agents', 'last', 's', { max: 0.7 }, 'median'),
   killRow(': slowest detection', 'last', 's', { max: 1 }, 'max'),
   killRow(': false positives', 'false_failed', 'events', { fewer: true }, 'sum'),
-  createRowPlan('crash of 3 of 30: detection by all agents', 'detect', detectArgs(3), 2, 'last', 's', {
-    max: 0.8,
-  }),
+  createRowPlan(
+    'crash of 3 of 30: detection by all agents',
+    'detect',
+    detectArgs(3),
+    2,
+    'last',
+    's',
+    {
+      max: 0.8,
+    },
+  ),
   createRowPlan(
     'propagation of a graceful leave, 30 agents',
     'detect',
@@ -206,7 +214,8 @@ export function formatRowValues(plan: RowPlan, values: readonly number[]): strin
   if (values.length === 0) return 'none'
   if (plan.aggregation !== 'sum') return `${formatMedianAndRange(values)} ${plan.unit}`
   const sum = aggregateValues(plan, values)
-  const [unit, runs] = [sum === 1 ? 'event' : 'events', values.length === 1 ? 'run' : 'runs']
+  const unit = sum === 1 ? 'event' : 'events'
+  const runs = values.length === 1 ? 'run' : 'runs'
   const parts = sum === 0 || values.length === 1 ? '' : ` (${values.join(', ')})`
   return `${sum} ${unit} in ${values.length} ${runs}${parts}`
 }
@@ -224,7 +233,8 @@ export function meetsRowTarget(
 ): boolean | undefined {
   if (ours.length === 0 || theirs.length === 0) return undefined
   if (failed.murmur > 0) return false
-  const [a, b] = [aggregateValues(plan, ours), aggregateValues(plan, theirs)]
+  const a = aggregateValues(plan, ours)
+  const b = aggregateValues(plan, theirs)
   if ('times' in plan.target) return a <= b * plan.target.times
   if ('max' in plan.target) return a <= plan.target.max
   return b > 0 ? a < b : a === 0

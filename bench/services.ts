@@ -20,7 +20,8 @@ const REQUESTS_PER_SECOND = 200
 /** Time for a newly started load balancer to discover the instances. */
 const DISCOVERY_WAIT_MS = 6000
 const SEED = '127.7.0.9:7946'
-const [DNS, CATALOGUE] = ['127.0.0.1:8653', '127.0.0.1:8553']
+const DNS = '127.0.0.1:8653'
+const CATALOGUE = '127.0.0.1:8553'
 
 const folder = mkdtempSync(join(tmpdir(), 'murmur-balanced-'))
 const writeTempFile = (name: string, text: string): string => {

@@ -69,7 +69,8 @@ async function measureBurst(
   try {
     await once(receiver, 'message')
     while ((await io.sockets.adapter.serverCount()) < 2) await sleep(100)
-    const [start, cpuBefore] = [performance.now(), getCpuMicros()]
+    const start = performance.now()
+    const cpuBefore = getCpuMicros()
     for (let user = 0; user < emits; user++) io.to(`user:${user}`).emit('news', { user })
     io.emit('end')
     const { received, cpu } = v.parse(Report, (await once(receiver, 'message'))[0])
@@ -85,7 +86,8 @@ async function measureBurst(
 async function runReceiver([backend, address = '', emits, spacing]: string[]): Promise<void> {
   const { io, httpServer } = await startServer(backend === 'redis' ? 'redis' : 'murmur', address)
   const { port } = v.parse(v.object({ port: v.number() }), httpServer.address())
-  let [received, cpuBefore] = [0, 0]
+  let received = 0
+  let cpuBefore = 0
   io.on('connection', async (socket) => {
     for (let user = 0; user < Number(emits); user += Number(spacing))
       await socket.join(`user:${user}`)
@@ -107,7 +109,8 @@ async function startServer(backend: Backend, peer: string) {
   const httpServer = createServer().listen(0, '127.0.0.1')
   await once(httpServer, 'listening')
   if (backend === 'redis') {
-    const [publisher, subscriber] = [new Redis({ path: peer }), new Redis({ path: peer })]
+    const publisher = new Redis({ path: peer })
+    const subscriber = new Redis({ path: peer })
     const io = new Server(httpServer, { adapter: createRedisAdapter(publisher, subscriber) })
     const close = () => io.close().then(() => Promise.all([publisher.quit(), subscriber.quit()]))
     return { io, httpServer, address: peer, close }

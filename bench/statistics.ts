@@ -11,7 +11,8 @@ export function median(values: readonly number[]): number {
 /** Formats the median, range and count, such as `3.1 (2.9-3.4, 6)`. */
 export function formatMedianAndRange(values: readonly number[], digits = 2): string {
   if (values.length === 0) return 'none'
-  const [low, high] = [Math.min(...values), Math.max(...values)]
+  const low = Math.min(...values)
+  const high = Math.max(...values)
   const [a, b, c] = [median(values), low, high].map((value) => value.toFixed(digits))
   return `${a} (${b}-${c}, ${values.length})`
 }

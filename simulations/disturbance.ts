@@ -272,7 +272,8 @@ function toNetworkFault(
       if (fault.kind === 'cut') return { kind: 'cut', ...ends }
       if (fault.kind === 'refuse') return { kind: 'refuse', ...ends, datagrams: fault.datagrams }
       if (fault.kind === 'lag') return { kind: 'lag', ...ends, by: toMicros(fault.by) }
-      const [on, off] = [toMicros(fault.on), toMicros(fault.off)]
+      const on = toMicros(fault.on)
+      const off = toMicros(fault.off)
       return { kind: 'flipflop', ...ends, on, off, since: toMicros(now) }
     }
     case 'partition': {

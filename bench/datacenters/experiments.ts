@@ -119,7 +119,8 @@ async function measureLocalQuorumDuringCut(cluster: LabCluster): Promise<LabFigu
   const calm = await writeAtRate(load, AbortSignal.timeout(LOAD_PHASE_MS))
   cutLink(2)
   const cut = await writeAtRate(load, AbortSignal.timeout(LOAD_PHASE_MS))
-  const [calmMs, cutMs] = [quantile(calm.latenciesMs, 0.99), quantile(cut.latenciesMs, 0.99)]
+  const calmMs = quantile(calm.latenciesMs, 0.99)
+  const cutMs = quantile(cut.latenciesMs, 0.99)
   return [
     {
       label: 'p99 of LOCAL_QUORUM writes during a cut, relative to before',
@@ -139,7 +140,8 @@ async function measureLocalQuorumDuringCut(cluster: LabCluster): Promise<LabFigu
 async function measureWriteBytes(cluster: LabCluster): Promise<LabFigure[]> {
   await startDatacenters(cluster, 2, 'dc1=3,dc2=3')
   const load = { agent: 'a1', level: 'LOCAL_QUORUM', writesPerSecond: 20, valueBytes: 1000 }
-  const [writingMs, trailingMs] = [3000, 1000]
+  const writingMs = 3000
+  const trailingMs = 1000
   const countIdleBytes = async (): Promise<number> => {
     const before = readLinkBytes(2)
     await sleep(writingMs + trailingMs)
@@ -172,12 +174,14 @@ async function measureWriteBytes(cluster: LabCluster): Promise<LabFigure[]> {
 
 async function measureAddingDatacenter(cluster: LabCluster): Promise<LabFigure[]> {
   await startDatacenters(cluster, 2, 'dc1=3')
-  const [rowCount, valueBytes] = [12_500, 4000]
+  const rowCount = 12_500
+  const valueBytes = 4000
   const dataBytes = rowCount * valueBytes
   const rows = await importRows('a1', 'ALL', rowCount, valueBytes)
   const alter = 'keyspace alter shop --replication dc1=3,dc2=3'
   const estimatedBytes = await readStableEstimate(cluster, alter)
-  const [bytesBefore, startedAt] = [readLinkBytes(2), performance.now()]
+  const bytesBefore = readLinkBytes(2)
+  const startedAt = performance.now()
   await cluster.run('a1', `${alter} --wait`)
   const linkBytes = readLinkBytes(2) - bytesBefore
   const seconds = (performance.now() - startedAt) / 1000

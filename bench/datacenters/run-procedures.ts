@@ -35,7 +35,8 @@ process.exit(0)
 /** Runs a procedure while dc1 takes writes, then reads every row that was ever acknowledged. */
 async function runUnderLoad(procedure: () => Promise<void>): Promise<void> {
   const { name } = procedure
-  const [startedAt, failedBefore] = [performance.now(), failedWrites]
+  const startedAt = performance.now()
+  const failedBefore = failedWrites
   await writeDuring('a2', 'LOCAL_QUORUM', procedure)
   await cluster.waitUntilSettled()
   assert.deepEqual(await findLostRows('a3', 'EACH_QUORUM', acknowledged), [], name)

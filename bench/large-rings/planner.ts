@@ -100,7 +100,9 @@ function advance({ plan }: Planner, parent: EncodedRecord, requests: readonly Ch
 function measureGrowth(planner: Planner, headStart: number) {
   const first = createRing(100, planner.level)
   const joins = createJoins(100, 100, planner.level)
-  let [ring, rounds, streamed] = [first, 0, 0]
+  let ring = first
+  let rounds = 0
+  let streamed = 0
   for (; ring.record.members.length < 200; rounds++) {
     ring = advance(planner, ring, rounds === 0 && headStart > 0 ? joins.slice(0, headStart) : joins)
     for (const move of ring.record.moves)

@@ -55,7 +55,8 @@ import type { Message, MessageBody } from '../../src/gossip/wire/message.js'
 import { RESTART_DOWNTIME_MS } from './plan.js'
 
 export const CLUSTER = 'size'
-const [AGENT_HOST, AGENT_PORT] = ['127.72.200.1', 7000]
+const AGENT_HOST = '127.72.200.1'
+const AGENT_PORT = 7000
 export const AGENT_ADDRESS: Address = `${AGENT_HOST}:${AGENT_PORT}`
 const PORT = 7946
 const TOKENS = 16

@@ -20,7 +20,8 @@ const HEAP_SHRINK_WAIT_MS: Millis = 45_000
 
 const API = '127.72.200.1:7001'
 /** The first metrics scrapes load and compile code, so they are not measured. */
-const [WARMUP_SCRAPES, SCRAPES] = [3, 10]
+const WARMUP_SCRAPES = 3
+const SCRAPES = 10
 
 interface MeasuredCluster {
   readonly measured: ChildProcess

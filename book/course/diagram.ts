@@ -27,8 +27,10 @@ export function diagram(messages: readonly Message[], at: Millis, node?: string)
 }
 
 function lineOf({ at, from, to, text }: Message, columns: readonly string[]): string {
-  const [start, end] = [columns.indexOf(from) * WIDTH, columns.indexOf(to) * WIDTH]
-  const [left, right] = [Math.min(start, end), Math.max(start, end)]
+  const start = columns.indexOf(from) * WIDTH
+  const end = columns.indexOf(to) * WIDTH
+  const left = Math.min(start, end)
+  const right = Math.max(start, end)
   const room = Math.max(0, right - left - 4)
   // Text that does not fit on the arrow follows it.
   const words = text.length > room ? '' : text

@@ -91,7 +91,8 @@ export const price: Check = {
       nodes.run(20_000)
       return (nodes.bytes() - before) / count / 20
     }
-    const [few, many] = [cost(8), cost(64)]
+    const few = cost(8)
+    const many = cost(64)
     if (few === 0) return { ok: false, saw: 'nothing was sent' }
     const saw = `${few.toFixed(0)} and ${many.toFixed(0)} bytes per second`
     return { ok: many <= 2 * few, saw }
@@ -131,7 +132,8 @@ export const agreesWithItself: Check = {
       nodes.run(20_000)
       return nodes.bytes() === 0 ? 'nothing was sent' : nodes.hash
     }
-    const [a, b] = [once(), once()]
+    const a = once()
+    const b = once()
     const isSame = a === b && a !== 'nothing was sent'
     return { ok: isSame, saw: a === b ? a : 'two runs differ' }
   },

@@ -212,7 +212,8 @@ async function startChapter(
 function copyProgram(language: Language, stand: Stand, chapter: Chapter): void {
   const { name, place, commands } = language
   const { file } = chapter
-  const [folder, target] = [join(FOLDER, name), formerNames.fileName(file)]
+  const folder = join(FOLDER, name)
+  const target = formerNames.fileName(file)
   for (const [path, backup] of retireLibrary(language, folder))
     print(
       `mine/${name}/${path} is updated. If you had changed it, copy your changes from ${backup}.`,

@@ -16,7 +16,8 @@ export function randomFaults(cluster: MakeCluster, seed: number): Cluster {
   const random = Random.from(seed)
   const nodes = cluster(5, seed, { link: { loss: 0.2 } })
   for (let step = 0; step < 100; step++) {
-    const [name, other] = [random.pick(nodes.names), random.pick(nodes.names)]
+    const name = random.pick(nodes.names)
+    const other = random.pick(nodes.names)
     const what = random.int(5)
     if (what < 3) nodes.ask(name, 'ballot', 'change', ringOf(nodes, random))
     else if (what === 3) nodes.fault({ kind: 'restart', nodes: [name], disk: 'kept' })

@@ -28,7 +28,8 @@ export function unseeded({ cluster }: Subject): string | undefined {
   }
   const [one = [], other = []] = runs.sort((a, b) => b.length - a.length)
   const place = one.findIndex((message, i) => formatMessage(message) !== formatMessage(other[i]))
-  const [a, b = a] = [one[place], other[place]]
+  const a = one[place]
+  const b = other[place] ?? a
   if (a === undefined || b === undefined) return undefined
   const [part] = (a.at <= b.at ? a : b).text.split(' ')
   return `Two runs with one seed differ, first in a message of the module \`${part}\`. Use only seeded randomness and \`now\`, avoid global state, and sort the keys of a hash map before iterating.`

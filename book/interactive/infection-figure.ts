@@ -144,7 +144,8 @@ class Infection {
   private sent({ from, to, bytes }: SentMessage<CustomProtocolNode>): void {
     const target = this.kernel.network.at(to)
     if (still.matches || target === undefined || this.running === undefined) return
-    const [start, end] = [place(from.index), place(target.index)]
+    const start = place(from.index)
+    const end = place(target.index)
     // Rumors follow the kind of the message, each on its own line.
     const rumor = bytes.includes(NEWLINE)
     const line = shape('line', {

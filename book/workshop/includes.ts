@@ -42,7 +42,8 @@ export function anchorProblem(path: string, text: string, name: string): string 
   const ends = marks(text, `ANCHOR_END: ${name}`)
   if (starts.length === 0) return `${path}: no anchor ${name}`
   if (starts.length > 1 || ends.length > 1) return `${path}: anchor ${name} is there twice`
-  const [from, to] = [starts[0]?.after ?? 0, ends[0]?.before ?? -1]
+  const from = starts[0]?.after ?? 0
+  const to = ends[0]?.before ?? -1
   if (to < 0) return `${path}: anchor ${name} has no end`
   if (to < from) return `${path}: anchor ${name} ends before it begins`
   const shown = text.slice(from, to).replace(/^.*ANCHOR(_END)?: .*$/gm, '')
@@ -74,7 +75,8 @@ function holdsWhole(
 ): boolean {
   let inside = 0
   for (const node of list) {
-    const [documented, end] = [node.getStart(tree, true), node.getEnd()]
+    const documented = node.getStart(tree, true)
+    const end = node.getEnd()
     // A file's header comment does not belong to its first declaration.
     const start = documented < from ? node.getStart(tree) : documented
     if (end <= from || start >= to) continue

@@ -65,7 +65,8 @@ function stale(book: Book, path: string, made: string): Breach[] {
 }
 
 function firstDifference(one: string, other: string): number {
-  const [a, b] = [one.split('\n'), other.split('\n')]
+  const a = one.split('\n')
+  const b = other.split('\n')
   return a.findIndex((line, i) => line !== b[i]) + 1 || a.length
 }
 

@@ -144,7 +144,8 @@ function hasSameMetadata(
   ownerTable: ReadonlyMemberTable,
 ): boolean {
   if (table.metadataVersion(index) !== ownerTable.metadataVersion(SELF)) return false
-  const [actual, expected] = [table.metadata(index), ownerTable.metadata(SELF)]
+  const actual = table.metadata(index)
+  const expected = ownerTable.metadata(SELF)
   return (
     actual.length === expected.length &&
     actual.every((fact, i) => fact.version === expected[i]?.version)

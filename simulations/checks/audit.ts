@@ -83,7 +83,8 @@ export class TableAuditCheck implements Check {
 
   private checkCounts(host: VirtualHost, { table }: Node): void {
     const ids = new Set<string>()
-    let [size, present] = [0, 0]
+    let size = 0
+    let present = 0
     for (let index = SELF; index < table.end; index++) {
       if (!table.has(index)) continue
       const { hostId, name } = table.identity(index)

@@ -67,7 +67,8 @@ export class LocalHealthCheck implements Check {
    * probes. A member declared down in this step still counts, because the node probed it earlier.
    */
   private hasEnoughRelays(table: ReadonlyMemberTable, now: Millis): boolean {
-    let [live, missing] = [0, 0]
+    let live = 0
+    let missing = 0
     for (let index = SELF; index < table.end; index++) {
       const wasPresent = isPresent(table.state(index)) || table.since(index) === now
       if (!table.has(index) || !wasPresent) continue

@@ -17,7 +17,9 @@ export function computeLongestPause({ steps }: Scenario): Millis {
     .map(({ at, fault }) => ({ at, end: at + getPauseDuration(fault) }))
     .filter(({ at, end }) => end > at)
     .sort((a, b) => a.at - b.at)
-  let [longest, since, until] = [0, 0, 0]
+  let longest = 0
+  let since = 0
+  let until = 0
   for (const { at, end } of pauses) {
     if (at > until + CATCH_UP_MS) since = at
     until = Math.max(until, end)

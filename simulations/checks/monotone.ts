@@ -14,7 +14,8 @@ export class MonotonicityCheck implements Check {
 
   onChange({ host, change: { before, after } }: MemberChange): void {
     if (before === null || after === null) return
-    const [older, newer] = [before.identity.generation, after.identity.generation]
+    const older = before.identity.generation
+    const newer = after.identity.generation
     const isSameGeneration = older === newer
     const regressed =
       newer < older ||

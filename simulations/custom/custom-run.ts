@@ -160,7 +160,8 @@ export class CustomProtocolRun implements MeasurableRun {
     const { protocol, settings } = this.configured
     const { initialMembers, initialView } = this
     let members: readonly SimulatedMember[] | undefined = initialView ? undefined : []
-    const [seeds, isFirst] = [this.getSeeds(name), index === 0]
+    const seeds = this.getSeeds(name)
+    const isFirst = index === 0
     this.seeds.set(name, seeds)
     this.startTimes.set(name, Math.floor(now))
     return new CustomProtocolNode(name, initialView?.copy() ?? new ReportedMembers(), () =>

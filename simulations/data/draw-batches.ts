@@ -28,7 +28,8 @@ export function drawBatches(seed: number): RingScenario {
   const datacenters = random.pick([1, 1, 1, 2])
   const racks = random.pick([1, 1, 2, 3])
   const nodes = NAMES.map((name, i): PlannedNode => {
-    const [dc, rack] = [`dc${1 + (i % datacenters)}`, `rack${1 + random.int(racks)}`]
+    const dc = `dc${1 + (i % datacenters)}`
+    const rack = `rack${1 + random.int(racks)}`
     return { name, dc, rack, startAt: i < initialSize ? 0 : null }
   })
   const joiners = NAMES.slice(initialSize, initialSize + random.pick([2, 3, 4, 4]))

@@ -13,7 +13,8 @@ export function withPartialPartition(scenario: RingScenario, random: Random): Ri
   if (initialSize < 3 || random.int(PARTIAL_PARTITION_ONE_IN) !== 0) return scenario
   const names = nodes.slice(0, initialSize).map(({ name }) => name)
   const ends = random.sample(names, 2 + random.int(initialSize - 2))
-  const [one, others] = [ends.slice(0, 1), ends.slice(1)]
+  const one = ends.slice(0, 1)
+  const others = ends.slice(1)
   const at = Math.round(random.between(0, faultPhase / 4))
   const span = faultPhase - at
   const cuts: RingStep[] = [

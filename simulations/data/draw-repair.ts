@@ -77,7 +77,8 @@ function drawLateDuplicates(
 ) {
   if (random.int(2) > 0) return []
   const nodes = random.sample(names, random.pick([1, names.length]))
-  const [late, span] = [random.pick([MINUTE, 3 * MINUTE]), random.pick([1500, 5000])]
+  const late = random.pick([MINUTE, 3 * MINUTE])
+  const span = random.pick([1500, 5000])
   const action = { kind: 'duplicate', nodes, share: 0.3, late, span } as const
   return [{ at: random.between(0, faultPhase), action }]
 }

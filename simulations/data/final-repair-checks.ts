@@ -43,7 +43,8 @@ export async function checkRepair(
  */
 export async function checkHandoverCompletes(cluster: RingCluster): Promise<boolean> {
   const { checks } = cluster
-  const isDone = (): boolean => cluster.shouldStop || checks.replicas.rowsAtFormerReplicas.length === 0
+  const isDone = (): boolean =>
+    cluster.shouldStop || checks.replicas.rowsAtFormerReplicas.length === 0
   if (await cluster.waitFor(isDone, REPAIR_TIMEOUT_MS)) return !cluster.shouldStop
   reportUnrepaired(cluster, checks.replicas.rowsAtFormerReplicas)
   return false

@@ -23,7 +23,8 @@ export function listMovedRanges(record: RingRecord, move: Move): MovedRange[] {
       Array.from({ length: ring.size }, (_, i) => ring.tokenAt(i)),
     )
     return tokens.flatMap((token) => {
-      const [before, after] = [old.replicasOf(token), next.replicasOf(token)]
+      const before = old.replicasOf(token)
+      const after = next.replicasOf(token)
       const added = after.map(({ id }) => id).filter((id) => before.every((it) => it.id !== id))
       return added.length === 0 && before.length === after.length ? [] : { before, after, added }
     })

@@ -219,7 +219,8 @@ export class RecordChainChecks {
 
   /** Adds a record that the voters of the current chain have not chosen. */
   private extendChain(host: VirtualHost, chain: EncodedRecord[], encoded: EncodedRecord): void {
-    const [parent, { record }] = [chain.at(-1), encoded]
+    const parent = chain.at(-1)
+    const { record } = encoded
     chain.push(encoded)
     if (parent?.digest !== record.parent)
       return this.report(host, `epoch ${record.epoch} has another parent`)

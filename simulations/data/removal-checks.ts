@@ -92,8 +92,10 @@ export class RemovalChecks {
       const isPresent = getRemovedHosts(request.intent.wish).some((hostId) =>
         node.isPresent(hostId),
       )
-      if (!isPresent) [request.wasDown, request.backSince] = [true, null]
-      else if (request.wasDown) request.backSince ??= now
+      if (!isPresent) {
+        request.wasDown = true
+        request.backSince = null
+      } else if (request.wasDown) request.backSince ??= now
       if (request.backSince !== null && now - request.backSince >= RETURN_DETECTION_MS)
         request.endedAt = now
     }

@@ -68,7 +68,8 @@ export function findWatermarkViolations(
       )
     })
     const isViolated = owners.some((rows) => {
-      const [stored, { purgeWatermark }] = [rows.getByKeyString(row), rows.watermarks.at(key)]
+      const stored = rows.getByKeyString(row)
+      const { purgeWatermark } = rows.watermarks.at(key)
       return required.some((version) => {
         // A replica without the tombstone may have purged it, and a write that replaces an older
         // row may still be in flight.

@@ -86,7 +86,8 @@ export class RequestOrder {
   /** Whether `request` undoes `other`, which was made later and applied earlier. */
   private overrides(request: Submission, other: Submission): boolean {
     if (other.at <= request.at) return false
-    const [change, later] = [request.intent.wish, other.intent.wish]
+    const change = request.intent.wish
+    const later = other.intent.wish
     // Dropping a newer keyspace loses data, so clocks do not excuse it.
     if (change.kind === 'drop' && later.kind === 'create') return change.name === later.name
     const cancelled = this.submissions.get(getCancelledId(later))?.intent.wish

@@ -192,7 +192,7 @@ export class RingChecks implements ClientObserver, RingCheckContext {
       case 'ring.intended':
         return this.onRequestSubmitted(host, event.id)
       case 'ring.withdrawn':
-        return       this.requestChecks.recordWithdrawal(host, event.wish, event.code)
+        return this.requestChecks.recordWithdrawal(host, event.wish, event.code)
       case 'ring.refused':
         this.requestChecks.recordRejection(host)
         return this.policies.noteRejection(host)
@@ -379,8 +379,14 @@ export class RingChecks implements ClientObserver, RingCheckContext {
     this.detectAcceptedDataLoss(encoded.record, parent.record)
     this.policies.checkRemovals(parent.record, encoded.record, this.now())
     if (this.isUnattended) this.policies.checkJoins(encoded.record)
-    this.reportClusterViolations('request order', this.requestOrder.checkRecord(parent.record, encoded.record, this.hosts()))
-    this.reportClusterViolations('dry run', this.commandEffects.findViolations(parent, encoded.record, this.hosts()))
+    this.reportClusterViolations(
+      'request order',
+      this.requestOrder.checkRecord(parent.record, encoded.record, this.hosts()),
+    )
+    this.reportClusterViolations(
+      'dry run',
+      this.commandEffects.findViolations(parent, encoded.record, this.hosts()),
+    )
     return this.removals.findViolations(parent, encoded, (id) =>
       this.chainChecks.requestCheck.wasCancelled(id, parent.record),
     )

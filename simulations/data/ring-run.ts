@@ -94,7 +94,8 @@ export class RingRun {
     for (const { name, until } of scenario.olderBuilds ?? [])
       world.after(until, () => cluster.upgradeBuild(world.host(name)))
     clients.start()
-    if (scenario.repairInterval !== undefined) this.repeatCheck(() => checks.replicas.checkWatermarks('current'))
+    if (scenario.repairInterval !== undefined)
+      this.repeatCheck(() => checks.replicas.checkWatermarks('current'))
     if (scenario.steps.some(isConfigureStep)) this.repeatCheck(() => checks.checkOverdueRequests())
     for (const { at, action } of scenario.steps) {
       await cluster.advance(start + at - world.now)
@@ -181,7 +182,10 @@ export class RingRun {
   private async endPendingWrites(): Promise<void> {
     const { cluster } = this
     const { world, checks, clients } = cluster
-    await cluster.waitFor(() => !checks.replicas.hasPendingWrites && clients.isIdle, MAX_WRITE_RESPONSE_MS)
+    await cluster.waitFor(
+      () => !checks.replicas.hasPendingWrites && clients.isIdle,
+      MAX_WRITE_RESPONSE_MS,
+    )
     for (const host of world.live)
       world.drive(host, (node, now) => (node instanceof DataNode ? node.failPendingCalls(now) : []))
     await world.runAsync(0)

@@ -128,7 +128,8 @@ export class RowStore {
 
   /** The entries of a span, in order. */
   scan({ from, to }: Span): Entry[] {
-    const [first, end] = [keyToString(from), to && keyToString(to)]
+    const first = keyToString(from)
+    const end = to && keyToString(to)
     const all: ReadonlyMap<string, Entry> = isMetadataKey(first) ? this.metadata : this.rows
     return [...all]
       .filter(([keyString]) => keyString >= first && (end === null || keyString < end))

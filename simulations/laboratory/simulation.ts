@@ -261,7 +261,8 @@ function selectMeasures(
   isPlotted: boolean,
 ): Pick<Sweep, 'measure' | 'against'> {
   const select = (option: 'measure' | 'against'): string | undefined => {
-    const [flag, name] = [`--${option}`, options[option]]
+    const flag = `--${option}`
+    const name = options[option]
     if (name === undefined) return undefined
     const key = resolveMeasure(name, scenario, flag)
     if (key === INFORMED_CURVE && options.against !== undefined)
@@ -272,7 +273,8 @@ function selectMeasures(
       throw usageError(`${flag} has no effect on --json and --csv, which contain all measures.`)
     return key
   }
-  const [measure, against] = [select('measure'), select('against')]
+  const measure = select('measure')
+  const against = select('against')
   if (against !== undefined && (measure ?? against) === against)
     throw usageError('--against needs --measure with another measure, for the y axis.')
   return { measure, against }

@@ -73,7 +73,8 @@ export const opinionsLesson = defineLesson(
       return { name, bands }
     })
     const detectedAt = rows.map(({ bands }) => at(bands, bands.length - 1).from)
-    const [first, last] = [Math.min(...detectedAt), Math.max(...detectedAt)]
+    const first = Math.min(...detectedAt)
+    const last = Math.max(...detectedAt)
     const falseDownSeconds = rows.map(({ bands }) => sumFalseDownSeconds(bands))
     const disagreementSeconds = sumDisagreementSeconds(rows.map(({ bands }) => bands))
     return {
@@ -137,11 +138,13 @@ function collectObserverBands(
 ): Band[] {
   const changes = kernel.events.filter(({ by, event }) => by === observer && event.peer === subject)
   const bands: Band[] = []
-  let [from, state] = [0, 0]
+  let from = 0
+  let state = 0
   for (const { at: time, event } of changes) {
     const moment = Number((time / 1000).toFixed(3))
     bands.push({ from, to: moment, state })
-    ;[from, state] = [moment, event.kind === 'down' ? 1 : 0]
+    from = moment
+    state = event.kind === 'down' ? 1 : 0
   }
   return [...bands, { from, to: END_MS / 1000, state }]
 }

@@ -114,7 +114,9 @@ export function phiCurve(stream: HeartbeatStream): PhiCurve {
   const detector = new PhiAccrual(settings, HEARTBEAT_INTERVAL_MS, 0)
   const waiting = drawArrivalTimes(stream)
   const points: [number, number][] = []
-  let [falseAlarms, detection, above] = [0, Infinity, false]
+  let falseAlarms = 0
+  let detection = Infinity
+  let above = false
   for (let now = 0; now <= END; now += SAMPLE_INTERVAL_MS) {
     while ((waiting[0] ?? Infinity) <= now) detector.recordHeartbeat(waiting.shift() ?? now)
     const phi = detector.phi(now)

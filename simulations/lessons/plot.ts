@@ -116,7 +116,8 @@ function approximateLog2(ratio: number): number {
 }
 
 function renderGrid(figure: Plot, scales: Scales, top: number): string[] {
-  const [bottom, right] = [HEIGHT - MARGIN_BOTTOM, WIDTH - MARGIN_RIGHT]
+  const bottom = HEIGHT - MARGIN_BOTTOM
+  const right = WIDTH - MARGIN_RIGHT
   const horizontalGrid = figure.y.ticks.flatMap((tick) => [
     renderLine(MARGIN_LEFT, scales.y(tick), right, scales.y(tick), 'grid'),
     svgText(MARGIN_LEFT - 6, scales.y(tick) + 5, String(tick), { 'text-anchor': 'end' }),
@@ -177,7 +178,8 @@ function getDashPattern(index: number): Record<string, string> {
 }
 
 function renderLegendEntry({ name, as }: Series, index: number): string {
-  const [x, y] = [MARGIN_LEFT + (index % 2) * 195, 15 + LEGEND_ROW_HEIGHT * Math.floor(index / 2)]
+  const x = MARGIN_LEFT + (index % 2) * 195
+  const y = 15 + LEGEND_ROW_HEIGHT * Math.floor(index / 2)
   const symbol =
     as === 'dots'
       ? svgElement('circle', { cx: x + 11, cy: y - 4, r: 3, class: `f${index}` })

@@ -107,7 +107,8 @@ function formatPercent(share: number): string {
 function buildRing(nodes: number, racks: number, tokens: number, ringSeed: number): Ring {
   let ring = Ring.of([])
   for (let node = 0; node < nodes; node++) {
-    const [id, rack] = [`n${node + 1}`, `r${(node % racks) + 1}`]
+    const id = `n${node + 1}`
+    const rack = `r${(node % racks) + 1}`
     const drawn = randomTokens(ring, tokens, `seed ${ringSeed} node ${node}`)
     ring = ring.with({ id, dc: 'dc1', rack, tokens: drawn })
   }
@@ -124,7 +125,10 @@ function computeOwnership(arcs: readonly TokenArc[], name: string): number {
 
 const WIDTH = 460
 const HEIGHT = 340
-const [X, Y, RADIUS, BAND] = [WIDTH / 2, HEIGHT / 2, 112, 26]
+const X = WIDTH / 2
+const Y = HEIGHT / 2
+const RADIUS = 112
+const BAND = 26
 
 /**
  * Draws arcs as dashed circles and positions labels by rotation, because `Math.sin` may differ
@@ -174,7 +178,8 @@ function rotationFor(position: number): string {
 }
 
 function renderTick(position: number): string {
-  const [y1, y2] = [Y - RADIUS - BAND / 2 - 5, Y - RADIUS + BAND / 2]
+  const y1 = Y - RADIUS - BAND / 2 - 5
+  const y2 = Y - RADIUS + BAND / 2
   const line = { x1: X, x2: X, y1, y2, class: 'axis', 'stroke-width': 2 }
   return svgElement('line', { ...line, transform: rotationFor(position) })
 }

@@ -11,7 +11,8 @@ export interface MeanInterval {
 }
 
 export function computeMeanInterval(samples: readonly number[]): MeanInterval {
-  const [n, sampleMean] = [samples.length, mean(samples) ?? 0]
+  const n = samples.length
+  const sampleMean = mean(samples) ?? 0
   if (n < 2) return { deviation: null, meanLow: null, meanHigh: null }
   const squares = samples.reduce((sum, each) => sum + (each - sampleMean) * (each - sampleMean), 0)
   const deviation = Math.sqrt(squares / (n - 1))

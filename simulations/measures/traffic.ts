@@ -25,7 +25,8 @@ export class TrafficMeter {
   closeWindow(running: readonly Sender[], now: Millis): void {
     const seconds = (now - this.since) / 1000
     if (seconds <= 0) return
-    let [sum, most] = [0, 0]
+    let sum = 0
+    let most = 0
     for (const sender of running) {
       const sent = sender.bytesSent - (this.sentBefore.get(sender) ?? 0)
       this.sentBefore.set(sender, sender.bytesSent)

@@ -202,7 +202,8 @@ class Gossiper implements SimulatedMachine {
    */
   private pickGossipTargets(): Address[] {
     const { random, seeds } = this.node
-    const [live, unreachable] = [this.listAddresses('live'), this.listAddresses('unreachable')]
+    const live = this.listAddresses('live')
+    const unreachable = this.listAddresses('unreachable')
     const pickWithChance = (addresses: readonly Address[], chance: number): Address[] =>
       addresses.length > 0 && random.between(0, 1) < chance ? [random.pick(addresses)] : []
     const first = pickWithChance(live, 1)

@@ -87,7 +87,8 @@ export function createTimeoutFunction(settings: Settings): (window: HeartbeatInt
 
 /** How many deviations above its mean a normal distribution has a tail of 10^-phi, by bisection. */
 export function normalDeviations(phi: number): number {
-  let [low, high] = [0, 30]
+  let low = 0
+  let high = 30
   for (let step = 0; step < 50; step++) {
     const middle = (low + high) / 2
     if (-log10(normalTail(middle)) < phi) low = middle

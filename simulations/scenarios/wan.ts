@@ -37,7 +37,8 @@ export const wanScenario = defineScenario({
     },
   },
   make: ({ nodes: count, loss }) => {
-    const [publishAt, crashAt] = [WARM_UP_MS + 5000, WARM_UP_MS + 15_000]
+    const publishAt = WARM_UP_MS + 5000
+    const crashAt = WARM_UP_MS + 15_000
     const publish = { kind: 'publish', node: 'n2', key: 'answer', value: '42' } as const
     const steps: FaultStep[] = [
       { at: publishAt, fault: publish },

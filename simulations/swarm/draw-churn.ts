@@ -58,7 +58,8 @@ function drawCrashLoops(random: Random, names: readonly string[], end: Millis): 
   for (const name of random.sample(names, random.pick([0, 1, 1, 2, 4]))) {
     const nodes = [name]
     const kind = random.pick(['crash', 'crash', 'outage', 'leave'] as const)
-    const [uptime, downtime] = [random.pick([300, 2000, 8000]), random.pick([1, 200, 3000])]
+    const uptime = random.pick([300, 2000, 8000])
+    const downtime = random.pick([1, 200, 3000])
     const changesAddress = random.int(3) === 0
     let at = Math.round(random.between(2000, end))
     for (let count = random.pick([1, 4, 12]); count > 0 && at + downtime < end; count--) {

@@ -194,7 +194,8 @@ function drawNetworkFault(
     case 'cut':
       return { kind, from: pickSome(random, names), to: pickSome(random, names), span }
     case 'flipflop': {
-      const [on, off] = [random.pick([500, 3000, 8000]), random.pick([500, 3000])]
+      const on = random.pick([500, 3000, 8000])
+      const off = random.pick([500, 3000])
       return { kind, from: pickSome(random, names), to: pickSome(random, names), on, off, span }
     }
     case 'partition': {
@@ -213,7 +214,8 @@ function drawNetworkFault(
       }
     }
     case 'link': {
-      const [one, other] = [random.pick(datacenters), random.pick(datacenters)]
+      const one = random.pick(datacenters)
+      const other = random.pick(datacenters)
       const loss = random.pick([0, 0.2, 0.5])
       const delay = { kind: 'uniform', from: 1, to: random.pick([5, 100, 600]) } as const
       const capacity = random.pick([null, null, 4000, 50_000])

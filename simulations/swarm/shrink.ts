@@ -97,7 +97,8 @@ function restrictFault(fault: Fault, names: readonly string[]): Fault | undefine
   if (fault.kind === 'link') return fault
   if ('sides' in fault) return { ...fault, sides: fault.sides.map(retainNames) }
   if ('from' in fault) {
-    const [from, to] = [retainNames(fault.from), retainNames(fault.to)]
+    const from = retainNames(fault.from)
+    const to = retainNames(fault.to)
     return from.length * to.length === 0 ? undefined : { ...fault, from, to }
   }
   if ('nodes' in fault) {

@@ -29,7 +29,12 @@ const PAGES = [
   ...['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md'],
   ...['SECURITY.md', 'examples/README.md', 'bench/README.md'],
   ...['examples/postgresql/README.md', 'examples/rooms/README.md'],
-  ...['src/README.md', 'simulations/README.md', 'simulations/swarm/README.md', 'simulations/data/README.md'],
+  ...[
+    'src/README.md',
+    'simulations/README.md',
+    'simulations/swarm/README.md',
+    'simulations/data/README.md',
+  ],
   ...['test/swarm/README.md', 'test/judge/README.md', 'test/security-claims.md'],
 ]
 

@@ -45,7 +45,8 @@ function findDivergence(
   one: readonly Rumor[],
   other: readonly Rumor[],
 ): Verdict | undefined {
-  const [first, second] = [tableOf(file, one), tableOf(file, other)]
+  const first = tableOf(file, one)
+  const second = tableOf(file, other)
   if (first === '')
     return { ok: false, saw: `after ${formatUpdate(one[0] ?? rumor('alive', 0))} n7 is unknown` }
   if (first === second) return undefined
@@ -170,7 +171,8 @@ const isTotalOrder: Check = {
     for (const [i, a] of everything.entries())
       for (const b of everything.slice(i + 1)) {
         if (textOf(new Map([['', a]])) === textOf(new Map([['', b]]))) continue
-        const [there, back] = [file.supersedes(a, b), file.supersedes(b, a)]
+        const there = file.supersedes(a, b)
+        const back = file.supersedes(b, a)
         if (there === back)
           return {
             ok: false,

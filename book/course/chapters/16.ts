@@ -77,7 +77,8 @@ function createDetectionCheck(bug: string, Module: Make, question: string): Chec
       let run = 0
       for (; run < RUNS && violations < VIOLATIONS; run++) {
         const { told } = acceptorRestart(cluster, seed * 1000 + run)
-        const [said, there] = [checkRings(told).wrong, truth(told).wrong]
+        const said = checkRings(told).wrong
+        const there = truth(told).wrong
         if (there !== undefined) violations++
         if ((said === undefined) === (there === undefined)) continue
         const saw =

@@ -102,7 +102,8 @@ const keepsOrder: Check = {
     let taken = 0
     for (const [name, heard] of listUpdates(nodes, 'load')) {
       const back = heard.findIndex(({ value }, i) => Number(value) < Number(heard[i - 1]?.value))
-      const [before, after] = [heard[back - 1], heard[back]]
+      const before = heard[back - 1]
+      const after = heard[back]
       if (before !== undefined && after !== undefined)
         return {
           ok: false,
@@ -137,7 +138,8 @@ const isCheapAtRest: Check = {
       const sent = nodes.messages.filter(({ at, text }) => at >= from && text.startsWith('facts '))
       return sent.reduce((sum, { text }) => sum + text.length, 0) / 10 / 30
     }
-    const [one, many] = [cost(1), cost(40)]
+    const one = cost(1)
+    const many = cost(40)
     if (one === 0)
       return { ok: false, saw: 'nothing is sent, so a missed update is never detected' }
     const saw = `${one.toFixed(0)} and ${many.toFixed(0)} bytes per second and node`

@@ -21,7 +21,8 @@ const toleratesIsolation: Check = {
     nodes.run(30_000)
     nodes.fault({ kind: 'crash', nodes: ['n9'] })
     nodes.run(40_000)
-    const [isolated, dead] = [STOPPED.map(nodes.addressOf), nodes.addressOf('n9')]
+    const isolated = STOPPED.map(nodes.addressOf)
+    const dead = nodes.addressOf('n9')
     const verdicts = nodes.told.flatMap(({ at, by, event }) =>
       event.kind === 'down' && !isolated.includes(event.peer) ? [{ at, by, peer: event.peer }] : [],
     )
@@ -78,7 +79,9 @@ class Listener extends Part {
 }
 
 const [EARLY, LATE, DEAD] = ['n2', 'n3', 'n4'] as const
-const [SILENCE, END, REFUTATION] = [20_000, 28_000, 31_000]
+const SILENCE = 20_000
+const END = 28_000
+const REFUTATION = 31_000
 
 /**
  * The peers that send at a given time. After the silence one resumes at once, and one 3 s later.

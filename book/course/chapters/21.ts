@@ -38,7 +38,8 @@ function membersOf(random: Random, racks: number): solution.Member[] {
     rack: `r${random.int(racks) + 1}`,
     tokens: Array.from({ length: random.int(8) + 1 }, () => random.bits()),
   }))
-  const [from, to] = [random.pick(members), random.pick(members)]
+  const from = random.pick(members)
+  const to = random.pick(members)
   if (from !== to) to.tokens.push(...from.tokens.slice(0, 1))
   random.shuffle(members)
   return members
@@ -56,13 +57,21 @@ function counting(ring: solution.RingEntry[], steps: { left: number }): solution
 }
 
 /** Fails at the first key whose replicas differ from the reference's. */
-function compared(subject: Subject, seed: number, racks: number, maxReplicationFactor: number): Verdict {
+function compared(
+  subject: Subject,
+  seed: number,
+  racks: number,
+  maxReplicationFactor: number,
+): Verdict {
   const { tokenOf, ringOf, replicasOf } = written(subject)
   const random = Random.from(seed)
   for (let topology = 0; topology < TOPOLOGIES; topology++) {
     const members = membersOf(random, racks)
     const replicationFactor = random.int(maxReplicationFactor) + 1
-    const theirs = new Placement(shippedRing(members), networkTopologyStrategy({ dc1: replicationFactor }))
+    const theirs = new Placement(
+      shippedRing(members),
+      networkTopologyStrategy({ dc1: replicationFactor }),
+    )
     const ring = ringOf(members)
     const steps = { left: 0 }
     const watched = counting(ring, steps)
@@ -72,13 +81,11 @@ function compared(subject: Subject, seed: number, racks: number, maxReplicationF
       const key = keyOf(topology * PER_TOPOLOGY + i)
       const place = isOnToken ? random.pick(random.pick(members).tokens) : tokenOf(key)
       steps.left = 10_000
-      const [mine, wanted] = [
-        replicasOf(watched, place, replicationFactor).join(' '),
-        theirs
-          .replicasOf(shippedToken(place))
-          .map(({ id }) => id)
-          .join(' '),
-      ]
+      const mine = replicasOf(watched, place, replicationFactor).join(' ')
+      const wanted = theirs
+        .replicasOf(shippedToken(place))
+        .map(({ id }) => id)
+        .join(' ')
       if (mine === wanted) continue
       const where = isOnToken ? `a key exactly at the token ${place}` : key
       const size = `nodes ${members.length}, replication factor ${replicationFactor}`
@@ -144,9 +151,14 @@ export const chapter = chapterOf<typeof solution>({
       breaks: 'each key has the same replicas',
       plant: (file) => ({
         ...file,
-        replicasOf: (ring: readonly solution.RingEntry[], place: number, replicationFactor: number) => {
+        replicasOf: (
+          ring: readonly solution.RingEntry[],
+          place: number,
+          replicationFactor: number,
+        ) => {
           const found = new Set(file.replicasOf(ring, place, replicationFactor))
-          for (let i = 0; found.size < replicationFactor; i++) found.add(ring[i % ring.length]?.name ?? '')
+          for (let i = 0; found.size < replicationFactor; i++)
+            found.add(ring[i % ring.length]?.name ?? '')
           return [...found]
         },
       }),
@@ -165,8 +177,11 @@ export const chapter = chapterOf<typeof solution>({
       breaks: 'each key has the same owner',
       plant: (file) => ({
         ...file,
-        replicasOf: (ring: readonly solution.RingEntry[], place: number, replicationFactor: number) =>
-          file.replicasOf(ring, place + 1, replicationFactor),
+        replicasOf: (
+          ring: readonly solution.RingEntry[],
+          place: number,
+          replicationFactor: number,
+        ) => file.replicasOf(ring, place + 1, replicationFactor),
       }),
     },
     {
@@ -174,7 +189,11 @@ export const chapter = chapterOf<typeof solution>({
       breaks: 'each key has the same replicas',
       plant: (file) => ({
         ...file,
-        replicasOf: (ring: readonly solution.RingEntry[], place: number, replicationFactor: number) =>
+        replicasOf: (
+          ring: readonly solution.RingEntry[],
+          place: number,
+          replicationFactor: number,
+        ) =>
           file.replicasOf(
             ring.map((post) => ({ ...post, rack: '' })),
             place,

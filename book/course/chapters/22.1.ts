@@ -191,7 +191,8 @@ const randomFaults: Check = {
       const random = Random.from(seed * 100 + run)
       const nodes = startCluster(subject, seed * 100 + run, {})
       for (let step = 0; step < 40; step++) {
-        const [name, what] = [random.pick(ALL), random.int(3)]
+        const name = random.pick(ALL)
+        const what = random.int(3)
         put(nodes, `c${step}`)
         nodes.run(random.between(1, 30))
         if (what === 0) nodes.fault({ kind: 'restart', nodes: [name], disk: 'kept' })

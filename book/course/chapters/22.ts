@@ -121,11 +121,9 @@ const leaves: Check = {
   run: (subject, seed): Verdict => {
     const all = runRebalances(subject, seed)
     if (typeof all === 'string') return { ok: false, saw: all }
-    const [before, after, plan] = [
-      worstOf(all, 'before'),
-      worstOf(all, 'after'),
-      worstOf(all, 'theirs'),
-    ]
+    const before = worstOf(all, 'before')
+    const after = worstOf(all, 'after')
+    const plan = worstOf(all, 'theirs')
     return {
       ok: after <= 1.1,
       saw: `from ${shown(before)} to ${shown(after)}, and in the reference to ${shown(plan)}`,

@@ -29,7 +29,8 @@ function checkAgreement(
     question,
     shipped: false,
     run: ({ cluster }, seed) => {
-      let [runs, decided] = [0, 0]
+      let runs = 0
+      let decided = 0
       for (const [scenario, count] of scenarios)
         for (let i = 0; i < count; i++) {
           const { told } = scenario(cluster, seed * 1000 + i)

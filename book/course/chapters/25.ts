@@ -8,7 +8,8 @@ import { isNewer, type Row } from '../given/row.js'
 
 /** Submits a request and runs until it ends. Returns the value read, `acked` or `failed`. */
 function perform(nodes: Cluster, by: string, operation: string, ...words: string[]): string {
-  const [id, from] = [`${operation}-${nodes.told.length}-${nodes.now}`, nodes.told.length]
+  const id = `${operation}-${nodes.told.length}-${nodes.now}`
+  const from = nodes.told.length
   nodes.ask(by, 'rows', operation, id, ...words)
   for (let waited = 0; waited < 4000; waited += 20) {
     nodes.run(20)
@@ -88,7 +89,8 @@ const ordersConcurrentWrites: Check = {
     nodes.run(4000)
     const count = (kind: string): number =>
       nodes.told.filter(({ event }) => event.kind === kind).length
-    const [acked, missed] = [count('acked'), count('missed')]
+    const acked = count('acked')
+    const missed = count('missed')
     const agreed = keys.filter((key) => {
       const values = new Set(nodes.names.map((by) => perform(nodes, by, 'read', key)))
       return values.size === 1 && (values.has('n1') || values.has('n2'))

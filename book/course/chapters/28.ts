@@ -66,7 +66,8 @@ class Workload {
 
   private submit(by: readonly string[], first: number, last: number, getValue: () => string): void {
     for (let i = first; i <= last; i++) {
-      const [key, value] = [`k${i}`, getValue()]
+      const key = `k${i}`
+      const value = getValue()
       this.nodes.ask(by[i % by.length] ?? '', 'rows', 'write', `w${this.writeCount++}`, key, value)
       this.nodes.run(2)
       this.expected.set(key, value)

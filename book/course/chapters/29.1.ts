@@ -32,7 +32,9 @@ export function runIncrements(
   const nodes = cluster(NODE_COUNT, seed)
   const shard = new (file('shard') as typeof solution).Shard()
   const applications = new Map<string, Application>()
-  let [done, eventCount, value] = [0, 0, 0]
+  let done = 0
+  let eventCount = 0
+  let value = 0
   const history: [Millis, number][] = [[0, 0]]
   const work = (application: Application): void => {
     const token = mapToken(application.token)

@@ -76,7 +76,8 @@ function runFailovers(cluster: MakeCluster, seed: number): Term[] {
   for (const extraFault of ['none', 'late responses', 'restarts']) {
     const leader = findLeader(nodes)
     const others = nodes.names.filter((name) => name !== leader)
-    const [before, span] = [random.between(1500, 2500), OUTAGE_MS]
+    const before = random.between(1500, 2500)
+    const span = OUTAGE_MS
     nodes.fault({ kind: 'drift', nodes: [leader], rate: 0.99, span: before + span })
     nodes.fault({ kind: 'drift', nodes: others, rate: 1.01, span: before + span })
     if (extraFault === 'late responses')
@@ -93,7 +94,8 @@ function runFailovers(cluster: MakeCluster, seed: number): Term[] {
 function runContestedElection(cluster: MakeCluster, seed: number): Term[] {
   const random = Random.from(seed)
   const nodes = cluster(3, seed, { link: SLOW_LINK })
-  const [pausedAt, paused] = [random.between(100, 700), random.pick(nodes.names)]
+  const pausedAt = random.between(100, 700)
+  const paused = random.pick(nodes.names)
   nodes.run(pausedAt)
   nodes.fault({ kind: 'stall', nodes: [paused], span: 5000 })
   nodes.run(7000)

@@ -51,7 +51,8 @@ const recoversTornWrite: Check<Promise<Verdict>> = {
   run: ({ file }) =>
     inFolder(async (folder) => {
       const { DiskLog } = file('io') as typeof solution
-      const [path, copy] = [join(folder, 'log'), join(folder, 'copy')]
+      const path = join(folder, 'log')
+      const copy = join(folder, 'copy')
       const readRecords = async (log: Wal): Promise<string> => {
         const found: string[] = []
         for await (const { record } of log.read(0)) found.push(Buffer.from(record).toString())
@@ -86,7 +87,8 @@ const compactsAtomically: Check<Promise<Verdict>> = {
   run: ({ file }) =>
     inFolder(async (folder) => {
       const { DiskLog } = file('io') as typeof solution
-      const [path, second] = [join(folder, 'log'), join(folder, 'second')]
+      const path = join(folder, 'log')
+      const second = join(folder, 'second')
       const log = new DiskLog(path)
       for (let i = 0; i < 9; i++) await log.append([Buffer.from(`${i}`)])
       await log.trim(8)
@@ -135,7 +137,9 @@ const deliversMessages: Check<Promise<Verdict>> = {
   shipped: false,
   run: async ({ file }) => {
     const { Transport } = file('io') as typeof solution
-    const [here, there, nowhere] = [await freeAddress(), await freeAddress(), await freeAddress()]
+    const here = await freeAddress()
+    const there = await freeAddress()
+    const nowhere = await freeAddress()
     const wires: solution.Transport[] = []
     const open = (self: string, heard: (from: string, bytes: Uint8Array) => void): Promise<void> =>
       answerOf(
@@ -174,7 +178,9 @@ const encrypts: Check = {
     const { Cipher } = file('io') as typeof solution
     const random = Random.from(seed)
     const key = createKey(random)
-    const [a, b, outsider] = [new Cipher(key), new Cipher(key), new Cipher(createKey(random))]
+    const a = new Cipher(key)
+    const b = new Cipher(key)
+    const outsider = new Cipher(createKey(random))
     const messages = ['', 'swim ping 17', 'ключ '.repeat(200)].map((text) => Buffer.from(text))
     const sealed = messages.map((message) => a.seal(message))
     const read = sealed.filter((each, i) => messages[i]?.equals(b.open(each) ?? Buffer.from('?')))

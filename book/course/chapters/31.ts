@@ -81,7 +81,8 @@ function checkRecovery(count: number): Check {
 }
 
 /** At worst, each of the two nodes leaves and rejoins separately. Each move has three epochs. */
-const [CHANGES, STAGES] = [4, 3]
+const CHANGES = 4
+const STAGES = 3
 
 /** The two see all others as down for longer than the timeout, then rediscover them one by one. */
 const survivesPartition: Check = {

@@ -59,7 +59,9 @@ const comparesAndSets: Check = {
     const rounds = 6
     for (let round = 0; round < rounds; round++) {
       // Two keys alternate, so the revision of a key is not the latest revision.
-      const [id, key, expected] = [`p${round}`, `key${round % 2}`, Math.max(0, round - 1)]
+      const id = `p${round}`
+      const key = `key${round % 2}`
+      const expected = Math.max(0, round - 1)
       // The first responses are lost, so every client retries a put that is already applied.
       nodes.fault({ kind: 'cut', from: CONFIG_SERVERS, to: CONFIG_CLIENTS, span: 1200 })
       for (const client of CONFIG_CLIENTS)
@@ -185,7 +187,8 @@ class RoutingScenario {
   /** Reads every key through the client. Each must be returned once, within `timeout`. */
   readAll(timeout: Millis): Verdict {
     const { nodes } = this
-    const [from, batch] = [nodes.told.length, this.requestCount++]
+    const from = nodes.told.length
+    const batch = this.requestCount++
     for (const key of KEYS) nodes.ask(ROUTING_CLIENT, 'route', 'read', `${batch}-${key}`, key)
     nodes.run(timeout)
     const results = nodes.told

@@ -68,7 +68,8 @@ export class Rollout {
   }
 
   private observe(name: string): ObservedNode {
-    const [metrics, since] = [readMetrics(this.nodes, name), this.drained.get(name)]
+    const metrics = readMetrics(this.nodes, name)
+    const since = this.drained.get(name)
     return {
       name,
       ...(metrics !== undefined && { metrics }),
@@ -182,7 +183,8 @@ const haltsOnFailures: Check = {
     const old = NAMES.slice(1).map((name) => node(name, 1, 0))
     const after = (failed: number): UpgradeAction | undefined =>
       nextAction([node('n1', 2, failed), ...old])
-    const [healthy, failing] = [after(0), after(40)]
+    const healthy = after(0)
+    const failing = after(40)
     const saw = `after 40 failures ${failing === undefined ? 'it waits' : JSON.stringify(failing)}`
     return {
       ok: healthy !== undefined && failing === undefined,

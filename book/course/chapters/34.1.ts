@@ -27,7 +27,9 @@ export function measureMinutes(
   nodes.run(10_000)
   const dead = new Map<string, Millis>()
   return schedule.map((faults, minute) => {
-    const [from, heard, sent] = [nodes.now, nodes.told.length, nodes.bytes()]
+    const from = nodes.now
+    const heard = nodes.told.length
+    const sent = nodes.bytes()
     for (const fault of faults) {
       nodes.fault(fault)
       if (fault.kind === 'crash')

@@ -34,14 +34,18 @@ export class Ballot extends Part {
     this.self = self
     this.random = random
     this.ring.members = founders.join(',')
-    const [ring, vote] = [disk.get('ring'), disk.get('vote')]
+    const ring = disk.get('ring')
+    const vote = disk.get('vote')
     if (ring !== undefined) this.ring = JSON.parse(ring) as typeof this.ring
     const kept = vote === undefined ? undefined : (JSON.parse(vote) as Vote)
     this.vote = kept?.epoch === this.ring.epoch + 1 ? kept : unused(this.ring.epoch + 1)
   }
 
   override command([word, members = '']: readonly string[], now: Millis): void {
-    if (word === 'change') [this.wish, this.wakeAt] = [members, now]
+    if (word === 'change') {
+      this.wish = members
+      this.wakeAt = now
+    }
   }
 
   /** Sends Prepare requests, and retries with a higher ballot after a timeout. */
@@ -56,7 +60,8 @@ export class Ballot extends Part {
     this.yes.clear()
     this.value = { accepted: 0, members: this.wish }
     this.vote = { ...this.vote, promised: this.ballot }
-    const [epoch, ballot] = [this.ring.epoch + 1, this.ballot]
+    const epoch = this.ring.epoch + 1
+    const ballot = this.ballot
     // The local promise comes first, so that a restarted node cannot reuse this ballot.
     this.keep(() => {
       for (const voter of this.voters) this.send(voter, 'promise?', epoch, ballot)
@@ -65,7 +70,9 @@ export class Ballot extends Part {
 
   override receive(from: Address, words: readonly string[], _now: Millis): void {
     const [word, first, second, third, members = ''] = words
-    const [epoch, ballot, accepted] = [Number(first), Number(second), Number(third)]
+    const epoch = Number(first)
+    const ballot = Number(second)
+    const accepted = Number(third)
     if (word === 'ring') return this.adopt(epoch, members)
     if (epoch <= this.ring.epoch) return this.showRing(from)
     if (epoch > this.ring.epoch + 1) return

@@ -8,11 +8,13 @@ import { replicasOf, ringOf } from '../solution/ring.js'
 import type { Rows } from './rows.js'
 
 const FIELDS = ['node', 'to', 'seen', 'dry']
-const [TICK, REQUEST_TIMEOUT] = [500, 10_000]
+const TICK = 500
+const REQUEST_TIMEOUT = 10_000
 
 /** The fraction of keys that get a new replica, sampled at a thousand positions. */
 export function movedBetween(before: Ring, after: Ring): number {
-  const [old, next] = [ringOf(before.members), ringOf(after.members)]
+  const old = ringOf(before.members)
+  const next = ringOf(after.members)
   const places = Array.from({ length: 1000 }, (_, i) => (i * 2 ** 32) / 1000)
   const moved = places.filter((place) => {
     const had = replicasOf(old, place, 3)

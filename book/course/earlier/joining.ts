@@ -11,7 +11,7 @@ export type Wishes = ReadonlyMap<Address, number>
 /** Returns the ring with all pending requests applied; undefined if none is pending. */
 export function nextRing(ring: Ring, requests: Wishes): Ring | undefined {
   const isIn = (who: Address): boolean => ring.members.some(({ name }) => name === who)
-  const open = [...wishes].filter(
+  const open = [...requests].filter(
     ([who, request]) => request > (ring.granted[who] ?? 0) && isIn(who) === (request % 2 === 1),
   )
   const wanted = new Map(open.sort(([a], [b]) => (a < b ? -1 : 1)))
@@ -62,7 +62,8 @@ export class Joining extends Ballot {
 
   override noticed(event: NodeEvent): void {
     if (event.kind !== 'fact') return
-    const [who, value] = [event.of, Number(event.value)]
+    const who = event.of
+    const value = Number(event.value)
     if (event.key === 'wish') this.wishes.set(who, Math.max(value, this.wishes.get(who) ?? 0))
     if (event.key === 'ring' && value > this.ahead.epoch) this.ahead = { who, epoch: value }
   }

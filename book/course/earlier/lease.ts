@@ -84,7 +84,8 @@ export class Lease extends Part {
 
   override receive(from: Address, words: readonly string[], now: Millis): void {
     const [word, epoch, first, second, state] = words
-    const [token, asked] = [Number(first), Number(second)]
+    const token = Number(first)
+    const asked = Number(second)
     // Another ring has other voters.
     if (Number(epoch) !== this.rows.epoch) return
     if (this.grace.epoch !== this.rows.epoch)

@@ -11,7 +11,11 @@ export function beginMove(ring: Ring, next: Ring): Ring {
 }
 
 /** Returns the next ring, given the nodes that have completed the stage; undefined to keep waiting. */
-export function nextStep(ring: Ring, requests: Wishes, done: ReadonlySet<Address>): Ring | undefined {
+export function nextStep(
+  ring: Ring,
+  requests: Wishes,
+  done: ReadonlySet<Address>,
+): Ring | undefined {
   const isStreaming = stages.at(ring.stage)?.copies === true
   const next = ring.stage === -1 || isStreaming ? nextRing(ring, requests) : undefined
   if (next !== undefined) return beginMove(ring, next)

@@ -39,7 +39,9 @@ export class Recovery extends Part {
     const isPutOut = (granted[this.self] ?? 0) % 2 === 1
     if (isPutOut && this.wantsIn) this.pass('ballot', ['join'], now)
     for (const [peer, since] of this.down) if (since === 0) this.down.set(peer, now)
-    const gone = [...this.down].flatMap(([peer, since]) => (now - since < REMOVAL_DELAY ? [] : [peer]))
+    const gone = [...this.down].flatMap(([peer, since]) =>
+      now - since < REMOVAL_DELAY ? [] : [peer],
+    )
     const text = gone.sort().join(',')
     if (text !== this.said) this.pass('facts', ['publish', 'missed', text], now)
     this.said = text

@@ -6,7 +6,9 @@ import { isNewer, packed, unpacked, unwritten, type Row } from '../given/row.js'
 import { replicasOf, ringOf, tokenOf, type RingEntry } from '../solution/ring.js'
 import { isWritten, stages, type Replicas, type Stage } from '../solution/stages.js'
 
-const [REPLICATION_FACTOR, TICK, REQUEST_TIMEOUT] = [3, 200, 3000]
+const REPLICATION_FACTOR = 3
+const TICK = 200
+const REQUEST_TIMEOUT = 3000
 const AFTER: Stage = { name: 'after', writes: ['new'], reads: 'new', copies: false }
 
 interface Request {

@@ -32,7 +32,8 @@ export class Monitor extends Part {
     if (event.kind === 'leads' || event.kind === 'stops') counts.leads = event.kind === 'leads'
     if (event.kind === 'acked' || event.kind === 'read') counts.answered++
     if (event.kind === 'failed') counts.failed++
-    if (event.kind === 'fact' && event.key === 'speaks') this.speaks.set(event.of, Number(event.value))
+    if (event.kind === 'fact' && event.key === 'speaks')
+      this.speaks.set(event.of, Number(event.value))
   }
 
   override command(): void {
@@ -63,7 +64,8 @@ export function nextAction(nodes: readonly ObservedNode[]): UpgradeAction | unde
   if (!isWell || isWorse) return undefined
   const old = nodes.filter(({ metrics }) => metrics?.program === 1)
   const [next] = old.filter(({ drained }) => drained !== undefined)
-  if (next !== undefined) return (next.drained ?? 0) < REQUEST_TIMEOUT ? undefined : { replace: next.name }
+  if (next !== undefined)
+    return (next.drained ?? 0) < REQUEST_TIMEOUT ? undefined : { replace: next.name }
   // The leader is last, because each election makes the shard unavailable for some seconds.
   const first = old.find(({ metrics }) => metrics?.leads === false) ?? old[0]
   return first && { drain: first.name }

@@ -101,12 +101,10 @@ export const ofDesign: Figures = {
       incarnation,
       state,
     })
-    const [a, b, c, d] = [
-      rumor('alive', 0),
-      rumor('suspect', 0),
-      rumor('down', 0),
-      rumor('alive', 1),
-    ]
+    const a = rumor('alive', 0)
+    const b = rumor('suspect', 0)
+    const c = rumor('down', 0)
+    const d = rumor('alive', 1)
     const orders = [
       [a, b, c, d],
       [c, a, d, b],

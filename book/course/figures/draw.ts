@@ -34,7 +34,11 @@ export interface Lanes {
   readonly marks?: Plot['marks']
 }
 
-const [WIDTH, LEFT, RIGHT, LANE, LETTER] = [460, 62, 16, 24, 7.5]
+const WIDTH = 460
+const LEFT = 62
+const RIGHT = 16
+const LANE = 24
+const LETTER = 7.5
 const MIDDLE = { 'text-anchor': 'middle' }
 
 export function lanes({ title, states, lanes: all, to, axis, marks = [] }: Lanes): string {
@@ -56,7 +60,8 @@ export function lanes({ title, states, lanes: all, to, axis, marks = [] }: Lanes
   const bands = all.flatMap(([name, turns], lane) => {
     const y = top + lane * LANE
     const drawn = turns.flatMap(({ at, state, label = '' }, i) => {
-      const [from, until] = [x(at), x(turns[i + 1]?.at ?? to)]
+      const from = x(at)
+      const until = x(turns[i + 1]?.at ?? to)
       if (state === undefined || until === from) return []
       const band = svgRect(from, y, Math.max(1, until - from - 1), LANE - 4, look(state))
       const fits = label !== '' && label.length * LETTER <= until - from

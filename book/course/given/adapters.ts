@@ -13,7 +13,11 @@ import { parseInteger, parseRing } from './protocol.js'
 interface RingFile {
   readonly tokenOf: (key: string) => Token
   readonly ringOf: (members: readonly Member[]) => RingEntry[]
-  readonly replicasOf: (ring: readonly RingEntry[], position: Token, replicationFactor: number) => string[]
+  readonly replicasOf: (
+    ring: readonly RingEntry[],
+    position: Token,
+    replicationFactor: number,
+  ) => string[]
 }
 
 /** Returns the exports of `mine/ring.ts`. */
@@ -30,9 +34,11 @@ export function ringProgram(recipe: Recipe): RingFile {
     },
     replicasOf: (ring, position, replicationFactor) => {
       const words = ring.flatMap(({ token, name, rack }) => [token, name, rack])
-      return running.call(['replicas', position, replicationFactor, ...words], '`return NAME...`', (names) => [
-        ...names,
-      ])
+      return running.call(
+        ['replicas', position, replicationFactor, ...words],
+        '`return NAME...`',
+        (names) => [...names],
+      )
     },
   }
 }
@@ -40,7 +46,9 @@ export function ringProgram(recipe: Recipe): RingFile {
 function parseEntries(words: readonly string[]): RingEntry[] | undefined {
   const entries: RingEntry[] = []
   for (let i = 0; i < words.length; i += 3) {
-    const [token, name, rack] = [parseInteger(words[i] ?? ''), words[i + 1], words[i + 2]]
+    const token = parseInteger(words[i] ?? '')
+    const name = words[i + 1]
+    const rack = words[i + 2]
     if (token === undefined || name === undefined || rack === undefined) return undefined
     entries.push({ token, name, rack })
   }
@@ -105,8 +113,10 @@ export function leaseProgram(recipe: Recipe): LeaseFile {
     private readonly lease: Lease
 
     constructor(_saved: undefined, now: Millis) {
-      const [self, peers] = ['n0', ['n1', 'n2', 'n3']]
-      const [founders, random] = [[self, ...peers], Random.from(0)]
+      const self = 'n0'
+      const peers = ['n1', 'n2', 'n3']
+      const founders = [self, ...peers]
+      const random = Random.from(0)
       this.lease = new Lease(
         { self, peers, founders, random, now, program: 1, disk: new Map() },
         {

@@ -223,7 +223,9 @@ class ProgramProcess {
     }
     const advice =
       'End each step with a line `done`, or each call with `return`, and flush; if it does, look for a loop.'
-    this.silence = new Crash(this.describe(line, `was silent for ${stepTimeout / 1000} s. ${advice}`))
+    this.silence = new Crash(
+      this.describe(line, `was silent for ${stepTimeout / 1000} s. ${advice}`),
+    )
     return this.silence
   }
 }

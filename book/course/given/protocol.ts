@@ -112,7 +112,8 @@ function parseWords(verb: string, [first = '', ...rest]: readonly string[]): Out
     return wakeAt === undefined || rest.length > 0 ? undefined : { verb, wakeAt }
   }
   const [time = '', ...words] = rest
-  const [known, now] = [VERBS.find((each) => each === first), timeIn(time)]
+  const known = VERBS.find((each) => each === first)
+  const now = timeIn(time)
   if (known === undefined || now === undefined || words.length < MIN_WORDS[known]) return undefined
   return { verb: 'inner', step: { verb: known, now, words } }
 }

@@ -68,7 +68,8 @@ function renderArrow({ from, label, targets }: Arrow, x: PositionOf, y: number):
 
 function renderNote({ node, label }: Note, x: PositionOf, y: number): string[] {
   const text = `${node} ${label}`
-  const [middle, width] = [fitLabel(x(node), text), measure(text)]
+  const middle = fitLabel(x(node), text)
+  const width = measure(text)
   const box = { class: 's2', style: `fill:${BACKGROUND}` }
   return [
     svgRect(middle - width / 2, y - 16, width, 21, box),

@@ -9,7 +9,8 @@ import type { Rows } from './rows.js'
 // ANCHOR: moved
 /** Estimates the fraction of keys that get a new replica, from 1,000 sample tokens. */
 export function movedBetween(before: Pick<Ring, 'members'>, after: Pick<Ring, 'members'>): number {
-  const [old, next] = [ringOf(before.members), ringOf(after.members)]
+  const old = ringOf(before.members)
+  const next = ringOf(after.members)
   const tokens = Array.from({ length: 1000 }, (_, i) => (i * 2 ** 32) / 1000)
   const moved = tokens.filter((token) => {
     const had = replicasOf(old, token, 3)

@@ -81,7 +81,8 @@ export class Ballot extends Part {
   override receive(from: Address, words: readonly string[], _now: Millis): void {
     const [kind, first = '', second, ...rest] = words
     if (kind === 'ring') return this.adopt(ringFrom(first))
-    const [epoch, ballot] = [Number(first), Number(second)]
+    const epoch = Number(first)
+    const ballot = Number(second)
     if (epoch <= this.ring.epoch) return this.showRing(from)
     if (epoch !== this.state.epoch) return
     if (kind === 'promise?') this.handlePrepare(from, ballot)

@@ -26,7 +26,10 @@ export class DiskLog extends Log {
     for (const line of lines.slice(0, -1)) {
       const entry = JSON.parse(line) as number | string[]
       if (typeof entry !== 'number') records.push(...entry.map((hex) => Buffer.from(hex, 'hex')))
-      else [first, records] = [entry, records.slice(entry - first)]
+      else {
+        records = records.slice(entry - first)
+        first = entry
+      }
     }
     super(first, records)
     this.path = path

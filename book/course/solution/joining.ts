@@ -62,7 +62,8 @@ export class Joining extends Part {
   }
 
   private createRequest(node: Address, to: ChangeRequest['to']): void {
-    const [known, granted] = [this.requests.get(node), this.ring.granted[node]]
+    const known = this.requests.get(node)
+    const granted = this.ring.granted[node]
     const last = (known?.number ?? 0) > (granted?.number ?? 0) ? known : granted
     if (last?.to === to) return
     const request = { to, number: (last?.number ?? 0) + 1 }

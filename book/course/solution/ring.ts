@@ -40,7 +40,11 @@ export function ringOf(members: readonly Member[]): RingEntry[] {
 
 // ANCHOR: replicas
 /** Returns the replicas of a position, primary first. */
-export function replicasOf(ring: readonly RingEntry[], position: Token, replicationFactor: number): string[] {
+export function replicasOf(
+  ring: readonly RingEntry[],
+  position: Token,
+  replicationFactor: number,
+): string[] {
   const start = ring.findIndex(({ token }) => token >= position)
   const clockwise = start < 0 ? ring : [...ring.slice(start), ...ring.slice(0, start)]
   const racks = new Set(ring.map(({ rack }) => rack))

@@ -6,7 +6,9 @@ import { NEVER, type Address, type Millis } from '../../../src/base/machine.js'
 import type { Random } from '../../../src/base/random.js'
 import { Part, type Start } from '../given/node.js'
 
-const [ALIVE, SUSPECT, DEAD] = [0, 1, 2]
+const ALIVE = 0
+const SUSPECT = 1
+const DEAD = 2
 /** An unknown member counts as dead in incarnation -1, so that any update supersedes it. */
 const UNKNOWN = DEAD - 3
 /** How often a node sends each update. With fewer, about one node in a thousand misses it. */
@@ -103,7 +105,8 @@ export class Swim extends Part {
     this.transmissionsLeft.set(member, MAX_TRANSMISSIONS)
     this.suspicionDeadlines.delete(member)
     if (state % 3 === SUSPECT) this.suspicionDeadlines.set(member, now + 5000)
-    const [wasUp, isUp] = [(before + 3) % 3 !== DEAD, state % 3 !== DEAD]
+    const wasUp = (before + 3) % 3 !== DEAD
+    const isUp = state % 3 !== DEAD
     if (wasUp !== isUp) this.tell({ kind: isUp ? 'up' : 'down', peer: member })
     this.wakeAt = Math.min(this.wakeAt, this.suspicionDeadlines.get(member) ?? NEVER)
   }

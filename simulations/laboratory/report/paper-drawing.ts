@@ -15,7 +15,8 @@ export function plotPaperComparison({ plot }: Paper, { head, rows }: PaperCompar
     rows
       .map((row) => ({ label: row[0] ?? '', value: Number.parseFloat(row[index] ?? '') }))
       .filter(({ value }) => !Number.isNaN(value))
-  const [measuredPoints, publishedPoints] = [column(measuredColumn), column(publishedColumn)]
+  const measuredPoints = column(measuredColumn)
+  const publishedPoints = column(publishedColumn)
   const all = [...measuredPoints, ...publishedPoints].map(({ value }) => value)
   const labels = rows.map(([label = '']) => label)
   const legend = createLegendMark('Dots: measured here. Rings: published.')

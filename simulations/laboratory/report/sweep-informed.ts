@@ -31,7 +31,8 @@ export function plotInformed(
   )
   const curves = groupIntoCurves(groups, parameters.slice(fixed.length))
   const times = groups.flatMap(({ informed }) => informed.map(({ ms }) => ms))
-  const [start, end] = [Math.min(...times) * 0.8, Math.max(...times) * 1.25]
+  const start = Math.min(...times) * 0.8
+  const end = Math.max(...times) * 1.25
 
   const drawCurve = ({ groups: [group], colour: stroke }: Curve): Plot.Markish[] => {
     if (group === undefined) return []

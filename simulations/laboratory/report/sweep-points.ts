@@ -143,7 +143,8 @@ export function createMeanLegend(
   notes: readonly string[],
 ): Plot.Markish {
   const runs = points.map((point) => point.runs)
-  const [fewest, maximum] = [Math.min(...runs), Math.max(...runs)]
+  const fewest = Math.min(...runs)
+  const maximum = Math.max(...runs)
   const count = fewest === maximum ? `${maximum}` : `${fewest} to ${maximum}`
   const mean =
     maximum === 1 ? 'One run each' : `Mean of ${count} runs with its 95 % confidence interval`

@@ -59,7 +59,8 @@ export function secondsAxis(scenario: Scenario): Plot.ScaleOptions {
 /** The ticks ..., 1, 2, 5, 10, 20, ... of a logarithmic axis for these values. */
 export function roundTicks(values: readonly number[]): number[] {
   const known = values.filter((value) => !Number.isNaN(value))
-  const [minimum, maximum] = [Math.min(...known), Math.max(...known)]
+  const minimum = Math.min(...known)
+  const maximum = Math.max(...known)
   const decades = [0.001, 0.01, 0.1, 1, 10, 100, 1000, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9]
   const all = decades.flatMap((decade) => [decade, 2 * decade, 5 * decade])
   return all.filter((tick) => tick >= minimum && tick <= maximum * 1.001)

@@ -46,7 +46,8 @@ export function createValueAxis(
 ): ValueAxis {
   const labelOptions = axis === 'x' ? { labelOffset: LABEL_OFFSET_PX } : {}
   const common = { labelArrow: 'none', grid: true, ...labelOptions } as const
-  const [minimum, maximum] = [Math.min(...all), Math.max(...all)]
+  const minimum = Math.min(...all)
+  const maximum = Math.max(...all)
   // A logarithmic scale cannot show 0, so the axis is then linear below 1.
   const hasZero = minimum <= 0
   const smallest = Math.max(Math.min(...typical), hasZero ? 1 : 0)
@@ -56,7 +57,8 @@ export function createValueAxis(
   }
   // Include a nearby power of ten, or the largest values would lie far above the last tick.
   const power = Number(`1e${Math.floor(log10(maximum * 2))}`)
-  const [floor, top] = [hasZero ? 0 : minimum * 0.8, Math.max(maximum * 1.25, power)]
+  const floor = hasZero ? 0 : minimum * 0.8
+  const top = Math.max(maximum * 1.25, power)
   const allTicks = roundTicks([hasZero ? 1 : floor, top])
   const mainTicks =
     allTicks.length > MAX_TICKS ? allTicks.filter((tick) => /^[0.]*10*$/.test(`${tick}`)) : allTicks

@@ -60,7 +60,8 @@ export async function executeBatch(batch: RunBatch, options: BatchOptions): Prom
       const next = tasks.next()
       if (next.done === true) return
       const [run, task] = next.value
-      const [control, work] = [new RunControl(), estimateWork(task)]
+      const control = new RunControl()
+      const work = estimateWork(task)
       active.set(control, work)
       const result = await (pool ? executeInPool(pool, task, control) : executeRun(task, control))
       active.delete(control)

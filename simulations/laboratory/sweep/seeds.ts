@@ -25,7 +25,8 @@ export function parseSeeds(text: string): SeedSeries | undefined {
   const ranges: { from: number; count: number }[] = []
   for (const part of text.split(',')) {
     const [, first, last = first] = /^(\d{1,16})(?:-(\d{1,16}))?$/.exec(part.trim()) ?? []
-    const [from, to] = [Number(first), Number(last)]
+    const from = Number(first)
+    const to = Number(last)
     if (!Number.isSafeInteger(from) || !Number.isSafeInteger(to) || to < from) return undefined
     ranges.push({ from, count: to - from + 1 })
   }

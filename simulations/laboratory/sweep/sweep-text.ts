@@ -100,7 +100,8 @@ function describeRange(name: string, groups: readonly RunGroup[]): string {
         : []
     })
     .sort((one, other) => one.value - other.value)
-  const [low, high] = [at(means, 0), at(means, means.length - 1)]
+  const low = at(means, 0)
+  const high = at(means, means.length - 1)
   const range =
     low.text === high.text
       ? low.text
@@ -218,11 +219,9 @@ function renderRangeStrip(distribution: Distribution | undefined, maximum: numbe
   if (distribution === undefined || maximum === 0) return ''
   const toColumn = (value: number): number =>
     Math.round((value / maximum) * (STRIP_WIDTH_CHARS - 1))
-  const [from, median, to] = [
-    toColumn(distribution.least),
-    toColumn(distribution.median),
-    toColumn(distribution.worst),
-  ]
+  const from = toColumn(distribution.least)
+  const median = toColumn(distribution.median)
+  const to = toColumn(distribution.worst)
   return Array.from({ length: STRIP_WIDTH_CHARS }, (_, i) =>
     i === median ? '●' : i >= from && i <= to ? '─' : ' ',
   ).join('')

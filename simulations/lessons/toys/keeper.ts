@@ -45,7 +45,8 @@ export class QuorumNode extends Toy<Read> {
   }
 
   protected onMessage(from: Address, [word, first, second]: Words, now: Millis): void {
-    const [version, round] = [Number(first), Number(second)]
+    const version = Number(first)
+    const round = Number(second)
     if (word === 'put') {
       this.version = Math.max(this.version, version)
       this.send(from, 'ok', version)

@@ -279,7 +279,8 @@ class Rapid implements SimulatedMachine {
   private probe(state: Membership, now: Millis): void {
     const { failures, failureDetectorIntervalInMs, reinforcementTimeout } = this.settings
     state.probeAt = now + failureDetectorIntervalInMs
-    const [round, { epoch }] = [++this.probeRound, state.rings]
+    const round = ++this.probeRound
+    const { epoch } = state.rings
     for (const edge of state.edges.values()) {
       const { subject, failed } = edge
       if (!edge.isFaulty && failed.filter(Boolean).length >= failures) {
@@ -337,7 +338,8 @@ class Rapid implements SimulatedMachine {
       const others = inOrder.filter(({ name }) => name !== this.self.name)
       return new Map(others.map((each) => [each.name, each]))
     }
-    const [before, after] = [latestOf(previous), latestOf(rings)]
+    const before = latestOf(previous)
+    const after = latestOf(rings)
     for (const each of before.values()) if (!rings.has(each)) this.effects.emit('down', each)
     for (const each of after.values())
       if (before.get(each.name)?.id !== each.id) this.effects.emit('up', each)
