@@ -19,8 +19,8 @@ const config = {
   roots: ['test', 'src', 'simulations', 'examples', 'bench', 'book'].map((f) => `<rootDir>/${f}`),
   moduleFileExtensions: ['ts', 'tsx', 'js', 'mjs', 'cjs', 'json', 'node'],
   moduleNameMapper: { '^(\\.{1,2}/.*)\\.js$': '$1' },
-  // Longer than the timeout in test/until.ts, so that a hanging test first reports what it was
-  // waiting for.
+  // Longer than the timeout in test/harness/until.ts, so that a hanging test first reports what it
+  // was waiting for.
   testTimeout: 600_000,
   // On a busy machine, a worker needs longer than the default of 500 ms to exit.
   workerGracefulExitTimeout: 10_000,

@@ -20,6 +20,7 @@ const config = {
     'bench/requests/node-client.ts',
     'bench/{,large-rings/}*.ts',
     'bench/datacenters/{procedures,run-*}.ts',
+    'test/end-to-end/*.ts',
     'test/swarm/{thread,coverage-thread}.ts',
     'test/agent/{programs/socket,process/http}-instance.ts',
     'test/judge/{run.ts,share.mjs,burst.mjs}',

@@ -1,7 +1,7 @@
 /** A load generator that measures read and write latency against real agents on loopback. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Random } from '../src/base/random.js'
-import type { LiveCluster } from '../test/cli/live-cluster.js'
+import type { LiveCluster } from '../test/harness/live-cluster.js'
 
 /** Delay after each operation. */
 const PAUSE_MS = 5

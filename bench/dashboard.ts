@@ -12,8 +12,8 @@ import { runAgent, type Agent } from '../src/compose/agent.js'
 import { configurationOf } from '../src/agent/configuration/configuration.js'
 import { silentLog } from '../src/agent/events/log.js'
 import { assertDefined } from '../src/base/assert.js'
-import { browserPath } from '../test/browser.js'
-import { until } from '../test/until.js'
+import { browserPath } from '../test/harness/browser.js'
+import { until } from '../test/harness/until.js'
 import { formatMedianAndRange } from './statistics.js'
 
 const PAGE_LOADS = 10

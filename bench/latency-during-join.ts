@@ -12,7 +12,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { Random } from '../src/base/random.js'
 import { listLocalAgents } from '../src/cli/client/local-agents.js'
-import { ensureBuilt, freeBasePort, LiveCluster } from '../test/cli/live-cluster.js'
+import { ensureBuilt, freeBasePort, LiveCluster } from '../test/harness/live-cluster.js'
 import {
   runCommandOrThrow,
   computeLatencyStats,

@@ -8,7 +8,7 @@
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
-import { ensureBuilt, freeBasePort, LiveCluster } from '../test/cli/live-cluster.js'
+import { ensureBuilt, freeBasePort, LiveCluster } from '../test/harness/live-cluster.js'
 import { runCommandOrThrow } from './clients.js'
 
 const { values } = parseArgs({

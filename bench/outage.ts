@@ -10,7 +10,7 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { buildCommit } from './released.js'
+import { buildCommit } from '../test/harness/release-builds.js'
 
 const RELEASED_COMMIT = 'da68b56'
 const AGENTS = 30

@@ -18,7 +18,7 @@ import { configurationOf } from '../src/agent/configuration/configuration.js'
 import { LevelStorage } from '../src/features/kv/agent/level-storage.js'
 import { assertDefined } from '../src/base/assert.js'
 import { encodeRowEntry } from '../src/features/kv/core/row.js'
-import { until } from '../test/until.js'
+import { until } from '../test/harness/until.js'
 import { rowKey } from './clients.js'
 
 const { values } = parseArgs({

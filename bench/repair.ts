@@ -11,7 +11,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { Random } from '../src/base/random.js'
-import { ensureBuilt, freeBasePort, LiveCluster } from '../test/cli/live-cluster.js'
+import { ensureBuilt, freeBasePort, LiveCluster } from '../test/harness/live-cluster.js'
 import {
   runCommandOrThrow,
   computeLatencyStats,

@@ -12,7 +12,7 @@
  */
 import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
-import { ensureBuilt } from '../test/cli/live-cluster.js'
+import { ensureBuilt } from '../test/harness/live-cluster.js'
 import { benchLocksAgainstEtcd } from './requests/beside-etcd.js'
 import { checkEtcdPrerequisites } from './requests/etcd.js'
 import { benchWritesDuringFaults } from './requests/faults.js'

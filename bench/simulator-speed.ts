@@ -11,7 +11,7 @@
 import { spawnSync } from 'node:child_process'
 import { parseArgs } from 'node:util'
 import { quantile, sortAscending } from '../simulations/measures/statistics.js'
-import { buildCommit } from './released.js'
+import { buildCommit } from '../test/harness/release-builds.js'
 
 const RELEASED_COMMIT = 'c9db32be'
 const SMALL_NODES = 1000

@@ -23,7 +23,7 @@ import { parseArgs } from 'node:util'
 import { configurationOf, runAgent } from 'murmuration-cluster'
 import type { GrantedLock } from '../src/features/locks/agent/locks.js'
 import { WORK_STOP_MS } from '../src/cluster/locks/timing.js'
-import { freeBasePort } from '../test/cli/live-cluster.js'
+import { freeBasePort } from '../test/harness/live-cluster.js'
 import { formatMedianAndRange } from './statistics.js'
 
 const INSTANCE_COUNT = 3

@@ -25,7 +25,7 @@ import { replicasOf } from '../simulations/lessons/toys/walk.js'
 import { lessons } from '../simulations/lessons/lessons.js'
 import { planted, createValidBook } from './book/planted.js'
 import { bundleTestProgram } from './bundled.js'
-import { TEST_TIMEOUT_MS } from './until.js'
+import { TEST_TIMEOUT_MS } from './harness/until.js'
 
 const rules = [...staticRules, ...lessonRules]
 const book = readBook()

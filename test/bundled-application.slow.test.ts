@@ -11,7 +11,7 @@ import { getVersion } from '../src/agent/system/release.js'
 import { assertDefined } from '../src/base/assert.js'
 import { ensureBuilt } from './built.js'
 import { freeAddress } from './ports.js'
-import { TEST_TIMEOUT_MS } from './until.js'
+import { TEST_TIMEOUT_MS } from './harness/until.js'
 
 const EXTERNAL_PACKAGES = ['classic-level', 'winston']
 const REQUIRE_BANNER = assertDefined(

@@ -21,7 +21,7 @@ import { agentSettings } from '../src/agent/configuration/settings.js'
 import { environmentName } from '../src/base/settings.js'
 import { buildProgram } from '../src/cli/program.js'
 import { FakeContext } from './cli/fake-context.js'
-import { until } from './until.js'
+import { until } from './harness/until.js'
 
 const read = (path: string): string => readFileSync(path, 'utf8')
 

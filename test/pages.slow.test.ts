@@ -27,9 +27,9 @@ import { findMdbook } from '../scripts/mdbook.mjs'
 import { bundleExerciseWorker } from '../scripts/toys.mjs'
 import { assertDefined } from '../src/base/assert.js'
 import { findBrokenLinks } from './book/broken-links.js'
-import { browserPath } from './browser.js'
+import { browserPath } from './harness/browser.js'
 import { sample } from './soak.js'
-import { TEST_TIMEOUT_MS } from './until.js'
+import { TEST_TIMEOUT_MS } from './harness/until.js'
 
 const mdbook = findMdbook(process.env)
 const missing = browserPath === undefined ? 'Chromium' : mdbook === null ? 'mdBook' : undefined

@@ -5,8 +5,8 @@
 import { spawn } from 'node:child_process'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { freeBasePort } from '../../test/cli/live-cluster.js'
-import { until } from '../../test/until.js'
+import { freeBasePort } from '../../test/harness/live-cluster.js'
+import { until } from '../../test/harness/until.js'
 import { BaselineCluster } from './members.js'
 
 const REPLICA_SCRIPT = fileURLToPath(

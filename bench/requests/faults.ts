@@ -6,7 +6,7 @@
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { callAgent } from '../../src/cli/client/api.js'
-import { until } from '../../test/until.js'
+import { until } from '../../test/harness/until.js'
 import { describeServers, loadRows, runLoad, withClient } from './comparison.js'
 import type { Figure } from './figure.js'
 import { createBenchKeyspace, ROWS } from './load.js'

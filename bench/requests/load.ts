@@ -7,8 +7,8 @@ import { spawn } from 'node:child_process'
 import { join } from 'node:path'
 import { callAgent } from '../../src/cli/client/api.js'
 import { assertDefined } from '../../src/base/assert.js'
-import { freeBasePort } from '../../test/cli/live-cluster.js'
-import { until } from '../../test/until.js'
+import { freeBasePort } from '../../test/harness/live-cluster.js'
+import { until } from '../../test/harness/until.js'
 import { BareReplicas } from './bare.js'
 import {
   describeServers,

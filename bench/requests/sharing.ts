@@ -10,7 +10,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import * as v from 'valibot'
 import { configurationOf, runAgent } from '../../src/index.js'
-import { until } from '../../test/until.js'
+import { until } from '../../test/harness/until.js'
 import type { Figure } from './figure.js'
 
 const SHARD_COUNT = 256

@@ -10,8 +10,8 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { assertDefined } from '../../src/base/assert.js'
 import { configurationOf, runAgent, type Agent } from '../../src/index.js'
-import { freeBasePort } from '../../test/cli/live-cluster.js'
-import { until } from '../../test/until.js'
+import { freeBasePort } from '../../test/harness/live-cluster.js'
+import { until } from '../../test/harness/until.js'
 
 export const VOTERS = ['n1', 'n2', 'n3'] as const
 export type VoterName = (typeof VOTERS)[number]

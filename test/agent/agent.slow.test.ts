@@ -19,7 +19,7 @@ import { OperatorError } from '../../src/agent/failure.js'
 import type { Resolver } from '../../src/agent/net/seeds.js'
 import { Node } from '../../src/cluster/node.js'
 import { collectSelfReportedFindings } from '../../src/cluster/reports/findings-metadata.js'
-import { PROCESS_PAUSE_EVENTS, until } from '../until.js'
+import { PROCESS_PAUSE_EVENTS, until } from '../harness/until.js'
 import { freeAddress } from '../ports.js'
 
 let base = ''

@@ -7,7 +7,7 @@ import {
   type ChannelOptions,
   type ProgramChannel,
 } from '../../src/index.js'
-import { until } from '../until.js'
+import { until } from '../harness/until.js'
 import { setUpAgentCleanup, startAgent, getStartedAgents } from './locks/ring.js'
 import { freeAddress } from '../ports.js'
 

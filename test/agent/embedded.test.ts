@@ -4,7 +4,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { configurationOf, runAgent, type Agent, type AgentSettings } from '../../src/index.js'
-import { awaitWithTimeout, until } from '../until.js'
+import { awaitWithTimeout, until } from '../harness/until.js'
 import { freeAddress } from '../ports.js'
 
 let base = ''

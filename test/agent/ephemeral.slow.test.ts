@@ -1,6 +1,6 @@
 /** Tests ephemeral (diskless) agents from the application's point of view. */
 import { expect, test } from '@jest/globals'
-import { until } from '../until.js'
+import { until } from '../harness/until.js'
 import { setUpAgentCleanup, startAgent } from './locks/ring.js'
 
 setUpAgentCleanup()

@@ -11,7 +11,7 @@ import { configurationOf } from '../../src/agent/configuration/configuration.js'
 import type { Feature, FeatureEntry } from '../../src/agent/feature.js'
 import { startAgent } from '../../src/agent/start.js'
 import { FEATURES } from '../../src/features/list.js'
-import { until } from '../until.js'
+import { until } from '../harness/until.js'
 
 const HANDLE_TYPE =
   /^(Timeout|UDPWRAP|TCPSERVERWRAP|TCPWRAP|PIPESERVERWRAP|FSEVENTWRAP|STATWATCHER)$/

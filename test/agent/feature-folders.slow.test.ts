@@ -18,7 +18,7 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { promisify } from 'node:util'
 import { FEATURES } from '../../src/features/list.js'
-import { until } from '../until.js'
+import { until } from '../harness/until.js'
 import { setUpAgentFixture } from './agent-fixture.js'
 
 const BUILD_INPUTS = [

@@ -33,7 +33,7 @@ import { ringKeys } from '../../src/cluster/durable-ring.js'
 import type { Node } from '../../src/cluster/node.js'
 import { findNonVotingMembers } from '../../src/cluster/reports/quorum-loss.js'
 import { collectSelfReportedFindings } from '../../src/cluster/reports/findings-metadata.js'
-import { until } from '../until.js'
+import { until } from '../harness/until.js'
 import { zeroLogSector } from './data/zeroed-log.js'
 import { setUpAgentFixture } from './agent-fixture.js'
 

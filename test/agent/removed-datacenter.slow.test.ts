@@ -1,7 +1,7 @@
 /** A datacenter that held the ring quorum is removed, and its agents then start again. */
 import { expect, test } from '@jest/globals'
 import type { Agent } from '../../src/compose/agent.js'
-import { awaitWithTimeout, until } from '../until.js'
+import { awaitWithTimeout, until } from '../harness/until.js'
 import { setUpAgentFixture } from './agent-fixture.js'
 
 const { start } = setUpAgentFixture({ api: '127.0.0.1:0', kv: true, tokens: 1, expect: 3 })

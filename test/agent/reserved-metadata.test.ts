@@ -2,7 +2,7 @@
 import { expect, test } from '@jest/globals'
 import { RESERVED_METADATA_KEYS } from '../../src/base/metadata-keys.js'
 import { freeAddress } from '../ports.js'
-import { until } from '../until.js'
+import { until } from '../harness/until.js'
 import { setUpAgentFixture } from './agent-fixture.js'
 
 const { start } = setUpAgentFixture({ api: '127.0.0.1:0' })

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { runAgent, type Agent } from '../../src/compose/agent.js'
 import { configurationOf } from '../../src/agent/configuration/configuration.js'
-import { until } from '../until.js'
+import { until } from '../harness/until.js'
 
 let base = ''
 /** The agents to stop after each test. */

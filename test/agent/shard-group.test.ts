@@ -11,7 +11,7 @@ import {
   type AgentSettings,
   type Share,
 } from '../../src/index.js'
-import { until } from '../until.js'
+import { until } from '../harness/until.js'
 
 const SHARD_COUNT = 256
 

@@ -11,7 +11,7 @@ import { join } from 'node:path'
 import { findOnPath, findMdbook } from '../../scripts/mdbook.mjs'
 import { printBook } from '../../scripts/print.mjs'
 import { assertDefined } from '../../src/base/assert.js'
-import { browserPath } from '../browser.js'
+import { browserPath } from '../harness/browser.js'
 
 const path = process.env['PATH'] ?? ''
 const tools = {

@@ -13,7 +13,7 @@ import { createAdvice, formatSteps, toApiStep } from '../../src/base/advice.js'
 import { resolveTargetUrl } from '../../src/cli/client/target.js'
 import { buildProgram } from '../../src/cli/program.js'
 import { runCli } from '../../src/cli/run.js'
-import { until } from '../until.js'
+import { until } from '../harness/until.js'
 import {
   clusterStatus,
   FakeContext,

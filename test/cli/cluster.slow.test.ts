@@ -10,14 +10,14 @@ import * as v from 'valibot'
 import { responseSchemas } from '../../src/client/response-schemas.js'
 import { findSuspicionReports } from '../../src/cli/layout/explanation.js'
 import type { NodeStatus } from '../../src/cluster/reports/status.js'
-import { awaitWithTimeout, until } from '../until.js'
+import { awaitWithTimeout, until } from '../harness/until.js'
 import {
   ensureBuilt,
   waitForExit,
   freeBasePort,
   LiveCluster,
   type CommandResult,
-} from './live-cluster.js'
+} from '../harness/live-cluster.js'
 
 const ALL_NODES = ['n1', 'n2', 'n3']
 const SURVIVORS = ['n1', 'n3']

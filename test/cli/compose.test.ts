@@ -12,8 +12,8 @@ import { parse } from 'yaml'
 import { runAgent, type Agent } from '../../src/compose/agent.js'
 import { loadConfiguration } from '../../src/agent/configuration/configuration.js'
 import { findEncryptionState } from '../../src/cluster/reports/encryption-metadata.js'
-import { until } from '../until.js'
-import { ensureBuilt, freeBasePort } from './live-cluster.js'
+import { until } from '../harness/until.js'
+import { ensureBuilt, freeBasePort } from '../harness/live-cluster.js'
 
 const StringOrNumber = v.pipe(v.union([v.string(), v.number()]), v.transform(String))
 const service = {

@@ -10,8 +10,8 @@ import { text } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Random } from '../../src/base/random.js'
 import { sample } from '../soak.js'
-import { TEST_TIMEOUT_MS, until } from '../until.js'
-import { ensureBuilt, waitForExit, freeBasePort, LiveCluster } from './live-cluster.js'
+import { TEST_TIMEOUT_MS, until } from '../harness/until.js'
+import { ensureBuilt, waitForExit, freeBasePort, LiveCluster } from '../harness/live-cluster.js'
 
 const NODES = ['n1', 'n2', 'n3', 'n4', 'n5']
 /** Shorter than many of the injected pauses, so that holders lose their lock without noticing. */

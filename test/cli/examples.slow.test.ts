@@ -8,8 +8,8 @@ import { promisify } from 'node:util'
 import { assertDefined } from '../../src/base/assert.js'
 import { loadConfiguration } from '../../src/agent/configuration/configuration.js'
 import { bundleTestProgram } from '../bundled.js'
-import { awaitWithTimeout, TEST_TIMEOUT_MS, until } from '../until.js'
-import { ensureBuilt, freeBasePort, LiveCluster } from './live-cluster.js'
+import { awaitWithTimeout, TEST_TIMEOUT_MS, until } from '../harness/until.js'
+import { ensureBuilt, freeBasePort, LiveCluster } from '../harness/live-cluster.js'
 
 const root = fileURLToPath(new URL('../../', import.meta.url))
 

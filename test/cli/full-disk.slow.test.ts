@@ -13,9 +13,9 @@ import { callAgent } from '../../src/cli/client/api.js'
 import { listLocalAgents } from '../../src/cli/client/local-agents.js'
 import { toLoopbackAddress, getAgentPorts } from '../../src/features/local-cluster/cli/ports.js'
 import { LOCAL_CLUSTER_NAME } from '../../src/features/local-cluster/cli/process.js'
-import { ensureBuilt, freeBasePort, LiveCluster } from './live-cluster.js'
-import { awaitWithTimeout } from '../until.js'
-import { until } from './consistency/topology-steps.js'
+import { ensureBuilt, freeBasePort, LiveCluster } from '../harness/live-cluster.js'
+import { awaitWithTimeout } from '../harness/until.js'
+import { until } from '../harness/consistency/topology-steps.js'
 
 const FAST_TIMING_FLAGS = ['--probe-period', '300', '--gossip-period', '60', '--rank-delay', '100']
 const FLAGS = ['--kv', '--data-reserve', '1', ...FAST_TIMING_FLAGS]

@@ -11,7 +11,7 @@ import { runAgent, type Agent } from '../../src/compose/agent.js'
 import { configurationOf } from '../../src/agent/configuration/configuration.js'
 import { openLog } from '../../src/agent/events/agent-log.js'
 import { runCli } from '../../src/cli/run.js'
-import { awaitWithTimeout } from '../until.js'
+import { awaitWithTimeout } from '../harness/until.js'
 import { FakeContext } from './fake-context.js'
 
 const HOSTILE_NAME = 'n9\u001b[31m\u009b5m\u202e\nUN  forged-row'

@@ -8,7 +8,7 @@ import { runCli } from '../../src/cli/run.js'
 import { Client } from '../../src/client/index.js'
 import type { Agent } from '../../src/compose/agent.js'
 import { setUpAgentFixture } from '../agent/agent-fixture.js'
-import { until } from '../until.js'
+import { until } from '../harness/until.js'
 import { FakeContext, sendJson, withServer } from './fake-context.js'
 
 const KEYS = ['a', 'b', 'c']

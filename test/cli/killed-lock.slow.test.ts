@@ -11,7 +11,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { withConnection } from '../../src/features/locks/cli/watchdog.js'
 import { ensureBuilt } from '../built.js'
-import { until } from '../until.js'
+import { until } from '../harness/until.js'
 import { StubAgent, sendJsonLine } from './stub-agent.js'
 
 let folder = ''

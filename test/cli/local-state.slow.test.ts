@@ -52,7 +52,7 @@ import {
   formatDirFlag,
   getInvocationName,
 } from '../../src/features/local-cluster/cli/invocation.js'
-import { TEST_TIMEOUT_MS, until } from '../until.js'
+import { TEST_TIMEOUT_MS, until } from '../harness/until.js'
 import { FakeContext, clusterStatus, sendJson, nodeStatus, withServer } from './fake-context.js'
 
 let dir = ''

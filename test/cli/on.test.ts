@@ -4,7 +4,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { runCli } from '../../src/cli/run.js'
-import { until } from '../until.js'
+import { until } from '../harness/until.js'
 import { FakeContext, makeHostId } from './fake-context.js'
 import { StubAgent } from './stub-agent.js'
 import { freeAddress } from '../ports.js'

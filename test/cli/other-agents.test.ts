@@ -11,7 +11,7 @@ import { configurationOf } from '../../src/agent/configuration/configuration.js'
 import { assertDefined } from '../../src/base/assert.js'
 import { runCli } from '../../src/cli/run.js'
 import type { RingStatus } from '../../src/cluster/reports/ring-status.js'
-import { until } from '../until.js'
+import { until } from '../harness/until.js'
 import { FakeContext } from './fake-context.js'
 
 const folder = mkdtempSync(join(tmpdir(), 'murmur-others-'))

@@ -12,9 +12,9 @@ import {
 } from 'node:fs'
 import { join } from 'node:path'
 import { listRunningAgents } from '../../src/features/local-cluster/cli/cluster.js'
-import { awaitWithTimeout, until } from '../until.js'
+import { awaitWithTimeout, until } from '../harness/until.js'
 import { clusterStatus, sendJson, nodeStatus, withServer } from './fake-context.js'
-import { ensureBuilt, waitForExit, freeBasePort, LiveCluster } from './live-cluster.js'
+import { ensureBuilt, waitForExit, freeBasePort, LiveCluster } from '../harness/live-cluster.js'
 
 let cluster: LiveCluster
 

@@ -12,8 +12,8 @@ import { dirname, join, posix } from 'node:path'
 import ts from 'typescript'
 import * as v from 'valibot'
 import { ensureBuilt } from '../built.js'
-import { TEST_TIMEOUT_MS, until } from '../until.js'
-import { waitForExit } from './live-cluster.js'
+import { TEST_TIMEOUT_MS, until } from '../harness/until.js'
+import { waitForExit } from '../harness/live-cluster.js'
 
 const PackOutput = v.tuple([
   v.object({ filename: v.string(), files: v.array(v.object({ path: v.string() })) }),

@@ -15,9 +15,9 @@ import {
   freeBasePort,
   LiveCluster,
   type CommandResult,
-} from './live-cluster.js'
+} from '../harness/live-cluster.js'
 import { sample } from '../soak.js'
-import { awaitWithTimeout, until } from '../until.js'
+import { awaitWithTimeout, until } from '../harness/until.js'
 
 const ALL_NODES = ['n1', 'n2', 'n3', ...sample(['n4', 'n5'], [])]
 const SURVIVORS = ALL_NODES.filter((name) => name !== 'n3')

@@ -1,13 +1,13 @@
 /**
  * Clients read and write against real agents while the ring changes and agents are killed. No
  * acknowledged write may be lost or read stale, and each store must hold exactly its own ranges.
- * `bench/proof.ts` runs the same check at a larger scale.
+ * `test/end-to-end/durability.ts` runs the same check at a larger scale.
  */
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { ensureBuilt, LiveCluster } from './live-cluster.js'
-import { runConsistencyCheck } from './consistency/consistency-run.js'
+import { ensureBuilt, LiveCluster } from '../harness/live-cluster.js'
+import { runConsistencyCheck } from '../harness/consistency/consistency-run.js'
 
 /** Enough rows for streaming to take seconds at the configured rate. */
 const ROW_COUNT = 500

@@ -8,7 +8,7 @@ import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import { FOREIGN_COMMANDS } from '../../src/cli/foreign-commands.js'
 import { buildProgram } from '../../src/cli/program.js'
 import { runCli } from '../../src/cli/run.js'
-import { until } from '../until.js'
+import { until } from '../harness/until.js'
 import {
   FakeContext,
   clusterStatus,

@@ -2,7 +2,7 @@
 import { expect, test } from '@jest/globals'
 import type { ServerResponse } from 'node:http'
 import { runCli } from '../../src/cli/run.js'
-import { until } from '../until.js'
+import { until } from '../harness/until.js'
 import { FakeContext, makeHostId, sendJson, withServer } from './fake-context.js'
 
 const web = {

@@ -31,7 +31,7 @@ import { createGrant } from '../../src/features/security/api/grants.js'
 import { MemoryStorage } from '../../src/features/kv/core/memory-storage.js'
 import { ALL_KEYS } from '../../src/base/storage.js'
 import { sample } from '../soak.js'
-import { until } from '../until.js'
+import { until } from '../harness/until.js'
 import { FakeContext } from './fake-context.js'
 
 const ROWS = 300

@@ -1,7 +1,7 @@
 /** Tests `murmur tag` and the `--tag` and `--state` filters of `status` against a stub agent. */
 import { expect, test } from '@jest/globals'
 import { runCli } from '../../src/cli/run.js'
-import { until } from '../until.js'
+import { until } from '../harness/until.js'
 import { clusterStatus, FakeContext, sendJson, nodeStatus, withServer } from './fake-context.js'
 
 const status = clusterStatus([

@@ -10,9 +10,9 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { CLIENT_STOP_MS } from '../../src/cluster/locks/timing.js'
 import { sample } from '../soak.js'
-import { until } from '../until.js'
+import { until } from '../harness/until.js'
 import { sendJson, withServer } from './fake-context.js'
-import { ensureBuilt, waitForExit, freeBasePort, LiveCluster } from './live-cluster.js'
+import { ensureBuilt, waitForExit, freeBasePort, LiveCluster } from '../harness/live-cluster.js'
 
 const languages = ['Go', 'Python']
 const PROGRAMS: Readonly<Record<string, string>> = { Go: 'go', Python: 'python3' }

@@ -13,7 +13,7 @@ import {
 } from '../../src/features/monitoring/cli/top-layout.js'
 import { visibleLength } from '../../src/cli/terminal/clip.js'
 import { runCli } from '../../src/cli/run.js'
-import { until } from '../until.js'
+import { until } from '../harness/until.js'
 import {
   clusterStatus,
   FakeContext,

@@ -14,7 +14,7 @@ import { Client, ClientError } from '../../src/client/index.js'
 import { TOKEN_VARIABLE } from '../../src/client/user-token.js'
 import { routes } from '../../src/client/routes.js'
 import { StubAgent, sendJsonLine } from '../cli/stub-agent.js'
-import { awaitWithTimeout, until } from '../until.js'
+import { awaitWithTimeout, until } from '../harness/until.js'
 import { freeAddress, freePort } from '../ports.js'
 
 let folder = ''

@@ -10,7 +10,7 @@ import { runAgent, type Agent } from '../../src/compose/agent.js'
 import type { UsualSettings } from '../../src/agent/configuration/agent-settings.js'
 import { configurationOf } from '../../src/agent/configuration/configuration.js'
 import { Client } from '../../src/client/index.js'
-import { until } from '../until.js'
+import { until } from '../harness/until.js'
 
 let folder = ''
 const agents: Agent[] = []

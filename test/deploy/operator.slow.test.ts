@@ -4,8 +4,8 @@ import { spawn, spawnSync } from 'node:child_process'
 import { dirname } from 'node:path'
 import { findOnPath } from '../../scripts/mdbook.mjs'
 import { ensureBuilt } from '../built.js'
-import { waitForExit } from '../cli/live-cluster.js'
-import { TEST_TIMEOUT_MS } from '../until.js'
+import { waitForExit } from '../harness/live-cluster.js'
+import { TEST_TIMEOUT_MS } from '../harness/until.js'
 
 const TOOLS = ['ip', 'curl', 'nsenter', 'setpriv', 'useradd']
 const PATH = `${dirname(process.execPath)}:${process.env['PATH']}:/usr/sbin:/sbin`

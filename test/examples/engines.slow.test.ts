@@ -14,7 +14,7 @@ import { configurationOf } from '../../src/agent/configuration/configuration.js'
 import { runCli } from '../../src/cli/run.js'
 import { ensureBuilt } from '../built.js'
 import { FakeContext } from '../cli/fake-context.js'
-import { until } from '../until.js'
+import { until } from '../harness/until.js'
 
 const folder = mkdtempSync(join(tmpdir(), 'murmur-engines-'))
 const [redisSocket, pythonSocket] = [join(folder, 'redis.sock'), join(folder, 'python.sock')]

@@ -10,7 +10,7 @@ import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import * as v from 'valibot'
-import { TEST_TIMEOUT_MS } from '../until.js'
+import { TEST_TIMEOUT_MS } from '../harness/until.js'
 import { getExamplePath, getExpectedOutput, SUBPATHS } from './entry-points.js'
 
 const COMPILER_OPTIONS = {

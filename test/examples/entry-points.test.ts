@@ -4,7 +4,7 @@ import { transform } from 'esbuild'
 import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { ensureBuilt } from '../built.js'
-import { TEST_TIMEOUT_MS } from '../until.js'
+import { TEST_TIMEOUT_MS } from '../harness/until.js'
 import { getExamplePath, getExpectedOutput, SUBPATHS } from './entry-points.js'
 
 /** These examples start full agents or a simulation. `entry-points.slow.test.ts` runs them too. */

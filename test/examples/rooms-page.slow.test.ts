@@ -8,9 +8,9 @@ import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import * as v from 'valibot'
 import { assertDefined } from '../../src/base/assert.js'
-import { browserPath } from '../browser.js'
-import { ensureBuilt, freeBasePort, LiveCluster } from '../cli/live-cluster.js'
-import { TEST_TIMEOUT_MS, until } from '../until.js'
+import { browserPath } from '../harness/browser.js'
+import { ensureBuilt, freeBasePort, LiveCluster } from '../harness/live-cluster.js'
+import { TEST_TIMEOUT_MS, until } from '../harness/until.js'
 
 const PROGRAM = fileURLToPath(new URL('../../examples/rooms/server.js', import.meta.url))
 /** Offset of n1's web page port from its gossip port. */

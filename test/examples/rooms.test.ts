@@ -19,7 +19,7 @@ import { deferred } from '../../src/agent/system/deferred.js'
 import { silentLog } from '../../src/agent/events/log.js'
 import { Random } from '../../src/base/random.js'
 import { sendJson, withServer } from '../cli/fake-context.js'
-import { freeBasePort } from '../cli/live-cluster.js'
+import { freeBasePort } from '../harness/live-cluster.js'
 import { sample } from '../soak.js'
 
 const RUNS = sample(2000, 40)

@@ -13,7 +13,7 @@ import {
 } from '../../src/agent/system/metric-definitions.js'
 import type { DecodeFailureReason } from '../../src/gossip/wire/message.js'
 import { setUpAgentFixture } from '../agent/agent-fixture.js'
-import { until } from '../until.js'
+import { until } from '../harness/until.js'
 import { expectGeneratedFile } from './generated.js'
 
 const INTRODUCTION = `# Metrics

@@ -3,7 +3,7 @@ import { expect, test } from '@jest/globals'
 import { spawn } from 'node:child_process'
 import { findOnPath } from '../../scripts/mdbook.mjs'
 import { ensureBuilt } from '../built.js'
-import { waitForExit } from '../cli/live-cluster.js'
+import { waitForExit } from '../harness/live-cluster.js'
 
 const TOOLS = ['go', 'cc', 'ip', 'nft']
 const canRun =

@@ -6,7 +6,7 @@ import { execFileSync, spawn } from 'node:child_process'
 import { mkdirSync, renameSync } from 'node:fs'
 import { join } from 'node:path'
 import process from 'node:process'
-import { buildCommit, LAST_RELEASE } from '../../bench/released.js'
+import { buildCommit, LAST_RELEASE } from '../harness/release-builds.js'
 
 const here = import.meta.dirname
 const root = join(here, '../..')

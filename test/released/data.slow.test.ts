@@ -9,9 +9,9 @@ import { join } from 'node:path'
 import { openStoppedNode } from '../../src/agent/disk/offline-recovery.js'
 import { Client } from '../../src/client/client.js'
 import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
-import { ensureBuilt, LiveCluster } from '../cli/live-cluster.js'
+import { ensureBuilt, LiveCluster } from '../harness/live-cluster.js'
 import { reserveReleasedPorts } from '../ports.js'
-import { until } from '../until.js'
+import { until } from '../harness/until.js'
 import { INTERRUPTED_MOVEMENTS, RELEASED_BUILDS } from './fixtures.js'
 
 const MEMBERS = ['n1', 'n3', 'n4']

@@ -5,9 +5,9 @@
 import { execFileSync } from 'node:child_process'
 import { resolve } from 'node:path'
 import { assertDefined } from '../../src/base/assert.js'
-import { LiveCluster } from '../cli/live-cluster.js'
+import { LiveCluster } from '../harness/live-cluster.js'
 import { reserveReleasedPorts } from '../ports.js'
-import { until } from '../until.js'
+import { until } from '../harness/until.js'
 import { INTERRUPTED_MOVEMENTS } from './fixtures.js'
 
 const [commit = '', program = ''] = process.argv.slice(2)

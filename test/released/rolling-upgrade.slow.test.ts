@@ -1,14 +1,15 @@
 /**
- * Runs `bench/upgrade.ts`, which upgrades a cluster of the last release under load while nodes join,
- * leave and are removed. The release is built from the git history; see README.md.
+ * Runs `test/end-to-end/rolling-upgrade.ts`, which upgrades a cluster of the last release under load
+ * while nodes join, leave and are removed. The release is built from the git history; see README.md.
  */
 import { expect, test } from '@jest/globals'
 import { spawn } from 'node:child_process'
-import { LAST_RELEASE } from '../../bench/released.js'
-import { waitForExit } from '../cli/live-cluster.js'
+import { LAST_RELEASE } from '../harness/release-builds.js'
+import { waitForExit } from '../harness/live-cluster.js'
 
 test(`a rolling upgrade from ${LAST_RELEASE} under load loses no row and rejects no request`, async () => {
-  const args = ['--import', 'tsx', 'bench/upgrade.ts', '--seed', '1', '--rows', '500']
+  const script = 'test/end-to-end/rolling-upgrade.ts'
+  const args = ['--import', 'tsx', script, '--seed', '1', '--rows', '500']
   const { code, out, err } = await waitForExit(spawn(process.execPath, args))
   // The output is included only to make a failure readable.
   expect({ code, output: code === 0 ? '' : out + err }).toEqual({ code: 0, output: '' })

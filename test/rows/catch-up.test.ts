@@ -28,7 +28,7 @@ import { RowServices } from '../../src/features/kv/core/row-services.js'
 import { VersionedStore } from '../../src/features/kv/core/store/versioned-store.js'
 import { TcpRpc } from '../../src/agent/rpc/tcp-rpc.js'
 import { MemoryWal } from '../agent/data/streaming-fixtures.js'
-import { until } from '../until.js'
+import { until } from '../harness/until.js'
 import { VirtualTime } from '../virtual-time.js'
 import { bootstrapRing, hostIdFor, withKeyspace } from '../cluster/fixture.js'
 

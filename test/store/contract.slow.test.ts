@@ -12,8 +12,8 @@ import { promisify } from 'node:util'
 import { assertDefined } from '../../src/base/assert.js'
 import { shellQuote } from '../../src/base/shell-quote.js'
 import { ensureBuilt } from '../built.js'
-import { waitForExit, type CommandResult } from '../cli/live-cluster.js'
-import { until } from '../until.js'
+import { waitForExit, type CommandResult } from '../harness/live-cluster.js'
+import { until } from '../harness/until.js'
 
 const EXAMPLES = ['examples/store/store.ts', 'go/store/example/main.go']
 const MAX_EXAMPLE_LINES = 120

@@ -7,7 +7,7 @@ import { ReplicatedStore, type RowStorage } from '../../src/entry/store.js'
 import { LocalRows } from '../../src/store/local-rows.js'
 import { computeKeyToken } from '../../src/store/token-intervals.js'
 import { setUpAgentFixture } from '../agent/agent-fixture.js'
-import { until } from '../until.js'
+import { until } from '../harness/until.js'
 import { MemoryStorage } from './memory-storage.js'
 
 const stores = new Map<string, { store: ReplicatedStore; stop(): Promise<unknown> }>()

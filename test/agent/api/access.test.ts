@@ -19,7 +19,7 @@ import type { EmittedEvent } from '../../../src/agent/events/event-types.js'
 import { apiHeaders } from '../../../src/agent/api/user-token.js'
 import { runCli } from '../../../src/cli/run.js'
 import { FakeContext } from '../../cli/fake-context.js'
-import { until } from '../../until.js'
+import { until } from '../../harness/until.js'
 
 const ROLES = ['read', 'rows', 'operate'] as const
 

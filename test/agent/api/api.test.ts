@@ -35,7 +35,7 @@ import { createClusterStatus } from '../../../src/cluster/reports/status.js'
 import type { MetadataEntryView, GossipView, MemberView } from '../../../src/gossip/view.js'
 import { bootstrapRing, hostIdFor, withKeyspace } from '../../cluster/fixture.js'
 import { FakeVoters } from '../locks/fake-voters.js'
-import { until } from '../../until.js'
+import { until } from '../../harness/until.js'
 import { REQUEST_STATE_TEXTS } from '../../../src/cluster/changes/request-texts.js'
 import { RESERVED_METADATA_KEYS } from '../../../src/base/metadata-keys.js'
 

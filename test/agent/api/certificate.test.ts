@@ -18,8 +18,8 @@ import { createDoctorReport } from '../../../src/features/doctor/agent/doctor-re
 import { RunningAgent } from '../../../src/agent/running-agent.js'
 import type { Finding } from '../../../src/cluster/reports/finding.js'
 import { createGrant } from '../../../src/features/security/api/grants.js'
-import { ensureBuilt } from '../../cli/live-cluster.js'
-import { until } from '../../until.js'
+import { ensureBuilt } from '../../harness/live-cluster.js'
+import { until } from '../../harness/until.js'
 import { expiredPem, initialPem, renewedPem, type Pem } from './certificates.js'
 import { createTestScope } from '../test-scope.js'
 

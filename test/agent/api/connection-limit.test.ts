@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { createServer, get, type RequestListener, type ServerResponse } from 'node:http'
 import { connect, type AddressInfo, type Socket } from 'node:net'
 import { ConnectionGate } from '../../../src/agent/api/connection-gate.js'
-import { until } from '../../until.js'
+import { until } from '../../harness/until.js'
 
 const cleanups: (() => unknown)[] = []
 

@@ -18,9 +18,9 @@ import { configurationOf } from '../../../src/agent/configuration/configuration.
 import { silentLog } from '../../../src/agent/events/log.js'
 import { deferred } from '../../../src/agent/system/deferred.js'
 import { assertDefined } from '../../../src/base/assert.js'
-import { browserPath } from '../../browser.js'
-import { ensureBuilt, freeBasePort, LiveCluster } from '../../cli/live-cluster.js'
-import { TEST_TIMEOUT_MS, until } from '../../until.js'
+import { browserPath } from '../../harness/browser.js'
+import { ensureBuilt, freeBasePort, LiveCluster } from '../../harness/live-cluster.js'
+import { TEST_TIMEOUT_MS, until } from '../../harness/until.js'
 import { withFeatures } from '../fake-sources.js'
 import { createLargeRingSources } from '../large-ring.js'
 

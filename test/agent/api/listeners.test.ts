@@ -3,7 +3,7 @@ import { expect, test } from '@jest/globals'
 import { createServer, request, type IncomingMessage, type ServerResponse } from 'node:http'
 import { assertDefined } from '../../../src/base/assert.js'
 import { StreamSet } from '../../../src/agent/api/stream-set.js'
-import { TEST_TIMEOUT_MS, until } from '../../until.js'
+import { TEST_TIMEOUT_MS, until } from '../../harness/until.js'
 import { createTestScope } from '../test-scope.js'
 
 test('a persistent stream stays open, with a bounded buffer, while its client does not read', async () => {

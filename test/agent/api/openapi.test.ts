@@ -12,7 +12,7 @@ import { configurationOf } from '../../../src/agent/configuration/configuration.
 import { assertDefined } from '../../../src/base/assert.js'
 import type { RouteDeclaration } from '../../../src/client/route.js'
 import { routes } from '../../../src/client/routes.js'
-import { until } from '../../until.js'
+import { until } from '../../harness/until.js'
 import { freeAddress } from '../../ports.js'
 
 const Content = v.record(

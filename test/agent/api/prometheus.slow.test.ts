@@ -14,7 +14,7 @@ import { runAgent, type Agent } from '../../../src/compose/agent.js'
 import { configurationOf } from '../../../src/agent/configuration/configuration.js'
 import { assertDefined } from '../../../src/base/assert.js'
 import { FINDINGS } from '../../../src/cluster/reports/finding.js'
-import { until } from '../../until.js'
+import { until } from '../../harness/until.js'
 import { freePort } from '../../ports.js'
 
 const deploy = fileURLToPath(new URL('../../../deploy/', import.meta.url))

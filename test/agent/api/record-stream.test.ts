@@ -13,7 +13,7 @@ import type { EncodedRecord } from '../../../src/cluster/record/record-codec.js'
 import { networkTopologyStrategy } from '../../../src/ring/replication.js'
 import { applyChanges, bootstrapRing, hostIdFor, withKeyspace } from '../../cluster/fixture.js'
 import { createTestScope } from '../test-scope.js'
-import { TEST_TIMEOUT_MS } from '../../until.js'
+import { TEST_TIMEOUT_MS } from '../../harness/until.js'
 
 function withNewKeyspace(record: EncodedRecord, name: string): EncodedRecord {
   return applyChanges(record, [

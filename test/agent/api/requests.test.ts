@@ -15,7 +15,7 @@ import type { EncodedRecord } from '../../../src/cluster/record/record-codec.js'
 import { Journal } from '../../../src/agent/events/journal.js'
 
 import { bootstrapRing, withKeyspace } from '../../cluster/fixture.js'
-import { until } from '../../until.js'
+import { until } from '../../harness/until.js'
 import { waitForRequest } from './received-request.js'
 
 let api: Api

@@ -31,7 +31,7 @@ import {
 import { createGrant } from '../../../src/features/security/api/grants.js'
 import { FakeContext, withServer } from '../../cli/fake-context.js'
 import { freeAddress } from '../../ports.js'
-import { until } from '../../until.js'
+import { until } from '../../harness/until.js'
 
 /** A key made of these bytes spells the mark all along its token, so a part of it counts too. */
 const KEY = Buffer.alloc(32, Buffer.from('MARK', 'base64url'))

@@ -9,7 +9,7 @@ import { configurationOf } from '../../../src/agent/configuration/configuration.
 import { openLog } from '../../../src/agent/events/agent-log.js'
 import { runCli as run } from '../../../src/cli/run.js'
 import { FakeContext } from '../../cli/fake-context.js'
-import { until } from '../../until.js'
+import { until } from '../../harness/until.js'
 
 let base = ''
 let agent: Agent

@@ -12,7 +12,7 @@ import { ClusterView } from '../../../src/features/kv/core/cluster-view.js'
 import type { EncodedRecord } from '../../../src/cluster/record/record-codec.js'
 import type { ClusterStatus } from '../../../src/cluster/reports/status.js'
 import { bootstrapRing, hostIdFor } from '../../cluster/fixture.js'
-import { until } from '../../until.js'
+import { until } from '../../harness/until.js'
 
 type Json = Readonly<Record<string, unknown>>
 

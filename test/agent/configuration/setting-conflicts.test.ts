@@ -7,7 +7,7 @@ import { loadConfiguration } from '../../../src/agent/configuration/configuratio
 import { silentLog } from '../../../src/agent/events/log.js'
 import { collectSelfReportedFindings } from '../../../src/cluster/reports/findings-metadata.js'
 import { runAgent } from '../../../src/compose/agent.js'
-import { until } from '../../until.js'
+import { until } from '../../harness/until.js'
 
 test('an agent with contradicting settings starts, with a warning and a finding', async () => {
   const dataDir = await mkdtemp(join(tmpdir(), 'murmur-conflict-'))

@@ -17,7 +17,7 @@ import { FakeValueRegister } from './fake-value-register.js'
 import { createTestScope } from '../test-scope.js'
 import type { Host } from '../../../src/agent/feature.js'
 import type { Scope } from '../../../src/agent/system/scope.js'
-import { awaitWithTimeout } from '../../until.js'
+import { awaitWithTimeout } from '../../harness/until.js'
 import { waitForRequest } from '../api/received-request.js'
 
 const SESSION_REQUEST = {

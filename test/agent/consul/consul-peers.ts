@@ -10,7 +10,7 @@ import { findOnPath } from '../../../scripts/mdbook.mjs'
 import { configurationOf } from '../../../src/agent/configuration/configuration.js'
 import { tryParseJson } from '../../../src/base/json.js'
 import { runAgent, type Agent } from '../../../src/compose/agent.js'
-import { until } from '../../until.js'
+import { until } from '../../harness/until.js'
 import { freePort } from '../../ports.js'
 
 export const consulProgram = findOnPath('consul', process.env['PATH'] ?? '')

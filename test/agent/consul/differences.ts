@@ -2,7 +2,7 @@
  * The intended differences between an agent and Consul 1.7.3. The differential test fails on any
  * other. docs/consul.md summarizes them for users.
  */
-import { until } from '../../until.js'
+import { until } from '../../harness/until.js'
 import type { ScenarioContext } from './scenarios.js'
 
 /** Fields that are left out of the comparison of responses. */

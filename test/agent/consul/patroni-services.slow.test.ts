@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Host, findMissingProgram } from '../../../examples/postgresql/hosts.js'
 import { assertDefined } from '../../../src/base/assert.js'
-import { ensureBuilt, freeBasePort } from '../../cli/live-cluster.js'
-import { until } from '../../until.js'
+import { ensureBuilt, freeBasePort } from '../../harness/live-cluster.js'
+import { until } from '../../harness/until.js'
 import { ConsulPeer } from './consul-peers.js'
 
 /** A host of the PostgreSQL example whose Patroni registers its server by name. */

@@ -15,9 +15,9 @@ import {
 } from '../../../examples/postgresql/hosts.js'
 import type { Host } from '../../../examples/postgresql/hosts.js'
 import { assertDefined } from '../../../src/base/assert.js'
-import { ensureBuilt, freeBasePort } from '../../cli/live-cluster.js'
+import { ensureBuilt, freeBasePort } from '../../harness/live-cluster.js'
 import { sample } from '../../soak.js'
-import { until } from '../../until.js'
+import { until } from '../../harness/until.js'
 import { nth } from '../../world/cluster-helpers.js'
 import { Writers } from './writers.js'
 

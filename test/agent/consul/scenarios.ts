@@ -5,7 +5,7 @@
 import { expect } from '@jest/globals'
 import type { RequestListener } from 'node:http'
 import { text } from 'node:stream/consumers'
-import { until } from '../../until.js'
+import { until } from '../../harness/until.js'
 import type { ConsulPeer } from './consul-peers.js'
 
 export interface ScenarioContext {

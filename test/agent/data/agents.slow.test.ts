@@ -16,7 +16,7 @@ import { Placement } from '../../../src/ring/placement.js'
 import { networkTopologyStrategy } from '../../../src/ring/replication.js'
 import { Ring } from '../../../src/ring/ring.js'
 import { parseToken } from '../../../src/ring/token.js'
-import { until } from '../../until.js'
+import { until } from '../../harness/until.js'
 import { toHex, createRows, mustExist } from './streaming-fixtures.js'
 
 let base = ''

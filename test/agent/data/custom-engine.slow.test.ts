@@ -27,7 +27,7 @@ import {
   type Entry,
   type Span,
 } from '../../../src/base/storage.js'
-import { TEST_TIMEOUT_MS, until } from '../../until.js'
+import { TEST_TIMEOUT_MS, until } from '../../harness/until.js'
 import { withFakeTimers } from '../../fake-timers.js'
 
 let directory = ''

@@ -11,7 +11,7 @@ import { runCli } from '../../../src/cli/run.js'
 import { Client } from '../../../src/client/index.js'
 import type { Agent } from '../../../src/compose/agent.js'
 import { FakeContext } from '../../cli/fake-context.js'
-import { until } from '../../until.js'
+import { until } from '../../harness/until.js'
 import { setUpAgentFixture } from '../agent-fixture.js'
 
 const { base, agents, start } = setUpAgentFixture({

@@ -10,7 +10,7 @@ import { runAgent, type Agent } from '../../../src/compose/agent.js'
 import { configurationOf } from '../../../src/agent/configuration/configuration.js'
 import { LevelStorage } from '../../../src/features/kv/agent/level-storage.js'
 import { ALL_ROWS } from '../../../src/features/kv/core/row.js'
-import { until } from '../../until.js'
+import { until } from '../../harness/until.js'
 
 const NAMES = ['n1', 'n2', 'n3'] as const
 type Name = (typeof NAMES)[number]

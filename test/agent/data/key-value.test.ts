@@ -34,7 +34,7 @@ import {
   createJoiningNode,
   withKeyspace,
 } from '../../cluster/fixture.js'
-import { until } from '../../until.js'
+import { until } from '../../harness/until.js'
 import { mustExist } from './streaming-fixtures.js'
 
 const NAMES = ['n1', 'n2', 'n3'] as const

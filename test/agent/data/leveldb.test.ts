@@ -19,7 +19,7 @@ import { MAX_SCAN_BATCH_BYTES, StorageError } from '../../../src/base/storage.js
 import type { Change, Storage } from '../../../src/base/storage.js'
 import type { Wal } from '../../../src/features/kv/core/wal.js'
 import { bundleTestProgram } from '../../bundled.js'
-import { awaitWithTimeout, until } from '../../until.js'
+import { awaitWithTimeout, until } from '../../harness/until.js'
 import type { writeBatches } from './write-batches.js'
 
 const SEED = 20261126

@@ -7,7 +7,7 @@ import type { FindingReporter } from '../../../src/agent/health/local-findings.j
 import { deferred } from '../../../src/agent/system/deferred.js'
 import { createFinding } from '../../../src/cluster/reports/finding.js'
 import { LostRowsTracker } from '../../../src/features/kv/agent/lost-rows.js'
-import { until } from '../../until.js'
+import { until } from '../../harness/until.js'
 
 let directory = ''
 

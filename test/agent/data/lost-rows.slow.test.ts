@@ -15,7 +15,7 @@ import { ALL_ROWS, encodeRowKey } from '../../../src/features/kv/core/row.js'
 import { ALL_KEYS } from '../../../src/base/storage.js'
 import { raiseWatermarksTo } from '../../../src/features/kv/core/store/repair-watermarks.js'
 import { VersionedStore } from '../../../src/features/kv/core/store/versioned-store.js'
-import { until } from '../../until.js'
+import { until } from '../../harness/until.js'
 import { setUpAgentFixture } from '../agent-fixture.js'
 import { deleteLogFiles, readEntries, zeroLogSector } from './zeroed-log.js'
 

@@ -13,7 +13,7 @@ import { VersionedStore } from '../../../src/features/kv/core/store/versioned-st
 import { encodeRowVersion } from '../../../src/features/kv/core/version.js'
 import { hostIdFor } from '../../cluster/fixture.js'
 import { ALL_KEYS } from '../../../src/base/storage.js'
-import { until } from '../../until.js'
+import { until } from '../../harness/until.js'
 import { deleteLogFiles, readEntries, zeroLogSector } from './zeroed-log.js'
 
 let base = ''

@@ -27,7 +27,7 @@ import {
   StreamingTestCluster,
   mustExist,
 } from './streaming-fixtures.js'
-import { until } from '../../until.js'
+import { until } from '../../harness/until.js'
 import { hostIdFor } from '../../cluster/fixture.js'
 
 let cluster = new StreamingTestCluster()

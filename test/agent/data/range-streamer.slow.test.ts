@@ -30,7 +30,7 @@ import {
 import { bundleTestProgram } from '../../bundled.js'
 import { ManualClock } from '../../rows/manual-clock.js'
 import { sample } from '../../soak.js'
-import { awaitWithTimeout, until } from '../../until.js'
+import { awaitWithTimeout, until } from '../../harness/until.js'
 
 let cluster = new StreamingTestCluster()
 

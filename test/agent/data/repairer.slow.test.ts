@@ -8,7 +8,7 @@ import { configurationOf } from '../../../src/agent/configuration/configuration.
 import { LevelStorage } from '../../../src/features/kv/agent/level-storage.js'
 import { ALL_ROWS } from '../../../src/features/kv/core/row.js'
 import type { Entry } from '../../../src/base/storage.js'
-import { until } from '../../until.js'
+import { until } from '../../harness/until.js'
 import { toHex, createRow, createRows, mustExist } from './streaming-fixtures.js'
 
 const ROW_COUNT = 300

@@ -5,7 +5,7 @@ import { callAgent, parseApiUrl } from '../../../src/cli/client/api.js'
 import { runCli } from '../../../src/cli/run.js'
 import { Client } from '../../../src/client/index.js'
 import { FakeContext } from '../../cli/fake-context.js'
-import { until } from '../../until.js'
+import { until } from '../../harness/until.js'
 import { setUpAgentFixture } from '../agent-fixture.js'
 
 const { agents, start } = setUpAgentFixture({

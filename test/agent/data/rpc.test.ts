@@ -26,7 +26,7 @@ import { TcpRpc } from '../../../src/agent/rpc/tcp-rpc.js'
 import { deferred } from '../../../src/agent/system/deferred.js'
 import { rpcContract, type RpcPair } from '../../../src/features/kv/core/contract/rpc-contract.js'
 import { RpcError, type Service } from '../../../src/base/rpc.js'
-import { TEST_TIMEOUT_MS, until } from '../../until.js'
+import { TEST_TIMEOUT_MS, until } from '../../harness/until.js'
 import { freeAddress } from '../../ports.js'
 
 const cleanups: (() => unknown)[] = []

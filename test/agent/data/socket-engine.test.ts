@@ -14,7 +14,7 @@ import {
   encodeEngineMessage,
 } from '../../../src/features/kv/agent/socket-engine.js'
 import { SocketEngine } from '../../../src/features/kv/agent/socket-engine.js'
-import { awaitWithTimeout, until } from '../../until.js'
+import { awaitWithTimeout, until } from '../../harness/until.js'
 
 let directory = ''
 let server: Server

@@ -23,7 +23,7 @@ import { ALL_ROWS } from '../../../src/features/kv/core/row.js'
 import { NO_OP_CHANGE } from '../../../src/base/storage.js'
 import { raiseWatermarksTo } from '../../../src/features/kv/core/store/repair-watermarks.js'
 import { FakeContext } from '../../cli/fake-context.js'
-import { until } from '../../until.js'
+import { until } from '../../harness/until.js'
 import { createRow, createRows, StreamingTestCluster } from './streaming-fixtures.js'
 import { createTestScope } from '../test-scope.js'
 

@@ -16,7 +16,7 @@ import type { LevelDatabase } from '../../../src/agent/disk/level-binding.js'
 import { StateDatabase } from '../../../src/agent/disk/state-database.js'
 import { StateStore } from '../../../src/agent/disk/state-store.js'
 import { bundleTestProgram } from '../../bundled.js'
-import { awaitWithTimeout } from '../../until.js'
+import { awaitWithTimeout } from '../../harness/until.js'
 import type { writeOnFullDisk } from './full-disk.js'
 import { tornState, writeTornState } from './torn-state.js'
 

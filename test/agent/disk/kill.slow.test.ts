@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { openDataDirectory } from '../../../src/agent/disk/data-directory.js'
 import { bundleTestProgram } from '../../bundled.js'
-import { until } from '../../until.js'
+import { until } from '../../harness/until.js'
 import type { writeForever } from './write-forever.js'
 
 const HOST_ID = '01234567-89ab-4cde-8f01-23456789abcd'

@@ -17,8 +17,8 @@ import {
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { PREALLOCATED_LOG_BYTES } from '../../../src/agent/disk/log-check.js'
-import { ensureBuilt, freeBasePort, LiveCluster } from '../../cli/live-cluster.js'
-import { until } from '../../until.js'
+import { ensureBuilt, freeBasePort, LiveCluster } from '../../harness/live-cluster.js'
+import { until } from '../../harness/until.js'
 
 const NAMES = ['n1', 'n2', 'n3']
 /** Each client writes sequentially. */

@@ -12,7 +12,7 @@ import {
   loadConfiguration,
 } from '../../../src/agent/configuration/configuration.js'
 import { silentLog } from '../../../src/agent/events/log.js'
-import { until } from '../../until.js'
+import { until } from '../../harness/until.js'
 
 let dataDir = ''
 beforeEach(async () => {

@@ -10,7 +10,7 @@ import {
   StateStore,
   type StateEntry,
 } from '../../../src/agent/disk/state-store.js'
-import { until } from '../../until.js'
+import { until } from '../../harness/until.js'
 
 class FakeDatabase {
   readonly batches: (readonly StateEntry[])[] = []

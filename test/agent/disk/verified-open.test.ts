@@ -19,7 +19,7 @@ import {
   encodeStoredNumber,
 } from '../../../src/gossip/table/persisted-state.js'
 import { bootstrapRing, hostIdFor } from '../../cluster/fixture.js'
-import { until } from '../../until.js'
+import { until } from '../../harness/until.js'
 
 const WRITE_BUFFER_BYTES = 65_536
 

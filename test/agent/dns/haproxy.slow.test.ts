@@ -9,7 +9,7 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { configurationOf, runAgent } from '../../../src/index.js'
-import { until } from '../../until.js'
+import { until } from '../../harness/until.js'
 import { freePort } from '../../ports.js'
 
 const INSTANCES = 100

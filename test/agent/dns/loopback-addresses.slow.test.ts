@@ -17,7 +17,7 @@ import { runAgent, type Agent } from '../../../src/compose/agent.js'
 import type { DnsZoneData } from '../../../src/features/dns/agent/names.js'
 import { openDns } from '../../../src/features/dns/agent/server.js'
 import { freeAddress, freePort } from '../../ports.js'
-import { until } from '../../until.js'
+import { until } from '../../harness/until.js'
 import { createTestScope } from '../test-scope.js'
 
 const agents: Agent[] = []

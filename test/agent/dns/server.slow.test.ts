@@ -9,7 +9,7 @@ import type { DnsZoneData } from '../../../src/features/dns/agent/names.js'
 import { openDns } from '../../../src/features/dns/agent/server.js'
 import { deferred } from '../../../src/agent/system/deferred.js'
 import { splitAddress } from '../../../src/base/address.js'
-import { until } from '../../until.js'
+import { until } from '../../harness/until.js'
 import { createTestScope } from '../test-scope.js'
 
 let port = 0

@@ -9,7 +9,7 @@ import { ENCRYPTION_METADATA_KEY } from '../../../src/base/metadata-keys.js'
 import { detectOneSidedEncryption } from '../../../src/features/security/encryption/one-sided-encryption.js'
 import type { Agent } from '../../../src/compose/agent.js'
 import { collectSelfReportedFindings } from '../../../src/cluster/reports/findings-metadata.js'
-import { until } from '../../until.js'
+import { until } from '../../harness/until.js'
 import { setUpAgentFixture } from '../agent-fixture.js'
 
 const [KEY_1, KEY_2] = [`1 ${'1'.repeat(64)}`, `2 ${'2'.repeat(64)}`]

@@ -18,7 +18,7 @@ import { parseKeyring } from '../../../src/agent/keys/keyring.js'
 import { ensureKeyring } from '../../../src/features/security/cli/keyring-commands.js'
 import { runCli as run } from '../../../src/cli/run.js'
 import { FakeContext } from '../../cli/fake-context.js'
-import { until } from '../../until.js'
+import { until } from '../../harness/until.js'
 import { createTestScope } from '../test-scope.js'
 
 let directory = ''

@@ -24,7 +24,7 @@ import { REPLAY_WINDOW_SIZE } from '../../../src/features/security/encryption/da
 import { encodeFrameHeader } from '../../../src/agent/net/frames.js'
 import { bindSockets } from '../../../src/agent/net/sockets.js'
 import { AgentTransport } from '../../../src/agent/net/transport.js'
-import { until } from '../../until.js'
+import { until } from '../../harness/until.js'
 import { certificate, certificateKey } from './certificate.js'
 import { createTestScope } from '../test-scope.js'
 

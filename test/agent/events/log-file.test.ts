@@ -27,7 +27,7 @@ import { createFileOutput, type LogFile } from '../../../src/agent/events/log-fi
 import type { LogOutput } from '../../../src/agent/events/line-sink.js'
 import { openLog } from '../../../src/agent/events/agent-log.js'
 import { reportLogFileProblems } from '../../../src/agent/health/log-file-finding.js'
-import { until } from '../../until.js'
+import { until } from '../../harness/until.js'
 
 let folder = ''
 let path = ''

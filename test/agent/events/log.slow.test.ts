@@ -14,8 +14,8 @@ import { fileURLToPath } from 'node:url'
 import type { Log } from '../../../src/agent/events/log.js'
 import { openLog } from '../../../src/agent/events/agent-log.js'
 import type { EmittedEvent } from '../../../src/agent/events/event-types.js'
-import { ensureBuilt, freeBasePort } from '../../cli/live-cluster.js'
-import { awaitWithTimeout, until } from '../../until.js'
+import { ensureBuilt, freeBasePort } from '../../harness/live-cluster.js'
+import { awaitWithTimeout, until } from '../../harness/until.js'
 
 let directory = ''
 let openFds: number[] = []

@@ -17,7 +17,7 @@ import { getExitCode } from '../../../src/agent/process/exit-codes.js'
 import { collectSelfReportedFindings } from '../../../src/cluster/reports/findings-metadata.js'
 import { runCli } from '../../../src/cli/run.js'
 import { FakeContext } from '../../cli/fake-context.js'
-import { until } from '../../until.js'
+import { until } from '../../harness/until.js'
 
 const ALL_INTERFACES = '0.0.0.0:0'
 

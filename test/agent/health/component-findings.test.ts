@@ -10,7 +10,7 @@ import { Encryption } from '../../../src/features/security/encryption/encryption
 import type { FindingReporter } from '../../../src/agent/health/local-findings.js'
 import { reloadWatchedFiles } from '../../../src/agent/system/file-watch.js'
 import type { GossipView } from '../../../src/gossip/view.js'
-import { until } from '../../until.js'
+import { until } from '../../harness/until.js'
 import { createTestScope } from '../test-scope.js'
 import type { Host } from '../../../src/agent/feature.js'
 

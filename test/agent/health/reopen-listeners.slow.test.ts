@@ -12,7 +12,7 @@ import * as v from 'valibot'
 import { runAgent, type Agent } from '../../../src/compose/agent.js'
 import { configurationOf } from '../../../src/agent/configuration/configuration.js'
 import { startListenerWatchdog } from '../../../src/agent/health/listener-watchdog.js'
-import { until } from '../../until.js'
+import { until } from '../../harness/until.js'
 import { createTestScope } from '../test-scope.js'
 import { freeAddress } from '../../ports.js'
 

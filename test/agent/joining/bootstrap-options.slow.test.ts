@@ -23,7 +23,7 @@ import { formatKeyLine, generateKey, parseKeyring } from '../../../src/agent/key
 import { resolveBootstrapOptions } from '../../../src/agent/joining/bootstrap-options.js'
 import { assertDefined } from '../../../src/base/assert.js'
 import { createNoRingAdvisor } from '../../../src/agent/health/no-ring-advice.js'
-import { until } from '../../until.js'
+import { until } from '../../harness/until.js'
 import { createTestScope } from '../test-scope.js'
 
 const [HOME, CWD] = [process.env['HOME'], process.cwd()]

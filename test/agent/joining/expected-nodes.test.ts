@@ -2,7 +2,7 @@
 import { expect, test } from '@jest/globals'
 import { runAgent } from '../../../src/compose/agent.js'
 import { configurationOf } from '../../../src/agent/configuration/configuration.js'
-import { until } from '../../until.js'
+import { until } from '../../harness/until.js'
 
 test('doctor and a refused lock count the missing nodes, and an operator can still bootstrap', async () => {
   const addresses = { bind: '127.0.0.1:0', api: '127.0.0.1:0' }

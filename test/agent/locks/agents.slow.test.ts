@@ -4,7 +4,7 @@ import { setImmediate as turn, setTimeout as sleep } from 'node:timers/promises'
 import { schedule, type TaskContext } from 'node-cron'
 import { coordinatorOf, once } from '../../../examples/timers/once.js'
 import { assertDefined } from '../../../src/base/assert.js'
-import { until } from '../../until.js'
+import { until } from '../../harness/until.js'
 import { setUpAgentCleanup, startAgent, startRing } from './ring.js'
 
 setUpAgentCleanup()

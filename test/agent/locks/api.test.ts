@@ -2,7 +2,7 @@
 import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../../src/base/assert.js'
 import type { Agent } from '../../../src/index.js'
-import { until } from '../../until.js'
+import { until } from '../../harness/until.js'
 import { setUpAgentCleanup, startRing } from './ring.js'
 
 setUpAgentCleanup()

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { lead } from '../../../src/features/locks/agent/lead.js'
 import type { LockError } from '../../../src/features/locks/agent/lock-error.js'
 import { AgentLocks } from '../../../src/features/locks/agent/locks.js'
-import { until } from '../../until.js'
+import { until } from '../../harness/until.js'
 import { FakeVoters, fakeHolder } from './fake-voters.js'
 import { advanceUntil, advanceUntilSettled, withFakeTimers } from '../../fake-timers.js'
 

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { ensureBuilt } from '../../built.js'
-import { until } from '../../until.js'
+import { until } from '../../harness/until.js'
 import { setUpAgentCleanup, startAgent } from './ring.js'
 
 beforeAll(ensureBuilt)

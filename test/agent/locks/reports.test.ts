@@ -7,7 +7,7 @@ import {
 } from '../../../src/features/locks/agent/lock-reports.js'
 import type { RouteRequest } from '../../../src/agent/api/route-handler.js'
 import type { AgentLocks } from '../../../src/features/locks/agent/locks.js'
-import { until } from '../../until.js'
+import { until } from '../../harness/until.js'
 import { bootstrapRing, hostIdFor } from '../../cluster/fixture.js'
 import { createTestScope } from '../test-scope.js'
 

@@ -10,7 +10,7 @@ import {
   type AgentOptions,
   type AgentSettings,
 } from '../../../src/index.js'
-import { TEST_TIMEOUT_MS, until } from '../../until.js'
+import { TEST_TIMEOUT_MS, until } from '../../harness/until.js'
 
 let base = ''
 /** The agents to stop after each test. */

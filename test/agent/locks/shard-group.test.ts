@@ -8,7 +8,7 @@ import { deferred } from '../../../src/agent/system/deferred.js'
 import { forwardToOwner } from '../../../src/features/sharding/agent/shared-group.js'
 import type { ShareReply } from '../../../src/features/sharding/agent/share-messages.js'
 import type { Share, ShareOptions } from '../../../src/features/sharding/agent/shared-group.js'
-import { awaitWithTimeout, until } from '../../until.js'
+import { awaitWithTimeout, until } from '../../harness/until.js'
 import { FakeShardCluster } from './fake-shard-cluster.js'
 
 const SHARD_COUNT = 256

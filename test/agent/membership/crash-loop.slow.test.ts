@@ -13,7 +13,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { at } from '../../../src/base/assert.js'
 import { freeAddress } from '../../ports.js'
 import { sample } from '../../soak.js'
-import { TEST_TIMEOUT_MS, until } from '../../until.js'
+import { TEST_TIMEOUT_MS, until } from '../../harness/until.js'
 import type { MemberReport } from './member-process.js'
 
 const LOOPING_MEMBERS = 20

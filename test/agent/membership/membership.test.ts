@@ -5,7 +5,7 @@ import { createMembership, MembershipError } from '../../../src/entry/gossip.js'
 import type { MembershipOptions } from '../../../src/entry/gossip.js'
 import { encodeJoinToken } from '../../../src/agent/keys/join-token.js'
 import { createKey } from '../../../src/agent/keys/keyring.js'
-import { until } from '../../until.js'
+import { until } from '../../harness/until.js'
 import { findMetadata, listNames, setUpMembershipFixture } from './fixture.js'
 import { freeAddress } from '../../ports.js'
 

@@ -6,7 +6,7 @@ import { generateKey } from '../../../src/agent/keys/keyring.js'
 import { reloadWatchedFiles } from '../../../src/agent/system/file-watch.js'
 import { Client } from '../../../src/client/index.js'
 import type { Agent } from '../../../src/index.js'
-import { until } from '../../until.js'
+import { until } from '../../harness/until.js'
 import { setUpAgentFixture } from '../agent-fixture.js'
 import { findMetadata, listNames, setUpMembershipFixture } from './fixture.js'
 

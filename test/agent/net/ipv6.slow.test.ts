@@ -1,7 +1,7 @@
 /** Tests the gossip sockets on the IPv6 loopback address, which many containers lack. */
 import { afterEach, expect, test } from '@jest/globals'
 import { networkInterfaces } from 'node:os'
-import { until } from '../../until.js'
+import { until } from '../../harness/until.js'
 import { closePeers, startPeer } from './peers.js'
 
 const addresses = Object.values(networkInterfaces()).flat()

@@ -11,7 +11,7 @@ import { assertDefined } from '../../../src/base/assert.js'
 import { INTERNAL_ADDRESS_METADATA_KEY } from '../../../src/base/metadata-keys.js'
 import type { NodeEvent } from '../../../src/cluster/node.js'
 import { createTestIdentity } from '../../gossip/fixture.js'
-import { TEST_TIMEOUT_MS, until } from '../../until.js'
+import { TEST_TIMEOUT_MS, until } from '../../harness/until.js'
 
 const member = createTestIdentity(2)
 const cleanups: (() => unknown)[] = []

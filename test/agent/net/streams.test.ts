@@ -5,7 +5,7 @@ import { once } from 'node:events'
 import { MAX_FRAME_BYTES, encodeFrameHeader } from '../../../src/agent/net/frames.js'
 import { bindSockets } from '../../../src/agent/net/sockets.js'
 import { OperatorError } from '../../../src/agent/failure.js'
-import { until } from '../../until.js'
+import { until } from '../../harness/until.js'
 import { freeAddress, freePort } from '../../ports.js'
 import { closePeers, IDLE_TIMEOUT_MS, startPeer, type Peer } from './peers.js'
 

@@ -10,7 +10,7 @@ import { PassThrough } from 'node:stream'
 import { createGrant } from '../../../src/features/security/api/grants.js'
 import { runAgentProcess } from '../../../src/compose/agent-process.js'
 import { configurationOf } from '../../../src/agent/configuration/configuration.js'
-import { PROCESS_PAUSE_EVENTS, until } from '../../until.js'
+import { PROCESS_PAUSE_EVENTS, until } from '../../harness/until.js'
 
 let base = ''
 

@@ -8,7 +8,7 @@ import {
   prepareGracefulShutdown,
   type HttpServer,
 } from '../../../src/agent/process/server-shutdown.js'
-import { until } from '../../until.js'
+import { until } from '../../harness/until.js'
 import { freePort } from '../../ports.js'
 
 /** Keeps the drain's deadlines from passing, however slowly the clients run. */

@@ -9,7 +9,7 @@ import { fileURLToPath } from 'node:url'
 import { assertDefined, at } from '../../../src/base/assert.js'
 import { errorCodes, errorMessage } from '../../../src/base/error-details.js'
 import { bundleTestProgram } from '../../bundled.js'
-import { freeBasePort } from '../../cli/live-cluster.js'
+import { freeBasePort } from '../../harness/live-cluster.js'
 
 const INSTANCES = [0, 1, 2]
 const REDEPLOY_COUNT = 3

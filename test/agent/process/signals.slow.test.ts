@@ -5,7 +5,7 @@
 import { expect, test } from '@jest/globals'
 import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
-import { TEST_TIMEOUT_MS } from '../../until.js'
+import { TEST_TIMEOUT_MS } from '../../harness/until.js'
 
 const PROGRAM_ARGS = ['--import', 'tsx', fileURLToPath(new URL('signals.ts', import.meta.url))]
 const SPAWN_OPTIONS = { encoding: 'utf8', timeout: TEST_TIMEOUT_MS, killSignal: 'SIGKILL' } as const

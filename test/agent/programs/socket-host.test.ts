@@ -5,7 +5,7 @@ import { Adapter, MessageType } from 'socket.io-adapter'
 import type { Agent, ChannelOptions } from '../../../src/index.js'
 import { encodeBinaryJson } from '../../../src/features/channels/agent/binary-json.js'
 import { createAdapter } from '../../../src/features/channels/agent/socket-io.js'
-import { until } from '../../until.js'
+import { until } from '../../harness/until.js'
 
 test("a reply goes to the requester's current host ID, even if that has changed", async () => {
   const sent: string[] = []

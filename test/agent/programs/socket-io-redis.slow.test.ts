@@ -18,7 +18,7 @@ import { assertDefined } from '../../../src/base/assert.js'
 import { createAdapter } from '../../../src/features/channels/agent/socket-io.js'
 import { configurationOf, runAgent } from '../../../src/index.js'
 import { sample } from '../../soak.js'
-import { until } from '../../until.js'
+import { until } from '../../harness/until.js'
 
 type AdapterFactory = ServerOptions['adapter']
 type Defer = (cleanup: () => unknown) => void

@@ -17,7 +17,7 @@ import { createAdapter } from '../../../src/features/channels/agent/socket-io.js
 import { assertDefined } from '../../../src/base/assert.js'
 import { encodeBinaryJson } from '../../../src/features/channels/agent/binary-json.js'
 import { configurationOf, runAgent, type Agent, type ChannelOptions } from '../../../src/index.js'
-import { until } from '../../until.js'
+import { until } from '../../harness/until.js'
 
 const never = new Promise<never>(() => undefined)
 

@@ -12,7 +12,7 @@ import { flattenEvent } from '../../../src/agent/events/event-types.js'
 import { runAgent, type Agent } from '../../../src/compose/agent.js'
 import { Client } from '../../../src/client/client.js'
 import { MAX_SERVICES } from '../../../src/cluster/reports/service-metadata.js'
-import { until } from '../../until.js'
+import { until } from '../../harness/until.js'
 import { freePort, freeAddress } from '../../ports.js'
 
 let folder = ''

@@ -10,7 +10,7 @@ import { CheckTargets } from '../../../src/features/services/agent/check-targets
 import type { PortTable } from '../../../src/features/services/agent/listening-ports.js'
 import type { ServiceRegistration } from '../../../src/features/services/agent/registration.js'
 import { WatchedService } from '../../../src/features/services/agent/watched-service.js'
-import { until } from '../../until.js'
+import { until } from '../../harness/until.js'
 import { listen } from './servers.js'
 import { createTestScope } from '../test-scope.js'
 import { freePort } from '../../ports.js'

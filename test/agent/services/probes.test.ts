@@ -8,7 +8,7 @@ import {
   createPlainHttpProbe,
   type HttpProbe,
 } from '../../../src/features/services/agent/registration.js'
-import { TEST_TIMEOUT_MS } from '../../until.js'
+import { TEST_TIMEOUT_MS } from '../../harness/until.js'
 import { createHostNetwork, FOREIGN_ADDRESS } from './host-network.js'
 import { listen } from './servers.js'
 

@@ -17,7 +17,7 @@ import {
 import { DEFAULT_CHECK_POLICY } from '../../../src/features/services/agent/registration.js'
 import { LocalServices } from '../../../src/features/services/agent/services.js'
 import type { Finding } from '../../../src/cluster/reports/finding.js'
-import { until } from '../../until.js'
+import { until } from '../../harness/until.js'
 import { createHostNetwork } from './host-network.js'
 import { createTestScope } from '../test-scope.js'
 import { freePort } from '../../ports.js'

@@ -16,7 +16,7 @@ import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { ensureBuilt } from '../../built.js'
-import { until } from '../../until.js'
+import { until } from '../../harness/until.js'
 
 const COMMAND = fileURLToPath(new URL('../../../dist/murmur.js', import.meta.url))
 

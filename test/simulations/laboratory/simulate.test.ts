@@ -19,7 +19,7 @@ import { parseRingScenario } from '../../../simulations/laboratory/ring-file.js'
 import { parseGossipScenario } from '../../../simulations/laboratory/gossip-file.js'
 import { drawRingScenario } from '../../../simulations/data/draw-ring.js'
 import { namedScenarios } from '../../../simulations/scenarios/catalogue.js'
-import { until } from '../../until.js'
+import { until } from '../../harness/until.js'
 import { FakeContext } from '../../cli/fake-context.js'
 
 const root = fileURLToPath(new URL('../../../', import.meta.url))

@@ -4,7 +4,7 @@
  * either restarted or removed. Clients read and write throughout. Exits with 1 if a change is not
  * applied, agents disagree, an agent exits unexpectedly, or a row is lost or stale.
  *
- *   node --import tsx bench/deaths.ts [--released FILE] [--rows 20000] [--seed 1] [--from 1]
+ *   node --import tsx test/end-to-end/mixed-version-crashes.ts [--released FILE] [--rows 20000] [--seed 1] [--from 1]
  *
  * FILE is the released build's dist/murmur.js; by default it is built from the git history. The
  * twelve changes are slow on a busy machine, so --from N skips to the Nth.
@@ -13,17 +13,17 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { inspect, parseArgs } from 'node:util'
-import { assertDefined } from '../src/base/assert.js'
-import { Random } from '../src/base/random.js'
-import { callAgent } from '../src/cli/client/api.js'
-import { listLocalAgents } from '../src/cli/client/local-agents.js'
-import { findFreeBasePort } from '../src/features/local-cluster/cli/ports.js'
-import { ensureBuilt, LiveCluster } from '../test/cli/live-cluster.js'
-import { WorkloadClient } from '../test/cli/consistency/client.js'
-import { until } from '../test/cli/consistency/topology-steps.js'
-import { Ledger } from '../test/cli/consistency/ledger.js'
-import { readValuesAtAll } from '../test/cli/consistency/consistency-run.js'
-import { buildCommit, LAST_RELEASE } from './released.js'
+import { assertDefined } from '../../src/base/assert.js'
+import { Random } from '../../src/base/random.js'
+import { callAgent } from '../../src/cli/client/api.js'
+import { listLocalAgents } from '../../src/cli/client/local-agents.js'
+import { findFreeBasePort } from '../../src/features/local-cluster/cli/ports.js'
+import { ensureBuilt, LiveCluster } from '../harness/live-cluster.js'
+import { WorkloadClient } from '../harness/consistency/client.js'
+import { until } from '../harness/consistency/topology-steps.js'
+import { Ledger } from '../harness/consistency/ledger.js'
+import { readValuesAtAll } from '../harness/consistency/consistency-run.js'
+import { buildCommit, LAST_RELEASE } from '../harness/release-builds.js'
 
 const { values } = parseArgs({
   options: {

@@ -4,7 +4,7 @@
  * removed, each through an old and a new agent. Exits with 1 if a row is lost or stale, a healthy
  * node is marked down, or a QUORUM request is rejected.
  *
- *   node --import tsx bench/upgrade.ts [--released FILE] [--rows 3000] [--base-port PORT] [--seed 1]
+ *   node --import tsx test/end-to-end/rolling-upgrade.ts [--released FILE] [--rows 3000] [--base-port PORT] [--seed 1]
  *
  * FILE is the released build's dist/murmur.js; by default the last release is built from the git
  * history.
@@ -12,16 +12,16 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { inspect, parseArgs } from 'node:util'
-import { Random } from '../src/base/random.js'
-import { callAgent } from '../src/cli/client/api.js'
-import { listLocalAgents } from '../src/cli/client/local-agents.js'
-import { MAX_FEATURE_LEVEL } from '../src/cluster/record/features.js'
-import { ensureBuilt, freeBasePort, LiveCluster } from '../test/cli/live-cluster.js'
-import { WorkloadClient } from '../test/cli/consistency/client.js'
-import { until } from '../test/cli/consistency/topology-steps.js'
-import { Ledger } from '../test/cli/consistency/ledger.js'
-import { readValuesAtAll } from '../test/cli/consistency/consistency-run.js'
-import { buildCommit, LAST_RELEASE } from './released.js'
+import { Random } from '../../src/base/random.js'
+import { callAgent } from '../../src/cli/client/api.js'
+import { listLocalAgents } from '../../src/cli/client/local-agents.js'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
+import { ensureBuilt, freeBasePort, LiveCluster } from '../harness/live-cluster.js'
+import { WorkloadClient } from '../harness/consistency/client.js'
+import { until } from '../harness/consistency/topology-steps.js'
+import { Ledger } from '../harness/consistency/ledger.js'
+import { readValuesAtAll } from '../harness/consistency/consistency-run.js'
+import { buildCommit, LAST_RELEASE } from '../harness/release-builds.js'
 
 const { values } = parseArgs({
   options: {

@@ -6,7 +6,7 @@
 import { parseApiUrl, callAgent } from '../../../src/cli/client/api.js'
 import { listLocalAgents } from '../../../src/cli/client/local-agents.js'
 import type { CommandResult, LiveCluster } from '../live-cluster.js'
-import { until as awaited } from '../../until.js'
+import { until as awaited } from '../until.js'
 
 export const stepNames = [
   'join',

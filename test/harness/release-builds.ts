@@ -9,12 +9,12 @@ import {
   findDifference,
   selectNeededPackages,
   type Entries,
-} from '../scripts/install.mjs'
+} from '../../scripts/install.mjs'
 
 /** The last release, 0.2.0. Checks of mixed-version clusters run it beside this build. */
 export const LAST_RELEASE = 'b1117093'
 
-const root = fileURLToPath(new URL('..', import.meta.url))
+const root = fileURLToPath(new URL('../..', import.meta.url))
 const CACHE = join(root, '.murmur/released')
 const BUILD_SCRIPT =
   "import('./scripts/build.mjs').then(async ({ build }) => " +

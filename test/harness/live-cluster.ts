@@ -14,8 +14,8 @@ import { listRunningAgents, stopAgents } from '../../src/features/local-cluster/
 import { listLocalAgents } from '../../src/cli/client/local-agents.js'
 import { runCli } from '../../src/cli/run.js'
 import type { ClusterStatus } from '../../src/cluster/reports/status.js'
-import { awaitWithTimeout, TEST_TIMEOUT_MS, until } from '../until.js'
-import { FakeContext } from './fake-context.js'
+import { awaitWithTimeout, TEST_TIMEOUT_MS, until } from './until.js'
+import { FakeContext } from '../cli/fake-context.js'
 
 const root = fileURLToPath(new URL('../../', import.meta.url))
 
