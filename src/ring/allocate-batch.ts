@@ -9,7 +9,8 @@ import { allocateTokens, resolveCollisions, type TokenRequest } from './allocate
 import { withoutTokens, type TokenAssignment } from './member.js'
 import type { Replication } from './replication.js'
 import { Ring } from './ring.js'
-import { collectOtherRackTokens, createGapWindow, TokenPlacer } from './token-placer.js'
+import { collectOtherRackTokens } from './other-rack-tokens.js'
+import { createGapWindow, TokenPlacer } from './token-placer.js'
 import { compareTokens } from './token.js'
 import { createZone, findBalancingDomains, type BalancingDomain } from './zone.js'
 

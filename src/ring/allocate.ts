@@ -26,12 +26,8 @@ import {
   tokenMapKey,
   type Token,
 } from './token.js'
-import {
-  TokenPlacer,
-  createGapWindow,
-  collectOtherRackTokens,
-  type OtherRackTokens,
-} from './token-placer.js'
+import { TokenPlacer, createGapWindow } from './token-placer.js'
+import { collectOtherRackTokens, type OtherRackTokens } from './other-rack-tokens.js'
 import { getBalancingFactor, findBalancingDomains, createZone } from './zone.js'
 
 /** The token count for a node of weight 1, as in Cassandra 4.0. */

@@ -6,11 +6,13 @@
  *
  * A zone is a mutable copy of the tokens of one datacenter or rack (see `zone.ts`). A token's gap
  * is the range that ends at it, and a node's load is the fraction of the ring that it stores.
+ * `gap-cost.ts` derives how a token changes the cost.
  */
 import { at } from '../base/assert.js'
+import { GapCost } from './gap-cost.js'
+import type { OtherRackTokens } from './other-rack-tokens.js'
 import { MIN_TOKEN, fractionBetween, offsetToken, type Token } from './token.js'
-import { createGapEffect, NO_NODE, type Zone, type BalancingDomain } from './zone.js'
-import type { Ring } from './ring.js'
+import { createGapEffect, type Zone } from './zone.js'
 
 /**
  * A new token leaves at least this fraction of the gap on each side, so that no gap becomes too
@@ -47,6 +49,8 @@ const QUICK_MODE_GAPS_TRIED = 128
  * sampled.
  */
 const MAX_REFINEMENT_ROUNDS = 3
+/** Refinement stops once a round lowers the cost by less than this fraction. */
+const MIN_IMPROVEMENT = 1e-7
 
 /**
  * A subset of a zone's gaps: of the `length` gaps starting at `from`, those whose offset is `start`
@@ -60,8 +64,8 @@ interface GapSample {
 }
 
 /**
- * In quick mode each token tries `length` consecutive gaps, starting at `cursor`, and the next token
- * continues after them. Nodes that are placed in the same zone share one window.
+ * In quick mode each token tries `length` consecutive gaps, starting at `cursor`, and the next
+ * token continues after them. Nodes that are placed in the same zone share one window.
  */
 interface GapWindow {
   readonly length: number
@@ -71,6 +75,12 @@ interface GapWindow {
 export function createGapWindow(length = QUICK_MODE_GAPS_TRIED): GapWindow {
   return { length, cursor: 0 }
 }
+/** A position for a token: `width` from the start of `gap`. It changes the cost by `change`. */
+interface Candidate {
+  gap: number
+  width: number
+  change: number
+}
 
 export class TokenPlacer {
   private readonly zone: Zone
@@ -79,6 +89,7 @@ export class TokenPlacer {
   /** Node weights, with the joining node's scaled by `JOINER_WEIGHT_FACTOR`. */
   private readonly weights: Float64Array
   private readonly evennessWeight: number
+  private readonly gapCost: GapCost
   private readonly window: GapWindow | undefined
   private readonly effect = createGapEffect()
   private readonly count: number
@@ -100,8 +111,9 @@ export class TokenPlacer {
     this.window = window
     this.weights = zone.weights.slice()
     this.weights[node] = at(this.weights, node) * JOINER_WEIGHT_FACTOR
-    const tokens = (zone.size + count) / zone.nodes.length
-    this.evennessWeight = GAP_EVENNESS_WEIGHT * zone.replicas * zone.replicas * tokens
+    const tokensPerNode = (zone.size + count) / zone.nodes.length
+    this.evennessWeight = GAP_EVENNESS_WEIGHT * zone.replicas * zone.replicas * tokensPerNode
+    this.gapCost = new GapCost(zone, node, this.weights, this.evennessWeight)
   }
 
   // ANCHOR: settle
@@ -117,7 +129,7 @@ export class TokenPlacer {
         zone.remove(token, effect)
         this.placeToken()
       }
-      if (this.computeCost() > before * (1 - 1e-7)) break
+      if (this.computeCost() > before * (1 - MIN_IMPROVEMENT)) break
     }
     return this.listOwnTokens().map((token) => zone.tokenAt(token))
   }
@@ -126,10 +138,10 @@ export class TokenPlacer {
   /** Returns the indexes of the node's tokens, in ring order. */
   private listOwnTokens(): number[] {
     const { first, next, owners, size } = this.zone
-    const found: number[] = []
+    const tokens: number[] = []
     for (let i = 0, token = first; i < size; i++, token = at(next, token))
-      if (owners[token] === this.node) found.push(token)
-    return found
+      if (owners[token] === this.node) tokens.push(token)
+    return tokens
   }
 
   /**
@@ -161,78 +173,54 @@ export class TokenPlacer {
     const stride = Math.ceil(size / maxGaps)
     return { from: first, length: size, start: this.placedCount++ % stride, stride }
   }
-
-  /**
-   * Inserts a token at the sampled position that reduces the cost most. Kept as one long function
-   * for speed, since it evaluates millions of gaps.
-   */
+  /** Inserts a token at the sampled position that reduces the cost most. */
   private placeToken(): void {
-    const { zone, node, weights, evennessWeight, otherRacks, effect } = this
-    const { loads, widths, next, previous } = zone
-    const { loserNodes, losses } = effect
+    const { zone, node, effect } = this
+    const { gap, width } = this.findBestCandidate()
+    zone.computeEffect(effect, gap, node)
+    const token = offsetToken(zone.tokenAt(at(zone.previous, gap)), width)
+    zone.insert(gap, node, token, width, effect)
+  }
+
+  private findBestCandidate(): Candidate {
+    const { next } = this.zone
     const { from, length, start, stride } = this.nextSample()
-    const ownLoad = loads[node] ?? 0
-    const ownWeight = weights[node] ?? 0
-    const factors = otherRacks.size === 0 ? IDEAL_ONLY : IDEAL_AND_NEARBY
-    let bestChange = Infinity
-    let best = from
-    let bestWidth = 0
+    const best = { gap: from, width: 0, change: Infinity }
+    this.gapCost.readOwnLoad()
     let gap = from
-    for (let i = 0; i < length; i++, gap = next[gap] ?? 0) {
-      if (i % stride !== start) continue
-      zone.computeEffect(effect, gap, node)
-      const { displacedNode, loserCount, gain } = effect
-      /** The part of the cost change that does not depend on the position within the gap. */
-      let fixedChange = 0
-      for (let k = 0; k < loserCount; k++) {
-        const index = loserNodes[k] ?? 0
-        const load = loads[index] ?? 0
-        const left = load - (losses[k] ?? 0)
-        fixedChange += (left * left - load * load) / (weights[index] ?? 0)
-        loads[index] = left
-      }
-      const loadWithGain = ownLoad + gain
-      const load = displacedNode < 0 ? 0 : (loads[displacedNode] ?? 0)
-      for (let k = loserCount; k-- > 0;) {
-        const index = loserNodes[k] ?? 0
-        loads[index] = (loads[index] ?? 0) + (losses[k] ?? 0)
-      }
-      const gapWidth = widths[gap] ?? 0
-      const weight = displacedNode < 0 ? 0 : (weights[displacedNode] ?? 0)
-      /** The distance from the start of the gap at which the cost's derivative is 0. */
-      let ideal = gapWidth / 2
-      if (displacedNode >= 0)
-        ideal =
-          (load / weight - loadWithGain / ownWeight + evennessWeight * gapWidth) /
-          (1 / ownWeight + 1 / weight + 2 * evennessWeight)
-      for (const factor of factors) {
-        const width = clampToGap(ideal * factor, gapWidth)
-        const after = displacedNode === NO_NODE ? loadWithGain : loadWithGain + width
-        let change = (after * after - ownLoad * ownLoad) / ownWeight
-        if (displacedNode >= 0) change += (width * width - 2 * load * width) / weight
-        change = fixedChange + (change - evennessWeight * 2 * width * (gapWidth - width))
-        if (otherRacks.size > 0) {
-          // Prune using an upper bound: tokens of other racks in this gap can only lower the
-          // spacing score.
-          if (
-            change - evennessWeight * CROSS_RACK_WEIGHT * (width * (gapWidth - width)) >=
-            bestChange
-          )
-            continue
-          const left = fractionBetween(MIN_TOKEN, zone.tokenAt(previous[gap] ?? 0))
-          change -=
-            evennessWeight * CROSS_RACK_WEIGHT * otherRacks.spacingScore(left, width, gapWidth)
-        }
-        if (change >= bestChange) continue
-        bestChange = change
-        best = gap
-        bestWidth = width
-      }
-    }
+    for (let i = 0; i < length; i++, gap = next[gap] ?? 0)
+      if (i % stride === start) this.tryGap(gap, best)
     if (this.window !== undefined) this.window.cursor = gap
-    zone.computeEffect(effect, best, node)
-    const token = offsetToken(zone.tokenAt(at(previous, best)), bestWidth)
-    zone.insert(best, node, token, bestWidth, effect)
+    return best
+  }
+
+  /** Updates `best` if a position in this gap is better. */
+  private tryGap(gap: number, best: Candidate): void {
+    const { gapCost, otherRacks } = this
+    gapCost.selectGap(gap)
+    const { gapWidth } = gapCost
+    const idealWidth = gapCost.findIdealWidth()
+    const hasOtherRacks = otherRacks.size > 0
+    const spacingWeight = this.evennessWeight * CROSS_RACK_WEIGHT
+    for (const factor of hasOtherRacks ? IDEAL_AND_NEARBY : IDEAL_ONLY) {
+      const width = clampToGap(idealWidth * factor, gapWidth)
+      let change = gapCost.computeChange(width)
+      if (hasOtherRacks) {
+        // The score is slow to compute. It is highest if no other rack has a token in the gap.
+        const maxScore = width * (gapWidth - width)
+        if (change - spacingWeight * maxScore >= best.change) continue
+        change -= spacingWeight * otherRacks.spacingScore(this.getGapStart(gap), width, gapWidth)
+      }
+      if (change >= best.change) continue
+      best.gap = gap
+      best.width = width
+      best.change = change
+    }
+  }
+
+  /** Returns where a gap starts, as a fraction of the ring from the minimum token. */
+  private getGapStart(gap: number): number {
+    return fractionBetween(MIN_TOKEN, this.zone.tokenAt(this.zone.previous[gap] ?? 0))
   }
 }
 
@@ -241,80 +229,4 @@ function clampToGap(position: number, gapWidth: number): number {
   const min = gapWidth * MIN_GAP_FRACTION
   const max = gapWidth * (1 - MIN_GAP_FRACTION)
   return position < min ? min : position > max ? max : position
-}
-
-// ---- The tokens of other racks ----
-
-/**
- * The tokens of the other racks in a datacenter. Each rack is balanced independently, but a token
- * placed just after another rack's token would own almost no primary range.
- */
-export class OtherRackTokens {
-  /**
-   * Ascending positions, as fractions of the ring from the minimum token; bounded by the ring's
-   * tokens.
-   */
-  private readonly positions: Float64Array
-
-  constructor(positions: Float64Array) {
-    this.positions = positions
-  }
-
-  get size(): number {
-    return this.positions.length
-  }
-
-  /**
-   * Scores how evenly a new token splits the space between its nearest neighbours in any rack, as
-   * the product of the two distances.
-   *
-   * @param left the start of a gap in the node's own rack
-   * @param width the new token's distance from that start
-   * @param gap the width of the gap
-   */
-  spacingScore(left: number, width: number, gap: number): number {
-    const { positions } = this
-    const size = positions.length
-    const sum = left + width
-    const position = sum >= 1 ? sum - 1 : sum
-    let i = sum >= 1 ? 0 : this.countBefore(left)
-    while (i < size && (positions[i] ?? 0) < position) i++
-    const behind = clockwiseDistance(positions[(i === 0 ? size : i) - 1] ?? 0, sum)
-    const ahead = clockwiseDistance(sum, positions[i === size ? 0 : i] ?? 0)
-    return Math.min(behind, width) * Math.min(ahead, gap - width)
-  }
-
-  /** Counts the tokens before a position. */
-  countBefore(position: number): number {
-    const { positions } = this
-    let low = 0
-    let high = positions.length
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if ((positions[middle] ?? 0) < position) low = middle + 1
-      else high = middle
-    }
-    return low
-  }
-}
-
-/** The clockwise distance between two positions, as a fraction of the ring. */
-function clockwiseDistance(from: number, to: number): number {
-  const difference = to - from
-  return difference < 0 ? difference + 1 : difference >= 1 ? difference - 1 : difference
-}
-
-/**
- * Collects the tokens of the other racks in the balancing domain's datacenter. Empty unless the
- * domain is a single rack.
- */
-export function collectOtherRackTokens(ring: Ring, domain: BalancingDomain): OtherRackTokens {
-  if (domain.rack === undefined) return new OtherRackTokens(new Float64Array())
-  const domainIds = new Set(domain.nodes.map(({ id }) => id))
-  const isOtherRack = ring.members.map(({ id, dc }) => dc === domain.dc && !domainIds.has(id))
-  const positions: number[] = []
-  ring.tokens.owners.forEach((owner, i) => {
-    if (at(isOtherRack, owner)) positions.push(fractionBetween(MIN_TOKEN, ring.tokenAt(i)))
-  })
-  return new OtherRackTokens(Float64Array.from(positions))
 }
