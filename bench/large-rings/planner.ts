@@ -17,7 +17,7 @@ import {
   type JoiningNode,
 } from '../../src/cluster/change-request.js'
 import { getAffectedReplicas } from '../../src/cluster/plan/affected-ranges.js'
-import { getLockHandoverId } from '../../src/cluster/plan/committee.js'
+import { getLockHandoverId } from '../../src/cluster/plan/lock-voter-reports.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { getTokenRing } from '../../src/cluster/plan/layout.js'
 import { computePlan, type PlannerInputs, type PlannerResult } from '../../src/cluster/plan/plan.js'

@@ -29,7 +29,8 @@ export type { Evidence, GossipView, Liveness, MemberView } from '../gossip/view.
 export type { MetadataEntryView, SeedView } from '../gossip/view.js'
 
 export { Node } from '../cluster/node.js'
-export type { NodeCommand, NodeEvent, NodeOptions } from '../cluster/node.js'
+export type { NodeCommand, NodeEvent } from '../cluster/node.js'
+export type { NodeOptions } from '../cluster/node-components.js'
 export type { Keyspace } from '../cluster/keyspace.js'
 export type { Endpoint, Endpoints } from '../cluster/reports/endpoints.js'
 export type { RingClash, RingNode, RingStatus } from '../cluster/reports/ring-status.js'

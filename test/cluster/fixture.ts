@@ -11,7 +11,7 @@ import {
 } from '../../src/cluster/change-request.js'
 import { Peers } from '../../src/cluster/peers.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
-import { getLockHandoverId } from '../../src/cluster/plan/committee.js'
+import { getLockHandoverId } from '../../src/cluster/plan/lock-voter-reports.js'
 import {
   EMPTY_PLANNER_INPUTS,
   computePlan,

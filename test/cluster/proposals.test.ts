@@ -18,12 +18,13 @@ import {
 import { Peers, type GossipMembers } from '../../src/cluster/peers.js'
 import { EMPTY_PLANNER_INPUTS, computePlan } from '../../src/cluster/plan/plan.js'
 import type { RingMessageBody } from '../../src/cluster/changes/message.js'
+import { Proposals } from '../../src/cluster/changes/proposals.js'
 import {
-  Proposals,
   RingProposer,
   type BallotOutcome,
   type Proposal,
-} from '../../src/cluster/changes/proposals.js'
+} from '../../src/cluster/changes/ring-proposer.js'
+import { ProposalValidator } from '../../src/cluster/changes/proposal-validator.js'
 import { MAX_RECORD_BYTES } from '../../src/cluster/record/fields.js'
 import { getRingVoters } from '../../src/cluster/record/record.js'
 import { createRequestCancellation } from '../../src/cluster/changes/cancel-requests.js'
@@ -62,6 +63,10 @@ function createProposals(
   return createVoter(changes, localAcks, outbox).proposals
 }
 
+function createValidator(requests: readonly ChangeRequest[] = []): ProposalValidator {
+  return createVoter([], requests, new RingOutbox()).validator
+}
+
 function createVoter(
   changes: readonly RingChange[],
   localAcks: readonly ChangeRequest[],
@@ -82,8 +87,10 @@ function createVoter(
   for (const request of localAcks) requests.local.add(request, 0)
   const proposer = new RingProposer(hostIdFor('n1'), outbox)
   const acceptor = { hasAccepted: () => false }
-  const deps = { outbox, peers, requests, acceptor, proposer, random: Random.from(1) }
-  return { ...deps, proposals: new Proposals(deps, withDefaults(ringSettings, {}), 200) }
+  const settings = withDefaults(ringSettings, {})
+  const validator = new ProposalValidator({ peers, requests }, settings)
+  const deps = { outbox, peers, requests, acceptor, proposer, validator, random: Random.from(1) }
+  return { ...deps, proposals: new Proposals(hostIdFor('n1'), deps, settings, 200) }
 }
 
 function createIdentity(hostId: string): Identity {
@@ -187,7 +194,7 @@ describe('while a node joins', () => {
       outbox.drain().some((task) => task.kind === 'event' && task.event.kind === 'ring.proposed')
     let now = HOUR
     while (!proposed() && now < HOUR + 20_000) proposals.tick(alone, localAcks, true, (now += 50))
-    proposals.handleLostBallot('a reason', 3, now, true)
+    proposals.handleLostBallot({ cause: 'objection', reason: 'a reason' }, 3, now)
     proposals.tick(alone, localAcks, true, now + 50)
     expect(proposals.blocked.map(({ why }) => why)).toContain('voters object: a reason')
   })
@@ -228,7 +235,7 @@ test.each<[string, RingChange]>([
 function findObjection(parent: EncodedRecord, change: RingChange, now: number): string | undefined {
   const request = createChangeRequest(NO_AUTHOR, parent.record.epoch, 7, change)
   const { value, inputs } = createProposal(parent, request)
-  return createProposals().findObjection(parent, value, inputs, now)
+  return createValidator().findObjection(parent, value, inputs, now)
 }
 
 test('an automatic removal requires autoReplace, and that the voter has seen the node down long enough', () => {
@@ -260,12 +267,12 @@ test('voters object to a request without an author that no automatic policy make
 /** Voters that object according to n1's view. The proposer's own voter never objects. */
 class Voters {
   private readonly parent: EncodedRecord
-  private readonly validator: Proposals
+  private readonly validator: ProposalValidator
   private readonly votes: Map<string, RingAcceptorState>
 
   constructor(parent: EncodedRecord, cancels: readonly ChangeRequest[]) {
     this.parent = parent
-    this.validator = createProposals([], cancels)
+    this.validator = createValidator(cancels)
     this.votes = new Map(
       getRingVoters(parent.record).map(({ hostId }) => [hostId, createEmptyAcceptorState(2, 0)]),
     )
@@ -397,7 +404,7 @@ describe('a proposal that most voters object to fails and is not adopted by a la
     expect(lost).toEqual({
       kind: 'lost',
       reason: expect.stringMatching(reason),
-      isOpposed: true,
+      cause: 'objection',
     })
     expect(voters.accepted).toBe(0)
     const other = createProposal(
@@ -417,7 +424,7 @@ describe('a proposal that most voters object to fails and is not adopted by a la
     const { inputs } = createProposal(fourNodeRing, cancelledRemoval)
     const lost = voters.runBallot(n1, 1, { value: ringWithKeyspace.bytes, inputs })
     const reason = "the proposal's inputs produce a different record on this voter"
-    expect(lost).toEqual({ kind: 'lost', reason, isOpposed: true })
+    expect(lost).toEqual({ kind: 'lost', reason, cause: 'objection' })
     expect(voters.accepted).toBe(0)
   })
 })

@@ -350,7 +350,7 @@ inline startVoting(a) {
   startLeaseTimers(a)
 }
 
-/* ---- The ring (plan/committee.ts). ring.pml shows that each record is agreed. ---- */
+/* ---- The ring (plan/lock-voters.ts). ring.pml shows that each record is agreed. ---- */
 
 #define CAN_START_RECONFIGURATION (ring % 2 == 0)
 inline startReconfiguration() { ring++ }

@@ -41,7 +41,8 @@ const UNREACHED_FILES: Readonly<Record<string, readonly string[]>> = {
 const DECIDING_FILES: readonly string[] = [
   // Votes.
   ...inFolder('cluster/changes', 'bootstrap learner online-recovery proposals recovery'),
-  ...inFolder('cluster/changes', 'datacenter-check ring-acceptor'),
+  ...inFolder('cluster/changes', 'datacenter-check ring-acceptor ring-proposer'),
+  ...inFolder('cluster/changes', 'proposal-validator request-selector voter-agreement'),
   ...inFolder('cluster/locks', 'acceptor configuration-probe locks proposer value-registers'),
   ...inFolder('cluster/locks', 'acceptor-reports acceptor-storage lock-registers session-table'),
   ...inFolder('cluster/locks', 'stale-disk state-transfer stored-locks value-reads wait-queues'),
@@ -49,7 +50,7 @@ const DECIDING_FILES: readonly string[] = [
     'cluster/locks',
     'attempt caller-queues lease lease-watcher lock-queries writer-queues',
   ),
-  ...inFolder('cluster/plan', 'committee voter-placement'),
+  ...inFolder('cluster/plan', 'committee lock-voters voter-placement'),
   // Quorums.
   ...inFolder('cluster/plan', 'affected-ranges local-replacement replica-plan stages'),
   ...inFolder(`${KV}/requests`, 'attempts consistency merged-step'),
@@ -101,11 +102,8 @@ const UNREACHED_FUNCTIONS: Readonly<Record<string, Readonly<Record<string, reado
   },
   'They need more members, requests or rows than a scenario has': {
     'gossip/table/cluster-clock.ts': ['evictOldSamples'],
-    'cluster/changes/proposals.ts': [
-      'shrinkOversizedProposal',
-      'restrictToFirstHalf',
-      'blockOversizedMoves',
-    ],
+    'cluster/changes/proposals.ts': ['blockOversizedMove'],
+    'cluster/changes/request-selector.ts': ['shrinkOversizedProposal', 'restrictToFirstHalf'],
     [`${KV}/repair/round.ts`]: ['compareFilters'],
   },
   'Scenarios leave an intact replica of each corrupt row': {

@@ -7,7 +7,7 @@
  */
 import type { HostId } from '../../gossip/identity.js'
 import type { Peers } from '../peers.js'
-import { getLockHandoverId, getStaleLockVoterAckId } from '../plan/committee.js'
+import { getLockHandoverId, getStaleLockVoterAckId } from '../plan/lock-voter-reports.js'
 import { sortByRank } from '../plan/member-rank.js'
 import { getAffectedReplicas } from '../plan/affected-ranges.js'
 import type { PlannerInputs } from '../plan/plan.js'

@@ -1,17 +1,20 @@
 /**
- * Pushes a newly applied record to other members. A push is never repeated: a member that misses it
- * learns of the epoch by gossip, and fetches the record.
+ * Sends chosen records to other members: a push when a record is applied, and replies to members
+ * that are behind. A push is never repeated: a member that misses it learns of the epoch by gossip,
+ * and fetches the record.
  */
-import type { RingDeps } from './ring-deps.js'
+import type { Address } from '../../base/machine.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { Peers } from '../peers.js'
-import { NO_DIGEST } from '../record/digest.js'
+import { NO_DIGEST, type RecordDigest } from '../record/digest.js'
 import type { EncodedRecord } from '../record/record-codec.js'
-import type { RecordMember, RingRecord } from '../record/record.js'
+import type { RingRecord, RecordMember } from '../record/record.js'
 import { findMoveParticipants } from './acks.js'
 import { createDeltasAfter } from './delta-messages.js'
+import type { Learner } from './learner.js'
 import type { RecordLog } from './log.js'
-import { findRelay, getMemberGroup, listRelays, usesMemberGroups } from './member-groups.js'
+import { usesMemberGroups, findRelay, getMemberGroup, listRelays } from './member-groups.js'
+import type { RingDeps } from './ring-deps.js'
 
 /** How many members a proposer sends a newly chosen record to, besides the relays. */
 const MAX_BROADCAST_RECIPIENTS = 128
@@ -21,8 +24,50 @@ interface BroadcastContext extends RingDeps {
   readonly log: RecordLog
 }
 
+export class RecordDistributor {
+  private readonly context: BroadcastContext
+  private readonly learner: Learner
+  /**
+   * Set if this node was the first to learn that the next record is chosen, and must broadcast it.
+   */
+  private mustBroadcast = false
+
+  constructor(context: BroadcastContext, learner: Learner) {
+    this.context = context
+    this.learner = learner
+  }
+
+  /**
+   * Adopts a record that this node saw chosen. No other node knows that yet, so it is broadcast
+   * once persisted.
+   */
+  learnChosenRecord(record: EncodedRecord): void {
+    this.mustBroadcast = true
+    this.learner.learnRecords([record], this.context.self)
+  }
+
+  /** Pushes a record that was just applied, if this node saw it chosen or is a relay. */
+  pushRecord(applied: EncodedRecord, previous: EncodedRecord | undefined): void {
+    const { context } = this
+    if (this.mustBroadcast) broadcastChosenRecord(applied, context)
+    this.mustBroadcast = false
+    relayToGroup(applied, previous, context)
+  }
+
+  /** Sends the records that follow the given one to a node that is behind. */
+  sendRecordsAfter(epoch: number, digest: RecordDigest, to: HostId, address: Address): void {
+    const { log, outbox } = this.context
+    if (log.current === undefined) return
+    const body = createDeltasAfter(log, digest) ?? {
+      kind: 'records',
+      records: log.getRecordsAfter(epoch, digest).map(({ bytes }) => bytes),
+    }
+    outbox.send(to, body, address)
+  }
+}
+
 /** Sends the current record to the members that need it first. Its proposer calls this. */
-export function broadcastChosenRecord(
+function broadcastChosenRecord(
   { record, bytes }: EncodedRecord,
   { self, outbox, peers, log }: BroadcastContext,
 ): void {
@@ -49,7 +94,7 @@ function listRecipients(record: RingRecord, self: HostId, peers: Peers): readonl
  * If this node is a relay, sends the records that it has just applied to its group.
  * @param previous the record that this node had before
  */
-export function relayToGroup(
+function relayToGroup(
   { record, digest }: EncodedRecord,
   previous: EncodedRecord | undefined,
   { self, outbox, peers, log }: BroadcastContext,

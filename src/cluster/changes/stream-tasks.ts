@@ -45,7 +45,7 @@ import {
   excuseRemoteReplicas,
   isLocalReplacement,
 } from '../plan/local-replacement.js'
-import { getLockHandoverId, getStaleLockVoterAckId } from '../plan/committee.js'
+import { getLockHandoverId, getStaleLockVoterAckId } from '../plan/lock-voter-reports.js'
 import { filterSurvivors } from '../plan/stages.js'
 import { getLastStreamId, listStreamIds, toMoveId } from '../record/batch.js'
 import type { EncodedRecord } from '../record/record-codec.js'
@@ -575,9 +575,9 @@ function createRefillTask(keyspace: RecordKeyspace, refill: Refill, move: Move):
  * hold. A majority in each datacenter is too few once a whole datacenter is lost: of five replicas,
  * the two lost ones and a single survivor may have acknowledged a write or fencing token.
  *
- * A new replica overlaps every QUORUM write, as far as the survivors can. A remaining replica merges
- * all the others, which are refilled too and so must be up anyway. It then also gets the writes that
- * the lost datacenter acknowledged by itself.
+ * A new replica overlaps every QUORUM write, as far as the survivors can. A remaining replica
+ * merges all the others, which are refilled too and so must be up anyway. It then also gets the
+ * writes that the lost datacenter acknowledged by itself.
  */
 function addOverlapQuorum(task: RangeStreamTask, oldReplicas: readonly Member[]): RangeStreamTask {
   const overlap = task.refills === true ? Infinity : countQuorumOverlap(oldReplicas.length)

@@ -4,9 +4,9 @@
  * record makes this node a lock voter. This file dispatches incoming messages to them, adds headers
  * to outgoing ones, and collects the effects of each step.
  */
-import { NEVER, type Address, type Effect, type Millis, type Ticket } from '../../base/machine.js'
+import { NEVER, type Millis, type Address, type Ticket, type Effect } from '../../base/machine.js'
 import type { HostId } from '../../gossip/identity.js'
-import { formatLockHandoverId, getStaleLockVoterAckId } from '../plan/committee.js'
+import type { LockVoterReport } from '../plan/lock-voter-reports.js'
 import type { RecordDigest } from '../record/digest.js'
 import type { LockVoters } from '../record/record.js'
 import { LockAcceptor, type AcceptorMembers, type LockAcceptorOptions } from './acceptor.js'
@@ -39,14 +39,14 @@ export interface LockMembers extends AcceptorMembers {
   isPresent(hostId: HostId): boolean
 }
 
-/**
- * The epoch of a ring record with a newer voter configuration than this node has, and a node that
- * has that record.
- */
-interface NewerConfiguration {
-  readonly epoch: number
-  readonly sender: HostId
-}
+type ReceiveResult =
+  | { readonly kind: 'handled' }
+  | { readonly kind: 'malformed' }
+  /** The sender has the ring record of this epoch, which names newer lock voters. */
+  | { readonly kind: 'newer-configuration'; readonly epoch: number; readonly sender: HostId }
+
+const HANDLED: ReceiveResult = { kind: 'handled' }
+const MALFORMED: ReceiveResult = { kind: 'malformed' }
 
 export interface ExitMessage {
   readonly to: Address
@@ -99,7 +99,7 @@ export class Locks {
   private configuration: LockVoters | undefined
   private clusterIdPrefix = 0
   /** The last result of `takeRingReport`, so that it is not reported twice. */
-  private lastReport = ''
+  private lastReport: LockVoterReport | undefined
   /** The highest write count seen from each voter; bounded by the voters of two configurations. */
   private readonly peerWriteCounts = new Map<HostId, number>()
 
@@ -146,19 +146,20 @@ export class Locks {
     return this.acceptor.transferredEpoch
   }
 
-  /**
-   * Returns what this voter has to report to the ring: that it has completed state transfer, or
-   * that its disk is stale. Returns '' if there is nothing new since the last call.
-   */
-  takeRingReport(): string {
-    const { transferredEpoch, needsReplacement } = this.acceptor
-    const { configuration: locks = null } = this
-    const staleDiskAckId = needsReplacement ? getStaleLockVoterAckId({ locks }) : undefined
-    const report =
-      transferredEpoch > 0 ? formatLockHandoverId(transferredEpoch) : (staleDiskAckId ?? '')
-    if (report === this.lastReport) return ''
+  /** Returns what this voter has to report to the ring, unless the last call has returned it. */
+  takeRingReport(): LockVoterReport | undefined {
+    const { lastReport } = this
+    const report = this.findRingReport()
     this.lastReport = report
-    return report
+    const isRepeated = report?.kind === lastReport?.kind && report?.epoch === lastReport?.epoch
+    return isRepeated ? undefined : report
+  }
+
+  private findRingReport(): LockVoterReport | undefined {
+    const { transferredEpoch, needsReplacement } = this.acceptor
+    if (transferredEpoch > 0) return { kind: 'state-transferred', epoch: transferredEpoch }
+    if (!needsReplacement || this.configuration === undefined) return undefined
+    return { kind: 'stale-disk', epoch: this.configuration.since }
   }
 
   /** Whether this node is a lock voter that has just restarted and does not respond yet. */
@@ -214,38 +215,29 @@ export class Locks {
     this.valueRegisters.reconfigure(configuration, now)
   }
 
-  /**
-   * Handles a lock protocol message or fragment.
-   * @returns the newer configuration that the message reveals, if any, or 'junk' if it is malformed
-   */
-  receive(from: Address, bytes: Uint8Array, now: Millis): NewerConfiguration | 'junk' | undefined {
+  /** Handles a lock protocol message or fragment. */
+  receive(from: Address, bytes: Uint8Array, now: Millis): ReceiveResult {
     if (!isFragment(bytes)) return this.decodeAndDispatch(bytes, 'stream', now)
     const fragment = decodeFragment(bytes)
-    if (fragment === undefined) return 'junk'
+    if (fragment === undefined) return MALFORMED
     const reassembled = this.fragments.handleDatagram(from, fragment, now)
-    return reassembled && this.decodeAndDispatch(reassembled, 'fragments', now)
+    return reassembled === undefined
+      ? HANDLED
+      : this.decodeAndDispatch(reassembled, 'fragments', now)
   }
 
-  private decodeAndDispatch(
-    bytes: Uint8Array,
-    via: LockTransport,
-    now: Millis,
-  ): NewerConfiguration | 'junk' | undefined {
+  private decodeAndDispatch(bytes: Uint8Array, via: LockTransport, now: Millis): ReceiveResult {
     const message = decodeLockMessage(bytes)
-    return message === undefined ? 'junk' : this.dispatch(message, via, now)
+    return message === undefined ? MALFORMED : this.dispatch(message, via, now)
   }
 
-  private dispatch(
-    message: LockMessage,
-    via: LockTransport,
-    now: Millis,
-  ): NewerConfiguration | undefined {
+  private dispatch(message: LockMessage, via: LockTransport, now: Millis): ReceiveResult {
     const { head, body } = message
     const { configuration } = this
-    if (this.isSuspended) return undefined
-    if (configuration === undefined || head.cluster !== this.clusterIdPrefix) return undefined
+    if (this.isSuspended) return HANDLED
+    if (configuration === undefined || head.cluster !== this.clusterIdPrefix) return HANDLED
     if (head.configurationEpoch > configuration.since)
-      return { epoch: head.configurationEpoch, sender: head.sender }
+      return { kind: 'newer-configuration', epoch: head.configurationEpoch, sender: head.sender }
     const isFromVoter = VOTER_MESSAGE_KINDS.includes(body.kind)
     if (
       isFromVoter &&
@@ -258,7 +250,7 @@ export class Locks {
       )
     if (head.configurationEpoch < configuration.since) {
       if (!isFromVoter) this.outbox.sendMessage(head.sender, { kind: 'newerConfiguration' })
-      return undefined
+      return HANDLED
     }
     this.proposer.expireLease(now)
     if (!isFromVoter || body.kind === 'registerPage') this.acceptor.handleMessage(message, via, now)
@@ -269,7 +261,7 @@ export class Locks {
       this.proposer.handleMessage(head.sender, body, now)
       this.valueRegisters.handleMessage(head.sender, body, now)
     }
-    return undefined
+    return HANDLED
   }
 
   /** @returns the reason if the command is rejected */

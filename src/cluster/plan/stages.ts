@@ -30,7 +30,8 @@ import {
   type ReplicaGroup,
   findConflictingMoves,
 } from './affected-ranges.js'
-import { getLockHandoverId, isNeededForLocks } from './committee.js'
+import { getLockHandoverId } from './lock-voter-reports.js'
+import { isNeededForLocks } from './lock-voters.js'
 import {
   getRingChanges,
   replicationAfter,

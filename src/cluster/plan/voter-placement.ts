@@ -7,16 +7,26 @@
  * Datacenters of 5, 1 and 1 members get one voter each, because three of five would be in the
  * first.
  *
- * With two datacenters, one must hold the majority. The larger one does, so that the loss of a small
- * standby site never stops the main one.
+ * With two datacenters, one must hold the majority. The larger one does, so that the loss of a
+ * small standby site never stops the main one.
  *
  * Only a member that is up becomes a voter. A voter that is down keeps its vote until a request
  * replaces it, and voters otherwise change only if that strictly improves the spread.
  */
+import { memoize } from '../../base/cache.js'
 import { groupBy } from '../../base/group-by.js'
 import type { HostId } from '../../gossip/identity.js'
-import { majority, type RecordMember } from '../record/record.js'
+import { hasFeature } from '../record/features.js'
+import { majority, type RingRecord, type RecordMember } from '../record/record.js'
 import { sortByRank } from './member-rank.js'
+
+/** What the choice of voters depends on, besides the record. */
+export interface VoterContext {
+  /** The parent record's digest, which breaks ties between candidates. */
+  readonly seed: string
+  /** Whether the proposer sees the member as down. By default all members count as up. */
+  readonly isDown?: (hostId: HostId) => boolean
+}
 
 export interface PlacementRequest {
   /** The members that may vote, whether or not they are up. */
@@ -31,6 +41,25 @@ export interface PlacementRequest {
   /** A record digest, which breaks ties between candidates. */
   readonly seed: string
 }
+
+/** Places voters among members of a record. */
+export function chooseVoters(
+  record: RingRecord,
+  choice: Pick<PlacementRequest, 'candidates' | 'incumbents' | 'maxVoters'>,
+  { seed, isDown = () => false }: VoterContext,
+): readonly HostId[] {
+  return placeVoters({ ...choice, majorityDatacenter: findLargerDatacenter(record), isDown, seed })
+}
+
+/** If the members that stay are in two datacenters of different sizes, returns the larger one. */
+const findLargerDatacenter = memoize((record: RingRecord): string | undefined => {
+  if (!hasFeature(record.features, 'largerDatacenterMajority')) return undefined
+  const staying = record.members.filter(({ state }) => state === 'normal')
+  const [one, other, third] = groupBy(staying, ({ dc }) => dc).values()
+  if (one === undefined || other === undefined || third !== undefined) return undefined
+  if (one.length === other.length) return undefined
+  return (one.length > other.length ? one : other)[0]?.dc
+})
 
 /** Returns the voters, sorted by host ID: the incumbents, unless they must or should change. */
 export function placeVoters(request: PlacementRequest): readonly HostId[] {

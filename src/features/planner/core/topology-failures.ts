@@ -1,5 +1,6 @@
 /** Predicts which single failures would harm a cluster with a given topology. */
-import { planLockVoters, updateCommittee } from '../../../cluster/plan/committee.js'
+import { planLockVoters } from '../../../cluster/plan/lock-voters.js'
+import { updateCommittee } from '../../../cluster/plan/committee.js'
 import { createEmptyRecord } from '../../../cluster/plan/first-record.js'
 import { MAX_FEATURE_LEVEL } from '../../../cluster/record/features.js'
 import type { RecordMember } from '../../../cluster/record/record.js'

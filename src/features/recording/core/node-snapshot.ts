@@ -67,7 +67,8 @@ import { DowntimeTracker } from '../../../cluster/downtime.js'
 import { RingBootstrap } from '../../../cluster/changes/bootstrap.js'
 import { Learner } from '../../../cluster/changes/learner.js'
 import { RecordLog } from '../../../cluster/changes/log.js'
-import { Proposals, RingProposer } from '../../../cluster/changes/proposals.js'
+import { Proposals } from '../../../cluster/changes/proposals.js'
+import { RingProposer } from '../../../cluster/changes/ring-proposer.js'
 import { RingAcceptor, VoterHighWaterMarks } from '../../../cluster/changes/ring-acceptor.js'
 import { LocalRequests } from '../../../cluster/changes/local-requests.js'
 import { PendingRequests } from '../../../cluster/changes/pending-requests.js'
@@ -94,6 +95,14 @@ import { AcceptorStorage } from '../../../cluster/locks/acceptor-storage.js'
 import { StateTransfer } from '../../../cluster/locks/state-transfer.js'
 import { StaleDiskGuard } from '../../../cluster/locks/stale-disk.js'
 import { CallerQueues } from '../../../cluster/locks/caller-queues.js'
+import { ProposalValidator } from '../../../cluster/changes/proposal-validator.js'
+import { RequestSelector } from '../../../cluster/changes/request-selector.js'
+import { PaxosInstance } from '../../../cluster/changes/paxos-instance.js'
+import { RecordDistributor } from '../../../cluster/changes/record-broadcast.js'
+import { Departure } from '../../../cluster/changes/departure.js'
+import { EphemeralMemberStore } from '../../../cluster/changes/ephemeral-members.js'
+import { WriteTickets } from '../../../cluster/write-tickets.js'
+import { RingSender } from '../../../cluster/ring-sender.js'
 import { RangeStreaming } from '../../../cluster/changes/stream-tasks.js'
 import { Node } from '../../../cluster/node.js'
 import { Peers } from '../../../cluster/peers.js'
@@ -118,8 +127,10 @@ export const nodeClasses: SnapshotClasses = {
   Counters,
   CrashDetector,
   DeferredReads,
+  Departure,
   DowntimeTracker,
   DurableMetadata,
+  EphemeralMemberStore,
   EvidenceLog,
   FailureDetector,
   FragmentTransport,
@@ -161,6 +172,7 @@ export const nodeClasses: SnapshotClasses = {
   OnlineRecovery,
   Outbox,
   PastInstances,
+  PaxosInstance,
   Peers,
   PendingPings,
   PendingRequests,
@@ -170,6 +182,10 @@ export const nodeClasses: SnapshotClasses = {
   Prober,
   ProgressAggregator,
   ProgressReporter,
+  ProposalValidator,
+  RecordDistributor,
+  RequestSelector,
+  RingSender,
   StaleDiskGuard,
   StateTransfer,
   StreamingThrottle,
@@ -208,6 +224,7 @@ export const nodeClasses: SnapshotClasses = {
   VoterHighWaterMarks,
   WaitQueues,
   WallTime,
+  WriteTickets,
   WriterQueues,
 }
 

@@ -1,0 +1,202 @@
+/**
+ * Chooses the lock voters, of which there are one, three or five. They change in one of two ways:
+ *
+ * - A handover takes two records. The first names the new voters and keeps the previous ones in
+ *   `before`. The second clears that list, once a majority of the new voters has fetched the
+ *   registers. The voters do not change meanwhile.
+ * - A reset names new voters that start with empty registers. It is needed if a majority of the
+ *   voters that had the registers is gone, or reports stale disks.
+ */
+import { assert } from '../../base/assert.js'
+import type { HostId } from '../../gossip/identity.js'
+import { hasFeature } from '../record/features.js'
+import type { PlanReason } from '../record/reason.js'
+import {
+  majority,
+  findRingMember,
+  listNodeNames,
+  type RingRecord,
+  type LockVoters,
+} from '../record/record.js'
+import { hasReported } from './lock-voter-reports.js'
+import {
+  acceptChange,
+  noEffect,
+  deferChange,
+  type RequestDecision,
+  type AckLookup,
+  type PlanStep,
+} from './step.js'
+import { chooseVoters, type VoterContext } from './voter-placement.js'
+
+const MAX_LOCK_VOTERS = 5
+
+/** The timestamp of a `replaceVoters` request that concerns the lock voters, not the committee. */
+export const LOCK_VOTERS_STAMP = 1
+
+type LockVoterAcks = Pick<AckLookup, 'hasStreamed'>
+
+/**
+ * Returns the step that changes the lock voters, or undefined if they stay the same.
+ *
+ * @param epoch the epoch of the record being planned
+ * @param acks includes the reports of lock voters with stale disks
+ */
+export function planLockVoters(
+  record: RingRecord,
+  epoch: number,
+  context: VoterContext,
+  acks?: LockVoterAcks,
+): PlanStep | undefined {
+  const { locks } = record
+  const eligible = listEligibleLockVoters(record)
+  if (!hasFeature(record.features, 'locks') || eligible.length === 0) return undefined
+  if (locks === null) return resetLockVoters(record, epoch, context)
+
+  const staleVoters = acks === undefined ? [] : listStaleVoters(locks, acks)
+  const healthy = eligible.filter((hostId) => !staleVoters.includes(hostId))
+  const candidates = healthy.length > 0 ? healthy : eligible
+  const isGone = (hostId: HostId): boolean => isPermanentlyGone(record, hostId)
+  if (hasLostLockQuorum(locks, isGone)) return resetLockVoters(record, epoch, context, candidates)
+  if (hasLostLockQuorum(locks, (hostId) => isGone(hostId) || staleVoters.includes(hostId)))
+    return resetLockVoters(record, epoch, context, candidates, 'stale-disks')
+
+  if (isHandoverInProgress(locks)) return undefined
+  const voters = selectLockVoters(record, candidates, locks.voters, context)
+  if (voters.join() === locks.voters.join()) return undefined
+  return startLockHandover(record, locks, voters, epoch)
+}
+
+/** Returns the current and previous voters that have reported a stale disk. */
+function listStaleVoters(
+  { voters, before, since }: LockVoters,
+  acks: LockVoterAcks,
+): readonly HostId[] {
+  const report = { kind: 'stale-disk', epoch: since } as const
+  return [...voters, ...before].filter((hostId) => hasReported(acks, hostId, report))
+}
+
+/** Starts a handover to lock voters that exclude these members. */
+export function planLockVoterReplacement(
+  record: RingRecord,
+  hostIds: readonly HostId[],
+  context: VoterContext,
+): RequestDecision {
+  const { locks } = record
+  if (
+    locks === null ||
+    isHandoverInProgress(locks) ||
+    !locks.voters.some((hostId) => hostIds.includes(hostId))
+  )
+    return noEffect({ code: 'ring-voters.not-voters' })
+  const candidates = listEligibleLockVoters(record).filter((hostId) => !hostIds.includes(hostId))
+  const voters = selectLockVoters(record, candidates, locks.voters, context)
+  if (voters.length === 0) return deferChange({ code: 'wait.no-voter-candidates' })
+  const step = startLockHandover(record, locks, voters, record.epoch + 1)
+  return acceptChange(step.record, step.reason)
+}
+
+function startLockHandover(
+  record: RingRecord,
+  locks: LockVoters,
+  voters: readonly HostId[],
+  epoch: number,
+): PlanStep {
+  assert(!isHandoverInProgress(locks), 'one handover of the lock voters runs at a time')
+  const next = { ...locks, since: epoch, voters, before: locks.voters }
+  const reason = { code: 'lock-voters.changing', voters: listNodeNames(record, voters) } as const
+  return { record: { ...record, locks: next }, reason }
+}
+
+/** Returns the step that ends the handover, once a majority of the new voters has the registers. */
+export function completeLockHandover(
+  record: RingRecord,
+  acks: LockVoterAcks,
+): PlanStep | undefined {
+  const { locks } = record
+  if (locks === null || !isHandoverInProgress(locks)) return undefined
+  const report = { kind: 'state-transferred', epoch: locks.since } as const
+  const ready = locks.voters.filter((hostId) => hasReported(acks, hostId, report))
+  if (ready.length < majority(locks.voters.length)) return undefined
+  const reason = {
+    code: 'lock-voters.changed',
+    voters: listNodeNames(record, locks.voters),
+  } as const
+  return { record: { ...record, locks: { ...locks, before: [] } }, reason }
+}
+
+function isHandoverInProgress({ before }: LockVoters): boolean {
+  return before.length > 0
+}
+
+/**
+ * Chooses lock voters that start with empty registers: initially, or after the loss of a majority.
+ */
+export function resetLockVoters(
+  record: RingRecord,
+  epoch: number,
+  context: VoterContext,
+  candidates = listEligibleLockVoters(record),
+  cause: 'removed' | 'stale-disks' = 'removed',
+): PlanStep {
+  const { locks } = record
+  const voters = selectLockVoters(record, candidates, locks?.voters ?? [], context)
+  const resets = locks === null ? 0 : locks.resets + 1
+  const next = { since: epoch, voters, before: [], began: epoch, resets }
+  const names = listNodeNames(record, voters)
+  const reason: PlanReason =
+    locks === null
+      ? { code: 'lock-voters.chosen', voters: names }
+      : { code: 'lock-voters.reset', voters: names, cause }
+  return { record: { ...record, locks: next }, reason }
+}
+
+/** Whether a member is a lock voter, or a previous one that the handover still copies from. */
+export function isNeededForLocks({ locks }: RingRecord, hostId: HostId): boolean {
+  return locks !== null && [...locks.voters, ...locks.before].includes(hostId)
+}
+
+/** Whether the current or the previous lock voters lack a usable majority. */
+function hasLostLockQuorum(locks: LockVoters, isUnusable: (hostId: HostId) => boolean): boolean {
+  return findLostLockQuorum(locks, isUnusable) !== undefined
+}
+
+/**
+ * Returns the lock voters, or else the previous ones, if too few of them are usable for a quorum.
+ */
+export function findLostLockQuorum(
+  { voters, before }: LockVoters,
+  isUnusable: (hostId: HostId) => boolean,
+): readonly HostId[] | undefined {
+  return [voters, before].find((voterSet) => {
+    const usable = voterSet.filter((hostId) => !isUnusable(hostId))
+    return voterSet.length > 0 && usable.length < majority(voterSet.length)
+  })
+}
+
+/**
+ * Whether a member will never respond again. False for a leaving member, which first hands its
+ * registers over.
+ */
+function isPermanentlyGone(record: RingRecord, hostId: HostId): boolean {
+  const state = findRingMember(record, hostId)?.state
+  if (state === undefined || state === 'lost') return true
+  return record.moves.some(({ kind, nodes }) => kind === 'remove' && nodes.includes(hostId))
+}
+
+/** Returns the members that may become or remain lock voters. */
+function listEligibleLockVoters(record: RingRecord): HostId[] {
+  return record.members
+    .filter(({ hostId, state }) => state === 'normal' && !isPermanentlyGone(record, hostId))
+    .map(({ hostId }) => hostId)
+}
+
+function selectLockVoters(
+  record: RingRecord,
+  hostIds: readonly HostId[],
+  incumbents: readonly HostId[],
+  context: VoterContext,
+): readonly HostId[] {
+  const candidates = hostIds.flatMap((hostId) => findRingMember(record, hostId) ?? [])
+  return chooseVoters(record, { candidates, incumbents, maxVoters: MAX_LOCK_VOTERS }, context)
+}
