@@ -5,7 +5,7 @@
  */
 import { assertDefined } from '../../src/base/assert.js'
 import {
-  DamagedRow,
+  CorruptRowError,
   type Change,
   type Engine,
   type Entry,
@@ -112,6 +112,6 @@ function withoutChecksum({ key, value }: Change): Change {
 
 /** @throws the same error, unless it reports a corrupt row */
 function toCorruptEntry(error: unknown): Entry {
-  if (!(error instanceof DamagedRow)) throw error
+  if (!(error instanceof CorruptRowError)) throw error
   return { key: error.key, value: CORRUPT_VALUE }
 }

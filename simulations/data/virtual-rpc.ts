@@ -324,7 +324,7 @@ export class VirtualRpc implements Rpc {
             }
           })
         const next = received.shift() ?? createTimeoutError()
-        isOver = next instanceof RpcError ? next.trouble === 'broken' : next.kind !== 'chunk'
+        isOver = next instanceof RpcError ? next.kind === 'broken' : next.kind !== 'chunk'
         if (next instanceof RpcError) throw next
         if (next.kind === 'reject') throw decodeRejection(next)
         if (next.kind === 'end') return

@@ -10,7 +10,7 @@ import {
 } from '../../src/features/kv/core/store/repair-watermarks.js'
 import { Digester } from '../../src/features/kv/core/digester.js'
 import {
-  DamagedRow,
+  CorruptRowError,
   MAX_STORAGE_KEY_BYTES,
   StorageError,
   type Change,
@@ -122,7 +122,7 @@ export class VirtualStorage implements Storage {
       if (this.delays.scan !== undefined) await this.delays.scan(batch.length)
       yield batch
     }
-    if (corrupt !== undefined) throw new DamagedRow(corrupt.key, 'A row is corrupt.')
+    if (corrupt !== undefined) throw new CorruptRowError(corrupt.key, 'A row is corrupt.')
   }
 
   async digest(span: Span): Promise<Digest> {
@@ -165,9 +165,9 @@ export class VirtualStorage implements Storage {
     )
   }
 
-  /** @throws {DamagedRow} */
+  /** @throws {CorruptRowError} */
   private assertNotCorrupt(key: Uint8Array): void {
-    if (this.rows.isCorrupt(key)) throw new DamagedRow(key, 'A row is corrupt.')
+    if (this.rows.isCorrupt(key)) throw new CorruptRowError(key, 'A row is corrupt.')
   }
 }
 

@@ -173,12 +173,15 @@ export interface SecurityProvider {
   ): Promise<KeyringOwner | undefined>
 }
 
+/** Whether a peer has this node's key. `unknown` if it does not respond. */
+export type KeyProbeResult = 'accepted' | 'rejected' | 'unknown'
+
 export interface TransportEncryption {
   readonly cipher: TransportCipher
   readonly counters: readonly Counter[]
   start(host: Host): void
-  /** Returns for each seed whether it has this node's key, or undefined if it does not respond. */
-  probeSeeds(seeds: readonly Address[]): Promise<(boolean | undefined)[]>
+  /** Tests for each seed whether it has this node's key. */
+  probeSeeds(seeds: readonly Address[]): Promise<KeyProbeResult[]>
   /** Resolves when a seed accepts this node's key, or none rejects it. */
   waitUntilKeyAccepted(seeds: readonly Address[]): Promise<unknown>
   /** Waits while the seed rejects this node's key, and returns whether it did. */

@@ -38,7 +38,5 @@ export async function* openResumableStream(
 }
 
 function isResumable(error: unknown): boolean {
-  return (
-    error instanceof RpcError && (error.trouble === 'broken' || error.trouble === 'unreachable')
-  )
+  return error instanceof RpcError && (error.kind === 'broken' || error.kind === 'unreachable')
 }

@@ -1,6 +1,6 @@
 /** Encodes an error as the head (error code) and body (message) of a rejection frame. */
 import { ServiceRejection, RpcError } from './rpc.js'
-import { DamagedRow, StorageError } from './storage.js'
+import { CorruptRowError, StorageError } from './storage.js'
 import { encodeUtf8, readUtf8 } from './utf8.js'
 import { errorMessage } from './error-details.js'
 
@@ -9,8 +9,8 @@ export function encodeRpcRejection(error: unknown): readonly [head: Uint8Array, 
 }
 
 function getErrorCode(error: unknown): string {
-  if (error instanceof DamagedRow) return 'row.damaged'
-  if (error instanceof StorageError) return `storage.${error.trouble}`
+  if (error instanceof CorruptRowError) return 'row.damaged'
+  if (error instanceof StorageError) return `storage.${error.kind}`
   return error instanceof ServiceRejection ? error.code : ''
 }
 

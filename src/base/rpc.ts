@@ -82,7 +82,7 @@ export interface Rpc {
 }
 // ANCHOR_END: rpc
 
-// ANCHOR: trouble
+// ANCHOR: error-kind
 /**
  * Why a call failed.
  * - unreachable: no connection was made, so the request was not executed.
@@ -93,7 +93,7 @@ export interface Rpc {
  * - closed: the local transport was closed.
  */
 export type RpcErrorKind = 'unreachable' | 'broken' | 'timeout' | 'foreign' | 'refused' | 'closed'
-// ANCHOR_END: trouble
+// ANCHOR_END: error-kind
 
 /**
  * Rejection codes: the peer does not know the method (it runs another release), or lacks the
@@ -105,13 +105,17 @@ export const UNKNOWN_SERVICE_CODE = 'service.unknown'
 /** A failed call to another node. */
 export class RpcError extends Error {
   override readonly name = 'RpcError'
-  /** Why the call failed. The name is public, and so frozen. */
+  /** Why the call failed. */
+  readonly kind: RpcErrorKind
+  /** @deprecated Use `kind`. */
   readonly trouble: RpcErrorKind
   /** The code of the peer's `ServiceRejection`, or '' if there is none. */
   readonly code: string
 
   constructor(kind: RpcErrorKind, message: string, cause?: unknown, code = '') {
     super(message, { cause })
+    this.kind = kind
+    // oxlint-disable-next-line typescript/no-deprecated -- defines the released alias
     this.trouble = kind
     this.code = code
   }

@@ -137,20 +137,23 @@ export type StorageErrorCode = 'full' | 'damaged' | 'locked' | 'closed' | 'faile
 /** The error with which all operations of a store or log reject. */
 export class StorageError extends Error {
   override readonly name = 'StorageError'
-  /** The kind of error. The name is public, and so frozen. */
+  readonly kind: StorageErrorCode
+  /** @deprecated Use `kind`. */
   readonly trouble: StorageErrorCode
   /** The next step for the operator, as a sentence. */
   readonly next: string
 
-  constructor(trouble: StorageErrorCode, message: string, next: string, cause?: unknown) {
+  constructor(kind: StorageErrorCode, message: string, next: string, cause?: unknown) {
     super(message, { cause })
-    this.trouble = trouble
+    this.kind = kind
+    // oxlint-disable-next-line typescript/no-deprecated -- defines the released alias
+    this.trouble = kind
     this.next = next
   }
 }
 
 /** Thrown if a single entry is corrupt. A scan can be resumed after its key. */
-export class DamagedRow extends StorageError {
+export class CorruptRowError extends StorageError {
   readonly key: Uint8Array
 
   constructor(key: Uint8Array, message: string, cause?: unknown) {
@@ -168,7 +171,7 @@ export function mayBeSingleRowFailure(
   error: unknown,
 ): boolean {
   if (storage.takesAnyRow === true) return false
-  return !(error instanceof StorageError) || error.trouble === 'failed'
+  return !(error instanceof StorageError) || error.kind === 'failed'
 }
 
 /**

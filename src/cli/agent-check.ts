@@ -43,7 +43,7 @@ export async function formatAgentCheck(
   resolver: Resolver = systemResolver,
 ): Promise<string[]> {
   const notes = [...warnings, ...(usesDefaultBind(initial) ? [AUTO_PORTS_NOTE] : [])]
-  const configuration = await withJoinCode(initial, notes)
+  const configuration = await withJoinToken(initial, notes)
   await checkSecurityFiles(initial)
   const { name, cluster, dc, rack, tokens, bind, seeds, config, dataDir } = configuration
   if (hasLeftMarker(dataDir)) notes.push(LEFT_RING_NOTE)
@@ -84,7 +84,7 @@ export async function formatAgentCheck(
  * Merges the settings from the join token into the configuration. The token file may exist only on
  * the agent's host, so an unreadable file adds a note instead of failing.
  */
-async function withJoinCode(initial: Configuration, notes: string[]): Promise<Configuration> {
+async function withJoinToken(initial: Configuration, notes: string[]): Promise<Configuration> {
   try {
     return hasBootstrapOptions(initial)
       ? (await resolveBootstrapOptions(initial)).configuration

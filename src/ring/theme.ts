@@ -1,10 +1,10 @@
 /**
  * The colours and styles shared by the dashboard and all reports. Green, amber and red indicate
- * status (`well`, `warn`, `bad`). The accent colour is for buttons, selections and emphasis.
+ * status (`ok`, `warn`, `bad`). The accent colour is for buttons, selections and emphasis.
  */
 
 /**
- * Each entry is [light theme, dark theme]. `ink` is for text, `soft` for secondary text, and `well`
+ * Each entry is [light theme, dark theme]. `ink` is for text, `soft` for secondary text, and `ok`
  * for a healthy state.
  */
 const COLOURS = {
@@ -17,9 +17,9 @@ const COLOURS = {
   edge: ['#8a94a3', '#667181'],
   accent: ['#3454d1', '#93a9ff'],
   'accent-fill': ['#edf0fd', '#1d2440'],
-  well: ['#0f7a55', '#55c896'],
-  'well-fill': ['#e5f5ee', '#11281f'],
-  'well-arc': ['#8fd1b5', '#2f7a5a'],
+  ok: ['#0f7a55', '#55c896'],
+  'ok-fill': ['#e5f5ee', '#11281f'],
+  'ok-arc': ['#8fd1b5', '#2f7a5a'],
   warn: ['#8f5300', '#f0b55f'],
   'warn-fill': ['#fdf1dc', '#2d2210'],
   bad: ['#b9261b', '#ff958b'],
@@ -64,7 +64,7 @@ export const PAGE_STYLE = `${themeVariablesCss(':root')}
   .headline { display: grid; gap: 8px; padding: 20px 24px; font-size: 16px;
     border-left: 6px solid var(--tone, var(--accent)); background: var(--tone-fill, var(--card)) }
   .headline h1 { color: var(--tone, var(--ink)) }
-  .well { --tone: var(--well); --tone-fill: var(--well-fill) }
+  .ok { --tone: var(--ok); --tone-fill: var(--ok-fill) }
   .warn { --tone: var(--warn); --tone-fill: var(--warn-fill) }
   .bad { --tone: var(--bad); --tone-fill: var(--bad-fill) }
   .facts { display: grid; gap: 12px 24px;

@@ -7,7 +7,7 @@ import { encodeUtf8, readUtf8 } from '../../src/base/utf8.js'
 import { networkTopologyStrategy } from '../../src/ring/replication.js'
 import { MAX_CLOCK_AHEAD_MS, MAX_HLC_TIME } from '../../src/features/kv/core/hybrid-clock.js'
 import { ALL_ROWS } from '../../src/features/kv/core/row.js'
-import { DamagedRow } from '../../src/base/storage.js'
+import { CorruptRowError } from '../../src/base/storage.js'
 import { raiseWatermarksTo } from '../../src/features/kv/core/store/repair-watermarks.js'
 import {
   isUnderLock,
@@ -223,7 +223,7 @@ test('a write replaces a corrupt row on its only replica, even if the guarded-ro
     const read = storage.get.bind(storage)
     storage.isCorrupt = true
     storage.get = (key) =>
-      readUtf8(key) === '!g' ? Promise.reject(new DamagedRow(key, 'wrong')) : read(key)
+      readUtf8(key) === '!g' ? Promise.reject(new CorruptRowError(key, 'wrong')) : read(key)
   }
   expect([await put('0.80'), await get()]).toEqual(['written', '0.80'])
 })

@@ -7,7 +7,7 @@ import { encodeUtf8 } from '../../src/base/utf8.js'
 import { MemoryStorage } from '../../src/features/kv/core/memory-storage.js'
 import { Hints } from '../../src/features/kv/core/repair/hints.js'
 import { encodeRowEntry, encodeRowKey, getKeyspaceSpan } from '../../src/features/kv/core/row.js'
-import { DamagedRow, type Change, type Entry } from '../../src/base/storage.js'
+import { CorruptRowError, type Change, type Entry } from '../../src/base/storage.js'
 import {
   NO_WATERMARKS,
   raiseWatermarksTo,
@@ -89,7 +89,7 @@ test('a corrupt hint whose row key is lost is dropped, and the replica is marked
       for await (const batch of super.scan(...span))
         for (const entry of batch) {
           if (entry.key.join() === this.corruptKey?.join())
-            throw new DamagedRow(entry.key, 'A row is damaged.')
+            throw new CorruptRowError(entry.key, 'A row is damaged.')
           yield [entry]
         }
     }

@@ -8,7 +8,7 @@ import { compareBytes } from '../../src/base/byte-order.js'
 import { encodeUtf8, readUtf8 } from '../../src/base/utf8.js'
 import { MemoryStorage } from '../../src/features/kv/core/memory-storage.js'
 import { ALL_ROWS, encodeRowKey } from '../../src/features/kv/core/row.js'
-import { DamagedRow, StorageError } from '../../src/base/storage.js'
+import { CorruptRowError, StorageError } from '../../src/base/storage.js'
 import { encodeHintTotals } from '../../src/features/kv/core/repair/hint-codec.js'
 import { MAX_BATCH_HINTS, Hints } from '../../src/features/kv/core/repair/hints.js'
 import { hostIdFor } from '../cluster/fixture.js'
@@ -109,7 +109,7 @@ test('corrupt hint totals are recounted at startup', async () => {
   storage.scan = async function* (span) {
     for await (const batch of scan(span)) {
       if (batch.some((entry) => compareBytes(entry.key, corruptKey) === 0))
-        throw new DamagedRow(corruptKey, 'checksum mismatch')
+        throw new CorruptRowError(corruptKey, 'checksum mismatch')
       yield batch
     }
   }

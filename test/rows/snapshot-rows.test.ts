@@ -17,7 +17,7 @@ import { MemoryStorage } from '../../src/features/kv/core/memory-storage.js'
 import { ClusterView } from '../../src/features/kv/core/cluster-view.js'
 import { AdaptiveRateLimiter } from '../../src/features/kv/core/rate-limiter.js'
 import { encodeRowEntry, getKeyspaceSpan } from '../../src/features/kv/core/row.js'
-import { DamagedRow, type Entry, type Span } from '../../src/base/storage.js'
+import { CorruptRowError, type Entry, type Span } from '../../src/base/storage.js'
 import {
   NO_WATERMARKS,
   raiseWatermarksTo,
@@ -49,7 +49,8 @@ class CorruptibleStorage extends MemoryStorage {
   override async *scan(span: Span): AsyncIterable<readonly Entry[]> {
     for await (const batch of super.scan(span))
       for (const { key } of batch) {
-        if (key.join() === this.corruptKey?.join()) throw new DamagedRow(key, 'The row is damaged.')
+        if (key.join() === this.corruptKey?.join())
+          throw new CorruptRowError(key, 'The row is damaged.')
         const value = await this.get(key)
         if (value === undefined) continue
         yield [{ key, value }]

@@ -17,7 +17,7 @@ import {
 import { decodeReplicaRequest } from '../../src/features/kv/core/requests/request-codec.js'
 import type { ReplicaCommand } from '../../src/features/kv/core/requests/request.js'
 import { encodeRowEntry } from '../../src/features/kv/core/row.js'
-import { DamagedRow, type Change, type Entry } from '../../src/base/storage.js'
+import { CorruptRowError, type Change, type Entry } from '../../src/base/storage.js'
 import { VersionedStore } from '../../src/features/kv/core/store/versioned-store.js'
 import { decodeRowVersion } from '../../src/features/kv/core/version.js'
 import { bootstrapRing, hostIdFor, withKeyspace } from '../cluster/fixture.js'
@@ -46,7 +46,7 @@ class CorruptibleDisk extends MemoryStorage {
 
   override get(key: Uint8Array): Promise<Uint8Array | undefined> {
     if (!this.isCorrupt || !isTestRow({ key })) return super.get(key)
-    return Promise.reject(new DamagedRow(key, 'The checksum is wrong.'))
+    return Promise.reject(new CorruptRowError(key, 'The checksum is wrong.'))
   }
 
   override write(changes: readonly Change[]): Promise<void> {

@@ -15,7 +15,7 @@ import { encodeRowEntry } from '../../src/features/kv/core/row.js'
 import type { WriteResult } from '../../src/features/kv/core/store/write-rules.js'
 import { decodeRowVersion } from '../../src/features/kv/core/version.js'
 import { hostIdFor } from '../cluster/fixture.js'
-import { DamagedRow, type Change, type Entry, type Span } from '../../src/base/storage.js'
+import { CorruptRowError, type Change, type Entry, type Span } from '../../src/base/storage.js'
 
 const ALL = { from: new Uint8Array(), to: null }
 
@@ -221,7 +221,7 @@ test('a lost row that was overwritten is repaired if it becomes corrupt again', 
   class CorruptibleStorage extends MemoryStorage {
     override get(requestedKey: Uint8Array): Promise<Uint8Array | undefined> {
       return isCorrupt
-        ? Promise.reject(new DamagedRow(requestedKey, 'damaged'))
+        ? Promise.reject(new CorruptRowError(requestedKey, 'damaged'))
         : super.get(requestedKey)
     }
 
@@ -251,7 +251,7 @@ test('corrupt watermarks are discarded only once, so newer ones survive', async 
     private drops = 0
     override async *scan(span: Span): AsyncIterable<readonly Entry[]> {
       if (this.isCorrupt && compareBytes(span.from, WATERMARK_KEYS_SPAN.from) === 0)
-        throw new DamagedRow(span.from, 'The checksum is wrong.')
+        throw new CorruptRowError(span.from, 'The checksum is wrong.')
       yield* super.scan(span)
     }
     override async drop(span: Span): Promise<void> {

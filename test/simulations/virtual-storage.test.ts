@@ -5,7 +5,7 @@ import { VirtualStorage } from '../../simulations/data/virtual-storage.js'
 import { compareBytes } from '../../src/base/byte-order.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
 import { encodeRowEntry } from '../../src/features/kv/core/row.js'
-import { DamagedRow, type Entry } from '../../src/base/storage.js'
+import { CorruptRowError, type Entry } from '../../src/base/storage.js'
 import { hostIdFor } from '../cluster/fixture.js'
 
 const stamp = { millis: 1000, counter: 0, hostId: hostIdFor('n1') }
@@ -34,6 +34,6 @@ test('a scan never returns a corrupt row, even if the row is repaired during the
       store.write(rows)
     }
   }
-  await expect(scan()).rejects.toThrow(DamagedRow)
+  await expect(scan()).rejects.toThrow(CorruptRowError)
   expect(scanned).toEqual(rows.slice(0, -1))
 })

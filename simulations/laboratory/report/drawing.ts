@@ -33,7 +33,7 @@ export const palette = {
   other: 'var(--edge)',
   /** The default protocol with one feature disabled. */
   ablated: 'var(--warn)',
-  theory: 'var(--well)',
+  theory: 'var(--ok)',
   /** The time of a fault. */
   fault: 'var(--bad)',
 } as const

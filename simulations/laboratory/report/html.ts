@@ -5,7 +5,7 @@ import { formatCsvLine } from '../series.js'
 import type { Drawing } from './drawing.js'
 import { createPageScript } from './page-script.js'
 
-export type Tone = 'well' | 'warn' | 'bad'
+export type Tone = 'ok' | 'warn' | 'bad'
 
 export interface ReportHead {
   readonly title: string

@@ -53,7 +53,7 @@ function formatVerdict({ passed, violations, measures }: SimulateJson): string {
 }
 
 function chooseTone({ passed, measures }: SimulateJson): Tone {
-  return measures['complete'] !== true ? 'warn' : passed ? 'well' : 'bad'
+  return measures['complete'] !== true ? 'warn' : passed ? 'ok' : 'bad'
 }
 
 function renderRunDetails(

@@ -24,7 +24,7 @@ export function renderSweepReport(
     title: `${name}, seeds ${seeds.text}`,
     heading: `${name}: ${formatOutcome(outcome)}`,
     question: plan.question,
-    tone: failures.length > 0 ? 'bad' : runs < planned ? 'warn' : 'well',
+    tone: failures.length > 0 ? 'bad' : runs < planned ? 'warn' : 'ok',
   } as const
   const options = plan.options.map(([key, value]): [string, string] => {
     const values = new Set(groups.flatMap(({ varied }) => varied[key] ?? []))

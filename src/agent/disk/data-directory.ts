@@ -175,7 +175,7 @@ export async function openDataDirectory(
 }
 
 function hasStorageErrorCode(error: unknown, code: StorageErrorCode): boolean {
-  return error instanceof StorageError && error.trouble === code
+  return error instanceof StorageError && error.kind === code
 }
 
 /**

@@ -213,7 +213,7 @@ export class LevelFile {
       if (!this.diskReserve.isLow) onWriteResult?.(undefined)
     } catch (error) {
       const failure = this.translateError(error)
-      if (failure.trouble !== 'closed') onWriteResult?.(failure)
+      if (failure.kind !== 'closed') onWriteResult?.(failure)
       throw failure
     } finally {
       clearTimeout(timer)

@@ -28,7 +28,7 @@ export async function lockDatabase(Level: LevelClass, directory: string): Promis
   await mkdir(path, { recursive: true, mode: PRIVATE_DIRECTORY_MODE })
   const owner = new Level(path)
   await owner.open().catch(async (error: unknown) => {
-    if (toStorageError(path, error).trouble !== 'damaged') throw error
+    if (toStorageError(path, error).kind !== 'damaged') throw error
     // Without this file, LevelDB creates the database again.
     await rm(join(path, 'CURRENT'), { force: true })
     await owner.open()

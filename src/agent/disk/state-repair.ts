@@ -54,7 +54,7 @@ export async function repairLog(stateDirectory: string, log: string): Promise<bo
     await database.close()
     return isUnchanged
   } catch (error) {
-    if (error instanceof StorageError && error.trouble === 'damaged') return false
+    if (error instanceof StorageError && error.kind === 'damaged') return false
     throw error
   } finally {
     await rm(trialDirectory, { recursive: true, force: true })

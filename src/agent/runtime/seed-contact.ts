@@ -59,7 +59,7 @@ export class SeedContact {
     while ((await within(resolved, SEED_PROBE_INTERVAL_MS)) === undefined)
       if (
         this.deps.isStopping() ||
-        (await encryption.probeSeeds(getSeedAddresses())).includes(true)
+        (await encryption.probeSeeds(getSeedAddresses())).includes('accepted')
       )
         return
     await encryption.waitUntilKeyAccepted(getSeedAddresses())

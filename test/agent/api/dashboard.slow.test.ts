@@ -219,9 +219,9 @@ describeWithBrowser(
         await tab.getByRole('searchbox', { name: 'Key' }).fill('a')
         await clickButton('Find', tab)
         await clickButton('Write a', tab)
-        const hint = await tab.getByRole('dialog').locator('.words').textContent()
+        const hint = await tab.getByRole('dialog').locator('.free-text').textContent()
         await tab.getByRole('dialog').getByRole('button', { name: 'Write a' }).click()
-        const outcome = await tab.getByRole('dialog').locator('.grave').textContent()
+        const outcome = await tab.getByRole('dialog').locator('.critical').textContent()
         const node = await tab.locator('tr.up').first().textContent()
         await tab.close()
         expect([outcome, node, hint, since]).toEqual([

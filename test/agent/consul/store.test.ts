@@ -8,6 +8,7 @@ import {
   deleteKey,
   parseDocument,
   putKey,
+  type PutKeyResult,
   renewSession,
   serializeDocument,
 } from '../../../src/features/consul/agent/document.js'
@@ -43,7 +44,7 @@ function createStore(wallClock = (): number => Date.now()): ConsulStore {
   return store
 }
 
-function put(store: ConsulStore, key: string, bytes: number): Promise<boolean | undefined> {
+function put(store: ConsulStore, key: string, bytes: number): Promise<PutKeyResult> {
   return store.update((document) => putKey(document, key, { value: 'x'.repeat(bytes) }))
 }
 
@@ -95,7 +96,7 @@ test('a change rejected by a full store does not fail the rest of its batch', as
   await store.update((document) =>
     createSession(document, 'a', { ...SESSION_OPTIONS, ttl: 60_000 }),
   )
-  const put = (key: string, bytes: number): Promise<boolean | undefined> =>
+  const put = (key: string, bytes: number): Promise<PutKeyResult> =>
     store.update((document) => putKey(document, key, { value: 'x'.repeat(bytes) }))
   // The other changes queue up during the first write and are then batched.
   const first = put('config', 10)
@@ -115,7 +116,7 @@ test("the store records each primary's term and the last renewal of an expired p
       store: ConsulStore,
       id: string,
       name: string,
-    ): Promise<boolean | undefined> => {
+    ): Promise<PutKeyResult> => {
       const value = Buffer.from(name).toString('base64')
       return store.update((document) => putKey(document, leader, { value, acquire: id }))
     }
@@ -126,8 +127,8 @@ test("the store records each primary's term and the last renewal of an expired p
     expect([
       await acquireLeader(store, 'a', 'pg1'),
       await acquireLeader(otherStore, 'b', 'pg2'),
-    ]).toEqual([true, false])
-    await advanceUntil(async () => (await acquireLeader(otherStore, 'b', 'pg2')) === true)
+    ]).toEqual(['written', 'conflict'])
+    await advanceUntil(async () => (await acquireLeader(otherStore, 'b', 'pg2')) === 'written')
     const { terms } = await store.read()
     expect(terms).toMatchObject([
       { database: 'shop', primary: 'pg2', host: 'h2', until: null, heard: null },
@@ -152,14 +153,14 @@ test.each<{ change: string; key: string; bytes: number }>([
   await put(store, 'service/old/history', UNRESERVED_BYTES - 1000)
   await put(store, 'service/old/config', 850)
   expect(serializeDocument(store.latest).length).toBeGreaterThan(UNRESERVED_BYTES)
-  expect(await put(store, key, bytes)).toBe(true)
+  expect(await put(store, key, bytes)).toBe('written')
 })
 
 test('a completely full store evicts old terms to fit a new leader or a renewal', async () => {
   let now = 1_790_000_000_000
   const store = createStore(() => now)
   const [history, leader] = ['service/shop/history', 'service/shop/leader']
-  const lead = (acquire: string): Promise<boolean | undefined> =>
+  const lead = (acquire: string): Promise<PutKeyResult> =>
     store.update((document) => putKey(document, leader, { value: btoa(acquire), acquire }))
   const resign = (): Promise<boolean> =>
     store.update((document) => deleteKey(document, leader, { recurse: false }))
@@ -176,7 +177,7 @@ test('a completely full store evicts old terms to fit a new leader or a renewal'
   await lead('pg1')
   await fill()
   await resign()
-  expect(await lead('pg2')).toBe(true)
+  expect(await lead('pg2')).toBe('written')
 
   await put(store, history, 1)
   for (const id of ['pg1', 'pg2', 'pg1']) {

@@ -45,7 +45,7 @@ import {
   getKeyspaceSpan,
 } from '../../../src/features/kv/core/row.js'
 import { encodeRowVersion } from '../../../src/features/kv/core/version.js'
-import { DamagedRow, type Change, type Entry, type Span } from '../../../src/base/storage.js'
+import { CorruptRowError, type Change, type Entry, type Span } from '../../../src/base/storage.js'
 import { encodeStreamProgress } from '../../../src/cluster/changes/streaming-metadata.js'
 import type { EncodedRecord } from '../../../src/cluster/record/record-codec.js'
 import { diagnose } from '../../../src/features/doctor/core/doctor.js'
@@ -68,7 +68,7 @@ class CorruptibleStorage extends MemoryStorage {
 
   override get(key: Uint8Array): Promise<Uint8Array | undefined> {
     if (this.corruptKeys.has(key.join()))
-      return Promise.reject(new DamagedRow(key, 'checksum mismatch'))
+      return Promise.reject(new CorruptRowError(key, 'checksum mismatch'))
     return super.get(key)
   }
 
@@ -82,7 +82,7 @@ class CorruptibleStorage extends MemoryStorage {
       const corruptIndex = batch.findIndex(({ key }) => this.corruptKeys.has(key.join()))
       if (corruptIndex !== 0) yield batch.slice(0, corruptIndex < 0 ? undefined : corruptIndex)
       const key = batch[corruptIndex]?.key
-      if (key !== undefined) throw new DamagedRow(key, 'checksum mismatch')
+      if (key !== undefined) throw new CorruptRowError(key, 'checksum mismatch')
     }
   }
 }

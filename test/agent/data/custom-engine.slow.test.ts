@@ -20,7 +20,7 @@ import { MAX_SERVICES } from '../../../src/cluster/reports/service-metadata.js'
 import { storageContract } from '../../../src/features/kv/core/contract/storage-contract.js'
 import { MemoryStorage } from '../../../src/features/kv/core/memory-storage.js'
 import {
-  DamagedRow,
+  CorruptRowError,
   ALL_KEYS,
   type Change,
   type Engine,
@@ -82,7 +82,7 @@ test('a value changed by the engine fails its checksum, and size counts the stor
   expect(await storage.size()).toBe(2 + 3 + 8)
   const stored = (await engine.get(entry.key)) ?? new Uint8Array()
   await engine.write([{ ...entry, value: stored.map((byte, i) => (i === 9 ? byte ^ 1 : byte)) }])
-  await expect(storage.get(entry.key)).rejects.toBeInstanceOf(DamagedRow)
+  await expect(storage.get(entry.key)).rejects.toBeInstanceOf(CorruptRowError)
 })
 
 /** Yields any value, as an untyped JavaScript engine might. */

@@ -117,7 +117,7 @@ async function expectStorageError(promise: Promise<unknown>): Promise<StorageErr
 test('opening a store twice reports that it is locked', async () => {
   const storage = await LevelStorage.open(directory)
   const error = await expectStorageError(LevelStorage.open(directory))
-  expect(error.trouble).toBe('locked')
+  expect(error.kind).toBe('locked')
   expect(error.message).toContain(directory)
   await storage.close()
 })
@@ -140,7 +140,7 @@ test.each([
       await writeFile(file, bytes)
     }
     const error = await expectStorageError(LevelStorage.open(directory))
-    expect([error.trouble, error.next]).toEqual([
+    expect([error.kind, error.next]).toEqual([
       'damaged',
       expect.stringContaining('replace this node'),
     ])
@@ -165,7 +165,7 @@ test('a log with a missing record reports its position', async () => {
   await storage.close()
   const lost = await LevelWal.open(directory)
   const error = await expectStorageError(readPositions(lost))
-  expect([error.trouble, error.message]).toEqual(['damaged', expect.stringContaining('record 4')])
+  expect([error.kind, error.message]).toEqual(['damaged', expect.stringContaining('record 4')])
   await lost.close()
   const reopened = await LevelStorage.open(directory)
   await reopened.write([
@@ -195,7 +195,7 @@ test('a store low on disk space rejects writes, serves reads, and recovers when 
       () => undefined,
       (thrown: unknown) => (thrown instanceof StorageError ? thrown : undefined),
     )
-  expect(error?.trouble).toBe('full')
+  expect(error?.kind).toBe('full')
   expect((await storage.get(Buffer.from('before')))?.length).toBe(1000)
   free = 1e9
   await storage.write([createChange('after')])

@@ -13,7 +13,7 @@ import { getKeyspaceSpan } from '../../../src/features/kv/core/row.js'
 import { raiseWatermarksTo } from '../../../src/features/kv/core/store/repair-watermarks.js'
 import {
   ALL_KEYS,
-  DamagedRow,
+  CorruptRowError,
   StorageError,
   type Entry,
   type Span,
@@ -252,7 +252,7 @@ test('cleanup completes although the first row of a keyspace is corrupt beyond r
     override async *scan(span: Span): AsyncIterable<readonly Entry[]> {
       for await (const batch of super.scan(span)) {
         if (batch.some(({ key }) => toHex(key) === toHex(lost.key)))
-          throw new DamagedRow(lost.key, 'lost')
+          throw new CorruptRowError(lost.key, 'lost')
         yield batch
       }
     }
@@ -281,7 +281,7 @@ test.each([1, 500])(
   async (count) => {
     const rows = createRows(count)
     const { key } = mustExist(rows[0])
-    const error = new DamagedRow(key, 'lost')
+    const error = new CorruptRowError(key, 'lost')
     class CorruptStorage extends MemoryStorage {
       override get(requestedKey: Uint8Array): Promise<Uint8Array | undefined> {
         return toHex(requestedKey) === toHex(key) ? Promise.reject(error) : super.get(requestedKey)

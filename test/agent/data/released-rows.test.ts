@@ -12,7 +12,7 @@ import { LevelFile } from '../../../src/agent/disk/level-file.js'
 import { LevelStorage } from '../../../src/features/kv/agent/level-storage.js'
 import { DOWNGRADE_BLOCKER_FILE, readLog } from '../../../src/agent/disk/log-check.js'
 import { ALL_ROWS, decodeRowEntry } from '../../../src/features/kv/core/row.js'
-import { DamagedRow, type Storage } from '../../../src/base/storage.js'
+import { CorruptRowError, type Storage } from '../../../src/base/storage.js'
 import { createRows, mustExist } from './streaming-fixtures.js'
 
 let directory = ''
@@ -135,7 +135,7 @@ test('bit flips in a table file never yield a wrong value', async () => {
   let corruptCount = 0
   for (const { key, value } of rows) {
     const found = await reopened.get(key).catch((error: unknown) => error)
-    if (found instanceof DamagedRow) corruptCount++
+    if (found instanceof CorruptRowError) corruptCount++
     else if (found !== undefined) expect(found).toEqual(Buffer.from(value))
   }
   expect(corruptCount).toBeGreaterThan(0)

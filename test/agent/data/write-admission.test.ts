@@ -9,7 +9,7 @@ import { MIN_HLC_TIME } from '../../../src/features/kv/core/hybrid-clock.js'
 import type { KeyValue } from '../../../src/features/kv/core/requests/key-value.js'
 
 const KEYS = Array.from({ length: MAX_API_BATCH_ROWS }, (_, i) => `${i}`)
-const QUERY = { keyspace: 'shop', level: 'QUORUM', patience: 2000, seen: MIN_HLC_TIME } as const
+const QUERY = { keyspace: 'shop', level: 'QUORUM', timeoutMs: 2000, seen: MIN_HLC_TIME } as const
 
 type StartWrites = (rowCount: number) => Promise<never>
 

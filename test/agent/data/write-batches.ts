@@ -16,7 +16,7 @@ export async function writeBatches(directory: string): Promise<void> {
         next = number + 1
       }
     } catch (error) {
-      if (!(error instanceof StorageError) || error.trouble !== 'full') throw error
+      if (!(error instanceof StorageError) || error.kind !== 'full') throw error
       process.stdout.write('full\n')
       full++
     }

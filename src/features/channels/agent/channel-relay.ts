@@ -41,7 +41,7 @@ export function createRelayService(rpc: Pick<ApplicationRpc, 'ask'>): Pick<Servi
 }
 
 /** Tells the sender whether its message certainly was not delivered, or may have been. */
-function toRelayRejection({ trouble: kind, code, message }: RpcError): ServiceRejection {
+function toRelayRejection({ kind, code, message }: RpcError): ServiceRejection {
   if (kind === 'refused') return new ServiceRejection(code, message)
   const isUndelivered = kind === 'unreachable' || kind === 'foreign'
   return new ServiceRejection(isUndelivered ? ABSENT_CODE : UNANSWERED_CODE, message)

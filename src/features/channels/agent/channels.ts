@@ -354,7 +354,7 @@ function toHandlerError(error: unknown): Error {
 }
 
 function toChannelError(name: string, error: RpcError): ChannelError {
-  const { trouble: failureKind, code, message } = error
+  const { kind: failureKind, code, message } = error
   const create = (channelCode: ChannelErrorCode, text: string): ChannelError =>
     new ChannelError(channelCode, text, error)
   switch (failureKind) {

@@ -159,26 +159,26 @@ interface ConsulPut {
   readonly acquire?: string | undefined
 }
 
-/**
- * The result is whether the value was written, or undefined if the acquiring session does not
- * exist.
- */
+/** `conflict`: the check-and-set index differs, or another session holds the key. */
+export type PutKeyResult = 'written' | 'conflict' | 'unknown-session'
+
 export function putKey(
   document: ConsulDocument,
   key: string,
   put: ConsulPut,
-): UpdateResult<boolean | undefined> {
+): UpdateResult<PutKeyResult> {
   const { value, flags = 0, cas, acquire = '' } = put
   const old = document.keys.get(key)
-  if (cas !== undefined && (old?.modified ?? 0) !== cas) return [document, false]
+  if (cas !== undefined && (old?.modified ?? 0) !== cas) return [document, 'conflict']
   if (acquire !== '') {
-    if (!document.sessions.has(acquire)) return [document, undefined]
-    if (old !== undefined && old.session !== '' && old.session !== acquire) return [document, false]
+    if (!document.sessions.has(acquire)) return [document, 'unknown-session']
+    if (old !== undefined && old.session !== '' && old.session !== acquire)
+      return [document, 'conflict']
   }
   const isNewlyAcquired = acquire !== '' && old?.session !== acquire
   // As in Consul, rewriting the same value is a no-op that does not wake blocking queries.
   if (old !== undefined && !isNewlyAcquired && old.value === value && old.flags === flags)
-    return [document, true]
+    return [document, 'written']
   const index = document.index + 1
   const next = {
     value,
@@ -188,7 +188,7 @@ export function putKey(
     locks: (old?.locks ?? 0) + (isNewlyAcquired ? 1 : 0),
     session: acquire === '' ? (old?.session ?? '') : acquire,
   }
-  return [{ ...document, index, keys: new Map(document.keys).set(key, next) }, true]
+  return [{ ...document, index, keys: new Map(document.keys).set(key, next) }, 'written']
 }
 
 /** With `recurse`, deletes all keys that have `key` as a prefix. */

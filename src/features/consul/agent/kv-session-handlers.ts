@@ -142,10 +142,10 @@ async function handlePutKey(
     cas: parseNumberParameter(query, 'cas'),
     acquire,
   }
-  const isWritten = await store.update((document) => putKey(document, key, options))
-  if (isWritten === undefined)
+  const result = await store.update((document) => putKey(document, key, options))
+  if (result === 'unknown-session')
     throw new ConsulError(500, `invalid session ${JSON.stringify(acquire)}`)
-  return jsonResponse(isWritten)
+  return jsonResponse(result === 'written')
 }
 
 async function handleDeleteKey(

@@ -138,7 +138,7 @@ function useTabStatus(liveState: LiveState): void {
 }
 
 /** Always the light theme's colours: the tab follows the browser's theme, not the page's. */
-const ICON_COLOURS = { well: '1a9c6e', warn: 'd98a1e', bad: 'd93a2e' }
+const ICON_COLOURS = { ok: '1a9c6e', warn: 'd98a1e', bad: 'd93a2e' }
 
 /** Subscribes to the cluster state. Polls rarely while the page is hidden. */
 function useLive(): readonly [LiveState, LiveCluster] {

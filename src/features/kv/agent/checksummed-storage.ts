@@ -1,6 +1,6 @@
 /**
  * Wraps an engine, adding a checksum to each value on write and verifying it on read. A corrupt
- * value is never returned: the read throws `DamagedRow`, and the caller repairs the row from other
+ * value is never returned: the read throws `CorruptRowError`, and the caller repairs the row from other
  * replicas.
  */
 import { crc32 } from 'node:zlib'
@@ -8,7 +8,7 @@ import { at } from '../../../base/assert.js'
 import { readUint32 } from '../../../base/bytes.js'
 import { Digester } from '../core/digester.js'
 import {
-  DamagedRow,
+  CorruptRowError,
   type Change,
   type Digest,
   type Engine,
@@ -132,7 +132,7 @@ export class ChecksummedStorage implements Storage {
 /**
  * Verifies and removes the checksum.
  * @param allowLegacy whether values without a checksum are accepted
- * @throws {DamagedRow}
+ * @throws {CorruptRowError}
  */
 function stripChecksumOrThrow(
   key: Uint8Array,
@@ -149,8 +149,8 @@ export function withChecksum({ key, value }: Change): Change {
   return { key, value: value && addValueChecksum(key, value) }
 }
 
-export function createCorruptRowError(key: Uint8Array, cause?: unknown): DamagedRow {
-  return new DamagedRow(key, 'A row is corrupt: checksum mismatch.', cause)
+export function createCorruptRowError(key: Uint8Array, cause?: unknown): CorruptRowError {
+  return new CorruptRowError(key, 'A row is corrupt: checksum mismatch.', cause)
 }
 
 /**

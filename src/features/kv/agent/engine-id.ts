@@ -13,7 +13,7 @@ import { createAdvice, type AdvisedStep } from '../../../base/advice.js'
 import { rename } from 'node:fs/promises'
 import { join } from 'node:path'
 import * as v from 'valibot'
-import { ALL_KEYS, DamagedRow, StorageError, type Storage } from '../../../base/storage.js'
+import { ALL_KEYS, CorruptRowError, StorageError, type Storage } from '../../../base/storage.js'
 import { readJsonFile, replaceFile } from '../../../agent/disk/atomic-file.js'
 import { OperatorError } from '../../../agent/failure.js'
 import { findFirstKey } from '../core/corrupt-row-scan.js'
@@ -122,7 +122,7 @@ async function readStoredId(storage: Storage): Promise<string | undefined> {
     const storedId = await storage.get(ENGINE_ID_KEY)
     return storedId && Buffer.from(storedId).toString()
   } catch (error) {
-    if (error instanceof DamagedRow) return CORRUPT_ID
+    if (error instanceof CorruptRowError) return CORRUPT_ID
     throw error
   }
 }

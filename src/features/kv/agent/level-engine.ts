@@ -86,7 +86,7 @@ export class LevelEngine implements Engine {
       level.get(key).catch((error: unknown) => {
         const storageFailure = toStorageError(this.file.directory, error)
         // LevelDB cannot read the block that would contain the key.
-        throw storageFailure.trouble === 'damaged'
+        throw storageFailure.kind === 'damaged'
           ? createCorruptRowError(key, storageFailure)
           : storageFailure
       }),

@@ -98,7 +98,7 @@ async function putRows(
   )
   const lastPutByKey = new Map<string, PutRequest>()
   for (const [key, put] of puts) if (!(put instanceof HttpResponse)) lastPutByKey.set(key, put)
-  const all = await kv.putAll([...lastPutByKey.values()], rowQuery.patience)
+  const all = await kv.putAll([...lastPutByKey.values()], rowQuery.timeoutMs)
   const writeResult = new Map([...lastPutByKey.keys()].map((key, i) => [key, all[i]]))
   return puts.map(([key, put]) =>
     put instanceof HttpResponse

@@ -14,7 +14,7 @@ import type { Fence, RowTimestamp } from '../core/version.js'
 export interface RowQuery {
   readonly keyspace: string
   readonly level: ConsistencyLevel
-  readonly patience: number
+  readonly timeoutMs: number
   /** The latest timestamp that the client has seen. A write gets a later one. */
   readonly seen: HlcTime
   /** The lock and fencing token that the client holds. */
@@ -61,7 +61,7 @@ export function parseRowQuery(
       'Pass a timestamp from an earlier response unchanged.',
     )
   // The common case avoids object spread, which would dominate the cost of this function.
-  const plain = { keyspace, level, patience: timeoutMs, seen }
+  const plain = { keyspace, level, timeoutMs, seen }
   const rowQuery = retryTimestamp === undefined ? plain : { ...plain, again: retryTimestamp }
   if (query['fence'] === undefined) return rowQuery
   const fence = parseFence(query['fence'])

@@ -216,16 +216,16 @@ async function openPersistentState(
   } catch (error) {
     for (const each of opened) await each.close()
     if (!(error instanceof StorageError)) throw error
-    const { trouble, message, next } = error
-    const steps = trouble === 'damaged' ? withRowsLostCondition(rebuildSteps) : next
-    throw new OperatorError(`rows.${trouble}`, message, steps, error)
+    const { kind, message, next } = error
+    const steps = kind === 'damaged' ? withRowsLostCondition(rebuildSteps) : next
+    throw new OperatorError(`rows.${kind}`, message, steps, error)
   }
 }
 
 function collectCounters(
   { keyValue, cleaner, repairer, repairReplica, hintReplayer }: RowServices,
   health: StorageHealth,
-  { bytesIn, bytesOut, junk }: Traffic,
+  { bytesIn, bytesOut, junk: protocolErrors }: Traffic,
 ): readonly Counter[] {
   const { dropped, handedOver } = cleaner.counts
   const { corrupt, repaired } = keyValue.corruptRows.counts
@@ -234,7 +234,7 @@ function collectCounters(
   return [
     { name: 'data_bytes_received', value: bytesIn },
     { name: 'data_bytes_sent', value: bytesOut },
-    { name: 'data_protocol_errors', value: junk },
+    { name: 'data_protocol_errors', value: protocolErrors },
     { name: 'row_storage_errors', value: health.writeFailures },
     { name: 'corrupt_rows_detected', value: corrupt },
     { name: 'corrupt_rows_repaired', value: repaired },

@@ -21,7 +21,7 @@ export async function putRow(
   const put = createPutRequest(rowQuery, key, value)
   return put instanceof HttpResponse
     ? put
-    : toWriteResponse(kv, rowQuery, key, await kv.putMerged(put, rowQuery.patience))
+    : toWriteResponse(kv, rowQuery, key, await kv.putMerged(put, rowQuery.timeoutMs))
 }
 
 /** Builds the write request for one row, or returns an error response if the row is too large. */
@@ -78,7 +78,7 @@ export function toWriteResponse(
 }
 
 export async function getRow(kv: KeyValue, rowQuery: RowQuery, key: string): Promise<HttpResponse> {
-  const { keyspace, level, patience: timeoutMs, fence } = rowQuery
+  const { keyspace, level, timeoutMs, fence } = rowQuery
   const get = { keyspace, key: encodeUtf8(key), level }
   if (get.key.length > MAX_ROW_KEY_BYTES) return ROW_TOO_LONG
   const read = await kv.getMerged(fence === undefined ? get : { ...get, fence }, timeoutMs)
@@ -96,7 +96,7 @@ export async function getRow(kv: KeyValue, rowQuery: RowQuery, key: string): Pro
 /** Reports the version of a row on each of its replicas. */
 export async function getReplicas(
   kv: KeyValue,
-  { keyspace, patience: timeoutMs }: RowQuery,
+  { keyspace, timeoutMs }: RowQuery,
   key: string,
 ): Promise<HttpResponse> {
   if (utf8Length(key) > MAX_ROW_KEY_BYTES) return ROW_TOO_LONG

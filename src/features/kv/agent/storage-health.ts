@@ -46,7 +46,7 @@ export class StorageHealth {
 
   /** The error of the last write or probe, if that found the disk full. */
   get diskFullError(): StorageError | undefined {
-    return this.lastError?.trouble === 'full' ? this.lastError : undefined
+    return this.lastError?.kind === 'full' ? this.lastError : undefined
   }
 
   /** Reports, once, that the engine scans or drops only the beginning of a key range. */
@@ -72,9 +72,9 @@ export class StorageHealth {
       return
     }
     const { message } = error
-    if (previous?.trouble === error.trouble && previous.next === error.next) return
+    if (previous?.kind === error.kind && previous.next === error.next) return
     const replacementSteps =
-      error.trouble === 'damaged' ? withRowsLostCondition(this.diskReplacementSteps()) : []
+      error.kind === 'damaged' ? withRowsLostCondition(this.diskReplacementSteps()) : []
     const steps = replacementSteps.length > 0 ? replacementSteps : [error.next]
     const finding = createFinding('rows.refused', { error: message }, steps)
     this.findings?.report(finding)

@@ -38,7 +38,7 @@ export async function openStreamingLog(
   try {
     return await openLogAndJournal(directory, options)
   } catch (error) {
-    if (!(error instanceof StorageError) || error.trouble !== 'damaged') throw error
+    if (!(error instanceof StorageError) || error.kind !== 'damaged') throw error
     warn(
       `${error.message} It only records streaming progress, so it is deleted ` +
         'and streaming restarts.',

@@ -1,6 +1,6 @@
 /** Scans that treat a corrupt row as a result instead of failing. */
 import {
-  DamagedRow,
+  CorruptRowError,
   spanAfter,
   type Entry,
   type Span,
@@ -11,13 +11,13 @@ import {
 export async function* scanPastCorruptRows(
   storage: Storage,
   span: Span,
-): AsyncGenerator<readonly Entry[] | DamagedRow, void> {
+): AsyncGenerator<readonly Entry[] | CorruptRowError, void> {
   for (let rest = span; ;) {
     try {
       for await (const batch of storage.scan(rest)) yield batch
       return
     } catch (error) {
-      if (!(error instanceof DamagedRow)) throw error
+      if (!(error instanceof CorruptRowError)) throw error
       yield error
       rest = spanAfter(span, error.key)
     }
@@ -27,6 +27,6 @@ export async function* scanPastCorruptRows(
 /** Returns the first key in a span, even if its row is corrupt. */
 export async function findFirstKey(storage: Storage, span: Span): Promise<Uint8Array | undefined> {
   for await (const found of scanPastCorruptRows(storage, span))
-    return found instanceof DamagedRow ? found.key : found[0]?.key
+    return found instanceof CorruptRowError ? found.key : found[0]?.key
   return undefined
 }

@@ -41,7 +41,7 @@ import {
   type PeerRejections,
 } from './traffic-rejections.js'
 import type { Scope } from '../../../agent/system/scope.js'
-import type { Host, TransportEncryption } from '../../../agent/feature.js'
+import type { Host, KeyProbeResult, TransportEncryption } from '../../../agent/feature.js'
 import type { Node } from '../../../cluster/node.js'
 import { findSoleFounder } from '../../../cluster/record/record.js'
 
@@ -155,13 +155,13 @@ export class Encryption implements TransportEncryption {
   async waitUntilKeyAccepted(seeds: readonly Address[]): Promise<boolean> {
     for (let wasRejected = false; ; wasRejected = true) {
       const results = await this.probeSeeds(seeds)
-      if (results.includes(true) || !results.includes(false)) return wasRejected
+      if (results.includes('accepted') || !results.includes('rejected')) return wasRejected
       if (!(await this.scope.sleep(SEED_RETRY_DELAY_MS))) return true
     }
   }
 
   /** Returns for each seed whether it has this node's key, or undefined if it does not respond. */
-  probeSeeds(seeds: readonly Address[]): Promise<(boolean | undefined)[]> {
+  probeSeeds(seeds: readonly Address[]): Promise<KeyProbeResult[]> {
     const addresses = seeds.flatMap((seed) => splitAddress(seed) ?? [])
     return Promise.all(addresses.map((to) => this.cipher.probeKey(to, HANDSHAKE_TIMEOUT_MS)))
   }

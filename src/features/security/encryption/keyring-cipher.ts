@@ -5,6 +5,7 @@
  * longer allowed is destroyed.
  */
 import type { Socket } from 'node:net'
+import type { KeyProbeResult } from '../../../agent/feature.js'
 import type { Address, Millis } from '../../../base/machine.js'
 import { formatPeerAddress, type HostAndPort } from '../../../agent/net/endpoints.js'
 import {
@@ -132,21 +133,21 @@ export class KeyringCipher implements TransportCipher {
   }
 
   /**
-   * Tests with a handshake whether the agent at `to` has this agent's key. Undefined if it does not
+   * Tests with a handshake whether the agent at `to` has this agent's key. `unknown` if it does not
    * respond, or if this agent sends plaintext.
    */
-  probeKey(to: HostAndPort, timeoutMs: Millis): Promise<boolean | undefined> {
-    if (this.tunnelKey === undefined) return Promise.resolve(undefined)
+  probeKey(to: HostAndPort, timeoutMs: Millis): Promise<KeyProbeResult> {
+    if (this.tunnelKey === undefined) return Promise.resolve('unknown')
     const socket = this.connect(to)
     return new Promise((resolve) => {
-      const finish = (hasKey: boolean | undefined): void => {
+      const finish = (result: KeyProbeResult): void => {
         socket.destroy()
-        resolve(hasKey)
+        resolve(result)
       }
-      socket.setTimeout(timeoutMs, () => finish(undefined))
-      socket.once('secureConnect', () => finish(true))
-      socket.once('error', (error) => finish(isKeyRejection(error) ? false : undefined))
-      socket.once('close', () => finish(undefined))
+      socket.setTimeout(timeoutMs, () => finish('unknown'))
+      socket.once('secureConnect', () => finish('accepted'))
+      socket.once('error', (error) => finish(isKeyRejection(error) ? 'rejected' : 'unknown'))
+      socket.once('close', () => finish('unknown'))
     })
   }
 
@@ -203,7 +204,7 @@ export async function isPeerEncrypted(
   const rejections = { add: () => undefined }
   const keyring = { keys: [generateKey([])], mode: undefined } as const
   const randomKeyCipher = new KeyringCipher(cluster, keyring, 'require', rejections)
-  return (await randomKeyCipher.probeKey(to, timeoutMs)) === false
+  return (await randomKeyCipher.probeKey(to, timeoutMs)) === 'rejected'
 }
 
 /**

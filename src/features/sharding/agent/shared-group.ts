@@ -584,8 +584,8 @@ async function awaitReply(
     return await reply
   } catch (error) {
     if (!(error instanceof RpcError)) throw error
-    if (error.trouble === 'closed') throw new ShareError('share.closed', 'The agent has stopped.')
-    const isOutcomeUnknown = error.trouble === 'broken' || error.trouble === 'timeout'
+    if (error.kind === 'closed') throw new ShareError('share.closed', 'The agent has stopped.')
+    const isOutcomeUnknown = error.kind === 'broken' || error.kind === 'timeout'
     if (!isOutcomeUnknown || repeatable) return undefined
     throw createUnknownOutcomeError(error.message, error)
   }

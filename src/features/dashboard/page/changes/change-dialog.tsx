@@ -113,12 +113,12 @@ export function ChangeDialog({ draft, target, onSubmitted, onClose }: ChangeDial
         }}
       >
         <h2 id="change-title">{draft.title}</h2>
-        {draft.description !== undefined && <p class="words">{draft.description}</p>}
+        {draft.description !== undefined && <p class="free-text">{draft.description}</p>}
         <Fields draft={draft} input={input} isSent={isSent} onInputChange={setInput} />
         <div role="status">
           {stage.kind === 'previewed' && <Preview preview={stage.preview} />}
           {stage.kind === 'rejected' && (
-            <p class="grave">
+            <p class="critical">
               <AgentMessage text={stage.message} />
             </p>
           )}

@@ -22,7 +22,7 @@ export function Preview({
   const more = flows.length - MAX_FLOWS_SHOWN
   return (
     <>
-      <p class={verdict === 'refused' ? 'grave' : ''}>
+      <p class={verdict === 'refused' ? 'critical' : ''}>
         {
           {
             done: 'Plan: ',

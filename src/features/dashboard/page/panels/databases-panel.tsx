@@ -20,7 +20,7 @@ export function DatabasesPanel({ time }: { readonly time: number }) {
           return (
             <tr key={name}>
               <th scope="row">{name}</th>
-              <td>{isPrimary ? last.primary : <strong class="grave">none</strong>}</td>
+              <td>{isPrimary ? last.primary : <strong class="critical">none</strong>}</td>
               <td>{last && formatCoarseAge(Date.parse(last.until ?? last.since), time)}</td>
               <td class="wraps">
                 {former &&

@@ -40,7 +40,7 @@ export function FiguresPanel({ view }: { readonly view: DashboardView }) {
             title="Unavailable ranges"
             value={`${ranges.unavailable} of ${ranges.total}`}
             caption="without a quorum"
-            tone={ranges.unavailable > 0 ? 'grave' : undefined}
+            tone={ranges.unavailable > 0 ? 'critical' : undefined}
           />
         </>
       )}
@@ -79,7 +79,7 @@ interface FigureProps {
   readonly title: string
   readonly value: string
   readonly caption: string
-  readonly tone?: 'warn' | 'grave' | undefined
+  readonly tone?: 'warn' | 'critical' | undefined
   /** Requests in each slot of the last ten minutes, oldest first. */
   readonly counts?: readonly number[]
 }

@@ -51,7 +51,7 @@ export function HeadlinePanel({ liveState, view }: HeadlinePanelProps) {
             <ChangeButton draft={step} />
           </p>
         )}
-        {tone === 'well' && <FaultTolerance view={view} />}
+        {tone === 'ok' && <FaultTolerance view={view} />}
       </div>
       {code !== '' && (
         <details>
@@ -120,14 +120,14 @@ function OtherFindings({ findings, shownSteps }: OtherFindingsProps) {
 }
 
 interface BannerState extends Omit<Headline, 'advice'> {
-  readonly tone: 'well' | 'warn' | 'bad'
+  readonly tone: 'ok' | 'warn' | 'bad'
 }
 
 /** Returns the most important problem and its severity. */
 export function getBannerState(liveState: LiveState, view: DashboardView): BannerState {
   const headline =
     getUnreachableHeadline(liveState, view) ?? createHeadline(view.doctor, view.moves)
-  const tone = headline.isCritical ? 'bad' : headline.code === '' ? 'well' : 'warn'
+  const tone = headline.isCritical ? 'bad' : headline.code === '' ? 'ok' : 'warn'
   return { ...headline, tone }
 }
 

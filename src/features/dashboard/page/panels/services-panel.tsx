@@ -20,7 +20,9 @@ export function ServicesPanel({ time }: { readonly time: number }) {
   const availableServices = new Set(up.map(({ name }) => name))
   /** Use red only if the service has no healthy instance left; anything else is not urgent. */
   const getStateClass = (name: string, state: keyof typeof STATE_CLASSES): string =>
-    STATE_CLASSES[state] === 'warn' && !availableServices.has(name) ? 'grave' : STATE_CLASSES[state]
+    STATE_CLASSES[state] === 'warn' && !availableServices.has(name)
+      ? 'critical'
+      : STATE_CLASSES[state]
   return (
     <section aria-labelledby="services-title" class="card">
       <h2 id="services-title">Services</h2>

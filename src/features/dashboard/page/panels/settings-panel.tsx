@@ -25,7 +25,7 @@ export function SettingsPanel({ epoch }: { readonly epoch: number | null }) {
                     <span class="soft">(default: {String(defaultValue)})</span>
                   )}
                 </td>
-                <td class="words">
+                <td class="free-text">
                   <AgentMessage text={why} /> <span class="soft">({values})</span>
                 </td>
                 <td>

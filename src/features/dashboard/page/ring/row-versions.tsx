@@ -64,7 +64,7 @@ function VersionRow({ replicas, time }: VersionProps) {
         {describeReplicaVersion(first)}
         {written !== null && `, written ${formatTimeOfDay(written, time)}`}
       </td>
-      <td class="words">{formatReplicaValue(first)}</td>
+      <td class="free-text">{formatReplicaValue(first)}</td>
     </tr>
   )
 }

@@ -83,7 +83,7 @@ export async function expectClosed(
   for (const [what, attempt] of Object.entries(attempts)) {
     const error = await expectRejection(attempt(), `${what} after close`)
     expectThat(
-      error instanceof StorageError && error.trouble === 'closed',
+      error instanceof StorageError && error.kind === 'closed',
       `${what} to reject with the code "closed"`,
     )
   }

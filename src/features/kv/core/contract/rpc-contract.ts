@@ -232,8 +232,8 @@ async function expectRpcError(
 ): Promise<RpcError> {
   const error = await expectRejection(promise, 'a call')
   expectThat(error instanceof RpcError, `an RpcError, but found ${String(error)}`)
-  const actual = `${error.trouble} (${error.message})`
-  expectThat(expected.includes(error.trouble), `${expected.join(' or ')}, but found ${actual}`)
+  const actual = `${error.kind} (${error.message})`
+  expectThat(expected.includes(error.kind), `${expected.join(' or ')}, but found ${actual}`)
   return error
 }
 

@@ -78,6 +78,8 @@ export interface CatchUpDeps {
   readonly onCaughtUp: (hostId: HostId) => void
 }
 
+type PollResult = 'has-hints' | 'no-hints' | 'no-response'
+
 export class CatchUp implements Pick<Service, 'answer'> {
   private readonly deps: CatchUpDeps
   private readonly shutdown = new StopSignal()
@@ -164,7 +166,8 @@ export class CatchUp implements Pick<Service, 'answer'> {
   async answer(method: string, body: Uint8Array): Promise<Uint8Array> {
     if (method !== PENDING_HINTS_METHOD) throw unknownMethodError(method)
     const { hostId, repairedUpTo } = CatchUpRequest.decodeOrThrow(body)
-    return Uint8Array.of((await this.checkPendingHints(hostId, repairedUpTo)) ? 1 : 0)
+    const result = await this.checkPendingHints(hostId, repairedUpTo)
+    return Uint8Array.of(result === 'has-hints' ? 1 : 0)
   }
 
   /** Starts polling if this node has hints for itself. */
@@ -173,14 +176,14 @@ export class CatchUp implements Pick<Service, 'answer'> {
       void this.pollUntilCaughtUp()
   }
 
-  private async checkPendingHints(hostId: HostId, repairedUpTo: Millis): Promise<boolean> {
+  private async checkPendingHints(hostId: HostId, repairedUpTo: Millis): Promise<PollResult> {
     const { hints, startHintReplay, onCaughtUp } = this.deps
     await hints.markRepaired(hostId, repairedUpTo)
     startHintReplay()
     const { count, lastUnhintedMissAt } = hints.getPending(hostId)
     const hasPending = count > 0 || lastUnhintedMissAt > 0
     if (!hasPending) onCaughtUp(hostId)
-    return hasPending
+    return hasPending ? 'has-hints' : 'no-hints'
   }
 
   close(): void {
@@ -196,16 +199,16 @@ export class CatchUp implements Pick<Service, 'answer'> {
       // it does not know which members are up.
       const isKnown = cluster.record !== undefined && cluster.trusted
       if (isKnown && unconfirmed.length === 0 && !this.needsFullRepair) break
-      const hasHints: (boolean | undefined)[] = []
+      const results: PollResult[] = []
       for (let from = 0; from < unconfirmed.length; from += MAX_CONCURRENT_POLLS) {
         const polled = unconfirmed.slice(from, from + MAX_CONCURRENT_POLLS)
-        hasHints.push(...(await Promise.all(polled.map((to) => this.pollMember(to)))))
+        results.push(...(await Promise.all(polled.map((to) => this.pollMember(to)))))
       }
       unconfirmed.forEach((hostId, i) => {
-        if (hasHints[i] === false && this.confirmedNoHints.has(hostId))
+        if (results[i] === 'no-hints' && this.confirmedNoHints.has(hostId))
           this.confirmedNoHints.set(hostId, true)
       })
-      if (hasHints.includes(true)) this.publishCaughtUp(false)
+      if (results.includes('has-hints')) this.publishCaughtUp(false)
       if (!isKnown || this.unconfirmedMembers.length > 0 || this.needsFullRepair)
         await time.sleep(POLL_INTERVAL_MS, this.shutdown)
     }
@@ -247,19 +250,21 @@ export class CatchUp implements Pick<Service, 'answer'> {
     return count > 0 || lastUnhintedMissAt > 0
   }
 
-  /** Returns whether a member has hints for this node, or undefined if it does not respond. */
-  private async pollMember(hostId: HostId): Promise<boolean | undefined> {
+  /** Asks a member whether it has hints for this node. */
+  private async pollMember(hostId: HostId): Promise<PollResult> {
     const { rpc, cluster } = this.deps
     if (hostId === cluster.self) return this.checkPendingHints(hostId, this.repairedUpTo)
     const address = cluster.addressOf(hostId)
-    if (address === undefined) return undefined
+    if (address === undefined) return 'no-response'
     this.confirmedNoHints.set(hostId, false)
     const request = CatchUpRequest.encode({ hostId: cluster.self, repairedUpTo: this.repairedUpTo })
     return rpc.ask(address, PENDING_HINTS_METHOD, request, CALL_OPTIONS).then(
-      ([hasHints]) => hasHints !== 0,
+      ([hasHints]) => (hasHints === 0 ? 'no-hints' : 'has-hints'),
       // Agents without the hints service have no hints.
       (error: unknown) =>
-        error instanceof RpcError && error.code === UNKNOWN_SERVICE_CODE ? false : undefined,
+        error instanceof RpcError && error.code === UNKNOWN_SERVICE_CODE
+          ? 'no-hints'
+          : 'no-response',
     )
   }
 

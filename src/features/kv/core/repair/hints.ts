@@ -13,7 +13,7 @@ import type { HostId } from '../../../../gossip/identity.js'
 import { scanPastCorruptRows } from '../corrupt-row-scan.js'
 import { isTooFarAhead } from '../hybrid-clock.js'
 import {
-  DamagedRow,
+  CorruptRowError,
   NO_OP_CHANGE,
   spanAfter,
   type Change,
@@ -96,7 +96,7 @@ export class Hints {
   static async open(storage: Storage, options: HintOptions): Promise<Hints> {
     const hints = new Hints(storage, options)
     for await (const found of scanPastCorruptRows(storage, HINT_TOTALS_SPAN)) {
-      if (found instanceof DamagedRow) {
+      if (found instanceof CorruptRowError) {
         const hostId = decodeHintTotalsHost(found.key)
         if (hostId !== undefined) hints.totals.set(hostId, await hints.countStoredHints(hostId))
       } else
@@ -314,7 +314,7 @@ export class Hints {
     const hints: Entry[] = []
     let bytes = 0
     for await (const found of scanPastCorruptRows(this.storage, span)) {
-      if (found instanceof DamagedRow) return hints.length > 0 ? hints : [{ key: found.key }]
+      if (found instanceof CorruptRowError) return hints.length > 0 ? hints : [{ key: found.key }]
       for (const hint of found) {
         hints.push(hint)
         bytes += hint.key.length + hint.value.length
@@ -369,7 +369,7 @@ export class Hints {
       for (const [i, result] of (await readEach(this.storage, keys)).entries()) {
         const hint = at(batch, i)
         if (result.status === 'fulfilled' && result.value === undefined) newHints.push(hint)
-        else if (result.status === 'rejected' && !(result.reason instanceof DamagedRow))
+        else if (result.status === 'rejected' && !(result.reason instanceof CorruptRowError))
           this.overflows.add(hint.hostId)
       }
     }

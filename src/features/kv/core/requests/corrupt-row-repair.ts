@@ -7,7 +7,7 @@ import { bytesToHex } from '@noble/hashes/utils.js'
 import type { RowOperationOutcome } from './coordinator.js'
 import type { VersionedStore } from '../store/versioned-store.js'
 import { decodeClientKey, decodeRowKeyspace, decodeRowEntry } from '../row.js'
-import { DamagedRow, type Entry } from '../../../../base/storage.js'
+import { CorruptRowError, type Entry } from '../../../../base/storage.js'
 import { createFinding, type Finding } from '../../../../cluster/reports/finding.js'
 
 export interface CorruptRowRepairerDeps {
@@ -74,7 +74,7 @@ export class CorruptRowRepairer {
 
   /**
    * Restores a row. Concurrent callers share one attempt.
-   * @throws {DamagedRow} if too many other replicas are down
+   * @throws {CorruptRowError} if too many other replicas are down
    */
   restore(key: Uint8Array): Promise<'restored' | 'lost'> {
     const rowId = key.join()
@@ -115,7 +115,7 @@ export class CorruptRowRepairer {
       return 'lost'
     }
     if (isNew) this.report(key, 'and cannot be restored until more replicas are up')
-    throw new DamagedRow(
+    throw new CorruptRowError(
       key,
       `Row ${describeRow(key)} is corrupt, and too few replicas are up to restore it.`,
     )

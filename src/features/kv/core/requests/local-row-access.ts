@@ -2,7 +2,7 @@
  * A replica's access to single rows of its own store. It restores or replaces corrupt rows where
  * that is safe, and turns store errors into the results that `Replica` expects.
  */
-import { DamagedRow, StorageError, type Storage } from '../../../../base/storage.js'
+import { CorruptRowError, StorageError, type Storage } from '../../../../base/storage.js'
 import { MAX_HLC_TIME } from '../hybrid-clock.js'
 import type { VersionedStore } from '../store/versioned-store.js'
 import type { WriteResult } from '../store/write-rules.js'
@@ -60,7 +60,9 @@ export class LocalRowAccess {
     return store
       .presentToken(key, token)
       .catch((error: unknown) =>
-        error instanceof DamagedRow && corruptRows.isLost(key) ? 'damaged' : toReadFailure(error),
+        error instanceof CorruptRowError && corruptRows.isLost(key)
+          ? 'damaged'
+          : toReadFailure(error),
       )
   }
 
@@ -70,7 +72,8 @@ export class LocalRowAccess {
    */
   async replaceCorruptRow({ entry, origin }: StoreWrite, error: unknown): Promise<WriteResult> {
     const { store, corruptRows, plane } = this.deps
-    if (!(error instanceof DamagedRow) || !corruptRows.isNewerThanCorruption(entry)) throw error
+    if (!(error instanceof CorruptRowError) || !corruptRows.isNewerThanCorruption(entry))
+      throw error
     // The corrupt row may have had a fencing token, in which case a newer timestamp does not
     // decide.
     if (await store.mayHaveFencedRows()) throw error
@@ -90,13 +93,13 @@ export class LocalRowAccess {
   private readStored(key: Uint8Array): Promise<StoreReadResult> {
     return this.deps.storage.get(key).then(
       (found) => found ?? null,
-      (error: unknown) => (error instanceof DamagedRow ? 'damaged' : toReadFailure(error)),
+      (error: unknown) => (error instanceof CorruptRowError ? 'damaged' : toReadFailure(error)),
     )
   }
 }
 
 function isDiskFull(error: unknown): boolean {
-  return error instanceof StorageError && error.trouble === 'full'
+  return error instanceof StorageError && error.kind === 'full'
 }
 
 /** Returns the reason to show for a failed write, if more is known than a generic storage error. */

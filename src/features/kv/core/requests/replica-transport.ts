@@ -127,7 +127,7 @@ export class ReplicaTransport {
 
 /** A replica that does not serve a batch gives its reason in an RPC error. */
 function toBatchRefusal(error: unknown): BatchReply | undefined {
-  if (!(error instanceof RpcError) || error.trouble !== 'refused') return undefined
+  if (!(error instanceof RpcError) || error.kind !== 'refused') return undefined
   return { answer: { kind: 'refused', why: error.message }, moment: MIN_HLC_TIME }
 }
 

@@ -8,7 +8,7 @@ import { compareBytes } from '../../../../base/byte-order.js'
 import { Digester, type Hash } from '../digester.js'
 import type { RestoreRow } from './versioned-store.js'
 import {
-  DamagedRow,
+  CorruptRowError,
   spanAfter,
   type Change,
   type Digest,
@@ -94,7 +94,7 @@ export class SelfRepairingStorage implements Storage {
    *   recovered
    */
   private async repairOrRethrow(error: unknown, lastRepairedKey?: Uint8Array): Promise<Uint8Array> {
-    if (!(error instanceof DamagedRow)) throw error
+    if (!(error instanceof CorruptRowError)) throw error
     const isSame = lastRepairedKey !== undefined && compareBytes(lastRepairedKey, error.key) === 0
     if (isSame || (await this.repairRow(error.key)) === 'lost') throw error
     return error.key

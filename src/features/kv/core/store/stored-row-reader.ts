@@ -5,7 +5,7 @@
 import { at } from '../../../../base/assert.js'
 import { compareBytes } from '../../../../base/byte-order.js'
 import {
-  DamagedRow,
+  CorruptRowError,
   StorageError,
   successorKey,
   type Entry,
@@ -54,7 +54,7 @@ export class StoredRowReader {
     try {
       return await this.storage.get(key)
     } catch (error) {
-      if (error instanceof DamagedRow && this.isLost(key)) return undefined
+      if (error instanceof CorruptRowError && this.isLost(key)) return undefined
       throw error
     }
   }
@@ -69,7 +69,7 @@ export class StoredRowReader {
       if (entries.length > MAX_CONCURRENT_LOOKUPS && (await this.tryVisitByScan(entries, visit)))
         return
     } catch (error) {
-      if (!(error instanceof StorageError) || error.trouble !== 'damaged') throw error
+      if (!(error instanceof StorageError) || error.kind !== 'damaged') throw error
     }
     // Lookups also work around a corrupt row that merely lies between these entries.
     await this.visitByLookup(entries, visit)

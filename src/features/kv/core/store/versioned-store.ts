@@ -22,7 +22,7 @@ import {
 } from './write-rules.js'
 import { mergeVersions, findRejectingFence, withPresentedToken } from './row-fence.js'
 import {
-  DamagedRow,
+  CorruptRowError,
   mayBeSingleRowFailure,
   NO_OP_CHANGE,
   spanAfter,
@@ -285,7 +285,7 @@ export class VersionedStore {
       return this.hasFencedRows
     } catch (error) {
       // A corrupt marker still proves that it was written. The next fenced row rewrites it.
-      if (error instanceof DamagedRow) return true
+      if (error instanceof CorruptRowError) return true
       throw error
     }
   }
@@ -318,7 +318,7 @@ export class VersionedStore {
     await this.enqueue(task).catch(async (error: unknown) => {
       // The token cannot be stored with a corrupt row. The marker makes this replica consult a
       // global quorum, which has the token, before it lets any write replace the row.
-      if (error instanceof DamagedRow) await this.writeFencedRowsMarker()
+      if (error instanceof CorruptRowError) await this.writeFencedRowsMarker()
       return this.restoreAndRetry(task, error)
     })
     return value
@@ -362,7 +362,7 @@ export class VersionedStore {
         current = await this.storage.get(key)
         if (value === null) return []
       } catch (error) {
-        if (!(error instanceof DamagedRow)) throw error
+        if (!(error instanceof CorruptRowError)) throw error
         // Watermarks do not apply: the local version is unreadable, so only the other replicas know
         // the row.
         if (value === null || origin === 'copy') return [{ key, value }]
@@ -451,7 +451,7 @@ export class VersionedStore {
     previousKey?: Uint8Array,
   ): Promise<void> {
     const isNew =
-      failure instanceof DamagedRow &&
+      failure instanceof CorruptRowError &&
       (!previousKey || compareBytes(previousKey, failure.key) !== 0)
     if (this.restoreRow === undefined || !isNew) throw failure
     if ((await this.restoreRow(failure.key)) === 'lost') this.markLost(failure.key)
@@ -644,12 +644,12 @@ export class VersionedStore {
     try {
       for await (const batch of this.storage.scan(WATERMARK_KEYS_SPAN)) entries.push(...batch)
     } catch (error) {
-      if (!(error instanceof DamagedRow)) throw error
+      if (!(error instanceof CorruptRowError)) throw error
       await this.storage.drop(WATERMARK_KEYS_SPAN)
       entries.length = 0
     }
     const latest = await this.storage.get(TIMESTAMP_BOUND_KEY).catch((error: unknown) => {
-      if (!(error instanceof DamagedRow)) throw error
+      if (!(error instanceof CorruptRowError)) throw error
       return undefined
     })
     // On a reload after a failed write, the bound in memory is at least as late as the stored one.
@@ -689,7 +689,7 @@ export class VersionedStore {
         for (const { value } of batch) this.timestamps.observe(decodeVersionTime(value))
       return undefined
     } catch (error) {
-      if (!(error instanceof DamagedRow) || this.restoreRow === undefined) throw error
+      if (!(error instanceof CorruptRowError) || this.restoreRow === undefined) throw error
       await this.restoreRow(error.key)
       return spanAfter(span, error.key)
     }

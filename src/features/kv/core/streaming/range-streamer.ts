@@ -28,7 +28,7 @@ import { MIN_TOKEN, fractionBetween } from '../../../../ring/token.js'
 import type { StreamingView } from '../cluster-view.js'
 import { AdaptiveRateLimiter } from '../rate-limiter.js'
 import { getRangeSpans, decodeRowToken } from '../row.js'
-import { DamagedRow, StorageError, type Span } from '../../../../base/storage.js'
+import { CorruptRowError, StorageError, type Span } from '../../../../base/storage.js'
 import type { WatermarkSpan } from '../store/repair-watermarks.js'
 import { PREFILL_POLL_INTERVAL_MS, PREFILL_STATUS_METHOD, PrefillPeers } from './prefill-peers.js'
 import {
@@ -505,7 +505,7 @@ class RangeTransfer {
       this.waitReason = this.toWaitReason(error, source)
       // A source sends no keepalives while it waits for its disk, so allow more time on the next
       // attempt.
-      if (error instanceof RpcError && error.trouble === 'timeout')
+      if (error instanceof RpcError && error.kind === 'timeout')
         this.timeoutMs = Math.min(2 * this.timeoutMs, MAX_SOURCE_TIMEOUT_MS)
       return false
     }
@@ -587,7 +587,7 @@ class RangeTransfer {
     if (!(error instanceof RpcError))
       return { description: `${name}: ${errorMessage(error)}`, cause: '' }
     const cause = CAUSE_BY_ERROR_CODE[error.code] ?? ''
-    return { description: `${name}: ${error.trouble}, ${error.message}`, cause }
+    return { description: `${name}: ${error.kind}, ${error.message}`, cause }
   }
 
   private formatNames(hostIds: readonly HostId[]): string {
@@ -603,8 +603,8 @@ const CAUSE_BY_ERROR_CODE: Readonly<Record<string, StreamStallCause>> = {
 }
 
 function classifyStorageError(error: StorageError): StreamStallCause {
-  if (error instanceof DamagedRow) return 'row'
-  return error.trouble === 'full' || error.trouble === 'damaged' ? error.trouble : ''
+  if (error instanceof CorruptRowError) return 'row'
+  return error.kind === 'full' || error.kind === 'damaged' ? error.kind : ''
 }
 
 // ---- Source selection ----

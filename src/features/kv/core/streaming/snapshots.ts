@@ -17,7 +17,7 @@ import {
   type Service,
 } from '../../../../base/rpc.js'
 import {
-  DamagedRow,
+  CorruptRowError,
   countEntryBytes,
   successorKey,
   type Entry,
@@ -242,7 +242,7 @@ export class Snapshots implements Pick<Service, 'stream'> {
       )
     }
     for await (const found of scanPastCorruptRows(storage, ALL_ROWS)) {
-      if (found instanceof DamagedRow) {
+      if (found instanceof CorruptRowError) {
         const purgedSpans = await readWatermarksUpTo(successorKey(found.key))
         yield { purgedSpans, corruptKeys: [found.key], rows: [] }
         continue

@@ -12,7 +12,7 @@ import { isSameDigest } from '../digester.js'
 import type { AdaptiveRateLimiter } from '../rate-limiter.js'
 import {
   spanAfter,
-  DamagedRow,
+  CorruptRowError,
   StorageError,
   type Digest,
   type Entry,
@@ -254,7 +254,7 @@ export class SpanReceiver {
   private async reconcileBatch(batch: StreamingRequest, sourceDigest?: Digest): Promise<number> {
     const { storage } = this.deps
     const localDigest = await storage.digest(batch).catch(async (error: unknown) => {
-      if (!(error instanceof DamagedRow)) throw error
+      if (!(error instanceof CorruptRowError)) throw error
       // The source's version replaces a local row that is corrupt and cannot be restored.
       await this.refetchBatch(batch)
       return storage.digest(batch)

@@ -14,7 +14,7 @@ import {
 } from '../../../../base/rpc.js'
 import {
   spanAfter,
-  DamagedRow,
+  CorruptRowError,
   countEntryBytes,
   type Entry,
   type Storage,
@@ -207,7 +207,7 @@ function findDifferences(entries: readonly Entry[], requesterHashes: Uint8Array)
  * its rows and continues.
  */
 function toMismatchDigest(error: unknown): Uint8Array {
-  if (!(error instanceof DamagedRow)) throw error
+  if (!(error instanceof CorruptRowError)) throw error
   return SpanDigest.encode({ entries: 0, bytes: 0, hash: '' })
 }
 
