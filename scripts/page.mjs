@@ -55,9 +55,9 @@ export async function buildPages() {
 /** Builds the CSS of the colour theme, which is shared with the simulation reports. */
 async function buildThemeCss() {
   const { transform } = await import('esbuild')
-  const source = readFileSync(join(root, 'src/ring/theme.ts'), 'utf8')
+  const source = readFileSync(join(root, 'src/features/common/core/markup/theme.ts'), 'utf8')
   const { code } = await transform(source, { loader: 'ts' })
-  /** @type {typeof import('../src/ring/theme.ts')} */
+  /** @type {typeof import('../src/features/common/core/markup/theme.ts')} */
   const theme = await import(`data:text/javascript,${encodeURIComponent(code)}`)
   return theme.themeVariablesCss(':root')
 }

@@ -58,16 +58,23 @@ const allowedImportsByLayer: Readonly<Record<string, readonly string[]>> = {
   // The CLI starts the composed agent, and asks one module for the commands of all features.
   'src/cli': [...AGENT_LAYERS, 'simulations', 'src/compose', 'src/features/commands.ts'],
   'src/features': [...AGENT_LAYERS, 'src/membership', 'src/features', 'src/cli', 'simulations'],
+  // Code that several features share imports none of them.
+  'src/features/common': [...AGENT_LAYERS, 'src/cli'],
   'src/features/kv/core': [
-    ...['src/base', 'src/gossip/identity.ts', 'src/ring'],
+    ...['src/base', 'src/gossip/identity.ts', 'src/ring', 'src/features/common/core/rpc'],
     ...clusterModulesForStore,
   ],
   // The dashboard shares response types and formatting with the CLI. Code that needs Node does not
   // compile there.
-  'src/features/dashboard/page': ['src/base', 'src/client', 'src/cli/layout'],
+  'src/features/dashboard/page': [
+    'src/base',
+    'src/client',
+    'src/cli/layout',
+    'src/features/common/cli',
+  ],
   'src/compose': [...AGENT_LAYERS, 'src/features'],
   simulations: [
-    ...[...CORE_LAYERS, 'simulations/data', 'src/features/kv/core'],
+    ...[...CORE_LAYERS, 'simulations/data', 'src/features/kv/core', 'src/features/common/core'],
     ...['member-machine', 'member-list'].map((file) => `src/membership/${file}.ts`),
   ],
   // The ring swarm loads the key-value store, and follows the doctor's advice.
@@ -77,9 +84,10 @@ const allowedImportsByLayer: Readonly<Record<string, readonly string[]>> = {
     'src/features/kv/core',
     'src/features/kv/agent/checksummed-storage.ts',
     'src/features/doctor/core',
+    'src/features/common/core',
   ],
   'simulations/laboratory': [
-    ...[...CORE_LAYERS, 'src/features/kv/core', 'src/client'],
+    ...[...CORE_LAYERS, 'src/features/kv/core', 'src/features/common/core', 'src/client'],
     ...['system/entropy', 'system/release', 'configuration/bounded-yaml'].map(
       (file) => `src/agent/${file}.ts`,
     ),
@@ -95,7 +103,7 @@ const sublayers: Readonly<Record<string, readonly string[]>> = {
   'src/features/kv/core': ['store', 'requests', 'streaming', 'repair', 'contract'],
   'src/agent': [
     ...['system', 'events', 'keys', 'configuration', 'disk', 'net', 'health'],
-    ...['rpc', 'joining', 'api', 'process', 'runtime'],
+    ...['joining', 'api', 'process', 'runtime'],
   ],
   'src/cli': ['terminal', 'client', 'layout', 'queries', 'changes'],
 }

@@ -17,9 +17,12 @@ import {
 import { MAX_LOCK_WATCHERS, MAX_WATCHED_LOCKS } from '../src/features/locks/agent/lock-reports.js'
 import { MAX_API_CONNECTIONS, API_IDLE_TIMEOUT_MS } from '../src/agent/api/connection-gate.js'
 import { MAX_IN_FLIGHT_BYTES_PER_REPLICA } from '../src/features/kv/core/requests/key-value.js'
-import { MAX_IN_FLIGHT_REQUEST_BYTES, HANDSHAKE_TIMEOUT_MS } from '../src/agent/rpc/rpc-server.js'
-import { SEND_STALL_TIMEOUT_MS } from '../src/agent/rpc/rpc-socket.js'
-import { MAX_INBOUND_RPC_CONNECTIONS } from '../src/agent/rpc/tcp-rpc.js'
+import {
+  MAX_IN_FLIGHT_REQUEST_BYTES,
+  HANDSHAKE_TIMEOUT_MS,
+} from '../src/features/common/agent/rpc/rpc-server.js'
+import { SEND_STALL_TIMEOUT_MS } from '../src/features/common/agent/rpc/rpc-socket.js'
+import { MAX_INBOUND_RPC_CONNECTIONS } from '../src/features/common/agent/rpc/tcp-rpc.js'
 import { MAX_SHARE_PAYLOAD_BYTES } from '../src/features/sharding/agent/share-messages.js'
 import {
   MAX_CHANNELS,

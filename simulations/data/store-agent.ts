@@ -12,7 +12,7 @@ import {
   type RepairResponder,
 } from '../../src/features/kv/core/repair/repair-service.js'
 import { Repairer } from '../../src/features/kv/core/repair/repairer.js'
-import { ServiceRouter } from '../../src/base/service-router.js'
+import { ServiceRouter } from '../../src/features/common/core/rpc/service-router.js'
 import type { ClusterView } from '../../src/features/kv/core/cluster-view.js'
 import { RpcError } from '../../src/base/rpc.js'
 import type { Entry } from '../../src/base/storage.js'

@@ -4,9 +4,12 @@
  */
 import { Reader, Writer } from '../../src/base/bytes.js'
 import type { Address, Millis } from '../../src/base/machine.js'
-import { PendingCalls, type PendingCall } from '../../src/base/pending-calls.js'
-import { openResumableStream } from '../../src/base/resumable-stream.js'
-import { decodeRpcRejection, encodeRpcRejection } from '../../src/base/rpc-rejection.js'
+import { PendingCalls, type PendingCall } from '../../src/features/common/core/rpc/pending-calls.js'
+import { openResumableStream } from '../../src/features/common/core/rpc/resumable-stream.js'
+import {
+  decodeRpcRejection,
+  encodeRpcRejection,
+} from '../../src/features/common/core/rpc/rpc-rejection.js'
 import type { ServiceClock } from '../../src/base/timers.js'
 import { RpcError, unknownMethodError } from '../../src/base/rpc.js'
 import type { CallOptions, StreamChunk, Rpc, Service } from '../../src/base/rpc.js'

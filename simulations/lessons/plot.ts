@@ -2,7 +2,12 @@
  * Renders plots as SVG, identically on every machine. Colours come from the page (`--series-0` and
  * so on), with defaults for a standalone file.
  */
-import { svgElement, escapeXml, svgText, svgTooltip } from '../../src/ring/svg.js'
+import {
+  svgElement,
+  escapeXml,
+  svgText,
+  svgTooltip,
+} from '../../src/features/common/core/markup/svg.js'
 
 export interface Axis {
   readonly label: string

@@ -4,7 +4,7 @@
 import { at } from '../../src/base/assert.js'
 import { randomTokens } from '../../src/ring/allocate.js'
 import { Ring } from '../../src/ring/ring.js'
-import { svgElement, svgText, svgTooltip } from '../../src/ring/svg.js'
+import { svgElement, svgText, svgTooltip } from '../../src/features/common/core/markup/svg.js'
 import { MIN_TOKEN, fractionBetween, tokenOf } from '../../src/ring/token.js'
 import { formatFixed, defineLesson, formatLessonText, seed } from './lesson.js'
 import { COLOURS, renderSvgFrame } from './plot.js'

@@ -1,5 +1,10 @@
 /** Draws what several observers believe over time, as SVG with a row for each. */
-import { svgRect, svgElement, svgText, svgTooltip } from '../../src/ring/svg.js'
+import {
+  svgRect,
+  svgElement,
+  svgText,
+  svgTooltip,
+} from '../../src/features/common/core/markup/svg.js'
 import { renderSvgFrame } from './plot.js'
 
 export interface Band {

@@ -70,7 +70,7 @@ export {
 // RPC.
 export { MAX_RPC_PAYLOAD_BYTES, RpcError, STREAM_WINDOW_BYTES } from '../base/rpc.js'
 export type { CallOptions, Rpc, RpcErrorKind, Service, StreamChunk } from '../base/rpc.js'
-export { TcpRpc } from '../agent/rpc/tcp-rpc.js'
-export type { RpcOptions } from '../agent/rpc/tcp-rpc.js'
-export type { RpcHandshake } from '../agent/rpc/rpc-handshake.js'
-export type { Traffic } from '../agent/rpc/rpc-socket.js'
+export { TcpRpc } from '../features/common/agent/rpc/tcp-rpc.js'
+export type { RpcOptions } from '../features/common/agent/rpc/tcp-rpc.js'
+export type { RpcHandshake } from '../features/common/agent/rpc/rpc-handshake.js'
+export type { Traffic } from '../features/common/agent/rpc/rpc-socket.js'

@@ -6,9 +6,12 @@ import { expect, test } from '@jest/globals'
 import { machineClock } from '../../src/agent/system/clock.js'
 import { Scope } from '../../src/agent/system/scope.js'
 import { Random } from '../../src/base/random.js'
-import { decodeRpcRejection, encodeRpcRejection } from '../../src/base/rpc-rejection.js'
+import {
+  decodeRpcRejection,
+  encodeRpcRejection,
+} from '../../src/features/common/core/rpc/rpc-rejection.js'
 import { MAX_RPC_PAYLOAD_BYTES, RpcError, type CallOptions } from '../../src/base/rpc.js'
-import { ServiceRouter } from '../../src/base/service-router.js'
+import { ServiceRouter } from '../../src/features/common/core/rpc/service-router.js'
 import {
   createRelayService,
   RELAY_SERVICE_PREFIX,

@@ -42,7 +42,7 @@ test('every feature with an agent side is listed, and declares the features that
     existsSync(`src/features/${name}/index.ts`),
   )
   const getFeatureName = (path: string): string | undefined =>
-    /^src[/]features[/]([^/]+)[/](?!cli[/]|page[/])/.exec(path)?.[1]
+    /^src[/]features[/](?!common[/])([^/]+)[/](?!cli[/]|page[/])/.exec(path)?.[1]
   const imported = new Map(folders.map((name) => [name, new Set<string>()]))
   for (const { from, to } of collectImports('.')) {
     const [importer, target] = [getFeatureName(from), getFeatureName(to)]

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals'
 import { MemberLifetime } from '../../src/base/member-lifetime.js'
-import { readSnapshot } from '../../src/base/snapshot-reader.js'
-import { writeSnapshot } from '../../src/base/snapshot.js'
+import { readSnapshot } from '../../src/features/recording/core/snapshot-reader.js'
+import { writeSnapshot } from '../../src/features/recording/core/snapshot-writer.js'
 
 function createState() {
   const outer = new MemberLifetime<string>()

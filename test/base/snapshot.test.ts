@@ -6,8 +6,11 @@ import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { Bug } from '../../src/base/assert.js'
 import { Random } from '../../src/base/random.js'
-import { readSnapshot } from '../../src/base/snapshot-reader.js'
-import { writeSnapshot, type SnapshotClasses } from '../../src/base/snapshot.js'
+import { readSnapshot } from '../../src/features/recording/core/snapshot-reader.js'
+import {
+  writeSnapshot,
+  type SnapshotClasses,
+} from '../../src/features/recording/core/snapshot-writer.js'
 
 class Inner {
   private readonly list = new Float64Array([1.5, -0, NaN])

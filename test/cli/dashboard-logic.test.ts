@@ -21,7 +21,7 @@ import {
   createHeadline,
   formatRestartSafety,
   formatToleranceWithHint,
-} from '../../src/cli/layout/headline.js'
+} from '../../src/features/common/cli/headline.js'
 import {
   isForgetSuggested,
   findSuggestedDraft,

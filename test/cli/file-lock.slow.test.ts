@@ -13,7 +13,7 @@ import {
 import { readFile, writeFile } from 'node:fs/promises'
 import { hostname, tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { withFileLock } from '../../src/cli/file-lock.js'
+import { withFileLock } from '../../src/features/common/cli/file-lock.js'
 import { readLocalState } from '../../src/cli/client/local-cluster-state.js'
 import { runCli } from '../../src/cli/run.js'
 import { FakeContext } from './fake-context.js'

@@ -14,7 +14,7 @@ import {
   formatGossipInfo,
 } from '../../src/cli/layout/gossip.js'
 import { formatInfo } from '../../src/cli/layout/info.js'
-import { formatReplicas } from '../../src/cli/layout/replicas.js'
+import { formatReplicas } from '../../src/features/common/cli/replicas-layout.js'
 import { findSuspicionReports, formatExplanation } from '../../src/cli/layout/explanation.js'
 import { formatTable } from '../../src/cli/layout/table.js'
 import { compareNatural } from '../../src/base/natural-order.js'

@@ -9,7 +9,7 @@ import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { withFileLock } from '../../src/cli/file-lock.js'
+import { withFileLock } from '../../src/features/common/cli/file-lock.js'
 import {
   addAgent,
   requireLocalAgent,

@@ -5,7 +5,7 @@ import fc from 'fast-check'
 import { errorResponse } from '../../src/agent/api/error-response.js'
 import { HttpResponse } from '../../src/agent/api/http-response.js'
 import { assertDefined } from '../../src/base/assert.js'
-import { ByteSemaphore } from '../../src/base/byte-semaphore.js'
+import { ByteSemaphore } from '../../src/features/kv/core/byte-semaphore.js'
 import { Client, ClientError } from '../../src/client/index.js'
 import { serveIndependentWrites } from '../../src/features/kv/agent/independent-writes.js'
 

@@ -6,7 +6,7 @@
  */
 import * as copies from '../../src/features/kv/core/streaming/streaming-codec.js'
 import { encodeJournalRecord } from '../../src/features/kv/core/streaming/streaming-journal.js'
-import { encodeRpcHandshake } from '../../src/agent/rpc/rpc-handshake.js'
+import { encodeRpcHandshake } from '../../src/features/common/agent/rpc/rpc-handshake.js'
 import {
   encodeShareRequest,
   encodeShareReply,

@@ -2,7 +2,10 @@
 import { expect, test } from '@jest/globals'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
-import { findHarmfulFailures, toClusterLayout } from '../../src/cluster/reports/single-failures.js'
+import {
+  findHarmfulFailures,
+  toClusterLayout,
+} from '../../src/features/common/core/diagnosis/single-failures.js'
 import { predictHarmfulFailures } from '../../src/features/planner/core/topology-failures.js'
 import { networkTopologyStrategy } from '../../src/ring/replication.js'
 import { applyChanges, createJoiningNode } from './fixture.js'

@@ -2,7 +2,10 @@
  * Lists every binary format that has size limits, with its encoder, decoder and value generator.
  */
 import fc from 'fast-check'
-import { encodeRpcHandshake, decodeRpcHandshake } from '../../src/agent/rpc/rpc-handshake.js'
+import {
+  encodeRpcHandshake,
+  decodeRpcHandshake,
+} from '../../src/features/common/agent/rpc/rpc-handshake.js'
 import * as shares from '../../src/features/sharding/agent/share-messages.js'
 import * as channels from '../../src/features/channels/agent/channel-codec.js'
 import { encodeRingMessage, decodeRingMessage } from '../../src/cluster/changes/message.js'

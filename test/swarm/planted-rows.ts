@@ -104,7 +104,7 @@ export const rowRequestBugs: readonly PlantedBug[] = [
   },
   {
     bug: 'one RPC timeout fails all other calls on its connection',
-    file: 'base/pending-calls.ts',
+    file: 'features/common/core/rpc/pending-calls.ts',
     right: `if (this.owner.receivedCount() === receivedAtStart) this.owner.onUnresponsive()`,
     wrong: `if (this.owner.receivedCount() === receivedAtStart) this.failAll(new Error('broken') as RpcError)`,
   },

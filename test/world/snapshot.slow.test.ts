@@ -5,7 +5,7 @@
 import { expect, test } from '@jest/globals'
 import ts from 'typescript'
 import { assertDefined } from '../../src/base/assert.js'
-import { TYPED_ARRAY_CLASSES } from '../../src/base/snapshot.js'
+import { TYPED_ARRAY_CLASSES } from '../../src/features/recording/core/snapshot-writer.js'
 import { nodeClasses } from '../../src/features/recording/core/node-snapshot.js'
 
 const FILE = 'src/cluster/node.ts'

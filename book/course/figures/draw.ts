@@ -1,6 +1,6 @@
 /** The two kinds of figures of Parts II and III: lanes with bands, and curves. */
 import type { Millis } from '../../../src/base/machine.js'
-import { svgRect, svgElement, svgText } from '../../../src/ring/svg.js'
+import { svgRect, svgElement, svgText } from '../../../src/features/common/core/markup/svg.js'
 import {
   renderLessonPlot,
   renderSvgFrame,

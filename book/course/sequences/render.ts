@@ -1,5 +1,5 @@
 /** Renders a sequence diagram as SVG: a vertical line for each node, and a row for each step. */
-import { svgElement, svgRect, svgText } from '../../../src/ring/svg.js'
+import { svgElement, svgRect, svgText } from '../../../src/features/common/core/markup/svg.js'
 import { renderSvgFrame } from '../../../simulations/lessons/plot.js'
 import type { Arrow, Note, Sequence } from './trace.js'
 

@@ -471,7 +471,7 @@ ${formatTextTable(rows)}${end}`;
     });
   }
 
-  // src/ring/svg.ts
+  // src/features/common/core/markup/svg.ts
   function svgElement(name, attributes, children = []) {
     const formatted = Object.entries(attributes).map(
       ([key, value]) => ` ${key}="${typeof value === "number" ? formatNumber(value) : escapeXml(value)}"`

@@ -2,7 +2,7 @@
  * An animation of how an update propagates: each node is a dot that lights up when it receives the
  * update.
  */
-import { svgElement, svgTooltip } from '../../../src/ring/svg.js'
+import { svgElement, svgTooltip } from '../../../src/features/common/core/markup/svg.js'
 import type { UpdateKind, Propagation } from '../../measures/propagation.js'
 import type { SimulationPlan } from '../plan.js'
 import type { VariantResult } from '../run-plan.js'

@@ -1,6 +1,6 @@
 /** `--figure`: writes a plot to a file, as SVG for light and dark pages, or as PDF for print. */
-import { themeVariablesCss } from '../../../src/ring/theme.js'
-import { escapeXml } from '../../../src/ring/svg.js'
+import { themeVariablesCss } from '../../../src/features/common/core/markup/theme.js'
+import { escapeXml } from '../../../src/features/common/core/markup/svg.js'
 import type { CommandContext } from '../../../src/cli/command-context.js'
 import { CommandFailure } from '../../../src/cli/failure.js'
 import { writeReport } from '../options.js'

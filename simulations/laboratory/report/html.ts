@@ -1,6 +1,6 @@
 /** HTML building blocks of a report. */
-import { renderHtmlPage, renderCard } from '../../../src/ring/html.js'
-import { escapeXml } from '../../../src/ring/svg.js'
+import { renderHtmlPage, renderCard } from '../../../src/features/common/core/markup/html.js'
+import { escapeXml } from '../../../src/features/common/core/markup/svg.js'
 import { formatCsvLine } from '../series.js'
 import type { Drawing } from './drawing.js'
 import { createPageScript } from './page-script.js'

@@ -2,7 +2,7 @@
  * The browser script of a report: it saves plots as SVG and PNG, and plays the animation. It is a
  * string because the CLI writes reports without a bundler.
  */
-import { themeVariablesCss, lightThemeCss } from '../../../src/ring/theme.js'
+import { themeVariablesCss, lightThemeCss } from '../../../src/features/common/core/markup/theme.js'
 import { HEADING_HEIGHT_PX } from './figure.js'
 
 export function createPageScript(): string {

@@ -4,8 +4,8 @@
  */
 import type { SettingDeclarations } from '../../../src/base/settings.js'
 import { gossipSettings } from '../../../src/gossip/settings.js'
-import { renderCard } from '../../../src/ring/html.js'
-import { escapeXml } from '../../../src/ring/svg.js'
+import { renderCard } from '../../../src/features/common/core/markup/html.js'
+import { escapeXml } from '../../../src/features/common/core/markup/svg.js'
 import {
   selectComparisonColumns,
   formatMeasureValue,

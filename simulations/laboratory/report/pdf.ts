@@ -5,7 +5,7 @@
 import pdfmake from 'pdfmake'
 import fonts from 'pdfmake/build/vfs_fonts.js'
 import { assertDefined } from '../../../src/base/assert.js'
-import { lightThemeCss } from '../../../src/ring/theme.js'
+import { lightThemeCss } from '../../../src/features/common/core/markup/theme.js'
 
 const POINTS_PER_PIXEL = 0.75
 /** Needed because the title starts at the very edge of the plot. */

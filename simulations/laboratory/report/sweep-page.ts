@@ -2,8 +2,8 @@
  * The HTML report of a sweep: the distributions as plots and tables, and the command that
  * reproduces the sweep.
  */
-import { renderCard } from '../../../src/ring/html.js'
-import { escapeXml } from '../../../src/ring/svg.js'
+import { renderCard } from '../../../src/features/common/core/markup/html.js'
+import { escapeXml } from '../../../src/features/common/core/markup/svg.js'
 import { formatMeasureValue, measureLabels } from '../../measures/labels.js'
 import type { SimulationPlan } from '../plan.js'
 import type { Sweep, SweepOutcome } from '../sweep/plan.js'

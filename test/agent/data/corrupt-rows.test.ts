@@ -26,7 +26,10 @@ import {
   raiseWatermarksTo,
 } from '../../../src/features/kv/core/store/repair-watermarks.js'
 import { AdaptiveRateLimiter } from '../../../src/features/kv/core/rate-limiter.js'
-import { decodeRpcRejection, encodeRpcRejection } from '../../../src/base/rpc-rejection.js'
+import {
+  decodeRpcRejection,
+  encodeRpcRejection,
+} from '../../../src/features/common/core/rpc/rpc-rejection.js'
 import {
   hasChecksum,
   addValueChecksum,

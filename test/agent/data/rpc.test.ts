@@ -13,16 +13,16 @@ import {
   encodeRpcFrame,
   RPC_HEADER_BYTES,
   type Frame,
-} from '../../../src/agent/rpc/rpc-frame.js'
+} from '../../../src/features/common/agent/rpc/rpc-frame.js'
 import {
   MAX_HANDSHAKE_BYTES,
   encodeRpcHandshake,
   RPC_MAGIC,
   type RpcHandshake,
-} from '../../../src/agent/rpc/rpc-handshake.js'
-import { ClientConnection } from '../../../src/agent/rpc/rpc-client.js'
-import { ServerConnection } from '../../../src/agent/rpc/rpc-server.js'
-import { TcpRpc } from '../../../src/agent/rpc/tcp-rpc.js'
+} from '../../../src/features/common/agent/rpc/rpc-handshake.js'
+import { ClientConnection } from '../../../src/features/common/agent/rpc/rpc-client.js'
+import { ServerConnection } from '../../../src/features/common/agent/rpc/rpc-server.js'
+import { TcpRpc } from '../../../src/features/common/agent/rpc/tcp-rpc.js'
 import { deferred } from '../../../src/agent/system/deferred.js'
 import { rpcContract, type RpcPair } from '../../../src/features/kv/core/contract/rpc-contract.js'
 import { RpcError, type Service } from '../../../src/base/rpc.js'

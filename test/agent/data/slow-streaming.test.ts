@@ -4,7 +4,7 @@
  */
 import { expect, test } from '@jest/globals'
 import { MemberLifetime } from '../../../src/base/member-lifetime.js'
-import { openResumableStream } from '../../../src/base/resumable-stream.js'
+import { openResumableStream } from '../../../src/features/common/core/rpc/resumable-stream.js'
 import { STREAM_WINDOW_BYTES, RpcError, type StreamChunk, type Rpc } from '../../../src/base/rpc.js'
 import { StreamingSource } from '../../../src/features/kv/core/streaming/streaming-source.js'
 import { StreamingJournal } from '../../../src/features/kv/core/streaming/streaming-journal.js'

@@ -10,7 +10,7 @@ import { LevelStorage } from '../../../src/features/kv/agent/level-storage.js'
 import { LevelWal } from '../../../src/features/kv/agent/level-wal.js'
 import { AdaptiveRateLimiter } from '../../../src/features/kv/core/rate-limiter.js'
 import { SpanReceiver } from '../../../src/features/kv/core/streaming/span-transfer.js'
-import { TcpRpc } from '../../../src/agent/rpc/tcp-rpc.js'
+import { TcpRpc } from '../../../src/features/common/agent/rpc/tcp-rpc.js'
 import { VersionedStore } from '../../../src/features/kv/core/store/versioned-store.js'
 import { getKeyspaceSpan } from '../../../src/features/kv/core/row.js'
 

@@ -1,6 +1,6 @@
 /** Tests that the limit on client data in flight also bounds the number of rows being written. */
 import { expect, test } from '@jest/globals'
-import { ByteSemaphore } from '../../../src/base/byte-semaphore.js'
+import { ByteSemaphore } from '../../../src/features/kv/core/byte-semaphore.js'
 import { MAX_API_BATCH_ROWS } from '../../../src/client/request-schemas.js'
 import { serveIndependentWrites } from '../../../src/features/kv/agent/independent-writes.js'
 import { MAX_IN_FLIGHT_ROW_BYTES } from '../../../src/features/kv/agent/kv-handlers.js'

@@ -1,7 +1,10 @@
 /** Tests length-prefixed framing on TCP streams. */
 import { expect, test } from '@jest/globals'
 import fc from 'fast-check'
-import { RpcFrameDecoder, RPC_HEADER_BYTES } from '../../../src/agent/rpc/rpc-frame.js'
+import {
+  RpcFrameDecoder,
+  RPC_HEADER_BYTES,
+} from '../../../src/features/common/agent/rpc/rpc-frame.js'
 import { MAX_FRAME_BYTES, FrameReader, encodeFrameHeader } from '../../../src/agent/net/frames.js'
 
 function encodeFrames(frames: readonly Uint8Array[]): Buffer {

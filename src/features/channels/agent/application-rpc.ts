@@ -4,12 +4,12 @@
  */
 import type { Address } from '../../../base/machine.js'
 import { RpcError, type CallOptions, type Rpc, type Service } from '../../../base/rpc.js'
-import { ServiceRouter } from '../../../base/service-router.js'
+import { ServiceRouter } from '../../common/core/rpc/service-router.js'
 import type { HostId } from '../../../gossip/identity.js'
 import type { AgentEventListener } from '../../../agent/events/journal.js'
 import { deferred, type Deferred } from '../../../agent/system/deferred.js'
 import type { Host } from '../../../agent/feature.js'
-import { createNodeRpc } from '../../../agent/rpc/node-rpc.js'
+import { createNodeRpc } from '../../common/agent/rpc/node-rpc.js'
 
 interface ApplicationRpcDeps {
   readonly rpc: Pick<Rpc, 'ask' | 'close'>

@@ -7,10 +7,13 @@ import { isLiveMember } from '../../../gossip/member-status.js'
 import { collectFindings, getRecentActivity } from '../../../agent/api/ring-reports.js'
 import type { AgentSources } from '../../../agent/feature.js'
 import { toApiStep } from '../../../base/advice.js'
-import { summarizeImpact } from '../../../cluster/reports/impact.js'
+import { summarizeImpact } from '../../common/core/diagnosis/impact.js'
 import { assessOutage } from '../../../cluster/reports/outage.js'
-import { countAllRanges } from '../../../cluster/reports/range-counts.js'
-import { findHarmfulFailures, toClusterLayout } from '../../../cluster/reports/single-failures.js'
+import { countAllRanges } from '../core/range-counts.js'
+import {
+  findHarmfulFailures,
+  toClusterLayout,
+} from '../../common/core/diagnosis/single-failures.js'
 import { computeFailureTolerance } from '../../../cluster/reports/stop-safety.js'
 
 /** Reports the current findings, and how many further node failures the ring can tolerate. */

@@ -3,7 +3,7 @@ import type { CommandContext } from '../../../cli/command-context.js'
 import { CommandFailure } from '../../../cli/failure.js'
 import { fetchAndPrint } from '../../../cli/queries/print-response.js'
 import type { QueryOptions } from '../../../cli/query-command.js'
-import { formatDoctorReport } from '../../../cli/layout/doctor.js'
+import { formatDoctorReport } from '../../common/cli/findings-layout.js'
 
 /**
  * Prints the doctor's findings.

@@ -15,8 +15,8 @@ import { omitDatacenters } from '../../../cluster/changes/datacenter-removal.js'
 import { parseClusterSettings } from '../../../cluster/cluster-settings.js'
 import type { Outage } from '../../../cluster/reports/outage.js'
 import { createFinding, type Finding, type HostFinding } from '../../../cluster/reports/finding.js'
-import { assessDatacenters, countKeyspaceRanges } from '../../../cluster/reports/range-counts.js'
-import { adviseQuorumRecovery } from '../../../cluster/reports/member-advice.js'
+import { assessDatacenters, countKeyspaceRanges } from './range-counts.js'
+import { adviseQuorumRecovery } from '../../common/core/diagnosis/member-advice.js'
 import { collectMissedWrites } from '../../../cluster/reports/missed-writes-metadata.js'
 import {
   getAllocationReplication,

@@ -42,7 +42,7 @@ import {
   adviseQuorumRecovery,
   adviseDiskReplacement,
   adviseRestart,
-} from '../../../cluster/reports/member-advice.js'
+} from '../../common/core/diagnosis/member-advice.js'
 import { addClusterFlags, FLAG_BY_STORE_KIND } from '../../../cluster/reports/start-flags.js'
 import type { HostId } from '../../../gossip/identity.js'
 import { NO_ABANDONED_NODES } from '../../../cluster/plan/step.js'

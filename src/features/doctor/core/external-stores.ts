@@ -2,7 +2,7 @@
 import { getStoreKinds } from '../../../cluster/changes/streaming-metadata.js'
 import { findRingMember, type RingRecord } from '../../../cluster/record/record.js'
 import { createFinding, type Finding } from '../../../cluster/reports/finding.js'
-import { adviseOnChangedStore } from '../../../cluster/reports/member-advice.js'
+import { adviseOnChangedStore } from '../../common/core/diagnosis/member-advice.js'
 import type { Outage } from '../../../cluster/reports/outage.js'
 import type { RingView } from '../../../cluster/reports/ring-view.js'
 import { findDownStores, findMemberStore } from '../../../cluster/reports/store-metadata.js'

@@ -18,7 +18,7 @@ import {
 } from '../../../base/storage.js'
 import { BufferedHash } from './buffered-hash.js'
 import { RowCache } from './row-cache.js'
-import { extendCrc32 } from '../../../agent/rpc/rpc-frame.js'
+import { extendCrc32 } from '../../common/agent/rpc/rpc-frame.js'
 
 /**
  * A larger batch is treated as a bulk write and not added to the cache. Imports exceed this size;

@@ -5,7 +5,7 @@
 import * as v from 'valibot'
 import { errorResponse } from '../../../agent/api/error-response.js'
 import { HttpResponse } from '../../../agent/api/http-response.js'
-import type { ByteSemaphore } from '../../../base/byte-semaphore.js'
+import type { ByteSemaphore } from '../core/byte-semaphore.js'
 import { tryParseJson } from '../../../base/json.js'
 import { MAX_API_BATCH_ROWS, requestSchemas } from '../../../client/request-schemas.js'
 import { getWriteCost } from './write-admission.js'

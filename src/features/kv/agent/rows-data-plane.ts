@@ -20,7 +20,7 @@ import {
   adviseFreshStart,
 } from '../../../agent/configuration/rejoin-advice.js'
 import { loadEngine } from './load-engine.js'
-import { createNodeRpc } from '../../../agent/rpc/node-rpc.js'
+import { createNodeRpc } from '../../common/agent/rpc/node-rpc.js'
 import type { Counter } from '../../../agent/system/counter.js'
 import type { KvState } from './kv-sources.js'
 import { machineClock, monotonic, wallTime } from '../../../agent/system/clock.js'
@@ -48,7 +48,7 @@ import { openMissedLog } from './missed-file.js'
 import { openStorage } from './open-storage.js'
 import { HINT_FLUSH_DELAY_MS, RowServices } from '../core/row-services.js'
 import { StorageHealth } from './storage-health.js'
-import type { Traffic } from '../../../agent/rpc/rpc-socket.js'
+import type { Traffic } from '../../common/agent/rpc/rpc-socket.js'
 import type { Host } from '../../../agent/feature.js'
 
 const MIB = 1024 * 1024

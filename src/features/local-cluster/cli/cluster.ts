@@ -6,7 +6,7 @@ import { findClosestName } from '../../../base/closest-name.js'
 import { CommandFailure, usageError } from '../../../cli/failure.js'
 import { abortableSleep } from '../../../client/when-aborted.js'
 import { signalAgent, spawnAgent } from './process.js'
-import { getSelfInvocation } from '../../../cli/self-invocation.js'
+import { getSelfInvocation } from '../../common/cli/self-invocation.js'
 import { isRunning, getAgentPaths } from '../../../cli/client/local-agents.js'
 import { getDirArguments, formatDirFlag } from './invocation.js'
 import {

@@ -1,6 +1,6 @@
 /** Implements the `murmur local` commands other than `up`. */
 import { relative, resolve } from 'node:path'
-import { withFileLock } from '../../../cli/file-lock.js'
+import { withFileLock } from '../../common/cli/file-lock.js'
 import { formatTable } from '../../../cli/layout/table.js'
 import { runAbortable, type CommandContext, printLine } from '../../../cli/command-context.js'
 import {

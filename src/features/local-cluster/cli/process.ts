@@ -13,7 +13,7 @@ import {
   type AgentFiles,
   type CommandLineReader,
 } from '../../../cli/client/local-agents.js'
-import type { Invocation } from '../../../cli/self-invocation.js'
+import type { Invocation } from '../../common/cli/self-invocation.js'
 import { CommandFailure } from '../../../cli/failure.js'
 import type { LocalAgent, LocalState } from '../../../cli/client/local-cluster-state.js'
 

@@ -1,5 +1,5 @@
 import { relative } from 'node:path'
-import { withFileLock } from '../../../cli/file-lock.js'
+import { withFileLock } from '../../common/cli/file-lock.js'
 import { formatNameList } from '../../../cli/layout/names.js'
 import { listRunningAgents, stopAgents } from './cluster.js'
 

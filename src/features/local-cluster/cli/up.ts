@@ -5,7 +5,7 @@
 import { resolve } from 'node:path'
 import { splitAddress } from '../../../base/address.js'
 import type { ClusterStatus } from '../../../cluster/reports/status.js'
-import { withFileLock } from '../../../cli/file-lock.js'
+import { withFileLock } from '../../common/cli/file-lock.js'
 import { parseApiUrl } from '../../../cli/client/api.js'
 import { renderEventAdvice } from '../../../cli/client/command-style.js'
 import { ensureKeyring } from '../../security/cli/keyring-commands.js'

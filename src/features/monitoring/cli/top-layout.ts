@@ -20,7 +20,7 @@ import {
   createHeadline,
   formatRestartSafety,
   formatToleranceWithHint,
-} from '../../../cli/layout/headline.js'
+} from '../../common/cli/headline.js'
 import {
   formatTopNodes,
   SORT_ORDERS,

@@ -9,7 +9,7 @@ import { errorMessage } from '../../../base/error-details.js'
 import { getRackOwnership, getImbalance } from '../../../ring/ownership.js'
 import { renderPlanPage, type DataSizes } from '../core/plan-report.js'
 import { predictHarmfulFailures } from '../core/topology-failures.js'
-import { describeFailures } from '../../../cluster/reports/single-failures.js'
+import { describeFailures } from '../../common/core/diagnosis/single-failures.js'
 import { drawPlan } from '../core/plan-diagram.js'
 import {
   comparePlacements,

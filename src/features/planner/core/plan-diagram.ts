@@ -17,7 +17,7 @@ import {
   svgText,
   svgTooltip,
   type SvgAttributes,
-} from '../../../ring/svg.js'
+} from '../../common/core/markup/svg.js'
 import { compareTokens, MIN_TOKEN, fractionBetween } from '../../../ring/token.js'
 import type { Transfer } from '../../../ring/transfer.js'
 

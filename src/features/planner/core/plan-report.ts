@@ -3,10 +3,10 @@
  * transfers and the warnings.
  */
 import { formatBytes, formatSeconds } from '../../../base/quantity.js'
-import { renderHtmlPage, renderCard } from '../../../ring/html.js'
+import { renderHtmlPage, renderCard } from '../../common/core/markup/html.js'
 import type { Flow, NodePlan, Plan } from '../../../ring/plan.js'
 import { drawRingAndLegend, formatMemberLocation } from './plan-diagram.js'
-import { escapeXml, formatPercent } from '../../../ring/svg.js'
+import { escapeXml, formatPercent } from '../../common/core/markup/svg.js'
 
 /** The data size and streaming rate, used to convert ring fractions to bytes and durations. */
 export interface DataSizes {

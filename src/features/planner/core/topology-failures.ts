@@ -8,7 +8,7 @@ import {
   findHarmfulFailures,
   toClusterLayout,
   type SingleFailure,
-} from '../../../cluster/reports/single-failures.js'
+} from '../../common/core/diagnosis/single-failures.js'
 import { createPlacement } from '../../../ring/plan.js'
 import type { Topology } from '../../../ring/topology.js'
 

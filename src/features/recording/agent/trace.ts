@@ -12,8 +12,8 @@ import type {
   Millis,
   Ticket,
 } from '../../../base/machine.js'
-import { readSnapshot } from '../../../base/snapshot-reader.js'
-import { writeSnapshot } from '../../../base/snapshot.js'
+import { readSnapshot } from '../core/snapshot-reader.js'
+import { writeSnapshot } from '../core/snapshot-writer.js'
 import { errorMessage } from '../../../base/error-details.js'
 import type { NodeCommand } from '../../../cluster/node.js'
 import { isNodeCommand } from './node-command.js'

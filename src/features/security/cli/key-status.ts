@@ -8,7 +8,7 @@ import { parseEncryptionState } from '../../../cluster/reports/encryption-metada
 import { callAgent } from '../../../cli/client/api.js'
 import type { CommandContext } from '../../../cli/command-context.js'
 import { compareNatural } from '../../../base/natural-order.js'
-import { formatProblems } from '../../../cli/layout/doctor.js'
+import { formatProblems } from '../../common/cli/findings-layout.js'
 import { getTextFormat } from '../../../cli/queries/print-response.js'
 import { formatTable } from '../../../cli/layout/table.js'
 import { resolveTargetUrl } from '../../../cli/client/target.js'

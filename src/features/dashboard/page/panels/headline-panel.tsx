@@ -7,7 +7,7 @@ import {
   formatRestartSafety,
   formatToleranceWithHint,
   type Headline,
-} from '../../../../cli/layout/headline.js'
+} from '../../../common/cli/headline.js'
 import { msg } from '../../../../base/message.js'
 import { formatWaitReasons } from '../../../../cli/layout/names.js'
 import { ChangeButton } from '../changes/operate.js'

@@ -4,7 +4,7 @@ import {
   describeReplicaVersion,
   formatReplicaValue,
   getWriteTime,
-} from '../../../../cli/layout/replicas.js'
+} from '../../../common/cli/replicas-layout.js'
 import { ChangeButton, useRole } from '../changes/operate.js'
 import { deleteRowDraft, writeRowDraft, type RowRef } from '../changes/row-drafts.js'
 import { groupBy } from '../../../../base/group-by.js'

@@ -27,7 +27,7 @@ import {
 import { StorageError, ALL_KEYS, type Engine } from '../../../../base/storage.js'
 import type { CommandContext } from '../../../../cli/command-context.js'
 import { CommandFailure, EXIT_FAILURE, usageError } from '../../../../cli/failure.js'
-import { getSelfInvocation } from '../../../../cli/self-invocation.js'
+import { getSelfInvocation } from '../../../common/cli/self-invocation.js'
 import { createContractDirectory, formatRuleResult, type RuleResult } from '../contract-run.js'
 
 export interface ContractOptions {

@@ -3,7 +3,7 @@ import { escapeText } from '../../../../base/escape-text.js'
 import type { CommandContext } from '../../../../cli/command-context.js'
 import { callAgent, type AgentCallOptions } from '../../../../cli/client/api.js'
 import { CommandFailure } from '../../../../cli/failure.js'
-import { formatReplicas } from '../../../../cli/layout/replicas.js'
+import { formatReplicas } from '../../../common/cli/replicas-layout.js'
 import { resolveTargetUrl } from '../../../../cli/client/target.js'
 import type { KvOptions } from './options.js'
 

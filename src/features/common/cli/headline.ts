@@ -1,19 +1,19 @@
 /**
  * The state of the cluster for `murmur top` and the dashboard: main problem and fault tolerance.
  */
-import { formatCount } from '../../base/quantity.js'
-import { formatList } from '../../base/format-list.js'
+import { formatCount } from '../../../base/quantity.js'
+import { formatList } from '../../../base/format-list.js'
 import {
   command,
   msg,
   renderMessage,
   type MessageStyle,
   type MessageText,
-} from '../../base/message.js'
-import type { DoctorResponse, MovesResponse } from '../../client/change-schemas.js'
-import { withVerb } from '../../cluster/reports/findings/definition.js'
-import { summarizeImpact } from '../../cluster/reports/impact.js'
-import { getStepMessages } from '../../client/received-advice.js'
+} from '../../../base/message.js'
+import type { DoctorResponse, MovesResponse } from '../../../client/change-schemas.js'
+import { withVerb } from '../../../cluster/reports/findings/definition.js'
+import { summarizeImpact } from '../core/diagnosis/impact.js'
+import { getStepMessages } from '../../../client/received-advice.js'
 
 export interface Headline {
   /** The cause, as one sentence. */

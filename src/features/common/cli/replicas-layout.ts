@@ -1,8 +1,8 @@
 /** Formats each replica's version of a row, for `murmur kv replicas` and the dashboard. */
-import { truncateText, escapeText } from '../../base/escape-text.js'
-import type { ReplicasResponse } from '../../client/row-schemas.js'
-import { formatTable } from './table.js'
-import { formatDateTime } from './time.js'
+import { truncateText, escapeText } from '../../../base/escape-text.js'
+import type { ReplicasResponse } from '../../../client/row-schemas.js'
+import { formatTable } from '../../../cli/layout/table.js'
+import { formatDateTime } from '../../../cli/layout/time.js'
 
 type ReplicaVersion = ReplicasResponse['replicas'][number]
 

@@ -2,8 +2,8 @@
  * A semaphore that limits the bytes of work in flight. Callers wait for capacity in FIFO order. A
  * caller is rejected if it waits too long or if the queue is full.
  */
-import type { Millis } from './machine.js'
-import type { ScheduleTimer } from './timers.js'
+import type { Millis } from '../../../base/machine.js'
+import type { ScheduleTimer } from '../../../base/timers.js'
 
 /** Matches the default timeout of a client operation. */
 const DEFAULT_ACQUIRE_TIMEOUT_MS: Millis = 2000

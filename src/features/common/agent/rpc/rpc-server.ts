@@ -3,8 +3,8 @@
  * sends stream chunks as the peer grants credit.
  */
 import type { Socket } from 'node:net'
-import { STREAM_WINDOW_BYTES, type StreamChunk, type Service } from '../../base/rpc.js'
-import { encodeRpcRejection } from '../../base/rpc-rejection.js'
+import { STREAM_WINDOW_BYTES, type StreamChunk, type Service } from '../../../../base/rpc.js'
+import { encodeRpcRejection } from '../../core/rpc/rpc-rejection.js'
 import { DENY_CONNECTION_LIMIT, type Frame } from './rpc-frame.js'
 import {
   MAX_HANDSHAKE_BYTES,

@@ -2,11 +2,11 @@
  * Creates the RPC transport through which the data plane and the embedding application call other
  * nodes.
  */
-import type { Address } from '../../base/machine.js'
-import { RpcError } from '../../base/rpc.js'
-import type { Node } from '../../cluster/node.js'
-import { getClusterId } from '../../cluster/record/record.js'
-import type { AgentTransport } from '../net/transport.js'
+import type { Address } from '../../../../base/machine.js'
+import { RpcError } from '../../../../base/rpc.js'
+import type { Node } from '../../../../cluster/node.js'
+import { getClusterId } from '../../../../cluster/record/record.js'
+import type { AgentTransport } from '../../../../agent/net/transport.js'
 import { TcpRpc } from './tcp-rpc.js'
 
 /**

@@ -3,12 +3,15 @@
  * replica and a vote, and a restarted member serves no rows until a majority of the voters has
  * responded. Both are therefore advised only once the cluster can do without the member.
  */
-import { manualStep, type AdvisedStep } from '../../base/advice.js'
-import type { HostId } from '../../gossip/identity.js'
-import { findRingMember, getNodeName, type RingRecord } from '../record/record.js'
-import { getCommandLineName, listStepsToAbandonJoin } from '../recovery-advice.js'
-import { adviseDiskRepair, type Outage } from './outage.js'
-import { computeBestCaseQuorumLoss, adviseReplacement } from './quorum-loss.js'
+import { manualStep, type AdvisedStep } from '../../../../base/advice.js'
+import type { HostId } from '../../../../gossip/identity.js'
+import { findRingMember, getNodeName, type RingRecord } from '../../../../cluster/record/record.js'
+import { getCommandLineName, listStepsToAbandonJoin } from '../../../../cluster/recovery-advice.js'
+import { adviseDiskRepair, type Outage } from '../../../../cluster/reports/outage.js'
+import {
+  computeBestCaseQuorumLoss,
+  adviseReplacement,
+} from '../../../../cluster/reports/quorum-loss.js'
 
 /** Returns the steps for a running member whose disk is stale. */
 export function adviseDiskReplacement(

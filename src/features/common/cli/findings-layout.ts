@@ -1,10 +1,10 @@
 /** The output of `murmur doctor`: for each problem its causes, impact, steps and runbook link. */
-import { groupBy } from '../../base/group-by.js'
-import type { DoctorResponse } from '../../client/change-schemas.js'
-import { summarizeImpact } from '../../cluster/reports/impact.js'
-import { describeFailures } from '../../cluster/reports/single-failures.js'
-import { wrapParagraph } from '../terminal/clip.js'
-import { formatSteps, type TextFormat } from './advice.js'
+import { groupBy } from '../../../base/group-by.js'
+import type { DoctorResponse } from '../../../client/change-schemas.js'
+import { summarizeImpact } from '../core/diagnosis/impact.js'
+import { describeFailures } from '../core/diagnosis/single-failures.js'
+import { wrapParagraph } from '../../../cli/terminal/clip.js'
+import { formatSteps, type TextFormat } from '../../../cli/layout/advice.js'
 import { formatTolerance } from './headline.js'
 
 type Finding = DoctorResponse['findings'][number]

@@ -2,12 +2,12 @@
  * Works out what the loss of any one node, rack or datacenter would stop, if everything else is up.
  * The doctor reports this for a running cluster, and `murmur plan failures` for a topology file.
  */
-import { formatList } from '../../base/format-list.js'
-import { groupBy } from '../../base/group-by.js'
-import type { Member } from '../../ring/member.js'
-import { getPlacement, type Placement } from '../../ring/placement.js'
-import { getTokenRing } from '../plan/layout.js'
-import { getRingVoters, majority, type RingRecord } from '../record/record.js'
+import { formatList } from '../../../../base/format-list.js'
+import { groupBy } from '../../../../base/group-by.js'
+import type { Member } from '../../../../ring/member.js'
+import { getPlacement, type Placement } from '../../../../ring/placement.js'
+import { getTokenRing } from '../../../../cluster/plan/layout.js'
+import { getRingVoters, majority, type RingRecord } from '../../../../cluster/record/record.js'
 
 export interface NamedMember extends Member {
   readonly name: string

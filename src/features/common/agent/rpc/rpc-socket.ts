@@ -3,9 +3,9 @@
  * `waitUntilWritable`, which bounds the memory used by unsent bytes.
  */
 import type { Socket } from 'node:net'
-import { compareBytes } from '../../base/byte-order.js'
-import { errorCodes } from '../../base/error-details.js'
-import { CoalescingWriter } from '../net/coalescing-writer.js'
+import { compareBytes } from '../../../../base/byte-order.js'
+import { errorCodes } from '../../../../base/error-details.js'
+import { CoalescingWriter } from '../../../../agent/net/coalescing-writer.js'
 import { MAX_RPC_FRAME_BYTES, RpcFrameDecoder, encodeRpcFrame } from './rpc-frame.js'
 import type { Frame, FrameKind, FrameFault } from './rpc-frame.js'
 

@@ -3,10 +3,10 @@
  * streams by call ID. When the connection closes, all open calls fail.
  */
 import type { Socket } from 'node:net'
-import { PendingCalls, type PendingCall } from '../../base/pending-calls.js'
-import { RpcError, type StreamChunk, STREAM_WINDOW_BYTES } from '../../base/rpc.js'
-import { machineClock, monotonic } from '../system/clock.js'
-import { decodeRpcRejection } from '../../base/rpc-rejection.js'
+import { PendingCalls, type PendingCall } from '../../core/rpc/pending-calls.js'
+import { RpcError, type StreamChunk, STREAM_WINDOW_BYTES } from '../../../../base/rpc.js'
+import { machineClock, monotonic } from '../../../../agent/system/clock.js'
+import { decodeRpcRejection } from '../../core/rpc/rpc-rejection.js'
 import { DENY_CONNECTION_LIMIT, type Frame } from './rpc-frame.js'
 import { encodeRpcHandshake, RPC_MAGIC, type RpcHandshake } from './rpc-handshake.js'
 import { RpcSocket, type Traffic, type RpcCloseReason } from './rpc-socket.js'

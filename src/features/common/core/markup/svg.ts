@@ -2,7 +2,7 @@
  * Builds SVG markup as strings. Attributes keep their order, numbers are rounded to six decimals,
  * and text is escaped.
  */
-import { escapeText } from '../base/escape-text.js'
+import { escapeText } from '../../../../base/escape-text.js'
 
 export type SvgAttributes = Readonly<Record<string, string | number>>
 

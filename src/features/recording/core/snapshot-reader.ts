@@ -3,13 +3,13 @@
  * without calling constructors. Malformed input does not throw, because the bytes may come from a
  * file.
  */
-import { Reader } from './bytes.js'
+import { Reader } from '../../../base/bytes.js'
 import {
   MAX_SNAPSHOT_DEPTH,
   SNAPSHOT_TAG,
   TYPED_ARRAY_CLASSES,
   type SnapshotClasses,
-} from './snapshot.js'
+} from './snapshot-writer.js'
 
 export type SnapshotReadResult =
   | { readonly kind: 'decoded'; readonly root: unknown }

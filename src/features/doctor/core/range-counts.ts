@@ -1,11 +1,18 @@
 /** Counts the ranges that are under-replicated or unavailable while some nodes are absent. */
-import { groupBy } from '../../base/group-by.js'
-import type { HostId } from '../../gossip/identity.js'
-import { forEachUnderReplicatedRange, getPlacement, type Placement } from '../../ring/placement.js'
-import { getMovePlacements } from '../plan/affected-ranges.js'
-import { getTokenRing } from '../plan/layout.js'
-import { majority, type RecordKeyspace, type RingRecord } from '../record/record.js'
-import type { DatacenterAvailability, RangeCounts } from './findings/data-findings.js'
+import { groupBy } from '../../../base/group-by.js'
+import type { HostId } from '../../../gossip/identity.js'
+import {
+  forEachUnderReplicatedRange,
+  getPlacement,
+  type Placement,
+} from '../../../ring/placement.js'
+import { getMovePlacements } from '../../../cluster/plan/affected-ranges.js'
+import { getTokenRing } from '../../../cluster/plan/layout.js'
+import { majority, type RecordKeyspace, type RingRecord } from '../../../cluster/record/record.js'
+import type {
+  DatacenterAvailability,
+  RangeCounts,
+} from '../../../cluster/reports/findings/data-findings.js'
 
 interface KeyspaceRangeCounts extends RangeCounts {
   /** The largest number of ranges that would lose their quorum if one more node failed. */

@@ -2,9 +2,9 @@
  * A stream that survives broken connections by reopening after the last chunk that the consumer
  * received.
  */
-import type { Millis } from './machine.js'
-import { RpcError, type StreamChunk } from './rpc.js'
-import type { WorkerClock } from './timers.js'
+import type { Millis } from '../../../../base/machine.js'
+import { RpcError, type StreamChunk } from '../../../../base/rpc.js'
+import type { WorkerClock } from '../../../../base/timers.js'
 
 /** Bounds of the exponential backoff between attempts. */
 const INITIAL_BACKOFF_MS: Millis = 20
