@@ -13,7 +13,7 @@ export type { StopMode } from './agent/api/sources.js'
 export type { ProgramNode } from './agent/key-owners.js'
 export type { CustomSettings } from './cluster/cluster-settings.js'
 export { OperatorError } from './agent/failure.js'
-export { apiHeaders } from './agent/api/user-token.js'
+export { apiHeaders } from './agent/api/api-headers.js'
 
 // Settings.
 export type { AgentSettings } from './agent/configuration/agent-settings.js'

@@ -15,7 +15,7 @@ import { Node } from '../cluster/node.js'
 import { setSha256Implementation } from '../cluster/record/digest.js'
 import type { Finding } from '../cluster/reports/finding.js'
 import type { AgentCore, AgentOptions } from './agent-interface.js'
-import { openConfiguredApi } from './api/open-api.js'
+import { openConfiguredApi } from './api/configured-api.js'
 import type { Configuration } from './configuration/configuration.js'
 import {
   createMessageStyle,

@@ -6,7 +6,7 @@
 import { addAgentCommand } from './agent-command.js'
 import { startAgent } from './agent-start.js'
 import { createBaseProgram } from './base-program.js'
-import { runToExitCode } from './exit-code.js'
+import { runToExitCode } from './command-outcome.js'
 import { createProcessContext } from './command-context.js'
 
 /**

@@ -16,7 +16,7 @@ import { addQueryCommands } from './queries/query-commands.js'
 import { addSimulateCommand } from './simulate-command.js'
 import type { CommandContext } from './command-context.js'
 import { rejectMisplacedToken } from './token-guard.js'
-import { addTokenCommand } from './token.js'
+import { addTokenCommand } from './token-command.js'
 
 const EXPLAIN_SUBJECTS = featureCommands.flatMap(({ explainSubject }) => explainSubject ?? [])
 

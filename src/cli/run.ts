@@ -1,5 +1,5 @@
 /** Runs one invocation of the CLI, from arguments to exit code. */
-import { runToExitCode } from './exit-code.js'
+import { runToExitCode } from './command-outcome.js'
 import { withCommandStyle } from './client/command-style.js'
 import { buildProgram } from './program.js'
 import { createProcessContext } from './command-context.js'

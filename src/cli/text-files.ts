@@ -5,7 +5,7 @@
 import { randomUUID } from 'node:crypto'
 import { lstat, open, readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { errorCodes, errorMessage } from '../base/error-details.js'
-import { readFilePrefix, encodeAppendedLine, decodeTextFile } from '../client/text-file.js'
+import { readFilePrefix, encodeAppendedLine, decodeTextFile } from '../client/text-encoding.js'
 
 /**
  * Reads a text file.

@@ -14,7 +14,7 @@ import {
   type RouteResponse,
   type RouteInput,
 } from './route-types.js'
-import type { Schema } from './route.js'
+import type { Schema } from './route-declaration.js'
 import type { Route } from './routes.js'
 
 /**

@@ -2,7 +2,7 @@
 import { describeValue } from '../base/describe-value.js'
 import { ClientError } from './client-error.js'
 import { warnOnce } from './warn-once.js'
-import type { RouteDeclaration } from './route.js'
+import type { RouteDeclaration } from './route-declaration.js'
 import { routes, type Route } from './routes.js'
 
 type RequestInput = Readonly<Record<string, unknown>>

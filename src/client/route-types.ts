@@ -4,7 +4,7 @@
  */
 import * as v from 'valibot'
 import type { DeepReadonly, WireType } from './response-types.js'
-import type { RouteDeclaration, MediaBody, Schema } from './route.js'
+import type { RouteDeclaration, MediaBody, Schema } from './route-declaration.js'
 import { routes, type Route, type Routes } from './routes.js'
 
 /** The parameter names in a path, such as `key` for `/v1/facts/:key`. */

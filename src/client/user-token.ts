@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { command, msg } from '../base/message.js'
 import { errorCodes, errorMessage } from '../base/error-details.js'
 import { ClientError } from './client-error.js'
-import { decodeTextFile } from './text-file.js'
+import { decodeTextFile } from './text-encoding.js'
 
 export const TOKEN_VARIABLE = 'MURMUR_TOKEN_FILE'
 

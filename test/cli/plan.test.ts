@@ -9,7 +9,7 @@ import { Command } from 'commander'
 import * as v from 'valibot'
 import { CommandFailure } from '../../src/cli/failure.js'
 import { commands as planner } from '../../src/features/planner/cli/index.js'
-import { addTokenCommand } from '../../src/cli/token.js'
+import { addTokenCommand } from '../../src/cli/token-command.js'
 import { FakeContext } from './fake-context.js'
 
 const file = new URL('../../examples/topologies/three-racks.json', import.meta.url)

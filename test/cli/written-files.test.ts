@@ -19,7 +19,7 @@ import {
   type ConfigurationResult,
 } from '../../src/agent/configuration/configuration.js'
 import { openKeyring } from '../../src/agent/disk/keyring-file.js'
-import { decodeTextFile } from '../../src/client/text-file.js'
+import { decodeTextFile } from '../../src/client/text-encoding.js'
 import { runCli } from '../../src/cli/run.js'
 import { readUserToken, TOKEN_VARIABLE } from '../../src/client/user-token.js'
 import { initialPem } from '../agent/api/certificates.js'

@@ -9,7 +9,7 @@ import {
   describeInvisibleSpace,
   encodeAppendedLine,
   decodeTextFile,
-} from '../../src/client/text-file.js'
+} from '../../src/client/text-encoding.js'
 
 const TEXT = 'name: Zoë\nrack: r1\n'
 const utf16 = Buffer.from(TEXT, 'utf16le')

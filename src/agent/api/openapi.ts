@@ -8,7 +8,7 @@ import {
   type RouteDeclaration,
   type MediaBody,
   type Schema,
-} from '../../client/route.js'
+} from '../../client/route-declaration.js'
 import { namedSchemas, routes } from '../../client/routes.js'
 
 /** Uses the schemas' input types, which describe the JSON on the wire before any transformation. */

@@ -6,7 +6,7 @@
 import type { IncomingMessage } from 'node:http'
 import { toSentence } from '../../base/sentence.js'
 import { findClosestName } from '../../base/closest-name.js'
-import type { RouteDeclaration } from '../../client/route.js'
+import type { RouteDeclaration } from '../../client/route-declaration.js'
 import { CLUSTER_ID_HEADER, HOST_ID_HEADER } from '../../client/identity-headers.js'
 import type { HttpResponse } from './http-response.js'
 import { errorResponse } from './error-response.js'

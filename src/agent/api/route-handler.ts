@@ -5,7 +5,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import type * as v from 'valibot'
 import type { DeepReadonly } from '../../client/response-types.js'
 import type { PathParams, RouteResponse } from '../../client/route-types.js'
-import type { Schema } from '../../client/route.js'
+import type { Schema } from '../../client/route-declaration.js'
 import type { Route, Routes } from '../../client/routes.js'
 import type { HttpResponse } from './http-response.js'
 

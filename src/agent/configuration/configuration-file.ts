@@ -5,7 +5,11 @@
  */
 import { errorCodes, errorMessage } from '../../base/error-details.js'
 import { agentSettings } from './settings.js'
-import { readFilePrefix, describeInvisibleSpace, decodeTextFile } from '../../client/text-file.js'
+import {
+  readFilePrefix,
+  describeInvisibleSpace,
+  decodeTextFile,
+} from '../../client/text-encoding.js'
 
 export type ReadFile = (path: string) => Promise<string | Uint8Array>
 

@@ -11,7 +11,7 @@ import { errorCodes, errorMessage } from '../../base/error-details.js'
 import { OperatorError } from '../failure.js'
 import { replaceFile, syncDirectory } from './atomic-file.js'
 import { FileWatch } from '../system/file-watch.js'
-import { decodeTextFile } from '../../client/text-file.js'
+import { decodeTextFile } from '../../client/text-encoding.js'
 import { formatKeyLine, parseKeyring, type Keyring } from '../keys/keyring.js'
 import type { Scope } from '../system/scope.js'
 

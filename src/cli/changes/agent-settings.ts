@@ -10,7 +10,7 @@ import { formatSettings } from '../layout/changes.js'
 import { resolveTargetUrl } from '../client/target.js'
 import { printResult } from '../queries/print-response.js'
 import { resolveNodeUrl } from '../queries/url-of-node.js'
-import type { QueryOptions } from '../query-command.js'
+import type { QueryOptions } from '../query-options.js'
 
 export interface SettingOptions extends QueryOptions {
   /**

@@ -3,7 +3,7 @@
  * implementations are imported lazily from this directory.
  */
 import { InvalidArgumentError, Option, type Command } from 'commander'
-import { apiOption, jsonOption, type QueryOptions } from '../query-command.js'
+import { apiOption, jsonOption, type QueryOptions } from '../query-options.js'
 import type { ChangeBody } from '../../client/request-schemas.js'
 import type { CommandContext } from '../command-context.js'
 import { addDeprecatedCommands, addRenamedOption } from '../deprecated-names.js'

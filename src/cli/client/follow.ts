@@ -2,7 +2,7 @@
  * Follows the event stream of one agent. Each event is delivered once and in order, even across
  * reconnects.
  */
-import { apiToken } from '../../agent/api/user-token.js'
+import { apiToken } from '../../agent/api/api-headers.js'
 import { AgentPool } from '../../client/agent-pool.js'
 import type { StreamedEvent } from '../../client/event-parser.js'
 import { followEventStream as followAgents, type FollowOptions } from '../../client/follow.js'

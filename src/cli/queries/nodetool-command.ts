@@ -3,7 +3,7 @@ import { InvalidArgumentError, Option, type Command } from 'commander'
 import type { CommandContext } from '../command-context.js'
 import { usageError } from '../failure.js'
 import { buildApiAddress } from '../foreign-commands.js'
-import { defineQueryCommand, type QueryOptions } from '../query-command.js'
+import { defineQueryCommand, type QueryOptions } from '../query-options.js'
 import { KEYSPACE_HELP } from './ring-commands.js'
 
 const STATUS_NOTES = `

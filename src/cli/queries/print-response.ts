@@ -2,7 +2,7 @@
 import { escapeDeep } from '../../base/escape-text.js'
 import type { RouteInput } from '../../client/route-types.js'
 import type { Route } from '../../client/routes.js'
-import type { QueryOptions } from '../query-command.js'
+import type { QueryOptions } from '../query-options.js'
 import { callAgentWithBody, type ValidatedResponse } from '../client/api.js'
 import type { CommandContext, Output } from '../command-context.js'
 import type { TextFormat } from '../layout/advice.js'

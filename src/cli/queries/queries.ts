@@ -1,6 +1,6 @@
 /** Implements the commands that query one agent and print its response as text or raw JSON. */
 import { escapeDeep } from '../../base/escape-text.js'
-import type { QueryOptions } from '../query-command.js'
+import type { QueryOptions } from '../query-options.js'
 import { callAgent, callAgentWithBody, shortUrl } from '../client/api.js'
 import { CommandFailure, usageError } from '../failure.js'
 import type { ExplainSubject } from '../feature-commands.js'

@@ -15,7 +15,7 @@ import type { StopOptions } from './stopping.js'
 import type { CommandContext } from '../command-context.js'
 import type { ExplainSubject } from '../feature-commands.js'
 import { secondsParser } from '../numbers.js'
-import { defineQueryCommand, type QueryOptions } from '../query-command.js'
+import { defineQueryCommand, type QueryOptions } from '../query-options.js'
 
 const loadQueries = () => import('./queries.js')
 

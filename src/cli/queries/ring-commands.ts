@@ -4,7 +4,7 @@
  */
 import { Option, type Command } from 'commander'
 import type { CommandContext } from '../command-context.js'
-import { defineQueryCommand } from '../query-command.js'
+import { defineQueryCommand } from '../query-options.js'
 import type { EndpointOptions, RangeOptions, RingOptions } from './queries.js'
 
 const loadQueries = () => import('./queries.js')

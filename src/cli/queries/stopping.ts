@@ -19,7 +19,7 @@ import { runAbortable, type CommandContext } from '../command-context.js'
 import { CommandFailure, usageError } from '../failure.js'
 import { resolveTargetUrl } from '../client/target.js'
 import { resolveNodeUrl } from './url-of-node.js'
-import type { QueryOptions } from '../query-command.js'
+import type { QueryOptions } from '../query-options.js'
 
 const POLL_INTERVAL_MS = 500
 

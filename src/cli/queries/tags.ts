@@ -11,7 +11,7 @@ import { compareNatural } from '../../base/natural-order.js'
 import { formatTags } from '../layout/status.js'
 import { formatTable } from '../layout/table.js'
 import { resolveTargetUrl } from '../client/target.js'
-import type { QueryOptions } from '../query-command.js'
+import type { QueryOptions } from '../query-options.js'
 
 /**
  * Sets tags on the contacted agent.

@@ -1,7 +1,7 @@
 /** Finds the API of a node other than the contacted one. */
 import { command, msg, remoteCommand } from '../../base/message.js'
 import { escapeText } from '../../base/escape-text.js'
-import { apiToken } from '../../agent/api/user-token.js'
+import { apiToken } from '../../agent/api/api-headers.js'
 import { findApiEndpoint, isPlainHttp } from '../../client/endpoints.js'
 import { callAgent, shortUrl } from '../client/api.js'
 import { CommandFailure } from '../failure.js'

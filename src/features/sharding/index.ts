@@ -7,7 +7,7 @@ import { feature as channelsFeature } from '../channels/index.js'
 import { feature as locksFeature } from '../locks/index.js'
 import { ShareError } from './agent/share-error.js'
 import type { Share, ShareOptions } from './agent/shared-group.js'
-import { SharedGroups, type ShareHost } from './agent/shared-groups.js'
+import { SharedGroups, type ShareHost } from './agent/group-manager.js'
 
 /** The member of `Agent` for shard groups. */
 export interface ShardingFacade {

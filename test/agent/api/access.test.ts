@@ -16,7 +16,7 @@ import {
 import { configurationOf } from '../../../src/agent/configuration/configuration.js'
 import { silentLog } from '../../../src/agent/events/log.js'
 import type { EmittedEvent } from '../../../src/agent/events/event-types.js'
-import { apiHeaders } from '../../../src/agent/api/user-token.js'
+import { apiHeaders } from '../../../src/agent/api/api-headers.js'
 import { runCli } from '../../../src/cli/run.js'
 import { FakeContext } from '../../cli/fake-context.js'
 import { until } from '../../harness/until.js'

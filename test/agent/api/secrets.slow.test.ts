@@ -19,7 +19,7 @@ import { flagName, getEnvironmentVariable, type Setting } from '../../../src/bas
 import { buildProgram } from '../../../src/cli/program.js'
 import { runCli } from '../../../src/cli/run.js'
 import { getCommandPath, UNGUARDED_ARGUMENTS } from '../../../src/cli/token-guard.js'
-import type { RouteDeclaration } from '../../../src/client/route.js'
+import type { RouteDeclaration } from '../../../src/client/route-declaration.js'
 import { routes } from '../../../src/client/routes.js'
 import { runAgent, type Agent } from '../../../src/compose/agent.js'
 import { DISCOVERY_ROUTES } from '../../../src/features/consul/agent/discovery.js'

@@ -10,7 +10,7 @@ import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http
 import { hostname } from 'node:os'
 import { isLoopback, joinAddress } from '../../../base/address.js'
 import type { Address } from '../../../base/machine.js'
-import type { Role } from '../../../client/route.js'
+import type { Role } from '../../../client/route-declaration.js'
 import { redactSecrets } from '../../../base/secrets.js'
 import {
   auditRequest,

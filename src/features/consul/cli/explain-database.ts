@@ -1,7 +1,7 @@
 /** Implements `murmur explain database`, which shows the primaries that Patroni has elected. */
 import { createColours, type CommandContext } from '../../../cli/command-context.js'
 import { fetchAndPrint } from '../../../cli/queries/print-response.js'
-import type { QueryOptions } from '../../../cli/query-command.js'
+import type { QueryOptions } from '../../../cli/query-options.js'
 import { formatDatabaseHistory } from './database-layout.js'
 
 /** Prints the current primary of each database. */

@@ -2,7 +2,7 @@
 import type { CommandContext } from '../../../cli/command-context.js'
 import { CommandFailure } from '../../../cli/failure.js'
 import { fetchAndPrint } from '../../../cli/queries/print-response.js'
-import type { QueryOptions } from '../../../cli/query-command.js'
+import type { QueryOptions } from '../../../cli/query-options.js'
 import { formatDoctorReport } from '../../common/cli/findings-layout.js'
 
 /**

@@ -1,7 +1,7 @@
 /** Defines the subcommands and flags of `murmur kv`. Their implementations are imported lazily. */
 import { Option, type Command } from 'commander'
 import { CONSISTENCY_LEVELS } from '../../../base/consistency-level.js'
-import { apiOption, jsonOption } from '../../../cli/query-command.js'
+import { apiOption, jsonOption } from '../../../cli/query-options.js'
 import { addRenamedOption } from '../../../cli/deprecated-names.js'
 import type { FileOptions, KvOptions } from './rows/options.js'
 import type { CommandContext } from '../../../cli/command-context.js'

@@ -1,7 +1,7 @@
 /** Declares `murmur repair status` and `murmur repair now`. */
 import type { Command } from 'commander'
 import type { CommandContext } from '../../../cli/command-context.js'
-import { defineQueryCommand, type QueryOptions } from '../../../cli/query-command.js'
+import { defineQueryCommand, type QueryOptions } from '../../../cli/query-options.js'
 
 export function addRepairCommands(program: Command, context: CommandContext): void {
   const repair = program.command('repair').description('inspect or trigger anti-entropy repair')

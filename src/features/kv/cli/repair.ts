@@ -5,7 +5,7 @@ import { callAgentWithBody } from '../../../cli/client/api.js'
 import { printLine, type CommandContext } from '../../../cli/command-context.js'
 import { formatNameList } from '../../../cli/layout/names.js'
 import { resolveTargetUrl } from '../../../cli/client/target.js'
-import type { QueryOptions } from '../../../cli/query-command.js'
+import type { QueryOptions } from '../../../cli/query-options.js'
 import { fetchAndPrint } from '../../../cli/queries/print-response.js'
 import { formatRepairStatus } from './repair-layout.js'
 

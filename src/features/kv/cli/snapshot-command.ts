@@ -1,7 +1,7 @@
 /** Defines `murmur snapshot`, which backs up a cluster to a single file and restores it. */
 import { Option, type Command } from 'commander'
 import { CONSISTENCY_LEVELS } from '../../../base/consistency-level.js'
-import { apiOption, jsonOption } from '../../../cli/query-command.js'
+import { apiOption, jsonOption } from '../../../cli/query-options.js'
 import { addRenamedOption } from '../../../cli/deprecated-names.js'
 import type { CommandContext } from '../../../cli/command-context.js'
 import type { RestoreOptions, SaveOptions } from './snapshot/options.js'

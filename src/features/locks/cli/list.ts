@@ -12,7 +12,7 @@ import { CommandFailure } from '../../../cli/failure.js'
 import { formatLockChange, formatLockTable, formatLockReport } from './locks-layout.js'
 import { resolveTargetUrl } from '../../../cli/client/target.js'
 import { validateLockName } from './lock.js'
-import type { QueryOptions } from '../../../cli/query-command.js'
+import type { QueryOptions } from '../../../cli/query-options.js'
 import { fetchAndPrint } from '../../../cli/queries/print-response.js'
 
 export interface LockListOptions extends QueryOptions {

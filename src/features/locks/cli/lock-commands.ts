@@ -7,7 +7,7 @@ import type { CommandContext } from '../../../cli/command-context.js'
 import type { LockListOptions } from './list.js'
 import type { LockFlags } from './lock.js'
 import type { OnOptions } from './on.js'
-import { apiOption, jsonOption } from '../../../cli/query-command.js'
+import { apiOption, jsonOption } from '../../../cli/query-options.js'
 import { secondsParser, integerParser } from '../../../cli/numbers.js'
 
 export function addLockCommands(program: Command, context: CommandContext): void {

@@ -7,7 +7,7 @@
 import type { Socket } from 'node:net'
 import { constants } from 'node:os'
 import { errorMessage } from '../../../base/error-details.js'
-import { apiToken } from '../../../agent/api/user-token.js'
+import { apiToken } from '../../../agent/api/api-headers.js'
 import { escapeDeep, escapeText } from '../../../base/escape-text.js'
 import { AgentPool } from '../../../client/agent-pool.js'
 import { requestLock, type HeldLock, type LockRequestHooks } from '../../../client/held-lock.js'

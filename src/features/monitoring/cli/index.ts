@@ -2,7 +2,7 @@
 import type { Command } from 'commander'
 import type { CommandContext } from '../../../cli/command-context.js'
 import type { FeatureCommands } from '../../../cli/feature-commands.js'
-import { defineQueryCommand, type QueryOptions } from '../../../cli/query-command.js'
+import { defineQueryCommand, type QueryOptions } from '../../../cli/query-options.js'
 
 export const commands: FeatureCommands = { groups: { 'Inspect and operate': [addTopCommand] } }
 

@@ -11,7 +11,7 @@ import { SORT_ORDERS, listPresentNodes, type SortKey } from './top-nodes.js'
 import { renderTop, type TopDetails, type TopView } from './top-layout.js'
 import { watchCluster, UNKNOWN_CLUSTER } from '../../../cli/layout/cluster-watcher.js'
 import { Screen } from '../../../cli/terminal/screen.js'
-import type { QueryOptions } from '../../../cli/query-command.js'
+import type { QueryOptions } from '../../../cli/query-options.js'
 
 /**
  * For at most this many nodes that are not up, the view fetches since when. Each costs one request

@@ -8,7 +8,7 @@ import type { WhatIf } from '../../../ring/plan.js'
 import { parseFactor } from '../../../ring/replication.js'
 import type { PlanChangeOptions, PlanOptions } from './plan-options.js'
 import { replicationOption } from '../../../cli/queries/ring-commands.js'
-import { apiOption, jsonOption } from '../../../cli/query-command.js'
+import { apiOption, jsonOption } from '../../../cli/query-options.js'
 import type { CommandContext } from '../../../cli/command-context.js'
 import type { FeatureCommands } from '../../../cli/feature-commands.js'
 

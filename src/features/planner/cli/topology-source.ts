@@ -17,7 +17,7 @@ import {
   formatReplicationError,
   parseReplicationFactors,
 } from '../../../client/replication-factors.js'
-import { decodeTextFile, describeInvisibleSpace } from '../../../client/text-file.js'
+import { decodeTextFile, describeInvisibleSpace } from '../../../client/text-encoding.js'
 import { DEFAULT_TOKENS } from '../../../ring/allocate.js'
 import { LineError, parseCassandraText, type ImportedRing } from './cassandra-formats.js'
 import type { PlanOptions } from './plan-options.js'

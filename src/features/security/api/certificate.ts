@@ -16,7 +16,7 @@ import type { FindingReporter } from '../../../agent/health/local-findings.js'
 import { errorMessage } from '../../../base/error-details.js'
 import { OperatorError } from '../../../agent/failure.js'
 import { FileWatch } from '../../../agent/system/file-watch.js'
-import { decodeTextFile } from '../../../client/text-file.js'
+import { decodeTextFile } from '../../../client/text-encoding.js'
 import type { Scope } from '../../../agent/system/scope.js'
 
 /** The paths of the certificate and of its private key, both as PEM. */

@@ -4,7 +4,7 @@
  * to full API access.
  */
 import { createHash, randomBytes } from 'node:crypto'
-import { ROLES, type Role } from '../../../client/route.js'
+import { ROLES, type Role } from '../../../client/route-declaration.js'
 
 /** One entry of the tokens file. */
 export interface TokenGrant {

@@ -30,7 +30,7 @@ import { printLine, type CommandContext } from '../../../cli/command-context.js'
 import { CommandFailure, usageError } from '../../../cli/failure.js'
 import { addKey } from './keyring-commands.js'
 import { resolveTargetUrl } from '../../../cli/client/target.js'
-import type { QueryOptions } from '../../../cli/query-command.js'
+import type { QueryOptions } from '../../../cli/query-options.js'
 import { command, msg, remoteCommand } from '../../../base/message.js'
 
 export interface JoinTokenOptions extends QueryOptions {

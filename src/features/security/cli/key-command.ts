@@ -1,7 +1,7 @@
 /** Defines `murmur key`, which manages the keys that encrypt traffic between agents. */
 import type { Command } from 'commander'
 import { type CommandContext, printLine } from '../../../cli/command-context.js'
-import { defineQueryCommand, jsonOption, type QueryOptions } from '../../../cli/query-command.js'
+import { defineQueryCommand, jsonOption, type QueryOptions } from '../../../cli/query-options.js'
 
 const NOTES = `
 All agents of a cluster use the same keyring file: murmur agent --keyring FILE. Its first key

@@ -12,7 +12,7 @@ import { formatProblems } from '../../common/cli/findings-layout.js'
 import { getTextFormat } from '../../../cli/queries/print-response.js'
 import { formatTable } from '../../../cli/layout/table.js'
 import { resolveTargetUrl } from '../../../cli/client/target.js'
-import type { QueryOptions } from '../../../cli/query-command.js'
+import type { QueryOptions } from '../../../cli/query-options.js'
 
 /** The codes of the doctor's findings about keys. */
 const KEY_FINDING_CODES = /^(key|keyring|encryption)\./

@@ -2,7 +2,7 @@
 import type { Command } from 'commander'
 import type { CommandContext } from '../../../cli/command-context.js'
 import type { FeatureCommands } from '../../../cli/feature-commands.js'
-import { defineQueryCommand, type QueryOptions } from '../../../cli/query-command.js'
+import { defineQueryCommand, type QueryOptions } from '../../../cli/query-options.js'
 
 const INSTANCE_ID_HELP = 'the instance ID: NAME:PORT, unless another was set at registration'
 

@@ -8,7 +8,7 @@ import { compareNatural } from '../../../base/natural-order.js'
 import { escapeDeep, escapeText } from '../../../base/escape-text.js'
 import type { ServiceEntry } from '../../../client/response-schemas.js'
 import { SERVICE_DRAIN_DELAY_MS } from '../../../cluster/reports/service-metadata.js'
-import type { QueryOptions } from '../../../cli/query-command.js'
+import type { QueryOptions } from '../../../cli/query-options.js'
 import { callAgent, shortUrl } from '../../../cli/client/api.js'
 import { followUntilStopped, MISSED_EVENTS_WARNING } from '../../../cli/client/follow.js'
 import {

@@ -5,7 +5,7 @@
 import { compareNatural } from '../../../../base/natural-order.js'
 import { getAgentTime, hasToken, setToken } from '../live/api.js'
 import type { LiveState } from '../live/live.js'
-import { getDashboardUrl } from '../live/pages.js'
+import { getDashboardUrl } from '../live/dashboard-url.js'
 import type { DashboardView } from '../live/view.js'
 import { formatTimeOfDay } from '../format.js'
 

@@ -1,5 +1,5 @@
 /** The options of `murmur kv`. */
-import type { QueryOptions } from '../../../../cli/query-command.js'
+import type { QueryOptions } from '../../../../cli/query-options.js'
 
 export interface KvOptions extends QueryOptions {
   /** The value of --consistency. */

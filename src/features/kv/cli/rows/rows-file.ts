@@ -9,7 +9,7 @@ import {
   detectEncoding,
   hasMixedEncodings,
   decodeTextFile as wholeText,
-} from '../../../../client/text-file.js'
+} from '../../../../client/text-encoding.js'
 import type { CommandContext } from '../../../../cli/command-context.js'
 import { parseCells, unescapeCell, CsvRecordReader } from './csv.js'
 import { detectFormat, isBlank, parseRecords, type FileFormat } from './format.js'
