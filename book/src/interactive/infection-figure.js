@@ -242,9 +242,6 @@
     return hash;
   }
 
-  // src/base/machine.ts
-  var NEVER = Number.POSITIVE_INFINITY;
-
   // src/gossip/identity.ts
   var hostIdCache = Array.from({ length: 256 });
   function hostIdFromWords(a, b, c, d) {
@@ -265,6 +262,9 @@
   function formatLowHalf(word) {
     return at(HEX_BY_BYTE, word >>> 8 & 255) + at(HEX_BY_BYTE, word & 255);
   }
+
+  // src/base/machine.ts
+  var NEVER = Number.POSITIVE_INFINITY;
 
   // simulations/clock.ts
   function toMicros(millis) {
@@ -304,124 +304,6 @@
     }
   };
 
-  // simulations/heap.ts
-  var ARITY_BITS = 2;
-  var ARITY = 1 << ARITY_BITS;
-  var EventHeap = class {
-    size = 0;
-    /**
-     * The fields of the most recently popped event: its time, its kind, two numbers and a payload.
-     */
-    time = 0;
-    kind = 0;
-    a = 0;
-    b = 0;
-    payload;
-    pushed = 0;
-    /** By heap index; like all arrays below, bounded by the scheduled events. */
-    times = new Float64Array(64);
-    orders = new Float64Array(64);
-    /**
-     * Maps a heap index to the slot that holds the event's other fields, so that sifting need not
-     * move them. The entries from `size` on are the free slots.
-     */
-    slots = new Int32Array(64);
-    /** By slot, like the arrays below. */
-    kinds = new Uint8Array(64);
-    firsts = new Float64Array(64);
-    seconds = new Float64Array(64);
-    /** By slot; bounded by the scheduled events. */
-    payloads = [];
-    constructor() {
-      for (let slot = 0; slot < this.slots.length; slot++) this.slots[slot] = slot;
-    }
-    /** The time of the next event, Infinity when there is none. */
-    get next() {
-      return this.size === 0 ? Infinity : this.times[0] ?? 0;
-    }
-    push(time, kind, a, b, payload) {
-      assert(Number.isInteger(time), "event times are integers");
-      if (this.size === this.slots.length) this.grow();
-      const slot = this.slots[this.size] ?? 0;
-      this.kinds[slot] = kind;
-      this.firsts[slot] = a;
-      this.seconds[slot] = b;
-      this.payloads[slot] = payload;
-      this.siftUp(this.size++, time, this.pushed++, slot);
-    }
-    /** Removes the earliest event, and exposes it through the public fields. */
-    pop() {
-      assert(this.size > 0, "the heap is not empty");
-      const slot = this.slots[0] ?? 0;
-      this.time = this.times[0] ?? 0;
-      this.kind = this.kinds[slot] ?? 0;
-      this.a = this.firsts[slot] ?? 0;
-      this.b = this.seconds[slot] ?? 0;
-      this.payload = this.payloads[slot];
-      this.payloads[slot] = void 0;
-      const last = --this.size;
-      this.siftDown(this.times[last] ?? 0, this.orders[last] ?? 0, this.slots[last] ?? 0);
-      this.slots[last] = slot;
-    }
-    siftUp(from, time, order, slot) {
-      const { times, orders, slots } = this;
-      let index = from;
-      while (index > 0) {
-        const parent = index - 1 >> ARITY_BITS;
-        if ((times[parent] ?? 0) <= time) break;
-        times[index] = times[parent] ?? 0;
-        orders[index] = orders[parent] ?? 0;
-        slots[index] = slots[parent] ?? 0;
-        index = parent;
-      }
-      times[index] = time;
-      orders[index] = order;
-      slots[index] = slot;
-    }
-    siftDown(time, order, slot) {
-      const { times, orders, slots, size } = this;
-      let index = 0;
-      for (; ; ) {
-        const child = this.earliestChild(index);
-        if (child >= size) break;
-        const at2 = times[child] ?? 0;
-        if (time < at2 || time === at2 && order < (orders[child] ?? 0)) break;
-        times[index] = at2;
-        orders[index] = orders[child] ?? 0;
-        slots[index] = slots[child] ?? 0;
-        index = child;
-      }
-      times[index] = time;
-      orders[index] = order;
-      slots[index] = slot;
-    }
-    earliestChild(index) {
-      const { times, orders } = this;
-      let best = ARITY * index + 1;
-      const end = Math.min(best + ARITY, this.size);
-      for (let child = best + 1; child < end; child++) {
-        const [time, least] = [times[child] ?? 0, times[best] ?? 0];
-        const winsTie = time === least && (orders[child] ?? 0) < (orders[best] ?? 0);
-        if (time < least || winsTie) best = child;
-      }
-      return best;
-    }
-    grow() {
-      const oldCapacity = this.slots.length;
-      this.times = copyInto(this.times, new Float64Array(oldCapacity * 2));
-      this.orders = copyInto(this.orders, new Float64Array(oldCapacity * 2));
-      this.firsts = copyInto(this.firsts, new Float64Array(oldCapacity * 2));
-      this.seconds = copyInto(this.seconds, new Float64Array(oldCapacity * 2));
-      this.slots = copyInto(this.slots, new Int32Array(oldCapacity * 2));
-      this.kinds = copyInto(this.kinds, new Uint8Array(oldCapacity * 2));
-      for (let slot = oldCapacity; slot < this.slots.length; slot++) this.slots[slot] = slot;
-    }
-  };
-  function copyInto(from, into) {
-    into.set(from);
-    return into;
-  }
-
   // simulations/host.ts
   var MAX_BACKLOG = 200;
   var VirtualHost = class {
@@ -438,8 +320,6 @@
     hostId;
     /** The source address of the host's packets. */
     address;
-    /** The network's index of `address`. */
-    addressIndex = -1;
     /** The advertised address, if it differs from `address`. */
     advertised;
     /** The cluster name, if it differs from the world's. */
@@ -470,7 +350,7 @@
     isPoweredOff = false;
     /** When the process last exited. */
     diedAt = 0;
-    /** The number of starts. Events scheduled before the latest start are dropped. */
+    /** The number of starts. Inputs scheduled before the latest start are dropped. */
     startCount = 0;
     /** The process handles no input until then, because it is stopped or busy. */
     pausedUntil = 0;
@@ -480,7 +360,7 @@
     timePerInput = 0;
     /** The cores shared with other hosts. If undefined, steps take no time. */
     processor;
-    /** The time of the next scheduled wake event. */
+    /** When the timer fires next. */
     armedAt = NEVER;
     /** The wake-up time that the state machine requested in its last step. */
     dueAt = 0;
@@ -525,6 +405,10 @@
     }
     get hasBacklog() {
       return this.backlog.length > 0;
+    }
+    /** Whether the process of the given start is still running. */
+    isRunningSince(startCount) {
+      return this.node !== void 0 && this.startCount === startCount;
     }
     /** Stops the process and discards its backlog. */
     stopProcess() {
@@ -798,8 +682,9 @@
       return false;
     }
     /** Returns the fault that duplicates frames to a host, if there is one. */
-    findEchoFault(to) {
-      for (const fault of this.active) if (fault.kind === "echo" && fault.hosts.has(to)) return fault;
+    findDuplicateFault(to) {
+      for (const fault of this.active)
+        if (fault.kind === "duplicate" && fault.hosts.has(to)) return fault;
       return void 0;
     }
   };
@@ -822,7 +707,7 @@
       }
       case "lag":
       case "refuse":
-      case "echo":
+      case "duplicate":
         return 0;
       default:
         return assertNever(fault);
@@ -881,8 +766,6 @@
     scheduler;
     /** The index of each address ever used; bounded by the run. */
     addressIndexes = /* @__PURE__ */ new Map();
-    /** The addresses by index; bounded by the run. */
-    addresses = [];
     /** The current host of each address, by index; bounded by the run. */
     owners = [];
     constructor(links, scheduler) {
@@ -890,8 +773,7 @@
       this.scheduler = scheduler;
     }
     attach(host) {
-      host.addressIndex = this.registerAddress(host.address);
-      this.owners[host.addressIndex] = host;
+      this.owners[this.registerAddress(host.address)] = host;
     }
     detach(host) {
       this.owners[this.registerAddress(host.address)] = void 0;
@@ -905,16 +787,12 @@
     owner(index) {
       return this.owners[index];
     }
-    addressOf(index) {
-      return at(this.addresses, index);
-    }
     /** Returns the index of an address, and assigns one if the address is new. */
     registerAddress(address) {
       const existing = this.addressIndexes.get(address);
       if (existing !== void 0) return existing;
-      const index = this.addresses.length;
+      const index = this.owners.length;
       this.addressIndexes.set(address, index);
-      this.addresses.push(address);
       this.owners.push(void 0);
       return index;
     }
@@ -934,10 +812,10 @@
       const first = sentAt === NEVER ? NEVER : this.links.drawDatagramArrival(link, loss, sentAt);
       if (first === NEVER) return;
       const lag = this.faults.getLag(from.index, target.index);
-      this.scheduler.deliver(first + lag, "datagram", destination, from.addressIndex, bytes);
+      this.scheduler.deliver(first + lag, "datagram", destination, from.address, bytes);
       const second = this.links.drawDuplicateArrival(link, sentAt);
       if (second === NEVER) return;
-      this.scheduler.deliver(second + lag, "datagram", destination, from.addressIndex, bytes);
+      this.scheduler.deliver(second + lag, "datagram", destination, from.address, bytes);
     }
     sendFrame(from, to, bytes, now, hold) {
       const target = this.at(to);
@@ -958,11 +836,11 @@
       }
       if (hold === "own") this.connections.open(from, target);
       const destination = this.registerAddress(to);
-      this.scheduler.deliver(arrival, "stream", destination, from.addressIndex, bytes);
-      const echo = this.faults.findEchoFault(target.index);
-      const late = echo === void 0 ? NEVER : this.links.drawFrameDuplicateDelay(echo);
+      this.scheduler.deliver(arrival, "stream", destination, from.address, bytes);
+      const duplication = this.faults.findDuplicateFault(target.index);
+      const late = duplication === void 0 ? NEVER : this.links.drawFrameDuplicateDelay(duplication);
       if (late < NEVER)
-        this.scheduler.deliver(arrival + late, "stream", destination, from.addressIndex, bytes);
+        this.scheduler.deliver(arrival + late, "stream", destination, from.address, bytes);
     }
     /**
      * Closes the connections of an exited process, as its operating system would. If the machine is
@@ -1006,6 +884,176 @@
     }
   };
 
+  // simulations/process-driver.ts
+  var BASE_WRITE_LATENCY_US = 1e3;
+  var MAX_INPUTS_BEFORE_TIMER = 32;
+  var ProcessDriver = class {
+    /** The total number of steps of all machines. */
+    steps = 0;
+    /** The source address of the message that is being handled, if any. */
+    currentSender;
+    deps;
+    scheduler;
+    constructor(deps) {
+      this.deps = deps;
+      this.scheduler = deps.scheduler;
+    }
+    /** Runs one step of a host's machine now, even if the process is paused. */
+    runStep(host, step) {
+      const { node } = host;
+      if (node !== void 0) this.completeStep(host, step(node, this.readClock(host)));
+    }
+    /** Passes a message to a host's machine. It is dropped if the process is not running. */
+    deliver(host, from, bytes, via) {
+      const { node } = host;
+      if (node === void 0) return;
+      if (!this.canReceive(host)) return host.addToBacklog({ kind: "message", from, bytes, via });
+      this.currentSender = from;
+      this.completeStep(host, node.receive(from, bytes, via, this.readClock(host)));
+      this.currentSender = void 0;
+    }
+    /** Passes an input to the host's current process at `time`, unless that has exited by then. */
+    scheduleInput(host, time, input) {
+      const { startCount } = host;
+      this.scheduler.schedule(time, () => {
+        if (host.isRunningSince(startCount)) this.handleInput(host, input);
+      });
+    }
+    /** Stops a process from handling inputs and timers. */
+    pauseUntil(host, time) {
+      host.pausedUntil = Math.max(host.pausedUntil, time);
+      this.scheduleResume(host, time);
+    }
+    /** Stops a process from sending and receiving, while its timer keeps firing. */
+    blockSocketsUntil(host, time) {
+      host.blockedUntil = Math.max(host.blockedUntil, time);
+      this.scheduleResume(host, host.blockedUntil);
+    }
+    /** Recomputes when a host's timer fires, after its clock has jumped or changed its rate. */
+    resetTimer(host) {
+      host.armedAt = NEVER;
+      this.updateTimer(host);
+    }
+    readClock(host) {
+      return host.clock.at(this.scheduler.now);
+    }
+    isPaused(host) {
+      return this.scheduler.now < host.pausedUntil;
+    }
+    canReceive(host) {
+      return this.scheduler.now >= Math.max(host.pausedUntil, host.blockedUntil);
+    }
+    handleInput(host, input) {
+      if (input.kind === "message") return this.deliver(host, input.from, input.bytes, input.via);
+      if (this.isPaused(host)) return host.addToBacklog(input);
+      this.runStep(
+        host,
+        (node, now) => input.kind === "stored" ? node.stored(input.ticket, input.ok, now) : node.closed(input.peer, input.why, now)
+      );
+    }
+    scheduleResume(host, time) {
+      const { startCount } = host;
+      this.scheduler.schedule(time, () => {
+        if (host.isRunningSince(startCount)) this.resume(host);
+      });
+    }
+    /**
+     * Handles the inputs that arrived during a pause in the order of a real process: messages first,
+     * then timers. Each step may pause the process again.
+     */
+    resume(host) {
+      while (host.node !== void 0 && this.canReceive(host)) {
+        const input = host.inputsSinceTimer < MAX_INPUTS_BEFORE_TIMER ? host.takeFromBacklog() : void 0;
+        if (input === void 0) {
+          host.inputsSinceTimer = 0;
+          this.fireTimer(host);
+          if (!host.hasBacklog) return;
+        } else {
+          host.inputsSinceTimer++;
+          this.handleInput(host, input);
+        }
+      }
+    }
+    /** Performs the effects of a step, charges its processing time, and updates the timer. */
+    completeStep(host, effects) {
+      const { trace } = this.deps;
+      const { now } = this.scheduler;
+      this.steps++;
+      trace.addNumber(now);
+      trace.addNumber(host.index);
+      for (const effect of effects) this.performEffect(host, effect);
+      this.deps.onStep(host);
+      if (host.timePerInput > 0) this.pauseUntil(host, now + host.timePerInput);
+      if (host.processor !== void 0) this.pauseUntil(host, host.processor.work(now));
+      this.updateTimer(host);
+    }
+    performEffect(host, effect) {
+      const { trace, network } = this.deps;
+      const sentAt = Math.max(this.scheduler.now, host.blockedUntil);
+      switch (effect.kind) {
+        case "send":
+          trace.addBytes(effect.bytes);
+          return network.sendDatagram(host, effect.to, effect.bytes, sentAt);
+        case "stream":
+          trace.addBytes(effect.bytes);
+          return network.sendFrame(host, effect.to, effect.bytes, sentAt, effect.hold);
+        case "persist":
+          trace.addText(effect.key);
+          return this.startWrite(host, effect);
+        case "event":
+          trace.addText(effect.event.kind);
+          return this.deps.onEvent(host, effect.event);
+        default:
+          return assertNever(effect);
+      }
+    }
+    /** Schedules the completion of a disk write. The writes of a host complete in order. */
+    startWrite(host, { ticket, key, bytes }) {
+      if (host.diskMode === "hangs") return;
+      const { startCount } = host;
+      const doneAt = this.scheduler.now + this.drawWriteLatency(host);
+      host.lastWriteDoneAt = Math.max(doneAt, host.lastWriteDoneAt);
+      this.scheduler.schedule(host.lastWriteDoneAt, () => {
+        if (!host.isRunningSince(startCount)) return;
+        const ok = host.diskMode === "works";
+        if (ok) host.write(key, bytes);
+        this.handleInput(host, { kind: "stored", ticket, ok });
+      });
+    }
+    drawWriteLatency({ maxExtraWriteLatency }) {
+      if (maxExtraWriteLatency <= 0) return BASE_WRITE_LATENCY_US;
+      return BASE_WRITE_LATENCY_US + toMicros(this.deps.diskRandom.between(0, maxExtraWriteLatency));
+    }
+    /** Makes the timer fire no later than the machine's next deadline. */
+    updateTimer(host) {
+      const { node } = host;
+      if (node === void 0) return;
+      host.dueAt = Math.max(this.scheduler.now, host.clock.when(node.wakeAt));
+      if (host.dueAt < host.armedAt) this.armTimer(host);
+    }
+    /** Tasks cannot be cancelled, so the task of a superseded timer runs and does nothing. */
+    armTimer(host) {
+      const { startCount } = host;
+      host.armedAt = host.dueAt;
+      this.scheduler.schedule(host.armedAt, () => {
+        const isCurrent = host.isRunningSince(startCount) && host.armedAt === this.scheduler.now;
+        if (isCurrent) this.fireTimer(host);
+      });
+    }
+    fireTimer(host) {
+      host.armedAt = NEVER;
+      const { node } = host;
+      if (node === void 0 || this.isPaused(host)) return;
+      if (this.scheduler.now + 1 < host.dueAt) {
+        if (host.dueAt !== NEVER) this.armTimer(host);
+        return;
+      }
+      const now = this.readClock(host);
+      if (node.wakeAt <= now) this.completeStep(host, node.wake(now));
+      else this.updateTimer(host);
+    }
+  };
+
   // simulations/processor.ts
   var Processor = class {
     stepTime;
@@ -1024,6 +1072,128 @@
       const done = Math.max(now, at(this.freeAt, core)) + this.stepTime;
       this.freeAt[core] = done;
       return done;
+    }
+  };
+
+  // simulations/heap.ts
+  var ARITY_BITS = 2;
+  var ARITY = 1 << ARITY_BITS;
+  var INITIAL_CAPACITY = 64;
+  var EventHeap = class {
+    size = 0;
+    pushCount = 0;
+    /** The time of each event, by heap index. */
+    times = new Float64Array(INITIAL_CAPACITY);
+    /** The insertion order of each event, by heap index. */
+    orders = new Float64Array(INITIAL_CAPACITY);
+    /** The index into `events`, by heap index. The entries from `size` on are the free slots. */
+    slots = Int32Array.from({ length: INITIAL_CAPACITY }, (_, slot) => slot);
+    /** By slot; bounded by the scheduled events. */
+    events = [];
+    /** The time of the earliest event; Infinity if there is none. */
+    get nextTime() {
+      return this.size === 0 ? Infinity : this.times[0] ?? 0;
+    }
+    push(time, event) {
+      assert(Number.isInteger(time), "event times are integers");
+      if (this.size === this.slots.length) this.grow();
+      const slot = this.slots[this.size] ?? 0;
+      this.events[slot] = event;
+      this.siftUp(this.size++, time, this.pushCount++, slot);
+    }
+    /** Removes and returns the earliest event. */
+    pop() {
+      const slot = this.slots[0] ?? 0;
+      const event = assertDefined(this.events[slot], "an event in the heap");
+      this.events[slot] = void 0;
+      const last = --this.size;
+      this.siftDown(this.times[last] ?? 0, this.orders[last] ?? 0, this.slots[last] ?? 0);
+      this.slots[last] = slot;
+      return event;
+    }
+    /** Inserts an entry at index `from`, or above it if its ancestors are later. */
+    siftUp(from, time, order, slot) {
+      const { times } = this;
+      let index = from;
+      while (index > 0) {
+        const parent = index - 1 >> ARITY_BITS;
+        if ((times[parent] ?? 0) <= time) break;
+        this.move(parent, index);
+        index = parent;
+      }
+      this.set(index, time, order, slot);
+    }
+    /** Inserts an entry at the root, or below it if its descendants are earlier. */
+    siftDown(time, order, slot) {
+      const { times, orders, size } = this;
+      let index = 0;
+      for (; ; ) {
+        const child = this.findEarliestChild(index);
+        if (child >= size) break;
+        const childTime = times[child] ?? 0;
+        if (time < childTime || time === childTime && order < (orders[child] ?? 0)) break;
+        this.move(child, index);
+        index = child;
+      }
+      this.set(index, time, order, slot);
+    }
+    /** Returns an index of at least `size` if the entry has no child. */
+    findEarliestChild(index) {
+      const { times, orders } = this;
+      let earliest = ARITY * index + 1;
+      const end = Math.min(earliest + ARITY, this.size);
+      for (let child = earliest + 1; child < end; child++) {
+        const time = times[child] ?? 0;
+        const earliestTime = times[earliest] ?? 0;
+        const winsTie = time === earliestTime && (orders[child] ?? 0) < (orders[earliest] ?? 0);
+        if (time < earliestTime || winsTie) earliest = child;
+      }
+      return earliest;
+    }
+    move(from, to) {
+      this.set(to, this.times[from] ?? 0, this.orders[from] ?? 0, this.slots[from] ?? 0);
+    }
+    set(index, time, order, slot) {
+      this.times[index] = time;
+      this.orders[index] = order;
+      this.slots[index] = slot;
+    }
+    grow() {
+      const oldCapacity = this.slots.length;
+      this.times = copyInto(this.times, new Float64Array(oldCapacity * 2));
+      this.orders = copyInto(this.orders, new Float64Array(oldCapacity * 2));
+      this.slots = copyInto(this.slots, new Int32Array(oldCapacity * 2));
+      for (let slot = oldCapacity; slot < this.slots.length; slot++) this.slots[slot] = slot;
+    }
+  };
+  function copyInto(from, into) {
+    into.set(from);
+    return into;
+  }
+
+  // simulations/scheduler.ts
+  var VirtualScheduler = class {
+    nowMicros = 0;
+    tasks = new EventHeap();
+    get now() {
+      return this.nowMicros;
+    }
+    schedule(time, task) {
+      this.tasks.push(time, task);
+    }
+    /** Whether a task is scheduled at or before `time`. */
+    hasTaskBy(time) {
+      return this.tasks.nextTime <= time;
+    }
+    /** Advances to the time of the earliest task, and runs it. */
+    runNextTask() {
+      this.nowMicros = this.tasks.nextTime;
+      const task = this.tasks.pop();
+      task();
+    }
+    /** Advances to `time`. The caller must have run all tasks up to that time. */
+    advanceTo(time) {
+      this.nowMicros = time;
     }
   };
 
@@ -1066,90 +1236,71 @@
   };
 
   // simulations/kernel.ts
-  var BASE_WRITE_LATENCY_US = 1e3;
-  var MAX_INPUTS_BEFORE_TIMER = 32;
-  var EVENT_KIND = {
-    /** A callback; the numbers are unused. */
-    callback: 0,
-    /**
-     * The indexes of the destination and source addresses. The host that owns the destination at
-     * delivery receives the message.
-     */
-    datagram: 1,
-    frame: 2,
-    /**
-     * This kind and those below: the host index and start count. The event is dropped if the host has
-     * restarted since.
-     */
-    closed: 3,
-    written: 4,
-    wake: 5,
-    resume: 6
-  };
   var DEFAULT_LOCATION = { dc: "dc1", rack: "rack1" };
+  var POLL_INTERVAL_MS = 50;
   var Kernel = class {
     /** The hosts in order of creation; bounded by the scenario. */
     hosts = [];
-    /** All emitted events, unless `onTold` was replaced; bounded by the length of the run. */
-    told = [];
+    /** All emitted events, unless `onEvent` was replaced; bounded by the length of the run. */
+    events = [];
     /** Called for every event that a machine emits. Replace it to avoid retaining the events. */
-    onTold = (entry) => void this.told.push(entry);
+    onEvent = (entry) => void this.events.push(entry);
     /** Called after every step of a host's machine. */
     onStep = () => void 0;
     /**
-     * Used by `flow`. Resolves once all async code of the machines is blocked; returns undefined if
-     * none is runnable.
+     * Set by runs whose machines have async code. Resolves once all of that code is blocked, or
+     * returns undefined if none is runnable.
      */
-    promises = () => void 0;
+    drainPromises = () => void 0;
     network;
-    /** The total number of steps of all machines. */
-    steps = 0;
-    /** The source address of the message that is being delivered, if any. */
-    deliveringFrom;
     random;
     options;
-    /** The hosts by name; bounded by the run. */
-    byName = /* @__PURE__ */ new Map();
-    heap = new EventHeap();
+    /** Bounded by the scenario. */
+    hostsByName = /* @__PURE__ */ new Map();
+    scheduler = new VirtualScheduler();
     trace = new RunTrace();
-    nowMicros = 0;
-    networkRandom;
-    diskRandom;
+    driver;
     constructor(options) {
       this.options = options;
       this.random = Random.from(options.seed);
-      this.networkRandom = this.random.fork("network");
-      this.diskRandom = this.random.fork("disks");
-      const links = new Links(
-        this.networkRandom,
-        { ...FAULT_FREE_LINK, ...options.link },
-        options.links
-      );
+      const defaultLink = { ...FAULT_FREE_LINK, ...options.link };
+      const links = new Links(this.random.fork("network"), defaultLink, options.links);
       this.network = new Network(links, {
-        deliver: (at2, via, to, from, bytes) => {
-          this.heap.push(
-            at2,
-            via === "stream" ? EVENT_KIND.frame : EVENT_KIND.datagram,
-            to,
-            from,
-            bytes
-          );
-        },
-        close: (at2, host, peer, why) => {
-          this.heap.push(at2, EVENT_KIND.closed, host.index, host.startCount, { peer, why });
-        }
+        deliver: (time, via, toIndex, from, bytes) => this.scheduler.schedule(time, () => {
+          const host = this.network.owner(toIndex);
+          if (host !== void 0) this.driver.deliver(host, from, bytes, via);
+        }),
+        close: (time, host, peer, why) => this.driver.scheduleInput(host, time, { kind: "closed", peer, why })
+      });
+      this.driver = new ProcessDriver({
+        scheduler: this.scheduler,
+        network: this.network,
+        trace: this.trace,
+        diskRandom: this.random.fork("disks"),
+        onEvent: (host, event) => this.handleEvent(host, event),
+        onStep: (host) => this.onStep(host)
       });
     }
+    /** The virtual time. Each host has its own clock, which may differ from it. */
     get now() {
-      return this.nowMicros / 1e3;
+      return this.scheduler.now / 1e3;
+    }
+    /** The total number of steps of all machines. */
+    get steps() {
+      return this.driver.steps;
     }
     /** The host whose message caused the current step; undefined for timers and commands. */
     get sender() {
-      return this.deliveringFrom === void 0 ? void 0 : this.network.at(this.deliveringFrom);
+      const { currentSender } = this.driver;
+      return currentSender === void 0 ? void 0 : this.network.at(currentSender);
     }
-    /** A hash of all events so far, as 16 hexadecimal digits. */
+    /** A hash of all steps so far, as 16 hexadecimal digits. */
     get traceHash() {
       return this.trace.hash;
+    }
+    /** The hosts whose processes are running. */
+    get live() {
+      return this.hosts.filter((host) => host.node !== void 0);
     }
     /** Adds a host without starting it. */
     add(name, location = {}) {
@@ -1158,40 +1309,50 @@
       const fullLocation = { ...DEFAULT_LOCATION, ...location };
       const host = new VirtualHost(name, index, fullLocation, hostId, addressForIndex(index));
       this.hosts.push(host);
-      this.byName.set(name, host);
+      this.hostsByName.set(name, host);
       this.network.attach(host);
       return host;
     }
     /** Returns the host with this name, which must exist. */
     host(name) {
-      return assertDefined(this.byName.get(name), `host ${name}`);
+      return assertDefined(this.hostsByName.get(name), `host ${name}`);
     }
-    /**
-     * Starts a host's process: creates its machine from the disk, and sends it the initial commands.
-     */
-    begin(host, commands) {
+    /** Creates a host's machine from its disk, and sends it the initial commands. */
+    startProcess(host, commands) {
       host.resetForStart();
       const random = this.random.fork(`${addressForIndex(host.index)} life ${host.startCount}`);
-      const node = this.options.birth(host, host.clock.at(this.nowMicros), random);
+      const node = this.options.createMachine(host, host.clock.at(this.scheduler.now), random);
       host.node = node;
-      for (const command of commands) this.tell(host, command);
+      for (const command of commands) this.sendCommand(host, command);
       return node;
+    }
+    /** Sends a command to a host's machine, and performs the effects. */
+    sendCommand(host, command) {
+      this.drive(host, (node, now) => node.command(command, now));
+    }
+    /** Runs one step of a host's machine now, even if the host is paused. */
+    drive(host, step) {
+      this.driver.runStep(host, step);
+    }
+    /** Delivers arbitrary bytes to a host, such as a malformed message or a late duplicate. */
+    inject(to, from, bytes, via = "datagram") {
+      const host = this.network.at(to);
+      if (host !== void 0) this.driver.deliver(host, from, bytes, via);
     }
     /** Kills a host's process immediately. The disk is retained. */
     crash(host) {
       if (host.node !== void 0) host.diedAt = this.now;
       host.stopProcess();
-      this.network.closeConnections(host, this.nowMicros);
+      this.network.closeConnections(host, this.scheduler.now);
     }
+    /** Closes the connection between two hosts at both ends. */
     breakConnection(one, other) {
-      this.network.breakConnection(one, other, this.nowMicros);
+      this.network.breakConnection(one, other, this.scheduler.now);
     }
     /** Wipes a host's disk, and with it the identity, so that the host restarts as a new node. */
     loseDisk(host) {
-      host.changeDisk(
-        this.drawHostId(`${addressForIndex(host.index)} after life ${host.startCount}`),
-        /* @__PURE__ */ new Map()
-      );
+      const hostId = this.drawHostId(`${addressForIndex(host.index)} after life ${host.startCount}`);
+      host.changeDisk(hostId, /* @__PURE__ */ new Map());
     }
     /** Changes a host's address. Messages to the old address are lost from now on. */
     move(host, address) {
@@ -1200,21 +1361,20 @@
       this.network.attach(host);
     }
     /** Pauses a host's process, as SIGSTOP does. */
-    stall(host, span) {
-      this.pauseUntil(host, this.nowMicros + toMicros(span));
+    stall(host, duration) {
+      this.driver.pauseUntil(host, this.timeAfter(duration));
     }
     /** Blocks a host's sockets in both directions, while its timers keep firing. */
-    blockSockets(host, span) {
-      host.blockedUntil = Math.max(host.blockedUntil, this.nowMicros + toMicros(span));
-      this.heap.push(host.blockedUntil, EVENT_KIND.resume, host.index, host.startCount, void 0);
+    blockSockets(host, duration) {
+      this.driver.blockSocketsUntil(host, this.timeAfter(duration));
     }
     /** Sets the processing time of each input; 0 restores full speed. */
     setInputTime(host, perInput) {
       host.timePerInput = toMicros(perInput);
     }
-    /** Makes hosts share `cores` cores. Each step of a machine occupies one for `step`. */
-    shareCores(hosts, cores, step) {
-      const processor = new Processor(cores, toMicros(step));
+    /** Makes hosts share `cores` cores. Each step of a machine occupies one for `stepTime`. */
+    shareCores(hosts, cores, stepTime) {
+      const processor = new Processor(cores, toMicros(stepTime));
       for (const host of hosts) host.processor = processor;
       return processor;
     }
@@ -1224,235 +1384,79 @@
      */
     jumpClock(host, by) {
       if (by < 0) host.wallClockOffset += by;
-      else host.clock.jump(this.nowMicros, by);
-      this.rearm(host);
+      else host.clock.jump(this.scheduler.now, by);
+      this.driver.resetTimer(host);
     }
-    /** @param rate clock seconds per second of world time */
+    /** @param rate clock seconds per second of virtual time */
     setClockRate(host, rate) {
-      host.clock.setRate(this.nowMicros, rate);
-      this.rearm(host);
+      host.clock.setRate(this.scheduler.now, rate);
+      this.driver.resetTimer(host);
     }
-    /** Calls `callback` after `span` of world time. */
-    after(span, callback) {
-      this.heap.push(
-        this.nowMicros + Math.max(0, toMicros(span)),
-        EVENT_KIND.callback,
-        0,
-        0,
-        callback
-      );
-    }
-    /** Sends a command to a host's machine, and applies the effects. */
-    tell(host, command) {
-      this.drive(host, (node, now) => node.command(command, now));
-    }
-    /** Runs one step of a host's machine now, even if the host is paused. */
-    drive(host, step) {
-      const { node } = host;
-      if (node !== void 0) this.applyEffects(host, step(node, host.clock.at(this.nowMicros)));
-    }
-    /** Delivers arbitrary bytes to a host, such as a malformed message or a late duplicate. */
-    inject(to, from, bytes, via = "datagram") {
-      const host = this.network.at(to);
-      if (host !== void 0) this.deliver(host, from, bytes, via);
+    /** Calls `callback` after `delay` of virtual time. */
+    after(delay, callback) {
+      this.scheduler.schedule(this.timeAfter(Math.max(0, delay)), callback);
     }
     /**
-     * Advances virtual time by `span`.
+     * Advances virtual time by `duration`.
      *
-     * @param maxEvents stop early after this many events
-     * @returns whether the whole span has elapsed
+     * @param maxTasks stop early after this many scheduled tasks
+     * @returns whether the whole duration has elapsed
      */
-    run(span, maxEvents = Infinity) {
-      const until = this.nowMicros + toMicros(span);
-      const { heap } = this;
-      for (let eventCount = 0; heap.next <= until; eventCount++) {
-        if (eventCount >= maxEvents) return false;
-        heap.pop();
-        this.nowMicros = heap.time;
-        this.dispatch(heap.kind, heap.a, heap.b, heap.payload);
+    run(duration, maxTasks = Infinity) {
+      const { scheduler } = this;
+      const end = this.timeAfter(duration);
+      for (let taskCount = 0; scheduler.hasTaskBy(end); taskCount++) {
+        if (taskCount >= maxTasks) return false;
+        scheduler.runNextTask();
       }
-      this.nowMicros = until;
+      scheduler.advanceTo(end);
       return true;
     }
     /**
-     * Advances time until a condition holds.
-     * @returns the elapsed time; undefined if it exceeded `limit`
+     * Advances virtual time until a condition holds.
+     * @returns the elapsed time; undefined on timeout
      */
-    until(condition, limit, step = 50) {
-      const from = this.now;
+    until(condition, timeout, interval = POLL_INTERVAL_MS) {
+      const start = this.now;
       while (!condition()) {
-        if (this.now - from >= limit) return void 0;
-        this.run(step);
+        if (this.now - start >= timeout) return void 0;
+        this.run(interval);
       }
-      return this.now - from;
+      return this.now - start;
     }
-    /**
-     * Like `run`, for machines with async code: time advances only once all of that code is blocked.
-     */
-    async flow(span) {
-      const until = this.nowMicros + toMicros(span);
-      const { heap } = this;
-      await this.promises();
-      while (heap.next <= until) {
-        heap.pop();
-        this.nowMicros = heap.time;
-        this.dispatch(heap.kind, heap.a, heap.b, heap.payload);
-        const pending = this.promises();
+    /** Like `run`, for machines with async code: time advances only while that code is blocked. */
+    async runAsync(duration) {
+      const { scheduler } = this;
+      const end = this.timeAfter(duration);
+      await this.drainPromises();
+      while (scheduler.hasTaskBy(end)) {
+        scheduler.runNextTask();
+        const pending = this.drainPromises();
         if (pending !== void 0) await pending;
       }
-      this.nowMicros = until;
+      scheduler.advanceTo(end);
     }
     /** Like `until`, for machines with async code. */
-    async flowUntil(condition, limit, step = 50) {
-      const from = this.now;
+    async runAsyncUntil(condition, timeout, interval = POLL_INTERVAL_MS) {
+      const start = this.now;
       while (!condition()) {
-        if (this.now - from >= limit) return void 0;
-        await this.flow(step);
+        if (this.now - start >= timeout) return void 0;
+        await this.runAsync(interval);
       }
-      return this.now - from;
+      return this.now - start;
     }
-    /** The hosts whose processes are running. */
-    get live() {
-      return this.hosts.filter((host) => host.node !== void 0);
+    timeAfter(duration) {
+      return this.scheduler.now + toMicros(duration);
     }
-    drawHostId(purpose) {
-      const ids = this.random.fork(purpose);
-      return hostIdFromWords(ids.bits(), ids.bits(), ids.bits(), ids.bits());
+    handleEvent(host, event) {
+      this.onEvent({ at: this.now, by: host.name, event });
+      if (host.exitsOnStop && this.options.isExitEvent?.(event) === true) this.crash(host);
     }
-    dispatch(kind, a, b, payload) {
-      if (payload instanceof Uint8Array) {
-        const host2 = this.network.owner(a);
-        const via = kind === EVENT_KIND.frame ? "stream" : "datagram";
-        if (host2 !== void 0) this.deliver(host2, this.network.addressOf(b), payload, via);
-        return;
-      }
-      if (typeof payload === "function") return payload();
-      const host = at(this.hosts, a);
-      if (host.startCount !== b || host.node === void 0) return;
-      if (kind === EVENT_KIND.wake)
-        return this.nowMicros === host.armedAt ? this.wake(host) : void 0;
-      if (kind === EVENT_KIND.resume) return this.resume(host);
-      if (payload !== void 0)
-        this.handleInput(
-          host,
-          "peer" in payload ? toClosedInput(payload) : this.completeWrite(host, payload)
-        );
-    }
-    deliver(host, from, bytes, via) {
-      const { node } = host;
-      if (node === void 0) return;
-      const pausedUntil = Math.max(host.pausedUntil, host.blockedUntil);
-      if (this.nowMicros < pausedUntil) return host.addToBacklog({ kind: "arrive", from, bytes, via });
-      this.deliveringFrom = from;
-      this.applyEffects(host, node.receive(from, bytes, via, host.clock.at(this.nowMicros)));
-      this.deliveringFrom = void 0;
-    }
-    handleInput(host, input) {
-      if (input.kind === "arrive") return this.deliver(host, input.from, input.bytes, input.via);
-      if (this.nowMicros < host.pausedUntil) return host.addToBacklog(input);
-      const { node } = host;
-      const now = host.clock.at(this.nowMicros);
-      if (node === void 0) return;
-      if (input.kind === "stored") this.applyEffects(host, node.stored(input.ticket, input.ok, now));
-      else this.applyEffects(host, node.closed(input.peer, input.why, now));
-    }
-    completeWrite(host, { ticket, key, bytes }) {
-      const ok = host.diskMode === "works";
-      if (ok) host.write(key, bytes);
-      return { kind: "stored", ticket, ok };
-    }
-    wake(host) {
-      host.armedAt = NEVER;
-      const { node } = host;
-      if (node === void 0 || this.nowMicros < host.pausedUntil) return;
-      if (this.nowMicros + 1 < host.dueAt) return this.armAt(host, host.dueAt);
-      const now = host.clock.at(this.nowMicros);
-      if (node.wakeAt <= now) this.applyEffects(host, node.wake(now));
-      else this.arm(host);
-    }
-    pauseUntil(host, until) {
-      host.pausedUntil = Math.max(host.pausedUntil, until);
-      this.heap.push(until, EVENT_KIND.resume, host.index, host.startCount, void 0);
-    }
-    /**
-     * Handles the inputs that arrived during a pause in the order of a real process: messages first,
-     * then timers.
-     */
-    resume(host) {
-      while (this.nowMicros >= Math.max(host.pausedUntil, host.blockedUntil)) {
-        if (host.node === void 0) return;
-        const input = host.inputsSinceTimer < MAX_INPUTS_BEFORE_TIMER ? host.takeFromBacklog() : void 0;
-        if (input === void 0) {
-          host.inputsSinceTimer = 0;
-          this.wake(host);
-          if (!host.hasBacklog) return;
-        } else {
-          host.inputsSinceTimer++;
-          this.handleInput(host, input);
-        }
-      }
-    }
-    applyEffects(host, effects) {
-      const { trace } = this;
-      this.steps++;
-      trace.addNumber(this.nowMicros);
-      trace.addNumber(host.index);
-      for (const effect of effects) this.applyEffect(host, effect);
-      this.onStep(host);
-      if (host.timePerInput > 0) this.pauseUntil(host, this.nowMicros + host.timePerInput);
-      if (host.processor !== void 0) this.pauseUntil(host, host.processor.work(this.nowMicros));
-      this.arm(host);
-    }
-    applyEffect(host, effect) {
-      const { trace } = this;
-      const sentAt = Math.max(this.nowMicros, host.blockedUntil);
-      switch (effect.kind) {
-        case "send":
-          trace.addBytes(effect.bytes);
-          return this.network.sendDatagram(host, effect.to, effect.bytes, sentAt);
-        case "stream":
-          trace.addBytes(effect.bytes);
-          return this.network.sendFrame(host, effect.to, effect.bytes, sentAt, effect.hold);
-        case "persist":
-          trace.addText(effect.key);
-          return this.scheduleWrite(host, effect);
-        case "event":
-          trace.addText(effect.event.kind);
-          this.onTold({ at: this.now, by: host.name, event: effect.event });
-          if (host.exitsOnStop && this.options.ends?.(effect.event) === true) this.crash(host);
-          return;
-        default:
-          return assertNever(effect);
-      }
-    }
-    rearm(host) {
-      host.armedAt = NEVER;
-      this.arm(host);
-    }
-    arm(host) {
-      const { node } = host;
-      if (node === void 0) return;
-      host.dueAt = Math.max(this.nowMicros, host.clock.when(node.wakeAt));
-      this.armAt(host, host.dueAt);
-    }
-    armAt(host, when) {
-      if (when >= host.armedAt) return;
-      host.armedAt = when;
-      this.heap.push(when, EVENT_KIND.wake, host.index, host.startCount, void 0);
-    }
-    scheduleWrite(host, write) {
-      if (host.diskMode === "hangs") return;
-      const extraLatency = host.maxExtraWriteLatency > 0 ? toMicros(this.diskRandom.between(0, host.maxExtraWriteLatency)) : 0;
-      host.lastWriteDoneAt = Math.max(
-        this.nowMicros + BASE_WRITE_LATENCY_US + extraLatency,
-        host.lastWriteDoneAt
-      );
-      this.heap.push(host.lastWriteDoneAt, EVENT_KIND.written, host.index, host.startCount, write);
+    drawHostId(label) {
+      const random = this.random.fork(label);
+      return hostIdFromWords(random.bits(), random.bits(), random.bits(), random.bits());
     }
   };
-  function toClosedInput({ peer, why }) {
-    return { kind: "closed", peer, why };
-  }
   function addressForIndex(index) {
     return `10.${index >> 16}.${index >> 8 & 255}.${index & 255}:7946`;
   }
@@ -1823,8 +1827,10 @@
         const parsed = parseValue(setting, input[name]);
         const conflicts = validName !== void 0 && JSON.stringify(parsed.value) !== JSON.stringify(values[key]);
         const problem = parsed.problem ?? (conflicts ? formatAliasConflict(validName ?? key) : void 0);
-        if (problem === void 0) [values[key], validName] = [parsed.value, name];
-        else problems.push({ setting: name, says: `${name}: ${problem}` });
+        if (problem === void 0) {
+          values[key] = parsed.value;
+          validName = name;
+        } else problems.push({ setting: name, says: `${name}: ${problem}` });
       }
     }
     return { values, problems };
@@ -2079,7 +2085,7 @@
     const kernel = new Kernel({
       seed,
       link: { loss },
-      birth: ({ name, address, dc, rack }, now, random) => {
+      createMachine: ({ name, address, dc, rack }, now, random) => {
         const node = { name, address, dc, rack, seeds: [], members: [], random, settings, now };
         return new CustomProtocolNode(
           name,
@@ -2090,13 +2096,17 @@
     });
     for (let i = 1; i <= nodes; i++) kernel.add(`n${i}`);
     for (const host of kernel.hosts) {
-      kernel.begin(host, []);
+      kernel.startProcess(host, []);
       kernel.drive(host, () => []);
     }
     return kernel;
   }
   function startRumor(kernel) {
-    kernel.tell(at(kernel.hosts, 0), { kind: "publish", key: "rumor", value: new Uint8Array() });
+    kernel.sendCommand(at(kernel.hosts, 0), {
+      kind: "publish",
+      key: "rumor",
+      value: new Uint8Array()
+    });
   }
 
   // book/interactive/controls.ts
@@ -2194,7 +2204,7 @@
     picture = drawing(SIZE, SIZE, LABEL);
     words = said();
     lines = shape("g", {});
-    /** One a node. */
+    /** One per node. */
     dots;
     fanOut;
     loss;
@@ -2228,7 +2238,7 @@
         row(
           button("Start an infection", () => this.start()),
           button("Kill a third", () => this.kill()),
-          button("Begin anew", () => this.reset())
+          button("Reset", () => this.reset())
         ),
         row(this.fanOut.element, this.loss.element, ways)
       );
@@ -2243,7 +2253,7 @@
         rounds: 0,
         seed: this.seed++
       });
-      kernel.onTold = ({ by }) => void this.informed.add(by);
+      kernel.onEvent = ({ by }) => void this.informed.add(by);
       kernel.network.onSent = (sent) => this.sent(sent);
       return kernel;
     }
@@ -2252,7 +2262,7 @@
       this.kernel = this.fresh();
       this.informed.clear();
       this.paint();
-      this.words.say("Nobody knows anything yet.");
+      this.words.say("No node has the rumor yet.");
     }
     start() {
       if (this.running !== void 0) return;
@@ -2295,11 +2305,12 @@
         this.dots[i]?.setAttribute("class", `node ${state}`);
       });
     }
-    /** A line for each message while it matters: red ones carry the rumor. */
+    /** Draws a line for each recent message. Red lines carry the rumor. */
     sent({ from, to, bytes }) {
       const target = this.kernel.network.at(to);
       if (still.matches || target === void 0 || this.running === void 0) return;
-      const [start, end] = [place(from.index), place(target.index)];
+      const start = place(from.index);
+      const end = place(target.index);
       const rumor = bytes.includes(NEWLINE);
       const line = shape("line", {
         x1: start.cx,

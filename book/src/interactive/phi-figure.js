@@ -281,8 +281,10 @@
         const parsed = parseValue(setting, input[name]);
         const conflicts = validName !== void 0 && JSON.stringify(parsed.value) !== JSON.stringify(values[key]);
         const problem = parsed.problem ?? (conflicts ? formatAliasConflict(validName ?? key) : void 0);
-        if (problem === void 0) [values[key], validName] = [parsed.value, name];
-        else problems.push({ setting: name, says: `${name}: ${problem}` });
+        if (problem === void 0) {
+          values[key] = parsed.value;
+          validName = name;
+        } else problems.push({ setting: name, says: `${name}: ${problem}` });
       }
     }
     return { values, problems };
@@ -554,7 +556,8 @@ ${formatTextTable(rows)}${end}`;
     return whole + (rest - 1);
   }
   function renderGrid(figure, scales, top) {
-    const [bottom, right] = [HEIGHT - MARGIN_BOTTOM, WIDTH - MARGIN_RIGHT];
+    const bottom = HEIGHT - MARGIN_BOTTOM;
+    const right = WIDTH - MARGIN_RIGHT;
     const horizontalGrid = figure.y.ticks.flatMap((tick) => [
       renderLine(MARGIN_LEFT, scales.y(tick), right, scales.y(tick), "grid"),
       svgText(MARGIN_LEFT - 6, scales.y(tick) + 5, String(tick), { "text-anchor": "end" })
@@ -609,7 +612,8 @@ ${formatTextTable(rows)}${end}`;
     return pattern === "" ? {} : { "stroke-dasharray": pattern };
   }
   function renderLegendEntry({ name, as }, index) {
-    const [x2, y2] = [MARGIN_LEFT + index % 2 * 195, 15 + LEGEND_ROW_HEIGHT * Math.floor(index / 2)];
+    const x2 = MARGIN_LEFT + index % 2 * 195;
+    const y2 = 15 + LEGEND_ROW_HEIGHT * Math.floor(index / 2);
     const symbol = as === "dots" ? svgElement("circle", { cx: x2 + 11, cy: y2 - 4, r: 3, class: `f${index}` }) : svgElement("path", {
       d: `M${x2} ${y2 - 4}H${x2 + 22}`,
       class: `line s${index}`,
@@ -701,7 +705,9 @@ ${formatTextTable(rows)}${end}`;
     const detector = new PhiAccrual(settings, HEARTBEAT_INTERVAL_MS, 0);
     const waiting = drawArrivalTimes(stream);
     const points = [];
-    let [falseAlarms, detection, above] = [0, Infinity, false];
+    let falseAlarms = 0;
+    let detection = Infinity;
+    let above = false;
     for (let now = 0; now <= END; now += SAMPLE_INTERVAL_MS) {
       while ((waiting[0] ?? Infinity) <= now) detector.recordHeartbeat(waiting.shift() ?? now);
       const phi = detector.phi(now);
