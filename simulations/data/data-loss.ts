@@ -1,5 +1,5 @@
 /**
- * Decides which acknowledged writes an operator has given up by accepting data loss: those that no
+ * Decides which acknowledged writes are lost when an operator accepts data loss: those that no
  * surviving replica holds. All others must still be read.
  */
 import { assertDefined } from '../../src/base/assert.js'
@@ -16,7 +16,7 @@ import type { IsLost } from './operation-history.js'
 import type { ReplicaStates } from './overlap.js'
 
 /**
- * Returns the nodes whose rows a new record gives up.
+ * Returns the nodes that a new record removes with data loss.
  * @param mayBeUnaware whether a node was removed with data loss, and has not confirmed an epoch
  */
 export function findAbandonedReplicas(
@@ -46,7 +46,7 @@ export function findAbandonedReplicas(
 
 /**
  * Returns the nodes that a finished rollback did not wait for, because they are being removed with
- * data loss, each with the epoch that it lacks. No row is given up by that.
+ * data loss, each with the epoch that it lacks. That loses no row.
  */
 export function findReplicasSkippedByRollback(
   parent: RingRecord,

@@ -52,13 +52,13 @@ function drawLostReplica(random: Random): Script {
   const start: RingStep = { at: 1000, action: { kind: 'start', nodes: joiners } }
   const leave = ask(1000, { kind: 'decommission', node: 'n4', force: true })
   const crashAt = random.between(1500, 4000)
-  const giveUpAt = crashAt + DETECTION_MS
+  const removalAt = crashAt + DETECTION_MS
   const loseData = random.int(3) === 0
-  const giveUp = random.pick<RingStep>([
-    ask(giveUpAt, { kind: 'remove', node: 'n2', loseData }),
-    { at: giveUpAt, action: { kind: 'replace', node: 'n2', by: 'n9' } },
+  const removal = random.pick<RingStep>([
+    ask(removalAt, { kind: 'remove', node: 'n2', loseData }),
+    { at: removalAt, action: { kind: 'replace', node: 'n2', by: 'n9' } },
   ])
-  const cancel = ask(giveUpAt + random.between(0, 1500), { kind: 'cancel' })
+  const cancel = ask(removalAt + random.between(0, 1500), { kind: 'cancel' })
   return {
     initialSize,
     nodes: listNodes(Array<string>(9).fill('dc1'), initialSize),
@@ -66,7 +66,7 @@ function drawLostReplica(random: Random): Script {
     steps: [
       random.pick([start, start, start, leave]),
       crash(crashAt, 'n2'),
-      giveUp,
+      removal,
       ...(random.int(4) === 0 ? [cancel] : []),
     ],
   }

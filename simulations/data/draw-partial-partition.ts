@@ -7,7 +7,7 @@ import type { RingScenario, RingStep } from './ring-scenario.js'
 
 const PARTIAL_PARTITION_ONE_IN = 8
 
-/** Cuts one founder off from some others until the faults end. At least one founder reaches all. */
+/** Cuts one initial member off from some others until the faults end. At least one initial member reaches all. */
 export function withPartialPartition(scenario: RingScenario, random: Random): RingScenario {
   const { initialSize, nodes, faultPhase } = scenario
   if (initialSize < 3 || random.int(PARTIAL_PARTITION_ONE_IN) !== 0) return scenario

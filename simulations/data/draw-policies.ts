@@ -19,7 +19,7 @@ const POLICY_DEADLINE: Millis = 20 * MINUTE
 const SEEDS_PER_SCENARIO = 12
 
 const INITIAL_MEMBERS = ['n1', 'n2', 'n3', 'n4', 'n5']
-/** The only founder that may stay dead, so that every range keeps a quorum of its replicas. */
+/** The only initial member that may stay dead, so that every range keeps a quorum of its replicas. */
 const VICTIM = 'n5'
 
 type DrawSteps = (random: Random) => RingStep[]

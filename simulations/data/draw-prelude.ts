@@ -20,7 +20,7 @@ export function withPrelude(scenario: RingScenario, random: Random): RingScenari
   return { ...scenario, prelude: drawPrelude(random, initialMembers) }
 }
 
-/** @param staysDown a founder that is stopped first, and is not restarted after the shutdown */
+/** @param staysDown an initial member that is stopped first, and is not restarted after the shutdown */
 export function drawPrelude(
   random: Random,
   initialMembers: readonly string[],

@@ -56,7 +56,7 @@ export class FencingOrderCheck {
     return `a write of ${key} with token ${writeToken} shows after token ${later.token} was answered`
   }
 
-  /** Forgets the results for a key, because an operator has given up one of its versions. */
+  /** Forgets the results for a key, because an operator has accepted the loss of a version. */
   acceptDataLoss(key: string): void {
     this.results.delete(key)
   }

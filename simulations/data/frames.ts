@@ -4,7 +4,7 @@
 import { Reader, Writer } from '../../src/base/bytes.js'
 import type { Entry } from '../../src/base/storage.js'
 import { range as rangeCodec } from '../../src/cluster/record/fields.js'
-import type { ExchangeRequest, ExchangeResponse } from './store-process.js'
+import type { ExchangeRequest, ExchangeResponse } from './store-protocol.js'
 
 /** The first byte of a data-plane message. No gossip or consensus message starts with it. */
 const DATA_FRAME_MAGIC = 0x44

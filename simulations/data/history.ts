@@ -216,7 +216,7 @@ export class ClientHistory {
     return this.lowerBounds.keys()
   }
 
-  /** Forgets the versions that an operator has given up. Older ones must still be read. */
+  /** Forgets the versions whose loss an operator has accepted. Older ones must still be read. */
   acceptDataLoss(isLost: IsLost): void {
     this.losses++
     for (const [key, byScope] of this.lowerBounds) {

@@ -41,9 +41,9 @@ export class MissedWriteChecks {
     this.written.push(write)
   }
 
-  /** Forgets the writes that an operator has given up. */
-  acceptDataLoss(isGivenUp: IsLost): void {
-    this.written = this.written.filter(({ key, version }) => !isGivenUp(key, version))
+  /** Forgets the writes whose loss an operator has accepted. */
+  acceptDataLoss(isLost: IsLost): void {
+    this.written = this.written.filter(({ key, version }) => !isLost(key, version))
   }
 
   /** Describes the acknowledged rows that are still corrupt at one of their replicas. */

@@ -101,7 +101,7 @@ export class OperationHistory {
   }
 
   /**
-   * Withdraws the guarantees of the operations whose version an operator has given up, and of the
+   * Withdraws the guarantees of the operations whose version was lost with consent, and of the
    * reads in flight. Such a write may still take effect, and such a read says nothing.
    */
   acceptDataLoss(isLost: IsLost): void {

@@ -14,29 +14,26 @@
  */
 import type { Millis } from '../../src/base/machine.js'
 import { restoreRing, ringKeys, type RestoredRing } from '../../src/cluster/durable-ring.js'
-import { getTokenRing } from '../../src/cluster/plan/layout.js'
-import {
-  getAffectedReplicas,
-  getMovePlacements,
-  computeMoveTransfers,
-} from '../../src/cluster/plan/affected-ranges.js'
+import { getAffectedReplicas } from '../../src/cluster/plan/affected-ranges.js'
 import { findMoveParts, getLastStreamId, listMoveParts } from '../../src/cluster/record/batch.js'
 import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
-import {
-  getKeyspaceLabel,
-  getRingVoters,
-  type Move,
-  type RingRecord,
-} from '../../src/cluster/record/record.js'
-import { Placement } from '../../src/ring/placement.js'
-import { diffPlacements } from '../../src/ring/transfer.js'
-import type { Token } from '../../src/ring/token.js'
+import { getRingVoters, type Move, type RingRecord } from '../../src/cluster/record/record.js'
 import type { Exemptions } from '../checks/exemptions.js'
 import { majority } from '../checks/quorums.js'
 import type { VirtualHost } from '../host.js'
 import { listMovedRanges } from './moved-ranges.js'
 import { RequestedChangeCheck } from './requested-changes.js'
 import type { RingCheckName } from './ring-counts.js'
+import { findSuccessorViolations } from './successor-checks.js'
+
+/** After this time all nodes know that a node is dead. */
+const FAILURE_DETECTION_MS: Millis = 15_000
+
+const END_COUNT_BY_STAGE = {
+  prepare: 'aborts from prepare',
+  'read-new': 'movements done',
+  back: 'aborts from read-new',
+} as const
 
 interface ChainObserver {
   readonly exemptions: Exemptions
@@ -54,7 +51,7 @@ interface ChainObserver {
 
 export class RecordChainChecks {
   private readonly hosts: () => readonly VirtualHost[]
-  private readonly listener: ChainObserver
+  private readonly observer: ChainObserver
   /** All agreed records, oldest first; bounded by the run. */
   readonly records: RingRecord[] = []
   readonly agreed: EncodedRecord[] = [] // bounded by the run
@@ -78,9 +75,9 @@ export class RecordChainChecks {
   /** When the last record was agreed on. */
   private changedAt: Millis = 0
 
-  constructor(hosts: () => readonly VirtualHost[], listener: ChainObserver) {
+  constructor(hosts: () => readonly VirtualHost[], observer: ChainObserver) {
     this.hosts = hosts
-    this.listener = listener
+    this.observer = observer
   }
 
   /** Registers a record that was written to all disks directly, without consensus. */
@@ -121,7 +118,7 @@ export class RecordChainChecks {
 
   // ANCHOR: look
   afterStep(host: VirtualHost): void {
-    this.lastStepAt.set(host.hostId, this.listener.now())
+    this.lastStepAt.set(host.hostId, this.observer.now())
     this.trackAcceptedValue(host)
     const encoded = host.node?.record
     const before = this.last.get(host)
@@ -155,7 +152,7 @@ export class RecordChainChecks {
     this.requestCheck.recordRequests(node?.ringView().pendingRequests ?? [])
     const value = restoreRingKeys(disk, 'vote')?.vote.accepted?.value
     if (value === undefined || this.accepted.has(String(value))) return
-    this.accepted.set(String(value), this.listener.now())
+    this.accepted.set(String(value), this.observer.now())
   }
 
   private checkNewRecord(host: VirtualHost, encoded: EncodedRecord): void {
@@ -170,8 +167,21 @@ export class RecordChainChecks {
     this.agreed.push(encoded)
     this.records.push(record)
     if (parent === undefined) return
-    for (const what of this.listener.onRecordCommitted(encoded, parent))
-      this.listener.reportViolation('giving up', host, what)
+    this.checkAgreedRecord(host, parent, encoded)
+    this.countMovements(parent.record, record)
+    this.accepted.clear()
+    this.changedAt = this.observer.now()
+  }
+
+  /** Checks a record that extends the current chain. */
+  private checkAgreedRecord(
+    host: VirtualHost,
+    parent: EncodedRecord,
+    encoded: EncodedRecord,
+  ): void {
+    const { record } = encoded
+    for (const what of this.observer.onRecordCommitted(encoded, parent))
+      this.observer.reportViolation('giving up', host, what)
     if (parent.digest !== record.parent)
       this.report(host, `epoch ${record.epoch} has another parent`)
     for (const what of findSuccessorViolations(parent.record, record)) this.report(host, what)
@@ -179,29 +189,30 @@ export class RecordChainChecks {
     const acceptors = voters.filter((hostId) => this.hasAccepted(hostId, encoded))
     if (acceptors.length < majority(voters.length))
       this.report(host, `epoch ${record.epoch} has ${acceptors.length} of ${voters.length} voters`)
-    for (const what of [
-      ...this.requestCheck.findViolations(record, {
-        parent: parent.record,
-        hosts: this.hosts(),
-        unchangedFor: this.listener.now() - this.changedAt,
-        getDowntime: (hostId) => this.listener.now() - (this.lastStepAt.get(hostId) ?? 0),
-      }),
-      ...this.findPrematureReads(parent, record),
-    ])
-      this.report(host, what)
+    const now = this.observer.now()
+    const unrequested = this.requestCheck.findViolations(record, {
+      parent: parent.record,
+      hosts: this.hosts(),
+      unchangedFor: now - this.changedAt,
+      getDowntime: (hostId) => now - (this.lastStepAt.get(hostId) ?? 0),
+    })
+    for (const what of unrequested) this.report(host, what)
+    for (const what of this.findPrematureReads(parent, record)) this.report(host, what)
     for (const what of this.findMovementsToDeadNodes(encoded))
-      this.listener.reportViolation('liveness', host, what)
-    this.accepted.clear()
-    this.changedAt = this.listener.now()
+      this.observer.reportViolation('liveness', host, what)
+  }
+
+  /** Counts the movements that a record starts, advances or ends. */
+  private countMovements(parent: RingRecord, record: RingRecord): void {
     for (const move of record.moves)
-      if (move.since === record.epoch) this.listener.count(`${move.kind} ${move.stage}`)
-    for (const { id, stage, whole } of listMoveParts(parent.record)) {
+      if (move.since === record.epoch) this.observer.count(`${move.kind} ${move.stage}`)
+    for (const { id, stage, whole } of listMoveParts(parent)) {
       if (findMoveParts(record, id).length > 0) continue
-      this.listener.count(END_COUNT_BY_STAGE[stage])
+      this.observer.count(END_COUNT_BY_STAGE[stage])
       if (whole.batch === undefined) continue
-      if (stage === 'read-new') this.listener.count('nodes moved in batches')
+      if (stage === 'read-new') this.observer.count('nodes moved in batches')
       else if (findMoveParts(record, whole.id).length > 0)
-        this.listener.count(`withdrawals in ${stage}`)
+        this.observer.count(`withdrawals in ${stage}`)
     }
   }
 
@@ -214,7 +225,7 @@ export class RecordChainChecks {
     this.extendChain(host, this.agreed, encoded)
     this.records.push(record)
     this.accepted.clear()
-    this.listener.onRecovery(record)
+    this.observer.onRecovery(record)
   }
 
   /** Adds a record that the voters of the current chain have not chosen. */
@@ -248,7 +259,7 @@ export class RecordChainChecks {
    * A later death is no violation, because from then on Paxos may be forced to choose this record.
    */
   private findMovementsToDeadNodes({ record, bytes }: EncodedRecord): string[] {
-    const acceptedAt = this.accepted.get(String(bytes)) ?? this.listener.now()
+    const acceptedAt = this.accepted.get(String(bytes)) ?? this.observer.now()
     const isDead = (hostId: string): boolean =>
       acceptedAt - (this.lastStepAt.get(hostId) ?? 0) > FAILURE_DETECTION_MS
     const started = record.moves.filter(
@@ -294,12 +305,12 @@ export class RecordChainChecks {
   private exemptLostDisk(hostId: string, epoch: number): boolean {
     return (
       (this.lostDisks.get(hostId) ?? 0) >= epoch &&
-      this.listener.exemptions.allow('the disk that held the evidence of a vote was lost')
+      this.observer.exemptions.allow('the disk that held the evidence of a vote was lost')
     )
   }
 
   private report(host: VirtualHost, what: string): void {
-    this.listener.reportViolation('chain', host, what)
+    this.observer.reportViolation('chain', host, what)
   }
 }
 
@@ -318,97 +329,4 @@ function restoreRingKeys(
   })
   const stored = restoreRing(new Map(entries))
   return stored.kind === 'restored' ? stored.ring : undefined
-}
-
-/** After this time all nodes know that a node is dead. */
-const FAILURE_DETECTION_MS: Millis = 15_000
-
-const END_COUNT_BY_STAGE = {
-  prepare: 'aborts from prepare',
-  'read-new': 'movements done',
-  back: 'aborts from read-new',
-} as const
-
-function findSuccessorViolations(before: RingRecord, after: RingRecord): string[] {
-  const banned = new Set(after.banned.map(({ hostId }) => hostId))
-  return [
-    ...before.banned
-      .filter(({ hostId }) => !banned.has(hostId))
-      .map(({ name }) => `${name} unbanned`),
-    ...after.members
-      .filter(({ hostId }) => banned.has(hostId))
-      .map(({ name }) => `${name} is back`),
-    ...before.moves.flatMap((move) => checkStageTransition(move, after)),
-    ...findUnstreamedReplicas(before, after),
-    ...findOverlappingMovements(after),
-  ]
-}
-
-/** Checks that a movement only advances to a permitted stage. */
-function checkStageTransition(move: Move, after: RingRecord): string[] {
-  const next = after.moves.find(({ id }) => id === move.id)?.stage ?? 'gone'
-  const allowed = {
-    prepare: ['prepare', 'read-new', 'gone'],
-    'read-new': ['read-new', 'back', 'gone'],
-    // A batch goes on without its cancelled parts.
-    back: move.batch === undefined ? ['back', 'gone'] : ['back', 'gone', 'prepare'],
-  }
-  return allowed[move.stage].includes(next) ? [] : [`a movement from ${move.stage} to ${next}`]
-}
-
-/** Describes the new replicas in a record to which no movement has streamed the range. */
-function findUnstreamedReplicas(before: RingRecord, after: RingRecord): string[] {
-  const done = before.moves.filter(
-    ({ id, stage }) => stage === 'read-new' && after.moves.every((move) => move.id !== id),
-  )
-  return before.keyspaces.flatMap((keyspace) => {
-    const { name } = keyspace
-    const successor = after.keyspaces.find(
-      (each) => getKeyspaceLabel(each) === getKeyspaceLabel(keyspace),
-    )
-    if (successor === undefined) return []
-    const streamedTo = done.flatMap((move) =>
-      computeMoveTransfers(before, move, keyspace).map(({ target }) => target.id),
-    )
-    const old = new Placement(getTokenRing(before), keyspace.replication)
-    const changed = [
-      ...diffPlacements(old, new Placement(getTokenRing(after), successor.replication)),
-    ]
-    return changed.flatMap(({ replicas: { oldReplicas, newReplicas } }) =>
-      newReplicas
-        .filter(
-          ({ id }) => oldReplicas.every((member) => member.id !== id) && !streamedTo.includes(id),
-        )
-        .map(({ id }) => `${id} is read from in ${name} without having streamed the range`),
-    )
-  })
-}
-
-/**
- * Describes ranges that are in two movements, by brute force: it compares all movements at all
- * tokens.
- */
-function findOverlappingMovements(record: RingRecord): string[] {
-  if (record.moves.length < 2) return []
-  return record.keyspaces.flatMap((keyspace) => {
-    const pairs = record.moves.map((move) => getMovePlacements(record, move, keyspace))
-    const tokens = pairs
-      .flat()
-      .flatMap(({ ring }) => Array.from({ length: ring.size }, (_, i) => ring.tokenAt(i)))
-    const isShared = tokens.some((token) => {
-      const moved = pairs.filter(
-        ([old, next]) => formatReplicaSet(old, token) !== formatReplicaSet(next, token),
-      )
-      return moved.length > 1
-    })
-    return isShared ? [`two movements share a range of ${keyspace.name}`] : []
-  })
-}
-
-function formatReplicaSet(placement: Placement, token: Token): string {
-  return placement
-    .replicasOf(token)
-    .map(({ id }) => id)
-    .sort()
-    .join()
 }

@@ -170,7 +170,7 @@ class RemovalEpisode {
 
   /**
    * Runs the command until it takes effect. Some operators go on repeating it.
-   * @returns whether the removal was given up in time, so that the datacenter stays
+   * @returns whether the removal was abandoned in time, so that the datacenter stays
    */
   private async operate(): Promise<boolean> {
     const { world, random } = this
@@ -184,7 +184,7 @@ class RemovalEpisode {
       const isFirst = dryRun !== undefined && this.dryRun === undefined
       if (!hasTakenEffect) this.dryRun = dryRun ?? this.dryRun
       if (isFirst && !dryRun.preview.recovery && random.int(3) === 0) {
-        if (await this.giveUpRemoval(dryRun, operators)) return true
+        if (await this.abandonRemoval(dryRun, operators)) return true
       } else if (isFirst) this.disturbRemoval(dryRun.preview.recovery)
       await world.runAsync(OPERATOR_INTERVAL_MS)
     }
@@ -206,7 +206,10 @@ class RemovalEpisode {
    * Brings the datacenter back, usually after the operators have cancelled the removal.
    * @returns whether that was in time
    */
-  private async giveUpRemoval(dryRun: DryRun, operators: readonly VirtualHost[]): Promise<boolean> {
+  private async abandonRemoval(
+    dryRun: DryRun,
+    operators: readonly VirtualHost[],
+  ): Promise<boolean> {
     const { world, random, lost } = this
     await world.runAsync(random.pick([0, 300, 1000]))
     for (const host of random.int(4) > 0 ? operators : []) {
@@ -235,7 +238,7 @@ class RemovalEpisode {
     if (dryRun !== undefined && stableRecord !== undefined)
       for (const what of findDeviations(dryRun, stableRecord)) violations.add(what)
     if (isRecovery) await this.acquireLock(random.pick(this.survivors), FIRST_CLAIM + 1)
-    await this.lost.returnAfterRemoval((host) => this.askForLock(host, FIRST_CLAIM + 2))
+    await this.lost.returnAfterRemoval((host) => this.requestLock(host, FIRST_CLAIM + 2))
     const isOutside = ({ node, hostId }: VirtualHost): boolean => {
       const record = this.stableRecord
       return node !== undefined && !(record && findRingMember(record, hostId))
@@ -277,7 +280,7 @@ class RemovalEpisode {
     }
   }
 
-  private askForLock(host: VirtualHost, claim: number): void {
+  private requestLock(host: VirtualHost, claim: number): void {
     this.world.sendCommand(host, {
       kind: 'lock.acquire',
       claims: [{ claim, name: LOCK_NAME, note: '' }],
@@ -287,7 +290,7 @@ class RemovalEpisode {
   private async acquireLock(host: VirtualHost, claim: number): Promise<void> {
     const { world, tokens } = this
     const before = tokens.length
-    this.askForLock(host, claim)
+    this.requestLock(host, claim)
     if (
       (await world.runAsyncUntil(() => tokens.length > before, LOCK_TIMEOUT_MS, 250)) === undefined
     )
@@ -312,8 +315,8 @@ class RemovalEpisode {
     const { world, random } = this
     const situation = random.pick(['change', 'joins', hasClients ? 'missed writes' : 'change'])
     if (situation === 'missed writes') {
-      const away = random.sample(this.survivors, this.survivors.length - 1)
-      world.network.passes = (from, to) => away.includes(from) === away.includes(to)
+      const isolated = random.sample(this.survivors, this.survivors.length - 1)
+      world.network.passes = (from, to) => isolated.includes(from) === isolated.includes(to)
       // The hints for those survivors are then lost with the datacenter.
       this.mayCoordinate = (host) => this.lost.hosts.includes(host)
     }

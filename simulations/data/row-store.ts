@@ -339,7 +339,7 @@ export class RowStore {
       this.rows.set(keyString, {
         key,
         value,
-        location: this.rows.get(keyString)?.location ?? decodeRowPlace(key),
+        location: this.rows.get(keyString)?.location ?? locateRowKey(key),
       })
   }
 
@@ -358,8 +358,8 @@ export class RowStore {
   }
 }
 
-function decodeRowPlace(key: Uint8Array): RowLocation {
-  return assertDefined(decodeRowLocation(key), 'the place of a row')
+function locateRowKey(key: Uint8Array): RowLocation {
+  return assertDefined(decodeRowLocation(key), 'the location of a row')
 }
 
 function isDeleted(stored: Entry | undefined): boolean {

@@ -39,14 +39,13 @@ import { KEYSPACE } from './keyspace.js'
 import { encodeStoreFrame, type StoreFrame } from './frames.js'
 import { scheduleRepairRounds, createRepairTimes } from './repair-rounds.js'
 import type { RowStore } from './row-store.js'
-import {
-  StoreProcess,
-  type StoreAgentApi,
-  type ExchangeRequest,
-  type ExchangeResponse,
-  type AgentNotification,
-  type StoreProcessDeps,
-} from './store-process.js'
+import { StoreProcess, type StoreProcessDeps } from './store-process.js'
+import type {
+  StoreAgentApi,
+  ExchangeRequest,
+  ExchangeResponse,
+  AgentNotification,
+} from './store-protocol.js'
 import type { StoreRing, SimulatedRangesResponse } from './store-ring.js'
 import { createStoreAdapters } from './store-rows.js'
 import type { VirtualProcess } from './virtual-process.js'

@@ -12,7 +12,6 @@ import {
 import { selectNextSource } from '../../src/features/kv/core/streaming/range-streamer.js'
 import { getRangeSpans } from '../../src/features/kv/core/row.js'
 import type { Entry } from '../../src/base/storage.js'
-import type { MoveNotification } from '../../src/cluster/changes/stream-tasks.js'
 import type { StoreRepairOrder } from '../../src/features/kv/core/repair/store-replica.js'
 import type {
   RangeStreamTask,
@@ -21,9 +20,15 @@ import type {
   ObsoleteRange,
 } from '../../src/cluster/ring-event.js'
 import type { HostId } from '../../src/gossip/identity.js'
-import type { Range } from '../../src/ring/range.js'
 import { formatToken } from '../../src/ring/token.js'
-import type { StoreRing, SimulatedRangesResponse } from './store-ring.js'
+import type {
+  AgentNotification,
+  ExchangeRequest,
+  ExchangeResponse,
+  ExchangeRange,
+  StoreAgentApi,
+} from './store-protocol.js'
+import type { StoreRing } from './store-ring.js'
 import type { RowStore } from './row-store.js'
 
 const RETRY_DELAY_MS: Millis = 200
@@ -36,51 +41,6 @@ const IGNORE_REQUEST_ONE_IN = 4
 /** After one in this many failed requests, a store switches to another streaming source. */
 const SWITCH_SOURCE_ONE_IN = 4
 const DISCONNECT_DURATIONS_MS: readonly Millis[] = [1, 300, 2000, 8000]
-
-interface KeyspaceRange {
-  /** The label of the keyspace in the record. */
-  readonly keyspace: string
-  readonly range: Range
-}
-
-/** A request to another store for its rows in a range. */
-export interface ExchangeRequest extends KeyspaceRange {
-  /** The other store responds only if it knows this epoch. */
-  readonly epoch: number
-  /** The write barrier: the other store must reject new writes with timestamps up to this. */
-  readonly writeBarrier: Millis
-  /** Rows that the other store merges before it responds. */
-  readonly entries: readonly Entry[]
-}
-
-export interface ExchangeResponse extends RepairWatermarks {
-  readonly entries: readonly Entry[]
-}
-
-/** A notification from the agent. `record` signals a new ring record, as `GET /v1/watch` does. */
-export type AgentNotification = MoveNotification | StoreRepairOrder | { readonly kind: 'record' }
-
-/** The part of the agent's API that a store uses. */
-export interface StoreAgentApi {
-  /** The epoch of the agent's ring record. */
-  readonly epoch: number
-  isDown(hostId: HostId): boolean
-  /** @returns undefined while there is no ring */
-  getRanges(): SimulatedRangesResponse | undefined
-  /**
-   * Reports that the store serves under this epoch.
-   * @param onResult called with whether the agent accepted the report
-   */
-  confirmEpoch(epoch: number, onResult: (isAccepted: boolean) => void): void
-  /**
-   * Subscribes to notifications.
-   * @returns a function that unsubscribes
-   */
-  subscribe(listener: (notification: AgentNotification) => void): () => void
-  reportStreamed(move: string): void
-  reportCleaned(epoch: number): void
-  reportCompared(round: string, reached: readonly HostId[]): void
-}
 
 export interface StoreProcessDeps {
   readonly agent: StoreAgentApi
@@ -105,7 +65,10 @@ export interface StoreProcessDeps {
   ): void
   /** Called when rows of ranges that the store no longer owns are deleted. */
   onRangeCleaned(obsolete: ObsoleteRange, deleted: readonly Entry[]): void
-  count(what: 'stores disconnected' | 'stores compared' | 'tombstones purged', more?: number): void
+  count(
+    what: 'stores disconnected' | 'stores compared' | 'tombstones purged',
+    amount?: number,
+  ): void
 }
 
 /**
@@ -176,13 +139,13 @@ export class StoreProcess {
     this.reportUnreliably(() =>
       agent.confirmEpoch(epoch, (isAccepted) => {
         if (this.crashCount !== crashCount || this.confirmedEpoch !== epoch) return
-        if (isAccepted && !storeRing.trusted) {
+        if (!isAccepted) {
+          this.confirmedEpoch = 0
+          deps.after(RETRY_DELAY_MS, () => this.refreshRing())
+        } else if (!storeRing.trusted) {
           storeRing.trusted = true
           deps.onRingChanged()
         }
-        if (isAccepted) return
-        this.confirmedEpoch = 0
-        deps.after(RETRY_DELAY_MS, () => this.refreshRing())
       }),
     )
   }
@@ -192,9 +155,9 @@ export class StoreProcess {
     this.isConnected = true
     this.confirmedEpoch = 0
     // All notifications of a connection have the same delay, so that they arrive in order.
-    const span = deps.random.pick(NOTIFICATION_DELAYS_MS)
+    const delay = deps.random.pick(NOTIFICATION_DELAYS_MS)
     this.unsubscribe = deps.agent.subscribe((notification) => {
-      deps.after(span, () => {
+      deps.after(delay, () => {
         if (this.crashCount === crashCount) this.handleNotification(notification)
       })
     })
@@ -323,7 +286,7 @@ export class StoreProcess {
 
   private *handOverAndDrop(drop: CleanupPermission): Coroutine {
     const { deps } = this
-    const isOver = (): boolean => deps.agent.epoch !== drop.epoch
+    const isSuperseded = (): boolean => deps.agent.epoch !== drop.epoch
     for (const obsolete of drop.spares) {
       const { keyspace, range, owners } = obsolete
       const entries = this.readRange(obsolete).entries
@@ -331,10 +294,10 @@ export class StoreProcess {
       // The owners merge these rows first, because this store may have the only copy.
       for (const owner of entries.length === 0 ? [] : owners)
         while ((yield* this.request(owner, exchange)) === undefined) {
-          if (isOver()) return
+          if (isSuperseded()) return
           yield RETRY_DELAY_MS
         }
-      if (isOver()) return
+      if (isSuperseded()) return
       // Reset the watermarks: without the rows, they would imply that all rows were deleted.
       for (const span of getRangeSpans(keyspace, range))
         deps.rows.watermarks = deps.rows.watermarks.withUpdate(span, () => ({
@@ -383,7 +346,7 @@ export class StoreProcess {
 
   /** @returns false if the disk is full */
   private *mergeResponse(
-    target: KeyspaceRange,
+    target: ExchangeRange,
     { writeBarrier, entries }: ExchangeResponse,
   ): Coroutine<boolean> {
     const { rows, random, latency } = this.deps
@@ -402,7 +365,7 @@ export class StoreProcess {
     if (deps.random.int(4) === 0) deps.after(deps.random.between(0, MAX_REPORT_DELAY_MS), report)
   }
 
-  private readRange({ keyspace, range }: KeyspaceRange): ExchangeResponse {
+  private readRange({ keyspace, range }: ExchangeRange): ExchangeResponse {
     const { rows } = this.deps
     const watermarks = getRangeSpans(keyspace, range).flatMap((span) =>
       rows.watermarks.splitSpan(span),
@@ -415,7 +378,7 @@ export class StoreProcess {
   }
 
   private raiseWatermarks(
-    { keyspace, range }: KeyspaceRange,
+    { keyspace, range }: ExchangeRange,
     minimum: Partial<RepairWatermarks>,
   ): void {
     const { rows } = this.deps
@@ -433,17 +396,20 @@ export class StoreProcess {
     }
     if (typeof value === 'number') deps.after(value, onResult)
     else if ('to' in value) deps.sendRequest(value.to, value.exchange, onResult)
-    else {
-      let left = value.length + 1
-      const end = (): void => {
-        if (--left === 0) onResult()
-      }
-      for (const each of value) this.run(each, end)
-      end()
-    }
+    else this.runAll(value, onResult)
+  }
+
+  /** Runs coroutines concurrently, and calls `onEnd` once all have ended. */
+  private runAll(coroutines: readonly Coroutine[], onEnd: () => void): void {
+    if (coroutines.length === 0) return onEnd()
+    let running = coroutines.length
+    for (const coroutine of coroutines)
+      this.run(coroutine, () => {
+        if (--running === 0) onEnd()
+      })
   }
 }
 
-function formatRangeKey(move: string, { keyspace, range }: KeyspaceRange): string {
+function formatRangeKey(move: string, { keyspace, range }: ExchangeRange): string {
   return [move, keyspace, formatToken(range.left), formatToken(range.right)].join(' ')
 }

@@ -315,7 +315,8 @@ export class VirtualRpc implements Rpc {
     }
     this.pending.set(id, { to, at: this.time.now(), handle })
     this.sendMessage(to, { ...request, kind: 'open', id })
-    let isOver = false
+    /** Whether the sender knows that the stream has ended, so that it needs no cancellation. */
+    let hasSenderEnded = false
     try {
       for (;;) {
         if (received.length === 0)
@@ -327,16 +328,15 @@ export class VirtualRpc implements Rpc {
             }
           })
         const next = received.shift() ?? createTimeoutError()
-        isOver = next instanceof RpcError ? next.kind === 'broken' : next.kind !== 'chunk'
+        hasSenderEnded = next instanceof RpcError ? next.kind === 'broken' : next.kind !== 'chunk'
         if (next instanceof RpcError) throw next
         if (next.kind === 'reject') throw decodeRejection(next)
         if (next.kind === 'end') return
         yield next
-        if (isOver) return
       }
     } finally {
       this.pending.delete(id)
-      if (!isOver) this.sendMessage(to, { kind: 'cancel', id })
+      if (!hasSenderEnded) this.sendMessage(to, { kind: 'cancel', id })
     }
   }
 

@@ -7,9 +7,15 @@
  */
 import type { Millis } from '../../src/base/machine.js'
 import { Random } from '../../src/base/random.js'
-import { MAX_TRACKED_WRITERS } from '../../src/cluster/locks/lock.js'
-import { CLIENT_STOP_MS } from '../../src/cluster/locks/timing.js'
 import type { LockFault, LockScenario, LockStep, ValueLoad } from './lock-scenario.js'
+import {
+  LOCK_TTL_MS,
+  withDelayedReplies,
+  withManyWriters,
+  withMidBallotRestart,
+  withRingLoss,
+  withRotatingPartition,
+} from './lock-scenario-variants.js'
 
 const FAULT_KINDS = [
   'restart',
@@ -42,7 +48,6 @@ interface FaultProfile {
   readonly meanStepIntervals: readonly Millis[]
 }
 
-const LOCK_TTL_MS: Millis = 2000
 const MAX_AGENTS = 7
 /** Clients count as busy if one cycle of holding a lock and pausing is shorter than this. */
 const BUSY_CYCLE_MS: Millis = 250
@@ -70,41 +75,26 @@ const RECONFIGURATION_PROFILE: FaultProfile = {
   meanStepIntervals: [300, 700],
 }
 
-/** Seeds with this modulus and remainder also run writers of a value register. */
-const VALUE_SEED_MODULUS = 8
-const VALUE_SEED_REMAINDER = 4
-/** In these seeds, most crashed agents have their locks released by the release-on-exit helper. */
-const EXIT_RELEASE_SEED_MODULUS = 8
-const EXIT_RELEASE_SEED_REMAINDER = 5
-/** In these seeds, the agents are ephemeral and lose their ring. */
-const RING_LOSS_SEED_MODULUS = 16
-const RING_LOSS_SEED_REMAINDER = 7
-/** In these seeds, an agent restarts in the middle of its first ballot. */
-const MID_BALLOT_RESTART_SEED_MODULUS = 32
-const MID_BALLOT_RESTART_SEED_REMAINDER = 27
-/**
- * In these seeds, one voter's replies are delayed so long that waiters consider a live holder's
- * lease expired.
- */
-const DELAYED_REPLIES_SEED_MODULUS = 64
-const DELAYED_REPLIES_SEED_REMAINDER = 43
-/**
- * Faults that apply only to agents with a disk. Ephemeral agents never restart with the same
- * identity.
- */
-const FAULTS_REQUIRING_DISK: readonly LockFault['kind'][] = [
-  'restart',
-  'graceful restart',
-  'disk',
-  'slow disk',
-]
+/** The seeds that have each feature, by their remainder. */
+const SEED_CLASSES = {
+  /** Writers of a value register run too. */
+  valueWriters: { modulus: 8, remainder: 4 },
+  /** A subset of `valueWriters`. */
+  manyWriters: { modulus: 256, remainder: 4 },
+  /** The release-on-exit helper releases the locks of most crashed agents. */
+  releaseOnExit: { modulus: 8, remainder: 5 },
+  ringLoss: { modulus: 16, remainder: 7 },
+  midBallotRestart: { modulus: 32, remainder: 27 },
+  delayedReplies: { modulus: 64, remainder: 43 },
+} as const
+
+/** Faults that void some of the guarantees of locks. A scenario has at most one. */
+const RARE_FAULTS = ['excessive drift', 'stale disk', 'majority loss'] as const
+/** Each of them occurs in one in this many scenarios. */
+const RARE_FAULT_ONE_IN = 12
+type RareFault = (typeof RARE_FAULTS)[number] | 'none'
+
 const NO_VALUE_LOAD: ValueLoad = { writers: 0, pause: 0 }
-/**
- * These seeds have more writers than a value register tracks in its change history, and no lock
- * clients.
- */
-const MANY_WRITERS_SEED_MODULUS = VALUE_SEED_MODULUS * 32
-const MANY_WRITERS_COUNT = MAX_TRACKED_WRITERS + 8
 
 export function generateLockScenario(seed: number): LockScenario {
   const random = Random.from(seed).fork('lock scenario')
@@ -115,8 +105,8 @@ export function generateLockScenario(seed: number): LockScenario {
   // Busy clients get a shorter run: it has as many operations as a long one and takes as long to
   // simulate.
   const faultPhaseMs = random.between(4, 14) * (load.hold + load.pause < BUSY_CYCLE_MS ? 200 : 1000)
-  const rareCase = random.int(12)
-  const hasValueWriters = seed % VALUE_SEED_MODULUS === VALUE_SEED_REMAINDER
+  const rareFault = RARE_FAULTS[random.int(RARE_FAULT_ONE_IN)] ?? 'none'
+  const hasValueWriters = isInClass(seed, 'valueWriters')
   const scenario: LockScenario = {
     name: `locks-${seed}`,
     agents,
@@ -127,173 +117,25 @@ export function generateLockScenario(seed: number): LockScenario {
     ...generateNetwork(random.fork('network')),
     maxWriteLatency: random.pick([0, 0, 5, 50, 300]),
     maxConfigurationDelay: random.pick([20, 500, 3000]),
-    releaseOnExitShare: seed % EXIT_RELEASE_SEED_MODULUS === EXIT_RELEASE_SEED_REMAINDER ? 0.8 : 0,
-    clockRates: generateClockRates(random.fork('clocks'), count, rareCase === 0),
-    steps: generateSteps(random.fork('steps'), profile, agents, faultPhaseMs, rareCase),
+    releaseOnExitShare: isInClass(seed, 'releaseOnExit') ? 0.8 : 0,
+    clockRates: generateClockRates(random.fork('clocks'), count, rareFault === 'excessive drift'),
+    steps: generateSteps(random.fork('steps'), profile, agents, faultPhaseMs, rareFault),
     faultPhase: faultPhaseMs,
   }
-  if (seed % MANY_WRITERS_SEED_MODULUS === VALUE_SEED_REMAINDER) return withManyWriters(scenario)
-  if (seed % RING_LOSS_SEED_MODULUS === RING_LOSS_SEED_REMAINDER)
-    return withRingLoss(random.fork('end'), scenario)
-  if (seed % MID_BALLOT_RESTART_SEED_MODULUS === MID_BALLOT_RESTART_SEED_REMAINDER)
+  if (isInClass(seed, 'manyWriters')) return withManyWriters(scenario)
+  if (isInClass(seed, 'ringLoss')) return withRingLoss(random.fork('end'), scenario)
+  if (isInClass(seed, 'midBallotRestart'))
     return withMidBallotRestart(random.fork('cut short'), scenario)
-  if (seed % DELAYED_REPLIES_SEED_MODULUS === DELAYED_REPLIES_SEED_REMAINDER)
-    return withDelayedReplies(random.fork('belated'), scenario)
+  if (isInClass(seed, 'delayedReplies')) return withDelayedReplies(random.fork('belated'), scenario)
   const rotationRandom = random.fork('turns')
   return profile === LEASE_EXPIRY_PROFILE && count > 3 && rotationRandom.int(2) === 0
     ? withRotatingPartition(rotationRandom, scenario)
     : scenario
 }
 
-/** Makes the cluster lose its ring once or twice, along with all Paxos promises. */
-function withRingLoss(random: Random, scenario: LockScenario): LockScenario {
-  const ringLosses = Array.from({ length: random.pick([1, 1, 2]) }, (): LockStep => {
-    const durationMs = random.pick([0, 1000, 3 * LOCK_TTL_MS]) * random.between(0.5, 1.5)
-    const fault = {
-      kind: 'lose ring',
-      survivor: random.pick(scenario.agents),
-      span: durationMs,
-    } as const
-    return { at: random.between(0, scenario.faultPhase), action: fault }
-  })
-  const others = scenario.steps.filter(({ action }) => !FAULTS_REQUIRING_DISK.includes(action.kind))
-  return { ...scenario, steps: [...others, ...ringLosses].sort((a, b) => a.at - b.at) }
-}
-
-/**
- * Restarts an agent when only one voter has received the last message of its first ballot. The
- * voters are partitioned from each other until the restarted agent has sent its request, so no
- * other ballot intervenes, and the agent picks the same ballot number before and after the restart.
- */
-function withMidBallotRestart(random: Random, scenario: LockScenario): LockScenario {
-  const voters = ['n1', 'n2', 'n3']
-  const nodes = ['n4']
-  const lagMs = random.between(50, 150)
-  const cutAt = random.between(0.5, 2.5) * lagMs
-  const durationMs = random.between(1, 2) * lagMs
-  const partitionMs = cutAt + durationMs + CLIENT_STOP_MS + random.between(0, LOCK_TTL_MS)
-  const steps: LockStep[] = [
-    { at: 0, action: { kind: 'cut', from: voters, to: voters, span: partitionMs } },
-    {
-      at: 0,
-      action: { kind: 'lag', from: voters, to: nodes, by: lagMs, span: cutAt + durationMs },
-    },
-    {
-      at: cutAt,
-      action: { kind: 'cut', from: nodes, to: random.sample(voters, 2), span: durationMs },
-    },
-    { at: cutAt + durationMs, action: { kind: 'restart', nodes, disk: 'kept' } },
-  ]
-  const load = {
-    clientsPerAgent: 1,
-    names: 1,
-    uniqueNameShare: 0,
-    hold: 5 * LOCK_TTL_MS,
-    pause: 20,
-    cancelledShare: 0,
-  }
-  const agents = [...voters, ...nodes]
-  return {
-    ...scenario,
-    agents,
-    voters: 3,
-    load,
-    clockRates: [],
-    steps,
-    faultPhase: partitionMs + LOCK_TTL_MS,
-  }
-}
-
-function withManyWriters(scenario: LockScenario): LockScenario {
-  const agents = Array.from({ length: MANY_WRITERS_COUNT }, (_, index) => `n${index + 1}`)
-  const load = {
-    clientsPerAgent: 0,
-    names: 1,
-    uniqueNameShare: 0,
-    hold: 0,
-    pause: 0,
-    cancelledShare: 0,
-  }
-  return { ...scenario, agents, load, register: { writers: 1, pause: 5000 } }
-}
-
-/**
- * One agent holds its lock throughout, while it is cut off from each voter in turn for longer than
- * the TTL. Every voter sees the lease expire at some point, but never a majority at the same time.
- */
-function withRotatingPartition(random: Random, scenario: LockScenario): LockScenario {
-  const holder = random.pick(scenario.agents.slice(3))
-  const steps: LockStep[] = []
-  const faultPhaseMs = 8 * LOCK_TTL_MS
-  let voter = 0
-  for (let at = random.between(500, LOCK_TTL_MS); at < faultPhaseMs;) {
-    const durationMs = Math.min(random.between(1.1, 1.7) * LOCK_TTL_MS, faultPhaseMs - at)
-    const to = [`n${1 + (voter++ % 3)}`]
-    steps.push({ at, action: { kind: 'cut', from: [holder], to, span: durationMs } })
-    at += durationMs * random.between(0.95, 1.2)
-    if (random.int(3) === 0)
-      steps.push({ at, action: { kind: 'restart', nodes: to, disk: 'kept' } })
-  }
-  const load = {
-    clientsPerAgent: 1,
-    names: 1,
-    uniqueNameShare: 0,
-    hold: 10 * LOCK_TTL_MS,
-    pause: 20,
-    cancelledShare: 0,
-  }
-  const link = { ...scenario.link, loss: 0, lateMax: 100 }
-  return { ...scenario, voters: 3, load, link, clockRates: [], steps, faultPhase: faultPhaseMs }
-}
-
-/**
- * Like `withRotatingPartition`, but every second partition affects the same voter, whose replies
- * reach the waiters one period late. The waiters conclude that the lease has expired on a majority,
- * and make the voters revoke the holder's session one after the other.
- */
-function withDelayedReplies(random: Random, scenario: LockScenario): LockScenario {
-  const voters = ['n1', 'n2', 'n3']
-  const periodMs = random.between(2.5, 3.5) * LOCK_TTL_MS
-  const pause = LOCK_TTL_MS / 2
-  const cuts = ['n1', 'n2', 'n1', 'n3'].map((voter, index): LockStep => {
-    const fault = { kind: 'cut', from: ['n4'], to: [voter], span: periodMs - pause } as const
-    return { at: LOCK_TTL_MS + index * periodMs, action: fault }
-  })
-  const faultPhaseMs = LOCK_TTL_MS + cuts.length * periodMs
-  const steps: LockStep[] = [
-    // Only n4 can take the lock at first.
-    { at: 0, action: { kind: 'cut', from: voters, to: voters, span: pause } },
-    {
-      at: LOCK_TTL_MS,
-      action: {
-        kind: 'lag',
-        from: ['n1'],
-        to: ['n2', 'n3'],
-        by: periodMs,
-        span: faultPhaseMs - LOCK_TTL_MS,
-      },
-    },
-    ...cuts,
-  ]
-  const load = {
-    clientsPerAgent: 1,
-    names: 1,
-    uniqueNameShare: 0,
-    hold: 20 * LOCK_TTL_MS,
-    pause: 20,
-    cancelledShare: 0,
-  }
-  const link = { ...scenario.link, loss: 0, lateMax: 100 }
-  return {
-    ...scenario,
-    agents: [...voters, 'n4'],
-    voters: 3,
-    load,
-    link,
-    clockRates: [],
-    steps,
-    faultPhase: faultPhaseMs,
-  }
+function isInClass(seed: number, name: keyof typeof SEED_CLASSES): boolean {
+  const { modulus, remainder } = SEED_CLASSES[name]
+  return seed % modulus === remainder
 }
 
 function generateLoad(random: Random, { hold, pause }: FaultProfile): LockScenario['load'] {
@@ -343,7 +185,7 @@ function generateSteps(
   { kinds, meanStepIntervals }: FaultProfile,
   agents: readonly string[],
   faultPhaseMs: Millis,
-  rareCase: number,
+  rareFault: RareFault,
 ): LockStep[] {
   const enabled = kinds.filter(() => random.int(2) === 0)
   const mean = random.pick(meanStepIntervals)
@@ -359,13 +201,11 @@ function generateSteps(
         : generateFault(random, kind, agents, remainingMs)
     steps.push({ at, action: fault })
   }
+  if (rareFault !== 'stale disk' && rareFault !== 'majority loss') return steps
   const extra =
-    rareCase === 1
+    rareFault === 'stale disk'
       ? createStaleDiskRestart(random, agents)
-      : rareCase === 2
-        ? createMajorityLoss(random, agents)
-        : undefined
-  if (extra === undefined) return steps
+      : createMajorityLoss(random, agents)
   const at = random.between(faultPhaseMs / 4, faultPhaseMs)
   return [...steps, { at, action: extra }].sort((a, b) => a.at - b.at)
 }
