@@ -55,7 +55,10 @@ export async function checkSnapshot(cluster: RingCluster): Promise<void> {
     checks.operations.startRead(key, { level: 'QUORUM', dc: '' }),
   )
   const snapshot = await awaitSnapshot(cluster)
-  if (snapshot === undefined) return reportStall(cluster, 'no snapshot can be taken')
+  if (snapshot === undefined) {
+    reportStall(cluster, 'no snapshot can be taken')
+    return
+  }
   checks.count('snapshots')
   for (const read of reads) {
     const version = snapshot.rows.get(read.key) ?? null

@@ -43,8 +43,7 @@ export async function runRecoveryPhase(
   const after = world.now - startedAt
 
   if (scenario.followsAdvice === true) await operator.followDoctor()
-  const haveAllJoined = await awaitPendingJoins(cluster, operator)
-  if (!haveAllJoined && !cluster.hasAllQuorums) return { kind: 'quorum lost' }
+  if ((await awaitPendingJoins(cluster, operator)) === 'quorum lost') return { kind: 'quorum lost' }
   await checkCompletedRequests(cluster)
   return { kind: 'converged', after }
 }
@@ -119,23 +118,24 @@ async function awaitConvergence(cluster: RingCluster, operator: RingOperator): P
 /**
  * Waits for pending joins. The cluster also looks converged between two changes, so queued joins
  * may still run one after another, and may need the operator.
- *
- * @returns false on timeout
  */
-async function awaitPendingJoins(cluster: RingCluster, operator: RingOperator): Promise<boolean> {
+async function awaitPendingJoins(
+  cluster: RingCluster,
+  operator: RingOperator,
+): Promise<'joined' | 'timed out' | 'quorum lost'> {
   const { world, checks } = cluster
   const listViews = () => world.live.flatMap(({ node }) => node?.ringView() ?? [])
   const queued = Math.max(1, ...listViews().map(({ pendingRequests }) => pendingRequests.length))
   const deadline = world.now + queued * CONVERGENCE_TIMEOUT_MS
   const isDone = (): boolean => checks.haveAllJoined && cluster.isConverged()
   while (world.now < deadline) {
-    if (await cluster.waitFor(isDone, OPERATOR_INTERVAL_MS)) return true
+    if (await cluster.waitFor(isDone, OPERATOR_INTERVAL_MS)) return 'joined'
     // The operator helps only if a change is blocked. An unblocked join must complete, or be
     // rejected with a reason.
     if (listViews().some(({ blockedChanges }) => blockedChanges.length > 0))
       await operator.intervene()
   }
-  return false
+  return cluster.hasAllQuorums ? 'timed out' : 'quorum lost'
 }
 
 /** Checks that decommissioned nodes have been notified, and that each request had its effect. */

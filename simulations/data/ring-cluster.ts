@@ -5,7 +5,7 @@
 import type { Millis } from '../../src/base/machine.js'
 import { Random } from '../../src/base/random.js'
 import { withDefaults } from '../../src/base/settings.js'
-import type { NodeOptions } from '../../src/cluster/node.js'
+import type { NodeOptions } from '../../src/cluster/node-components.js'
 import { MAX_FEATURE_LEVEL, PREVIOUS_RELEASE_LEVEL } from '../../src/cluster/record/features.js'
 import type { Move, RingRecord } from '../../src/cluster/record/record.js'
 import { ringSettings } from '../../src/cluster/ring-settings.js'

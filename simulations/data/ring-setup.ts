@@ -47,8 +47,10 @@ async function bootstrapRing(cluster: RingCluster, hosts: readonly VirtualHost[]
   const allHaveRecord = (): boolean => hosts.every(({ node }) => node?.record !== undefined)
   await cluster.waitFor(allHaveRecord, SETUP_TIMEOUT_MS, SETUP_POLL_MS)
   const [first] = hosts
-  if (first?.node?.record === undefined)
-    return cluster.reportViolation('liveness', 'no agreement on a first record')
+  if (first?.node?.record === undefined) {
+    cluster.reportViolation('liveness', 'no agreement on a first record')
+    return
+  }
 
   const change = createKeyspaceChange(world, KEYSPACE, scenario.replicationFactor)
   world.sendCommand(first, { kind: 'intend', wish: change })
