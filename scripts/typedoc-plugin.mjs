@@ -1,5 +1,5 @@
 /** A TypeDoc plugin for the API reference. */
-import { Converter, ReflectionKind } from 'typedoc'
+import { Converter, DeclarationReflection, ReflectionKind } from 'typedoc'
 
 /** @param {import('typedoc').Application} app */
 export function load(app) {
@@ -17,7 +17,18 @@ function removeDeprecated(project) {
   const declarations = project.getReflectionsByKind(
     ReflectionKind.SomeExport | ReflectionKind.SomeMember,
   )
-  for (const each of declarations) if (each.isDeprecated()) project.removeReflection(each)
+  for (const each of declarations) if (isDeprecated(each)) project.removeReflection(each)
+}
+
+/**
+ * TypeDoc overlooks the tag on a re-export and on a getter.
+ *
+ * @param {import('typedoc').Reflection} reflection
+ */
+function isDeprecated(reflection) {
+  if (!(reflection instanceof DeclarationReflection)) return false
+  const isAlias = reflection.sources?.[0]?.fullFileName.endsWith('/deprecated.ts') === true
+  return isAlias || (reflection.getSignature ?? reflection).isDeprecated()
 }
 
 /**
