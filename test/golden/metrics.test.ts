@@ -21,7 +21,7 @@ const INTRODUCTION = `# Metrics
 <!-- Generated from src/agent/system/metric-definitions.ts by \`npm run golden\`. -->
 
 Every agent serves these at \`GET /metrics\`; see [Monitoring](monitoring.md).
-Labels are in braces. Counters reset on restart. Key-value metrics need \`--kv\`, and encryption metrics need a
+Key-value metrics need \`--kv\`, and encryption metrics need a
 keyring. A gossip protocol counter appears after its first increment. Renamed metrics are also served under
 their old names.
 `
