@@ -49,6 +49,26 @@ describe('a rumor', () => {
     }
   })
 
+  test.each([
+    [9, 4],
+    [10, 6],
+    [10_000, 6],
+  ])('about an admission among %i members is sent %i times', (present, expectedSends) => {
+    const rumors = new RumorQueue(4)
+    rumors.spreadAdmission(1, present)
+    let count = 0
+    while (rumors.hasPending) count += fillDatagram(rumors, 10, present).length
+    expect(count).toBe(expectedSends)
+  })
+
+  test('requests fast rounds for a failure, but not for an announced shutdown', () => {
+    const rumors = new RumorQueue(4)
+    rumors.spreadDownReport(1, [])
+    expect([rumors.size, rumors.urgentRounds]).toEqual([1, 0])
+    rumors.spreadDownReport(2, [{ by: 1, phi: 9 }])
+    expect([rumors.size, rumors.urgentRounds]).toEqual([2, 2])
+  })
+
   test('does not leak memory if updates always arrive faster than they can be sent', () => {
     const rumors = new RumorQueue(4)
     for (let sent = 0; sent < 1000; sent++) {

@@ -402,7 +402,7 @@ export class FailureDetector {
     if (suspicions.verifying.has(index)) return
     counters.add('verdicts.heard')
     suspicions.verifying.set(index, update)
-    rumors.spreadUrgently(index)
+    rumors.spreadDownReport(index, update.accusers)
     if (this.settings.checkGap === 0) return this.acceptDownReport(index, update, now)
     const purpose = { kind: 'verify', index, report: update } as const
     const sent = prober.pingOnce(index, purpose, now, this.verificationTimeout(index, update, now))

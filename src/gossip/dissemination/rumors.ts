@@ -18,6 +18,7 @@ import {
   NO_MEMBER,
   type MemberIndex,
 } from '../table/members.js'
+import type { Accusation } from '../wire/member-update.js'
 
 /** Bit flags for the parts of a member's data that a rumor carries. */
 export const RUMOR_CONTENT = { introduction: 1, state: 2, metadata: 4 } as const
@@ -40,10 +41,13 @@ type WriteRumor = (out: Writer, rumor: PendingRumor) => void
 const MAX_SEND_COUNT = 4095
 
 /**
- * A down report triggers this many fast rounds. A single round misses one or two nodes out of
+ * A failure triggers this many fast rounds. A single round misses one or two nodes out of
  * thirty.
  */
 const URGENT_ROUNDS = 2
+
+/** An admission is sent at most this times `retransmitFactor` times, whatever the cluster's size. */
+const ADMISSION_SEND_FACTOR = 1.5
 
 /** A message counts as full after this many rumors have failed to fit. */
 const MAX_FIT_FAILURES = 4
@@ -91,12 +95,25 @@ export class RumorQueue {
   // ANCHOR_END: spread
 
   /**
-   * Queues a down report and requests fast gossip rounds, the first of which is scheduled at the
-   * end of this step.
+   * Queues a down report. One with accusers reports a failure, and requests fast gossip rounds, the
+   * first of which is scheduled at the end of this step. An announced shutdown spreads at the normal
+   * pace, like a leave: otherwise a rolling restart would keep every node in fast rounds.
    */
-  spreadUrgently(index: MemberIndex): void {
+  spreadDownReport(index: MemberIndex, accusers: readonly Accusation[]): void {
     this.spread(index, RUMOR_CONTENT.state)
-    this.urgentRounds = URGENT_ROUNDS
+    if (accusers.length > 0) this.urgentRounds = URGENT_ROUNDS
+  }
+
+  /**
+   * Queues the introduction of a member that was just admitted. A member that starts contacts all
+   * others itself, so this large rumor is only a backup. It begins with some sends
+   * already counted, which also gives other rumors priority.
+   */
+  spreadAdmission(index: MemberIndex, present: number): void {
+    this.spread(index, RUMOR_CONTENT.introduction)
+    const skippedSends =
+      this.sendLimit(present) - Math.ceil(this.retransmits * ADMISSION_SEND_FACTOR)
+    if (skippedSends > 0) this.countDuplicate(index, skippedSends)
   }
 
   /**
@@ -130,7 +147,7 @@ export class RumorQueue {
    * @returns the number of rumors written
    */
   fill(out: Writer, present: number, write: WriteRumor): number {
-    const limit = this.retransmits * Math.ceil(log10(present + 1))
+    const limit = this.sendLimit(present)
     const sent: PendingRumor[] = []
     let fitFailures = 0
     for (
@@ -146,6 +163,10 @@ export class RumorQueue {
     }
     this.compactBuckets()
     return sent.length
+  }
+
+  private sendLimit(present: number): number {
+    return this.retransmits * Math.ceil(log10(present + 1))
   }
 
   private fillFromBucket(

@@ -88,7 +88,7 @@ export class MemberTransitions {
     this.deps.outbox.event({ kind: 'member.up', member: identity, incarnation })
     if (wasPresent) this.onNewGeneration(index, now)
     else this.onJoined(index, now)
-    this.deps.rumors.spread(index, RUMOR_CONTENT.introduction)
+    this.deps.rumors.spreadAdmission(index, this.members.present)
     return index
   }
 
@@ -179,7 +179,7 @@ export class MemberTransitions {
     detail: string,
   ): void {
     this.setState(index, 'down', incarnation, now)
-    this.deps.rumors.spreadUrgently(index)
+    this.deps.rumors.spreadDownReport(index, accusers)
     this.onNoLongerPresent(index, now)
     this.logEvidence(index, 'down', detail, now)
     this.emitStateEvent(index, 'down', accusers)
