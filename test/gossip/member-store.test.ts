@@ -3,10 +3,12 @@
  * tombstone is not acknowledged until it is on disk.
  */
 import { describe, expect, test } from '@jest/globals'
+import fc from 'fast-check'
 import { NEVER } from '../../src/base/machine.js'
 import type { GossipEvent } from '../../src/gossip/event.js'
 import type { KnownMember } from '../../src/gossip/table/members.js'
 import { MemberStore } from '../../src/gossip/table/member-store.js'
+import { encodeStoredMember, GOSSIP_STORAGE_KEYS } from '../../src/gossip/table/persisted-state.js'
 import { Outbox } from '../../src/gossip/outbox.js'
 import type { MemberState } from '../../src/gossip/precedence.js'
 import { createTestIdentity } from './fixture.js'
@@ -17,7 +19,7 @@ interface Fixture {
   readonly drain: () => { writeIds: number[]; events: GossipEvent[] }
 }
 
-function createStore(): Fixture {
+function createStore(tableSize = 3): Fixture {
   const outbox = new Outbox()
   const drain = () => {
     const effects = outbox.drain()
@@ -26,7 +28,7 @@ function createStore(): Fixture {
       events: effects.flatMap((effect) => (effect.kind === 'event' ? [effect.event] : [])),
     }
   }
-  return { store: new MemberStore(outbox), drain }
+  return { store: new MemberStore(outbox, { size: tableSize }), drain }
 }
 
 function member(number: number, state: MemberState): KnownMember {
@@ -132,5 +134,57 @@ describe('a member write', () => {
       [],
       ['store.failed'],
     ])
+  })
+})
+
+describe('a table of 10,000 members', () => {
+  test('writes the first change at once, and further ones once a second', () => {
+    const fixture = createStore(10_000)
+    for (let number = 1; number <= 3; number++) fixture.store.save(member(number, 'alive'), 0, 0)
+    expect(completeWritesUntil(fixture, 60_000, () => true)).toEqual([0, 1000, 1000])
+  })
+
+  test('writes a tombstone at once', () => {
+    const fixture = createStore(10_000)
+    fixture.store.save(member(1, 'alive'), 0, 0)
+    fixture.store.save(member(2, 'left'), 0, 0)
+    expect(completeWritesUntil(fixture, 60_000, () => true)).toEqual([0, 0])
+  })
+
+  test('ends with the last change of each member on disk, although writes fail', () => {
+    const change = fc.record({
+      number: fc.integer({ min: 1, max: 3 }),
+      state: fc.constantFrom('alive', 'down', 'left', null),
+      elapsedMs: fc.nat(1500),
+      isDiskWorking: fc.boolean(),
+    })
+    fc.assert(
+      fc.property(fc.array(change), (changes) => {
+        const outbox = new Outbox()
+        const store = new MemberStore(outbox, { size: 10_000 })
+        const disk = new Map<string, Uint8Array | null>()
+        const expected = new Map<string, Uint8Array | null>()
+        let now = 0
+        const runWrites = (ok: boolean): void => {
+          store.wake(now)
+          for (const effect of outbox.drain()) {
+            if (effect.kind !== 'persist') continue
+            if (ok) disk.set(effect.key, effect.bytes)
+            store.handleWriteResult(effect.ticket, ok, now)
+          }
+        }
+        for (const { number, state, elapsedMs, isDiskWorking } of changes) {
+          now += elapsedMs
+          const { hostId } = createTestIdentity(number)
+          if (state === null) store.remove(hostId, now)
+          else store.save(member(number, state), now, now)
+          const bytes = state && encodeStoredMember(member(number, state), now)
+          expected.set(GOSSIP_STORAGE_KEYS.member(hostId), bytes)
+          runWrites(isDiskWorking)
+        }
+        for (now = store.wakeAt; now !== NEVER; now = store.wakeAt) runWrites(true)
+        expect([disk, store.size]).toEqual([expected, 0])
+      }),
+    )
   })
 })

@@ -2,6 +2,10 @@
  * Persists members, and retries writes that fail or are never confirmed. This node does not
  * acknowledge a tombstone until it is on disk, because after a crash it would otherwise consider
  * the departed member alive.
+ *
+ * A large table changes all the time, and a sync for each change would cost more than the protocol.
+ * So changes other than tombstones are written in batches. Losing the last batch in a crash is like
+ * having missed those rumors.
  */
 import { NEVER, type Millis, type Ticket } from '../../base/machine.js'
 import { GOSSIP_STORAGE_KEYS, encodeStoredMember } from './persisted-state.js'
@@ -20,6 +24,11 @@ const MAX_RETRY_DELAY_MS: Millis = 60_000
 /** An unconfirmed write is presumed lost and retried after this long. */
 const WRITE_TIMEOUT_MS: Millis = 10_000
 
+/** The interval between batches: 0 below 100 members, and one second for 10,000. */
+function getBatchInterval(tableSize: number): Millis {
+  return 10 * Math.floor(tableSize / 100)
+}
+
 interface PendingWrite {
   /** Identifies the latest attempt. Results of earlier attempts are ignored. */
   readonly ticket: Ticket
@@ -32,6 +41,10 @@ interface PendingWrite {
 
 export class MemberStore {
   private readonly outbox: Outbox
+  private readonly table: { readonly size: number }
+  /** The next batch, with null for a deletion; bounded by the current and dropped members. */
+  private readonly batch = new Map<HostId, Uint8Array | null>()
+  private nextBatchAt: Millis = -Infinity
   /** Pending writes by host ID, in attempt order; bounded by the current and dropped members. */
   private readonly writes = new Map<HostId, PendingWrite>()
   /** Bounded by the pending writes. */
@@ -43,8 +56,9 @@ export class MemberStore {
   /** Whether a failure was reported, and no write has succeeded since. */
   private isFailing = false
 
-  constructor(outbox: Outbox) {
+  constructor(outbox: Outbox, table: { readonly size: number }) {
     this.outbox = outbox
+    this.table = table
   }
 
   get areTombstonesPersisted(): boolean {
@@ -52,18 +66,21 @@ export class MemberStore {
   }
 
   get size(): number {
-    return this.writes.size
+    return this.writes.size + this.batch.size
   }
 
   /** @param since the wall clock time of the last state change */
   save(member: KnownMember, since: number, now: Millis): void {
     const state = isPresent(member.state) ? 'alive' : member.state
     const bytes = encodeStoredMember({ ...member, state }, since)
-    this.write(member.identity.hostId, bytes, isGone(state), now)
+    const { hostId } = member.identity
+    if (!isGone(state)) return this.addToBatch(hostId, bytes, now)
+    this.batch.delete(hostId)
+    this.write(hostId, bytes, true, now)
   }
 
   remove(hostId: HostId, now: Millis): void {
-    this.write(hostId, null, false, now)
+    this.addToBatch(hostId, null, now)
   }
 
   handleWriteResult(ticket: Ticket, ok: boolean, now: Millis): void {
@@ -80,6 +97,7 @@ export class MemberStore {
   }
 
   wake(now: Millis): void {
+    this.writeBatchIfDue(now)
     if (now < this.earliestRetryAt) return
     const due = [...this.writes].filter(([, write]) => write.retryAt <= now)
     if (due.length > 0) this.retryDelay = Math.min(MAX_RETRY_DELAY_MS, this.retryDelay * 2)
@@ -90,7 +108,19 @@ export class MemberStore {
   }
 
   get wakeAt(): Millis {
-    return this.earliestRetryAt
+    return Math.min(this.earliestRetryAt, this.batch.size > 0 ? this.nextBatchAt : NEVER)
+  }
+
+  private addToBatch(hostId: HostId, bytes: Uint8Array | null, now: Millis): void {
+    this.batch.set(hostId, bytes)
+    this.writeBatchIfDue(now)
+  }
+
+  private writeBatchIfDue(now: Millis): void {
+    if (this.batch.size === 0 || now < this.nextBatchAt) return
+    for (const [hostId, bytes] of this.batch) this.write(hostId, bytes, false, now)
+    this.batch.clear()
+    this.nextBatchAt = now + getBatchInterval(this.table.size)
   }
 
   private write(hostId: HostId, bytes: Uint8Array | null, isTombstone: boolean, now: Millis): void {
