@@ -24,9 +24,13 @@ describe('unverified members', () => {
       Array.from({ length: 64 }, (_, i) => i),
     )
     expect([unverified.canPing, unverified.size]).toEqual([false, 100])
-    unverified.remove(createTestIdentity(5).tag)
+    for (const { identity } of first.slice(0, 31)) unverified.remove(identity.tag)
+    expect(unverified.canPing).toBe(false)
+    unverified.remove(createTestIdentity(31).tag)
     expect(unverified.canPing).toBe(true)
-    expect(takeInstanceIds(unverified)).toEqual([createTestIdentity(64).tag])
+    expect(takeInstanceIds(unverified)).toEqual(
+      Array.from({ length: 32 }, (_, i) => createTestIdentity(64 + i).tag),
+    )
   })
 
   test('are not duplicated by repeated rumors', () => {
@@ -68,8 +72,8 @@ describe('unverified members', () => {
     expect(unverified.size).toBe(0)
   })
 
-  test('beyond 4096 are dropped', () => {
-    expect(createUnverified(5000).size).toBe(4096)
+  test('beyond 20,000 are dropped', () => {
+    expect(createUnverified(20_100).size).toBe(20_000)
   })
 })
 

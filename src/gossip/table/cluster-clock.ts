@@ -325,16 +325,20 @@ export class ClusterClock {
    * they are admitted.
    */
   private dropSamplesAt(address: Address): void {
-    for (const [hostId, { identity }] of this.samples)
-      if (identity.address === address) this.samples.delete(hostId)
+    for (const { identity } of this.samples.values())
+      if (identity.address === address) this.samples.delete(identity.hostId)
   }
 
   /** Drops samples that are too old for the median, except for the most recent skewed ones. */
   private evictOldSamples(): void {
     const { samples } = this
-    for (const { identity, isSkewed } of [...samples.values()].slice(0, -MEDIAN_SAMPLE_SIZE))
+    let excess = samples.size - MEDIAN_SAMPLE_SIZE
+    for (const { identity, isSkewed } of samples.values()) {
+      if (excess-- <= 0) break
       if (!isSkewed) samples.delete(identity.hostId)
+    }
+    if (samples.size <= MAX_CLOCK_SAMPLES) return
     const [oldest] = samples.keys()
-    if (samples.size > MAX_CLOCK_SAMPLES && oldest !== undefined) samples.delete(oldest)
+    if (oldest !== undefined) samples.delete(oldest)
   }
 }

@@ -4,8 +4,11 @@
  */
 import type { Identity, Incarnation, InstanceId } from '../identity.js'
 
-/** Further members are dropped; the next anti-entropy run finds them again. */
-const MAX_WAITING = 4096
+/**
+ * The default of `maxMembers`, so that a new node downloads the table only once. Further members are
+ * dropped; the next anti-entropy run finds them again.
+ */
+const MAX_WAITING = 20_000
 
 /** Limited so that the acks fit in the socket's receive buffer. */
 const MAX_PINGS_IN_FLIGHT = 64
@@ -50,6 +53,10 @@ export class UnverifiedMembers {
     this.waiting.set(tag, { identity, incarnation, tries, rumorCount })
   }
 
+  findIdentity(instanceId: InstanceId): Identity | undefined {
+    return (this.inFlight.get(instanceId) ?? this.waiting.get(instanceId))?.identity
+  }
+
   /** Returns the next members to ping, up to the in-flight limit, and marks them as in flight. */
   takeNextToPing(): UnverifiedMember[] {
     const batch: UnverifiedMember[] = []
@@ -88,9 +95,12 @@ export class UnverifiedMembers {
     return member !== undefined && member.tries <= DIRECT_ATTEMPTS
   }
 
-  /** Whether members are waiting and another ping may be sent. */
+  /**
+   * Whether members are waiting and half of the pings may be sent. Bursts of pings and acks cost much
+   * less CPU time than a ping after each ack.
+   */
   get canPing(): boolean {
-    return this.waiting.size > 0 && this.inFlight.size < MAX_PINGS_IN_FLIGHT
+    return this.waiting.size > 0 && this.inFlight.size <= MAX_PINGS_IN_FLIGHT / 2
   }
 
   get size(): number {

@@ -156,7 +156,8 @@ function writeMetadataUpdate(out: Writer, rumor: MetadataUpdate): void {
   if (!out.full) metadataCache.add(out.viewFrom(offset))
 }
 
-const metadataCache = new DecodeCache((reader) => readMetadataUpdate(reader, false), 2)
+/** Keyed by the end of the instance ID and the previous version, which tells its entries apart. */
+const metadataCache = new DecodeCache((reader) => readMetadataUpdate(reader, false), 3)
 
 /** Identities are immutable, so each is encoded only once. */
 const encodedIdentities = new WeakMap<Identity, Uint8Array>()
