@@ -362,8 +362,12 @@ export class RunningAgent implements AgentCore, Host {
       'steps' in nodeEvent ? { ...nodeEvent, steps: this.adaptSteps(nodeEvent.steps) } : nodeEvent
     const payload = toEventPayload(event)
     const affectedMoves = event.kind === 'ring.changed' ? this.updateAffectedMoves() : []
-    const details = affectedMoves.length === 0 ? {} : { moves: affectedMoves }
-    this.journal.emit({ ...payload, details: { ...payload.details, ...details } }, this.logEvent)
+    this.journal.emit(
+      affectedMoves.length === 0
+        ? payload
+        : { ...payload, details: { ...payload.details, moves: affectedMoves } },
+      this.logEvent,
+    )
     // Features may respond to the event with a request, which must take the new route.
     this.internalAddresses.handleEvent(event, this.node.table)
     retireStaleConnections(event, this.transport.streams)

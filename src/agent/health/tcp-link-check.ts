@@ -25,8 +25,10 @@ const MAX_TESTED_MEMBERS = 8
 const MAX_FAILED_ADDRESSES = 256
 
 interface TcpLinkCheckDeps {
-  /** The other agents that are up, and that this one reaches directly over UDP. */
-  readonly listReachableMembers: () => readonly Identity[]
+  /** The other agents that are up. */
+  readonly listMembers: () => readonly Identity[]
+  /** Whether this agent reaches a member directly over UDP. If not, see `link.broken`. */
+  readonly isReachable: (member: Identity) => boolean
   /** Returns the address that this agent uses for a member's advertised one. */
   readonly getRoute: (address: Address) => Address
   readonly testConnection: (address: Address) => Promise<ConnectTestResult>
@@ -34,13 +36,12 @@ interface TcpLinkCheckDeps {
   readonly warn: (text: string) => void
 }
 
-/** Lists the agents that are alive, except those that only relays reach: see `link.broken`. */
-export function listDirectPeers(node: Node): Identity[] {
-  const { table } = node
+/** Lists the other agents that are alive. */
+export function listAliveAgents({ table }: Node): Identity[] {
   const alive: Identity[] = []
   for (let index = SELF + 1; index < table.end; index++)
     if (table.has(index) && table.state(index) === 'alive') alive.push(table.identity(index))
-  return alive.filter((peer) => !isGossipOnly(peer) && node.findRelays(peer.hostId) === undefined)
+  return alive.filter((peer) => !isGossipOnly(peer))
 }
 
 export class TcpLinkCheck {
@@ -86,13 +87,13 @@ export class TcpLinkCheck {
     const { failures, failedAddresses } = this
     const turn = ++this.round / ROUNDS_PER_ROUTINE_TEST
     if (!Number.isInteger(turn) && failures.size + failedAddresses.size === 0) return []
-    const members = this.deps.listReachableMembers()
+    const members = this.deps.listMembers()
     const due = new Set([
       ...members.filter(({ tag }) => failures.has(tag)),
       ...members.filter(({ address }) => failedAddresses.has(address)),
       ...members.filter((_, index) => index === turn % members.length),
     ])
     failedAddresses.clear()
-    return [...due].slice(0, MAX_TESTED_MEMBERS)
+    return [...due].filter(this.deps.isReachable).slice(0, MAX_TESTED_MEMBERS)
   }
 }

@@ -3,7 +3,7 @@ import type { Node, NodeEvent } from '../../cluster/node.js'
 import { AddressFamilyCheck } from '../health/address-family.js'
 import { ConnectivityMonitor } from '../health/connectivity-monitor.js'
 import type { LocalFindings } from '../health/local-findings.js'
-import { listDirectPeers, TCP_CHECK_INTERVAL_MS, TcpLinkCheck } from '../health/tcp-link-check.js'
+import { listAliveAgents, TCP_CHECK_INTERVAL_MS, TcpLinkCheck } from '../health/tcp-link-check.js'
 import { routesToSelf } from '../net/identity-check.js'
 import { probeTcpPort } from '../net/tcp-probe.js'
 import { monotonic, wallTime } from '../system/clock.js'
@@ -28,8 +28,10 @@ export class NetworkChecks {
       findings,
     })
     this.tcpLinks = new TcpLinkCheck({
-      listReachableMembers: () =>
-        listDirectPeers(node).filter((member) => transport.datagrams.canSendTo(member.address)),
+      listMembers: () => listAliveAgents(node),
+      isReachable: (member) =>
+        node.findRelays(member.hostId) === undefined &&
+        transport.datagrams.canSendTo(member.address),
       getRoute: (to) => transport.endpoints.getRoute(to),
       testConnection: probeTcpPort,
       findings,

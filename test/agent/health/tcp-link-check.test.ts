@@ -8,12 +8,14 @@ function createCheck(memberCount: number) {
   const state = {
     members: Array.from({ length: memberCount }, (_, i) => createTestIdentity(i + 2)),
     blocked: new Set<string>(),
+    relayed: new Set<string>(),
     finding: undefined as Finding | undefined,
     warnings: 0,
     connections: 0,
   }
   const check = new TcpLinkCheck({
-    listReachableMembers: () => state.members,
+    listMembers: () => state.members,
+    isReachable: ({ address }) => !state.relayed.has(address),
     getRoute: (address) => address,
     testConnection: (address) => {
       state.connections++
@@ -72,4 +74,13 @@ test('a healthy cluster of any size costs one connection in four rounds', async 
   const { state, run } = createCheck(200)
   await run(40)
   expect(state.connections).toBe(10)
+})
+
+test('a member that only relays reach is not tested', async () => {
+  const { state, check, run } = createCheck(1)
+  const { address } = createTestIdentity(2)
+  state.relayed.add(address)
+  check.handleFailedConnection(address)
+  await run(30)
+  expect(state.connections).toBe(0)
 })
