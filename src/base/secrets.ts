@@ -17,6 +17,8 @@ const URL_USER = /(?<=:\/\/)(?:[^\s/?#"]+|[^\s/?#":]*:(?!\d+(?:[/?#]|$))[^\s"]*)
 /** The value of a URL parameter whose name suggests a secret. */
 const SECRET_PARAMETER =
   /(\S[?&][\w.-]{0,32}(?:token|key|secret|password|passwd|auth|signature)=)[^\s&"'`]+/gi
+/** Matches every text that one of the three patterns above matches, and is much quicker. */
+const MAY_HAVE_SECRET = /murmur|[@?&]/
 /** Request fields that are never shown, such as the headers of a health check. */
 const PRIVATE_FIELD = /^(headers?|body|token|secret|password|script|(script)?args|command)$/i
 
@@ -27,6 +29,7 @@ export function containsToken(text: string): boolean {
 
 /** Redacts tokens, and the credentials in URLs. Call it before truncating the text. */
 export function redactSecrets(text: string): string {
+  if (!MAY_HAVE_SECRET.test(text)) return text
   return text
     .replace(TOKEN, `$1$2${REDACTED}`)
     .replace(URL_USER, '')
@@ -39,7 +42,9 @@ export function redactDeep(value: unknown): unknown {
   if (typeof value === 'string') return redactSecrets(value)
   if (Array.isArray(value)) return value.map((each: unknown) => redactDeep(each))
   if (typeof value !== 'object' || value === null) return value
-  return Object.fromEntries(Object.entries(value).map(([key, each]) => [key, redactDeep(each)]))
+  const copy: Record<string, unknown> = { ...value }
+  for (const key of Object.keys(copy)) copy[key] = redactDeep(copy[key])
+  return copy
 }
 
 /** Returns a URL or a path without its credentials and query, in which anything may be secret. */

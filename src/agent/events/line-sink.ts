@@ -2,11 +2,16 @@
  * Writes formatted log lines without ever blocking the agent. If the reader is slow or gone, or the
  * disk is full, lines are buffered up to a limit. Further lines are dropped until the buffer is
  * half empty, and then the number of dropped lines is logged.
+ *
+ * A line is normally written at once. In a flood, as when an agent learns of thousands of members,
+ * lines are collected briefly, because each write costs a system call and wakes the reader.
  */
 // oxlint-disable murmur/scoped -- the log outlives the agent and its scopes
 import { closeSync, constants, fstatSync, openSync, writeSync } from 'node:fs'
 import { setImmediate as yieldToEventLoop, setTimeout as sleep } from 'node:timers/promises'
+import { countItemsThatFit } from '../../base/batch-size.js'
 import type { Millis } from '../../base/machine.js'
+import { monotonic } from '../system/clock.js'
 
 /** Enough for a few thousand lines. */
 const MAX_BUFFERED_BYTES = 1024 * 1024
@@ -15,6 +20,12 @@ const INITIAL_RETRY_MS: Millis = 10
 const MAX_RETRY_MS: Millis = 1000
 /** How long a stopping agent waits for buffered lines to be written. */
 const CLOSE_TIMEOUT_MS: Millis = 1000
+
+/** After a burst of this many writes, lines are collected for `FLOOD_INTERVAL_MS`. */
+const MAX_BURST_WRITES = 200
+const FLOOD_INTERVAL_MS: Millis = 100
+/** Linux does not interleave a write up to this size with those of other processes to a pipe. */
+const MAX_CHUNK_BYTES = 4096
 
 /** A non-blocking destination for log lines. */
 export interface LogOutput {
@@ -35,6 +46,10 @@ export class LineSink {
   private unreportedDrops = 0
   private timer: NodeJS.Timeout | undefined
   private retryDelayMs = INITIAL_RETRY_MS
+  /** Whether the output did not accept everything at the last attempt. */
+  private isBlocked = false
+  /** When the recent writes would have ended at one per `FLOOD_INTERVAL_MS`: a leaky bucket. */
+  private burstEndsAt: Millis = 0
   /** Nothing may be written after closing, because the file descriptor may have been reused. */
   private isClosed = false
 
@@ -56,9 +71,14 @@ export class LineSink {
       this.timer ??= setTimeout(this.flush, this.retryDelayMs).unref()
       return
     }
+    if (!this.isBlocked && this.bufferedBytes + bytes.length > MAX_CHUNK_BYTES) this.flush()
     this.buffer.push(bytes)
     this.bufferedBytes += bytes.length
-    if (this.timer === undefined) this.flush()
+    if (this.timer !== undefined) return
+    if (this.burstEndsAt - monotonic() <= (MAX_BURST_WRITES - 1) * FLOOD_INTERVAL_MS)
+      return this.flush()
+    this.timer = setTimeout(this.flush, FLOOD_INTERVAL_MS).unref()
+    process.once('exit', this.flush)
   }
 
   /** Resolves when all lines are written or the timeout has passed. */
@@ -76,19 +96,25 @@ export class LineSink {
     this.isClosed = true
     this.buffer = []
     clearTimeout(this.timer)
+    process.off('exit', this.flush)
     this.output.close()
   }
 
   private readonly flush = (): void => {
     clearTimeout(this.timer)
     this.timer = undefined
+    process.off('exit', this.flush)
+    const now = monotonic()
+    const nextEnd = Math.max(this.burstEndsAt, now) + FLOOD_INTERVAL_MS
+    this.burstEndsAt = Math.min(nextEnd, now + MAX_BURST_WRITES * FLOOD_INTERVAL_MS)
     const bytesBefore = this.bufferedBytes
     this.writeBuffered()
     this.retryDelayMs =
       this.bufferedBytes < bytesBefore
         ? INITIAL_RETRY_MS
         : Math.min(MAX_RETRY_MS, this.retryDelayMs * 2)
-    if (this.buffer.length > 0) this.timer = setTimeout(this.flush, this.retryDelayMs).unref()
+    this.isBlocked = this.buffer.length > 0
+    if (this.isBlocked) this.timer = setTimeout(this.flush, this.retryDelayMs).unref()
     else this.retryDelayMs = INITIAL_RETRY_MS
     if (this.unreportedDrops === 0 || this.bufferedBytes > MAX_BUFFERED_BYTES / 2) return
     const lines = this.unreportedDrops
@@ -97,17 +123,13 @@ export class LineSink {
   }
 
   private writeBuffered(): void {
-    let linesWritten = 0
-    for (const bytes of this.buffer) {
-      const written = this.output.write(bytes)
+    while (this.buffer.length > 0) {
+      const count = countItemsThatFit(this.buffer, MAX_CHUNK_BYTES, ({ length }) => length)
+      const chunk = Buffer.concat(this.buffer.splice(0, count))
+      const written = this.output.write(chunk)
       this.bufferedBytes -= written
-      if (written < bytes.length) {
-        this.buffer[linesWritten] = bytes.subarray(written)
-        break
-      }
-      linesWritten++
+      if (written < chunk.length) return void this.buffer.unshift(chunk.subarray(written))
     }
-    this.buffer.splice(0, linesWritten)
   }
 }
 
