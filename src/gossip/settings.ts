@@ -334,7 +334,7 @@ export const gossipSettings = {
     default: 4,
     min: 1,
     max: 32,
-    why: 'Each update is sent this times ceil(log10(N + 1)) times for N members.',
+    why: 'Each update is sent up to this times ceil(log10(N + 1)) times for N members.',
   },
   datagram: {
     name: 'maxDatagramBytes',

@@ -66,3 +66,21 @@ test('tombstones do not count toward the large-cluster threshold', () => {
   })
   expect(gossiped).toBeGreaterThan(5)
 })
+
+test('a new node asks a seed for its table once, although the seed acks several pings', () => {
+  const world = new World({ seed: 1 })
+  for (let i = 0; i < NODES; i++) world.add(`n${i}`)
+  world.settle(world.hosts)
+  const joiner = world.add('late')
+  world.start(joiner)
+  world.run(100)
+  let runs = 0
+  world.network.onSent = ({ from, bytes }) => {
+    const message = from === joiner ? decodeGossipMessage(bytes, Infinity) : undefined
+    if (message !== undefined && 'buckets' in message && message.buckets.length > 0) runs++
+  }
+  const addresses = world.seedsOf(joiner).slice(0, 1)
+  for (let i = 0; i < 3; i++) world.tell(joiner, { kind: 'seeds', addresses })
+  world.run(100)
+  expect([runs, joiner.node?.table.present]).toEqual([1, NODES + 1])
+})

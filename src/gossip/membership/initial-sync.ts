@@ -17,8 +17,6 @@ import type { MemberDigest, Message } from '../wire/message.js'
 const RETRY_INTERVAL_MS: Millis = 500
 /** A source that is still incomplete after this many retries is ignored if another is complete. */
 const MAX_RETRIES = 4
-/** No exchange is repeated while more members than this are waiting for their first ping. */
-const MAX_BACKLOG = 64
 
 /**
  * One frame holds about 3,000 digests, so a longer list than this may have been cut short. It counts
@@ -88,7 +86,7 @@ export class InitialSync {
     for (const index of this.sources.keys())
       if (!members.isPresent(index)) this.sources.delete(index)
     this.checkCompletion()
-    if (unverifiedMembers.size > MAX_BACKLOG) return
+    if (unverifiedMembers.hasBacklog) return
     for (const [index, source] of this.sources) {
       if (this.hasAllOf(source)) continue
       this.wakeAt = now + RETRY_INTERVAL_MS * (1 << Math.min(source.retries++, MAX_RETRIES))

@@ -114,6 +114,11 @@ export class SeedList {
     return this.seeds.filter((seed) => !this.isJoined(seed)).map((seed) => seed.address)
   }
 
+  /** Whether this instance has already acked a ping to the seed's address. */
+  hasAcked(address: Address, member: Identity): boolean {
+    return this.find(address)?.instanceId === member.tag
+  }
+
   handleAck(address: Address, member: Identity): void {
     const seed = this.find(address)
     if (seed === undefined) return

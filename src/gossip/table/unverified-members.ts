@@ -103,6 +103,11 @@ export class UnverifiedMembers {
     return this.waiting.size > 0 && this.inFlight.size <= MAX_PINGS_IN_FLIGHT / 2
   }
 
+  /** Whether there are more members than can be pinged at once. */
+  get hasBacklog(): boolean {
+    return this.size > MAX_PINGS_IN_FLIGHT
+  }
+
   get size(): number {
     return this.waiting.size + this.inFlight.size
   }
