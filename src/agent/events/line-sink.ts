@@ -23,7 +23,7 @@ const CLOSE_TIMEOUT_MS: Millis = 1000
 
 /** After a burst of this many writes, lines are collected for `FLOOD_INTERVAL_MS`. */
 const MAX_BURST_WRITES = 200
-const FLOOD_INTERVAL_MS: Millis = 100
+const FLOOD_INTERVAL_MS: Millis = 250
 /** Linux does not interleave a write up to this size with those of other processes to a pipe. */
 const MAX_CHUNK_BYTES = 4096
 

@@ -24,7 +24,7 @@ test('each of a few log lines is written at once', () => {
 
 test('a flood of log lines is written completely, in few writes of whole lines', () => {
   const { lines, writes } = logLines(20_000)
-  jest.advanceTimersByTime(100)
+  jest.advanceTimersByTime(250)
   expect(writes.join('')).toBe(lines.join(''))
   expect(writes.length).toBeLessThan(800)
   expect(writes.filter((each) => each.length > 4096 || !each.endsWith('\n'))).toEqual([])
