@@ -27,6 +27,22 @@ const FLOOD_INTERVAL_MS: Millis = 250
 /** Linux does not interleave a write up to this size with those of other processes to a pipe. */
 const MAX_CHUNK_BYTES = 4096
 
+/** All sinks share one exit listener, because Node.js warns of a leak if there are more than ten. */
+const exitFlushes = new Set<() => void>()
+
+function flushAll(): void {
+  for (const flush of Array.from(exitFlushes)) flush()
+}
+
+function flushAtExit(flush: () => void): void {
+  if (exitFlushes.size === 0) process.on('exit', flushAll)
+  exitFlushes.add(flush)
+}
+
+function cancelFlushAtExit(flush: () => void): void {
+  if (exitFlushes.delete(flush) && exitFlushes.size === 0) process.off('exit', flushAll)
+}
+
 /** A non-blocking destination for log lines. */
 export interface LogOutput {
   /** @returns the number of bytes accepted */
@@ -78,7 +94,7 @@ export class LineSink {
     if (this.burstEndsAt - monotonic() <= (MAX_BURST_WRITES - 1) * FLOOD_INTERVAL_MS)
       return this.flush()
     this.timer = setTimeout(this.flush, FLOOD_INTERVAL_MS).unref()
-    process.once('exit', this.flush)
+    flushAtExit(this.flush)
   }
 
   /** Resolves when all lines are written or the timeout has passed. */
@@ -96,14 +112,14 @@ export class LineSink {
     this.isClosed = true
     this.buffer = []
     clearTimeout(this.timer)
-    process.off('exit', this.flush)
+    cancelFlushAtExit(this.flush)
     this.output.close()
   }
 
   private readonly flush = (): void => {
     clearTimeout(this.timer)
     this.timer = undefined
-    process.off('exit', this.flush)
+    cancelFlushAtExit(this.flush)
     const now = monotonic()
     const nextEnd = Math.max(this.burstEndsAt, now) + FLOOD_INTERVAL_MS
     this.burstEndsAt = Math.min(nextEnd, now + MAX_BURST_WRITES * FLOOD_INTERVAL_MS)
@@ -128,7 +144,9 @@ export class LineSink {
       const chunk = Buffer.concat(this.buffer.splice(0, count))
       const written = this.output.write(chunk)
       this.bufferedBytes -= written
-      if (written < chunk.length) return void this.buffer.unshift(chunk.subarray(written))
+      if (written === chunk.length) continue
+      this.buffer.unshift(chunk.subarray(written))
+      return
     }
   }
 }

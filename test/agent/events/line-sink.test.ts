@@ -30,11 +30,13 @@ test('a flood of log lines is written completely, in few writes of whole lines',
   expect(writes.filter((each) => each.length > 4096 || !each.endsWith('\n'))).toEqual([])
 })
 
-test('collected log lines are written when the process exits', () => {
+test('one exit listener writes the collected lines of all logs in the process', () => {
   const before = process.listeners('exit')
-  const { lines, writes } = logLines(210)
-  expect(writes.length).toBeLessThan(210)
-  for (const listener of process.listeners('exit')) if (!before.includes(listener)) listener(0)
-  expect(writes.join('')).toBe(lines.join(''))
+  const logs = Array.from({ length: 12 }, () => logLines(210))
+  for (const { lines, writes } of logs) expect(writes.join('')).not.toBe(lines.join(''))
+  const added = process.listeners('exit').filter((listener) => !before.includes(listener))
+  expect(added).toHaveLength(1)
+  for (const listener of added) listener(0)
+  for (const { lines, writes } of logs) expect(writes.join('')).toBe(lines.join(''))
   expect(process.listeners('exit')).toEqual(before)
 })
