@@ -95,9 +95,10 @@ export class RumorQueue {
   // ANCHOR_END: spread
 
   /**
-   * Queues a down report. One with accusers reports a failure, and requests fast gossip rounds, the
-   * first of which is scheduled at the end of this step. An announced shutdown spreads at the normal
-   * pace, like a leave: otherwise a rolling restart would keep every node in fast rounds.
+   * Queues a down report. One with accusers reports a new failure, and requests fast gossip rounds,
+   * the first of which is scheduled at the end of this step. One without is about an announced
+   * shutdown or a reused address, or comes from a peer's table. It spreads at the normal pace, like a
+   * leave: otherwise a rolling restart would keep every node in fast rounds.
    */
   spreadDownReport(index: MemberIndex, accusers: readonly Accusation[]): void {
     this.spread(index, RUMOR_CONTENT.state)

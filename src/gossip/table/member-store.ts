@@ -117,7 +117,12 @@ export class MemberStore {
   }
 
   private writeBatchIfDue(now: Millis): void {
-    if (this.batch.size === 0 || now < this.nextBatchAt) return
+    if (now >= this.nextBatchAt) this.writeBatch(now)
+  }
+
+  /** Writes the next batch without waiting for its time, as a node must before it stops. */
+  writeBatch(now: Millis): void {
+    if (this.batch.size === 0) return
     for (const [hostId, bytes] of this.batch) this.write(hostId, bytes, false, now)
     this.batch.clear()
     this.nextBatchAt = now + getBatchInterval(this.table.size)
