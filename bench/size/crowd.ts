@@ -43,7 +43,7 @@ import { RumorQueue } from '../../src/gossip/dissemination/rumors.js'
 import { AntiEntropy } from '../../src/gossip/dissemination/anti-entropy.js'
 import { hostIdFromWords, createIdentity, type Identity } from '../../src/gossip/identity.js'
 import { Outbox } from '../../src/gossip/outbox.js'
-import { createGossipSettings } from '../../src/gossip/settings.js'
+import { createGossipSettings, toProtocolSettings } from '../../src/gossip/settings.js'
 import { pickRandomMembers, MemberTable, NO_MEMBER, SELF } from '../../src/gossip/table/members.js'
 import type { MemberIndex } from '../../src/gossip/table/members.js'
 import { ClusterClock } from '../../src/gossip/table/cluster-clock.js'
@@ -122,13 +122,13 @@ export class EmulatedCluster {
    */
   constructor(emulatedCount: number, hasRing: boolean) {
     const { members, outbox, clocks, random } = this
-    const settings = createGossipSettings('lan')
+    const settings = toProtocolSettings(createGossipSettings('lan'))
     const noSuspicions = { accusers: () => [], getUnverifiedReport: () => undefined }
     const rumorWriter = new ImpersonatingRumorWriter(
       members,
       noSuspicions,
-      settings.factInline,
-      settings.datagram,
+      settings.inlineMetadataBytes,
+      settings.maxDatagramBytes,
     )
     const deps = { members, outbox, clocks, rumorWriter, counters: new Counters() }
     const tombstones = { checkCanAcknowledge: () => true }
@@ -139,9 +139,12 @@ export class EmulatedCluster {
       settings,
     )
     this.rumorWriter = rumorWriter
-    this.antiEntropy = new AntiEntropy(settings.syncWait, { ...deps, messageSender: this.sender })
-    const { factQuota } = settings
-    this.metadata = new NodeMetadata(factQuota, factQuota, { ...deps, rumors: new RumorQueue(1) })
+    this.antiEntropy = new AntiEntropy(settings.syncDelay, { ...deps, messageSender: this.sender })
+    const { maxMetadataBytes } = settings
+    this.metadata = new NodeMetadata(maxMetadataBytes, maxMetadataBytes, {
+      ...deps,
+      rumors: new RumorQueue(1),
+    })
     this.hasRing = hasRing
     const generation = Math.floor(Date.now() / 1000) - 3600
     for (let index = 0; index < emulatedCount; index++) {

@@ -108,8 +108,8 @@ function drawArrivalTimes(stream: HeartbeatStream): Millis[] {
 export function phiCurve(stream: HeartbeatStream): PhiCurve {
   const settings = {
     phiWindow: PHI_WINDOW_SAMPLES,
-    phiFloor: stream.floor,
-    phiPause: stream.allowed,
+    phiMinStdDev: stream.floor,
+    phiAcceptablePause: stream.allowed,
   }
   const detector = new PhiAccrual(settings, HEARTBEAT_INTERVAL_MS, 0)
   const waiting = drawArrivalTimes(stream)

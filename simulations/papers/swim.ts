@@ -28,7 +28,7 @@ const SUSPICION_FACTOR = 0.1
 const PLAIN_SUSPICION = {
   phiThreshold: gossipSettings.phiThreshold.default,
   suspicionFactor: SUSPICION_FACTOR,
-  suspicionRange: 1,
+  suspicionMaxFactor: 1,
   confirmations: 0,
 }
 

@@ -7,6 +7,7 @@ import { withDefaults } from '../base/settings.js'
 import { ENCRYPTION_OVERHEAD_BYTES } from '../gossip/dissemination/message-sender.js'
 import { Gossip, type GossipOptions } from '../gossip/gossip.js'
 import { isGone } from '../gossip/precedence.js'
+import { toProtocolSettings } from '../gossip/settings.js'
 import { VoterHighWaterMarks } from './changes/ring-acceptor.js'
 import { RingConsensus } from './changes/ring-consensus.js'
 import { NOTHING_RESTORED, type RestoredRing } from './durable-ring.js'
@@ -98,7 +99,7 @@ export function createComponents(
     lostRingLeaseMs: computeSessionTtl(Math.max(ttl, DEFAULT_LOCK_TTL_MS)) * (1 + MAX_CLOCK_DRIFT),
     restored: restored.locks,
     isNew: options.restored === null,
-    datagram: settings.datagram - ENCRYPTION_OVERHEAD_BYTES,
+    datagram: toProtocolSettings(settings).maxDatagramBytes - ENCRYPTION_OVERHEAD_BYTES,
     random: random.fork('locks'),
     members,
   }

@@ -2,11 +2,11 @@
  * Finds gossip settings that are valid one by one but contradict each other. They cause warnings
  * and never errors, because released versions accept them.
  */
-import { documentedName } from '../base/settings.js'
 import { suspicionTimeout } from './detector/suspicions.js'
-import { gossipSettings, type GossipSettings } from './settings.js'
+import type { ProtocolSettings } from './protocol-settings.js'
+import { toProtocolSettings, type GossipSettings } from './settings.js'
 
-type SettingKey = keyof GossipSettings
+type SettingName = keyof ProtocolSettings
 
 export interface SettingConflict {
   /** The documented names of the settings involved. */
@@ -17,17 +17,18 @@ export interface SettingConflict {
 
 /** In each pair, the first setting should not exceed the second. */
 const ORDERED_PAIRS = [
-  ['ackFloor', 'ackCap'],
-  ['ackFloor', 'ackPrior'],
-  ['ackPrior', 'ackCap'],
-  ['factInline', 'datagram'],
+  ['minProbeTimeout', 'maxProbeTimeout'],
+  ['minProbeTimeout', 'initialProbeTimeout'],
+  ['initialProbeTimeout', 'maxProbeTimeout'],
+  ['inlineMetadataBytes', 'maxDatagramBytes'],
 ] as const
 
-export function findSettingConflicts(settings: GossipSettings): SettingConflict[] {
-  const describe = (key: SettingKey): string => `${getName(key)} (${settings[key]})`
+export function findSettingConflicts(given: GossipSettings): SettingConflict[] {
+  const settings = toProtocolSettings(given)
+  const describe = (name: SettingName): string => `${name} (${settings[name]})`
   const conflicts: SettingConflict[] = []
-  const add = (keys: readonly SettingKey[], description: string): void => {
-    conflicts.push({ settings: keys.map(getName), description })
+  const add = (names: readonly SettingName[], description: string): void => {
+    conflicts.push({ settings: names, description })
   }
 
   for (const [lower, upper] of ORDERED_PAIRS)
@@ -38,10 +39,10 @@ export function findSettingConflicts(settings: GossipSettings): SettingConflict[
   const limit =
     `the ${Math.round(shortestSuspicion)} ms of silence that ` +
     `${describe('phiThreshold')} and ${describe('suspicionFactor')} tolerate`
-  if (2 * settings.checkGap > shortestSuspicion)
+  if (2 * settings.verifyTimeout > shortestSuspicion)
     add(
-      ['checkGap', 'phiThreshold', 'suspicionFactor'],
-      `${describe('checkGap')} makes the two final pings take longer than ${limit}`,
+      ['verifyTimeout', 'phiThreshold', 'suspicionFactor'],
+      `${describe('verifyTimeout')} makes the two final pings take longer than ${limit}`,
     )
   if (settings.gossipPeriod > shortestSuspicion)
     add(
@@ -49,8 +50,4 @@ export function findSettingConflicts(settings: GossipSettings): SettingConflict[
       `${describe('gossipPeriod')} can delay a refutation for longer than ${limit}`,
     )
   return conflicts
-}
-
-function getName(key: SettingKey): string {
-  return documentedName(key, gossipSettings[key])
 }

@@ -1,481 +1,81 @@
 /**
- * All settings of the gossip protocol. Times are in milliseconds. The defaults form the `lan`
- * profile; `calm` and `wan` override some of them.
- *
- * Where a declaration has a `name`, that is the documented name. The key is the name in earlier
- * releases, and is frozen because `GossipSettings` and JSON output expose it.
+ * The gossip settings as the library exports them, and as recordings and JSON output hold them.
+ * There, many settings still have the key of earlier releases. This file translates between those
+ * keys and the documented names, which the protocol uses (`protocol-settings.ts`).
  */
-import { resolveOverrides, withDefaults } from '../base/settings.js'
+import { indexByKey, resolveOverrides, withDefaults } from '../base/settings.js'
 import type { SettingDeclarations, SettingOverrides, SettingValues } from '../base/settings.js'
+import { profiles, protocolSettings } from './protocol-settings.js'
+import type { Profile, ProtocolSettings } from './protocol-settings.js'
 
-/**
- * Switches that disable one protocol feature each, to measure its benefit in experiments. All are
- * on in every profile. Other features are disabled through numeric settings:
- * - set `edges`, `relays`, `confirmations`, `healthMax`, `suspicionStretch`, `checkGap`,
- *   `isolationCap` or `lagCap` to 0;
- * - set `stall` to its maximum;
- * - set `ackFloor`, `ackPrior` and `ackCap` to one value for a fixed probe timeout.
- */
-const featureSwitches = {
-  phiAccuses: {
-    name: 'phiSuspicion',
-    kind: 'flag',
-    default: true,
-    why: 'For experiments. If false, only a failed probe raises a suspicion, never a late heartbeat.',
-  },
-  nacks: {
-    kind: 'flag',
-    default: true,
-    why:
-      'For experiments. If false, indirect probes send no nacks, and every failed probe raises ' +
-      'the local health score (Lifeguard IV-A).',
-  },
-  buddy: {
-    kind: 'flag',
-    default: true,
-    why:
-      'For experiments. If false, a suspected member is not notified directly; suspicions and ' +
-      'refutations spread only by gossip (Lifeguard IV-C).',
-  },
-  skipSuspects: {
-    kind: 'flag',
-    default: true,
-    why: 'For experiments. If false, gossip is also sent to suspected members, as in memberlist.',
-  },
-  lifeProof: {
-    name: 'implicitRefutation',
-    kind: 'flag',
-    default: true,
-    why:
-      'For experiments. If false, only a gossiped refutation ends a suspicion (SWIM 4.2), not ' +
-      'an ack or another packet from the suspect.',
-  },
-  secondChance: {
-    kind: 'flag',
-    default: true,
-    why:
-      "For experiments. If false, one failed probe raises a suspicion even while this node's " +
-      'local health score is above 0.',
-  },
-  streamPing: {
-    name: 'tcpPing',
-    kind: 'flag',
-    default: true,
-    why:
-      'For experiments. If false, a probe that times out is retried only indirectly, not also ' +
-      'over TCP.',
-  },
-} as const satisfies SettingDeclarations
+export type { Profile }
+
+/** The released key of each setting that was renamed, by its documented name. Frozen. */
+const RELEASED_KEYS = {
+  monitorPeriod: 'edgePeriod',
+  monitoredPeers: 'edges',
+  largeClusterSize: 'edgesThin',
+  indirectProbes: 'relays',
+  minProbeTimeout: 'ackFloor',
+  initialProbeTimeout: 'ackPrior',
+  maxProbeTimeout: 'ackCap',
+  slowMemberTimeout: 'lagCap',
+  indirectProbeTimeout: 'relayWait',
+  phiMinStdDev: 'phiFloor',
+  phiAcceptablePause: 'phiPause',
+  suspicionMaxFactor: 'suspicionRange',
+  maxHealthScore: 'healthMax',
+  suspicionHealthFactor: 'suspicionStretch',
+  isolationTimeout: 'isolationCap',
+  verifyTimeout: 'checkGap',
+  crashTimeout: 'crashWait',
+  pauseThreshold: 'stall',
+  retransmitFactor: 'retransmits',
+  maxDatagramBytes: 'datagram',
+  syncDelay: 'syncWait',
+  reconnectRate: 'reconnectPace',
+  viewDebounce: 'viewQuiet',
+  failureDebounce: 'cutQuiet',
+  leaveTimeout: 'leaveWait',
+  minTombstoneAge: 'tombstoneFloor',
+  maxMembers: 'membersMax',
+  maxMetadataBytes: 'factQuota',
+  inlineMetadataBytes: 'factInline',
+  phiSuspicion: 'phiAccuses',
+  implicitRefutation: 'lifeProof',
+  tcpPing: 'streamPing',
+} as const satisfies Partial<Record<keyof ProtocolSettings, string>>
+
+type RenamedSetting = keyof typeof RELEASED_KEYS
+type ReleasedKey<Name> = Name extends RenamedSetting ? (typeof RELEASED_KEYS)[Name] : Name
+
+/** Declarations by released key. That of a renamed setting has the documented name as `name`. */
+type ReleasedDeclarations<D> = {
+  readonly [Name in keyof D as ReleasedKey<Name>]: Name extends RenamedSetting
+    ? D[Name] & { readonly name: Name }
+    : D[Name]
+}
+
+function getReleasedKey(name: string): string {
+  const keys: Readonly<Record<string, string>> = RELEASED_KEYS
+  return keys[name] ?? name
+}
+
+function toReleasedDeclarations<D extends SettingDeclarations>(table: D): ReleasedDeclarations<D>
+function toReleasedDeclarations(table: SettingDeclarations): object {
+  return Object.fromEntries(
+    Object.entries(table).map(([name, setting]) => {
+      const key = getReleasedKey(name)
+      return [key, key === name ? setting : { name, ...setting }]
+    }),
+  )
+}
 
 /** The gossip settings, each with its unit, default, range and description. */
-export const gossipSettings = {
-  probePeriod: {
-    kind: 'number',
-    unit: 'ms',
-    default: 1000,
-    min: 50,
-    max: 60000,
-    why:
-      'Interval between probes; each goes to the next member in turn (SWIM 3.1). A shorter one ' +
-      'detects failures sooner and sends more packets.',
-  },
-  edgePeriod: {
-    name: 'monitorPeriod',
-    kind: 'number',
-    unit: 'ms',
-    default: 3000,
-    min: 100,
-    max: 60000,
-    why:
-      'Interval between probes of each monitored peer. Keep it at 3230 or less: phi needs a ' +
-      'heartbeat at least every 3.5 s.',
-  },
-  edges: {
-    name: 'monitoredPeers',
-    kind: 'number',
-    unit: '',
-    default: 3,
-    min: 0,
-    max: 16,
-    why:
-      'Number of members that each node monitors continuously with phi. More peers shorten the ' +
-      'worst-case detection time and send more packets.',
-  },
-  edgesThin: {
-    name: 'largeClusterSize',
-    kind: 'number',
-    unit: 'nodes',
-    default: 100,
-    min: 2,
-    max: 100000,
-    why: 'Cluster size from which each node monitors one peer fewer, to reduce idle traffic.',
-  },
-  relays: {
-    name: 'indirectProbes',
-    kind: 'number',
-    unit: '',
-    default: 3,
-    min: 0,
-    max: 16,
-    why:
-      'Number of members asked to probe a node that did not respond, before it is suspected (k ' +
-      'in SWIM 3.1).',
-  },
-  ackFloor: {
-    name: 'minProbeTimeout',
-    kind: 'number',
-    unit: 'ms',
-    default: 150,
-    min: 1,
-    max: 60000,
-    why:
-      'Lower limit of the direct probe timeout, which adapts to measured round-trip times. It ' +
-      'leaves time for a garbage collection pause.',
-  },
-  ackPrior: {
-    name: 'initialProbeTimeout',
-    kind: 'number',
-    unit: 'ms',
-    default: 200,
-    min: 1,
-    max: 60000,
-    why: 'Direct probe timeout until a round-trip time has been measured.',
-  },
-  ackCap: {
-    name: 'maxProbeTimeout',
-    kind: 'number',
-    unit: 'ms',
-    default: 500,
-    min: 1,
-    max: 60000,
-    why: 'Upper limit of the direct probe timeout, after which indirect probes start.',
-  },
-  lagCap: {
-    name: 'slowMemberTimeout',
-    kind: 'number',
-    unit: 'ms',
-    default: 20000,
-    min: 0,
-    max: 600000,
-    why:
-      'Upper limit of the extra time that phi gives a member that has been slow or irregular. ' +
-      'Longer silences are outages, and are not learned. 0 gives every member the same time.',
-  },
-  relayWait: {
-    name: 'indirectProbeTimeout',
-    kind: 'number',
-    unit: 'ms',
-    default: 300,
-    min: 1,
-    max: 60000,
-    why:
-      'Timeout of the indirect and TCP probes that follow a failed direct probe. An ' +
-      'intermediary sends a nack after 70% of it.',
-  },
-  phiThreshold: {
-    kind: 'number',
-    unit: '',
-    default: 8,
-    min: 1,
-    max: 16,
-    fraction: true,
-    why:
-      'A suspected member is marked down when the phi of its silence reaches this. The tolerated ' +
-      'silence is proportional to it: raise it to 12 on a noisy network, on every node.',
-  },
-  phiWindow: {
-    kind: 'number',
-    unit: 'samples',
-    default: 64,
-    min: 4,
-    max: 1024,
-    why: 'Number of heartbeat intervals (monitorPeriod) from which phi learns how regular a member is.',
-  },
-  phiFloor: {
-    name: 'phiMinStdDev',
-    kind: 'number',
-    unit: 'ms',
-    default: 200,
-    min: 1,
-    max: 60000,
-    why:
-      'Minimum standard deviation assumed for heartbeat intervals, so that a small delay after ' +
-      'very regular heartbeats is not taken for a failure.',
-  },
-  phiPause: {
-    name: 'phiAcceptablePause',
-    kind: 'number',
-    unit: 'ms',
-    default: 500,
-    min: 0,
-    max: 60000,
-    why:
-      'Silence beyond the mean heartbeat interval that is always tolerated. With phiMinStdDev, ' +
-      'it leaves time for the TCP retry one second later.',
-  },
-  suspicionFactor: {
-    kind: 'number',
-    unit: '',
-    default: 1.4,
-    min: 0.1,
-    max: 100,
-    fraction: true,
-    why:
-      'The phi of a regular member reaches 8 after a confirmed suspicion has lasted this times ' +
-      'max(1, log10 N) seconds, for N members. Profiles set it; tune phiThreshold instead.',
-  },
-  suspicionRange: {
-    name: 'suspicionMaxFactor',
-    kind: 'number',
-    unit: '',
-    default: 6,
-    min: 1,
-    max: 100,
-    fraction: true,
-    why: 'Maximum suspicion timeout, as a multiple of the minimum (beta in Lifeguard IV-B).',
-  },
-  confirmations: {
-    kind: 'number',
-    unit: '',
-    default: 2,
-    min: 0,
-    max: 3,
-    why:
-      'Number of independent confirmations that reduce a suspicion timeout to its minimum (K in ' +
-      'Lifeguard IV-B).',
-  },
-  healthMax: {
-    name: 'maxHealthScore',
-    kind: 'number',
-    unit: '',
-    default: 8,
-    min: 0,
-    max: 64,
-    why:
-      'Upper limit of the local health score (S in Lifeguard IV-A). 0 disables local health ' +
-      'awareness.',
-  },
-  suspicionStretch: {
-    name: 'suspicionHealthFactor',
-    kind: 'number',
-    unit: '',
-    default: 0.25,
-    min: 0,
-    max: 4,
-    fraction: true,
-    why:
-      'Fraction by which each point of the local health score extends a suspicion timeout. ' +
-      'Lower values cause more false positives.',
-  },
-  isolationCap: {
-    name: 'isolationTimeout',
-    kind: 'number',
-    unit: 'ms',
-    default: 6000,
-    min: 0,
-    max: 600000,
-    why:
-      'If no member responds at all, this node assumes for this long that its own network has ' +
-      'failed, and suspects no member.',
-  },
-  checkGap: {
-    name: 'verifyTimeout',
-    kind: 'number',
-    unit: 'ms',
-    default: 120,
-    min: 0,
-    max: 10000,
-    why:
-      'Interval between the last two pings before a member is marked down, and timeout of the ' +
-      "ping that verifies another node's report of a failure. 0 disables both checks.",
-  },
-  crashWait: {
-    name: 'crashTimeout',
-    kind: 'number',
-    unit: 'ms',
-    default: 400,
-    min: 0,
-    max: 10000,
-    why:
-      'A process counts as crashed if its liveness connection closes and reconnecting is ' +
-      'refused, both at once and after this time. 0 disables liveness connections.',
-  },
-  stall: {
-    name: 'pauseThreshold',
-    kind: 'number',
-    unit: 'ms',
-    default: 250,
-    min: 10,
-    max: 60000,
-    why:
-      'If a timer fires this late, the node assumes that its own process was paused, and ' +
-      'ignores timeouts that expired during the pause.',
-  },
-  gossipPeriod: {
-    kind: 'number',
-    unit: 'ms',
-    default: 200,
-    min: 10,
-    max: 60000,
-    why: 'Interval between gossip rounds while there are updates to spread.',
-  },
-  gossipFanout: {
-    kind: 'number',
-    unit: '',
-    default: 3,
-    min: 1,
-    max: 16,
-    why: 'Number of members that receive each gossip round.',
-  },
-  retransmits: {
-    name: 'retransmitFactor',
-    kind: 'number',
-    unit: '',
-    default: 4,
-    min: 1,
-    max: 32,
-    why: 'Each update is sent up to this times ceil(log10(N + 1)) times for N members.',
-  },
-  datagram: {
-    name: 'maxDatagramBytes',
-    kind: 'number',
-    unit: 'bytes',
-    default: 1400,
-    min: 512,
-    max: 1400,
-    why: 'Maximum UDP payload, including 40 bytes reserved for encryption.',
-  },
-  bandwidth: {
-    kind: 'number',
-    unit: 'bytes/s',
-    default: 65536,
-    min: 4096,
-    max: 16777216,
-    why:
-      'Rate limit of gossip rounds, with bursts of up to one second. Probes, anti-entropy and ' +
-      'metadata fetches do not count.',
-  },
-  syncWait: {
-    name: 'syncDelay',
-    kind: 'number',
-    unit: 'ms',
-    default: 1000,
-    min: 10,
-    max: 600000,
-    why:
-      'Two nodes with different member tables run anti-entropy once the tables have been stable ' +
-      'this long, or after a minute if they keep changing.',
-  },
-  reconnectPace: {
-    name: 'reconnectRate',
-    kind: 'number',
-    unit: '1/s',
-    default: 4,
-    min: 0.01,
-    max: 1000,
-    fraction: true,
-    why:
-      'Attempts per second, across the whole cluster, to reach down members and seeds that have ' +
-      'not joined. These attempts heal partitions.',
-  },
-  viewQuiet: {
-    name: 'viewDebounce',
-    kind: 'number',
-    unit: 'ms',
-    default: 1500,
-    min: 0,
-    max: 600000,
-    why: 'A change of the set of live members is published once the set has been stable this long.',
-  },
-  cutQuiet: {
-    name: 'failureDebounce',
-    kind: 'number',
-    unit: 'ms',
-    default: 2500,
-    min: 0,
-    max: 600000,
-    why:
-      'Failures are published as one event once the set of failed nodes has been stable this ' +
-      'long.',
-  },
-  leaveWait: {
-    name: 'leaveTimeout',
-    kind: 'number',
-    unit: 'ms',
-    default: 400,
-    min: 0,
-    max: 60000,
-    why: 'How long a leaving node gossips its departure before it stops.',
-  },
-  tombstoneFloor: {
-    name: 'minTombstoneAge',
-    kind: 'number',
-    unit: 'ms',
-    default: 259200000,
-    min: 1000,
-    max: 31536000000,
-    why:
-      'Minimum time for which a member that left is remembered (72 h by default). It is ' +
-      'forgotten only once all members know that it left.',
-  },
-  membersMax: {
-    name: 'maxMembers',
-    kind: 'number',
-    unit: 'nodes',
-    default: 20000,
-    min: 1,
-    max: 1000000,
-    why:
-      'Maximum number of members, including agents that left. Further nodes are rejected unless ' +
-      'another member has admitted them; no member is evicted.',
-  },
-  factQuota: {
-    name: 'maxMetadataBytes',
-    kind: 'number',
-    unit: 'bytes',
-    default: 65536,
-    min: 1024,
-    max: 1048576,
-    why:
-      'Maximum size of the metadata that one node publishes, keys included. On agents, a deleted key ' +
-      'counts until a restart.',
-  },
-  factInline: {
-    name: 'inlineMetadataBytes',
-    kind: 'number',
-    unit: 'bytes',
-    default: 256,
-    min: 16,
-    max: 1024,
-    why:
-      'Largest metadata value that is sent in gossip datagrams. Members fetch larger values ' +
-      'when they learn of a new version.',
-  },
-  ...featureSwitches,
-} as const satisfies SettingDeclarations
+export const gossipSettings = toReleasedDeclarations(protocolSettings)
 
 /** A value for every gossip setting. */
 export type GossipSettings = SettingValues<typeof gossipSettings>
-/**
- * A preset for failure detection. `calm` tolerates longer pauses than `lan`, and `wan` also
- * tolerates slow links.
- */
-export type Profile = 'lan' | 'calm' | 'wan'
-
-const profiles: Record<Profile, Partial<GossipSettings>> = {
-  lan: {},
-  calm: { suspicionFactor: 2 },
-  wan: {
-    suspicionFactor: 4,
-    ackFloor: 400,
-    ackPrior: 1000,
-    ackCap: 3000,
-    relayWait: 2000,
-    checkGap: 700,
-    gossipPeriod: 400,
-    crashWait: 1000,
-  },
-}
 
 /**
  * Returns a profile's settings with the given overrides applied.
@@ -487,5 +87,14 @@ export function createGossipSettings(
 ): GossipSettings {
   const { values, problems } = resolveOverrides(gossipSettings, overrides)
   if (problems.length > 0) throw new RangeError(problems.map(({ says }) => says).join('; '))
-  return withDefaults(gossipSettings, { ...profiles[profile], ...values })
+  const profileValues = indexByKey(gossipSettings, { ...profiles[profile] })
+  return withDefaults(gossipSettings, { ...profileValues, ...values })
+}
+
+/** Returns the same values by their documented names. */
+export function toProtocolSettings(settings: GossipSettings): ProtocolSettings
+export function toProtocolSettings(settings: Readonly<Record<string, unknown>>): object {
+  return Object.fromEntries(
+    Object.keys(protocolSettings).map((name) => [name, settings[getReleasedKey(name)]]),
+  )
 }

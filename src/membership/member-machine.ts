@@ -8,6 +8,7 @@ import type { GossipCommand } from '../gossip/command.js'
 import type { GossipEvent } from '../gossip/event.js'
 import { Gossip, type GossipOptions } from '../gossip/gossip.js'
 import { GOSSIP_ONLY_TOKENS, type HostId } from '../gossip/identity.js'
+import { toProtocolSettings } from '../gossip/settings.js'
 import { MemberList, type MemberListChange } from './member-list.js'
 import { planMetadataUpdates, type MemberMetadata } from './metadata.js'
 
@@ -40,7 +41,7 @@ export class MemberMachine implements Machine<MemberCommand, MemberEvent> {
   ) {
     this.gossip = new Gossip({ ...options, ...GOSSIP_ONLY_TOKENS, restored: null }, now)
     this.hostId = options.hostId
-    this.metadataQuota = options.settings.factQuota
+    this.metadataQuota = toProtocolSettings(options.settings).maxMetadataBytes
     this.list = new MemberList(this.gossip, this.hostId, now)
   }
 

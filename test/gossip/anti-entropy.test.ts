@@ -19,8 +19,12 @@ import {
 } from '../../src/gossip/dissemination/message-sender.js'
 import { RumorQueue } from '../../src/gossip/dissemination/rumors.js'
 import { AntiEntropy } from '../../src/gossip/dissemination/anti-entropy.js'
-import { createClocks, createTestIdentity, createMemberTable } from './fixture.js'
-import { createGossipSettings } from '../../src/gossip/settings.js'
+import {
+  createProtocolSettings,
+  createClocks,
+  createTestIdentity,
+  createMemberTable,
+} from './fixture.js'
 
 interface Peer {
   readonly members: MemberTable
@@ -44,7 +48,7 @@ function createPeer(members: MemberTable, datagram: number): Peer {
       clocks: createClocks(outbox),
     },
     new ClusterIdentity('test'),
-    createGossipSettings('lan', { datagram }),
+    createProtocolSettings({ maxDatagramBytes: datagram }),
   )
   const sync = new AntiEntropy(1000, {
     members,

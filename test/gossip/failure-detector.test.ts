@@ -10,7 +10,8 @@ import { SELF, type MemberIndex } from '../../src/gossip/table/members.js'
 import { Gossip } from '../../src/gossip/gossip.js'
 import type { Probe } from '../../src/gossip/probes/prober.js'
 import { MAX_PHI } from '../../src/gossip/probes/phi.js'
-import { createGossipSettings, type GossipSettings } from '../../src/gossip/settings.js'
+import type { ProtocolSettings } from '../../src/gossip/protocol-settings.js'
+import { createGossipSettings } from '../../src/gossip/settings.js'
 import { Writer } from '../../src/base/bytes.js'
 import { computeClusterFingerprint } from '../../src/gossip/wire/cluster-identity.js'
 import { writeHeaderAndBody } from '../../src/gossip/wire/codec.js'
@@ -25,7 +26,7 @@ const TARGET: MemberIndex = 1
 function createProber(
   pendingRelays: MemberIndex[] = [],
   overrides: Partial<Probe> = {},
-  settingOverrides: Partial<GossipSettings> = {},
+  settingOverrides: Partial<ProtocolSettings> = {},
 ): { gossip: Gossip; probe: Probe } {
   const self = createTestIdentity(0)
   const settings = createGossipSettings('lan', settingOverrides)
@@ -90,7 +91,7 @@ describe('phi above the threshold', () => {
   const LONG_SILENCE_MS = 60_000
 
   /** Creates a node whose monitored peers never respond, and returns one of those peers. */
-  function createObserver(settings: Partial<GossipSettings> = {}): {
+  function createObserver(settings: Partial<ProtocolSettings> = {}): {
     gossip: Gossip
     subject: MemberIndex
   } {
@@ -133,13 +134,13 @@ describe('phi above the threshold', () => {
   })
 
   test('is ignored if no member has responded since the ack was due', () => {
-    const { gossip, subject } = createObserver({ isolationCap: 2 * LONG_SILENCE_MS })
+    const { gossip, subject } = createObserver({ isolationTimeout: 2 * LONG_SILENCE_MS })
     gossip.detector.checkPhi(LONG_SILENCE_MS)
     expect(gossip.members.state(subject)).toBe('alive')
   })
 
-  test('is ignored if phiAccuses is off', () => {
-    const { gossip, subject } = createObserver({ phiAccuses: false })
+  test('is ignored if phiSuspicion is off', () => {
+    const { gossip, subject } = createObserver({ phiSuspicion: false })
     gossip.isolation.recordConnectivity(LONG_SILENCE_MS)
     gossip.detector.checkPhi(LONG_SILENCE_MS)
     expect(gossip.members.state(subject)).toBe('alive')

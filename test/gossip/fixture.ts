@@ -5,6 +5,8 @@ import { WallTime } from '../../src/gossip/table/wall-time.js'
 import { MemberTable } from '../../src/gossip/table/members.js'
 import type { Outbox } from '../../src/gossip/outbox.js'
 import type { GossipEvent } from '../../src/gossip/event.js'
+import type { ProtocolSettings } from '../../src/gossip/protocol-settings.js'
+import { createGossipSettings, toProtocolSettings } from '../../src/gossip/settings.js'
 
 type Attributes = Partial<Omit<Identity, 'tag' | 'hostId'>>
 
@@ -43,4 +45,11 @@ export function createClocks(outbox: Outbox, wall = 1_800_000_000_000): ClusterC
 /** Drains the outbox and returns its events in order. */
 export function drainEvents(outbox: Outbox): GossipEvent[] {
   return outbox.drain().flatMap((effect) => (effect.kind === 'event' ? [effect.event] : []))
+}
+
+/** Returns the default settings with some overrides, as the components of `Gossip` take them. */
+export function createProtocolSettings(
+  overrides: Partial<ProtocolSettings> = {},
+): ProtocolSettings {
+  return toProtocolSettings(createGossipSettings('lan', overrides))
 }

@@ -6,8 +6,7 @@ import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { LocalHealth } from '../../src/gossip/probes/local-health.js'
 import { Outbox } from '../../src/gossip/outbox.js'
-import { drainEvents } from './fixture.js'
-import { createGossipSettings } from '../../src/gossip/settings.js'
+import { createProtocolSettings, drainEvents } from './fixture.js'
 
 describe('the local health score', () => {
   test('stays between 0 and its maximum, and emits one event per change', () => {
@@ -15,7 +14,7 @@ describe('the local health score', () => {
     fc.assert(
       fc.property(fc.array(step), fc.nat(8), (steps, max) => {
         const outbox = new Outbox()
-        const health = new LocalHealth(createGossipSettings('lan', { healthMax: max }), outbox)
+        const health = new LocalHealth(createProtocolSettings({ maxHealthScore: max }), outbox)
         let expected = 0
         const expectedScores: number[] = []
         for (const delta of steps) {
@@ -33,7 +32,7 @@ describe('the local health score', () => {
   })
 
   test('is disabled by a maximum of 0', () => {
-    const health = new LocalHealth(createGossipSettings('lan', { healthMax: 0 }), new Outbox())
+    const health = new LocalHealth(createProtocolSettings({ maxHealthScore: 0 }), new Outbox())
     health.worsen(5)
     expect([health.score, health.multiplier, health.suspicionMultiplier(30)]).toEqual([0, 1, 1])
   })
@@ -47,7 +46,7 @@ test.each([
 ])(
   'a score of $score multiplies probe timeouts by $probeMultiplier and suspicion timeouts by $suspicionMultiplier',
   ({ score, probeMultiplier, suspicionMultiplier }) => {
-    const health = new LocalHealth(createGossipSettings('lan'), new Outbox())
+    const health = new LocalHealth(createProtocolSettings(), new Outbox())
     health.worsen(score)
     expect(health.multiplier).toBe(probeMultiplier)
     expect(health.suspicionMultiplier(5)).toBe(suspicionMultiplier)

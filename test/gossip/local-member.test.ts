@@ -20,8 +20,12 @@ import { SELF, type MemberTable } from '../../src/gossip/table/members.js'
 import { Outbox } from '../../src/gossip/outbox.js'
 import type { MemberState } from '../../src/gossip/precedence.js'
 import { RumorQueue } from '../../src/gossip/dissemination/rumors.js'
-import { createClocks, createTestIdentity, createMemberTable } from './fixture.js'
-import { createGossipSettings } from '../../src/gossip/settings.js'
+import {
+  createProtocolSettings,
+  createClocks,
+  createTestIdentity,
+  createMemberTable,
+} from './fixture.js'
 
 const WALL = 5_000_000
 
@@ -36,7 +40,7 @@ interface Fixture {
 
 function createUnstarted(): Fixture {
   const [members, outbox, rumors] = [createMemberTable(3), new Outbox(), new RumorQueue(4)]
-  const health = new LocalHealth(createGossipSettings('lan'), outbox)
+  const health = new LocalHealth(createProtocolSettings(), outbox)
   const deps = { members, rumors, outbox, health, counters: new Counters() }
   const evidence = new EvidenceLog(new WallTime(WALL, 0))
   const localMember = new LocalMember(

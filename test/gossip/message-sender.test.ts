@@ -22,8 +22,12 @@ import {
   RumorWriter,
 } from '../../src/gossip/dissemination/message-sender.js'
 import { RUMOR_CONTENT, RumorQueue } from '../../src/gossip/dissemination/rumors.js'
-import { createClocks, createTestIdentity, createMemberTable } from './fixture.js'
-import { createGossipSettings } from '../../src/gossip/settings.js'
+import {
+  createProtocolSettings,
+  createClocks,
+  createTestIdentity,
+  createMemberTable,
+} from './fixture.js'
 
 const MAX_INLINE_BYTES = 256
 const TO = '10.0.0.2:7946'
@@ -52,7 +56,7 @@ function createSender(datagram = 1400, forwardedReport?: MemberUpdate, buddy = t
       clocks: createClocks(outbox),
     },
     new ClusterIdentity('test'),
-    createGossipSettings('lan', { datagram, buddy }),
+    createProtocolSettings({ maxDatagramBytes: datagram, buddy }),
   )
   const send = (options: Partial<GossipSendOptions> = {}): Message => {
     messageSender.send({ kind: 'gossip' }, { to: TO, via: 'datagram', ...options })

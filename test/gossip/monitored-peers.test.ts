@@ -14,10 +14,9 @@ import {
 } from '../../src/gossip/probes/monitored-peers.js'
 import { createIdentity } from '../../src/gossip/identity.js'
 import { MemberTable, SELF, type MemberIndex } from '../../src/gossip/table/members.js'
-import { createGossipSettings } from '../../src/gossip/settings.js'
-import { createTestIdentity, createMemberTable } from './fixture.js'
+import { createProtocolSettings, createTestIdentity, createMemberTable } from './fixture.js'
 
-const settings = createGossipSettings('lan')
+const settings = createProtocolSettings()
 const ringCount = fc.integer({ min: 1, max: 6 })
 const nodeNumbers = fc.uniqueArray(fc.nat(500), { minLength: 2, maxLength: 30 })
 
@@ -135,12 +134,12 @@ describe('the monitoring topology', () => {
     expect(all.filter((index) => index >= 3 && index <= 6)).toEqual([])
   })
 
-  test('uses one ring fewer from edgesThin members on, but keeps at least one if enabled', () => {
+  test('uses one ring fewer from largeClusterSize members on, but keeps at least one if enabled', () => {
     expect([2, 99, 100, 10000].map((count) => countHashRings(settings, count))).toEqual([
       3, 3, 2, 2,
     ])
-    expect(countHashRings({ ...settings, edges: 1 }, 100)).toBe(1)
-    expect(countHashRings({ ...settings, edges: 0 }, 100)).toBe(0)
+    expect(countHashRings({ ...settings, monitoredPeers: 1 }, 100)).toBe(1)
+    expect(countHashRings({ ...settings, monitoredPeers: 0 }, 100)).toBe(0)
   })
 })
 
@@ -163,7 +162,7 @@ describe("a node's monitored peers", () => {
   test('are each pinged once per period', () => {
     const members = createMemberTable(20)
     const peers = createMonitoredPeers(members, 0)
-    const due = countDuePings(peers, 10 * settings.edgePeriod)
+    const due = countDuePings(peers, 10 * settings.monitorPeriod)
     expect([...due.keys()].sort()).toEqual(findSubjects(members, SELF, 3).sort())
     for (const count of due.values()) expect([9, 10]).toContain(count)
   })
@@ -174,7 +173,7 @@ describe("a node's monitored peers", () => {
     for (let round = 1000; round < 100_000; round += 1001) {
       for (const index of peers.takeDueProbes(round, true)) {
         const interval = round - (last.get(index) ?? round - 3000)
-        if (last.size === 3) expect(interval).toBeCloseTo(settings.edgePeriod, -1)
+        if (last.size === 3) expect(interval).toBeCloseTo(settings.monitorPeriod, -1)
         last.set(index, round)
       }
       if (round > 4000) expect(peers.wakeAt).toBeGreaterThan(round + 1001)
@@ -206,9 +205,9 @@ describe("a node's monitored peers", () => {
       createMonitoredPeers(members, 0),
       createMonitoredPeers(members, 0),
     ]
-    peers.getAccrual(1)?.recordHeartbeat(settings.edgePeriod)
-    const later = 10 * settings.edgePeriod
-    expect(peers.checkSilentPeers(settings.edgePeriod, 8)).toEqual([])
+    peers.getAccrual(1)?.recordHeartbeat(settings.monitorPeriod)
+    const later = 10 * settings.monitorPeriod
+    expect(peers.checkSilentPeers(settings.monitorPeriod, 8)).toEqual([])
     expect(new Set(peers.checkSilentPeers(later, 8).map(({ index }) => index))).toEqual(
       new Set([1, 2]),
     )
@@ -219,7 +218,7 @@ describe("a node's monitored peers", () => {
   test("do not attribute an old instance's silence to the restarted one", () => {
     const members = createMemberTable(3)
     const peers = createMonitoredPeers(members, 0)
-    const later = 10 * settings.edgePeriod
+    const later = 10 * settings.monitorPeriod
     const identity = createIdentity({ ...members.identity(1), generation: 7 })
     members.replaceGeneration(1, { identity, state: 'alive', incarnation: 0 }, later)
     expect(peers.checkSilentPeers(later, 8).map(({ index }) => index)).toEqual([2])
@@ -227,7 +226,7 @@ describe("a node's monitored peers", () => {
 
   test('schedule a wake-up for the moment phi crosses the threshold', () => {
     const peers = createMonitoredPeers(createMemberTable(3), 0)
-    for (let now = 500; now < 300_000; now += settings.edgePeriod) {
+    for (let now = 500; now < 300_000; now += settings.monitorPeriod) {
       peers.takeDueProbes(now, true)
       for (const index of [1, 2]) peers.recordHeartbeat(index, now + 10 * index)
       expect(peers.checkSilentPeers(now + 20, 8)).toEqual([])
@@ -240,12 +239,12 @@ describe("a node's monitored peers", () => {
     ])
     expect(peers.wakeAt).toBeCloseTo(first + 10, 5)
     expect(peers.checkSilentPeers(peers.wakeAt, 8)).toHaveLength(2)
-    expect(peers.wakeAt).toBe(303_500 + settings.edgePeriod / 12)
+    expect(peers.wakeAt).toBe(303_500 + settings.monitorPeriod / 12)
   })
 
   test('measure arrival intervals only from the first ack on', () => {
     const peers = createMonitoredPeers(createMemberTable(3), 0)
     for (const now of [200, 3200, 6200]) peers.recordHeartbeat(1, now)
-    expect(peers.getAccrual(1)?.expectedAt).toBe(6200 + settings.edgePeriod)
+    expect(peers.getAccrual(1)?.expectedAt).toBe(6200 + settings.monitorPeriod)
   })
 })

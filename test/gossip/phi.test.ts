@@ -15,7 +15,7 @@ import {
 import { sample } from '../soak.js'
 
 /** Akka's defaults, as far as they apply. */
-const akka: PhiSettings = { phiWindow: 1000, phiFloor: 100, phiPause: 0 }
+const akka: PhiSettings = { phiWindow: 1000, phiMinStdDev: 100, phiAcceptablePause: 0 }
 const PRIOR_INTERVAL_MS = 1000
 
 function createDetector(
@@ -109,11 +109,10 @@ describe('cases of AccrualFailureDetectorSpec', () => {
   })
 
   test('an acceptable pause is tolerated, but a longer one raises phi', () => {
-    expect(createDetector(regularArrivals(4, 1000), { phiPause: 3000 }).phi(7000)).toBeCloseTo(
-      0.30103,
-      5,
-    )
-    const later = createDetector([...regularArrivals(6, 1000), 6000], { phiPause: 3000 })
+    expect(
+      createDetector(regularArrivals(4, 1000), { phiAcceptablePause: 3000 }).phi(7000),
+    ).toBeCloseTo(0.30103, 5)
+    const later = createDetector([...regularArrivals(6, 1000), 6000], { phiAcceptablePause: 3000 })
     expect(later.phi(6500)).toBeLessThan(1e-9)
     expect(later.phi(11000)).toBeCloseTo(21.2416, 4)
   })
@@ -121,7 +120,10 @@ describe('cases of AccrualFailureDetectorSpec', () => {
   test('a long pause is excluded from the window, and phi recovers afterwards', () => {
     // Akka discards any interval that ended in unavailability. This detector discards intervals of
     // at least ten times the prior.
-    const accrual = createDetector(regularArrivals(1000, 1000), { phiPause: 3000, phiWindow: 64 })
+    const accrual = createDetector(regularArrivals(1000, 1000), {
+      phiAcceptablePause: 3000,
+      phiWindow: 64,
+    })
     expect(accrual.phi(1299000)).toBe(MAX_PHI)
     accrual.recordHeartbeat(1299100)
     expect(accrual.phi(1300000)).toBe(0)
@@ -153,7 +155,7 @@ describe('the sampling window', () => {
     const size = fc.integer({ min: 2, max: 8 })
     fc.assert(
       fc.property(fc.array(interval, { maxLength: 30 }), size, (intervals, phiWindow) => {
-        const accrual = createDetector([0], { phiWindow, phiFloor: 1e-6 })
+        const accrual = createDetector([0], { phiWindow, phiMinStdDev: 1e-6 })
         let now = 0
         for (const step of intervals) accrual.recordHeartbeat((now += step))
         const window = [750, 1250, ...intervals].slice(-phiWindow)
@@ -172,7 +174,7 @@ describe('the sampling window', () => {
       [[100, 110, 90, 140], 113.333333, 422.222222],
       [[100, 110, 90, 140, 80], 103.333333, 688.88888889],
     ] as const) {
-      const accrual = createDetector([0], { phiWindow: 3, phiFloor: 1e-6 })
+      const accrual = createDetector([0], { phiWindow: 3, phiMinStdDev: 1e-6 })
       let now = 0
       for (const sample of samples) accrual.recordHeartbeat((now += sample))
       const actual = statistics(accrual, now)

@@ -5,7 +5,13 @@ import { MemberLifetime } from '../../src/base/member-lifetime.js'
 import { deviationsForPhi, computePhi } from '../../src/gossip/probes/phi.js'
 import { RttEstimator } from '../../src/gossip/probes/round-trip.js'
 
-const settings = { ackFloor: 150, ackPrior: 200, ackCap: 500, lagCap: 20000, phiThreshold: 8 }
+const settings = {
+  minProbeTimeout: 150,
+  initialProbeTimeout: 200,
+  maxProbeTimeout: 500,
+  slowMemberTimeout: 20000,
+  phiThreshold: 8,
+}
 const roundTripMs = fc.double({ min: 0.01, max: 5000, noNaN: true })
 
 describe('the ack timeout', () => {
@@ -28,7 +34,7 @@ describe('the ack timeout', () => {
 
   test('is the delay at which phi reaches the threshold', () => {
     const estimator = new RttEstimator(
-      { ...settings, ackFloor: 0, ackCap: 60000 },
+      { ...settings, minProbeTimeout: 0, maxProbeTimeout: 60000 },
       new MemberLifetime(),
     )
     for (let i = 0; i < 200; i++) estimator.addSample(1, 100)
@@ -39,7 +45,7 @@ describe('the ack timeout', () => {
 
   test('of an unmeasured member is derived from the pooled measurements', () => {
     const estimator = new RttEstimator(
-      { ...settings, ackFloor: 0, ackCap: 60000 },
+      { ...settings, minProbeTimeout: 0, maxProbeTimeout: 60000 },
       new MemberLifetime(),
     )
     for (let index = 1; index < 50; index++) estimator.addSample(index, 40)

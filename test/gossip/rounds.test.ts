@@ -17,10 +17,14 @@ import {
   GossipRounds,
   RumorQueue,
 } from '../../src/gossip/dissemination/rumors.js'
-import { createGossipSettings } from '../../src/gossip/settings.js'
-import { createClocks, createTestIdentity, createMemberTable } from './fixture.js'
+import {
+  createProtocolSettings,
+  createClocks,
+  createTestIdentity,
+  createMemberTable,
+} from './fixture.js'
 
-const settings = createGossipSettings('lan')
+const settings = createProtocolSettings()
 
 describe('the bandwidth limiter', () => {
   test('admits at most its rate, plus a one-second burst and one message', () => {
@@ -72,7 +76,7 @@ describe('gossip rounds', () => {
         clocks: createClocks(outbox),
       },
       new ClusterIdentity('test'),
-      createGossipSettings('lan'),
+      createProtocolSettings(),
     )
     const deps = { members, rumors, messageSender }
     const rounds = new GossipRounds({ ...settings, ...overrides }, deps, Random.from(1), 0)

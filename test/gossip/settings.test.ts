@@ -1,8 +1,12 @@
 /** Tests that the default gossip settings and every profile are valid and consistent. */
 import { describe, expect, test } from '@jest/globals'
-import { resolveSettings } from '../../src/base/settings.js'
+import { documentedName, resolveSettings } from '../../src/base/settings.js'
 import { findSettingConflicts } from '../../src/gossip/setting-conflicts.js'
-import { gossipSettings, createGossipSettings } from '../../src/gossip/settings.js'
+import {
+  gossipSettings,
+  createGossipSettings,
+  toProtocolSettings,
+} from '../../src/gossip/settings.js'
 
 const declared = Object.entries(gossipSettings)
 
@@ -18,6 +22,18 @@ describe('gossip settings', () => {
       expect(declaration.why).toMatch(/^[A-Z0-9].*\.$/)
     },
   )
+
+  test.each(declared)(
+    '%s reaches the protocol if a program replaces it by that key',
+    (key, declaration) => {
+      const value = declaration.kind === 'number' ? declaration.default + 1 : !declaration.default
+      const defaults = createGossipSettings('lan')
+      expect(toProtocolSettings({ ...defaults, [key]: value })).toEqual({
+        ...toProtocolSettings(defaults),
+        [documentedName(key, declaration)]: value,
+      })
+    },
+  )
 })
 
 describe('gossip profiles', () => {
@@ -28,14 +44,13 @@ describe('gossip profiles', () => {
   })
 
   test.each(['lan', 'calm', 'wan'] as const)('%s has mutually consistent timeouts', (profile) => {
-    const { ackFloor, ackPrior, ackCap, relayWait, probePeriod, ...rest } =
-      createGossipSettings(profile)
-    expect(ackFloor).toBeLessThanOrEqual(ackPrior)
-    expect(ackPrior).toBeLessThanOrEqual(ackCap)
-    expect(2 * rest.checkGap).toBeLessThan(rest.suspicionFactor * 1000)
-    expect(rest.edgePeriod).toBeLessThanOrEqual(3500)
-    expect(rest.gossipPeriod).toBeLessThanOrEqual(probePeriod)
-    expect(relayWait).toBeGreaterThan(0)
+    const settings = toProtocolSettings(createGossipSettings(profile))
+    expect(settings.minProbeTimeout).toBeLessThanOrEqual(settings.initialProbeTimeout)
+    expect(settings.initialProbeTimeout).toBeLessThanOrEqual(settings.maxProbeTimeout)
+    expect(2 * settings.verifyTimeout).toBeLessThan(settings.suspicionFactor * 1000)
+    expect(settings.monitorPeriod).toBeLessThanOrEqual(3500)
+    expect(settings.gossipPeriod).toBeLessThanOrEqual(settings.probePeriod)
+    expect(settings.indirectProbeTimeout).toBeGreaterThan(0)
   })
 
   test('accept overrides and report every invalid one', () => {

@@ -2,16 +2,17 @@
 import { expect, test } from '@jest/globals'
 import { MemberLifetime } from '../../src/base/member-lifetime.js'
 import { SilenceHistory } from '../../src/gossip/detector/silence-history.js'
-import { createGossipSettings, type GossipSettings } from '../../src/gossip/settings.js'
+import type { ProtocolSettings } from '../../src/gossip/protocol-settings.js'
+import { createProtocolSettings } from './fixture.js'
 
 const MEMBER = 3
 /** The default window: 64 heartbeat periods of 3 s. */
 const WINDOW_MS = 192_000
 
 /** Creates a history in which a silence of each given length ends at time 0. */
-function createHistory(durations: readonly number[], overrides: Partial<GossipSettings> = {}) {
+function createHistory(durations: readonly number[], overrides: Partial<ProtocolSettings> = {}) {
   const untilRestart = new MemberLifetime<number>()
-  const history = new SilenceHistory(createGossipSettings('lan', overrides), untilRestart)
+  const history = new SilenceHistory(createProtocolSettings(overrides), untilRestart)
   for (const duration of durations) {
     history.beginSilence(MEMBER, -duration)
     history.endSilence(MEMBER, 0)

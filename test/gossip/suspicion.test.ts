@@ -4,14 +4,14 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
-import { createGossipSettings } from '../../src/gossip/settings.js'
 import {
   expectedConfirmations,
   Suspicions,
   suspicionTimeout,
 } from '../../src/gossip/detector/suspicions.js'
+import { createProtocolSettings } from './fixture.js'
 
-const settings = createGossipSettings('lan')
+const settings = createProtocolSettings()
 const MEMBER_INDEX = 7
 
 describe('the suspicion timeout', () => {
@@ -168,7 +168,7 @@ describe('a suspicion', () => {
         extra,
         fc.integer({ min: 2, max: 1000 }),
         (phiThreshold, extraMs, size) => {
-          const suspicions = new Suspicions({ ...settings, phiThreshold, checkGap: 0 })
+          const suspicions = new Suspicions({ ...settings, phiThreshold, verifyTimeout: 0 })
           suspicions.start(MEMBER_INDEX, 500, extraMs)
           suspicions.updateDeadline(MEMBER_INDEX, size, 1)
           expect(suspicions.phi(MEMBER_INDEX, 500)).toBe(0)
@@ -212,8 +212,8 @@ describe('a suspicion', () => {
     expect(suspicions.wakeAt).toBe(Infinity)
   })
 
-  test('skips the final checks if checkGap is 0', () => {
-    const suspicions = new Suspicions({ ...settings, checkGap: 0 })
+  test('skips the final checks if verifyTimeout is 0', () => {
+    const suspicions = new Suspicions({ ...settings, verifyTimeout: 0 })
     suspicions.start(MEMBER_INDEX, 0)
     suspicions.addAccuser(MEMBER_INDEX, { by: 1, phi: 9 })
     suspicions.updateDeadline(MEMBER_INDEX, 2, 1)

@@ -11,7 +11,7 @@ import { Outbox } from '../../src/gossip/outbox.js'
 import { computeCutId, ViewDebouncer } from '../../src/gossip/probes/view-debouncer.js'
 import { drainEvents, createTestIdentity, createMemberTable } from './fixture.js'
 
-const settings = { viewQuiet: 1500, cutQuiet: 2500 }
+const settings = { viewDebounce: 1500, failureDebounce: 2500 }
 
 interface Fixture {
   readonly members: MemberTable

@@ -191,8 +191,8 @@ export const gossipBugs: readonly PlantedBug[] = [
     bug: 'datagrams reserve no space for encryption',
     seed: 78,
     file: 'gossip/dissemination/message-sender.ts',
-    right: `this.datagramLimit = settings.datagram - ENCRYPTION_OVERHEAD_BYTES`,
-    wrong: `this.datagramLimit = settings.datagram`,
+    right: `this.datagramLimit = settings.maxDatagramBytes - ENCRYPTION_OVERHEAD_BYTES`,
+    wrong: `this.datagramLimit = settings.maxDatagramBytes`,
   },
   {
     bug: 'a new generation inherits the metadata of the previous one',
@@ -238,8 +238,8 @@ export const gossipBugs: readonly PlantedBug[] = [
   {
     bug: 'a node that misses its own deadlines still trusts its timeouts',
     file: 'gossip/gossip.ts',
-    right: `if (lateness < stall * TOLERATED_LATENESS_FRACTION) return`,
-    wrong: `if (lateness < stall) return`,
+    right: `if (lateness < pauseThreshold * TOLERATED_LATENESS_FRACTION) return`,
+    wrong: `if (lateness < pauseThreshold) return`,
     also: [
       {
         file: 'gossip/gossip.ts',

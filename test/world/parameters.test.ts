@@ -4,11 +4,11 @@ import { Writer } from '../../src/base/bytes.js'
 import { decodeGossipMessage } from '../../src/gossip/wire/codec.js'
 import { countHashRings } from '../../src/gossip/probes/monitored-peers.js'
 import { RUMOR_CONTENT, RumorQueue } from '../../src/gossip/dissemination/rumors.js'
-import { createGossipSettings } from '../../src/gossip/settings.js'
+import { createGossipSettings, toProtocolSettings } from '../../src/gossip/settings.js'
 import { expectedConfirmations, suspicionTimeout } from '../../src/gossip/detector/suspicions.js'
 import { formCluster, getGossipView } from './cluster-helpers.js'
 
-const settings = createGossipSettings('lan')
+const settings = toProtocolSettings(createGossipSettings('lan'))
 
 /**
  * Suspicion timeouts in milliseconds: `shortest` with all confirmations, `confirmed` with one,
@@ -132,7 +132,7 @@ test.each(table)(
 
 /** Returns how often a node sends one rumor. */
 function countRetransmits(present: number): number {
-  const rumors = new RumorQueue(settings.retransmits)
+  const rumors = new RumorQueue(settings.retransmitFactor)
   rumors.spread(1, RUMOR_CONTENT.state)
   let sends = 0
   while (rumors.hasPending) {

@@ -30,7 +30,7 @@ import { deferred, within } from '../system/deferred.js'
 
 /**
  * Enough to receive several probes: a cluster contacts a down member four times per second
- * (`reconnectPace`).
+ * (`reconnectRate`).
  */
 const LISTEN_WINDOW_MS: Millis = 1500
 /** Limit on the sibling directories that are checked for old data. */

@@ -43,7 +43,7 @@ const MAX_QUERIED_PEERS = 8
 /** Older than any real generation, so a peer that knows the node replies with the current one. */
 const OLDEST_GENERATION = 1
 /**
- * The claimed time since that generation left. It exceeds `tombstoneFloor`, so no peer retains the
+ * The claimed time since that generation left. It exceeds `minTombstoneAge`, so no peer retains the
  * update.
  */
 const EXPIRED_AGE_SECONDS = 2 ** 31

@@ -6,6 +6,7 @@ import type { AdvisedRejection } from '../../base/advice.js'
 import { describeValue } from '../../base/describe-value.js'
 import type { Millis } from '../../base/machine.js'
 import type { NodeCommand, NodeEvent } from '../../cluster/node.js'
+import { toProtocolSettings } from '../../gossip/settings.js'
 import type { StopMode } from '../api/sources.js'
 import { getPreviousMembership } from '../configuration/rejoin-advice.js'
 import { OperatorError } from '../failure.js'
@@ -113,7 +114,7 @@ export class Shutdown {
     this.deps.command({ kind: ephemeral || this.deps.hasLeftRing() ? 'leave' : how })
     const timeoutMs =
       how === 'leave'
-        ? configuration.gossip.leaveWait + LEAVE_GOSSIP_TIMEOUT_MS
+        ? toProtocolSettings(configuration.gossip).leaveTimeout + LEAVE_GOSSIP_TIMEOUT_MS
         : LEAVE_GOSSIP_TIMEOUT_MS
     await within(Promise.race([this.leftGossip.promise, this.immediateStop.promise]), timeoutMs)
   }

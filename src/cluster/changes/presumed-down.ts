@@ -1,6 +1,6 @@
 /**
  * Persists the members that count as down although gossip has discarded its entries for them, as
- * it does after an outage longer than `tombstoneFloor`. Otherwise the next restart would leave a
+ * it does after an outage longer than `minTombstoneAge`. Otherwise the next restart would leave a
  * dead member unknown, and autoReplace could not tell it from one that has left on purpose.
  */
 import type { RingDeps } from './ring-deps.js'

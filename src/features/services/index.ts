@@ -18,6 +18,7 @@ import type { ServedService } from './agent/served-service.js'
 import { createServiceHandlers } from './agent/service-handlers.js'
 import { LocalServices, type ServiceSources } from './agent/services.js'
 import type { ReportedStatus } from './agent/watched-service.js'
+import { toProtocolSettings } from '../../gossip/settings.js'
 
 /** The members of `Agent` for service discovery. */
 export interface ServicesFacade {
@@ -77,7 +78,7 @@ function openServices(host: Host): ServicesState {
     scope,
     address: () => host.address,
     publish: (key, value) => host.publish(key, value),
-    quota: () => configuration.gossip.factQuota,
+    quota: () => toProtocolSettings(configuration.gossip).maxMetadataBytes,
     isUp: (name) => catalogue.getInstances(name).some(({ state }) => state === 'up'),
     findings,
     checkTargets: new CheckTargets(configuration.checkNetworks),

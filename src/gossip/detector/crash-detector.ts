@@ -2,7 +2,7 @@
  * Detects an exited process faster than a suspicion timeout can. All four signs are required:
  *
  * 1. The member's operating system closes this node's liveness connection to it.
- * 2. Two new connections, `crashWait` apart, are refused.
+ * 2. Two new connections, `crashTimeout` apart, are refused.
  * 3. The member acks no ping in between.
  * 4. A relay or another observer also fails to reach it.
  *
@@ -30,8 +30,8 @@ import type { FailureDetector } from './failure-detector.js'
 import type { Suspicions } from './suspicions.js'
 
 export interface CrashSettings {
-  /** Setting `crashTimeout`: the minimum time between the two refused connections. */
-  readonly crashWait: Millis
+  /** The minimum time between the two refused connections. */
+  readonly crashTimeout: Millis
 }
 
 export interface CrashDetectorDeps {
@@ -48,7 +48,7 @@ export interface CrashDetectorDeps {
 }
 
 /**
- * Evidence expires this long after the connection closed, or after twice `crashWait` if that is
+ * Evidence expires this long after the connection closed, or after twice `crashTimeout` if that is
  * longer.
  */
 const MIN_EVIDENCE_TTL_MS: Millis = 5000
@@ -79,9 +79,9 @@ export class CrashDetector {
   /** Bounded by the members whose liveness connection closed within the evidence TTL. */
   private readonly evidenceByMember = new Map<MemberIndex, CrashEvidence>()
 
-  constructor({ crashWait }: CrashSettings, deps: CrashDetectorDeps) {
-    this.crashTimeout = crashWait
-    this.evidenceTtl = Math.max(MIN_EVIDENCE_TTL_MS, 2 * crashWait)
+  constructor({ crashTimeout }: CrashSettings, deps: CrashDetectorDeps) {
+    this.crashTimeout = crashTimeout
+    this.evidenceTtl = Math.max(MIN_EVIDENCE_TTL_MS, 2 * crashTimeout)
     this.deps = deps
   }
 

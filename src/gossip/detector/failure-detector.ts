@@ -33,20 +33,20 @@ import type { SilenceHistory } from './silence-history.js'
 import type { Suspicions } from './suspicions.js'
 
 interface FailureDetectorSettings {
-  /** Setting `verifyTimeout`: the interval between the final pings. 0 disables them. */
-  readonly checkGap: Millis
+  /** The interval between the final pings. 0 disables them. */
+  readonly verifyTimeout: Millis
   readonly probePeriod: Millis
-  /** Setting `indirectProbeTimeout`: how long to wait for an ack through a relay or over TCP. */
-  readonly relayWait: Millis
-  /** Setting `minTombstoneAge`: how long a member that left is remembered at least. */
-  readonly tombstoneFloor: Millis
+  /** How long to wait for an ack through a relay or over TCP. */
+  readonly indirectProbeTimeout: Millis
+  /** How long a member that left is remembered at least. */
+  readonly minTombstoneAge: Millis
   readonly phiThreshold: number
-  /** Setting `phiSuspicion`: whether a high phi alone raises a suspicion. */
-  readonly phiAccuses: boolean
+  /** Whether a high phi alone raises a suspicion. */
+  readonly phiSuspicion: boolean
   /** Whether relays send a nack if their own ping fails (Lifeguard section IV-A). */
   readonly nacks: boolean
-  /** Setting `implicitRefutation`: whether a packet from a suspect can end the suspicion. */
-  readonly lifeProof: boolean
+  /** Whether a packet from a suspect can end the suspicion. */
+  readonly implicitRefutation: boolean
   /** Whether a node with degraded local health probes twice before it suspects a member. */
   readonly secondChance: boolean
 }
@@ -157,7 +157,7 @@ export class FailureDetector {
    * other peers.
    */
   checkPhi(now: Millis): void {
-    if (!this.settings.phiAccuses) return
+    if (!this.settings.phiSuspicion) return
     const { monitoredPeers, isolation, counters } = this.deps
     for (const { index, phi, since } of monitoredPeers.checkSilentPeers(
       now,
@@ -238,7 +238,12 @@ export class FailureDetector {
   wake(now: Millis): void {
     for (const { index, action } of this.suspicions.takeDueActions(now)) {
       if (action === 'final-ping') {
-        this.deps.prober.pingOnce(index, { kind: 'final-ping', index }, now, this.settings.checkGap)
+        this.deps.prober.pingOnce(
+          index,
+          { kind: 'final-ping', index },
+          now,
+          this.settings.verifyTimeout,
+        )
       } else this.handleSuspicionTimeout(index, now)
     }
   }
@@ -282,7 +287,7 @@ export class FailureDetector {
   handleAck(index: MemberIndex, now: Millis): void {
     this.monitoredPeers.getAccrual(index)?.resetSilence(now)
     this.suspicions.verifying.delete(index)
-    if (this.settings.lifeProof) this.suspicions.postpone(index, now)
+    if (this.settings.implicitRefutation) this.suspicions.postpone(index, now)
   }
 
   /**
@@ -294,7 +299,7 @@ export class FailureDetector {
     const state = this.members.state(index)
     if (isGone(state)) return
     if (state === 'alive') return this.members.set(index, 'alive', incarnation, now)
-    if (state === 'suspect' && !this.settings.lifeProof) return
+    if (state === 'suspect' && !this.settings.implicitRefutation) return
     this.markAlive(index, incarnation, now, `responded directly, incarnation ${incarnation}`)
   }
 
@@ -403,7 +408,7 @@ export class FailureDetector {
     counters.add('verdicts.heard')
     suspicions.verifying.set(index, update)
     rumors.spreadDownReport(index, update.accusers)
-    if (this.settings.checkGap === 0) return this.acceptDownReport(index, update, now)
+    if (this.settings.verifyTimeout === 0) return this.acceptDownReport(index, update, now)
     const purpose = { kind: 'verify', index, report: update } as const
     const sent = prober.pingOnce(index, purpose, now, this.verificationTimeout(index, update, now))
     if (!sent) suspicions.verifying.delete(index)
@@ -416,14 +421,14 @@ export class FailureDetector {
    * of a node that was partitioned before it restarted.
    */
   private verificationTimeout(index: MemberIndex, { accusers }: MemberUpdate, now: Millis): Millis {
-    const { checkGap } = this.settings
+    const { verifyTimeout } = this.settings
     const isProved =
       this.suspicions.announcedShutdown.has(index) ||
       accusers.some(({ phi }) => phi === PHI_CRASH_PROOF)
-    if (isProved) return checkGap
+    if (isProved) return verifyTimeout
     const { rtt, health, silences } = this.deps
     const extraTime = Math.max(rtt.timeBeyondCap(index), silences.extraTolerance(index, now))
-    return Math.max(checkGap, rtt.probeTimeout(index) * health.multiplier + extraTime)
+    return Math.max(verifyTimeout, rtt.probeTimeout(index) * health.multiplier + extraTime)
   }
 
   /**
@@ -468,7 +473,7 @@ export class FailureDetector {
    * schedules that.
    */
   private retireOrScheduleTombstone(index: MemberIndex, since: Millis, now: Millis): void {
-    if (now - since >= this.settings.tombstoneFloor) this.members.retire(index)
+    if (now - since >= this.settings.minTombstoneAge) this.members.retire(index)
     else this.deps.tombstones.scheduleRetirement(since, now)
   }
 
@@ -516,7 +521,7 @@ export class FailureDetector {
    * @param age in seconds
    */
   private reconcileTombstoneAge(index: MemberIndex, age: number, now: Millis): void {
-    if (age * 1000 + TOMBSTONE_AGE_TOLERANCE_MS >= this.settings.tombstoneFloor) return
+    if (age * 1000 + TOMBSTONE_AGE_TOLERANCE_MS >= this.settings.minTombstoneAge) return
     const since = now - age * 1000
     this.deps.transitions.redateTombstone(index, since, now)
     this.deps.tombstones.scheduleRetirement(since, now)
@@ -533,7 +538,7 @@ export class FailureDetector {
       this.deps.missing.addFromRumor(identity, incarnation)
       return this.deps.unverifiedMembers.add(identity, incarnation)
     }
-    const expired = state === 'left' && age * 1000 >= this.settings.tombstoneFloor
+    const expired = state === 'left' && age * 1000 >= this.settings.minTombstoneAge
     // An expired tombstone still matters if the member is missing or is in the table with an older
     // generation.
     const isKnown =
@@ -541,7 +546,7 @@ export class FailureDetector {
     if (expired && !isKnown) return this.deps.counters.add('tombstones.expired')
     // Nodes disagree on tombstone ages, so an old tombstone dropped here may come back from a peer.
     // It gets no second event.
-    const isOld = state === 'left' && age * 1000 >= this.settings.tombstoneFloor / 2
+    const isOld = state === 'left' && age * 1000 >= this.settings.minTombstoneAge / 2
     this.forgetInstance(identity)
     const since = now - age * 1000
     const member = { identity, state, incarnation }

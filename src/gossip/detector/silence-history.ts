@@ -15,10 +15,10 @@ import type { MemberIndex } from '../table/members.js'
 interface SilenceSettings {
   readonly phiThreshold: number
   readonly phiWindow: number
-  /** Setting `monitorPeriod`: the interval between heartbeats. */
-  readonly edgePeriod: Millis
-  /** Setting `slowMemberTimeout`: limits the extra time, and the silences that are learned. */
-  readonly lagCap: Millis
+  /** The interval between heartbeats. */
+  readonly monitorPeriod: Millis
+  /** Limits the extra time, and the silences that are learned. */
+  readonly slowMemberTimeout: Millis
 }
 
 interface Silence {
@@ -55,16 +55,16 @@ export class SilenceHistory {
     if (since === undefined) return
     this.silentSince.delete(index)
     const duration = now - this.pausedFor - since
-    if (duration > this.settings.lagCap) return
+    if (duration > this.settings.slowMemberTimeout) return
     const silences = [...this.listRecent(index, now), { duration, endedAt: now }]
     this.silences.set(index, silences.slice(-this.settings.phiWindow))
   }
 
   /** How much later phi reaches the threshold because of the member's recent silences. */
   extraTolerance(index: MemberIndex, now: Millis): Millis {
-    const { phiThreshold, phiWindow, lagCap } = this.settings
+    const { phiThreshold, phiWindow, slowMemberTimeout } = this.settings
     const total = this.listRecent(index, now).reduce((sum, { duration }) => sum + duration, 0)
-    return Math.min(lagCap, phiThreshold * LN10 * (total / phiWindow))
+    return Math.min(slowMemberTimeout, phiThreshold * LN10 * (total / phiWindow))
   }
 
   /** Drops the history of a member that left or was banned. */
@@ -78,7 +78,7 @@ export class SilenceHistory {
   }
 
   private listRecent(index: MemberIndex, now: Millis): readonly Silence[] {
-    const windowStart = now - this.settings.phiWindow * this.settings.edgePeriod
+    const windowStart = now - this.settings.phiWindow * this.settings.monitorPeriod
     return this.silences.get(index)?.filter(({ endedAt }) => endedAt > windowStart) ?? []
   }
 }

@@ -21,8 +21,8 @@ import { MAX_ACCUSERS, type Accusation, type MemberUpdate } from '../wire/member
 interface SuspicionSettings {
   readonly phiThreshold: number
   readonly suspicionFactor: number
-  /** Setting `suspicionMaxFactor`: the maximum timeout as a multiple of the minimum. */
-  readonly suspicionRange: number
+  /** The maximum timeout as a multiple of the minimum. */
+  readonly suspicionMaxFactor: number
   readonly confirmations: number
 }
 
@@ -57,8 +57,8 @@ export function suspicionTimeout(
   const minTimeout = seconds * Math.max(1, log10(Math.max(1, present))) * 1000
   const range =
     present <= SMALL_CLUSTER_SIZE
-      ? Math.min(SMALL_CLUSTER_MAX_FACTOR, settings.suspicionRange)
-      : settings.suspicionRange
+      ? Math.min(SMALL_CLUSTER_MAX_FACTOR, settings.suspicionMaxFactor)
+      : settings.suspicionMaxFactor
   const expected = expectedConfirmations(settings, present)
   if (expected === 0) return minTimeout
   const confirmed = Math.min(expected, Math.max(0, accusers - 1))
@@ -99,8 +99,8 @@ interface DueAction {
 }
 
 interface SuspicionLimits extends SuspicionSettings {
-  /** Setting `verifyTimeout`: the interval between the final pings. 0 disables them. */
-  readonly checkGap: Millis
+  /** The interval between the final pings. 0 disables them. */
+  readonly verifyTimeout: Millis
 }
 
 /**
@@ -292,17 +292,17 @@ export class Suspicions implements AccuserSource {
   }
 
   private scheduleFinalPings(suspicion: Suspicion): void {
-    suspicion.nextActionAt = suspicion.deadline - 2 * this.settings.checkGap
+    suspicion.nextActionAt = suspicion.deadline - 2 * this.settings.verifyTimeout
     this.earliestActionAt = Math.min(this.earliestActionAt, suspicion.nextActionAt)
   }
 
   private advance(suspicion: Suspicion, now: Millis): DueAction['action'] {
-    if (this.settings.checkGap === 0 || suspicion.finalPingsSent === 2) {
+    if (this.settings.verifyTimeout === 0 || suspicion.finalPingsSent === 2) {
       suspicion.nextActionAt = NEVER
       return 'timeout'
     }
     suspicion.finalPingsSent++
-    suspicion.nextActionAt = now + this.settings.checkGap
+    suspicion.nextActionAt = now + this.settings.verifyTimeout
     return 'final-ping'
   }
 }

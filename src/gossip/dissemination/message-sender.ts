@@ -82,8 +82,8 @@ const frameWriter = new Writer(MAX_SENT_FRAME_BYTES)
 const datagramWriter = new Writer(MAX_DATAGRAM_BYTES)
 
 interface MessageSenderSettings {
-  /** Setting `maxDatagramBytes`: the maximum UDP payload, including encryption overhead. */
-  readonly datagram: number
+  /** The maximum UDP payload, including encryption overhead. */
+  readonly maxDatagramBytes: number
   /** Whether a suspected member is notified directly (Lifeguard's buddy system). */
   readonly buddy: boolean
 }
@@ -122,7 +122,7 @@ export class MessageSender {
     this.clocks = deps.clocks
     this.clusterIdentity = clusterIdentity
     this.buddy = settings.buddy
-    this.datagramLimit = settings.datagram - ENCRYPTION_OVERHEAD_BYTES
+    this.datagramLimit = settings.maxDatagramBytes - ENCRYPTION_OVERHEAD_BYTES
   }
 
   /** Sends one message. @returns its size in bytes */
@@ -298,12 +298,12 @@ export class RumorWriter {
     members: MemberTable,
     accusers: AccuserSource,
     maxInlineValueBytes: number,
-    datagram: number,
+    maxDatagramBytes: number,
   ) {
     this.members = members
     this.accusers = accusers
     this.maxInlineValueBytes = maxInlineValueBytes
-    this.maxInlineTotalBytes = datagram - NON_METADATA_BYTES
+    this.maxInlineTotalBytes = maxDatagramBytes - NON_METADATA_BYTES
   }
 
   /** Sets the current time, from which tombstone ages are computed. */

@@ -23,7 +23,7 @@ import { NO_MEMBER, SELF, type MemberTable, type MemberIndex } from '../table/me
 import type { FetchRequest } from '../wire/message.js'
 import type { Outbox } from '../outbox.js'
 import { isGone } from '../precedence.js'
-import { gossipSettings } from '../settings.js'
+import { protocolSettings } from '../protocol-settings.js'
 import { RUMOR_CONTENT, type RumorQueue } from './rumors.js'
 
 /**
@@ -185,7 +185,7 @@ export class NodeMetadata {
   private checkQuota(entries: MetadataSet, key: string): string | undefined {
     const isReserved = RESERVED_METADATA_KEYS.has(key)
     const reservedQuota =
-      Math.max(this.quota, gossipSettings.factQuota.default) * RESERVED_QUOTA_FACTOR
+      Math.max(this.quota, protocolSettings.maxMetadataBytes.default) * RESERVED_QUOTA_FACTOR
     const quota = isReserved ? reservedQuota : this.quota
     const size = metadataSize(
       entries.filter((entry) => RESERVED_METADATA_KEYS.has(entry.key) === isReserved),

@@ -56,7 +56,7 @@ const MAX_FIT_FAILURES = 4
 const MAX_STALE_ENTRIES = 256
 
 export class RumorQueue {
-  private readonly retransmits: number
+  private readonly retransmitFactor: number
   /** At most one rumor per member; bounded by the member table. */
   private readonly byMember = new Map<MemberIndex, PendingRumor>()
   /**
@@ -68,8 +68,8 @@ export class RumorQueue {
   /** The number of upcoming rounds that skip the normal gossip interval to spread a down report. */
   urgentRounds = 0
 
-  constructor(retransmits: number) {
-    this.retransmits = retransmits
+  constructor(retransmitFactor: number) {
+    this.retransmitFactor = retransmitFactor
   }
 
   // ANCHOR: spread
@@ -113,7 +113,7 @@ export class RumorQueue {
   spreadAdmission(index: MemberIndex, present: number): void {
     this.spread(index, RUMOR_CONTENT.introduction)
     const skippedSends =
-      this.sendLimit(present) - Math.ceil(this.retransmits * ADMISSION_SEND_FACTOR)
+      this.sendLimit(present) - Math.ceil(this.retransmitFactor * ADMISSION_SEND_FACTOR)
     if (skippedSends > 0) this.countDuplicate(index, skippedSends)
   }
 
@@ -167,7 +167,7 @@ export class RumorQueue {
   }
 
   private sendLimit(present: number): number {
-    return this.retransmits * Math.ceil(log10(present + 1))
+    return this.retransmitFactor * Math.ceil(log10(present + 1))
   }
 
   private fillFromBucket(

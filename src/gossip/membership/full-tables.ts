@@ -22,13 +22,13 @@ interface FullTablesDeps {
 }
 
 export class FullTables {
-  private readonly membersMax: number
+  private readonly maxMembers: number
   private readonly deps: FullTablesDeps
   private lastNotice: { readonly table: FullTableView; readonly at: Millis } | undefined
   private reportedAt: Millis = -Infinity
 
-  constructor(membersMax: number, deps: FullTablesDeps) {
-    this.membersMax = membersMax
+  constructor(maxMembers: number, deps: FullTablesDeps) {
+    this.maxMembers = maxMembers
     this.deps = deps
   }
 
@@ -38,24 +38,24 @@ export class FullTables {
     this.deps.messageSender.send(
       { kind: 'gossip' },
       { to: address, via: 'datagram', skipRumors: true },
-      [{ section: SECTION.tableFull, write: (out) => out.varint(this.membersMax) }],
+      [{ section: SECTION.tableFull, write: (out) => out.varint(this.maxMembers) }],
     )
   }
 
-  /** @param membersMax the limit of the peer */
-  handleNotice(by: Address, membersMax: number, now: Millis): void {
-    this.lastNotice = { table: { node: by, maxMembers: membersMax }, at: now }
+  /** @param maxMembers the limit of the peer */
+  handleNotice(by: Address, maxMembers: number, now: Millis): void {
+    this.lastNotice = { table: { node: by, maxMembers }, at: now }
     if (now - this.reportedAt < NOTICE_TTL_MS) return
     this.reportedAt = now
     const member = this.deps.members.identity(SELF)
-    this.deps.outbox.event({ kind: 'members.full', member, membersMax, by })
+    this.deps.outbox.event({ kind: 'members.full', member, membersMax: maxMembers, by })
   }
 
   /** Returns this node's table if it is full, or else that of a peer which rejects this node. */
   find(now: Millis): FullTableView | undefined {
     const { members, transitions } = this.deps
     if (transitions.isFull)
-      return { node: members.identity(SELF).name, maxMembers: this.membersMax }
+      return { node: members.identity(SELF).name, maxMembers: this.maxMembers }
     const { lastNotice } = this
     return lastNotice && now - lastNotice.at < NOTICE_TTL_MS ? lastNotice.table : undefined
   }

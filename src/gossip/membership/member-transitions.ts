@@ -50,7 +50,7 @@ export interface MemberTransitionsDeps {
 }
 
 /**
- * Limit on bans accepted for unknown hosts. It is far above `membersMax` because peers keep every
+ * Limit on bans accepted for unknown hosts. It is far above `maxMembers` because peers keep every
  * ban: a node that lacks one never has a matching table, which blocks tombstone collection.
  */
 const MAX_BANS = 1_000_000
@@ -61,7 +61,7 @@ const MAX_UNCOUNTED_PAST_INSTANCES = 100_000
 export class MemberTransitions {
   private readonly deps: MemberTransitionsDeps
   private readonly members: MemberTable
-  private readonly membersMax: number
+  private readonly maxMembers: number
   /** Whether the most recent new member was rejected for lack of capacity. */
   private wasRejected = false
   /** When the table last changed. Anti-entropy waits for it to be stable. */
@@ -69,10 +69,10 @@ export class MemberTransitions {
   /** Counts the changes that emit no event, because the member was absent before and after. */
   silentChanges = 0
 
-  constructor(deps: MemberTransitionsDeps, membersMax: number) {
+  constructor(deps: MemberTransitionsDeps, maxMembers: number) {
     this.deps = deps
     this.members = deps.members
-    this.membersMax = membersMax
+    this.maxMembers = maxMembers
   }
 
   /**
@@ -285,11 +285,15 @@ export class MemberTransitions {
   }
 
   private add(member: KnownMember, now: Millis): MemberIndex {
-    const { membersMax, wasRejected } = this
+    const { maxMembers, wasRejected } = this
     this.wasRejected = !this.hasCapacity(member)
     if (!this.wasRejected) return this.members.add(member, now)
     if (!wasRejected)
-      this.deps.outbox.event({ kind: 'members.full', member: member.identity, membersMax })
+      this.deps.outbox.event({
+        kind: 'members.full',
+        member: member.identity,
+        membersMax: maxMembers,
+      })
     return NO_MEMBER
   }
 
@@ -298,16 +302,16 @@ export class MemberTransitions {
    * be dropped to free a slot while it is missing.
    */
   private hasCapacity({ identity, state }: KnownMember): boolean {
-    const { members, membersMax } = this
+    const { members, maxMembers } = this
     if (isBanned(state)) return this.banCount < MAX_BANS
     const isPastInstance = isGossipOnly(identity) && !isPresent(state)
     if (isPastInstance && members.pastInstanceCount < MAX_UNCOUNTED_PAST_INSTANCES) return true
-    return this.usedSlots < (this.deps.missing.has(identity.hostId) ? 2 * membersMax : membersMax)
+    return this.usedSlots < (this.deps.missing.has(identity.hostId) ? 2 * maxMembers : maxMembers)
   }
 
   /** Whether the member limit has been reached. */
   get isFull(): boolean {
-    return this.usedSlots >= this.membersMax
+    return this.usedSlots >= this.maxMembers
   }
 
   /** Bans and past instances do not count, because they would eventually fill any table. */

@@ -7,9 +7,9 @@ import type { Outbox } from '../outbox.js'
 
 interface HealthSettings {
   /** The maximum score. 0 disables local health awareness. */
-  readonly healthMax: number
+  readonly maxHealthScore: number
   /** The fraction by which each point of the score extends a suspicion timeout. */
-  readonly suspicionStretch: number
+  readonly suspicionHealthFactor: number
 }
 
 /**
@@ -26,7 +26,7 @@ export class LocalHealth {
     this.outbox = outbox
   }
 
-  /** From 0 (healthy) to `healthMax`. */
+  /** From 0 (healthy) to `maxHealthScore`. */
   get score(): number {
     return this.current
   }
@@ -55,11 +55,11 @@ export class LocalHealth {
    * node.
    */
   suspicionMultiplier(present: number): number {
-    return present <= 4 ? 1 : 1 + this.settings.suspicionStretch * this.current
+    return present <= 4 ? 1 : 1 + this.settings.suspicionHealthFactor * this.current
   }
 
   private setScore(to: number): void {
-    const score = Math.max(0, Math.min(this.settings.healthMax, to))
+    const score = Math.max(0, Math.min(this.settings.maxHealthScore, to))
     if (score === this.current) return
     this.current = score
     this.outbox.event({ kind: 'health.changed', score })

@@ -12,12 +12,12 @@ import { PhiAccrual, deviationsForPhi, type PhiSettings } from './phi.js'
 import { NO_INSTANCE, type InstanceId } from '../identity.js'
 
 interface MonitorSettings extends PhiSettings {
-  /** Setting `monitoredPeers`: the number of hash rings, K. */
-  readonly edges: number
-  /** Setting `largeClusterSize`: from this many members on, there is one hash ring fewer. */
-  readonly edgesThin: number
-  /** Setting `monitorPeriod`: the interval between heartbeat probes of one peer. */
-  readonly edgePeriod: Millis
+  /** The number of hash rings, K. */
+  readonly monitoredPeers: number
+  /** From this many members on, there is one hash ring fewer. */
+  readonly largeClusterSize: number
+  /** The interval between heartbeat probes of one peer. */
+  readonly monitorPeriod: Millis
 }
 
 /** Monitored peers are reselected this long after a membership change. */
@@ -131,7 +131,7 @@ export class MonitoredPeers {
       // being sent.
       if ((isProbeRound ? peer.nextProbeAt - this.slack : peer.nextProbeAt + this.slack) > now)
         continue
-      peer.nextProbeAt = now + this.settings.edgePeriod
+      peer.nextProbeAt = now + this.settings.monitorPeriod
       due.push(peer.index)
     }
     if (due.length > 0) this.updateNextProbe()
@@ -213,7 +213,7 @@ export class MonitoredPeers {
   }
 
   private get slack(): Millis {
-    return this.settings.edgePeriod * PROBE_SLACK_FRACTION
+    return this.settings.monitorPeriod * PROBE_SLACK_FRACTION
   }
 
   /**
@@ -223,7 +223,7 @@ export class MonitoredPeers {
   private selectPeers(now: Millis): void {
     this.reselectAt = NEVER
     const previous = this.peers
-    const period = this.settings.edgePeriod
+    const period = this.settings.monitorPeriod
     const { neighbours, distances } = findNeighbours(
       this.members,
       SELF,
@@ -292,8 +292,8 @@ export class MonitoredPeers {
  * members.
  */
 export function countHashRings(settings: MonitorSettings, present: number): number {
-  if (present < settings.edgesThin) return settings.edges
-  return Math.max(Math.min(settings.edges, 1), settings.edges - 1)
+  if (present < settings.largeClusterSize) return settings.monitoredPeers
+  return Math.max(Math.min(settings.monitoredPeers, 1), settings.monitoredPeers - 1)
 }
 
 /** The distinct successors of a member on the hash rings: the peers that it monitors. */

@@ -97,12 +97,12 @@ export class IntervalWindow {
 
 export interface PhiSettings {
   readonly phiWindow: number
-  /** Setting `phiMinStdDev`: the minimum standard deviation of heartbeat intervals. */
-  readonly phiFloor: Millis
+  /** The minimum standard deviation of heartbeat intervals. */
+  readonly phiMinStdDev: Millis
   /**
-   * Setting `phiAcceptablePause`: the silence beyond the mean interval that is always tolerated.
+   * The silence beyond the mean interval that is always tolerated.
    */
-  readonly phiPause: Millis
+  readonly phiAcceptablePause: Millis
 }
 
 /** An interval this many times the expected one is an outage, and is left out of the statistics. */
@@ -155,16 +155,16 @@ export class PhiAccrual {
   }
 
   phi(now: Millis): number {
-    const deviation = Math.max(this.settings.phiFloor, this.window.deviation)
-    return computePhi((now - this.expectedAt - this.settings.phiPause) / deviation)
+    const deviation = Math.max(this.settings.phiMinStdDev, this.window.deviation)
+    return computePhi((now - this.expectedAt - this.settings.phiAcceptablePause) / deviation)
   }
 
   /**
    * When the silence will reach the given number of standard deviations if no heartbeat arrives.
    */
   thresholdTime(deviations: number): Millis {
-    const deviation = Math.max(this.settings.phiFloor, this.window.deviation)
-    return this.expectedAt + this.settings.phiPause + deviations * deviation
+    const deviation = Math.max(this.settings.phiMinStdDev, this.window.deviation)
+    return this.expectedAt + this.settings.phiAcceptablePause + deviations * deviation
   }
 
   /** Discounts a pause of this process, which is not the peer's silence. */

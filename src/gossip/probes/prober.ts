@@ -44,13 +44,13 @@ const MAX_RELAY_TIMEOUT_MS: Millis = 60_000
 
 interface ProbeSettings {
   readonly probePeriod: Millis
-  /** Setting `indirectProbeTimeout`: how long to wait for an ack through a relay or over TCP. */
-  readonly relayWait: Millis
-  readonly relays: number
+  /** How long to wait for an ack through a relay or over TCP. */
+  readonly indirectProbeTimeout: Millis
+  readonly indirectProbes: number
   /** Whether a relay sends a nack if the target does not respond. */
   readonly nacks: boolean
   /** Whether a probe that times out is also retried over TCP. */
-  readonly streamPing: boolean
+  readonly tcpPing: boolean
 }
 
 export interface Probe {
@@ -67,7 +67,7 @@ export interface Probe {
   readonly startedAt: Millis
   stage: 'direct' | 'indirect'
   deadline: Millis
-  /** Relays that have not responded yet; bounded by `relays`. */
+  /** Relays that have not responded yet; bounded by `indirectProbes`. */
   pendingRelays: readonly MemberIndex[]
   /**
    * Whether the target refused a connection, which shows that no process listens there and that the
@@ -199,12 +199,12 @@ export class Prober {
   private sendPingReq(probe: Probe, now: Millis): void {
     const { seq, index, instanceId: target } = probe
     const { address } = this.members.identity(index)
-    const timeout = this.settings.relayWait * this.health.multiplier
+    const timeout = this.settings.indirectProbeTimeout * this.health.multiplier
     const relays = this.pickRelays(index, target)
     probe.stage = 'indirect'
     probe.deadline = now + timeout + this.rtt.timeBeyondCap(index)
     probe.pendingRelays = relays
-    if (this.settings.streamPing)
+    if (this.settings.tcpPing)
       this.messageSender.send({ kind: 'ping', seq, target }, { to: address, via: 'stream', index })
     const request = {
       kind: 'ping-req',
@@ -224,10 +224,10 @@ export class Prober {
    * members may reach it, and a purely random choice would often raise a false suspicion.
    */
   private pickRelays(index: MemberIndex, target: InstanceId): readonly MemberIndex[] {
-    const relays = pickRandomMembers(this.members, this.random, this.settings.relays, index)
+    const relays = pickRandomMembers(this.members, this.random, this.settings.indirectProbes, index)
     const lastRelay = this.brokenLinks.getLastRelay(target)
     if (lastRelay === NO_MEMBER || relays.includes(lastRelay)) return relays
-    return [lastRelay, ...relays].slice(0, this.settings.relays)
+    return [lastRelay, ...relays].slice(0, this.settings.indirectProbes)
   }
 
   /**
@@ -348,11 +348,11 @@ export class Prober {
    * @returns false if there is no relay, or too many pings are in flight
    */
   pingThroughRelay(purpose: RelayedPingPurpose, now: Millis): boolean {
-    const count = Math.min(1, this.settings.relays)
+    const count = Math.min(1, this.settings.indirectProbes)
     const [relay] = pickRandomMembers(this.members, this.random, count, NO_MEMBER)
     if (relay === undefined || this.pendingPings.isFull) return false
     const { tag: target, address } = purpose.identity
-    const nackTimeout = this.settings.relayWait * this.health.multiplier
+    const nackTimeout = this.settings.indirectProbeTimeout * this.health.multiplier
     const timeout = nackTimeout + this.rtt.probeTimeout(relay)
     const { seq } = this.pendingPings.add(purpose, now, timeout)
     this.messageSender.send(

@@ -9,14 +9,14 @@ import { deviationsForPhi, computePhi } from './phi.js'
 import type { MemberIndex } from '../table/members.js'
 
 interface RoundTripSettings {
-  /** Setting `minProbeTimeout`: the lower limit of the probe timeout. */
-  readonly ackFloor: Millis
-  /** Setting `initialProbeTimeout`: the probe timeout until a round trip has been measured. */
-  readonly ackPrior: Millis
-  /** Setting `maxProbeTimeout`: the upper limit of the probe timeout. */
-  readonly ackCap: Millis
-  /** Setting `slowMemberTimeout`: the upper limit of the extra time that a slow member gets. */
-  readonly lagCap: Millis
+  /** The lower limit of the probe timeout. */
+  readonly minProbeTimeout: Millis
+  /** The probe timeout until a round trip has been measured. */
+  readonly initialProbeTimeout: Millis
+  /** The upper limit of the probe timeout. */
+  readonly maxProbeTimeout: Millis
+  /** The upper limit of the extra time that a slow member gets. */
+  readonly slowMemberTimeout: Millis
   readonly phiThreshold: number
 }
 
@@ -29,7 +29,7 @@ const MAX_TRACKED_MEMBERS = 1024
 const MIN_DEVIATION_MS: Millis = 10
 
 /**
- * A sample is capped at this multiple of the overdue delay, or of `ackCap` if that is larger. A
+ * A sample is capped at this multiple of the overdue delay, or of `maxProbeTimeout` if that is larger. A
  * single pause of either process should not make the member look permanently slow.
  */
 const OUTLIER_FACTOR = 2
@@ -67,7 +67,8 @@ export class RttEstimator {
     const recoveredAt = this.recoveredAt.get(index)
     if (recoveredAt !== undefined && sentAt < recoveredAt) return
     this.recoveredAt.delete(index)
-    const maxSample = OUTLIER_FACTOR * Math.max(this.settings.ackCap, this.overdueDelay(index))
+    const maxSample =
+      OUTLIER_FACTOR * Math.max(this.settings.maxProbeTimeout, this.overdueDelay(index))
     this.addSample(index, Math.min(now - sentAt, maxSample))
   }
 
@@ -95,15 +96,15 @@ export class RttEstimator {
 
   /** How long to wait for a direct ack. */
   probeTimeout(index: MemberIndex): Millis {
-    const { ackFloor, ackPrior, ackCap } = this.settings
-    if (this.getEstimate(index).mean === 0) return ackPrior
-    return Math.min(ackCap, Math.max(ackFloor, this.overdueDelay(index)))
+    const { minProbeTimeout, initialProbeTimeout, maxProbeTimeout } = this.settings
+    if (this.getEstimate(index).mean === 0) return initialProbeTimeout
+    return Math.min(maxProbeTimeout, Math.max(minProbeTimeout, this.overdueDelay(index)))
   }
 
-  /** How long after `ackCap` an ack becomes overdue. 0 for a member that responds normally. */
+  /** How long after `maxProbeTimeout` an ack becomes overdue. 0 for a member that responds normally. */
   timeBeyondCap(index: MemberIndex): Millis {
-    const { lagCap, ackCap } = this.settings
-    return Math.min(lagCap, Math.max(0, this.overdueDelay(index) - ackCap))
+    const { slowMemberTimeout, maxProbeTimeout } = this.settings
+    return Math.min(slowMemberTimeout, Math.max(0, this.overdueDelay(index) - maxProbeTimeout))
   }
 
   /** The phi of an ack that has been outstanding for the given time. */

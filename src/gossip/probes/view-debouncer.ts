@@ -14,14 +14,14 @@ import type { MemberState } from '../precedence.js'
 
 interface DebounceSettings {
   /**
-   * Setting `viewDebounce`: how long the live members must be unchanged before a view is published.
+   * How long the live members must be unchanged before a view is published.
    */
-  readonly viewQuiet: Millis
+  readonly viewDebounce: Millis
   /**
-   * Setting `failureDebounce`: how long the down members must be unchanged before a cut is
+   * How long the down members must be unchanged before a cut is
    * published.
    */
-  readonly cutQuiet: Millis
+  readonly failureDebounce: Millis
 }
 
 /** A view is published at most this many debounce periods after its first change. */
@@ -86,7 +86,8 @@ export class ViewDebouncer {
 
   onGone(member: Identity, state: MemberState, now: Millis): void {
     this.recordChange(member, 'gone', now)
-    if (this.pendingDown.size === 0) this.maxCutAt = now + this.settings.cutQuiet * MAX_CUT_WINDOWS
+    if (this.pendingDown.size === 0)
+      this.maxCutAt = now + this.settings.failureDebounce * MAX_CUT_WINDOWS
     if (state === 'down') this.pendingDown.set(member.hostId, member)
     else if (!this.pendingDown.delete(member.hostId)) return
     this.cutAt = this.nextCutDeadline(now)
@@ -114,12 +115,12 @@ export class ViewDebouncer {
     const merged = mergeChange(this.changes.get(hostId), change, generation)
     if (merged === undefined) this.changes.delete(hostId)
     else this.changes.set(hostId, merged)
-    if (this.viewAt === NEVER) this.maxViewAt = now + this.settings.viewQuiet * MAX_VIEW_WINDOWS
-    this.viewAt = Math.min(now + this.settings.viewQuiet, this.maxViewAt)
+    if (this.viewAt === NEVER) this.maxViewAt = now + this.settings.viewDebounce * MAX_VIEW_WINDOWS
+    this.viewAt = Math.min(now + this.settings.viewDebounce, this.maxViewAt)
   }
 
   private nextCutDeadline(now: Millis): Millis {
-    return this.pendingDown.size === 0 ? NEVER : now + this.settings.cutQuiet
+    return this.pendingDown.size === 0 ? NEVER : now + this.settings.failureDebounce
   }
 
   private publishView(): void {

@@ -100,7 +100,7 @@ export class MemberTable {
    */
   private changes: TableChange[] | null = null
 
-  /** Bounded by twice `membersMax`, plus the bans and the past instances. */
+  /** Bounded by twice `maxMembers`, plus the bans and the past instances. */
   private readonly columns = new MemberColumns()
   private readonly byInstance = new TagIndex(this.columns, 'tag')
   private readonly byHost = new TagIndex(this.columns, 'hostTag')

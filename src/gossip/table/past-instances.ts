@@ -9,7 +9,7 @@
  * tombstone. The leave of a member of that version is kept for the minimum tombstone age.
  */
 import { NEVER, type Millis } from '../../base/machine.js'
-import { gossipSettings } from '../settings.js'
+import { protocolSettings } from '../protocol-settings.js'
 import { SELF, type MemberIndex, type MemberTable } from './members.js'
 
 /** Also the longest partition that gossip-only members heal without a seed. */
@@ -17,7 +17,7 @@ const MAX_RETENTION_MS: Millis = 300_000
 const SCANS_PER_RETENTION = 10
 
 /** A tombstone of this age has expired under any setting. */
-export const EXPIRED_TOMBSTONE_AGE_MS: Millis = gossipSettings.tombstoneFloor.max
+export const EXPIRED_TOMBSTONE_AGE_MS: Millis = protocolSettings.minTombstoneAge.max
 
 export class PastInstances {
   /** How long a past instance stays in the table. */

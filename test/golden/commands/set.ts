@@ -1,4 +1,5 @@
-/** Overrides a gossip setting. Must precede the first node. Example: `set relayWait 8000`. */
+/** Overrides a gossip setting. Must precede the first node. Example: `set indirectProbeTimeout 8000`. */
+import { findKey } from '../../../src/base/settings.js'
 import { gossipSettings, createGossipSettings } from '../../../src/gossip/settings.js'
 import { requireArgument, type Command } from '../command.js'
 
@@ -7,8 +8,8 @@ export const set: Command = {
   usage: 'set SETTING VALUE',
   description: 'overrides a setting on all nodes; must precede the first node',
   run(scene, [name, value]) {
-    const key = requireArgument(name, 'a setting')
-    if (!Object.hasOwn(gossipSettings, key)) throw new Error(`there is no setting ${key}`)
+    const key = findKey(gossipSettings, requireArgument(name, 'a setting'))
+    if (key === undefined) throw new Error(`there is no setting ${name}`)
     scene.settings = {
       ...scene.settings,
       ...createGossipSettings('lan', { ...scene.settings, [key]: Number(value) }),

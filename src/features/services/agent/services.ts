@@ -50,7 +50,7 @@ export interface LocalServicesDeps {
   readonly scope: Scope
   /** The agent's advertised address, whose host is the default for services. */
   address(): Address
-  /** The setting `factQuota`. */
+  /** The setting `maxMetadataBytes`. */
   quota(): number
   publish(key: ReservedKey, value: Uint8Array | null): void
   /** Whether any instance of the service is up in the cluster. */
