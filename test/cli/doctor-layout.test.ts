@@ -7,7 +7,7 @@ import { formatDoctorReport } from '../../src/features/common/cli/findings-layou
 import { formatExplanation } from '../../src/cli/layout/explanation.js'
 import { wrapParagraph } from '../../src/cli/terminal/clip.js'
 import { createFinding, type Finding } from '../../src/cluster/reports/finding.js'
-import { PHI_CRASH_PROOF } from '../../src/gossip/probes/phi.js'
+import { PHI_CRASH_PROOF } from '../../src/gossip/accusation.js'
 
 const URL = 'http://127.0.0.1:7980'
 const STEPS: readonly AdvisedStep[] = [

@@ -1,5 +1,6 @@
 /** fast-check generators for every valid gossip rumor and message, and an encoder for them. */
 import fc from 'fast-check'
+import { fromReleasedPhi } from '../../src/gossip/accusation.js'
 import { Writer } from '../../src/base/bytes.js'
 import {
   MAX_ACCUSERS,
@@ -49,7 +50,9 @@ export const identity: fc.Arbitrary<Identity> = fc
   })
   .map(createIdentity)
 
-const accusation = fc.record({ by: tag, phi: fc.nat(255).map((tenths) => tenths / 10) })
+const accusation = fc
+  .tuple(tag, fc.nat(255))
+  .map(([by, tenths]) => fromReleasedPhi(by, tenths / 10))
 
 export const rumor: fc.Arbitrary<Rumor> = fc.oneof(
   fc.record({

@@ -101,6 +101,15 @@ describe('gossip codec round trip', () => {
     const rounded = [8, 25.5, 25.5].map((phi, by) => ({ by: by + 1, phi }))
     expect(readRumor(new Reader(out.take()))).toMatchObject({ accusers: rounded })
   })
+
+  test('crash proof is encoded as the released phi of 25.4, and decoded into a flag', () => {
+    const out = new Writer(64)
+    const accusers = [{ by: 1, hasCrashProof: true }] as const
+    writeRumor(out, { kind: 'member-update', about: 1, state: 'suspect', incarnation: 0, accusers })
+    const bytes = out.take()
+    expect(bytes.at(-1)).toBe(254)
+    expect(readRumor(new Reader(bytes))).toMatchObject({ accusers })
+  })
 })
 
 describe('decoding corrupt input never throws', () => {

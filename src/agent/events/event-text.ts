@@ -1,5 +1,5 @@
 /** Formats an event as a line of text: its name, its subject, then its details. */
-import { PHI_CRASH_PROOF } from '../../gossip/probes/phi.js'
+import { PHI_CRASH_PROOF } from '../../gossip/accusation.js'
 import type { EmittedEvent, Detail } from './event-types.js'
 
 /**

@@ -1,5 +1,6 @@
 /** Formats phi, the suspicion level of the failure detector. */
-import { MAX_PHI, PHI_CRASH_PROOF } from '../../gossip/probes/phi.js'
+import { MAX_PHI } from '../../gossip/probes/phi.js'
+import { PHI_CRASH_PROOF } from '../../gossip/accusation.js'
 
 /**
  * Formats phi for a table. `MAX_PHI` stands for any larger value too, and `PHI_CRASH_PROOF` is a

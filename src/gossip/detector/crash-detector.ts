@@ -22,10 +22,9 @@ import type { MemberTransitions } from '../membership/member-transitions.js'
 import type { MonitoredPeers } from '../probes/monitored-peers.js'
 import type { IsolationGuard } from '../probes/local-health.js'
 import type { LivenessConnections } from '../probes/liveness-connections.js'
-import { PHI_CRASH_PROOF } from '../probes/phi.js'
 import type { Prober } from '../probes/prober.js'
 import { NO_MEMBER, SELF, type MemberTable, type MemberIndex } from '../table/members.js'
-import type { Accusation } from '../wire/member-update.js'
+import { hasCrashProof, type Accusation } from '../accusation.js'
 import type { FailureDetector } from './failure-detector.js'
 import type { Suspicions } from './suspicions.js'
 
@@ -226,7 +225,7 @@ export class CrashDetector {
   private suspectWithProof(index: MemberIndex, evidence: CrashEvidence, now: Millis): void {
     const { detector, monitoredPeers, members, messageSender } = this.deps
     evidence.suspected = true
-    detector.suspect(index, PHI_CRASH_PROOF, now)
+    detector.accuse(index, { by: members.ownInstanceId, hasCrashProof: true }, now)
     for (const observer of monitoredPeers.findObservers(index)) {
       if (observer === SELF) continue
       const to = members.identity(observer).address
@@ -258,8 +257,8 @@ export class CrashDetector {
    */
   private isCorroborated(index: MemberIndex, evidence: CrashEvidence): boolean {
     const { members, suspicions } = this.deps
-    const hasProof = ({ by, phi }: Accusation): boolean =>
-      by !== members.ownInstanceId && phi === PHI_CRASH_PROOF
+    const hasProof = (accusation: Accusation): boolean =>
+      accusation.by !== members.ownInstanceId && hasCrashProof(accusation)
     return evidence.nacked || members.present <= 2 || suspicions.accusers(index).some(hasProof)
   }
 }

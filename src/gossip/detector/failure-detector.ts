@@ -20,7 +20,6 @@ import type { MemberTransitions } from '../membership/member-transitions.js'
 import { isBanned, isGone, isPresent, supersedes } from '../precedence.js'
 import type { MonitoredPeers } from '../probes/monitored-peers.js'
 import type { LocalHealth, IsolationGuard } from '../probes/local-health.js'
-import { PHI_CRASH_PROOF } from '../probes/phi.js'
 import type { Probe, Prober } from '../probes/prober.js'
 import type { RttEstimator } from '../probes/round-trip.js'
 import { isOlderGeneration } from '../table/generation.js'
@@ -28,7 +27,8 @@ import { NO_MEMBER, SELF, type MemberTable, type MemberIndex } from '../table/me
 import type { MissingMembers } from '../table/missing-members.js'
 import type { UnverifiedMembers } from '../table/unverified-members.js'
 import type { TombstoneCollector } from '../table/tombstones.js'
-import type { Accusation, MemberUpdate, MemberIntroduction } from '../wire/member-update.js'
+import type { MemberUpdate, MemberIntroduction } from '../wire/member-update.js'
+import { hasCrashProof, type Accusation } from '../accusation.js'
 import type { SilenceHistory } from './silence-history.js'
 import type { Suspicions } from './suspicions.js'
 
@@ -190,10 +190,13 @@ export class FailureDetector {
     return Math.max(heartbeatPhi, this.deps.rtt.phi(probe.index, now - probe.startedAt))
   }
 
-  /** Starts a suspicion with this node as the accuser, or confirms an existing one. */
-
+  /** Accuses a member of a silence with this phi. */
   suspect(index: MemberIndex, phi: number, now: Millis): void {
-    const accusation = { by: this.members.ownInstanceId, phi }
+    this.accuse(index, { by: this.members.ownInstanceId, phi }, now)
+  }
+
+  /** Starts a suspicion with this node's own accusation, or confirms an existing one. */
+  accuse(index: MemberIndex, accusation: Accusation, now: Millis): void {
     if (this.members.state(index) === 'suspect') this.confirmSuspicion(index, [accusation], now)
     else this.startSuspicion(index, this.members.incarnation(index), accusation, now)
   }
@@ -422,9 +425,7 @@ export class FailureDetector {
    */
   private verificationTimeout(index: MemberIndex, { accusers }: MemberUpdate, now: Millis): Millis {
     const { verifyTimeout } = this.settings
-    const isProved =
-      this.suspicions.announcedShutdown.has(index) ||
-      accusers.some(({ phi }) => phi === PHI_CRASH_PROOF)
+    const isProved = this.suspicions.announcedShutdown.has(index) || accusers.some(hasCrashProof)
     if (isProved) return verifyTimeout
     const { rtt, health, silences } = this.deps
     const extraTime = Math.max(rtt.timeBeyondCap(index), silences.extraTolerance(index, now))

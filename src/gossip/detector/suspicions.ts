@@ -10,13 +10,14 @@
  * and shrinks with each independent confirmation, towards a minimum that grows with log N. It
  * counts from the first suspicion; repeats from the same accuser neither restart nor shorten it.
  */
-import { assertDefined } from '../../base/assert.js'
+import { assertDefined, at } from '../../base/assert.js'
 import { NEVER, type Millis } from '../../base/machine.js'
 import { ln, log10 } from '../../base/math.js'
 import type { AccuserSource } from '../dissemination/message-sender.js'
-import { PHI_CRASH_PROOF, saturatePhi } from '../probes/phi.js'
+import { saturatePhi } from '../probes/phi.js'
 import type { MemberIndex } from '../table/members.js'
-import { MAX_ACCUSERS, type Accusation, type MemberUpdate } from '../wire/member-update.js'
+import { MAX_ACCUSERS, type MemberUpdate } from '../wire/member-update.js'
+import { hasCrashProof, type Accusation } from '../accusation.js'
 
 interface SuspicionSettings {
   readonly phiThreshold: number
@@ -193,8 +194,7 @@ export class Suspicions implements AccuserSource {
     if (accusers === undefined) return false
     const position = accusers.findIndex(({ by }) => by === accusation.by)
     if (position >= 0) {
-      const addsProof =
-        accusation.phi === PHI_CRASH_PROOF && accusers[position]?.phi !== PHI_CRASH_PROOF
+      const addsProof = hasCrashProof(accusation) && !hasCrashProof(at(accusers, position))
       if (addsProof) accusers[position] = accusation
       return addsProof
     }

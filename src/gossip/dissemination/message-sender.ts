@@ -16,9 +16,9 @@ import {
   WIRE_NUMBER_LIMIT,
   writeMemberUpdate,
   writeRumor,
-  type Accusation,
   type MemberUpdate,
 } from '../wire/member-update.js'
+import type { Accusation } from '../accusation.js'
 import {
   closeSection,
   openSection,

@@ -18,7 +18,7 @@ import {
   NO_MEMBER,
   type MemberIndex,
 } from '../table/members.js'
-import type { Accusation } from '../wire/member-update.js'
+import type { Accusation } from '../accusation.js'
 
 /** Bit flags for the parts of a member's data that a rumor carries. */
 export const RUMOR_CONTENT = { introduction: 1, state: 2, metadata: 4 } as const

@@ -8,7 +8,7 @@
  * that `murmur explain` prints.
  */
 import type { Millis } from '../../base/machine.js'
-import type { Accusation } from '../wire/member-update.js'
+import { hasCrashProof, toReleasedPhi, type Accusation } from '../accusation.js'
 import type { Counters } from '../counters.js'
 import type { MonitoredPeers } from '../probes/monitored-peers.js'
 import type { Accuser } from '../event.js'
@@ -27,7 +27,6 @@ import {
 import type { MissingMembers } from '../table/missing-members.js'
 import type { Outbox } from '../outbox.js'
 import { isBanned, isGone, isPresent, type MemberState } from '../precedence.js'
-import { PHI_CRASH_PROOF } from '../probes/phi.js'
 import type { ProbeOrder } from '../probes/probe-order.js'
 import type { RttEstimator } from '../probes/round-trip.js'
 import { RUMOR_CONTENT, type RumorQueue } from '../dissemination/rumors.js'
@@ -163,10 +162,9 @@ export class MemberTransitions {
   /** Adds an accusation to the evidence log without gossiping it. */
   logAccuser(index: MemberIndex, by: Accusation, kind: string, now: Millis): void {
     const { name, phi } = this.resolveAccuser(by)
-    const detail =
-      phi === PHI_CRASH_PROOF
-        ? `it closed its connection to ${name} and refused two new ones`
-        : `it did not respond to ${name}`
+    const detail = hasCrashProof(by)
+      ? `it closed its connection to ${name} and refused two new ones`
+      : `it did not respond to ${name}`
     const { hostId } = this.members.identity(index)
     this.deps.evidence.append(hostId, { kind, by: name, phi, detail }, now)
   }
@@ -187,7 +185,7 @@ export class MemberTransitions {
 
   /** Describes why a member was marked down, naming an accuser with crash proof if there is one. */
   describeDownReason(accusers: readonly Accusation[]): string {
-    const by = accusers.find(({ phi }) => phi === PHI_CRASH_PROOF)
+    const by = accusers.find(hasCrashProof)
     if (by === undefined) return 'reported down by other nodes, and a direct ping failed'
     return `its process exited: it refused connections from ${this.resolveAccuser(by).name}`
   }
@@ -260,7 +258,7 @@ export class MemberTransitions {
     const index = this.members.indexOfInstance(accusation.by)
     const identity = index === NO_MEMBER ? undefined : this.members.identity(index)
     const name = identity?.name ?? `unknown ${accusation.by.toString(16)}`
-    return { name, hostId: identity?.hostId ?? null, phi: accusation.phi }
+    return { name, hostId: identity?.hostId ?? null, phi: toReleasedPhi(accusation) }
   }
 
   private setState(

@@ -13,12 +13,6 @@ export const LN10 = 2.302585092994046
 /** The largest phi that the wire format can carry. Higher values would add no information. */
 export const MAX_PHI = 25.5
 
-/**
- * A reserved value that marks an accusation with crash proof: the member's host closed a connection
- * and refused new ones. A computed phi never has this value.
- */
-export const PHI_CRASH_PROOF = 25.4
-
 /** A computed phi above this is reported as the maximum. */
 const PHI_SATURATION = 25.3
 

@@ -76,6 +76,14 @@ export interface Probe {
   connectionRefused: boolean
 }
 
+type AckResult =
+  /** The probed instance responded. */
+  | 'acked'
+  /** The probe has ended, but the responder is not the probed member. */
+  | 'wrong-instance'
+  /** No probe has this sequence number. The ack is late, or belongs to a single ping. */
+  | 'unknown-seq'
+
 /** The origin of a received ping. */
 interface PingSender {
   readonly to: Address
@@ -230,25 +238,21 @@ export class Prober {
     return [lastRelay, ...relays].slice(0, this.settings.indirectProbes)
   }
 
-  /**
-   * Handles an ack, received directly or through a relay.
-   * @returns whether the responder is the probed instance, or undefined if no probe has this
-   *   sequence number
-   */
+  /** Handles an ack, received directly or through a relay. */
   handleAck(
     seq: number,
     { index, instanceId }: { readonly index: MemberIndex; readonly instanceId: InstanceId },
     via: Channel | 'relay',
     now: Millis,
-  ): boolean | undefined {
+  ): AckResult {
     const probe = this.removeProbe(seq)
-    if (probe === undefined) return undefined
+    if (probe === undefined) return 'unknown-seq'
     this.isolation.recordConnectivity(now)
-    if (probe.instanceId !== instanceId || index === NO_MEMBER) return false
+    if (probe.instanceId !== instanceId || index === NO_MEMBER) return 'wrong-instance'
     this.health.improve()
     if (via === 'datagram') this.rtt.recordAck(index, probe.startedAt, now)
     if (probe.isHeartbeat) this.monitoredPeers.recordHeartbeat(index, now)
-    return true
+    return 'acked'
   }
 
   /**

@@ -6,6 +6,7 @@
 import { at } from '../../base/assert.js'
 import { readAddress, writeAddress } from '../../base/address.js'
 import { Writer, type Reader } from '../../base/bytes.js'
+import { fromReleasedPhi, toReleasedPhi, type Accusation } from '../accusation.js'
 import {
   hostIdFromWords,
   hostIdWords,
@@ -29,13 +30,6 @@ export const WIRE_NUMBER_LIMIT = 2 ** 48
 export const MAX_ACCUSERS = 4
 
 export const MAX_METADATA_VALUE_BYTES = 32768
-
-/** One member's report that it suspects another. */
-export interface Accusation {
-  readonly by: InstanceId
-  /** The phi that the accuser observed, from 0 to 25.5 in steps of 0.1, or `PHI_CRASH_PROOF`. */
-  readonly phi: number
-}
 
 /** The state of a member that the receiver already knows. */
 export interface MemberUpdate {
@@ -133,7 +127,7 @@ export function writeMemberUpdate(out: Writer, update: Omit<MemberUpdate, 'kind'
   for (let i = 0; i < count; i++) {
     const accusation = at(update.accusers, i)
     out.u48(accusation.by)
-    out.u8(Math.min(255, Math.round(accusation.phi * 10)))
+    out.u8(Math.min(255, Math.round(toReleasedPhi(accusation) * 10)))
   }
 }
 
@@ -223,7 +217,8 @@ function readAccusers(reader: Reader, count: number): Accusation[] {
   if (count > MAX_ACCUSERS) reader.fail()
   const accusers: Accusation[] = []
   for (let i = 0; i < count && !reader.failed; i++) {
-    accusers.push({ by: reader.u48(), phi: reader.u8() / 10 })
+    const by = reader.u48()
+    accusers.push(fromReleasedPhi(by, reader.u8() / 10))
   }
   return accusers
 }
