@@ -98,7 +98,7 @@ const allowedImportsByLayer: Readonly<Record<string, readonly string[]>> = {
 
 /** The sublayers of each layer, lowest first. Each may import only those listed before it. */
 const sublayers: Readonly<Record<string, readonly string[]>> = {
-  'src/gossip': ['wire', 'table', 'dissemination', 'probes', 'membership', 'detector'],
+  'src/gossip': ['wire', 'table', 'dissemination', 'probes', 'membership', 'detector', 'dispatch'],
   'src/cluster': ['record', 'plan', 'locks', 'changes', 'reports'],
   'src/features/kv/core': ['store', 'requests', 'streaming', 'repair', 'contract'],
   'src/agent': [

@@ -118,7 +118,7 @@ describe('src/README.md', () => {
   test('refers only to existing files and functions', () => {
     expect(findBrokenReferences(page)).toEqual([])
     const drawing = `
-    gossip/gossip.ts         handleMessage(), mishear(): prober.ts answers
+    gossip/gossip.ts         runDueTasks(), mishear(): prober.ts answers
     gossip/probes/prober.ts  wake(): as probe-order.ts and notation.ts say`
     expect(findBrokenReferences(drawing)).toEqual([
       'gossip/gossip.ts mishear()',

@@ -237,14 +237,14 @@ export const gossipBugs: readonly PlantedBug[] = [
   },
   {
     bug: 'a node that misses its own deadlines still trusts its timeouts',
-    file: 'gossip/gossip.ts',
+    file: 'gossip/detector/pause-detector.ts',
     right: `if (lateness < pauseThreshold * TOLERATED_LATENESS_FRACTION) return`,
     wrong: `if (lateness < pauseThreshold) return`,
     also: [
       {
-        file: 'gossip/gossip.ts',
-        right: `this.dueAt = this.wakeAt > now ? this.wakeAt : Math.min(this.dueAt, now)`,
-        wrong: `this.dueAt = Math.max(this.wakeAt, now)`,
+        file: 'gossip/detector/pause-detector.ts',
+        right: `this.dueAt = wakeAt > now ? wakeAt : Math.min(this.dueAt, now)`,
+        wrong: `this.dueAt = Math.max(wakeAt, now)`,
       },
     ],
   },

@@ -263,6 +263,11 @@ export class MemberTable {
     return this.present - (this.isPresent(SELF) ? 1 : 0)
   }
 
+  /** Whether this node has no member to ping, up or down. */
+  get isAlone(): boolean {
+    return this.presentOthers === 0 && this.count('down') === 0
+  }
+
   count(state: MemberState): number {
     return this.counts[getStateCode(state)] ?? 0
   }

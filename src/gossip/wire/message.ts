@@ -14,7 +14,7 @@
  */
 import type { Address, Millis } from '../../base/machine.js'
 import type { Rumor } from './member-update.js'
-import type { Incarnation, InstanceId } from '../identity.js'
+import type { Incarnation, Identity, InstanceId } from '../identity.js'
 
 export type MessageBody =
   /** The target is an instance ID, a host tag for any generation, or `NO_INSTANCE` for any node. */
@@ -111,4 +111,12 @@ export type DecodeFailureReason =
 export interface DecodeFailure {
   readonly kind: 'decode-failure'
   readonly reason: DecodeFailureReason
+}
+
+/** Returns the sender's identity if the message starts with the sender's own introduction. */
+export function findSelfIntroduction({ rumors, sender }: Message): Identity | undefined {
+  const first = rumors[0]
+  return first?.kind === 'introduction' && first.identity.tag === sender
+    ? first.identity
+    : undefined
 }

@@ -1,0 +1,117 @@
+/**
+ * Detects that this process was paused or overloaded, by comparing the time of each input with the
+ * deadline that it had requested. It then extends the deadlines of the other components, so that a
+ * local pause is never taken for the failure of other members.
+ */
+import { NEVER, type Millis } from '../../base/machine.js'
+import type { Counters } from '../counters.js'
+import type { AntiEntropy } from '../dissemination/anti-entropy.js'
+import type { GossipRounds } from '../dissemination/rumors.js'
+import type { Outbox } from '../outbox.js'
+import type { LocalHealth, IsolationGuard } from '../probes/local-health.js'
+import type { MonitoredPeers } from '../probes/monitored-peers.js'
+import type { PendingPings } from '../probes/pending-pings.js'
+import type { Prober } from '../probes/prober.js'
+import type { ViewDebouncer } from '../probes/view-debouncer.js'
+import type { ProtocolSettings } from '../protocol-settings.js'
+import type { ClusterClock } from '../table/cluster-clock.js'
+import type { MemberTable } from '../table/members.js'
+import type { CrashDetector } from './crash-detector.js'
+import type { SilenceHistory } from './silence-history.js'
+import type { Suspicions } from './suspicions.js'
+
+/**
+ * Lateness below this fraction of `pauseThreshold` is normal timer or garbage collection jitter,
+ * and is ignored.
+ */
+const TOLERATED_LATENESS_FRACTION = 0.1
+
+/**
+ * After missing a deadline, a node postpones gossip rounds and anti-entropy by this multiple of its
+ * lateness. It is overloaded, its peers may be too, and this traffic alone could keep the cluster
+ * overloaded.
+ */
+const OVERLOAD_BACKOFF_FACTOR = 10
+
+type PauseDetectorSettings = Pick<ProtocolSettings, 'pauseThreshold'>
+
+interface PauseDetectorDeps {
+  readonly members: MemberTable
+  readonly clocks: ClusterClock
+  readonly rounds: GossipRounds
+  readonly antiEntropy: AntiEntropy
+  readonly health: LocalHealth
+  readonly isolation: IsolationGuard
+  readonly monitoredPeers: MonitoredPeers
+  readonly pendingPings: PendingPings
+  readonly prober: Prober
+  readonly viewDebouncer: ViewDebouncer
+  readonly suspicions: Suspicions
+  readonly silences: SilenceHistory
+  readonly crashDetector: CrashDetector
+  readonly counters: Counters
+  readonly outbox: Outbox
+}
+
+export class PauseDetector {
+  private readonly settings: PauseDetectorSettings
+  private readonly deps: PauseDetectorDeps
+  /**
+   * The time against which lateness is measured: the last deadline given to the host, or the last
+   * pause compensation.
+   */
+  private dueAt: Millis = NEVER
+
+  constructor(settings: PauseDetectorSettings, deps: PauseDetectorDeps) {
+    this.settings = settings
+    this.deps = deps
+  }
+
+  /** Records the deadline given to the host. One in the past counts from when it first was due. */
+  expectWakeAt(wakeAt: Millis, now: Millis): void {
+    this.dueAt = wakeAt > now ? wakeAt : Math.min(this.dueAt, now)
+  }
+
+  /** Called when the timer has fired, after `checkLateness`. */
+  clearDeadline(): void {
+    this.dueAt = NEVER
+  }
+
+  /** Whether the deadline has passed by so much that the process must have been paused. */
+  wasPaused(now: Millis): boolean {
+    return now - this.dueAt >= this.settings.pauseThreshold
+  }
+
+  /**
+   * Checks whether this node missed its own deadline. If so, it was paused or overloaded, and
+   * timeouts during that period are no evidence against other members.
+   */
+  checkLateness(now: Millis): void {
+    const { antiEntropy, rounds, members, health, counters, outbox } = this.deps
+    const lateness = now - this.dueAt
+    const { pauseThreshold } = this.settings
+    if (lateness < pauseThreshold * TOLERATED_LATENESS_FRACTION) return
+    this.dueAt = now
+    this.compensateForPause(lateness, now)
+    antiEntropy.postponeUntil(now + OVERLOAD_BACKOFF_FACTOR * lateness)
+    rounds.postponeUntil(now + OVERLOAD_BACKOFF_FACTOR * lateness)
+    if (lateness < pauseThreshold) return
+    if (!members.isAlone) health.worsen(lateness > 1000 ? 2 : 1)
+    counters.add('stalls')
+    outbox.event({ kind: 'node.stalled', millis: lateness })
+  }
+
+  /** Extends all deadlines by a period in which this node could not receive messages. */
+  compensateForPause(duration: Millis, now: Millis): void {
+    this.deps.pendingPings.compensateForPause(duration)
+    this.deps.prober.compensateForPause(duration)
+    this.deps.monitoredPeers.compensateForPause(duration)
+    this.deps.suspicions.compensateForPause(duration)
+    this.deps.silences.compensateForPause(duration)
+    if (duration >= this.settings.pauseThreshold) this.deps.suspicions.grantGracePeriod(now)
+    this.deps.isolation.compensateForPause(duration)
+    this.deps.viewDebouncer.compensateForPause(duration)
+    this.deps.crashDetector.compensateForPause(duration)
+    this.deps.clocks.compensateForPause(duration)
+  }
+}

@@ -1,0 +1,210 @@
+/**
+ * Passes each part of an accepted message to the component that handles it, in the order that the
+ * protocol requires. Messages from strangers (`membership/strangers.ts`) get only a minimal reply.
+ */
+import type { Address, Channel, Millis } from '../../base/machine.js'
+import type { Counters } from '../counters.js'
+import type { CrashDetector } from '../detector/crash-detector.js'
+import type { FailureDetector } from '../detector/failure-detector.js'
+import type { AntiEntropy, MessageOrigin } from '../dissemination/anti-entropy.js'
+import type { MessageSender } from '../dissemination/message-sender.js'
+import { isGossipOnly, NO_INSTANCE, type Identity } from '../identity.js'
+import type { Discovery } from '../membership/discovery.js'
+import type { FullTables } from '../membership/full-tables.js'
+import type { InitialSync } from '../membership/initial-sync.js'
+import type { LocalMember } from '../membership/local-member.js'
+import type { MemberTransitions } from '../membership/member-transitions.js'
+import type { SeedList } from '../membership/seeds.js'
+import type { StrangerFilter } from '../membership/strangers.js'
+import { isBanned, isGone } from '../precedence.js'
+import type { BrokenLinks } from '../probes/broken-links.js'
+import type { PendingPings } from '../probes/pending-pings.js'
+import type { Prober } from '../probes/prober.js'
+import type { ClusterClock } from '../table/cluster-clock.js'
+import { NO_MEMBER, SELF, type MemberTable, type MemberIndex } from '../table/members.js'
+import type { UnverifiedMembers } from '../table/unverified-members.js'
+import { findSelfIntroduction, type Message } from '../wire/message.js'
+import type { ReplyHandler } from './reply-handler.js'
+import type { RumorHandler } from './rumor-handler.js'
+
+interface MessageHandlerDeps {
+  readonly members: MemberTable
+  readonly clocks: ClusterClock
+  readonly messageSender: MessageSender
+  readonly antiEntropy: AntiEntropy
+  readonly pendingPings: PendingPings
+  readonly brokenLinks: BrokenLinks
+  readonly prober: Prober
+  readonly transitions: MemberTransitions
+  readonly seeds: SeedList
+  readonly localMember: LocalMember
+  readonly strangers: StrangerFilter
+  readonly fullTables: FullTables
+  readonly initialSync: InitialSync | undefined
+  readonly detector: FailureDetector
+  readonly crashDetector: CrashDetector
+  readonly unverifiedMembers: UnverifiedMembers
+  readonly counters: Counters
+  readonly discovery: Discovery
+  readonly rumorHandler: RumorHandler
+  readonly replyHandler: ReplyHandler
+}
+
+export class MessageHandler {
+  private readonly deps: MessageHandlerDeps
+
+  constructor(deps: MessageHandlerDeps) {
+    this.deps = deps
+  }
+
+  dispatch(message: Message, from: Address, via: Channel, now: Millis): void {
+    const { members, strangers } = this.deps
+    if (members.indexOfInstance(message.sender) === NO_MEMBER) {
+      if (!strangers.accept(message)) return this.handleStranger(message, from, via, now)
+      const departure = strangers.takeDeparture(message.sender)
+      if (departure !== undefined) this.handleMessage(departure, from, via, now)
+    }
+    this.handleMessage(message, from, via, now)
+  }
+
+  /**
+   * Acks a ping first. Then processes the sender's incarnation, the piggybacked rumors, the message
+   * body and any anti-entropy sections, in that order.
+   */
+  private handleMessage(message: Message, from: Address, via: Channel, now: Millis): void {
+    const { members, antiEntropy, prober, replyHandler, rumorHandler, fullTables } = this.deps
+    const { crashDetector, initialSync, unverifiedMembers, transitions } = this.deps
+    const { body, sender } = message
+    const before = members.indexOfInstance(sender)
+    if (message.wallClock > 0) this.handleClock(message, before, now)
+    if (body.kind === 'ping') {
+      const requester = {
+        to: from,
+        via,
+        index: before,
+        introducesItself: findSelfIntroduction(message) !== undefined,
+      }
+      prober.handlePing(body, requester, message.requestsIntroduction)
+    }
+    const wasDown = before !== NO_MEMBER && members.state(before) === 'down'
+    if (before !== NO_MEMBER) replyHandler.handleSignOfLife(before, message.incarnation, now)
+    if (body.kind === 'wrong-instance') this.endPredecessor(body.seq, message, now)
+    if (message.rumors.length > 0) rumorHandler.handleRumors(message, from, via, now)
+    const index = members.indexOfInstance(sender)
+    this.handleBody(message, { to: from, via, index }, now)
+    if (message.memberLimit !== undefined) fullTables.handleNotice(from, message.memberLimit, now)
+    this.handleAntiEntropy(message, { to: from, via, index })
+    crashDetector.evaluateEvidence(now)
+    if (index === NO_MEMBER) return
+    initialSync?.handleMessage(index, message, now)
+    // A run would download the members again that are still waiting for their ping.
+    const changedAt = unverifiedMembers.hasBacklog ? now : transitions.changedAt
+    antiEntropy.handlePeerDigest(index, message, changedAt, now)
+    if (wasDown && members.state(index) === 'alive') antiEntropy.startSync(index, 'stream', now)
+  }
+
+  /**
+   * A stranger learns only that its ping reached the wrong instance, and this node learns only the
+   * same from a stranger's reply.
+   */
+  private handleStranger(message: Message, to: Address, via: Channel, now: Millis): void {
+    const { messageSender, counters, prober, members, replyHandler, seeds } = this.deps
+    const { discovery } = this.deps
+    const { body } = message
+    if (body.kind === 'ping')
+      messageSender.send({ kind: 'wrong-instance', seq: body.seq }, { to, via, skipRumors: true })
+    if (body.kind !== 'wrong-instance') return counters.add('unsolicited')
+    const probed = prober.findTarget(body.seq)
+    const pinged = probed === NO_MEMBER ? this.findPingedMember(body.seq) : members.identity(probed)
+    this.endPredecessor(body.seq, message, now)
+    replyHandler.handleWrongTarget(body.seq, now)
+    if (pinged === undefined) return
+    // The responder still belongs here if it is a seed, or the pinged agent after a restart.
+    const { address, hostTag } = pinged
+    if (seeds.findTarget(address) === NO_INSTANCE) discovery.pingSeed(address, now)
+    else if (!isGossipOnly(pinged) && findSelfIntroduction(message) === undefined)
+      discovery.pingSeed(address, now, hostTag)
+  }
+
+  /** Returns the member that a pending single ping tries to reach again or for the first time. */
+  private findPingedMember(seq: number): Identity | undefined {
+    const { pendingPings, members } = this.deps
+    const purpose = pendingPings.findPurpose(seq)
+    if (purpose?.kind === 'unverified-member') return purpose.identity
+    if (purpose?.kind !== 'revive' || !members.has(purpose.index)) return undefined
+    return members.identity(purpose.index)
+  }
+
+  /** Runs before the rumors of a `wrong-instance` reply, which introduce the successor. */
+  private endPredecessor(seq: number, message: Message, now: Millis): void {
+    const { pendingPings, prober, detector } = this.deps
+    const purpose = pendingPings.findPurpose(seq)
+    const index = purpose?.kind === 'final-ping' ? purpose.index : prober.findTarget(seq)
+    if (index !== NO_MEMBER)
+      detector.handleAddressReused(index, findSelfIntroduction(message)?.hostId, now)
+  }
+
+  /**
+   * Processes the sender's clock before the rest of the message, because generations are validated
+   * against the cluster time.
+   */
+  private handleClock(message: Message, index: MemberIndex, now: Millis): void {
+    const { members, clocks, localMember } = this.deps
+    const sender = index === NO_MEMBER ? findSelfIntroduction(message) : members.identity(index)
+    if (sender === undefined || (index !== NO_MEMBER && isGone(members.state(index)))) return
+    // A ban also covers later generations, whose instance IDs are not in the table.
+    const hostIndex = index === NO_MEMBER ? members.indexOfHost(sender.hostId) : NO_MEMBER
+    if (hostIndex !== NO_MEMBER && isBanned(members.state(hostIndex))) return
+    clocks.recordSample(sender, message, members.identity(SELF))
+    localMember.revalidateGeneration(now)
+  }
+
+  private handleBody(message: Message, from: MessageOrigin, now: Millis): void {
+    const { brokenLinks, replyHandler, counters, prober, crashDetector } = this.deps
+    const { body } = message
+    const { to, index } = from
+    switch (body.kind) {
+      case 'ping':
+        return
+      case 'ack':
+        brokenLinks.handleDirectAck(message.sender)
+        replyHandler.handleAck(body.seq, message, from, now)
+        return this.introduceIfRequested(message, from)
+      case 'ping-req':
+        return index === NO_MEMBER
+          ? counters.add('unsolicited')
+          : prober.handlePingReq(body, to, now)
+      case 'relayed':
+        return replyHandler.handleRelayedAck(body, message, now)
+      case 'nack': {
+        const about = prober.handleNack(body.seq, index, now)
+        if (about === NO_MEMBER) return counters.add('unsolicited')
+        counters.add('nacks')
+        return crashDetector.handleNack(about)
+      }
+      case 'wrong-instance':
+        return replyHandler.handleWrongTarget(body.seq, now)
+      case 'gossip':
+        return this.introduceIfRequested(message, from)
+      case 'foreign':
+        return counters.add('unsolicited')
+    }
+  }
+
+  private introduceIfRequested(
+    { requestsIntroduction }: Message,
+    { to, via }: MessageOrigin,
+  ): void {
+    if (requestsIntroduction)
+      this.deps.messageSender.send({ kind: 'gossip' }, { to, via, introduce: true })
+  }
+
+  private handleAntiEntropy(message: Message, peer: MessageOrigin): void {
+    const { antiEntropy } = this.deps
+    if (peer.index === NO_MEMBER) return
+    if (message.buckets.length > 0) antiEntropy.handleBucketHashes(message.buckets, peer)
+    if (message.memberDigests !== null) antiEntropy.handleMemberDigests(message.memberDigests, peer)
+    if (message.fetchRequests.length > 0)
+      antiEntropy.handleFetchRequests(message.fetchRequests, peer)
+  }
+}

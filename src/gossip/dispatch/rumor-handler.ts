@@ -1,0 +1,204 @@
+/**
+ * Applies the rumors in a message: state updates, introductions and metadata. It decides which to
+ * trust, and corrects a sender whose knowledge of itself or of this node is outdated.
+ */
+import type { Address, Channel, Millis } from '../../base/machine.js'
+import type { Counters } from '../counters.js'
+import type { FailureDetector } from '../detector/failure-detector.js'
+import type { AntiEntropy } from '../dissemination/anti-entropy.js'
+import type { MessageSender } from '../dissemination/message-sender.js'
+import type { NodeMetadata } from '../dissemination/node-metadata.js'
+import type { Identity, InstanceId } from '../identity.js'
+import type { FullTables } from '../membership/full-tables.js'
+import type { LocalMember } from '../membership/local-member.js'
+import type { Outbox } from '../outbox.js'
+import { isBanned, isPresent } from '../precedence.js'
+import type { ProtocolSettings } from '../protocol-settings.js'
+import type { ClusterClock } from '../table/cluster-clock.js'
+import type { EvidenceLog } from '../table/evidence.js'
+import { isPlausibleGeneration } from '../table/generation.js'
+import { NO_MEMBER, SELF, type MemberTable } from '../table/members.js'
+import { EXPIRED_TOMBSTONE_AGE_MS, type PastInstances } from '../table/past-instances.js'
+import type { RejectedMembers } from '../table/rejected-members.js'
+import type { ClusterIdentity } from '../wire/cluster-identity.js'
+import { SECTION } from '../wire/codec.js'
+import { writeRumor, type MemberIntroduction, type Rumor } from '../wire/member-update.js'
+import { findSelfIntroduction, type Message } from '../wire/message.js'
+
+type RumorHandlerSettings = Pick<ProtocolSettings, 'buddy'>
+
+interface RumorHandlerDeps {
+  readonly members: MemberTable
+  readonly pastInstances: PastInstances
+  readonly evidence: EvidenceLog
+  readonly clocks: ClusterClock
+  readonly clusterIdentity: ClusterIdentity
+  readonly messageSender: MessageSender
+  readonly nodeMetadata: NodeMetadata
+  readonly antiEntropy: AntiEntropy
+  readonly localMember: LocalMember
+  readonly fullTables: FullTables
+  readonly detector: FailureDetector
+  readonly rejectedMembers: RejectedMembers
+  readonly counters: Counters
+  readonly outbox: Outbox
+}
+
+export class RumorHandler {
+  private readonly settings: RumorHandlerSettings
+  private readonly deps: RumorHandlerDeps
+
+  constructor(settings: RumorHandlerSettings, deps: RumorHandlerDeps) {
+    this.settings = settings
+    this.deps = deps
+  }
+
+  handleRumors(message: Message, from: Address, via: Channel, now: Millis): void {
+    const { members, messageSender, clusterIdentity } = this.deps
+    const { ownIncarnation } = members
+    const isRingless = clusterIdentity.isFromRinglessNode(message)
+    let accused = false
+    for (const rumor of message.rumors) {
+      if (isRingless && !isTrustedFromRinglessNode(rumor, message.sender, members.ownInstanceId))
+        continue
+      if (this.handleRumor(rumor, message, now)) accused = true
+    }
+    // The ack to a ping has already been sent. It serves as the refutation unless the incarnation
+    // was raised since.
+    const ackRefutes = message.body.kind === 'ping' && ownIncarnation === members.ownIncarnation
+    // Lifeguard's buddy system: send the refutation straight back to the sender.
+    if (accused && !ackRefutes && this.settings.buddy)
+      messageSender.send({ kind: 'gossip' }, { to: from, via, introduce: true })
+    this.correctOutdatedSender(message, from, via)
+  }
+
+  /** @returns whether the rumor reports this node as suspect or down */
+  private handleRumor(rumor: Rumor, message: Message, now: Millis): boolean {
+    const { members, nodeMetadata, localMember, detector } = this.deps
+    switch (rumor.kind) {
+      case 'member-update':
+        if (rumor.about === members.ownInstanceId)
+          return localMember.handleUpdateAboutSelf(rumor, now)
+        detector.handleMemberUpdate(rumor, now)
+        return false
+      case 'introduction':
+        return this.handleIntroduction(rumor, message, now)
+      case 'metadata':
+        nodeMetadata.handleEntry(
+          rumor,
+          members.indexOfInstance(message.sender),
+          findSelfIntroduction(message) !== undefined,
+          now,
+        )
+        return false
+      case 'version':
+        nodeMetadata.handleVersionNotice(rumor, members.indexOfInstance(message.sender), now)
+        return false
+    }
+  }
+
+  private handleIntroduction(
+    introduction: MemberIntroduction,
+    message: Message,
+    now: Millis,
+  ): boolean {
+    const { members, rejectedMembers, localMember, clocks, detector } = this.deps
+    const { identity } = introduction
+    if (identity.hostId === members.identity(SELF).hostId)
+      return localMember.handleOwnHostId(introduction, now)
+    const isFirstHand = identity.tag === message.sender
+    const time = clocks.timeAt(now)
+    // With few clock samples the cluster time may be briefly wrong, so existing members skip the
+    // plausibility check.
+    const isKnown = members.indexOfInstance(identity.tag) !== NO_MEMBER
+    if (
+      isKnown ||
+      isPlausibleGeneration(identity.generation, members, time, rejectedMembers.list)
+    ) {
+      if (isFirstHand) rejectedMembers.remove(identity)
+      detector.handleIntroduction(introduction, isFirstHand, now)
+      if (isKnown && !isFirstHand) this.expireAtSender(introduction, message, now)
+      if (!isKnown && isFirstHand && isPresent(introduction.state)) this.notifyIfRejected(identity)
+    } else this.rejectImplausibleGeneration(identity, isFirstHand, now)
+    return false
+  }
+
+  private notifyIfRejected(identity: Identity): void {
+    const { members, fullTables } = this.deps
+    const awaitsPredecessor = members.indexOfGossipOnlyAt(identity.address) !== NO_MEMBER
+    if (members.indexOfIdentity(identity) === NO_MEMBER && !awaitsPredecessor)
+      fullTables.notifyIfFull(identity)
+  }
+
+  /**
+   * A peer of version 0.2.0 keeps offering a failed gossip-only member in anti-entropy, until it is
+   * told that the member has left and its tombstone has expired. An agent ignores that from a node
+   * without a ring, so the reply repeats the agent's cluster fingerprint. It cannot carry gossip of
+   * another ring, because it names only a member that the agent itself has just reported as down.
+   */
+  private expireAtSender(
+    { identity, state }: MemberIntroduction,
+    message: Message,
+    now: Millis,
+  ): void {
+    const { members, pastInstances, messageSender } = this.deps
+    const index = members.indexOfInstance(identity.tag)
+    const sender = members.indexOfInstance(message.sender)
+    if (state !== 'down' || sender === NO_MEMBER || index === NO_MEMBER) return
+    if (!pastInstances.isAbandoned(index, now)) return
+    const age = EXPIRED_TOMBSTONE_AGE_MS / 1000
+    const expired = { kind: 'introduction', identity, state: 'left', incarnation: 0, age } as const
+    const to = members.identity(sender).address
+    messageSender.send(
+      { kind: 'gossip' },
+      { to, via: 'datagram', skipRumors: true, clusterFingerprint: message.clusterFingerprint },
+      [{ section: SECTION.rumors, write: (out) => writeRumor(out, expired) }],
+    )
+  }
+
+  /** Reports a member whose generation came from a clock far in the future, once per generation. */
+  private rejectImplausibleGeneration(member: Identity, isFirstHand: boolean, now: Millis): void {
+    const { counters, rejectedMembers, clocks, outbox, members, evidence } = this.deps
+    counters.add('junk.generation')
+    if (!isFirstHand || !rejectedMembers.add(member, now)) return
+    const ahead = member.generation * 1000 - clocks.timeAt(now)
+    outbox.event({ kind: 'member.refused', member, ahead })
+    const days = Math.round(ahead / 86_400_000)
+    const detail = `started with a clock ${days} days ahead; ignored until the clock is corrected`
+    const by = members.identity(SELF).name
+    evidence.append(member.hostId, { kind: 'refused', by, phi: null, detail }, now)
+  }
+
+  /**
+   * If the sender's introduction differs from the table in generation or address, replies with the
+   * table's entry for that host. This is how a replaced, banned or moved node finds out.
+   */
+  private correctOutdatedSender(message: Message, to: Address, via: Channel): void {
+    const { members, antiEntropy } = this.deps
+    const introduced = findSelfIntroduction(message)
+    if (introduced === undefined) return
+    const index = members.indexOfHost(introduced.hostId)
+    if (index === NO_MEMBER || index === SELF) return
+    const { tag, address } = members.identity(index)
+    if (tag === introduced.tag && address === introduced.address) return
+    antiEntropy.handleFetchRequests([{ about: tag, afterVersion: 0 }], {
+      to,
+      via,
+      index: NO_MEMBER,
+    })
+  }
+}
+
+/**
+ * A node without a ring may have picked up gossip from other rings. So only its rumors about itself
+ * are trusted, plus rumors about this node, which only this node can refute. Bans are excluded
+ * because they cannot be refuted.
+ */
+function isTrustedFromRinglessNode(
+  rumor: Rumor,
+  sender: InstanceId,
+  ownInstanceId: InstanceId,
+): boolean {
+  const about = rumor.kind === 'introduction' ? rumor.identity.tag : rumor.about
+  return about === sender || (about === ownInstanceId && 'state' in rumor && !isBanned(rumor.state))
+}

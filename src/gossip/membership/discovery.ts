@@ -1,0 +1,136 @@
+/**
+ * Pings the nodes that are not present in the member table: seeds, members known only from gossip or
+ * from a previous run, and down members. Their acks let this node join, and heal partitions.
+ */
+import type { Address, Millis } from '../../base/machine.js'
+import type { AntiEntropy } from '../dissemination/anti-entropy.js'
+import { isGossipOnly, NO_INSTANCE } from '../identity.js'
+import type { PendingPings } from '../probes/pending-pings.js'
+import type { Prober } from '../probes/prober.js'
+import type { RttEstimator } from '../probes/round-trip.js'
+import type { ProtocolSettings } from '../protocol-settings.js'
+import { NO_MEMBER, type MemberTable } from '../table/members.js'
+import type { PastInstances } from '../table/past-instances.js'
+import {
+  shouldUseRelay,
+  type UnverifiedMembers,
+  type UnverifiedMember,
+} from '../table/unverified-members.js'
+import type { MemberTransitions } from './member-transitions.js'
+import type { Reconnector } from './reconnect.js'
+import type { SeedList } from './seeds.js'
+
+/**
+ * A member known from a previous run is marked down if it has not responded this long after
+ * startup. While merely missing, it would be invisible to operators and would block tombstone
+ * collection forever.
+ */
+const MISSING_MEMBER_TIMEOUT_MS: Millis = 3_600_000
+
+type DiscoverySettings = Pick<ProtocolSettings, 'maxProbeTimeout'>
+
+interface DiscoveryDeps {
+  readonly members: MemberTable
+  readonly pastInstances: PastInstances
+  readonly antiEntropy: AntiEntropy
+  readonly rtt: RttEstimator
+  readonly pendingPings: PendingPings
+  readonly prober: Prober
+  readonly transitions: MemberTransitions
+  readonly seeds: SeedList
+  readonly reconnect: Reconnector
+  readonly unverifiedMembers: UnverifiedMembers
+}
+
+export class Discovery {
+  private readonly settings: DiscoverySettings
+  private readonly deps: DiscoveryDeps
+  private readonly startedAt: Millis
+
+  constructor(settings: DiscoverySettings, deps: DiscoveryDeps, now: Millis) {
+    this.settings = settings
+    this.deps = deps
+    this.startedAt = now
+  }
+
+  pingSeeds(now: Millis): void {
+    for (const address of this.deps.seeds.listUnjoined()) this.pingSeed(address, now)
+  }
+
+  pingSeed(
+    address: Address,
+    now: Millis,
+    target = this.deps.seeds.findTarget(address) ?? NO_INSTANCE,
+  ): void {
+    const { rtt, prober } = this.deps
+    const timeout = this.settings.maxProbeTimeout + rtt.timeBeyondCap(NO_MEMBER)
+    prober.pingUnknownNode(address, target, { kind: 'seed', address }, now, timeout)
+  }
+
+  /** Pings the next members that are known only from gossip, if the limits allow it. */
+  pingUnverifiedMembers(now: Millis): void {
+    const { unverifiedMembers, pendingPings } = this.deps
+    if (!unverifiedMembers.canPing || pendingPings.isFull) return
+    for (const member of unverifiedMembers.takeNextToPing()) this.pingUnverifiedMember(member, now)
+  }
+
+  /** Pings a down member, a missing member or an unresponsive seed, if an attempt is due. */
+  attemptReconnect(now: Millis): void {
+    const attempt = this.deps.reconnect.takeDueAttempt(now)
+    switch (attempt?.kind) {
+      case undefined:
+        return
+      case 'seed':
+        return this.pingSeed(attempt.address, now)
+      case 'missing':
+        return this.pingMissingMember(attempt.member, now)
+      case 'member': {
+        const { index } = attempt
+        const timeout = this.settings.maxProbeTimeout
+        this.deps.prober.pingOnce(index, { kind: 'revive', index }, now, timeout)
+      }
+    }
+  }
+
+  /**
+   * Pings a missing member and requests its state from a live one, because a member that left long
+   * ago is no longer gossiped about.
+   */
+  private pingMissingMember(member: UnverifiedMember, now: Millis): void {
+    const { pastInstances, transitions, reconnect, members, antiEntropy } = this.deps
+    const timeout = isGossipOnly(member.identity)
+      ? pastInstances.retention
+      : MISSING_MEMBER_TIMEOUT_MS
+    if (now - this.startedAt >= timeout)
+      transitions.recordInactive({ ...member, state: 'down' }, now, now)
+    this.pingUnverifiedMember(member, now)
+    const index = reconnect.pickLiveMember()
+    if (index === NO_MEMBER) return
+    const to = members.identity(index).address
+    antiEntropy.sendFetchRequests([{ about: member.identity.hostTag, afterVersion: 0 }], {
+      to,
+      via: 'datagram',
+      index,
+    })
+  }
+
+  /**
+   * The timeout starts at the normal probe timeout and doubles after each failure, to avoid
+   * flooding a slow network.
+   */
+  private pingUnverifiedMember(
+    { identity, incarnation, tries }: UnverifiedMember,
+    now: Millis,
+  ): void {
+    const { rtt, prober, unverifiedMembers } = this.deps
+    const purpose = { kind: 'unverified-member', identity, incarnation } as const
+    const timeout = Math.min(
+      this.settings.maxProbeTimeout,
+      rtt.probeTimeout(NO_MEMBER) * (1 << tries),
+    )
+    const sent =
+      (shouldUseRelay(tries) && prober.pingThroughRelay(purpose, now)) ||
+      prober.pingUnknownNode(identity.address, identity.tag, purpose, now, timeout)
+    if (!sent) unverifiedMembers.handleTimeout(identity.tag)
+  }
+}
