@@ -12,6 +12,7 @@
  * An accuser is a member that suspects another; each further one is a confirmation in Lifeguard. A
  * member is "present" while it is alive or suspected.
  */
+import { assert } from '../../base/assert.js'
 import type { Millis } from '../../base/machine.js'
 import type { Counters } from '../counters.js'
 import { RUMOR_CONTENT, type RumorQueue } from '../dissemination/rumors.js'
@@ -197,6 +198,7 @@ export class FailureDetector {
 
   /** Starts a suspicion with this node's own accusation, or confirms an existing one. */
   accuse(index: MemberIndex, accusation: Accusation, now: Millis): void {
+    assert(accusation.by === this.members.ownInstanceId, 'the accusation is first-hand')
     if (this.members.state(index) === 'suspect') this.confirmSuspicion(index, [accusation], now)
     else this.startSuspicion(index, this.members.incarnation(index), accusation, now)
   }

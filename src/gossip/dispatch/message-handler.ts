@@ -2,6 +2,7 @@
  * Passes each part of an accepted message to the component that handles it, in the order that the
  * protocol requires. Messages from strangers (`membership/strangers.ts`) get only a minimal reply.
  */
+import { assert } from '../../base/assert.js'
 import type { Address, Channel, Millis } from '../../base/machine.js'
 import type { Counters } from '../counters.js'
 import type { CrashDetector } from '../detector/crash-detector.js'
@@ -59,6 +60,7 @@ export class MessageHandler {
 
   dispatch(message: Message, from: Address, via: Channel, now: Millis): void {
     const { members, strangers } = this.deps
+    assert(message.sender !== members.ownInstanceId, 'the filter has dropped echoes')
     if (members.indexOfInstance(message.sender) === NO_MEMBER) {
       if (!strangers.accept(message)) return this.handleStranger(message, from, via, now)
       const departure = strangers.takeDeparture(message.sender)

@@ -7,6 +7,7 @@
  * A member is "present" while it is alive or suspected. The evidence log is the per-member history
  * that `murmur explain` prints.
  */
+import { assert } from '../../base/assert.js'
 import type { Millis } from '../../base/machine.js'
 import { hasCrashProof, toReleasedPhi, type Accusation } from '../accusation.js'
 import type { Counters } from '../counters.js'
@@ -80,6 +81,7 @@ export class MemberTransitions {
    */
   admit(identity: Identity, incarnation: Incarnation, now: Millis): MemberIndex {
     const current = this.members.indexOfIdentity(identity)
+    assert(current !== SELF, 'a node does not admit itself')
     const wasPresent = current !== NO_MEMBER && this.members.isPresent(current)
     const index = this.storeInstance({ identity, state: 'alive', incarnation }, now)
     if (index === NO_MEMBER) return index
@@ -102,6 +104,7 @@ export class MemberTransitions {
     now: Millis,
     emitTombstoneEvent = true,
   ): MemberIndex {
+    assert(!isPresent(member.state), 'gossip alone adds no member as alive or suspected')
     const before = this.members.indexOfIdentity(member.identity)
     const wasPresent = before !== NO_MEMBER && this.members.isPresent(before)
     const hadSameState = before !== NO_MEMBER && this.members.state(before) === member.state
@@ -146,6 +149,7 @@ export class MemberTransitions {
   }
 
   markSuspect(index: MemberIndex, incarnation: Incarnation, by: Accusation, now: Millis): void {
+    assert(index !== SELF && this.members.isPresent(index), 'a suspect is a present peer')
     this.setState(index, 'suspect', incarnation, now)
     const accuser = this.resolveAccuser(by)
     const member = this.members.identity(index)
@@ -176,6 +180,7 @@ export class MemberTransitions {
     now: Millis,
     detail: string,
   ): void {
+    assert(index !== SELF && this.members.isPresent(index), 'only a present peer is marked down')
     this.setState(index, 'down', incarnation, now)
     this.deps.rumors.spreadDownReport(index, accusers)
     this.onNoLongerPresent(index, now)
@@ -192,6 +197,7 @@ export class MemberTransitions {
 
   /** Raises the member's incarnation without changing its state. */
   updateIncarnation(index: MemberIndex, incarnation: Incarnation, now: Millis): void {
+    assert(incarnation >= this.members.incarnation(index), 'an incarnation never falls')
     this.setState(index, this.members.state(index), incarnation, now)
   }
 
@@ -205,6 +211,7 @@ export class MemberTransitions {
     since: Millis,
     now: Millis,
   ): void {
+    assert(index !== SELF, 'only the local member ends its own generation')
     const wasPresent = this.members.isPresent(index)
     this.setState(index, state, this.members.incarnation(index), now)
     this.members.backdate(index, since)
@@ -222,6 +229,7 @@ export class MemberTransitions {
 
   /** Corrects a tombstone to a later departure time, which includes it in anti-entropy again. */
   redateTombstone(index: MemberIndex, since: Millis, now: Millis): void {
+    assert(this.members.state(index) === 'left', 'only the tombstone of a leave has an age')
     this.members.set(index, 'left', this.members.incarnation(index), now)
     this.members.backdate(index, since)
     this.persist(index, now)
@@ -233,6 +241,7 @@ export class MemberTransitions {
    * reported as left, which tells listeners to forget it too.
    */
   dropTombstone(index: MemberIndex, now: Millis): void {
+    assert(!this.members.isPresent(index), 'a present member is never dropped')
     const { hostId } = this.members.identity(index)
     if (this.members.state(index) === 'down') this.emitStateEvent(index, 'left', [])
     this.deps.store.remove(hostId, now)

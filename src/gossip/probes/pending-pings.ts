@@ -7,6 +7,7 @@
  * ack. A late ack proves that the member is alive and yields a round-trip sample. Without late
  * samples the adaptive timeouts could never grow.
  */
+import { assert } from '../../base/assert.js'
 import { BoundedMap } from '../../base/bounded-map.js'
 import { NEVER, type Address, type Millis } from '../../base/machine.js'
 import type { Random } from '../../base/random.js'
@@ -90,6 +91,7 @@ export class PendingPings {
 
   /** Registers a ping. The caller sends it with the returned sequence number. */
   add(purpose: PingPurpose, now: Millis, timeout: Millis): PendingPing {
+    assert(!this.isFull, 'the caller has checked the limit of pending pings')
     const ping = { seq: this.nextSeq(), purpose, sentAt: now, deadline: now + timeout }
     this.pending.set(ping.seq, ping)
     this.earliestDeadline = Math.min(this.earliestDeadline, ping.deadline)

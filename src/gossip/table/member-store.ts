@@ -7,6 +7,7 @@
  * So changes other than tombstones are written in batches. Losing the last batch in a crash is like
  * having missed those rumors.
  */
+import { assert } from '../../base/assert.js'
 import { NEVER, type Millis, type Ticket } from '../../base/machine.js'
 import { GOSSIP_STORAGE_KEYS, encodeStoredMember } from './persisted-state.js'
 import type { HostId } from '../identity.js'
@@ -140,6 +141,7 @@ export class MemberStore {
   }
 
   private removePending(hostId: HostId, write: PendingWrite): void {
+    assert(!write.isTombstone || this.pendingTombstones > 0, 'a pending tombstone was counted')
     this.writes.delete(hostId)
     this.hostByTicket.delete(write.ticket)
     if (write.isTombstone) this.pendingTombstones--
