@@ -83,7 +83,9 @@ function drainSent(node: Peer): Sent[] {
 function runAntiEntropy(a: Peer, b: Peer, indexOfB: number, indexOfA: number): Sent[] {
   a.sync.startSync(indexOfB, 'datagram', 0)
   const messages: Sent[] = []
-  let [sender, receiver, senderIndex] = [a, b, indexOfA]
+  let sender = a
+  let receiver = b
+  let senderIndex = indexOfA
   for (let turn = 0; turn < 8; turn++) {
     const sent = drainSent(sender)
     messages.push(...sent)

@@ -33,7 +33,8 @@ test('a cached decode equals a plain decode, whatever was cached before', () => 
         const cache = new DecodeCache(decodeSample, 0)
         for (const other of before) cache.add(encodeSample(other))
         const bytes = Uint8Array.from([...encodeSample(target), ...trailing])
-        const [cachedReader, plainReader] = [new Reader(bytes), new Reader(bytes)]
+        const cachedReader = new Reader(bytes)
+        const plainReader = new Reader(bytes)
         expect(cache.readCached(cachedReader) ?? decodeSample(cachedReader)).toEqual(
           decodeSample(plainReader),
         )

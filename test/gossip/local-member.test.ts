@@ -39,7 +39,9 @@ interface Fixture {
 }
 
 function createUnstarted(): Fixture {
-  const [members, outbox, rumors] = [createMemberTable(3), new Outbox(), new RumorQueue(4)]
+  const members = createMemberTable(3)
+  const outbox = new Outbox()
+  const rumors = new RumorQueue(4)
   const health = new LocalHealth(createProtocolSettings(), outbox)
   const deps = { members, rumors, outbox, health, counters: new Counters() }
   const evidence = new EvidenceLog(new WallTime(WALL, 0))
@@ -211,7 +213,8 @@ describe('an instance with the local host ID', () => {
   })
 
   test('and the same generation: the lower address starts a new generation and the higher one stops', () => {
-    const [low, high] = [createRunning(), createRunning()]
+    const low = createRunning()
+    const high = createRunning()
     low.localMember.handleOwnHostId(
       introduction(createTestIdentity(0, { address: '10.7.7.7:1' })),
       10,

@@ -160,7 +160,8 @@ describe('the table digest', () => {
   })
 
   test('ignores the incarnation and metadata of departed members', () => {
-    const [one, other] = [createMemberTable(3), createMemberTable(3)]
+    const one = createMemberTable(3)
+    const other = createMemberTable(3)
     one.setMetadata(2, [], 7)
     one.set(2, 'left', 5, 0)
     other.set(2, 'left', 0, 0)
@@ -168,7 +169,8 @@ describe('the table digest', () => {
   })
 
   test('excludes a retired tombstone, so it is equal whether or not the tombstone was dropped', () => {
-    const [kept, dropped] = [createMemberTable(3), createMemberTable(3)]
+    const kept = createMemberTable(3)
+    const dropped = createMemberTable(3)
     for (const members of [kept, dropped]) members.set(2, 'left', 0, 0)
     kept.retire(2)
     dropped.drop(2)
@@ -318,10 +320,12 @@ test('a copied table and its original can be modified independently', () => {
   const steps = fc.array(step, { maxLength: 20 })
   fc.assert(
     fc.property(steps, steps, steps, (before, copySteps, originalSteps) => {
-      const [original, twin] = [createMemberTable(5), createMemberTable(5)]
+      const original = createMemberTable(5)
+      const twin = createMemberTable(5)
       for (const table of [original, twin]) for (const one of before) applyStep(table, one)
       fc.pre(original.has(SELF))
-      const [copy, twinCopy] = [cloneTable(original), cloneTable(twin)]
+      const copy = cloneTable(original)
+      const twinCopy = cloneTable(twin)
       for (const one of copySteps) applyStep(copy, one)
       for (const one of originalSteps) applyStep(original, one)
       for (const one of copySteps) applyStep(twinCopy, one)

@@ -40,7 +40,9 @@ interface Sender {
 }
 
 function createSender(datagram = 1400, forwardedReport?: MemberUpdate, buddy = true): Sender {
-  const [members, rumors, outbox] = [createMemberTable(4), new RumorQueue(4), new Outbox()]
+  const members = createMemberTable(4)
+  const rumors = new RumorQueue(4)
+  const outbox = new Outbox()
   const accusers = {
     accusers: () => [{ by: createTestIdentity(3).tag, phi: 9 }],
     getUnverifiedReport: () => forwardedReport,

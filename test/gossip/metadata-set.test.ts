@@ -33,7 +33,9 @@ interface Receiver {
 }
 
 function createReceiver(quota = QUOTA_BYTES): Receiver {
-  const [members, outbox, counters] = [createMemberTable(3), new Outbox(), new Counters()]
+  const members = createMemberTable(3)
+  const outbox = new Outbox()
+  const counters = new Counters()
   const deps = { members, outbox, counters, rumors: new RumorQueue(4) }
   return { members, outbox, counters, nodeMetadata: new NodeMetadata(quota, quota, deps) }
 }

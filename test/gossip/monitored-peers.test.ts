@@ -105,10 +105,8 @@ describe('the monitoring topology', () => {
         const [first, ...rest] = numbers
         // In smaller clusters every member monitors every other member.
         fc.pre(first !== undefined && rest.length - 1 > count)
-        const [before, after] = [
-          listMonitoringPairs(createTable(rest), count),
-          listMonitoringPairs(createTable(numbers), count),
-        ]
+        const before = listMonitoringPairs(createTable(rest), count)
+        const after = listMonitoringPairs(createTable(numbers), count)
         const added = [...after].filter((pair) => !before.has(pair))
         const removed = [...before].filter((pair) => !after.has(pair))
         expect(added.length).toBeLessThanOrEqual(2 * count)
@@ -201,10 +199,8 @@ describe("a node's monitored peers", () => {
 
   test('are reported silent after missed acks, but not after a local process pause', () => {
     const members = createMemberTable(3)
-    const [peers, pausedPeers] = [
-      createMonitoredPeers(members, 0),
-      createMonitoredPeers(members, 0),
-    ]
+    const peers = createMonitoredPeers(members, 0)
+    const pausedPeers = createMonitoredPeers(members, 0)
     peers.getAccrual(1)?.recordHeartbeat(settings.monitorPeriod)
     const later = 10 * settings.monitorPeriod
     expect(peers.checkSilentPeers(settings.monitorPeriod, 8)).toEqual([])

@@ -61,7 +61,8 @@ describe('phi as a function of standard deviations', () => {
     const deviations = fc.double({ min: -100, max: 100, noNaN: true })
     fc.assert(
       fc.property(deviations, deviations, (a, b) => {
-        const [low, high] = [computePhi(Math.min(a, b)), computePhi(Math.max(a, b))]
+        const low = computePhi(Math.min(a, b))
+        const high = computePhi(Math.max(a, b))
         expect(low >= 0 && low <= high && high <= MAX_PHI).toBe(true)
       }),
       { numRuns: sample(500, 100) },
@@ -135,7 +136,8 @@ describe('cases of AccrualFailureDetectorSpec', () => {
 
   test('a window of three discards older intervals', () => {
     const arrivals = [0, 100, 200, 300]
-    const [early, late] = [arrivals, [...arrivals, 1000, 1500, 2000, 2500]]
+    const early = arrivals
+    const late = [...arrivals, 1000, 1500, 2000, 2500]
     expect(createDetector(early, { phiWindow: 3 }).phi(400)).toBeCloseTo(0.30103, 5)
     expect(createDetector(late, { phiWindow: 3 }).phi(3000)).toBeCloseTo(0.30103, 5)
   })
@@ -201,10 +203,8 @@ describe("a peer's silence", () => {
   })
 
   test('does not count during a local process pause', () => {
-    const [paused, unpaused] = [
-      createDetector(regularArrivals(20, 1000)),
-      createDetector(regularArrivals(20, 1000)),
-    ]
+    const paused = createDetector(regularArrivals(20, 1000))
+    const unpaused = createDetector(regularArrivals(20, 1000))
     paused.compensateForPause(5000)
     expect(paused.phi(25000)).toBe(unpaused.phi(20000))
   })

@@ -32,7 +32,8 @@ describe('the bandwidth limiter', () => {
     fc.assert(
       fc.property(fc.array(step), (steps) => {
         const bucket = new TokenBucket(1000, 0)
-        let [now, spent] = [0, 0]
+        let now = 0
+        let spent = 0
         for (const { elapsedMs, bytes } of steps) {
           now += elapsedMs
           if (!bucket.refillAndCheck(now)) continue
@@ -59,7 +60,9 @@ describe('the bandwidth limiter', () => {
 
 describe('gossip rounds', () => {
   function createRounds(size: number, overrides = {}) {
-    const [members, rumors, outbox] = [createMemberTable(size), new RumorQueue(4), new Outbox()]
+    const members = createMemberTable(size)
+    const rumors = new RumorQueue(4)
+    const outbox = new Outbox()
     const rumorWriter = new RumorWriter(
       members,
       { accusers: () => [], getUnverifiedReport: () => undefined },
@@ -179,7 +182,8 @@ describe('random peer selection', () => {
   })
 
   test('is roughly uniform', () => {
-    const [members, random] = [createMemberTable(10), Random.from(5)]
+    const members = createMemberTable(10)
+    const random = Random.from(5)
     const counts = Array.from({ length: 10 }, () => 0)
     for (let i = 0; i < 3000; i++) {
       for (const index of pickRandomMembers(members, random, 3, NO_MEMBER)) {

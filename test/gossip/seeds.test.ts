@@ -6,14 +6,17 @@ import { SeedList } from '../../src/gossip/membership/seeds.js'
 import { drainEvents, createTestIdentity, createMemberTable } from './fixture.js'
 
 const LOCAL_ADDRESS = createTestIdentity(0).address
-const [A, B, C] = [createTestIdentity(1).address, createTestIdentity(2).address, '10.9.9.9:1']
+const A = createTestIdentity(1).address
+const B = createTestIdentity(2).address
+const C = '10.9.9.9:1'
 
 function createSeeds(...addresses: string[]): {
   seeds: SeedList
   outbox: Outbox
   members: MemberTable
 } {
-  const [members, outbox] = [createMemberTable(4), new Outbox()]
+  const members = createMemberTable(4)
+  const outbox = new Outbox()
   const seeds = new SeedList(LOCAL_ADDRESS, members, outbox)
   seeds.set(addresses)
   return { seeds, outbox, members }

@@ -183,10 +183,8 @@ export class CrashDetector {
     counters.add('lines.ended')
     const current = this.evidenceByMember.get(index)
     if (current !== undefined && this.isSameActiveInstance(index, current)) return
-    const [instanceId, nextPingAt] = [
-      members.instanceId(index),
-      now + this.crashTimeout / PINGS_BETWEEN_CONNECTS,
-    ]
+    const instanceId = members.instanceId(index)
+    const nextPingAt = now + this.crashTimeout / PINGS_BETWEEN_CONNECTS
     const times = { closedAt: now, nextPingAt, nextConnectAt: NEVER, refusedAt: NEVER }
     const flags = { refusedTwice: false, suspected: false, nacked: false }
     this.evidenceByMember.set(index, { instanceId, ...times, ...flags })

@@ -79,7 +79,8 @@ const ISOLATED_RECHECK_MS: Millis = 500
  * which helps small clusters form. Members discovered later are gossiped normally, for example when
  * clusters merge.
  */
-const [MAX_OLDER_MEMBERS_GOSSIPED, NEW_NODE_PERIOD_MS] = [128, 60_000]
+const MAX_OLDER_MEMBERS_GOSSIPED = 128
+const NEW_NODE_PERIOD_MS: Millis = 60_000
 
 /**
  * Nodes may disagree this much on a tombstone's age, because ages are sent in whole seconds and
@@ -484,7 +485,6 @@ export class FailureDetector {
    * Handles a member's full identity and state.
    * @param firstHand whether the member itself sent the message
    */
-
   handleIntroduction(introduction: MemberIntroduction, isFirstHand: boolean, now: Millis): void {
     const { identity, state, incarnation } = introduction
     const index = this.members.indexOfIdentity(identity)

@@ -159,7 +159,8 @@ export class Suspicions implements AccuserSource {
   /** Describes a suspect's phi and what it is based on, for the evidence log. */
   describePhi(index: MemberIndex, now: Millis): string {
     const { startedAt, extraTolerance } = assertDefined(this.active.get(index), 'a suspicion')
-    const [phi, threshold] = [this.phi(index, now) ?? 0, this.settings.phiThreshold]
+    const phi = this.phi(index, now) ?? 0
+    const threshold = this.settings.phiThreshold
     const silence = `${formatSeconds(now - startedAt)} without a refutation`
     const learned =
       extraTolerance > 0

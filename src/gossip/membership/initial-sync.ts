@@ -19,10 +19,11 @@ const RETRY_INTERVAL_MS: Millis = 500
 const MAX_RETRIES = 4
 
 /**
- * One frame holds about 3,000 digests, so a longer list than this may have been cut short. It counts
- * only once nearly all its members are known.
+ * One frame holds about 3,000 digests, so a longer list than this may have been cut short.
  */
-const [LONG_DIGEST_LIST, MAX_UNKNOWN_FRACTION] = [2000, 0.05]
+const LONG_DIGEST_LIST = 2000
+/** A long list counts only once at most this fraction of its members is unknown. */
+const MAX_UNKNOWN_FRACTION = 0.05
 
 interface AwaitedMember {
   readonly metadataVersion: number

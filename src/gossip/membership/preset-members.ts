@@ -32,10 +32,10 @@ export function preloadMembers(
 ): void {
   const { members } = deps
   members.reserve(presets.length)
-  for (const { identity, facts, version } of presets) {
+  for (const { identity, facts: metadata, version } of presets) {
     if (members.indexOfIdentity(identity) !== NO_MEMBER) continue
     const index = members.add({ identity, state: 'alive', incarnation: 0 }, now)
-    if (index !== NO_MEMBER) members.setMetadata(index, facts, version)
+    if (index !== NO_MEMBER) members.setMetadata(index, metadata, version)
   }
   finishPreload(deps, now)
 }

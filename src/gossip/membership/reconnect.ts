@@ -63,7 +63,8 @@ export class Reconnector {
   takeDueAttempt(now: Millis): ReconnectAttempt | undefined {
     if (now < this.nextAttemptAt) return undefined
     this.nextAttemptAt = now + this.interval * this.random.between(0.5, 1.5)
-    const [absent, down] = [this.listSeedsAndMissing(), this.listDownMembers()]
+    const absent = this.listSeedsAndMissing()
+    const down = this.listDownMembers()
     if (down.length > 0 && (absent.length === 0 || this.random.int(2) === 0))
       return { kind: 'member', index: this.pickDownMember(down) }
     return absent.length === 0 ? undefined : this.random.pick(absent)

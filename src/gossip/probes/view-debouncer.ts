@@ -129,7 +129,8 @@ export class ViewDebouncer {
       [...this.changes]
         .flatMap(([hostId, { change }]) => ((change === 'gone') === gone ? [hostId] : []))
         .sort()
-    const [joined, gone] = [listHosts(false), listHosts(true)]
+    const joined = listHosts(false)
+    const gone = listHosts(true)
     const candidates = this.collectConflictCandidates(joined)
     this.changes.clear()
     if (joined.length + gone.length === 0) return

@@ -93,7 +93,8 @@ export class MemberColumns extends CopyOnWritePages<MemberPage> {
    * hashes collide. Comparing hashes avoids reading an identity and two strings per member.
    */
   findByTextHash(names: Iterable<string>, addresses: Iterable<string>): number[] {
-    const [nameHashes, addressHashes] = [markTextHashes(names), markTextHashes(addresses)]
+    const nameHashes = markTextHashes(names)
+    const addressHashes = markTextHashes(addresses)
     const found: number[] = []
     for (let pageIndex = 0; pageIndex < this.count; pageIndex++) {
       const { numbers } = assertDefined(this.read(pageIndex), 'a page')
@@ -174,7 +175,8 @@ export class MemberColumns extends CopyOnWritePages<MemberPage> {
   }
 
   swap(one: number, other: number): void {
-    const [first, second] = [this.readEntry(one), this.readEntry(other)]
+    const first = this.readEntry(one)
+    const second = this.readEntry(other)
     this.writeEntry(one, second)
     this.writeEntry(other, first)
   }

@@ -92,7 +92,8 @@ export class TagIndex {
     let size = this.size
     while (count * 4 > size * MAX_LOAD_QUARTERS) size *= 2
     if (size === this.size) return
-    const [oldSlots, oldSize] = [this.slots, this.size]
+    const oldSlots = this.slots
+    const oldSize = this.size
     this.slots = allocateSlots(size)
     this.size = size
     for (let slot = 0; slot < oldSize; slot++) {
@@ -114,8 +115,10 @@ export class TagIndex {
 
   /** Must be called before two members swap their indexes in the table. */
   swap(one: number, other: number): void {
-    const [first, second] = [this.getTag(one), this.getTag(other)]
-    const [firstSlot, secondSlot] = [this.findSlot(first), this.findSlot(second)]
+    const first = this.getTag(one)
+    const second = this.getTag(other)
+    const firstSlot = this.findSlot(first)
+    const secondSlot = this.findSlot(second)
     this.slots.put(firstSlot, other, lowBits(first))
     this.slots.put(secondSlot, one, lowBits(second))
   }
