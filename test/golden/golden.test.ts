@@ -43,10 +43,10 @@ describe('the golden scripts', () => {
   })
 
   test('print an error directly below an invalid command', () => {
-    const invalidScript = '# Wrong.\n> settled a\n> cras a\n> crash b\n'
+    const invalidScript = '# Wrong.\n> cluster a\n> cras a\n> crash b\n'
     expect(runScript(invalidScript).split('\n')).toEqual([
       '# Wrong.',
-      '> settled a',
+      '> cluster a',
       'a knows itself at 0.005 s',
       '',
       '> cras a',

@@ -100,7 +100,7 @@ export class Scene {
     const { level, event: kind, about, details } = toEventPayload(event)
     if (level === 'debug') return
     const text = formatEventSummary({ time: '', event: kind, node: about?.name, ...details })
-    this.print(`${by} says ${this.replaceHostIds(text)}`)
+    this.print(`${by} emits ${this.replaceHostIds(text)}`)
   }
 
   /** Replaces random host IDs with node labels, for readability. */

@@ -10,9 +10,9 @@ import { partition } from './commands/partition.js'
 import { publish } from './commands/publish.js'
 import { run } from './commands/run.js'
 import { set } from './commands/set.js'
-import { settled } from './commands/settled.js'
+import { cluster } from './commands/cluster.js'
 import { show } from './commands/show.js'
-import { stall } from './commands/stall.js'
+import { pause } from './commands/pause.js'
 import { start } from './commands/start.js'
 import { drain, leave } from './commands/shutdown.js'
 import { until } from './commands/until.js'
@@ -21,14 +21,14 @@ import type { Command } from './command.js'
 import { Scene } from './scene.js'
 
 export const commands: readonly Command[] = [
-  settled,
+  cluster,
   start,
   set,
   show,
   run,
   until,
   crash,
-  stall,
+  pause,
   cut,
   partition,
   leave,

@@ -12,7 +12,7 @@ export const explain: Command = {
     const first = evidence[0]?.time ?? 0
     return evidence.map(({ time, kind, by: reporter, phi, detail }) => {
       const phiText = phi === null ? '' : ` (phi ${phi.toFixed(1)})`
-      return `+${((time - first) / 1000).toFixed(3)} s  ${kind}, says ${reporter}${phiText}: ${detail}`
+      return `+${((time - first) / 1000).toFixed(3)} s  ${kind}, reported by ${reporter}${phiText}: ${detail}`
     })
   },
 }

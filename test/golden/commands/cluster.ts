@@ -1,9 +1,9 @@
-/** Starts nodes as an already converged cluster. Example: `settled a b c`. */
+/** Starts nodes as an already converged cluster. Example: `cluster a b c`. */
 import type { Command } from '../command.js'
 
-export const settled: Command = {
-  name: 'settled',
-  usage: 'settled NODE...',
+export const cluster: Command = {
+  name: 'cluster',
+  usage: 'cluster NODE...',
   description: 'starts nodes as a converged cluster',
   run(scene, labels) {
     scene.world.settle(labels.map((label) => scene.add(label)))
