@@ -59,7 +59,7 @@ export const gossipBugs: readonly PlantedBug[] = [
     file: 'gossip/detector/failure-detector.ts',
     right: `if (this.members.state(index) === 'suspect') this.confirmSuspicion(index, [accusation], now)`,
     wrong: `if (this.members.state(index) === 'suspect') this.deps.suspicions.start(index, now)
-    if (this.members.state(index) === 'suspect') this.confirmSuspicion(index, [by], now)`,
+    if (this.members.state(index) === 'suspect') this.confirmSuspicion(index, [accusation], now)`,
   },
   {
     bug: 'a relayed alive update clears a suspicion',
