@@ -80,7 +80,7 @@ test('a new node asks a seed for its table once, although the seed acks several 
     if (message !== undefined && 'buckets' in message && message.buckets.length > 0) runs++
   }
   const addresses = world.seedsOf(joiner).slice(0, 1)
-  for (let i = 0; i < 3; i++) world.tell(joiner, { kind: 'seeds', addresses })
+  for (let i = 0; i < 3; i++) world.sendCommand(joiner, { kind: 'seeds', addresses })
   world.run(100)
   expect([runs, joiner.node?.table.present]).toEqual([1, NODES + 1])
 })
