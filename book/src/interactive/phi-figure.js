@@ -206,15 +206,15 @@
       return this.lastArrival + this.window.mean;
     }
     phi(now) {
-      const deviation = Math.max(this.settings.phiFloor, this.window.deviation);
-      return computePhi((now - this.expectedAt - this.settings.phiPause) / deviation);
+      const deviation = Math.max(this.settings.phiMinStdDev, this.window.deviation);
+      return computePhi((now - this.expectedAt - this.settings.phiAcceptablePause) / deviation);
     }
     /**
      * When the silence will reach the given number of standard deviations if no heartbeat arrives.
      */
     thresholdTime(deviations) {
-      const deviation = Math.max(this.settings.phiFloor, this.window.deviation);
-      return this.expectedAt + this.settings.phiPause + deviations * deviation;
+      const deviation = Math.max(this.settings.phiMinStdDev, this.window.deviation);
+      return this.expectedAt + this.settings.phiAcceptablePause + deviations * deviation;
     }
     /** Discounts a pause of this process, which is not the peer's silence. */
     compensateForPause(duration) {
@@ -699,8 +699,8 @@ ${formatTextTable(rows)}${end}`;
   function phiCurve(stream) {
     const settings = {
       phiWindow: PHI_WINDOW_SAMPLES,
-      phiFloor: stream.floor,
-      phiPause: stream.allowed
+      phiMinStdDev: stream.floor,
+      phiAcceptablePause: stream.allowed
     };
     const detector = new PhiAccrual(settings, HEARTBEAT_INTERVAL_MS, 0);
     const waiting = drawArrivalTimes(stream);
