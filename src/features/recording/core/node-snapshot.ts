@@ -11,13 +11,19 @@ import { writeSnapshot, type SnapshotClasses } from './snapshot-writer.js'
 import { Counters } from '../../../gossip/counters.js'
 import { CrashDetector } from '../../../gossip/detector/crash-detector.js'
 import { FailureDetector } from '../../../gossip/detector/failure-detector.js'
+import { PauseDetector } from '../../../gossip/detector/pause-detector.js'
 import { SilenceHistory } from '../../../gossip/detector/silence-history.js'
 import { Suspicions } from '../../../gossip/detector/suspicions.js'
+import { MessageFilter } from '../../../gossip/dispatch/message-filter.js'
+import { MessageHandler } from '../../../gossip/dispatch/message-handler.js'
+import { ReplyHandler } from '../../../gossip/dispatch/reply-handler.js'
+import { RumorHandler } from '../../../gossip/dispatch/rumor-handler.js'
 import { NodeMetadata } from '../../../gossip/dissemination/node-metadata.js'
 import { MessageSender, RumorWriter } from '../../../gossip/dissemination/message-sender.js'
 import { TokenBucket, GossipRounds, RumorQueue } from '../../../gossip/dissemination/rumors.js'
 import { AntiEntropy } from '../../../gossip/dissemination/anti-entropy.js'
 import { Gossip } from '../../../gossip/gossip.js'
+import { Discovery } from '../../../gossip/membership/discovery.js'
 import { FullTables } from '../../../gossip/membership/full-tables.js'
 import { InitialSync } from '../../../gossip/membership/initial-sync.js'
 import { LocalMember } from '../../../gossip/membership/local-member.js'
@@ -128,6 +134,7 @@ export const nodeClasses: SnapshotClasses = {
   CrashDetector,
   DeferredReads,
   Departure,
+  Discovery,
   DowntimeTracker,
   DurableMetadata,
   EphemeralMemberStore,
@@ -164,6 +171,8 @@ export const nodeClasses: SnapshotClasses = {
   MemberStore,
   MemberTable,
   MemberTransitions,
+  MessageFilter,
+  MessageHandler,
   MessageSender,
   MissingMembers,
   MonitoredPeers,
@@ -172,6 +181,7 @@ export const nodeClasses: SnapshotClasses = {
   OnlineRecovery,
   Outbox,
   PastInstances,
+  PauseDetector,
   PaxosInstance,
   Peers,
   PendingPings,
@@ -197,6 +207,7 @@ export const nodeClasses: SnapshotClasses = {
   RecordLog,
   RejectedMembers,
   RemovalTargets,
+  ReplyHandler,
   RequestHistory,
   RetryTimer,
   RingAcceptor,
@@ -206,6 +217,7 @@ export const nodeClasses: SnapshotClasses = {
   RingOutbox,
   RingProposer,
   RttEstimator,
+  RumorHandler,
   RumorQueue,
   RumorWriter,
   SeedList,
