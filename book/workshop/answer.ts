@@ -3,7 +3,7 @@ import { findClosestName } from '../../src/base/closest-name.js'
 import { flagName, describeValidRange } from '../../src/base/settings.js'
 import type { Lesson } from '../../simulations/lessons/lesson.js'
 import { wrapLessonText } from '../../simulations/lessons/lesson.js'
-import { lessons } from '../../simulations/lessons/lessons.js'
+import { lessons } from '../../simulations/lessons/catalog.js'
 
 export interface Answer {
   readonly text: string

@@ -39,7 +39,10 @@ const DECIDING_FILES: readonly string[] = [
   ...inFolder('cluster/changes', 'bootstrap learner online-recovery proposals recovery'),
   ...inFolder('cluster/changes', 'datacenter-check ring-acceptor ring-proposer'),
   ...inFolder('cluster/changes', 'proposal-validator request-selector voter-agreement'),
-  ...inFolder('cluster/locks', 'acceptor configuration-probe locks proposer value-registers'),
+  ...inFolder(
+    'cluster/locks',
+    'acceptor configuration-probe lock-subsystem proposer value-registers',
+  ),
   ...inFolder('cluster/locks', 'acceptor-reports acceptor-storage lock-registers session-table'),
   ...inFolder('cluster/locks', 'stale-disk state-transfer stored-locks value-reads wait-queues'),
   ...inFolder(
@@ -90,7 +93,7 @@ const UNREACHED_FUNCTIONS: Readonly<Record<string, Readonly<Record<string, reado
   },
   'No agent with locks rejoins under a new host ID': {
     'cluster/locks/caller-queues.ts': ['listRequests'],
-    'cluster/locks/locks.ts': ['resign'],
+    'cluster/locks/lock-subsystem.ts': ['resign'],
     'cluster/locks/proposer.ts': ['resign'],
   },
   'No scenario changes the replication strategy': {
