@@ -8,7 +8,7 @@
  * The first series kills only the process. The second also kills its children, like a container
  * kill, so that no helper process can report the exit.
  *
- * With `--calm SECONDS` nothing is killed. Instead the script reports the leader's smallest
+ * With `--margin SECONDS` nothing is killed. Instead the script reports the leader's smallest
  * remaining lease, in milliseconds, while `--busy` processes saturate the CPU. At 0 a live leader
  * loses its locks.
  */
@@ -38,7 +38,7 @@ const { values, positionals } = parseArgs({
   options: {
     kills: { type: 'string', default: '12' },
     'lock-ttl': { type: 'string' },
-    calm: { type: 'string' },
+    margin: { type: 'string' },
     busy: { type: 'string', default: '0' },
     json: { type: 'boolean' },
   },
@@ -59,7 +59,8 @@ type InstanceMessage = 'ready' | 'leads' | number
 const LEASE_POLL_MS = 20
 
 const [folder, base, index] = positionals
-if (folder === undefined && values.calm !== undefined) await measureLeaseMargin(Number(values.calm))
+if (folder === undefined && values.margin !== undefined)
+  await measureLeaseMargin(Number(values.margin))
 else if (folder === undefined) await measureTakeover()
 else await runInstance(folder, Number(base), Number(index))
 
@@ -80,9 +81,9 @@ async function runInstance(dataDir: string, first: number, instanceIndex: number
       ...(ttl === undefined ? {} : { lockTtl: Number(ttl) }),
     }),
   )
-  if (values.calm !== undefined) {
+  if (values.margin !== undefined) {
     const lock: Partial<GrantedLock> = await agent.lock('timer', { wait: 300_000 })
-    process.send?.(await sampleLeaseMargin(lock, Number(values.calm)))
+    process.send?.(await sampleLeaseMargin(lock, Number(values.margin)))
     return
   }
   void agent.ready.then(() => sleep(VOTER_GRACE_MS)).then(() => report('ready'))
@@ -98,7 +99,7 @@ async function runInstance(dataDir: string, first: number, instanceIndex: number
   })
 }
 
-/** Implements `--calm`: reports the leader's remaining lease without killing any instance. */
+/** Implements `--margin`: reports the leader's remaining lease without killing any instance. */
 async function measureLeaseMargin(seconds: number): Promise<void> {
   const baseFolder = mkdtempSync(join(tmpdir(), 'murmur-takeover-'))
   const busy = Array.from({ length: Number(values.busy) }, () =>
@@ -111,7 +112,7 @@ async function measureLeaseMargin(seconds: number): Promise<void> {
         join(baseFolder, String(instanceIndex)),
         String(first),
         String(instanceIndex),
-        '--calm',
+        '--margin',
         String(seconds),
       ],
       ...(values['lock-ttl'] === undefined ? [] : ['--lock-ttl', values['lock-ttl']]),

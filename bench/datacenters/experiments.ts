@@ -116,18 +116,18 @@ async function measureLocalQuorumDuringCut(cluster: LabCluster): Promise<LabFigu
   await startDatacenters(cluster, 2, 'dc1=3,dc2=3')
   const load = { agent: 'a1', level: 'LOCAL_QUORUM', writesPerSecond: 50, valueBytes: 40_000 }
   await writeAtRate(load, AbortSignal.timeout(5000))
-  const calm = await writeAtRate(load, AbortSignal.timeout(LOAD_PHASE_MS))
+  const baseline = await writeAtRate(load, AbortSignal.timeout(LOAD_PHASE_MS))
   cutLink(2)
   const cut = await writeAtRate(load, AbortSignal.timeout(LOAD_PHASE_MS))
-  const calmMs = quantile(calm.latenciesMs, 0.99)
+  const baselineMs = quantile(baseline.latenciesMs, 0.99)
   const cutMs = quantile(cut.latenciesMs, 0.99)
   return [
     {
       label: 'p99 of LOCAL_QUORUM writes during a cut, relative to before',
-      value: cutMs / calmMs,
+      value: cutMs / baselineMs,
       max: 2,
       detail:
-        `${calmMs.toFixed(0)} ms before (${calm.errors.length} failed), ` +
+        `${baselineMs.toFixed(0)} ms before (${baseline.errors.length} failed), ` +
         `${cutMs.toFixed(0)} ms during the cut (${cut.errors.length} failed)`,
     },
   ]

@@ -50,15 +50,15 @@ function drawLostReplica(random: Random): Script {
   const initialSize = random.pick([4, 5, 6])
   const joiners = random.pick([['n7'], ['n7'], ['n7', 'n8']])
   const start: RingStep = { at: 1000, action: { kind: 'start', nodes: joiners } }
-  const leave = ask(1000, { kind: 'decommission', node: 'n4', force: true })
+  const leave = requestAt(1000, { kind: 'decommission', node: 'n4', force: true })
   const crashAt = random.between(1500, 4000)
   const removalAt = crashAt + DETECTION_MS
   const loseData = random.int(3) === 0
   const removal = random.pick<RingStep>([
-    ask(removalAt, { kind: 'remove', node: 'n2', loseData }),
+    requestAt(removalAt, { kind: 'remove', node: 'n2', loseData }),
     { at: removalAt, action: { kind: 'replace', node: 'n2', by: 'n9' } },
   ])
-  const cancel = ask(removalAt + random.between(0, 1500), { kind: 'cancel' })
+  const cancel = requestAt(removalAt + random.between(0, 1500), { kind: 'cancel' })
   return {
     initialSize,
     nodes: listNodes(Array<string>(9).fill('dc1'), initialSize),
@@ -84,7 +84,7 @@ function drawLostLockVoters(random: Random): Script {
   const leaveAt = 25_000
   const leaves = random
     .sample(['n2', 'n3', 'n4', 'n5', 'n6'], random.pick([1, 2, 2]))
-    .map((node) => ask(leaveAt, { kind: 'decommission', node, force: true }))
+    .map((node) => requestAt(leaveAt, { kind: 'decommission', node, force: true }))
   const crashAt = leaveAt + random.pick([-DETECTION_MS, -500, 200])
   const start: RingStep = { at: 500, action: { kind: 'start', nodes: tieBreakers } }
   return {
@@ -119,6 +119,6 @@ function crash(at: Millis, ...nodes: string[]): RingStep {
 }
 
 /** n1 never fails, and receives the operator's requests. */
-function ask(at: Millis, request: OperatorRequest): RingStep {
+function requestAt(at: Millis, request: OperatorRequest): RingStep {
   return { at, action: { kind: 'request', by: 'n1', request } }
 }

@@ -7,7 +7,7 @@ import type { Millis } from '../../src/base/machine.js'
 import { Random } from '../../src/base/random.js'
 import type { OperatorRequest, RingAction, RingScenario, RingStep } from './ring-scenario.js'
 
-/** Each act follows the previous one after the given pause. */
+/** Each action follows the previous one after the given pause. */
 type Script = readonly (readonly [pause: Millis, action: RingAction])[]
 
 const SCRIPTS = {

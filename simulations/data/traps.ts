@@ -15,9 +15,9 @@ type MidMoveCrash = Extract<RingAction, { kind: 'mid-move crash' }>
 type Trap = Extract<RingAction, { kind: 'trap' }>
 type ReturnTrap = Extract<RingAction, { kind: 'late return' }>
 
-/** How long the nodes of an ambush are down, which keeps the movement in its second stage. */
+/** How long the nodes of a mid-move crash are down, which keeps the movement in its second stage. */
 const MID_MOVE_DOWNTIME_MS: Millis = 12_000
-/** When cancellation is requested, counted from the start of the ambush. */
+/** When cancellation is requested, counted from the crash. */
 const CANCEL_DELAYS_MS: readonly Millis[] = [4000, 7000, 10_000]
 
 export class Traps {

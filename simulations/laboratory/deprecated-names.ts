@@ -118,7 +118,7 @@ export class TranslatedDocument {
     return mapFields(this.renameFields(step, STEP_FIELDS), { fault: translate, action: translate })
   }
 
-  private translateAction(action: unknown): unknown {
+  translateAction(action: unknown): unknown {
     if (!isRecord(action) || typeof action['kind'] !== 'string') return action
     const alias = lookUp(this.aliases.kinds, action['kind'])
     const kind = alias?.kind ?? action['kind']
@@ -138,6 +138,11 @@ export class TranslatedDocument {
     })
     return Object.fromEntries(entries)
   }
+}
+
+/** Translates one fault to the current names. */
+export function translateFault(fault: unknown): unknown {
+  return new TranslatedDocument({}, GOSSIP_ALIASES).translateAction(fault)
 }
 
 /** Whether a document has a top-level field, under its current or its deprecated name. */

@@ -63,8 +63,8 @@ export const stallScenario = defineScenario({
     const nodes = createNodes(count)
     const slow = listNodeNames(nodes).slice(-Math.min(stalled, count - 1))
     const times = { stop, run, span, what }
-    const blink = { kind: 'intermittent stall', nodes: slow, ...times } as const
-    const steps: FaultStep[] = [{ at: WARM_UP_MS, fault: blink }]
+    const stalls = { kind: 'intermittent stall', nodes: slow, ...times } as const
+    const steps: FaultStep[] = [{ at: WARM_UP_MS, fault: stalls }]
     return createScenario('stall', {
       nodes,
       steps,

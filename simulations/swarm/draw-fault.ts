@@ -33,7 +33,7 @@ export const FAULT_KINDS = [
 
 export type FaultKind = (typeof FAULT_KINDS)[number]
 
-type Crowd = Extract<Fault, { kind: 'cpu contention' }>
+type CpuContention = Extract<Fault, { kind: 'cpu contention' }>
 
 /** The state of the nodes after the faults drawn so far. */
 export interface FaultDrawState {
@@ -174,7 +174,7 @@ function drawHostFault(
 }
 
 /** Half or all of the nodes share a few cores, which may be overloaded. */
-function drawCpuContention(random: Random, names: readonly string[]): Omit<Crowd, 'span'> {
+function drawCpuContention(random: Random, names: readonly string[]): Omit<CpuContention, 'span'> {
   const count = random.pick([Math.ceil(names.length / 2), names.length, names.length])
   return {
     kind: 'cpu contention',

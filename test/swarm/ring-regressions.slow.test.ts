@@ -315,7 +315,7 @@ test('a joining node streams from the other replicas if its source has a stale d
 
 test('the final snapshot of a run waits for nodes that have all just restarted', async () => {
   const scenario: RingScenario = {
-    name: 'all start in the calm',
+    name: 'all start in the recovery phase',
     initialSize: 2,
     tokens: 4,
     replicationFactor: 2,

@@ -8,12 +8,12 @@ import type {
   RingStep,
 } from '../../simulations/data/ring-scenario.js'
 
-const ask = (at: number, by: string, request: OperatorRequest): RingStep => ({
+const requestAt = (at: number, by: string, request: OperatorRequest): RingStep => ({
   at,
   action: { kind: 'request', by, request },
 })
 const reweight = (at: number, by: string, weight: number): RingStep =>
-  ask(at, by, { kind: 'reweight', node: 'n2', weight })
+  requestAt(at, by, { kind: 'reweight', node: 'n2', weight })
 
 test('more than one scenario in twenty changes a weight', () => {
   const drawn = Array.from({ length: 200 }, (_, i) => drawRingScenario(i + 1)).filter(({ steps }) =>
@@ -48,7 +48,7 @@ test.each<[string, number, readonly RingStep[]]>([
       },
       reweight(2000, 'n1', 0.25),
       // A cancel does nothing before its agent has seen the movement, which the slow disks delay.
-      ...Array.from({ length: 40 }, (_, i) => ask(2200 + 200 * i, 'n5', { kind: 'cancel' })),
+      ...Array.from({ length: 40 }, (_, i) => requestAt(2200 + 200 * i, 'n5', { kind: 'cancel' })),
     ],
   ],
 ])(

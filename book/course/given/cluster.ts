@@ -7,6 +7,7 @@ import { readUtf8 } from '../../../src/base/utf8.js'
 import { injectDisturbance, type Disturbance } from '../../../simulations/disturbance.js'
 import type { VirtualHost } from '../../../simulations/host.js'
 import { Kernel, type KernelEvent } from '../../../simulations/kernel.js'
+import { translateFault } from '../../../simulations/laboratory/deprecated-names.js'
 import type { Link } from '../../../simulations/links.js'
 import type { Report } from './counters.js'
 import { Node, type Parts, type Start, type NodeEvent } from './node.js'
@@ -118,8 +119,11 @@ export function clusterOf(partsOf: (start: Start) => Parts): MakeCluster {
       told: kernel.events,
       messages,
       addressOf: (name) => kernel.host(name).address,
-      fault: (fault) =>
-        injectDisturbance(kernel, fault, (host) => kernel.startProcess(host, [['start']])),
+      fault: (fault) => {
+        // A reader's chapter 35 may use the fault names of an earlier release.
+        const disturbance = translateFault(fault) as Disturbance
+        injectDisturbance(kernel, disturbance, (host) => kernel.startProcess(host, [['start']]))
+      },
       ask: (name, ...words) => {
         const host = kernel.host(name)
         if (host.node !== undefined) kernel.sendCommand(host, words)
