@@ -4,8 +4,12 @@
  */
 import { execFileSync, spawnSync } from 'node:child_process'
 import { resolve } from 'node:path'
-import { RESTART_PHASE_MS } from './size/plan.js'
-import { measureAgentCost, startMemberlistCluster, startMurmurCluster } from './size/played.js'
+import { RESTART_PHASE_MS } from './size/restart-schedule.js'
+import {
+  measureAgentCost,
+  startMemberlistCluster,
+  startMurmurCluster,
+} from './size/real-process.js'
 import { measureSimulatedDetection, measureSimulatedTraffic } from './size/simulated.js'
 
 const [benchmarkName = '', size, seconds] = process.argv.slice(2)

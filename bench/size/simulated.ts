@@ -7,7 +7,7 @@ import { World } from '../../simulations/world.js'
 import { at } from '../../src/base/assert.js'
 import type { Millis } from '../../src/base/machine.js'
 import { formatMedianAndRange } from '../statistics.js'
-import { RESTART_DOWNTIME_MS, scheduleRestarts } from './plan.js'
+import { RESTART_DOWNTIME_MS, scheduleRestarts } from './restart-schedule.js'
 
 /** Long enough for the liveness connections to open. */
 const WARMUP_MS: Millis = 3000

@@ -1,7 +1,7 @@
 // The hashicorp/memberlist side of the comparison in bench/README.md, with its LAN defaults:
 //
 //	agent         one member on real sockets, which joins the simulated peers
-//	crowd N       N simulated peers; each line of standard input names one that restarts
+//	peers N       N simulated peers; each line of standard input names one that restarts
 //	at-rest N     N members in this process, in virtual time, some of which fail
 //	restarting N  the same, while a tenth of them restart
 package main
@@ -70,7 +70,7 @@ func main() {
 	switch os.Args[1] {
 	case "agent":
 		agent()
-	case "crowd":
+	case "peers":
 		simulatePeers(must(strconv.Atoi(os.Args[2])))
 	case "at-rest", "restarting":
 		runInVirtualTime(must(strconv.Atoi(os.Args[2])), os.Args[1] == "restarting")

@@ -10,8 +10,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Millis } from '../../src/base/machine.js'
-import { emulatedAddress, AGENT_ADDRESS, CLUSTER, EmulatedCluster } from './crowd.js'
-import { RESTART_PHASE_MS, scheduleRestarts } from './plan.js'
+import { emulatedAddress, AGENT_ADDRESS, CLUSTER, EmulatedCluster } from './emulated-cluster.js'
+import { RESTART_PHASE_MS, scheduleRestarts } from './restart-schedule.js'
 
 /** Startup counts as finished after this long without a rumor. */
 const CONVERGED_AFTER_MS: Millis = 5000
@@ -80,7 +80,7 @@ export async function startMemberlistCluster(
 ): Promise<MeasuredCluster> {
   const readOutput = async ({ stdout }: ChildProcess): Promise<string> =>
     stdout === null ? '' : String(await once(stdout, 'data')).trim()
-  const emulated = spawnChild(program, ['crowd', String(nodes - 1)])
+  const emulated = spawnChild(program, ['peers', String(nodes - 1)])
   await readOutput(emulated)
   let falseSuspicions = 0
   emulated.stdout?.on('data', () => falseSuspicions++)

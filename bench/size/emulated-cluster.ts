@@ -52,7 +52,7 @@ import { createMemberUpdate, writeRumor, type Rumor } from '../../src/gossip/wir
 import { ClusterIdentity } from '../../src/gossip/wire/cluster-identity.js'
 import { decodeGossipMessage, SECTION } from '../../src/gossip/wire/codec.js'
 import type { Message, MessageBody } from '../../src/gossip/wire/message.js'
-import { RESTART_DOWNTIME_MS } from './plan.js'
+import { RESTART_DOWNTIME_MS } from './restart-schedule.js'
 
 export const CLUSTER = 'size'
 const AGENT_HOST = '127.72.200.1'
@@ -291,11 +291,11 @@ export class EmulatedCluster {
     const { members } = this
     this.agent = members.add({ identity: agent, state: 'alive', incarnation: 0 }, 0)
     if (this.hasRing) {
-      const founders = Array.from({ length: members.end }, (_, index) => {
+      const initialMembers = Array.from({ length: members.end }, (_, index) => {
         const { hostId, name, address, dc, rack } = members.identity(index)
         return { hostId, name, address, dc, rack, tokens: TOKENS, features: MAX_FEATURE_LEVEL }
       })
-      const { record } = createInitialRecord(founders)
+      const { record } = createInitialRecord(initialMembers)
       // Make the agent a ring voter, because voters do the most work.
       const voters = [...new Set([agent.hostId, ...record.committee])]
       const committee = voters.slice(0, record.committee.length).sort()
