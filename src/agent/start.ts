@@ -206,8 +206,21 @@ async function runStartupSteps(
 
     const agent = new RunningAgent({
       ...self,
-      ...{ configuration, options, log, resolver, scopes, features, machine, opened },
-      ...{ address, internalAddress, transport, encryption, access, api, bootstrapObstacle },
+      configuration,
+      options,
+      log,
+      resolver,
+      scopes,
+      features,
+      machine,
+      opened,
+      address,
+      internalAddress,
+      transport,
+      encryption,
+      access,
+      api,
+      bootstrapObstacle,
     })
     for (const feature of features.enabled)
       if (feature.open !== undefined) features.setState(feature, await feature.open(agent))

@@ -220,8 +220,17 @@ const health = v.strictObject({
 const emptyBody = v.nullish(v.strictObject({}))
 
 export const requestSchemas = {
-  ...{ change, join, repair, comparison, serving, batch, writes, emptyBody },
-  ...{ service, health, datacenterRemoval },
+  change,
+  join,
+  repair,
+  comparison,
+  serving,
+  batch,
+  writes,
+  emptyBody,
+  service,
+  health,
+  datacenterRemoval,
 } as const
 
 /** A ring change as an operator requests it. */

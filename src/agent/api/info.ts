@@ -21,11 +21,20 @@ export function createInfoReport(sources: ApiSources) {
   const count = (liveness: string): number =>
     view.members.filter((member) => getMemberStatus(member) === liveness).length
   return {
-    ...{ hostId, name, cluster: view.cluster, address, dc, rack, generation, incarnation },
+    hostId,
+    name,
+    cluster: view.cluster,
+    address,
+    dc,
+    rack,
+    generation,
+    incarnation,
     tokens: self.tokenCount,
     gossipActive: view.started,
     uptime: Math.round(sources.uptime() * 1000) / 1000,
-    ...{ rss, heapUsed, heapTotal },
+    rss,
+    heapUsed,
+    heapTotal,
     health: view.health,
     epoch: record?.epoch ?? null,
     digest: encoded?.digest ?? null,

@@ -53,8 +53,15 @@ export class ManifestWriter {
       .flatMap((member) => (member.hostId === hostId ? [] : [member.address]))
       .slice(0, MANIFEST_PEER_COUNT)
     const manifest = {
-      ...{ cluster, hostId, generation, keepsRows, place: { dc, rack, tokens }, address },
-      ...{ ...this.deps.flags, others, hasRing: record !== undefined },
+      cluster,
+      hostId,
+      generation,
+      keepsRows,
+      place: { dc, rack, tokens },
+      address,
+      ...this.deps.flags,
+      others,
+      hasRing: record !== undefined,
     }
     const featureLevel = record?.features ?? 0
     const json = JSON.stringify([featureLevel, manifest])

@@ -177,8 +177,10 @@ function logToWinston(logger: WinstonLogger): Log {
     (level) => logger.isLevelEnabled?.(toWinstonLevel(level)) ?? true,
     ({ time, level, message, fields }) =>
       callListenerSafely((entry) => writeToWinston(logger, entry), {
-        ...{ time, ...fields },
-        ...{ level: toWinstonLevel(level), message: escapeText(message) },
+        time,
+        ...fields,
+        level: toWinstonLevel(level),
+        message: escapeText(message),
       }),
   )
 }

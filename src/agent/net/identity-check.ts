@@ -96,7 +96,10 @@ function encodeOutdatedUpdate(cluster: string, { hostId, name, address }: Querie
   // will adopt them.
   const location = { address, name, dc: '', rack: '' }
   const identity = createIdentity({
-    ...{ hostId, generation: OLDEST_GENERATION, tokenCount: 0, tokenDigest: 0 },
+    hostId,
+    generation: OLDEST_GENERATION,
+    tokenCount: 0,
+    tokenDigest: 0,
     ...location,
   })
   const out = new Writer(MAX_DATAGRAM_BYTES)

@@ -54,7 +54,13 @@ function isEscaped(text: string, at: number, from: number): boolean {
  * other escaped character stands for itself.
  */
 const ESCAPES: Readonly<Record<string, string>> = {
-  ...{ b: '\b', f: '\f', n: '\n', r: '\r', t: '\t', v: '\v', 0: '\0' },
+  b: '\b',
+  f: '\f',
+  n: '\n',
+  r: '\r',
+  t: '\t',
+  v: '\v',
+  0: '\0',
 }
 /**
  * Characters that database exports write after a backslash. The empty string stands for the end of
