@@ -5,6 +5,7 @@
  */
 import { getStepCommand, type AdvisedStep } from '../../src/base/advice.js'
 import { assertDefined } from '../../src/base/assert.js'
+import type { Millis } from '../../src/base/machine.js'
 import { recoverRing } from '../../src/cluster/changes/recovery.js'
 import { ringKeys } from '../../src/cluster/durable-ring.js'
 import { findBannedNode } from '../../src/cluster/record/record.js'
@@ -30,6 +31,11 @@ export interface OperatorSite {
  * @returns the reason for a rejection, or '' on success
  */
 type CommandRunner = (at: VirtualHost, argv: readonly string[]) => Promise<string>
+
+/** The operator waits this long after stopping or replacing a node, so that its peers notice. */
+const SETTLE_MS: Millis = 10_000
+/** The time from the restart of an agent until the operator installs its keys. */
+const KEY_INSTALL_DELAY_MS: Millis = 5000
 
 /** Step conditions that apply only if a node cannot be restarted. */
 const UNRECOVERABLE_CONDITIONS: ReadonlySet<AdvisedStep['when']> = new Set([
@@ -139,7 +145,7 @@ export class SimulatedOperator {
         })
         replacement.replaces = step.node
         world.start(replacement, [this.host.address])
-        await world.runAsync(10_000)
+        await world.runAsync(SETTLE_MS)
         return
       }
       case 'join': {
@@ -161,8 +167,6 @@ export class SimulatedOperator {
       }
       case 'reconnect':
       case 'copy keyring':
-        applyManualFix?.()
-        return
       case 'mend':
         applyManualFix?.()
         return
@@ -223,7 +227,7 @@ export class SimulatedOperator {
         world.hosts.find(({ node }) => node !== undefined),
         'a host that runs',
       )
-    world.run(10_000)
+    world.run(SETTLE_MS)
   }
 
   private restart({
@@ -244,7 +248,7 @@ export class SimulatedOperator {
     if (!isKeyed) this.site.applyManualFix?.()
     world.start(host, world.seedsOf(host))
     if (!isKeyed) return
-    world.run(5000)
+    world.run(KEY_INSTALL_DELAY_MS)
     this.site.applyManualFix?.()
   }
 
@@ -261,8 +265,8 @@ export class SimulatedOperator {
       ({ node, hostId }) => members.has(hostId) && node?.ringView().votes === true,
     )
     const survivors = section === 'voter.mute' ? voters.slice(0, 1) : voters
-    const [first] = survivors
-    const record = assertDefined(first?.node?.record, 'a record of a survivor')
+    const first = assertDefined(survivors[0], 'a survivor')
+    const record = assertDefined(first.node?.record, 'a record of a survivor')
     for (const host of live) world.crash(host)
     const ids = survivors.map(({ hostId }) => hostId)
     const recovery = recoverRing(record, ids)
@@ -271,12 +275,11 @@ export class SimulatedOperator {
       host.disk.set(ringKeys.record, recovery.encoded.bytes)
       world.start(host, [])
     }
-    const seeds = [assertDefined(first, 'a survivor').address]
     for (const host of live) {
       if (survivors.includes(host) || lostForGood?.has(host.hostId) === true) continue
       world.loseDisk(host)
-      world.start(host, seeds)
+      world.start(host, [first.address])
     }
-    this.host = assertDefined(first, 'a survivor')
+    this.host = first
   }
 }

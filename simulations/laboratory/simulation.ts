@@ -189,10 +189,11 @@ interface RunSet extends Pick<Sweep, 'combinations'> {
 
 /** Runs a single simulation, or a sweep if there are several seeds or values. */
 async function simulateAll(
-  { name, given, givenInTypedOrder, combinations, buildPlan }: RunSet,
+  runs: RunSet,
   options: SimulateOptions,
   context: CommandContext,
 ): Promise<void> {
+  const { combinations, buildPlan } = runs
   const [first] = combinations
   if (first === undefined) return
   const { seed, compare, protocols } = options
@@ -220,11 +221,21 @@ async function simulateAll(
     if (options.data !== undefined) throw usageError('--data applies only to sweeps: add --seeds.')
     return simulateOnce(plan, options, context)
   }
+  await simulateSweep(runs, { variants, ...measures }, { ...options, seeds }, context)
+}
+
+async function simulateSweep(
+  { name, given, givenInTypedOrder, combinations, buildPlan }: RunSet,
+  selection: Pick<Sweep, 'variants' | 'measure' | 'against'>,
+  options: SimulateOptions,
+  context: CommandContext,
+): Promise<void> {
   const { runSweep } = await import('./sweep/sweep.js')
+  const varied = Object.keys(combinations[0]?.varied ?? {})
+  const typed = Object.keys(givenInTypedOrder).filter((key) => varied.includes(key))
   const sweep = {
     combinations,
-    seeds: seeds ?? singleSeed(seed),
-    variants,
+    seeds: options.seeds ?? singleSeed(options.seed),
     buildPlan: (combination: Combination, runSeed: number, variant = DEFAULT_VARIANT) =>
       buildPlan(
         combination,
@@ -233,14 +244,12 @@ async function simulateAll(
           ? { compare: 'none' }
           : { protocols: formatProtocolArgument(variant) },
       ),
-    command: formatReproCommand(name, given, { ...options, seeds }),
-    parameters: [
-      ...new Set([...Object.keys(givenInTypedOrder), ...Object.keys(first.varied)]),
-    ].filter((key) => key in first.varied),
-    ...measures,
+    command: formatReproCommand(name, given, options),
+    parameters: [...new Set([...typed, ...varied])],
+    ...selection,
   }
   const plotCommand = [
-    formatReproCommand(name, givenInTypedOrder, { ...options, seeds }),
+    formatReproCommand(name, givenInTypedOrder, options),
     ...(options.measure === undefined ? [] : [`--measure ${options.measure}`]),
     ...(options.against === undefined ? [] : [`--against ${options.against}`]),
   ].join(' ')
