@@ -55,7 +55,7 @@ export const gossipBugs: readonly PlantedBug[] = [
   },
   {
     bug: 'each failed probe restarts the suspicion',
-    seed: 11,
+    seed: 17,
     file: 'gossip/detector/failure-detector.ts',
     right: `if (this.members.state(index) === 'suspect') this.confirmSuspicion(index, [accusation], now)`,
     wrong: `if (this.members.state(index) === 'suspect') this.deps.suspicions.start(index, now)
