@@ -177,7 +177,7 @@ async function joinOnce(): Promise<{ seconds: number; commits: number[]; barrier
   const epochOf = (agent: Agent): number => agent.node.status(agent.now()).epoch ?? 0
   await until(() => agents.every((agent) => epochOf(agent) >= 1))
   const replication = networkTopologyStrategy({ dc1: 3 })
-  agents[0]?.command({ kind: 'intend', wish: { kind: 'create', name: 'shop', replication } })
+  agents[0]?.command({ kind: 'intend', change: { kind: 'create', name: 'shop', replication } })
   await until(() => agents.every((agent) => epochOf(agent) >= 2))
   const [commits, barriers]: [number[], number[]] = [[], []]
   let proposed = 0

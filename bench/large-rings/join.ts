@@ -55,7 +55,7 @@ const startAlter: StartChange = (world) => {
   const replication = networkTopologyStrategy({ dc1: 4 })
   world.sendCommand(world.host('n0'), {
     kind: 'intend',
-    wish: { kind: 'alter', name: 'shop', replication },
+    change: { kind: 'alter', name: 'shop', replication },
   })
   return ({ epoch }) => epoch > 1
 }

@@ -122,7 +122,7 @@ function runCommand(world: World, at: VirtualHost, argv: readonly string[]): str
   }
   const change = parseChangeCommand(world, at, argv.slice(1))
   if (typeof change === 'string') return change
-  if (change !== undefined) world.sendCommand(at, { kind: 'intend', wish: change })
+  if (change !== undefined) world.sendCommand(at, { kind: 'intend', change })
   return ''
 }
 

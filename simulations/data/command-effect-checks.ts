@@ -46,7 +46,7 @@ export class CommandEffectChecks {
   /** Takes the dry run of an operator's request, on the agent that has just received it. */
   recordRequest({ node }: VirtualHost, request: ChangeRequest): void {
     if (node?.record === undefined) return
-    const result = previewChange(node.record, request.wish, request.author)
+    const result = previewChange(node.record, request.change, request.author)
     this.dryRuns.set(request.id, { digest: node.record.digest, result })
     this.requests.set(request.id, request)
   }
@@ -94,7 +94,7 @@ export class CommandEffectChecks {
     pending: readonly ChangeRequest[],
   ): void {
     const rollback = decisions.find(({ id, outcome }) => outcome === 'done' && this.isRollback(id))
-    const causes = pending.filter(({ wish }) => getRemovedHosts(wish).length > 0)
+    const causes = pending.filter(({ change }) => getRemovedHosts(change).length > 0)
     if (rollback === undefined || causes.length === 0) return
     const undecided = new Set(causes.map(({ id }) => id))
     this.rollbacks.push({ epoch: rollback.epoch, undecided, isOvertaken: false })
@@ -102,7 +102,7 @@ export class CommandEffectChecks {
 
   private isRollback(id: string): boolean {
     const request = this.requests.get(id)
-    return request?.author === NO_AUTHOR && request.wish.kind === 'cancel'
+    return request?.author === NO_AUTHOR && request.change.kind === 'cancel'
   }
 
   private takeNeedlessRollbacks(decisions: readonly RecordedDecision[]): string[] {
@@ -126,7 +126,7 @@ export class CommandEffectChecks {
     decisions: readonly RecordedDecision[],
   ): string[] {
     const cancelled = decisions.flatMap(({ id, outcome }) => {
-      const change = this.dryRuns.has(id) ? this.requests.get(id)?.wish : undefined
+      const change = this.dryRuns.has(id) ? this.requests.get(id)?.change : undefined
       return change?.kind === 'cancel' && outcome !== 'refused' ? change.move : []
     })
     for (const { id, kind, nodes, by } of listMoveParts(parent))

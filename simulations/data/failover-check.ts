@@ -36,7 +36,7 @@ export async function checkFailover(world: World, checks: RingChecks): Promise<v
   for (const host of world.live.filter(({ dc }) => dc === lost)) world.crash(host)
   const deadline = world.now + FAILOVER_TIMEOUT_MS
   const setting = { name: 'app.lost', value: lost }
-  world.sendCommand(survivor, { kind: 'intend', wish: { kind: 'configure', ...setting } })
+  world.sendCommand(survivor, { kind: 'intend', change: { kind: 'configure', ...setting } })
   if (!(await acquireLock(world, survivor, 2, FAILOVER_TIMEOUT_MS))) {
     checks.reportViolation('failover', survivor, `gets no lock without ${lost}`)
     return

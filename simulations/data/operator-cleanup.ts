@@ -54,7 +54,7 @@ export function removeLostMembers(world: World, record: RingRecord): void {
       (move) => move.stage === 'back' && getJoiningHosts(move).includes(hostId),
     )
     const change = { kind: 'remove', hostIds: [hostId], loseData } as const
-    world.sendCommand(requester, { kind: 'intend', wish: change })
+    world.sendCommand(requester, { kind: 'intend', change })
   }
 }
 

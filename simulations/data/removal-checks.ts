@@ -75,8 +75,8 @@ export class RemovalChecks {
   /** Whether an operator ever requested the removal of this member with data loss accepted. */
   wasRemovedWithDataLoss(hostId: HostId): boolean {
     return [...this.requests.values()].some(
-      ({ intent: { wish } }) =>
-        'loseData' in wish && wish.loseData && getRemovedHosts(wish).includes(hostId),
+      ({ intent: { change } }) =>
+        'loseData' in change && change.loseData && getRemovedHosts(change).includes(hostId),
     )
   }
 
@@ -89,7 +89,7 @@ export class RemovalChecks {
         request.endedAt = now
         continue
       }
-      const isPresent = getRemovedHosts(request.intent.wish).some((hostId) =>
+      const isPresent = getRemovedHosts(request.intent.change).some((hostId) =>
         node.isPresent(hostId),
       )
       if (!isPresent) {
@@ -155,7 +155,7 @@ export class RemovalChecks {
       known.has(id) ? [] : (this.requests.get(id) ?? []),
     )
     return intents.flatMap(({ intent, endedAt }) => {
-      if (!getRemovedHosts(intent.wish).some((hostId) => removed.includes(hostId))) return []
+      if (!getRemovedHosts(intent.change).some((hostId) => removed.includes(hostId))) return []
       if (wasCancelled(intent.id)) return [`${names} removed although the request was cancelled`]
       if (endedAt === null || at <= endedAt + WITHDRAWAL_PROPAGATION_MS) return []
       return [
@@ -212,14 +212,14 @@ function findAbandonedJoiners(
   const known = [...record.members, ...record.banned].map(({ hostId }) => hostId)
   const pending = proposer.node?.ringView().pendingRequests ?? []
   return listMoveParts(record).flatMap((move) => {
-    const isAutomaticCancel = ({ id, author, stamp, wish }: ChangeRequest): boolean => {
+    const isAutomaticCancel = ({ id, author, stamp, change }: ChangeRequest): boolean => {
       const isBySuccessor = stamp === 0 && author !== NO_AUTHOR && !known.includes(author)
-      const isOfMove = wish.kind === 'cancel' && wish.move === move.id
+      const isOfMove = change.kind === 'cancel' && change.move === move.id
       return isOfMove && (isBySuccessor || id === createVoterRollback(move.id).id)
     }
     if (move.stage === 'back' || !intents.some(isAutomaticCancel)) return []
     const joiners = getJoiningHosts(move)
-    const removed = pending.flatMap(({ wish }) => getRemovedHosts(wish))
+    const removed = pending.flatMap(({ change }) => getRemovedHosts(change))
     // The other joining nodes of a batch can be withdrawn by themselves.
     const isGone = (hostId: HostId): boolean =>
       removed.includes(hostId) &&

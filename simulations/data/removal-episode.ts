@@ -90,7 +90,7 @@ export function canRunRemovalEpisode({ live }: World): boolean {
   const healthy = live.filter(isHealthy)
   const leaving = live
     .flatMap(({ node }) => node?.ringView().pendingRequests ?? [])
-    .flatMap(({ wish: change }) => (change.kind === 'leave' ? [change.hostId] : []))
+    .flatMap(({ change }) => (change.kind === 'leave' ? [change.hostId] : []))
   const owners = record.members.filter(
     ({ hostId, state, tokens }) =>
       tokens.length > 0 && state !== 'leaving' && !leaving.includes(hostId),
@@ -215,10 +215,10 @@ class RemovalEpisode {
     for (const host of random.int(4) > 0 ? operators : []) {
       const moves = host.node?.record?.record.moves ?? []
       const requests = host.node?.ringView().localRequests ?? []
-      const removals = [...moves, ...requests.map(({ id, wish: { kind } }) => ({ id, kind }))]
+      const removals = [...moves, ...requests.map(({ id, change: { kind } }) => ({ id, kind }))]
       for (const { id, kind } of removals)
         if (kind === 'remove')
-          world.sendCommand(host, { kind: 'intend', wish: { kind: 'cancel', move: id } })
+          world.sendCommand(host, { kind: 'intend', change: { kind: 'cancel', move: id } })
     }
     await world.runAsync(random.pick([0, OPERATOR_INTERVAL_MS]))
     lost.reconnect()
@@ -337,7 +337,7 @@ class RemovalEpisode {
       { kind: 'rebalance', bar: 1001 },
       ...initial.keyspaces.map(({ name }) => ({ kind: 'alter', name, replication }) as const),
     ]
-    world.sendCommand(random.pick(members), { kind: 'intend', wish: random.pick(changes) })
+    world.sendCommand(random.pick(members), { kind: 'intend', change: random.pick(changes) })
     await this.awaitEpoch(world.live, initial.epoch + random.int(3), OPERATOR_INTERVAL_MS)
   }
 

@@ -53,7 +53,7 @@ export class RequestOrder {
       const later = this.applied.find((other) => this.overrides(request, other))
       if (later !== undefined) {
         const [first, second] = [request, later].map(({ intent }) =>
-          formatChangeLabel(intent.wish, parent),
+          formatChangeLabel(intent.change, parent),
         )
         violations.push(`epoch ${epoch} applies "${first}" after the later request "${second}"`)
       }
@@ -73,24 +73,24 @@ export class RequestOrder {
   /** Checks, once all nodes agree, that no decommission was lost with its agent. */
   checkEnd(record: RingRecord): string[] {
     const isCancelled = (id: string): boolean =>
-      [...this.submissions.values()].some(({ intent }) => getCancelledId(intent.wish) === id)
+      [...this.submissions.values()].some(({ intent }) => getCancelledId(intent.change) === id)
     return this.orphaned
-      .filter(({ intent: { id, author, wish: change } }) => {
+      .filter(({ intent: { id, author, change } }) => {
         const isObsolete =
           change.kind === 'leave' && findBannedNode(record, change.hostId) !== undefined
         return findBannedNode(record, author) !== undefined && !isObsolete && !isCancelled(id)
       })
-      .map(({ intent }) => `"${formatChangeLabel(intent.wish, record)}" was lost with its agent`)
+      .map(({ intent }) => `"${formatChangeLabel(intent.change, record)}" was lost with its agent`)
   }
 
   /** Whether `request` undoes `other`, which was made later and applied earlier. */
   private overrides(request: Submission, other: Submission): boolean {
     if (other.at <= request.at) return false
-    const change = request.intent.wish
-    const later = other.intent.wish
+    const change = request.intent.change
+    const later = other.intent.change
     // Dropping a newer keyspace loses data, so clocks do not excuse it.
     if (change.kind === 'drop' && later.kind === 'create') return change.name === later.name
-    const cancelled = this.submissions.get(getCancelledId(later))?.intent.wish
+    const cancelled = this.submissions.get(getCancelledId(later))?.intent.change
     const isConflict =
       cancelled === undefined ? hasSameSubject(change, later) : isSameChange(change, cancelled)
     if (!isConflict) return false

@@ -47,9 +47,9 @@ export class RequestOutcomeChecks {
    */
   private readonly rejected = new Map<VirtualHost, number>()
 
-  recordRequest(by: VirtualHost, { id, wish }: ChangeRequest): void {
-    if (wish.kind === 'configure')
-      this.settings.set(wish.name, { id, value: wish.value, by, since: null })
+  recordRequest(by: VirtualHost, { id, change }: ChangeRequest): void {
+    if (change.kind === 'configure')
+      this.settings.set(change.name, { id, value: change.value, by, since: null })
   }
 
   /** Records that a host withdrew one of its own requests. */

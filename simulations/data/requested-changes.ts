@@ -40,7 +40,7 @@ export class RequestedChangeCheck {
   /** Whether the voters have decided any request to cancel the given one, as of this record. */
   wasCancelled(requestId: string, { settled }: RingRecord): boolean {
     return settled.some(({ id }) => {
-      const change = this.requests.get(id)?.wish
+      const change = this.requests.get(id)?.change
       return change?.kind === 'cancel' && change.move === requestId
     })
   }
@@ -59,12 +59,12 @@ export class RequestedChangeCheck {
       if (request === undefined) return `no node requested ${id} of epoch ${record.epoch}`
       return this.mayBeAutomatic(request, context)
         ? []
-        : `no operator or policy calls for the ${request.wish.kind} ${id} of epoch ${record.epoch}`
+        : `no operator or policy calls for the ${request.change.kind} ${id} of epoch ${record.epoch}`
     })
   }
 
   /** Whether a node may make this request without an operator. */
-  private mayBeAutomatic({ author, wish: change }: ChangeRequest, context: ChangeContext): boolean {
+  private mayBeAutomatic({ author, change }: ChangeRequest, context: ChangeContext): boolean {
     const { parent, unchangedFor } = context
     switch (change.kind) {
       case 'join':

@@ -253,7 +253,7 @@ export class RingChecks implements ClientObserver, RingCheckContext {
     this.requestOrder.recordSubmission(intent, this.now())
     // Cancelling a request creates another request, which is expected as well.
     this.chainChecks.requestCheck.recordOperatorRequest(createRequestCancellation(intent).id)
-    if (getRemovedHosts(intent.wish).length > 0) this.removals.recordRequest(host, intent)
+    if (getRemovedHosts(intent.change).length > 0) this.removals.recordRequest(host, intent)
   }
 
   /** Checks a host after a step of its node. */

@@ -63,7 +63,7 @@ export class RingOperator {
       // A lost member would block the upgrade, because it may have an older build.
       await this.intervene()
       const host = world.live.find(({ node }) => node?.record !== undefined)
-      if (host !== undefined) world.sendCommand(host, { kind: 'intend', wish: change })
+      if (host !== undefined) world.sendCommand(host, { kind: 'intend', change })
       await cluster.waitFor(isRaised, OPERATOR_INTERVAL_MS)
     }
     return isRaised()

@@ -206,7 +206,7 @@ export function performAction(
     case 'request': {
       const host = world.host(action.by)
       const change = toRingChange(world, action.request, action.by)
-      return change && world.sendCommand(host, { kind: 'intend', wish: change })
+      return change && world.sendCommand(host, { kind: 'intend', change })
     }
     case 'replace': {
       const host = world.host(action.by)
@@ -265,14 +265,14 @@ function toRingChange(world: World, request: OperatorRequest, by: string): RingC
     }
     case 'cancel intent': {
       const intents = world.host(by).node?.ringView().pendingRequests ?? []
-      const pending = intents.find(({ wish: change }) => OPERATOR_CHANGE_KINDS.has(change.kind))
+      const pending = intents.find(({ change }) => OPERATOR_CHANGE_KINDS.has(change.kind))
       return pending && { kind: 'cancel', move: pending.id }
     }
     case 'cancel join': {
       const { hostId } = world.host(request.node)
       const intents = world.host(by).node?.ringView().pendingRequests ?? []
       const join = intents.find(
-        ({ wish: change }) => change.kind === 'join' && change.who.hostId === hostId,
+        ({ change }) => change.kind === 'join' && change.who.hostId === hostId,
       )
       return join && { kind: 'cancel', move: join.id }
     }

@@ -53,7 +53,7 @@ async function bootstrapRing(cluster: RingCluster, hosts: readonly VirtualHost[]
   }
 
   const change = createKeyspaceChange(world, KEYSPACE, scenario.replicationFactor)
-  world.sendCommand(first, { kind: 'intend', wish: change })
+  world.sendCommand(first, { kind: 'intend', change })
   if (!(await cluster.waitFor(() => hosts.every(hasKeyspace), SETUP_TIMEOUT_MS, SETUP_POLL_MS)))
     cluster.checks.reportViolation('liveness', first, 'no agreement on a first keyspace')
 }
@@ -71,7 +71,7 @@ async function configure(
 function requestSetting({ world }: RingCluster, name: string, value: string): void {
   const [first] = world.live
   const change = { kind: 'configure', name, value } as const
-  if (first !== undefined) world.sendCommand(first, { kind: 'intend', wish: change })
+  if (first !== undefined) world.sendCommand(first, { kind: 'intend', change })
 }
 
 async function runPrelude(cluster: RingCluster, prelude: RingPrelude): Promise<void> {

@@ -84,7 +84,7 @@ export class Traps {
     const { world } = this
     if (this.returns.length === 0) return
     const pending = world.host(by).node?.ringView().pendingRequests ?? []
-    const removed = pending.flatMap(({ wish }) => getRemovedHosts(wish))
+    const removed = pending.flatMap(({ change }) => getRemovedHosts(change))
     const index = this.returns.findIndex(({ node }) => removed.includes(world.host(node).hostId))
     for (const each of index < 0 ? [] : this.returns.splice(index, 1))
       this.world.after(0, () => restartDuringProposal(this.world, each, by))

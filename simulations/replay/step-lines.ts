@@ -6,6 +6,7 @@ import type { Effect, Millis } from '../../src/base/machine.js'
 import { isLockEvent, type LockEvent } from '../../src/cluster/locks/lock-event.js'
 import { formatWireMessage } from '../../src/cluster/message-format.js'
 import type { Node, NodeCommand, NodeEvent } from '../../src/cluster/node.js'
+import { getRequestedChange } from '../../src/cluster/ring-command.js'
 import { computeInstanceId, type HostId, type InstanceId } from '../../src/gossip/identity.js'
 import type { MessageLabels } from '../../src/gossip/wire/format-message.js'
 import { formatEventSummary } from '../../src/cli/layout/event-text.js'
@@ -96,7 +97,7 @@ function formatCommand(command: NodeCommand): string {
     case 'ban':
       return `command ban ${command.hostId} as ${command.as}`
     case 'intend':
-      return `command intend ${command.wish.kind}`
+      return `command intend ${getRequestedChange(command).kind}`
     case 'recover':
       return `command recover without ${command.lost.join(' ')}`
     case 'omitDatacenters':

@@ -152,8 +152,7 @@ export interface ChangeRequest {
    * milliseconds.
    */
   readonly stamp: number
-  /** The requested change. `Node.ringView()` exposes this field, so its name is frozen. */
-  readonly wish: RingChange
+  readonly change: RingChange
 }
 
 /** Limited because one metadata entry carries all pending requests of a node. */
@@ -175,7 +174,7 @@ export function createChangeRequest(
   stamp: number,
   change: RingChange,
 ): ChangeRequest {
-  const withoutId = { id: '', author, base, stamp, wish: change }
+  const withoutId = { id: '', author, base, stamp, change }
   // A request that exceeds a codec limit cannot be encoded. The planner rejects it, so it is never
   // sent.
   const bytes =
@@ -184,13 +183,13 @@ export function createChangeRequest(
   return { ...withoutId, id: digestHex(bytes).slice(0, REQUEST_ID_DIGITS) }
 }
 
-const requestFields = struct({ author: hostId, base: count, stamp: count, wish: RingChange })
+const requestFields = struct({ author: hostId, base: count, stamp: count, change: RingChange })
 
 /** The ID is not encoded, because it is derived from the other fields. */
 export const changeRequestCodec: Codec<ChangeRequest> = {
   write: (out, value) => requestFields.write(out, value),
   read: (from) => {
-    const { author, base, stamp, wish: change } = requestFields.read(from)
+    const { author, base, stamp, change } = requestFields.read(from)
     return createChangeRequest(author, base, stamp, change)
   },
 }

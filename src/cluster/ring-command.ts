@@ -7,7 +7,7 @@ import type { RingConsensus } from './changes/ring-consensus.js'
 
 export type RingCommand =
   /** Submits a change request. Rejected immediately if the current record rules it out. */
-  | { readonly kind: 'intend'; readonly wish: RingChange }
+  | ChangeCommand
   /**
    * Continues without the `lost` members, which include a majority of the ring voters, and then
    * takes `datacenters` out of the keyspaces. It cannot be undone, and needs all other members.
@@ -37,6 +37,19 @@ export type RingCommand =
    * Reports that node `by` has reached this epoch. A data plane may learn that before gossip does.
    */
   | { readonly kind: 'behind'; readonly epoch: number; readonly by: HostId }
+
+type ChangeCommand =
+  | { readonly kind: 'intend'; readonly change: RingChange }
+  | {
+      readonly kind: 'intend'
+      /** @deprecated Use `change`. */
+      readonly wish: RingChange
+    }
+
+export function getRequestedChange(command: ChangeCommand): RingChange {
+  // oxlint-disable-next-line typescript/no-deprecated -- released programs send this field
+  return 'change' in command ? command.change : command.wish
+}
 
 export interface CommandRejection {
   readonly why: string

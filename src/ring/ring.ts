@@ -30,7 +30,7 @@ export class Ring {
    * Tokens assigned to more than one member, in token order; at most one entry per losing member
    * and token. The name is public, and so frozen.
    */
-  readonly clashes: readonly TokenCollision[]
+  readonly collisions: readonly TokenCollision[]
   /**
    * All tokens in ascending order, with their owners' indexes; at most `MAX_RING_TOKENS`. Callers
    * must not modify the arrays.
@@ -46,8 +46,13 @@ export class Ring {
     assert(members.length <= MAX_RING_MEMBERS, `${members.length} members`)
     this.members = members
     this.tokens = tokens
-    this.clashes = collisions
+    this.collisions = collisions
     this.searchIndex = sorted.buildPrefixIndex(tokens)
+  }
+
+  /** @deprecated Use `collisions`. */
+  get clashes(): readonly TokenCollision[] {
+    return this.collisions
   }
 
   /**
@@ -60,7 +65,7 @@ export class Ring {
     const ordered = [...assignments].sort(compareIds)
     const members = ordered.map(withoutTokens)
     members.forEach((member, i) => assert(member.id !== members[i - 1]?.id, `${member.id} once`))
-    const { tokens, clashes: collisions } = removeCollisions(
+    const { tokens, collisions } = removeCollisions(
       sorted.sortTokens(collectTokens(ordered)),
       members,
     )
@@ -145,7 +150,7 @@ export class Ring {
     const lists = this.members.map((): Token[] => [])
     this.tokens.owners.forEach((owner, i) => at(lists, owner).push(this.tokenAt(i)))
     const assignments = this.members.map((member, i) => ({ ...member, tokens: at(lists, i) }))
-    for (const { token, loser } of this.clashes) at(lists, this.members.indexOf(loser)).push(token)
+    for (const { token, loser } of this.collisions) at(lists, this.members.indexOf(loser)).push(token)
     return assignments
   }
 
@@ -156,7 +161,7 @@ export class Ring {
     const { tokens: added } = removeCollisions(sorted.sortTokens(collectTokens([assignment])), [
       assignment,
     ])
-    if (base.clashes.length > 0 || base.hasAnyToken(added))
+    if (base.collisions.length > 0 || base.hasAnyToken(added))
       return Ring.of([...base.claims(), assignment])
     const members = [...base.members, withoutTokens(assignment)].sort(compareIds)
     const index = members.findIndex((member) => member.id === assignment.id)
@@ -182,7 +187,7 @@ export class Ring {
   without(id: string): Ring {
     const index = this.indexOf(id)
     if (index === undefined) return this
-    if (this.clashes.length > 0)
+    if (this.collisions.length > 0)
       return Ring.of(this.claims().filter((assignment) => assignment.id !== id))
     const remaining = sorted.allocateSortedTokens(this.size)
     let size = 0
@@ -251,7 +256,7 @@ function collectTokens(assignments: readonly TokenAssignment[]): sorted.SortedTo
 function removeCollisions(
   all: sorted.SortedTokens,
   members: readonly Member[],
-): { tokens: sorted.SortedTokens; clashes: TokenCollision[] } {
+): { tokens: sorted.SortedTokens; collisions: TokenCollision[] } {
   const { hi, lo, owners } = all
   const collisions: TokenCollision[] = []
   let size = 0
@@ -266,5 +271,5 @@ function removeCollisions(
       collisions.push({ token, winner, loser: at(members, at(owners, i)) })
     }
   }
-  return { tokens: sorted.truncateSorted(all, size), clashes: collisions }
+  return { tokens: sorted.truncateSorted(all, size), collisions }
 }

@@ -130,7 +130,7 @@ test('failed disk writes raise disk.failing until a write succeeds', async () =>
       throw new Error('ENOSPC')
     })
     const replication = { kind: 'simple', factor: { all: 1, transient: 0 } } as const
-    agent.command({ kind: 'intend', wish: { kind: 'create', name: 'shop', replication } })
+    agent.command({ kind: 'intend', change: { kind: 'create', name: 'shop', replication } })
     // Without this finding, the doctor would blame a stale disk for the voter not voting.
     await until(() => !(agent.node as Node).ringView().votes)
     expect(listFindingCodes()).toContain('disk.failing')

@@ -117,7 +117,7 @@ test('ownersOf rejects an unknown keyspace and suggests the closest name', async
   const agent = await startAgent('a', { expect: 1 })
   await until(() => agent.node.status(agent.now()).epoch === 1)
   const replication = { kind: 'simple', factor: { all: 1, transient: 0 } } as const
-  agent.command({ kind: 'intend', wish: { kind: 'create', name: 'orders', replication } })
+  agent.command({ kind: 'intend', change: { kind: 'create', name: 'orders', replication } })
   await until(() => agent.node.status(agent.now()).epoch === 2)
   expect(agent.ownersOf('a', 'orders').map(({ name }) => name)).toEqual(['a'])
   expect(() => agent.ownersOf('a', 'order')).toThrow(/"order".* orders\?/)
@@ -133,8 +133,8 @@ test('an application can read custom cluster settings and is notified of changes
         agent.on('ring.configured', ({ details }) => resolve([details, agent.settings()]))
       }),
   )
-  const wish = { kind: 'configure', name: 'app.schema', value: '7' } as const
-  expect(a.command({ kind: 'intend', wish })).toBeUndefined()
+  const change = { kind: 'configure', name: 'app.schema', value: '7' } as const
+  expect(a.command({ kind: 'intend', change })).toBeUndefined()
   const expected = [{ epoch: 2, names: ['app.schema'] }, { 'app.schema': '7' }]
   expect(await Promise.all(received)).toEqual([expected, expected])
 })

@@ -83,7 +83,7 @@ function createRingView(current: EncodedRecord, { members }: GossipView): RingVi
     },
     ...{
       votedDigest: '',
-      founders: [],
+      initialMembers: [],
       obstacle: null,
       bootstrap: null,
       copies: [],

@@ -78,7 +78,7 @@ test('--new does not bootstrap a second ring after the first node lost its disk 
   })
   const remove = { kind: 'remove', hostIds: [a.hostId], loseData: true } as const
   // The removal is rejected until a is marked down.
-  await until(() => b.command({ kind: 'intend', wish: remove }) === undefined)
+  await until(() => b.command({ kind: 'intend', change: remove }) === undefined)
   await until(() => ringSize(b) === 2)
   writeFileSync(join(base, 'kept/witness.json'), manifest)
   // Now that the node is removed, only its old directory blocks a new cluster.

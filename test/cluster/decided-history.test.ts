@@ -164,7 +164,7 @@ describe('a decommission that was rolled back for a removal is resubmitted', () 
       requests,
       applyRecord,
       tasks,
-      listPendingChanges: () => requests.local.undecided.map(({ wish: change }) => change),
+      listPendingChanges: () => requests.local.undecided.map(({ change }) => change),
     }
   }
 
@@ -198,13 +198,13 @@ describe('a decommission that was rolled back for a removal is resubmitted', () 
     const { moving, leave, applyRecord, listPendingChanges } = startMovement(features)
     applyRecord(moving)
     applyRecord(decide(applyUnrelatedChanges(moving, 1), createVoterRollback(leave.id)))
-    expect(listPendingChanges()).toEqual([leave.wish])
+    expect(listPendingChanges()).toEqual([leave.change])
   })
 
   test('even if the requesting agent missed the intermediate records', () => {
     const { moving, leave, applyRecord, listPendingChanges } = startMovement(3)
     applyRecord(decide(moving, createVoterRollback(leave.id)))
-    expect(listPendingChanges()).toEqual([leave.wish])
+    expect(listPendingChanges()).toEqual([leave.change])
   })
 
   test('even if the cancellation is evicted from the history before the rollback completes', () => {
@@ -217,7 +217,7 @@ describe('a decommission that was rolled back for a removal is resubmitted', () 
     expect(listPendingChanges()).toEqual([])
     const later = applyUnrelatedChanges(rollingBack, MAX_RECORDED_DECISIONS)
     applyRecord(applyChanges(later, [], createAllAcks(later)))
-    expect(listPendingChanges()).toEqual([leave.wish])
+    expect(listPendingChanges()).toEqual([leave.change])
   })
 
   test.each<RingChange>([
@@ -239,8 +239,8 @@ describe('a decommission that was rolled back for a removal is resubmitted', () 
     const back = decide(moving, createVoterRollback(leave.id))
     const { chain } = restartConsensus(back, [leave])
     chain.tick(0)
-    expect(chain.requests.local.undecided.map(({ wish: change }) => change)).toContainEqual(
-      leave.wish,
+    expect(chain.requests.local.undecided.map(({ change }) => change)).toContainEqual(
+      leave.change,
     )
   })
 
@@ -248,7 +248,7 @@ describe('a decommission that was rolled back for a removal is resubmitted', () 
     const { moving, leave } = startMovement(3)
     const { chain, outbox } = restartConsensus(moving, [leave])
     const change = { kind: 'configure', name: 'autoReplace', value: 'true' } as const
-    expect(chain.requestChange(change, 8, 0)).toMatchObject({ requests: [{ wish: change }] })
+    expect(chain.requestChange(change, 8, 0)).toMatchObject({ requests: [{ change }] })
     expect(decodePersistedRequests(outbox.drain())).toContainEqual(leave)
   })
 

@@ -165,7 +165,7 @@ test('a movement that started while its request was being cancelled is rolled ba
   const moving = decideRequests(ringWithKeyspace, alter)
   requests.applyRecord(moving.record, 0)
   const [cancel, ...others] = requests.local.undecided
-  expect([cancel?.wish, others]).toEqual([{ kind: 'cancel', move: alter.id }, []])
+  expect([cancel?.change, others]).toEqual([{ kind: 'cancel', move: alter.id }, []])
   const undone = decideRequests(moving, assertDefined(cancel, 'a cancel'))
   requests.applyRecord(undone.record, 0)
   expect([undone.record.moves, requests.local.undecided]).toEqual([[], []])
@@ -314,8 +314,8 @@ test('an agent with a full request list accepts a new value for a pending settin
     createSettingRequest('7', i, `app.n${i}`),
   )
   const { requests } = createRequests(all)
-  expect(requests.local.hasCapacityFor(createSettingRequest('8', 99, 'app.other').wish)).toBe(false)
-  expect(requests.local.hasCapacityFor(createSettingRequest('8', 99, 'app.n3').wish)).toBe(true)
+  expect(requests.local.hasCapacityFor(createSettingRequest('8', 99, 'app.other').change)).toBe(false)
+  expect(requests.local.hasCapacityFor(createSettingRequest('8', 99, 'app.n3').change)).toBe(true)
   requests.local.add(createSettingRequest('8', 99, 'app.n3'), 0)
   expect(requests.local.undecided).toHaveLength(MAX_REQUESTS_PER_NODE)
 })
@@ -329,7 +329,7 @@ test('requesting the same value twice is one request, unless another value came 
   expect(requests.history.ended).toEqual([])
   requests.submit(set('8'), current, 3, 0)
   requests.submit(set('7'), current, 4, 0)
-  expect(requests.local.undecided).toMatchObject([{ stamp: 4, wish: set('7') }])
+  expect(requests.local.undecided).toMatchObject([{ stamp: 4, change: set('7') }])
 })
 
 test('a request to restore the old replication during its movement advises cancelling, even if another change is pending', () => {

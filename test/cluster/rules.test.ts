@@ -81,7 +81,7 @@ function createRules(name: string, replaces = '', others: readonly MemberEntry[]
       hasForeignRing: false,
       now,
     })
-    return requests.local.undecided.map(({ wish }) => wish.kind)
+    return requests.local.undecided.map(({ change }) => change.kind)
   }
   return { requests, runRules, rules, outbox }
 }
@@ -142,7 +142,7 @@ test('autoReplace removes a node on time, even if a node that died earlier is ex
   const { runRules, rules, requests } = createRules('n1', '', others)
   for (let now = hour; now <= 2 * hour; now = rules.wakeAt) runRules(now, true, current)
   const removals = requests.local.undecided
-    .map(({ wish }) => wish)
+    .map(({ change }) => change)
     .filter(({ kind }) => kind === 'remove')
   expect(removals).toMatchObject([{ hostIds: [hostIdFor('n4')] }])
 })

@@ -133,7 +133,7 @@ class HistoryRecorder {
     const ackRate = scripted.length > 0 ? 0 : this.pick([0, 0.7, 1, 1])
     // A node that is being removed is dead, and acknowledges nothing.
     const dead = [
-      ...intents.flatMap(({ wish }) => getRemovedHosts(wish)),
+      ...intents.flatMap(({ change }) => getRemovedHosts(change)),
       ...(SILENT_NODES[this.seed] ?? []).map(hostIdFor),
     ]
     const acknowledges = (hostId: string) => !dead.includes(hostId) && this.chance(ackRate)

@@ -115,7 +115,7 @@ test('a new datacenter allocated at once is balanced and has no token collisions
   const assignments = allocateTokensForAll(ring, both, joiners, 'd')
   const extended = assignments.reduce((all, assignment) => all.with(assignment), ring)
   expect(extended.size).toBe(15 * 16)
-  expect(extended.clashes).toEqual([])
+  expect(extended.collisions).toEqual([])
   const groups = getRackOwnership(new Placement(extended, both)).filter(({ dc }) => dc === 'dc2')
   for (const { ratio } of groups) expect(ratio).toBeLessThan(1.001)
 })

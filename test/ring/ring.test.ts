@@ -36,7 +36,7 @@ function snapshotRing(ring: Ring): unknown {
     formatToken(ring.tokenAt(i)),
     ring.ownerAt(i).id,
   ])
-  return { members: ring.members, tokens, clashes: ring.clashes }
+  return { members: ring.members, tokens, collisions: ring.collisions }
 }
 
 describe('token owners', () => {
@@ -147,12 +147,12 @@ describe('a ring', () => {
     const b = { id: 'b', ...location, tokens: [token(1), token(5)] }
     const ring = Ring.of([b, a])
     expect(ring.ownerOf(token(1))?.id).toBe('a')
-    expect(ring.clashes).toEqual([
+    expect(ring.collisions).toEqual([
       { token: token(1), winner: { id: 'a', ...location }, loser: { id: 'b', ...location } },
     ])
     const afterLeave = ring.without('a')
     expect(afterLeave.ownerOf(token(1))?.id).toBe('b')
-    expect(afterLeave.clashes).toEqual([])
+    expect(afterLeave.collisions).toEqual([])
     expect(afterLeave.tokensOf('b').map(formatToken)).toEqual(['1', '5'])
   })
 

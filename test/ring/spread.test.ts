@@ -33,7 +33,7 @@ test.each([
   ({ nodes, count, racks }) => {
     const ring = bootstrapRing(equalTokenCounts(nodes, count), racks)
     expect(ring.size).toBe(nodes * count)
-    expect(ring.clashes).toEqual([])
+    expect(ring.collisions).toEqual([])
     expect(getImbalance(new Placement(ring, RF3))).toBeLessThan(1.01)
   },
 )

@@ -29,7 +29,7 @@ function createBlockedJoin() {
   world.run(15_000)
   const joiningNode = startJoiningHost(world, 'n4')
   world.run(5000)
-  expect(getRingView(n1).pendingRequests.map(({ wish }) => wish.kind)).toEqual(['join'])
+  expect(getRingView(n1).pendingRequests.map(({ change }) => change.kind)).toEqual(['join'])
   return { world, n1, n3, joiningNode }
 }
 

@@ -61,13 +61,13 @@ describe('detection of broken links', () => {
       expect(a.node?.findRelays(c.hostId)).toEqual([b.hostId])
       expect(c.node?.findRelays(a.hostId)).toEqual([b.hostId])
       expect(a.node?.findRelays(b.hostId)).toBeUndefined()
-      expect(b.node?.said(BROKEN_LINKS_METADATA_KEY).size).toBe(2)
+      expect(b.node?.getMetadata(BROKEN_LINKS_METADATA_KEY).size).toBe(2)
       expect(listMarkedDown(world)).toEqual([])
 
       world.network.passes = () => true
       world.run(6000)
       expect(a.node?.findRelays(c.hostId)).toBeUndefined()
-      expect(b.node?.said(BROKEN_LINKS_METADATA_KEY).size).toBe(0)
+      expect(b.node?.getMetadata(BROKEN_LINKS_METADATA_KEY).size).toBe(0)
     },
   )
 

@@ -116,7 +116,7 @@ describe('with autoReplace, nodes that are down', () => {
     const [n1, n4] = [nth(hosts, 0), nth(hosts, 3)]
     world.crash(n4)
     const findRemovalId = (): string | undefined =>
-      getRingView(n1).pendingRequests.find(({ wish }) => wish.kind === 'remove')?.id
+      getRingView(n1).pendingRequests.find(({ change }) => change.kind === 'remove')?.id
     expect(world.until(() => findRemovalId() !== undefined, 400_000, 100)).toBeDefined()
     submitChange(world, n1, { kind: 'cancel', move: findRemovalId() ?? '' })
     world.run(20_000)

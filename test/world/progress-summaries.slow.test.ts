@@ -89,7 +89,7 @@ class RingWithStores {
     const storeEpochs = new Map(live.map((host) => [host, getRingView(host).served ?? 0]))
     return live.flatMap((observer) => {
       const peers = new Map(getRingView(observer).peers.map((peer) => [peer.hostId, peer]))
-      const cleaned = assertDefined(observer.node, 'a node').said(CLEANED_METADATA_KEY)
+      const cleaned = assertDefined(observer.node, 'a node').getMetadata(CLEANED_METADATA_KEY)
       return live.flatMap((host) => {
         const peer = peers.get(host.hostId)
         const cleanedBytes = cleaned.get(host.hostId)

@@ -114,7 +114,7 @@ class RedeployScenario {
     if (!this.durable.has(host))
       world.sendCommand(host, {
         kind: 'intend',
-        wish: { kind: 'leave', hostId: node.self, force: true },
+        change: { kind: 'leave', hostId: node.self, force: true },
       })
     const isDecommissioned = (): boolean =>
       node.record?.record.banned.some(({ hostId }) => hostId === node.self) ?? true

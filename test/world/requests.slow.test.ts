@@ -38,7 +38,7 @@ function observeRequestState(world: World, requester: VirtualHost, id: string, l
   if (decided !== undefined) return decided.outcome
   const others = world.live.filter((host) => host !== requester)
   const otherRequests = others.flatMap((host) => getRingView(host).localRequests)
-  if (otherRequests.some(({ wish }) => wish.kind === 'cancel' && wish.move === id))
+  if (otherRequests.some(({ change }) => change.kind === 'cancel' && change.move === id))
     return 'cancel pending'
   if (others.some((host) => getRingView(host).pendingRequests.some(hasSameId))) return 'gossiped'
   const stored = restoreRing(requester.disk)

@@ -87,7 +87,7 @@ function describeBlockers(host: VirtualHost): string {
 }
 
 export function submitChange(world: World, host: VirtualHost, change: RingChange): void {
-  world.sendCommand(host, { kind: 'intend', wish: change })
+  world.sendCommand(host, { kind: 'intend', change })
 }
 
 /** Creates the keyspace `shop`, replicated in dc1, so that joins and leaves move data. */

@@ -122,7 +122,7 @@ export class JoinStatus {
     const { ephemeral, expect } = this.components.configuration
     if (!ephemeral) return false
     if (record !== undefined) return findRingMember(record, this.node.self) === undefined
-    return expect > 0 || this.node.said(RING_METADATA_KEY).size > 0
+    return expect > 0 || this.node.getMetadata(RING_METADATA_KEY).size > 0
   }
 
   private listSeedProblems(): readonly NotReadyReason[] {

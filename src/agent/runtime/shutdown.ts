@@ -129,7 +129,7 @@ export class Shutdown {
   private async leaveRing(): Promise<void> {
     const change = { kind: 'leave', hostId: this.components.node.self, force: true } as const
     // Rejected if the node is in no ring, or is its last member.
-    if (this.deps.command({ kind: 'intend', wish: change }) !== undefined) return
+    if (this.deps.command({ kind: 'intend', change }) !== undefined) return
     await within(
       Promise.race([this.decommissioned.promise, this.immediateStop.promise]),
       RING_LEAVE_TIMEOUT_MS,

@@ -1,7 +1,7 @@
 /**
- * Bootstraps a new cluster. The first ring record lists exactly the expected nodes (the founders),
- * and is chosen once every founder has persisted a vote for it. A node
- * votes for one record at a time, and withdraws its vote only if another founder has permanently
+ * Bootstraps a new cluster. The first ring record lists exactly the expected nodes (the initial members),
+ * and is chosen once every initial member has persisted a vote for it. A node
+ * votes for one record at a time, and withdraws its vote only if another initial member has permanently
  * rejected that record. Two partitions therefore cannot bootstrap two clusters that share a node.
  */
 import { NEVER, type Millis, type Ticket } from '../../base/machine.js'
@@ -27,7 +27,7 @@ interface BootstrapTimings {
   /** How long all expected nodes must have been up before one of them requests votes. */
   readonly debounce: Millis
   /**
-   * Additional delay per rank in the order of founders, so that usually only one node requests
+   * Additional delay per rank in the order of initial members, so that usually only one node requests
    * votes.
    */
   readonly rankDelay: Millis
@@ -61,9 +61,9 @@ export class RingBootstrap {
    * flight.
    */
   private readonly pendingReplies = new Map<Ticket, PendingReply>()
-  /** Fingerprint of the founders at the last tick; see `fingerprintFounders`. */
-  private foundersFingerprint = ''
-  /** Set if the founders cannot bootstrap because their tokens do not fit into one record. */
+  /** Fingerprint of the initial members at the last tick; see `fingerprintMembers`. */
+  private membersFingerprint = ''
+  /** Set if the initial members cannot bootstrap because their tokens do not fit into one record. */
   obstacle: OperationRejection | undefined
   private requestVotesAt: Millis = NEVER
 
@@ -93,7 +93,7 @@ export class RingBootstrap {
   }
 
   /**
-   * Whether this node is ephemeral and has voted for a record that lists a lost ephemeral founder.
+   * Whether this node is ephemeral and has voted for a record that lists a lost ephemeral initial member.
    * That record can never be chosen.
    */
   canNeverComplete(now: Millis): boolean {
@@ -111,35 +111,35 @@ export class RingBootstrap {
   force(): OperationRejection | undefined {
     if (this.peers.identity(this.self)?.tokenCount === 0)
       return rejectOperation('a tie-breaker cannot bootstrap a ring', 'Use a node with tokens.')
-    const founders = this.listPresentNodes().filter((id) => this.peers.get(id)?.ring === undefined)
-    const sizeRejection = checkFirstRecordSize(this.toJoiningNodes(founders))
+    const initialMembers = this.listPresentNodes().filter((id) => this.peers.get(id)?.ring === undefined)
+    const sizeRejection = checkFirstRecordSize(this.toJoiningNodes(initialMembers))
     if (sizeRejection !== undefined) return sizeRejection
     this.isForced = true
-    this.expectedNodes = founders.length
+    this.expectedNodes = initialMembers.length
     return undefined
   }
 
-  /** Checks whether all founders are up, and requests their votes when it is this node's turn. */
+  /** Checks whether all initial members are up, and requests their votes when it is this node's turn. */
   tick(now: Millis): void {
     if (this.expectedNodes === 1) this.evidence.update()
-    const founders = this.selectFounders()
-    const fingerprint = this.fingerprintFounders(founders)
-    if (fingerprint !== this.foundersFingerprint) {
-      this.foundersFingerprint = fingerprint
-      this.obstacle = this.checkRecordSize(founders)
-      const shouldRequest = founders.includes(this.self) && this.obstacle === undefined
+    const initialMembers = this.selectInitialMembers()
+    const fingerprint = this.fingerprintMembers(initialMembers)
+    if (fingerprint !== this.membersFingerprint) {
+      this.membersFingerprint = fingerprint
+      this.obstacle = this.checkRecordSize(initialMembers)
+      const shouldRequest = initialMembers.includes(this.self) && this.obstacle === undefined
       const { debounce, rankDelay } = this.timings
       this.requestVotesAt = shouldRequest
-        ? now + debounce + rankDelay * this.computeRank(founders)
+        ? now + debounce + rankDelay * this.computeRank(initialMembers)
         : NEVER
     }
-    if (founders.length === 0) this.requestVotesAt = NEVER
+    if (initialMembers.length === 0) this.requestVotesAt = NEVER
     if (now < this.requestVotesAt) return
     this.requestVotesAt =
-      now + this.timings.timeout + this.timings.rankDelay * this.computeRank(founders)
+      now + this.timings.timeout + this.timings.rankDelay * this.computeRank(initialMembers)
     const value =
-      this.vote.value ?? createFirstRecord(this.toJoiningNodes(founders), this.vote.attempt)
-    for (const hostId of founders)
+      this.vote.value ?? createFirstRecord(this.toJoiningNodes(initialMembers), this.vote.attempt)
+    for (const hostId of initialMembers)
       this.outbox.send(hostId, { kind: 'bootstrapRequest', value: value.bytes })
   }
 
@@ -196,7 +196,7 @@ export class RingBootstrap {
       attempt: Math.max(this.vote.attempt, value.record.attempt) + 1,
     }
     this.rejectRecord(digest, null)
-    this.foundersFingerprint = ''
+    this.membersFingerprint = ''
     this.requestVotesAt = now
   }
 
@@ -225,7 +225,7 @@ export class RingBootstrap {
   }
 
   /**
-   * Whether a first record lists this node. The member count is not checked: founders normally list
+   * Whether a first record lists this node. The member count is not checked: initial members normally list
    * only nodes that expect the same count, so a different count means that an operator forced the
    * bootstrap.
    */
@@ -246,10 +246,10 @@ export class RingBootstrap {
    * Returns the members of the record that this node voted for, or else the first ready nodes by
    * host ID. Empty if the bootstrap cannot start yet.
    */
-  private selectFounders(): HostId[] {
+  private selectInitialMembers(): HostId[] {
     const { value } = this.vote
     if (value !== null) return value.record.members.map(({ hostId }) => hostId)
-    // Fast path while nodes are still starting: too few founders, so skip the lookups.
+    // Fast path while nodes are still starting: too few initial members, so skip the lookups.
     if (
       this.expectedNodes === 0 ||
       (!this.isForced && this.peers.getBootstrapCandidates().size < this.expectedNodes)
@@ -274,7 +274,7 @@ export class RingBootstrap {
    * and grant locks there.
    */
   private knowsExistingRing(): boolean {
-    // With several founders, a remembered ring is ignored: they must be able to bootstrap again
+    // With several initial members, a remembered ring is ignored: they must be able to bootstrap again
     // after the members with disks were reset.
     return (
       (this.evidence.isRingDurable && this.expectedNodes === 1) ||
@@ -301,9 +301,9 @@ export class RingBootstrap {
     return this.isForced || peer?.bootstrapOffer?.expect === this.expectedNodes
   }
 
-  private computeRank(founders: readonly HostId[]): number {
+  private computeRank(initialMembers: readonly HostId[]): number {
     const ranksBefore = (hostId: HostId): boolean => rankHash(hostId, '') < rankHash(this.self, '')
-    return founders.filter(ranksBefore).length
+    return initialMembers.filter(ranksBefore).length
   }
 
   private toJoiningNodes(hostIds: readonly HostId[]): JoiningNode[] {
@@ -316,24 +316,24 @@ export class RingBootstrap {
   }
 
   /**
-   * Returns a string that changes if the founders change, or if one restarts with another token
+   * Returns a string that changes if the initial members change, or if one restarts with another token
    * count.
    */
-  private fingerprintFounders(founders: readonly HostId[]): string {
-    const tokens = founders.reduce(
+  private fingerprintMembers(initialMembers: readonly HostId[]): string {
+    const tokens = initialMembers.reduce(
       (sum, hostId) => sum + (this.peers.identity(hostId)?.tokenCount ?? 0),
       0,
     )
-    return `${tokens} ${founders.join()}`
+    return `${tokens} ${initialMembers.join()}`
   }
 
   /**
-   * Returns and emits a rejection if the founders' tokens do not fit into one record. Called once
-   * per set of founders.
+   * Returns and emits a rejection if the initial members' tokens do not fit into one record. Called once
+   * per set of initial members.
    */
-  private checkRecordSize(founders: readonly HostId[]): OperationRejection | undefined {
+  private checkRecordSize(initialMembers: readonly HostId[]): OperationRejection | undefined {
     if (this.vote.value !== null) return undefined
-    const sizeRejection = checkFirstRecordSize(this.toJoiningNodes(founders))
+    const sizeRejection = checkFirstRecordSize(this.toJoiningNodes(initialMembers))
     if (sizeRejection === undefined) return undefined
     const { why: reason, steps } = sizeRejection
     this.outbox.emit({ kind: 'ring.refused', wish: 'found', reason, steps })

@@ -10,7 +10,7 @@
  * | postponement | the voters  | a rollback without a ban: see `plan/join-retry.ts`  |
  * | exemption    | an operator | keeps autoReplace from removing a down node         |
  *
- * A request's `wish` is the change that it asks for. A record's `settled` lists its recent
+ * A record's `settled` lists its recent
  * decisions, back to the epoch `horizon`.
  */
 import type { HostId } from '../../gossip/identity.js'
@@ -34,7 +34,7 @@ export function createMoveAbort(
  * Whether a request aborts the given movement. The cancellation of the request that started the
  * movement counts too, unless that request had no author.
  */
-export function isMoveAbort({ author, wish: change }: ChangeRequest, move: string): boolean {
+export function isMoveAbort({ author, change }: ChangeRequest, move: string): boolean {
   return author !== NO_AUTHOR && change.kind === 'cancel' && change.move === move
 }
 

@@ -27,7 +27,7 @@ type KeyspaceAlteration = Extract<RingChange, { kind: 'alter' }>
 
 /** The node commands by which a removal is carried out. */
 type RemovalCommand =
-  | { readonly kind: 'intend'; readonly wish: RingChange }
+  | { readonly kind: 'intend'; readonly change: RingChange }
   | { readonly kind: 'omitDatacenters'; readonly datacenters: readonly string[] }
   | {
       readonly kind: 'recover'
@@ -103,7 +103,7 @@ export function planDatacenterRemoval(
   if (remaining.length - unavailable.length < majority(voters.length))
     return rejectForUnavailable(unavailable, 'the ring has no quorum', request, record)
   const commands: RemovalCommand[] = [
-    ...listNodeRemovals(record, namedIds).map((wish) => ({ kind: 'intend', wish }) as const),
+    ...listNodeRemovals(record, namedIds).map((change) => ({ kind: 'intend', change }) as const),
     { kind: 'omitDatacenters', datacenters },
   ]
   return { kind: 'plan', isRecovery: false, lost: namedIds, commands }

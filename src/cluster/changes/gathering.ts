@@ -40,11 +40,11 @@ export function findHeldRequests(
   const { getFirstSeenAt, isEphemeral } = view
   // An ephemeral node leaves as it shuts down, and cannot wait.
   const requests = pending
-    .filter(({ wish: change }) =>
+    .filter(({ change }) =>
       change.kind === 'leave' ? !isEphemeral(change.hostId) : change.kind === 'join',
     )
     .sort((a, b) => getFirstSeenAt(a.id) - getFirstSeenAt(b.id))
-  return [...groupBy(requests, ({ wish: change }) => change.kind).values()].flatMap((ofKind) => {
+  return [...groupBy(requests, ({ change }) => change.kind).values()].flatMap((ofKind) => {
     const batchable = ofKind.filter((request) => isBatchable(request, record))
     const gathering = findGathering(batchable, record, view)
     const ready = ofKind.filter((request) => !gathering.requests.includes(request))
@@ -87,7 +87,7 @@ function findGathering(
 /** Returns how many of the first requests, all of one kind, fit into one plan. */
 function countPlannable(requests: readonly ChangeRequest[]): number {
   let tokens = 0
-  const firstExcess = requests.findIndex(({ wish: change }, i) => {
+  const firstExcess = requests.findIndex(({ change }, i) => {
     if (change.kind !== 'join') return i >= MAX_BATCH_NODES
     tokens += change.who.tokens
     return i >= MAX_BATCH_NODES || tokens > MAX_PLANNED_TOKENS

@@ -32,7 +32,7 @@ export function findMembersPendingRemoval(
 ): Set<HostId> {
   const hostIds = pending
     .filter((request) => predictRemovalRejection(record, request) === undefined)
-    .flatMap(({ wish: change }) => getRemovedHosts(change))
+    .flatMap(({ change }) => getRemovedHosts(change))
   return new Set(hostIds.filter((hostId) => !peers.isPresent(hostId)))
 }
 
@@ -51,7 +51,7 @@ export function findObjectionToCancel(
   { peers, pending, settings }: VoterView,
   now: Millis,
 ): string | undefined {
-  const { wish: change } = request
+  const { change } = request
   const move =
     change.kind === 'cancel'
       ? listMoveParts(record).find(({ id }) => id === change.move)

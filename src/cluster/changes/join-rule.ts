@@ -105,7 +105,7 @@ export class JoinRule {
   isSeekingReplacement(record: RingRecord): boolean {
     const hasPredecessor = findRingMember(record, this.predecessor ?? '') !== undefined
     return (
-      hasPredecessor || this.desiredRequests.some(({ wish: change }) => change.kind === 'replace')
+      hasPredecessor || this.desiredRequests.some(({ change }) => change.kind === 'replace')
     )
   }
 
@@ -186,7 +186,7 @@ export class JoinRule {
     if (!peers.isEphemeral(this.self)) return false
     const beingRemoved = requests
       .refreshPending(record, now)
-      .flatMap(({ wish: change }) => getRemovedHosts(change))
+      .flatMap(({ change }) => getRemovedHosts(change))
     const hostIds = record.members.map(({ hostId }) => hostId)
     const mustWait =
       hostIds.some(
@@ -203,7 +203,7 @@ export class JoinRule {
    */
   private detectOperatorOverride({ record, now }: RuleContext): boolean {
     const { requests } = this.deps
-    const addsThisNode = ({ wish: change }: ChangeRequest): boolean =>
+    const addsThisNode = ({ change }: ChangeRequest): boolean =>
       getJoiningNode(change)?.hostId === this.self
     const isOwn = ({ author }: ChangeRequest): boolean => author === this.self
     return (

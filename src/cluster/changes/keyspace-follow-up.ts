@@ -48,7 +48,7 @@ export class KeyspaceFollowUp {
       return
     const { local } = this.deps.requests
     for (const change of listKeyspaceAlterations(record, this.datacenters)) {
-      if (local.undecided.some(({ wish }) => isSameChange(wish, change))) continue
+      if (local.undecided.some(({ change }) => isSameChange(change, change))) continue
       // The rest follows once the first requests are decided.
       if (!local.hasCapacityFor(change)) return
       submit(change)
@@ -62,7 +62,7 @@ export class KeyspaceFollowUp {
     const requests = [...local.tracked.map(({ request }) => request), ...pending.all]
     return [
       ...moves.flatMap(({ kind, nodes }) => (kind === 'remove' ? nodes : [])),
-      ...requests.flatMap(({ wish: change }) => getRemovedHosts(change)),
+      ...requests.flatMap(({ change }) => getRemovedHosts(change)),
     ]
   }
 

@@ -86,7 +86,7 @@ export class LocalRequests {
     // stored under one key.
     return (
       bytes <= MAX_RING_MESSAGE_BYTES / 2 &&
-      undecided.some((other) => isOverwrittenBy(other.wish, change))
+      undecided.some((other) => isOverwrittenBy(other.change, change))
     )
   }
 
@@ -96,19 +96,19 @@ export class LocalRequests {
    */
   add(request: ChangeRequest, now: Millis): void {
     if (containsRequest(this.undecided, request)) return
-    const outdated = this.undecided.filter((other) => isOverwrittenBy(other.wish, request.wish))
+    const outdated = this.undecided.filter((other) => isOverwrittenBy(other.change, request.change))
     const kept = this.entries.filter((entry) => !outdated.includes(entry.request))
     this.replaceTracked([...kept, { request, state: 'asked', since: now }])
     // A ballot for a superseded request may be in flight. A setting or a weight gets the later
     // value anyway, but a replication change must be rolled back.
-    this.history.rememberCancelled(outdated.filter(({ wish: change }) => change.kind === 'alter'))
+    this.history.rememberCancelled(outdated.filter(({ change }) => change.kind === 'alter'))
     for (const other of outdated) this.history.reportEnded(other, 'superseded', now)
   }
 
   /** Adds a request that this agent derived from an earlier one, and emits an event for it. */
   addAndAnnounce(request: ChangeRequest, now: Millis): void {
     this.add(request, now)
-    this.outbox.emit({ kind: 'ring.intended', id: request.id, wish: request.wish.kind })
+    this.outbox.emit({ kind: 'ring.intended', id: request.id, wish: request.change.kind })
   }
 
   /**

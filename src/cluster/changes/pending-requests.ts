@@ -80,10 +80,10 @@ function collectRequests(
     for (const request of requests) {
       // Ignore removals from an absent agent: only that agent would withdraw them if the target
       // returned.
-      if (!isPresent && getRemovedHosts(request.wish).length > 0) continue
+      if (!isPresent && getRemovedHosts(request.change).length > 0) continue
       // The node would become a voter that never votes. If it does restart, it requests the join
       // again.
-      if (isGone && getJoiningNode(request.wish)?.hostId === hostId) continue
+      if (isGone && getJoiningNode(request.change)?.hostId === hostId) continue
       known.set(request.id, request)
     }
   }

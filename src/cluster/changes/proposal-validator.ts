@@ -61,7 +61,7 @@ export class ProposalValidator {
     const { record } = withCurrentNames(current, peers)
     for (const request of listObjectableRequests(inputs.requests, localPlan)) {
       if (requests.isRevoked(request, record))
-        return `${formatChangeLabel(request.wish, record)} was cancelled`
+        return `${formatChangeLabel(request.change, record)} was cancelled`
       const why =
         this.findLivenessObjection(request, record, now) ??
         this.findEphemeralObjection(request, record, inputs.requests) ??
@@ -97,7 +97,7 @@ export class ProposalValidator {
   ): string | undefined {
     const { settings } = this
     const { peers, requests } = this.deps
-    const { wish: change } = request
+    const { change } = request
     if (change.kind === 'cancel')
       return findObjectionToCancel(
         request,
@@ -142,7 +142,7 @@ export class ProposalValidator {
    * @param pending all requests in the proposal
    */
   findEphemeralObjection(
-    { wish: change }: ChangeRequest,
+    { change }: ChangeRequest,
     { members }: RingRecord,
     pending: readonly ChangeRequest[],
   ): string | undefined {
@@ -151,10 +151,10 @@ export class ProposalValidator {
     if (joiner === undefined || !peers.isEphemeral(joiner.hostId)) return undefined
     const isOther = (other: JoiningNode | undefined): boolean =>
       other !== undefined && other.hostId !== joiner.hostId && other.address === joiner.address
-    if (pending.some((each) => isOther(getJoiningNode(each.wish))))
+    if (pending.some((each) => isOther(getJoiningNode(each.change))))
       return `two nodes have requested to join at ${joiner.address}; one of them is no longer running`
     const removed = pending.flatMap((each) =>
-      each.wish.kind === 'leave' ? each.wish.hostId : getRemovedHosts(each.wish),
+      each.change.kind === 'leave' ? each.change.hostId : getRemovedHosts(each.change),
     )
     const unremoved = members.find(
       ({ hostId, state }) =>
@@ -178,7 +178,7 @@ export function listObjectableRequests(
   plan: PlannerResult,
 ): readonly ChangeRequest[] {
   const decided = plan.kind === 'next' ? plan.decided : []
-  const isWaiting = ({ id, wish: change }: ChangeRequest): boolean =>
+  const isWaiting = ({ id, change }: ChangeRequest): boolean =>
     getRemovedHosts(change).length > 0 && decided.every(({ request }) => request.id !== id)
   const done = decided
     .filter(({ decision }) => decision.kind === 'done')

@@ -247,7 +247,7 @@ export class Proposals {
   private findOwnEphemeralLeave(proposable: readonly ChangeRequest[]): readonly ChangeRequest[] {
     if (!this.deps.peers.isEphemeral(this.self)) return []
     return proposable.filter(
-      ({ wish: change }) => change.kind === 'leave' && change.hostId === this.self,
+      ({ change }) => change.kind === 'leave' && change.hostId === this.self,
     )
   }
 

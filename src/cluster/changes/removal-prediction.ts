@@ -17,7 +17,7 @@ const predictions = new WeakMap<RingRecord, Map<string, { rejection?: PlannerRej
 /** Returns undefined for any other kind of request. */
 export function predictRemovalRejection(
   record: RingRecord,
-  { id, wish: change }: ChangeRequest,
+  { id, change }: ChangeRequest,
 ): PlannerRejection | undefined {
   if (change.kind !== 'remove' && change.kind !== 'replace') return undefined
   const plan = (from: RingRecord): RequestDecision =>

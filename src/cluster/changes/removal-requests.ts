@@ -46,7 +46,7 @@ export class RemovalTargets {
   /** Withdraws a request if one of its targets is up again, or still up after the grace period. */
   withdrawIfTargetIsUp(request: ChangeRequest, now: Millis): void {
     const { peers, local, pending, history } = this.context
-    const { id, wish: change } = request
+    const { id, change } = request
     const up = getRemovedHosts(change).find((hostId) => peers.isUp(hostId))
     if (up === undefined) return
     const isGraceOver = now - (pending.getFirstSeenAt(id) ?? Infinity) >= DETECTION_GRACE_MS
@@ -59,7 +59,7 @@ export class RemovalTargets {
   /** Notes for the next tick which of these requests have only absent targets. */
   noteAbsentTargets(requests: readonly ChangeRequest[]): void {
     const { peers } = this.context
-    const hasOnlyAbsentTargets = ({ wish: change }: ChangeRequest): boolean => {
+    const hasOnlyAbsentTargets = ({ change }: ChangeRequest): boolean => {
       const targets = getRemovedHosts(change)
       return targets.length > 0 && !targets.some((hostId) => peers.isUp(hostId))
     }
@@ -77,10 +77,10 @@ export function mergeDeadlockedRemovals(
   blocked: readonly BlockedChange[],
   now: Millis,
 ): void {
-  for (const { id, author, base, stamp: timestamp, wish: change } of local.undecided) {
+  for (const { id, author, base, stamp: timestamp, change } of local.undecided) {
     if (change.kind !== 'remove' || author === NO_AUTHOR) continue
     const missing = blocked.find((entry) => entry.id === id)?.missing ?? []
-    const others = pending.all.flatMap(({ wish: other }) =>
+    const others = pending.all.flatMap(({ change: other }) =>
       other.kind === 'remove' && other.hostIds.some((hostId) => missing.includes(hostId))
         ? [other]
         : [],

@@ -47,7 +47,7 @@ export function submitChange(
   const { record } = current
   const prediction = previewChange(withCurrentNames(current, peers), change, self)
   const conflicting = [...local.undecided, ...pending.all].filter((other) =>
-    hasSameSubject(other.wish, change),
+    hasSameSubject(other.change, change),
   )
   // A change that is a no-op now may be needed once a conflicting request is applied. A running
   // movement, however, can only be aborted.
@@ -56,7 +56,7 @@ export function submitChange(
     return prediction
   // Reuse an identical request. A new one would supersede it, and a client may be waiting for it.
   const identical = local.undecided.find(
-    (own) => isOverwrittenBy(own.wish, change) && isSameChange(own.wish, change),
+    (own) => isOverwrittenBy(own.change, change) && isSameChange(own.change, change),
   )
   if (identical !== undefined && conflicting.every(({ id }) => id === identical.id))
     return { requests: [identical] }
@@ -114,7 +114,7 @@ function cancelRequest(
   now: Millis,
 ): void {
   const { self, peers, local, history } = context
-  exemptFromAutoReplace(context, getRemovedHosts(request.wish), record, now)
+  exemptFromAutoReplace(context, getRemovedHosts(request.change), record, now)
   history.rememberCancelled([request])
   // Other agents that know the request may apply it while this agent is partitioned without
   // noticing.
@@ -130,7 +130,7 @@ function cancelRequest(
 function preventRepeat(context: RequestContext, move: Move, record: RingRecord, now: Millis): void {
   if (move.kind === 'remove') exemptFromAutoReplace(context, move.nodes, record, now)
   for (const other of context.pending.all)
-    if (!isAutomatic(other) && repeatsMove(other.wish, move, record))
+    if (!isAutomatic(other) && repeatsMove(other.change, move, record))
       cancelRequest(context, other, record, now)
 }
 
@@ -145,7 +145,7 @@ function exemptFromAutoReplace(
   for (const hostId of hostIds) {
     const generation = peers.identity(hostId)?.generation ?? 0
     const exemption = createAutoReplaceExemption(hostId, generation)
-    if (local.hasCapacityFor(exemption.wish)) local.add(exemption, now)
+    if (local.hasCapacityFor(exemption.change)) local.add(exemption, now)
   }
 }
 
@@ -154,7 +154,7 @@ function exemptFromAutoReplace(
  * request that could be decided after it.
  */
 function isContradictedBy(
-  { author, wish: change }: ChangeRequest,
+  { author, change }: ChangeRequest,
   later: RingChange,
   current: EncodedRecord,
   self: HostId,

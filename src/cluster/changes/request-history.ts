@@ -75,7 +75,7 @@ export class RequestHistory {
 
   /** @param upNode the node whose being up ended the request, if any */
   reportEnded(
-    { id, wish: change }: ChangeRequest,
+    { id, change }: ChangeRequest,
     code: RequestEndCode,
     at: Millis,
     upNode?: HostId,

@@ -127,7 +127,7 @@ function findRequestsToMirror(
     .filter(
       (request) =>
         containsRequest(listMoveParts(record), request) &&
-        RESUBMITTABLE_KINDS.has(request.wish.kind) &&
+        RESUBMITTABLE_KINDS.has(request.change.kind) &&
         !isAutomatic(request) &&
         local.tracked.every((entry) => entry.request.id !== request.id),
     )
@@ -160,7 +160,7 @@ function handleRollback(
   request: ChangeRequest,
   { record, previous, now }: RecordTransition,
 ): void {
-  const { id, author, stamp: timestamp, wish: change } = request
+  const { id, author, stamp: timestamp, change } = request
   // A voter that missed records may have missed why the request is no longer wanted.
   const canStandIn = !peers.isPresent(author) && previous?.epoch === record.epoch - 1
   if (author !== self && !canStandIn) return
@@ -170,7 +170,7 @@ function handleRollback(
   // the node's next restart.
   const up = getRemovedHosts(change).find((hostId) => peers.isUp(hostId))
   if (up !== undefined) return history.reportEnded(request, 'rolled-back-node-up', now, up)
-  const isRevised = local.undecided.some((later) => isOverwrittenBy(change, later.wish))
+  const isRevised = local.undecided.some((later) => isOverwrittenBy(change, later.change))
   if (isRevised || isSuperseded(request, record))
     return history.reportEnded(request, 'rolled-back-superseded', now)
   // With the epoch of the rollback as its base, every agent forms the same request.
@@ -192,13 +192,13 @@ function revertIfApplied(
   request: ChangeRequest,
   { record, previous, pendingBefore, now }: RecordTransition,
 ): void {
-  const { id, author, stamp: timestamp, wish: change } = request
+  const { id, author, stamp: timestamp, change } = request
   const move = listMoveParts(record).find((each) => each.id === id)
   if (isCancelled(request, record) || move?.stage === 'back') return
   if (move !== undefined) return local.add(createRequestCancellation(request), now)
   if (previous === undefined || isDecided(request, previous) || !wasApplied(id, record)) return
   const conflicting = pendingBefore.filter(
-    (other) => other.id !== id && isOverwrittenBy(change, other.wish),
+    (other) => other.id !== id && isOverwrittenBy(change, other.change),
   )
   const mayBeOverwritten =
     previous.epoch + 1 < record.epoch || conflicting.some((other) => wasApplied(other.id, record))
@@ -214,7 +214,7 @@ function revertIfApplied(
  * or for cancellations whose movement has ended or never started.
  */
 function shouldReportExpiry(request: ChangeRequest, record: RingRecord): boolean {
-  const { wish: change } = request
+  const { change } = request
   if (change.kind === 'cancel') return findMoveParts(record, change.move).length > 0
   return !isAutomatic(request)
 }

@@ -1,7 +1,7 @@
 /**
  * Pure predicates on change requests: their status in a record, and how they relate.
  *
- * A request's `wish` is the change that it asks for. A record's `settled` lists its recent
+ * A record's `settled` lists its recent
  * decisions, back to the epoch `horizon`.
  */
 import {
@@ -19,7 +19,7 @@ import { isCancelled, isVoterRollback } from './cancel-requests.js'
  * with nothing left to cancel.
  */
 export function isFinished(request: ChangeRequest, record: RingRecord): boolean {
-  const { base, wish: change } = request
+  const { base, change } = request
   if (base < record.horizon || isDecided(request, record) || isCancelled(request, record))
     return true
   // The target of the cancellation was decided and has no movement in progress.
@@ -80,7 +80,7 @@ export function isAutomatic({
   id,
   author,
   stamp: timestamp,
-  wish: change,
+  change,
 }: ChangeRequest): boolean {
   switch (change.kind) {
     case 'join':

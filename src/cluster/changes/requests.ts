@@ -119,7 +119,7 @@ export class ChangeRequests implements RequestContext {
   ): ChangeRequest {
     const all = [...this.local.undecided, ...this.refreshPending(record, now)]
     const isMatch = (each: ChangeRequest): boolean =>
-      each.author === author && isSameChange(each.wish, change)
+      each.author === author && isSameChange(each.change, change)
     return all.find(isMatch) ?? createChangeRequest(author, record.epoch, timestamp, change)
   }
 
@@ -165,7 +165,7 @@ export class ChangeRequests implements RequestContext {
     const { local, history } = this
     const isInvalidated = (request: ChangeRequest): boolean =>
       !isDecided(request, record) &&
-      (isAutomatic(request) || getRemovedHosts(request.wish).length > 0)
+      (isAutomatic(request) || getRemovedHosts(request.change).length > 0)
     for (const dropped of local.resumeRestored(isInvalidated, now))
       if (!isAutomatic(dropped)) history.reportEnded(dropped, 'agent-restarted', now)
     // The agent may have stopped after persisting this record but before updating its requests.

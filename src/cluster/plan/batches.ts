@@ -51,7 +51,7 @@ const NO_DECISIONS: BatchDecisions = new Map()
 const BATCH_ID_DIGITS = 16
 
 /** Whether a request may share a movement with others of its kind. */
-export function isBatchable({ wish: change }: ChangeRequest, record: RingRecord): boolean {
+export function isBatchable({ change }: ChangeRequest, record: RingRecord): boolean {
   // A tie-breaker joins without a movement. Without keyspaces, leaves never wait for each other.
   if (change.kind === 'join') return change.who.tokens > 0
   return change.kind === 'leave' && record.keyspaces.length > 0
@@ -66,7 +66,7 @@ export function planBatch(
   requests: readonly ChangeRequest[],
   seed: string,
 ): BatchDecisions {
-  return requests[0]?.wish.kind === 'join'
+  return requests[0]?.change.kind === 'join'
     ? planJoins(record, requests, seed)
     : planLeaves(record, requests)
 }
@@ -78,7 +78,7 @@ function planJoins(
 ): BatchDecisions {
   const admitted = new Map<HostId, JoinRequest>()
   const datacenters = new Set(record.members.map(({ dc }) => dc))
-  for (const { id, wish: change } of requests) {
+  for (const { id, change } of requests) {
     if (change.kind !== 'join' || admitted.has(change.who.hostId)) continue
     const { who: joiner } = change
     const problem = checkAdmission(record, joiner) ?? checkDatacenterName(joiner, [...datacenters])
@@ -120,7 +120,7 @@ function planLeaves(record: RingRecord, requests: readonly ChangeRequest[]): Bat
   const leaves: NodeRequest[] = []
   const rejections = new Map<string, RequestDecision>()
   let remaining = record
-  for (const { id, wish: change } of requests) {
+  for (const { id, change } of requests) {
     if (change.kind !== 'leave') continue
     const { hostId, force } = change
     const problem =

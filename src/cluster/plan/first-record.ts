@@ -21,12 +21,12 @@ import { withReasons } from '../record/record-reasons.js'
 
 /** Returns a rejection if the tokens of the bootstrapping nodes do not fit into one record. */
 export function checkFirstRecordSize(
-  founders: readonly JoiningNode[],
+  initialMembers: readonly JoiningNode[],
 ): OperationRejection | undefined {
-  const tokens = founders.reduce((sum, node) => sum + node.tokens, 0)
-  const features = founders.reduce((min, node) => Math.min(min, node.features), MAX_FEATURE_LEVEL)
+  const tokens = initialMembers.reduce((sum, node) => sum + node.tokens, 0)
+  const features = initialMembers.reduce((min, node) => Math.min(min, node.features), MAX_FEATURE_LEVEL)
   return checkTokensFit(
-    { ...createEmptyRecord(0), features, members: founders.map(createJoiningMember) },
+    { ...createEmptyRecord(0), features, members: initialMembers.map(createJoiningMember) },
     tokens,
   )
 }
@@ -36,10 +36,10 @@ export function checkFirstRecordSize(
  *   different record
  */
 export function createFirstRecord(
-  founders: readonly JoiningNode[],
+  initialMembers: readonly JoiningNode[],
   attempt: number,
 ): EncodedRecord {
-  const ordered = [...founders].sort((a, b) => (a.hostId < b.hostId ? -1 : 1))
+  const ordered = [...initialMembers].sort((a, b) => (a.hostId < b.hostId ? -1 : 1))
   const empty = createEmptyRecord(attempt)
   const wanted = ordered.map((node) => ({
     joiner: toRingMember(createJoiningMember(node)),
@@ -56,7 +56,7 @@ export function createFirstRecord(
     tokens: [...(tokens.get(node.hostId) ?? [])].sort(compareTokens),
   }))
   // All bootstrapping nodes must be able to read the record, so the oldest version sets the level.
-  const features = Math.min(...founders.map((node) => node.features))
+  const features = Math.min(...initialMembers.map((node) => node.features))
   const withCommittee = updateCommittee({ ...empty, members, features }, { seed: NO_DIGEST })
   const record =
     planLockVoters(withCommittee, withCommittee.epoch, { seed: NO_DIGEST })?.record ?? withCommittee

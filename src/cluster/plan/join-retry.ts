@@ -40,8 +40,8 @@ export function unbanPostponedJoiners(
       postponement !== undefined &&
       !wasCancelledSince(record, move, postponement.epoch) &&
       !requests.some(
-        ({ author, wish }) =>
-          author !== NO_AUTHOR && wish.kind === 'cancel' && wish.move === move.id,
+        ({ author, change }) =>
+          author !== NO_AUTHOR && change.kind === 'cancel' && change.move === move.id,
       )
     )
   }

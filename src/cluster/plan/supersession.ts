@@ -13,7 +13,7 @@
  * Timestamps only order concurrent requests: a request made after its agent saw a decision is never
  * superseded by that decision.
  *
- * A request's `wish` is the change that it asks for, and its `stamp` is its timestamp.
+ * A request's `stamp` is its timestamp.
  */
 import { encodeUtf8 } from '../../base/utf8.js'
 import { describeReplication } from '../../ring/replication.js'
@@ -54,7 +54,7 @@ export function findSupersedingEpoch(
 type DatedEffect = RequestEffect & { readonly epoch: number }
 
 function findLaterRequest(
-  { stamp, wish: change }: ChangeRequest,
+  { stamp, change }: ChangeRequest,
   record: RingRecord,
   unseen: readonly DatedEffect[],
 ): number | undefined {
@@ -68,7 +68,7 @@ function findLaterRequest(
  * The epoch that created the keyspace, if it is not the one that a drop or an alter was meant for.
  */
 function findNewerKeyspace(
-  { author, base, wish: change }: ChangeRequest,
+  { author, base, change }: ChangeRequest,
   record: RingRecord,
   unseen: readonly DatedEffect[],
 ): number | undefined {
@@ -98,7 +98,7 @@ export function wasCancelledSince({ settled }: RingRecord, move: Move, since: nu
 }
 
 /** Whether the ring already is, or is becoming, what the request asks for. */
-function isRedundant({ id, wish: change }: ChangeRequest, record: RingRecord): boolean {
+function isRedundant({ id, change }: ChangeRequest, record: RingRecord): boolean {
   const parts = listMoveParts(record)
   if (parts.some((move) => move.stage !== 'back' && repeatsMove(change, move, record))) return true
   switch (change.kind) {
@@ -132,7 +132,7 @@ export function computeEffect(
   record: RingRecord,
 ): RequestEffect | undefined {
   if (outcome === 'refused' || !isByOperator(request)) return undefined
-  const { author, stamp, wish: change } = request
+  const { author, stamp, change } = request
   // Applications create their keyspace at every start. That does not revise an operator's request.
   if (outcome === 'void' && change.kind === 'create') return undefined
   const cancelled = listMoveParts(record).find(

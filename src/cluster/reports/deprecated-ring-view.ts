@@ -3,17 +3,27 @@
  * the current names, so that existing callers keep working.
  */
 /* oxlint-disable typescript/no-deprecated -- this file defines the deprecated names */
+import type { ChangeRequest } from '../change-request.js'
 import type { RingView } from './ring-view.js'
 
+interface RequestWithAliases extends ChangeRequest {
+  /** @deprecated Use `change`. */
+  readonly wish: ChangeRequest['change']
+}
+
 export interface RingViewWithAliases extends RingView {
+  readonly localRequests: readonly RequestWithAliases[]
+  readonly pendingRequests: readonly RequestWithAliases[]
+  /** @deprecated Use `initialMembers`. */
+  readonly founders: RingView['initialMembers']
   /** @deprecated Use `blockedChanges`. */
   readonly holds: RingView['blockedChanges']
   /** @deprecated Use `requestStatuses`. */
   readonly standings: RingView['requestStatuses']
   /** @deprecated Use `localRequests`. */
-  readonly own: RingView['localRequests']
+  readonly own: readonly RequestWithAliases[]
   /** @deprecated Use `pendingRequests`. */
-  readonly intents: RingView['pendingRequests']
+  readonly intents: readonly RequestWithAliases[]
   /** @deprecated Use `isFetchingHistory`. */
   readonly recalls: RingView['isFetchingHistory']
   /** @deprecated Use `foreignRings`. */
@@ -29,12 +39,17 @@ export interface RingViewWithAliases extends RingView {
 }
 
 export function addDeprecatedAliases(view: RingView): RingViewWithAliases {
+  const localRequests = view.localRequests.map(addRequestAliases)
+  const pendingRequests = view.pendingRequests.map(addRequestAliases)
   return {
     ...view,
+    localRequests,
+    pendingRequests,
+    founders: view.initialMembers,
     holds: view.blockedChanges,
     standings: view.requestStatuses,
-    own: view.localRequests,
-    intents: view.pendingRequests,
+    own: localRequests,
+    intents: pendingRequests,
     recalls: view.isFetchingHistory,
     foreigners: view.foreignRings,
     doubts: view.unconfirmedRecords,
@@ -42,4 +57,8 @@ export function addDeprecatedAliases(view: RingView): RingViewWithAliases {
     pledged: view.votedDigest,
     dropWaits: view.cleanupWaitsFor,
   }
+}
+
+function addRequestAliases(request: ChangeRequest): RequestWithAliases {
+  return { ...request, wish: request.change }
 }

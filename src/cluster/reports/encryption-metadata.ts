@@ -31,8 +31,8 @@ export function formatEncryptionState({ mode, keys }: EncryptionState): string {
   return [mode, ...keys].join(' ')
 }
 
-export function findEncryptionState(facts: readonly MetadataEntryView[]): EncryptionState {
-  const value = findMetadataValue(facts, ENCRYPTION_METADATA_KEY)
+export function findEncryptionState(metadata: readonly MetadataEntryView[]): EncryptionState {
+  const value = findMetadataValue(metadata, ENCRYPTION_METADATA_KEY)
   return parseEncryptionState(value === undefined ? undefined : readUtf8(value))
 }
 

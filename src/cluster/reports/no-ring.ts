@@ -173,10 +173,10 @@ function adviseCheckPendingBootstrap({ members }: Pick<GossipView, 'members'>): 
  */
 export function createPendingBootstrapFinding(
   { members }: GossipView,
-  { votedDigest, founders }: RingView,
+  { votedDigest, initialMembers }: RingView,
 ): Finding {
   const up = new Set(members.filter(isLiveMember).map((each) => each.hostId))
-  const down = founders.filter(({ hostId }) => !up.has(hostId))
+  const down = initialMembers.filter(({ hostId }) => !up.has(hostId))
   const names = down.map(({ name }) => name)
   const evidence = {
     clusterId: votedDigest,
@@ -186,10 +186,10 @@ export function createPendingBootstrapFinding(
     return createFinding('ring.founding', evidence, [
       { do: 'wait', for: 'the ring exists once all of them have responded' },
     ])
-  const others = founders.filter(({ hostId }) => up.has(hostId)).map(({ name }) => name)
+  const others = initialMembers.filter(({ hostId }) => up.has(hostId)).map(({ name }) => name)
   // Exclude initial members by host ID, because agents on one host share a default name.
   const joiningNodes = members.filter(
-    ({ hostId }) => up.has(hostId) && founders.every((each) => each.hostId !== hostId),
+    ({ hostId }) => up.has(hostId) && initialMembers.every((each) => each.hostId !== hostId),
   )
   const emptied = names.filter((name) => joiningNodes.some((member) => member.name === name))
   const restartStep: AdvisedStep = {

@@ -316,9 +316,9 @@ function adviseRestartOrReplace(
     ...lost.flatMap((each) => {
       const other = successors.get(each.hostId)
       if (other === undefined) return []
-      const isRequested = ring.pendingRequests.some(({ wish }) => {
+      const isRequested = ring.pendingRequests.some(({ change }) => {
         return (
-          wish.kind === 'replace' && wish.hostId === each.hostId && wish.by.hostId === other.hostId
+          change.kind === 'replace' && change.hostId === each.hostId && change.by.hostId === other.hostId
         )
       })
       const outside = decodeMemberFindings(other).find(({ code }) => code === 'node.outside')

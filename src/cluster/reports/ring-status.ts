@@ -67,7 +67,7 @@ export function createRingStatus(
     replication: keyspace === undefined ? null : describeReplication(keyspace.replication),
     waitingFor: listNodesMissingTokens(view, known),
     nodes: present.map((node) => ({ ...node, tokens: tokens.get(node.hostId) ?? [] })),
-    clashes: ring.clashes.map(({ token, winner, loser }) => ({
+    clashes: ring.collisions.map(({ token, winner, loser }) => ({
       token: formatToken(token),
       winner: winner.id,
       loser: loser.id,

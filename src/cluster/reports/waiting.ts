@@ -65,7 +65,7 @@ function describeChanges(
   const isListed = ({ id }: { readonly id: string }): boolean => changes.some((it) => it.id === id)
   const [first] = [
     ...record.moves.filter(isListed).map((move) => formatMoveLabel(record, move)),
-    ...pendingRequests.filter(isListed).map(({ wish }) => formatChangeLabel(wish, record)),
+    ...pendingRequests.filter(isListed).map(({ change }) => formatChangeLabel(change, record)),
   ].sort(compareNatural)
   if (first === undefined) return formatCount(changes.length, 'change')
   const others = changes.length > 1 ? ` and ${formatCount(changes.length - 1, 'more change')}` : ''
@@ -103,7 +103,7 @@ export function listChangesInFlight(
   const { record } = current
   return [
     ...record.moves.map((move) => formatMoveLabel(record, move)),
-    ...pendingRequests.map(({ wish }) => formatChangeLabel(wish, record)),
+    ...pendingRequests.map(({ change }) => formatChangeLabel(change, record)),
   ].map((change) => {
     return {
       name: getNodeName(record, self),

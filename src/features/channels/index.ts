@@ -56,7 +56,7 @@ function openChannels(host: Host): ChannelsState {
       getGeneration: (hostId) => node.identityOf(hostId)?.generation ?? 0,
       findRelays: (to) => node.findRelays(to),
       isDirectlyReachable: (id) => node.isPresent(id) && node.findRelays(id) === undefined,
-      getMetadata: (key) => node.said(key),
+      getMetadata: (key) => node.getMetadata(key),
       publish: (key, value) => host.publish(key, value),
       subscribe: (listener) => host.subscribe(listener),
       warn: (text) => host.log.say('warn', text),
@@ -86,7 +86,7 @@ function openChannels(host: Host): ChannelsState {
     },
     getMemberUrls: () =>
       new Map(
-        [...node.said(APPLICATION_METADATA_KEY)].map(([hostId, bytes]) => [
+        [...node.getMetadata(APPLICATION_METADATA_KEY)].map(([hostId, bytes]) => [
           hostId,
           decodeApplicationMetadata(bytes)?.url ?? '',
         ]),

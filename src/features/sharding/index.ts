@@ -76,7 +76,7 @@ function createShareHost(host: Host): ShareHost {
     rpc: sources.features.get(channelsFeature).getRpc(),
     ring: () => owners.ring,
     endpoint: (hostId) => owners.findNode(hostId),
-    getMetadata: (key) => node.said(key),
+    getMetadata: (key) => node.getMetadata(key),
     publish: (key, value) => host.publish(key, value),
     time: () => Math.round(node.time(monotonic())),
     subscribe: (listener) => host.subscribe(listener),

@@ -109,7 +109,7 @@ const noRing: RingView = {
   unconfirmedRecords: [],
   unsupportedRecord: null,
   votedDigest: '',
-  founders: [],
+  initialMembers: [],
   obstacle: null,
   bootstrap: null,
   copies: [],
@@ -769,10 +769,10 @@ describe('API for an external data plane', () => {
   }
 
   test('/v1/moves lists a change request that is not decided yet', async () => {
-    const wish = { kind: 'rebalance', bar: 0.1 } as const
+    const change = { kind: 'rebalance', bar: 0.1 } as const
     ring = {
       ...noRing,
-      pendingRequests: [{ id: 'c0ffee', author: view.self, base: 1, stamp: 1, wish }],
+      pendingRequests: [{ id: 'c0ffee', author: view.self, base: 1, stamp: 1, change }],
     }
     const startedAt = Date.now()
     const since = monotonic() - 5000

@@ -46,7 +46,7 @@ beforeEach(async () => {
     ring: () => ({
       current: null,
       votedDigest: '',
-      founders: [],
+      initialMembers: [],
       peers: [],
       copies: [],
       history: [],

@@ -336,7 +336,7 @@ test('every command of a node can be recorded', () => {
     clock: { kind: 'clock', wall: 1_800_000_000_000 },
     intend: {
       kind: 'intend',
-      wish: { kind: 'create', name: 'shop', replication: networkTopologyStrategy({ dc1: 3 }) },
+      change: { kind: 'create', name: 'shop', replication: networkTopologyStrategy({ dc1: 3 }) },
     },
     omitDatacenters: { kind: 'omitDatacenters', datacenters: ['dc2'] },
     recover: { kind: 'recover', lost: ['x'], datacenters: ['dc2'] },

@@ -443,7 +443,7 @@ function checkBlockedChanges(
     const change = move
       ? formatMoveLabel(record, move)
       : intent
-        ? formatChangeLabel(intent.wish, record)
+        ? formatChangeLabel(intent.change, record)
         : ''
     const missingAndDown = missing.filter((hostId) => down.has(hostId))
     const names = record.members
@@ -460,7 +460,7 @@ function checkBlockedChanges(
     // nor a request that is merely queued behind another.
     const mayCancel =
       move === undefined
-        ? behind === undefined && intent?.wish.kind !== 'cancel'
+        ? behind === undefined && intent?.change.kind !== 'cancel'
         : previewChange(current, cancellation, view.self).kind === 'done'
     const isRollingBack = move?.stage === 'back' && next !== undefined
     const code = move ? 'movement.waits' : 'intent.waits'
@@ -476,7 +476,7 @@ function checkBlockedChanges(
     if (steps.length > 0 && needsRecovery) return report(steps)
     // Replacements of several lost members can each need the others. Removing them together works.
     const removeAll = steps.find((step) => step.do === 'run' && step.when === 'all gone')
-    if (intent?.wish.kind === 'replace' && names.length > 0 && removeAll !== undefined)
+    if (intent?.change.kind === 'replace' && names.length > 0 && removeAll !== undefined)
       return report([{ do: 'start', nodes: startable }, removeAll, createCancelStep(id)])
     // In a batch, only the parts of the nodes that are down need to be cancelled.
     const parts = move === undefined ? [] : selectPartsOf(move, missingAndDown)

@@ -12,7 +12,7 @@ import { getStoreKinds } from '../../../cluster/changes/streaming-metadata.js'
 import {
   findBannedNode,
   findRingMember,
-  findSoleFounder,
+  findSoleInitialMember,
   type RecordMember,
   type RingRecord,
 } from '../../../cluster/record/record.js'
@@ -65,14 +65,14 @@ export function checkForeignRings(
         return { hostId, node, isAddressOnly: gossiped !== undefined, id, from }
       }),
   ]
-  const soleFounder = findSoleFounder(record)
+  const soleInitialMember = findSoleInitialMember(record)
   return foreignNodes.map(({ hostId, node, isAddressOnly, id, from }) => {
     const evidence = {
       node,
       ...(isAddressOnly && { address: from }),
       otherClusterId: id,
       clusterId: ring.clusterId,
-      ...(soleFounder && { soleFounder: soleFounder.name }),
+      ...(soleInitialMember && { soleInitialMember: soleInitialMember.name }),
     }
     const steps = adviseOnForeignRing(record, hostId, { node, from, self: findName(self) })
     return createFinding('ring.foreign', evidence, steps)
@@ -88,18 +88,18 @@ export function refineKeyMismatchFinding(
   record: RingRecord,
   finding: Finding<string>,
 ): Finding<string> {
-  const soleFounder = findSoleFounder(record)
-  if (finding.code !== 'key.unknown' || soleFounder === undefined) return finding
+  const soleInitialMember = findSoleInitialMember(record)
+  if (finding.code !== 'key.unknown' || soleInitialMember === undefined) return finding
   const addresses = getMismatchedAddresses(finding)
   const [from] = addresses
   if (from === undefined) return finding
   const peers = addresses.map((address) => ({ address, problem: 'unspecified' as const }))
   const joinAdvice = msg`If the output does not list this host and that agent is meant to join this
     ring, restart that agent with the join token from ${command('cluster join-token')}`
-  const steps = [...adviseRejoinFormerRing(soleFounder, from), joinAdvice]
+  const steps = [...adviseRejoinFormerRing(soleInitialMember, from), joinAdvice]
   return {
     ...finding,
-    ...createFinding('key.unknown', { peers, soleFounder: soleFounder.name }, steps),
+    ...createFinding('key.unknown', { peers, soleInitialMember: soleInitialMember.name }, steps),
   }
 }
 
@@ -142,8 +142,8 @@ function adviseOnForeignRing(
   const keepBothStep = manualStep(
     msg`To keep both rings, give one of them a different ${setting('cluster')} name`,
   )
-  const soleFounder = findSoleFounder(record)
-  if (soleFounder !== undefined) return [...adviseRejoinFormerRing(soleFounder, from), keepBothStep]
+  const soleInitialMember = findSoleInitialMember(record)
+  if (soleInitialMember !== undefined) return [...adviseRejoinFormerRing(soleInitialMember, from), keepBothStep]
   // The old ring lists this host too, so that would not show a wrong data directory.
   if (record.generation > 0)
     return [
@@ -207,7 +207,7 @@ export function checkNonMembers(
     return adviseOnBlockedLink(view, [hostId]) ?? [JOINS_AUTOMATICALLY]
   }
   // A request that is stuck has its own finding.
-  const requesting = new Set(ring.pendingRequests.map(({ wish }) => getJoiningNode(wish)?.hostId))
+  const requesting = new Set(ring.pendingRequests.map(({ change }) => getJoiningNode(change)?.hostId))
   const isJoiningNormally = (member: MemberView): boolean =>
     (requesting.has(member.hostId) || now - member.since < JOIN_REQUEST_GRACE_MS) &&
     adviseOn(member)[0] === JOINS_AUTOMATICALLY

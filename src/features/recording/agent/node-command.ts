@@ -64,6 +64,7 @@ const nodeCommandSchema = v.variant('kind', [
     hostId: v.string(),
     as: v.picklist(['removed', 'replaced', 'left']),
   }),
+  v.object({ kind: v.literal('intend'), change: ringChangeSchema }),
   v.object({ kind: v.literal('intend'), wish: ringChangeSchema }),
   v.object({
     kind: v.literal('recover'),

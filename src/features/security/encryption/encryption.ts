@@ -43,7 +43,7 @@ import {
 import type { Scope } from '../../../agent/system/scope.js'
 import type { Host, KeyProbeResult, TransportEncryption } from '../../../agent/feature.js'
 import type { Node } from '../../../cluster/node.js'
-import { findSoleFounder } from '../../../cluster/record/record.js'
+import { findSoleInitialMember } from '../../../cluster/record/record.js'
 
 type EncryptionSettings = Pick<Configuration, 'keyring' | 'encryption' | 'cluster'> & {
   /** Whether the agent manages the keyring itself, and so may rewrite it. */
@@ -339,6 +339,6 @@ function isPeer(node: Node, address: Address): boolean {
   const record = node.record?.record
   // For a node that bootstrapped alone, any sender may be from the ring that this host really
   // belongs to.
-  if (record !== undefined && findSoleFounder(record) !== undefined) return true
+  if (record !== undefined && findSoleInitialMember(record) !== undefined) return true
   return [...members, ...seeds, ...(record?.members ?? [])].some((peer) => peer.address === address)
 }
