@@ -4,7 +4,9 @@
  */
 import { toEventPayload } from '../../src/agent/events/events.js'
 import { formatEventSummary } from '../../src/cli/layout/event-text.js'
+import { decodeRingMessage } from '../../src/cluster/changes/message.js'
 import { isLockEvent } from '../../src/cluster/locks/lock-event.js'
+import { decodeLockMessage } from '../../src/cluster/locks/lock-message.js'
 import type { NodeEvent } from '../../src/cluster/node.js'
 import { decodeGossipMessage } from '../../src/gossip/wire/codec.js'
 import { MAX_RECEIVED_FRAME_BYTES } from '../../src/gossip/dissemination/message-sender.js'
@@ -17,13 +19,19 @@ import {
   formatMessageLine,
 } from '../../simulations/transcript.js'
 import { World } from '../../simulations/world.js'
+import {
+  describeConsensusEvent,
+  describeLockMessage,
+  describeRingMessage,
+  type DescribedMessage,
+} from './consensus-text.js'
 
 /** Shared by all scripts. Each node derives its own random sequence from this seed. */
 const SEED = 1
 
 /** Which messages and events are shown. */
 export interface OutputFilter {
-  /** Message or event kinds. `messages` selects all messages, and `events` all events. */
+  /** Message or event kinds. `messages` selects all gossip messages, and `events` all events. */
   readonly kinds: readonly string[]
   /** Labels of the nodes whose messages and events are shown. Empty means all nodes. */
   readonly nodes: readonly string[]
@@ -32,6 +40,8 @@ export interface OutputFilter {
 export class Scene {
   filter: OutputFilter = { kinds: ['events'], nodes: [] }
   settings: Partial<GossipSettings> = {}
+  /** How many nodes bootstrap a ring; 0 in a script without one. */
+  bootstrapExpect = 0
   /** Pending output, bounded by what one command prints. */
   private lines: string[] = []
   /** Bounded by the hosts of the script. */
@@ -80,23 +90,33 @@ export class Scene {
 
   private createWorld(): World {
     const link = { delay: { kind: 'constant', of: 1 } } as const
-    const world = new World({ seed: SEED, link, settings: this.settings })
+    const { settings, bootstrapExpect: expect } = this
+    const world = new World({ seed: SEED, link, settings, expect, keepsData: expect > 0 })
     world.network.onSent = (sent) => this.onSent(sent)
     world.onEvent = ({ by, event }) => this.onEvent(by, event)
     return world
   }
 
   private onSent(sent: SentMessage): void {
-    const message = decodeGossipMessage(sent.bytes, MAX_RECEIVED_FRAME_BYTES)
-    if ('kind' in message) return
     const from = this.findLabel(sent.from)
     const to = this.findLabel(this.world.network.at(sent.to))
+    const described = describeConsensusMessage(sent)
+    if (described !== undefined) {
+      if (!this.matchesFilter([described.kind], [from, to])) return
+      const arrow = sent.via === 'stream' ? '=>' : '->'
+      return this.print(`${from} ${arrow} ${to}  ${this.replaceHostIds(described.text)}`)
+    }
+    const message = decodeGossipMessage(sent.bytes, MAX_RECEIVED_FRAME_BYTES)
+    if ('kind' in message) return
     if (!this.matchesFilter(['messages', message.body.kind], [from, to])) return
     this.lines.push(formatMessageLine({ ...sent, from, to }, this.legend))
   }
 
   private onEvent(by: string, event: NodeEvent): void {
-    if (isLockEvent(event) || !this.matchesFilter(['events', event.kind], [by])) return
+    if (!this.matchesFilter(['events', event.kind], [by])) return
+    const described = describeConsensusEvent(event)
+    if (described !== undefined) return this.print(`${by} says ${this.replaceHostIds(described)}`)
+    if (isLockEvent(event)) return
     const { level, event: kind, about, details } = toEventPayload(event)
     if (level === 'debug') return
     const text = formatEventSummary({ time: '', event: kind, node: about?.name, ...details })
@@ -120,4 +140,11 @@ export class Scene {
   private print(text: string): void {
     this.lines.push(`${formatTranscriptTime(this.world.now)}  ${text}`)
   }
+}
+
+function describeConsensusMessage({ from, bytes }: SentMessage): DescribedMessage | undefined {
+  const lockMessage = decodeLockMessage(bytes)
+  if (lockMessage !== undefined) return describeLockMessage(lockMessage.body)
+  const ringMessage = decodeRingMessage(bytes)
+  return ringMessage && describeRingMessage(ringMessage, from.node?.records ?? [])
 }

@@ -6,8 +6,10 @@ import { count } from './commands/count.js'
 import { crash } from './commands/crash.js'
 import { cut } from './commands/cut.js'
 import { explain } from './commands/explain.js'
+import { lock, unlock } from './commands/lock.js'
 import { partition } from './commands/partition.js'
 import { publish } from './commands/publish.js'
+import { bootstrap, recover, request, ring, streamed } from './commands/ring.js'
 import { run } from './commands/run.js'
 import { set } from './commands/set.js'
 import { cluster } from './commands/cluster.js'
@@ -37,6 +39,13 @@ export const commands: readonly Command[] = [
   view,
   explain,
   count,
+  bootstrap,
+  request,
+  streamed,
+  recover,
+  ring,
+  lock,
+  unlock,
 ]
 
 const COMMAND_PREFIX = '> '
