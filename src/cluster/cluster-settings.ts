@@ -132,7 +132,8 @@ export function diffCustomSettings(
   before: readonly ConfigEntry[],
   after: readonly ConfigEntry[],
 ): readonly string[] {
-  const [old, next] = [getCustomSettings(before), getCustomSettings(after)]
+  const old = getCustomSettings(before)
+  const next = getCustomSettings(after)
   const names = new Set([...Object.keys(old), ...Object.keys(next)])
   return [...names].filter((name) => old[name] !== next[name]).sort()
 }

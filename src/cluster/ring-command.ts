@@ -6,7 +6,6 @@ import type { RingChange } from './change-request.js'
 import type { RingConsensus } from './changes/ring-consensus.js'
 
 export type RingCommand =
-  /** Submits a change request. Rejected immediately if the current record rules it out. */
   | ChangeCommand
   /**
    * Continues without the `lost` members, which include a majority of the ring voters, and then
@@ -38,6 +37,7 @@ export type RingCommand =
    */
   | { readonly kind: 'behind'; readonly epoch: number; readonly by: HostId }
 
+/** Submits a change request. Rejected immediately if the current record rules it out. */
 type ChangeCommand =
   | { readonly kind: 'intend'; readonly change: RingChange }
   | {

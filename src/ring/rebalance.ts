@@ -135,7 +135,8 @@ function findImprovedDatacenters(
   next: Placement,
   isOverallBetter: boolean,
 ): DatacenterImbalance[] {
-  const [racksBefore, racksAfter] = [getRackOwnership(old), getRackOwnership(next)]
+  const racksBefore = getRackOwnership(old)
+  const racksAfter = getRackOwnership(next)
   const maxRatio = (groups: readonly RackOwnership[], dc: string): number =>
     groups.reduce((ratio, group) => (group.dc === dc ? Math.max(ratio, group.ratio) : ratio), 1)
   const all = old.quotas.map(({ dc }) => ({

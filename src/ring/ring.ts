@@ -150,7 +150,8 @@ export class Ring {
     const lists = this.members.map((): Token[] => [])
     this.tokens.owners.forEach((owner, i) => at(lists, owner).push(this.tokenAt(i)))
     const assignments = this.members.map((member, i) => ({ ...member, tokens: at(lists, i) }))
-    for (const { token, loser } of this.collisions) at(lists, this.members.indexOf(loser)).push(token)
+    for (const { token, loser } of this.collisions)
+      at(lists, this.members.indexOf(loser)).push(token)
     return assignments
   }
 

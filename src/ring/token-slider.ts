@@ -159,7 +159,10 @@ export class TokenSlider {
     flowEdge.capacity = 0
     for (const boundary of flowEdge.boundaries) {
       const capacity = (widths[boundary.shrinking] ?? 0) - (this.minWidths[boundary.shrinking] ?? 0)
-      if (capacity > flowEdge.capacity) [flowEdge.widest, flowEdge.capacity] = [boundary, capacity]
+      if (capacity > flowEdge.capacity) {
+        flowEdge.widest = boundary
+        flowEdge.capacity = capacity
+      }
     }
   }
 
@@ -228,7 +231,8 @@ class FlowGraph {
     this.onlyAfter = onlyAfter
     this.boundaryTokens = zone.nodes.map(() => [])
     for (let i = 0, token = zone.first; i < zone.size; i++, token = at(zone.next, token)) {
-      const [before, after] = [at(onlyBefore, token), at(onlyAfter, token)]
+      const before = at(onlyBefore, token)
+      const after = at(onlyAfter, token)
       if (before < 0 || after < 0) continue
       at(this.boundaryTokens, before).push(token)
       at(this.boundaryTokens, after).push(token)

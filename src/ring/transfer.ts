@@ -49,13 +49,15 @@ export function diffPlacements(
   includeUnchanged = false,
 ): RangeDifference[] {
   const found: RangeDifference[] = []
-  const [a, b] = [before.ring, after.ring]
+  const a = before.ring
+  const b = after.ring
   if (b.size === 0) return found
   const changesByKey = new Map<string, ReplicaChange>()
   const isSame = includeUnchanged ? () => false : createReplicaComparator(before, after)
   for (let i = 0, j = 0; i < a.size || j < b.size;) {
     const order = compareNextTokens(a, i, b, j)
-    const [old, next] = [i < a.size ? i : 0, j < b.size ? j : 0]
+    const old = i < a.size ? i : 0
+    const next = j < b.size ? j : 0
     if (!isSame(old, next)) {
       const key = replicaSetKey(before, old) + replicaSetKey(after, next)
       const replicas = changesByKey.get(key) ?? {
@@ -101,7 +103,8 @@ function createReplicaComparator(
 ): (old: number, next: number) => boolean {
   const { width } = before
   if (width !== after.width) return () => false
-  const [oldTable, newTable] = [before.table(), after.table()]
+  const oldTable = before.table()
+  const newTable = after.table()
   const indices = new Map(after.ring.members.map(({ id }, i) => [id, i]))
   const inAfter = before.ring.members.map(({ id }) => indices.get(id) ?? -1)
   return (old, next) => {

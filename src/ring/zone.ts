@@ -193,7 +193,9 @@ export class Zone {
       this
     const walk = ++this.walkCounter
     const repeats = Math.max(this.rackRepeats, 0)
-    let [nodes, racks, span] = [0, 0, 0]
+    let nodes = 0
+    let racks = 0
+    let span = 0
     for (let back = 1, range = previous[gap] ?? 0; back < size; back++) {
       const owner = owners[range] ?? 0
       const rack = rackByNode[owner] ?? 0
@@ -261,10 +263,8 @@ export class Zone {
   findBoundaryNodes(): { readonly onlyBefore: Int32Array; readonly onlyAfter: Int32Array } {
     const onlyBefore = new Int32Array(this.next.length).fill(NO_NODE)
     const onlyAfter = onlyBefore.slice()
-    let [currentReplicas, nextReplicas] = [
-      new Uint16Array(this.replicas),
-      new Uint16Array(this.replicas),
-    ]
+    let currentReplicas = new Uint16Array(this.replicas)
+    let nextReplicas = new Uint16Array(this.replicas)
     let count = this.replicasInto(currentReplicas, this.first)
     for (let i = 0, token = this.first; i < this.size; i++) {
       const next = at(this.next, token)
@@ -389,7 +389,8 @@ function findFirstNotIn(
 }
 
 export function createGapEffect(): GapEffect {
-  const [loser, loss] = [new Uint16Array(MAX_LOSERS), new Float64Array(MAX_LOSERS)]
+  const loser = new Uint16Array(MAX_LOSERS)
+  const loss = new Float64Array(MAX_LOSERS)
   return { gain: 0, loserCount: 0, loserNodes: loser, losses: loss, displacedNode: VACANT_REPLICA }
 }
 

@@ -239,9 +239,7 @@ describe('a decommission that was rolled back for a removal is resubmitted', () 
     const back = decide(moving, createVoterRollback(leave.id))
     const { chain } = restartConsensus(back, [leave])
     chain.tick(0)
-    expect(chain.requests.local.undecided.map(({ change }) => change)).toContainEqual(
-      leave.change,
-    )
+    expect(chain.requests.local.undecided.map(({ change }) => change)).toContainEqual(leave.change)
   })
 
   test('and stays persisted if the agent receives another change right after startup', () => {

@@ -314,7 +314,9 @@ test('an agent with a full request list accepts a new value for a pending settin
     createSettingRequest('7', i, `app.n${i}`),
   )
   const { requests } = createRequests(all)
-  expect(requests.local.hasCapacityFor(createSettingRequest('8', 99, 'app.other').change)).toBe(false)
+  expect(requests.local.hasCapacityFor(createSettingRequest('8', 99, 'app.other').change)).toBe(
+    false,
+  )
   expect(requests.local.hasCapacityFor(createSettingRequest('8', 99, 'app.n3').change)).toBe(true)
   requests.local.add(createSettingRequest('8', 99, 'app.n3'), 0)
   expect(requests.local.undecided).toHaveLength(MAX_REQUESTS_PER_NODE)

@@ -1,7 +1,7 @@
 /**
- * Bootstraps a new cluster. The first ring record lists exactly the expected nodes (the initial members),
- * and is chosen once every initial member has persisted a vote for it. A node
- * votes for one record at a time, and withdraws its vote only if another initial member has permanently
+ * Bootstraps a new cluster. The first ring record lists exactly the expected nodes (the initial
+ * members), and is chosen once every initial member has persisted a vote for it. A node votes for
+ * one record at a time, and withdraws its vote only if another initial member has permanently
  * rejected that record. Two partitions therefore cannot bootstrap two clusters that share a node.
  */
 import { NEVER, type Millis, type Ticket } from '../../base/machine.js'
@@ -27,8 +27,8 @@ interface BootstrapTimings {
   /** How long all expected nodes must have been up before one of them requests votes. */
   readonly debounce: Millis
   /**
-   * Additional delay per rank in the order of initial members, so that usually only one node requests
-   * votes.
+   * Additional delay per rank in the order of initial members, so that usually only one node
+   * requests votes.
    */
   readonly rankDelay: Millis
   readonly timeout: Millis
@@ -63,7 +63,9 @@ export class RingBootstrap {
   private readonly pendingReplies = new Map<Ticket, PendingReply>()
   /** Fingerprint of the initial members at the last tick; see `fingerprintMembers`. */
   private membersFingerprint = ''
-  /** Set if the initial members cannot bootstrap because their tokens do not fit into one record. */
+  /**
+   * Set if the initial members cannot bootstrap because their tokens do not fit into one record.
+   */
   obstacle: OperationRejection | undefined
   private requestVotesAt: Millis = NEVER
 
@@ -93,8 +95,8 @@ export class RingBootstrap {
   }
 
   /**
-   * Whether this node is ephemeral and has voted for a record that lists a lost ephemeral initial member.
-   * That record can never be chosen.
+   * Whether this node is ephemeral and has voted for a record that lists a lost ephemeral initial
+   * member. That record can never be chosen.
    */
   canNeverComplete(now: Millis): boolean {
     const { peers, self } = this
@@ -111,7 +113,9 @@ export class RingBootstrap {
   force(): OperationRejection | undefined {
     if (this.peers.identity(this.self)?.tokenCount === 0)
       return rejectOperation('a tie-breaker cannot bootstrap a ring', 'Use a node with tokens.')
-    const initialMembers = this.listPresentNodes().filter((id) => this.peers.get(id)?.ring === undefined)
+    const initialMembers = this.listPresentNodes().filter(
+      (id) => this.peers.get(id)?.ring === undefined,
+    )
     const sizeRejection = checkFirstRecordSize(this.toJoiningNodes(initialMembers))
     if (sizeRejection !== undefined) return sizeRejection
     this.isForced = true
@@ -119,7 +123,10 @@ export class RingBootstrap {
     return undefined
   }
 
-  /** Checks whether all initial members are up, and requests their votes when it is this node's turn. */
+  /**
+   * Checks whether all initial members are up, and requests their votes when it is this node's
+   * turn.
+   */
   tick(now: Millis): void {
     if (this.expectedNodes === 1) this.evidence.update()
     const initialMembers = this.selectInitialMembers()
@@ -225,9 +232,9 @@ export class RingBootstrap {
   }
 
   /**
-   * Whether a first record lists this node. The member count is not checked: initial members normally list
-   * only nodes that expect the same count, so a different count means that an operator forced the
-   * bootstrap.
+   * Whether a first record lists this node. The member count is not checked: initial members
+   * normally list only nodes that expect the same count, so a different count means that an
+   * operator forced the bootstrap.
    */
   private isListedIn({ record }: EncodedRecord): boolean {
     return record.members.some(({ hostId }) => hostId === this.self)
@@ -274,8 +281,8 @@ export class RingBootstrap {
    * and grant locks there.
    */
   private knowsExistingRing(): boolean {
-    // With several initial members, a remembered ring is ignored: they must be able to bootstrap again
-    // after the members with disks were reset.
+    // With several initial members, a remembered ring is ignored: they must be able to bootstrap
+    // again after the members with disks were reset.
     return (
       (this.evidence.isRingDurable && this.expectedNodes === 1) ||
       this.listPresentRecordHolders().length > 0
@@ -316,8 +323,8 @@ export class RingBootstrap {
   }
 
   /**
-   * Returns a string that changes if the initial members change, or if one restarts with another token
-   * count.
+   * Returns a string that changes if the initial members change, or if one restarts with another
+   * token count.
    */
   private fingerprintMembers(initialMembers: readonly HostId[]): string {
     const tokens = initialMembers.reduce(
@@ -328,8 +335,8 @@ export class RingBootstrap {
   }
 
   /**
-   * Returns and emits a rejection if the initial members' tokens do not fit into one record. Called once
-   * per set of initial members.
+   * Returns and emits a rejection if the initial members' tokens do not fit into one record. Called
+   * once per set of initial members.
    */
   private checkRecordSize(initialMembers: readonly HostId[]): OperationRejection | undefined {
     if (this.vote.value !== null) return undefined

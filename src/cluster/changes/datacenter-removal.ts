@@ -210,7 +210,8 @@ function checkRecovery(
   context: DatacenterRemovalContext,
 ): DatacenterRemovalRejection | undefined {
   const { record, fenced } = context
-  // A fence cannot be undone, so a recovery starts only if it can finish. Repeating one is harmless.
+  // A fence cannot be undone, so a recovery starts only if it can finish. Repeating one is
+  // harmless.
   const unavailable = listSurvivors(record, lost).filter((each) => !isAvailable(each, context))
   if (unavailable.length === 0 || lost.length === fenced.length) return undefined
   return rejectForUnavailable(unavailable, 'a recovery needs every survivor', request, record)
@@ -241,7 +242,9 @@ function rejectForUnavailable(
   )
 }
 
-/** Returns the step that removes the datacenters in which all members are down, if there are any. */
+/**
+ * Returns the step that removes the datacenters in which all members are down, if there are any.
+ */
 export function adviseDatacenterRemoval(
   { members }: RingRecord,
   down: ReadonlySet<HostId>,

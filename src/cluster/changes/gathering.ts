@@ -71,10 +71,14 @@ function findGathering(
     requests.length > MAX_UNGATHERED_REQUESTS ? MIN_GATHERING_WINDOW_MS : 0,
   )
   let group: ChangeRequest[] = []
-  let [endsAt, deadline] = [-Infinity, -Infinity]
+  let endsAt = -Infinity
+  let deadline = -Infinity
   for (const request of requests) {
     const seenAt = getFirstSeenAt(request.id)
-    if (seenAt >= endsAt) [group, deadline] = [[], seenAt + MAX_GATHERING_WINDOWS * window]
+    if (seenAt >= endsAt) {
+      group = []
+      deadline = seenAt + MAX_GATHERING_WINDOWS * window
+    }
     group.push(request)
     endsAt = Math.min(seenAt + window, deadline)
   }

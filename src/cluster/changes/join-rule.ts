@@ -104,9 +104,7 @@ export class JoinRule {
   /** Whether this node, which is not a member, intends to replace a member. */
   isSeekingReplacement(record: RingRecord): boolean {
     const hasPredecessor = findRingMember(record, this.predecessor ?? '') !== undefined
-    return (
-      hasPredecessor || this.desiredRequests.some(({ change }) => change.kind === 'replace')
-    )
+    return hasPredecessor || this.desiredRequests.some(({ change }) => change.kind === 'replace')
   }
 
   /** Builds the requests by which this node enters the ring, according to its startup settings. */

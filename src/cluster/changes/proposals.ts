@@ -246,9 +246,7 @@ export class Proposals {
    */
   private findOwnEphemeralLeave(proposable: readonly ChangeRequest[]): readonly ChangeRequest[] {
     if (!this.deps.peers.isEphemeral(this.self)) return []
-    return proposable.filter(
-      ({ change }) => change.kind === 'leave' && change.hostId === this.self,
-    )
+    return proposable.filter(({ change }) => change.kind === 'leave' && change.hostId === this.self)
   }
 
   private isLeavingEphemeral(record: RingRecord): boolean {

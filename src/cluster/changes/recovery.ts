@@ -152,7 +152,8 @@ export function computeKeyspaceLosses(record: RingRecord, lost: readonly HostId[
     replicas.filter(({ id }) => !lost.includes(id)).length
   return record.keyspaces.map(({ name, replication }) => {
     const placement = getPlacement(ring, replication)
-    let [withoutReplica, withoutQuorum] = [0, 0]
+    let withoutReplica = 0
+    let withoutQuorum = 0
     for (let i = 0; i < ring.size; i++) {
       const replicas = placement.replicasAt(i)
       const datacenters = [

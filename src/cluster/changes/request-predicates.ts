@@ -76,12 +76,7 @@ export function isOverwrittenBy(change: RingChange, later: RingChange): boolean 
  * Whether a request was created by an automatic rule (`rules.ts`), which repeats it if it is still
  * needed.
  */
-export function isAutomatic({
-  id,
-  author,
-  stamp: timestamp,
-  change,
-}: ChangeRequest): boolean {
+export function isAutomatic({ id, author, stamp: timestamp, change }: ChangeRequest): boolean {
   switch (change.kind) {
     case 'join':
       return change.who.hostId === author

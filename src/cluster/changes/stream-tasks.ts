@@ -140,10 +140,8 @@ export class RangeStreaming {
     this.outbox = outbox
     this.peers = peers
     const { streamedMoves, storeEpoch } = restored
-    const [streamedKeys, storeEpochKeys] = [
-      { disk: ringKeys.streamedMoves, gossip: STREAMED_METADATA_KEY },
-      { disk: ringKeys.storeEpoch, gossip: STORE_EPOCH_METADATA_KEY },
-    ]
+    const streamedKeys = { disk: ringKeys.streamedMoves, gossip: STREAMED_METADATA_KEY }
+    const storeEpochKeys = { disk: ringKeys.storeEpoch, gossip: STORE_EPOCH_METADATA_KEY }
     this.streamedMoves = new DurableMetadata(
       outbox,
       streamedKeys,

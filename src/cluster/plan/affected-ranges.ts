@@ -118,7 +118,8 @@ export function losesLastReplica(
 function computeAffectedReplicas(record: RingRecord, move: Move): AffectedReplicas {
   const targets = new Set<HostId>()
   /** Replica sets before and after, keyed by host IDs. At most one per range and datacenter. */
-  const [oldGroups, newGroups] = [new Map<string, ReplicaGroup>(), new Map<string, ReplicaGroup>()]
+  const oldGroups = new Map<string, ReplicaGroup>()
+  const newGroups = new Map<string, ReplicaGroup>()
   /** Keyspaces with the same replication share their placements, so each pair is processed once. */
   const seen = new Map<Placement, Placement>()
   for (const keyspace of record.keyspaces) {
@@ -233,10 +234,8 @@ export function findConflictingMoves(
   const joins = moves.flat().flatMap((change) => (change.kind === 'join' ? [change.claim] : []))
   const dense = joins.reduce((accumulated, claim) => accumulated.with(claim), ring)
   for (const replication of replications) {
-    const [sparsePlacement, densePlacement] = [
-      getPlacement(sparse, replication),
-      getPlacement(dense, replication),
-    ]
+    const sparsePlacement = getPlacement(sparse, replication)
+    const densePlacement = getPlacement(dense, replication)
     // The number of nodes or racks determines the length of a walk, so if it changes, any range may
     // depend on any movement.
     if (JSON.stringify(sparsePlacement.quotas) !== JSON.stringify(densePlacement.quotas))

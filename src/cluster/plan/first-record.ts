@@ -24,7 +24,10 @@ export function checkFirstRecordSize(
   initialMembers: readonly JoiningNode[],
 ): OperationRejection | undefined {
   const tokens = initialMembers.reduce((sum, node) => sum + node.tokens, 0)
-  const features = initialMembers.reduce((min, node) => Math.min(min, node.features), MAX_FEATURE_LEVEL)
+  const features = initialMembers.reduce(
+    (min, node) => Math.min(min, node.features),
+    MAX_FEATURE_LEVEL,
+  )
   return checkTokensFit(
     { ...createEmptyRecord(0), features, members: initialMembers.map(createJoiningMember) },
     tokens,

@@ -14,8 +14,9 @@ import { addBans, getJoiningHosts } from './stages.js'
 import { wasCancelledSince } from './supersession.js'
 
 /**
- * Creates the request by which the voters roll back a join that is in the way of a removal. Only its
- * timestamp distinguishes it from their rollback of the join of a dead node, which bans that node.
+ * Creates the request by which the voters roll back a join that is in the way of a removal. Only
+ * its timestamp distinguishes it from their rollback of the join of a dead node, which bans that
+ * node.
  */
 export function createVoterPostponement(move: string): ChangeRequest {
   return createChangeRequest(NO_AUTHOR, ANY_EPOCH, 1, { kind: 'cancel', move })

@@ -129,10 +129,9 @@ export function checkDecommission(
   const move = createMove(record, id, 'leave', [hostId])
   const shortage = force ? undefined : findShortage(record, hostId)
   if (shortage !== undefined) {
-    const [remedy, cost] =
-      shortage.code === 'leave.too-few-racks'
-        ? [`Add another node to rack ${member.rack} first`, 'several replicas in one rack']
-        : ['Add a node first', 'fewer replicas']
+    const lacksRacks = shortage.code === 'leave.too-few-racks'
+    const remedy = lacksRacks ? `Add another node to rack ${member.rack} first` : 'Add a node first'
+    const cost = lacksRacks ? 'several replicas in one rack' : 'fewer replicas'
     const forceStep = createCommandStep(
       `or, to accept ${cost}`,
       'decommission',

@@ -23,7 +23,8 @@ export function planRebalanceMove(
   const pass = computeRebalancePass(record, maxImbalance)
   const target = toImbalanceRatio(maxImbalance)
   if (isRebalanceIneffective(pass, target)) return noEffect({ code: 'rebalance.no-improvement' })
-  const [from, to] = [roundRatio(pass.before), roundRatio(pass.after)]
+  const from = roundRatio(pass.before)
+  const to = roundRatio(pass.after)
   if (pass.before <= target)
     return noEffect({ code: 'rebalance.within-target', imbalance: from, target })
   const values = { moves: pass.moves.length, from, to, isTargetMet: pass.after <= target + 1e-6 }

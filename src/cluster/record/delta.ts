@@ -35,8 +35,11 @@ export function computeDelta(base: Uint8Array, target: Uint8Array): RecordDelta 
     let length = measureCommonRange(base, offset, target, position)
     if (length < BLOCK_BYTES) continue
     // The common range may begin before the block boundary.
-    while (position > covered && offset > 0 && base[offset - 1] === target[position - 1])
-      [position, offset, length] = [position - 1, offset - 1, length + 1]
+    while (position > covered && offset > 0 && base[offset - 1] === target[position - 1]) {
+      position--
+      offset--
+      length++
+    }
     instructions.push({ literal: target.slice(covered, position), offset, length })
     covered = position + length
     position = covered - 1

@@ -197,7 +197,8 @@ function adviseOnKeyMismatch(
     return reported.includes(address)
   })
   const live = record.members.filter(({ hostId }) => !down.has(hostId))
-  const [theirs, ours] = [mismatched[0], live[0]]
+  const theirs = mismatched[0]
+  const ours = live[0]
   if (theirs === undefined || ours === undefined) return undefined
   const hasMajorityHere = availableVoters >= majority(getRingVoters(record).length)
   const [from, to] = hasMajorityHere ? [ours, mismatched] : [theirs, live]
@@ -318,7 +319,9 @@ function adviseRestartOrReplace(
       if (other === undefined) return []
       const isRequested = ring.pendingRequests.some(({ change }) => {
         return (
-          change.kind === 'replace' && change.hostId === each.hostId && change.by.hostId === other.hostId
+          change.kind === 'replace' &&
+          change.hostId === each.hostId &&
+          change.by.hostId === other.hostId
         )
       })
       const outside = decodeMemberFindings(other).find(({ code }) => code === 'node.outside')

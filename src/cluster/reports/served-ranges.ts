@@ -94,7 +94,8 @@ function collectBoundaries(rings: readonly Ring[]): readonly Token[] {
 function haveSameTokens(a: Ring, b: Ring | undefined): boolean {
   if (a === b) return true
   if (b?.size !== a.size) return false
-  const [left, right] = [a.tokens, b.tokens]
+  const left = a.tokens
+  const right = b.tokens
   return left.hi.every((hi, i) => hi === right.hi[i] && left.lo[i] === right.lo[i])
 }
 

@@ -54,7 +54,8 @@ const MAX_BASE_ITEMS = 32
 /** Maximum length of a name in the base part, which is that of a DNS label. */
 const MAX_BASE_NAME_BYTES = 63
 /** For how many services the check output is published, and how many bytes of each. */
-const [MAX_CHECK_OUTPUTS, MAX_CHECK_OUTPUT_BYTES] = [28, 200]
+const MAX_CHECK_OUTPUTS = 28
+const MAX_CHECK_OUTPUT_BYTES = 200
 /** Space for the list lengths and flags that the health entry has beyond the definitions. */
 const HEALTH_OVERHEAD_BYTES = 16
 

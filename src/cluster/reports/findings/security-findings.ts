@@ -46,12 +46,7 @@ export interface KeyMismatch {
   readonly address: Address
   /** 'unspecified' if the agent that reported it sent only text. */
   readonly problem:
-    | 'unknown-key'
-    | 'different-key'
-    | 'lacks-key'
-    | 'unencrypted'
-    | 'only-encrypted'
-    | 'unspecified'
+    'unknown-key' | 'different-key' | 'lacks-key' | 'unencrypted' | 'only-encrypted' | 'unspecified'
   readonly keyId?: number
 }
 

@@ -143,7 +143,8 @@ function adviseOnForeignRing(
     msg`To keep both rings, give one of them a different ${setting('cluster')} name`,
   )
   const soleInitialMember = findSoleInitialMember(record)
-  if (soleInitialMember !== undefined) return [...adviseRejoinFormerRing(soleInitialMember, from), keepBothStep]
+  if (soleInitialMember !== undefined)
+    return [...adviseRejoinFormerRing(soleInitialMember, from), keepBothStep]
   // The old ring lists this host too, so that would not show a wrong data directory.
   if (record.generation > 0)
     return [
@@ -207,7 +208,9 @@ export function checkNonMembers(
     return adviseOnBlockedLink(view, [hostId]) ?? [JOINS_AUTOMATICALLY]
   }
   // A request that is stuck has its own finding.
-  const requesting = new Set(ring.pendingRequests.map(({ change }) => getJoiningNode(change)?.hostId))
+  const requesting = new Set(
+    ring.pendingRequests.map(({ change }) => getJoiningNode(change)?.hostId),
+  )
   const isJoiningNormally = (member: MemberView): boolean =>
     (requesting.has(member.hostId) || now - member.since < JOIN_REQUEST_GRACE_MS) &&
     adviseOn(member)[0] === JOINS_AUTOMATICALLY
