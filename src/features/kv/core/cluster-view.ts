@@ -196,6 +196,7 @@ export class ClusterView implements RingAccess, RingReader {
    * node.
    */
   getMetadata(key: string): ReadonlyMap<HostId, Uint8Array> {
+    // oxlint-disable-next-line typescript/no-deprecated -- views that users supply have this name
     return this.node.said?.(key) ?? new Map<HostId, Uint8Array>()
   }
 
