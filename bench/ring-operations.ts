@@ -20,8 +20,10 @@ import {
 import { createChangePreview } from '../src/cluster/changes/preview.js'
 import { createFirstRecord } from '../src/cluster/plan/first-record.js'
 import { EMPTY_PLANNER_INPUTS, getPlan, type PlannerResult } from '../src/cluster/plan/plan.js'
-import { findObsoleteRanges, planStreamTasks } from '../src/cluster/changes/stream-tasks.js'
-import { findSafelyRemovable, isWorthRebalancing } from '../src/cluster/changes/rules.js'
+import { findObsoleteRanges } from '../src/cluster/changes/range-cleanup.js'
+import { planStreamTasks } from '../src/cluster/changes/stream-tasks.js'
+import { findSafelyRemovable } from '../src/cluster/changes/safe-removal.js'
+import { isWorthRebalancing } from '../src/cluster/changes/auto-rebalance.js'
 import { setSha256Implementation } from '../src/cluster/record/digest.js'
 import { MAX_FEATURE_LEVEL } from '../src/cluster/record/features.js'
 import {

@@ -4,7 +4,9 @@
  */
 import { expect, jest, test } from '@jest/globals'
 import { at } from '../../src/base/assert.js'
-import { RangeStreaming, MoveNotifier } from '../../src/cluster/changes/stream-tasks.js'
+import { RangeCleanup } from '../../src/cluster/changes/range-cleanup.js'
+import { RangeStreaming } from '../../src/cluster/changes/range-streaming.js'
+import { MoveNotifier } from '../../src/cluster/changes/move-notifier.js'
 import { ringKeys } from '../../src/cluster/durable-ring.js'
 import type { RingChange } from '../../src/cluster/change-request.js'
 import type { RingPeer } from '../../src/cluster/peers.js'
@@ -62,7 +64,7 @@ test('completed streaming is gossiped only after its acknowledgement is persiste
   const countPublished = () => outbox.drain().filter(({ kind }) => kind === 'publish').length
   const restored = { streamedMoves: ['a'], storeEpoch: null }
   const streaming = new RangeStreaming(
-    { self: hostIdFor('n1'), hasNoStore: false, grace: 0, restored },
+    { self: hostIdFor('n1'), hasNoStore: false, restored },
     outbox,
     createPeers(),
   )
@@ -78,19 +80,18 @@ test('completed streaming is gossiped only after its acknowledgement is persiste
 })
 
 test('the deletion grace period continues across records that change no range, and restarts with one that does', () => {
-  const restored = { streamedMoves: [], storeEpoch: null }
-  const options = { self: hostIdFor('n1'), hasNoStore: false, grace: MINUTE, restored }
+  const options = { self: hostIdFor('n1'), hasNoStore: false, grace: MINUTE }
   const first = withKeyspace(bootstrapRing('n1'), 1)
   const dropsAfter = (change: RingChange): boolean => {
-    const streaming = new RangeStreaming(options, new RingOutbox(), createPeers())
+    const cleanup = new RangeCleanup(options, { outbox: new RingOutbox(), peers: createPeers() })
     const { record } = applyChanges(first, [change])
-    const localAcks = streaming.getLocalAcks({ clusterId: '', epoch: record.epoch })
-    streaming.advanceCleanup(first.record, localAcks, true, 0)
+    const localAcks = { hostId: options.self, clusterId: '', epoch: record.epoch, streamedMoves: [] }
+    cleanup.advance(first.record, localAcks, true, 0)
     // Peers report the next record before the local node has persisted it.
-    streaming.advanceCleanup(first.record, localAcks, false, 1)
-    expect(streaming.wakeAt).toBe(Infinity)
-    streaming.advanceCleanup(record, localAcks, true, MINUTE)
-    return streaming.getDroppable(record) !== undefined
+    cleanup.advance(first.record, localAcks, false, 1)
+    expect(cleanup.wakeAt).toBe(Infinity)
+    cleanup.advance(record, localAcks, true, MINUTE)
+    return cleanup.getDroppable(record) !== undefined
   }
   expect(dropsAfter({ kind: 'configure', name: 'autoReplace', value: 'true' })).toBe(true)
   expect(dropsAfter({ kind: 'drop', name: 'shop' })).toBe(false)
@@ -106,7 +107,7 @@ test('acknowledgements do not accumulate while nodes are withdrawn from a batch'
   jest.spyOn(peers, 'get').mockReturnValue(upToDate)
   jest.spyOn(peers, 'getStoreKind').mockReturnValue('')
   const restored = { streamedMoves: [], storeEpoch: null }
-  const options = { self: hostIdFor('n7'), hasNoStore: true, grace: 0, restored }
+  const options = { self: hostIdFor('n7'), hasNoStore: true, restored }
   const streaming = new RangeStreaming(options, new RingOutbox(), peers)
   const getAcks = () => streaming.getLocalAcks({ clusterId: '', epoch: current.record.epoch })
   const lastIds = Array.from({ length: 4 }, () => {

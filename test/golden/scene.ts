@@ -115,7 +115,7 @@ export class Scene {
   private onEvent(by: string, event: NodeEvent): void {
     if (!this.matchesFilter(['events', event.kind], [by])) return
     const described = describeConsensusEvent(event)
-    if (described !== undefined) return this.print(`${by} says ${this.replaceHostIds(described)}`)
+    if (described !== undefined) return this.print(`${by} emits ${this.replaceHostIds(described)}`)
     if (isLockEvent(event)) return
     const { level, event: kind, about, details } = toEventPayload(event)
     if (level === 'debug') return

@@ -39,6 +39,8 @@ const DECIDING_FILES: readonly string[] = [
   ...inFolder('cluster/changes', 'bootstrap learner online-recovery proposals recovery'),
   ...inFolder('cluster/changes', 'datacenter-check ring-acceptor ring-proposer'),
   ...inFolder('cluster/changes', 'proposal-validator request-selector voter-agreement'),
+  'cluster/changes/candidate-records.ts',
+  'cluster/locks/value-operations.ts',
   ...inFolder(
     'cluster/locks',
     'acceptor configuration-probe lock-subsystem proposer value-registers',

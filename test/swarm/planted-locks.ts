@@ -244,11 +244,9 @@ export const lockBugs: readonly PlantedBug[] = [
   {
     bug: 'a register read returns a value that only one voter has',
     seed: 12,
-    file: 'cluster/locks/value-registers.ts',
-    right: `each.acceptedBallot === acceptedBallot).length >=
-        this.quorumSize,
-    )`,
-    wrong: `each.acceptedBallot >= acceptedBallot).length > 0)`,
+    file: 'cluster/locks/value-operations.ts',
+    right: `each.acceptedBallot === acceptedBallot).length >= quorumSize`,
+    wrong: `each.acceptedBallot >= acceptedBallot).length > 0`,
   },
   {
     bug: 'a retried register write does not recognize that it was applied',

@@ -263,8 +263,8 @@ test('a silent foreign ring is forgotten exactly at its deadline despite floatin
     'consensus',
   ) as RingConsensus
   for (const observedAt of [35_254.485, 40_000.1, 50_000.3]) {
-    learner.observeForeignRing('f00', '10.50.0.1:7946', observedAt)
-    learner.expireForeignRings(observedAt + 100_000)
-    expect(learner.foreignRings).toEqual([])
+    learner.foreignRings.observe('f00', '10.50.0.1:7946', observedAt)
+    learner.foreignRings.expire(observedAt + 100_000)
+    expect(learner.foreignRings.all).toEqual([])
   }
 })

@@ -26,7 +26,7 @@ import type { RingSettings } from '../ring-settings.js'
 import { findObjectionToCancel } from './join-cancellation.js'
 import { findChangesBlockedByAbsence } from './preview.js'
 import type { ChangeRequests } from './requests.js'
-import { findPolicyObjection } from './rules.js'
+import { findPolicyObjection } from './policy-objections.js'
 
 interface ValidatorDeps {
   readonly peers: Peers

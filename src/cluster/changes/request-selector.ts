@@ -23,7 +23,7 @@ import { addRecoveryAdvice } from './preview.js'
 import type { ProposalValidator } from './proposal-validator.js'
 import { listObjectableRequests } from './proposal-validator.js'
 import type { ChangeRequests } from './requests.js'
-import { findPolicyObjection } from './rules.js'
+import { findPolicyObjection } from './policy-objections.js'
 
 /** If more changes than this are infeasible together, all wait, to save a plan for each. */
 const MAX_CHANGES_PLANNED_ALONE = 8

@@ -28,11 +28,9 @@ import { isQuorum, majority, type LockVoters } from '../record/record.js'
 import type { ValueCommand } from './lock-event.js'
 import type { LockReply, LockRequest, LockBodyByKind, LockBody } from './lock-message.js'
 import type { LockOutbox } from './lock-outbox.js'
+import { MAX_TRACKED_WRITERS, LockValue, isValueRegisterName } from './lock.js'
 import { computeBallotBackoff } from './timing.js'
-import { FIRST_LOCK_NAME, MAX_TRACKED_WRITERS, FREE_LOCK, isSameId } from './lock.js'
-import type { RegisterChange, LockValue } from './lock.js'
-
-type ReplyByKind<Kind extends LockReply['kind']> = Extract<LockReply, { readonly kind: Kind }>
+import { createRead, createWrite, findChosenReply, determineWriteOutcome, type PendingRead, type PendingWrite, type ReadOptions, type WriteOptions } from './value-operations.js'
 
 /** Maximum number of reads and writes in flight on one agent. */
 const MAX_PENDING_OPERATIONS = 256
@@ -46,73 +44,6 @@ const RETRANSMIT_TIMEOUT_MS: Millis = 300
 const REREAD_DELAY_MS: Millis = 10
 /** Number of rereads of disagreeing voters before a ballot is used to make them agree. */
 const MAX_REREADS = 3
-
-interface PendingRead {
-  readonly query: number
-  /**
-   * The ID sent to the voters. It differs from `query` because one query may cause two reads with
-   * different known tokens, and a reply to the first would be wrong for the second.
-   */
-  readonly requestId: number
-  readonly name: string
-  /** The token of the version that the caller already has. */
-  readonly knownToken: number
-  readonly beganAt: Millis
-  /** Until this time, voters reply only if they have a newer version. */
-  longPollEnd: Millis
-  /**
-   * The ballot of the reply that ended the long poll. A result from an earlier ballot is outdated.
-   */
-  minBallot: number
-  /** Whether a voter has ended the long poll by reporting a newer version. */
-  wasWoken: boolean
-  /** At most one per voter. */
-  readonly replies: Map<HostId, LockBodyByKind<'readResult'>>
-  rereads: number
-  /** Number of times that too few voters replied in time. */
-  timeouts: number
-  /** When the read fails for lack of replies. */
-  deadline: Millis
-  retryAt: Millis
-}
-
-interface PendingWrite {
-  readonly query: number
-  readonly name: string
-  /**
-   * The token of the version to replace. Null if the ballot only makes the voters agree on the
-   * current value.
-   */
-  readonly after: number | null
-  readonly text: string
-  readonly change: RegisterChange
-  phase: 'queued' | 'prepare' | 'accept'
-  ballot: number
-  /**
-   * Whether it is this agent's turn, so that voters must promise even if another writer is ahead in
-   * their queue.
-   */
-  force: boolean
-  /** Whether the proposed value includes this write. */
-  isApplied: boolean
-  proposed: LockValue
-  proposedAt: Millis
-  /**
-   * Set once the write has been proposed and so may have succeeded unnoticed: the write IDs listed
-   * by the version that it replaces, newest first.
-   */
-  priorChanges: readonly RegisterChange[] | undefined
-  /** The last ballot that proposed this write, or 0 if none has. */
-  lastProposedBallot: number
-  /** At most one reply per voter, as in the next two collections. */
-  readonly prepareReplies: Map<HostId, ReplyByKind<'promise'>>
-  readonly accepted: Map<HostId, ReplyByKind<'accepted'>>
-  /** Voters that sent a nack, because another agent has the turn or a higher ballot. */
-  readonly nacked: Set<HostId>
-  failures: number
-  readonly deadline: Millis
-  retryAt: Millis
-}
 
 /**
  * A promise for a register's next ballot, received with the last acceptance. It allows skipping
@@ -190,19 +121,11 @@ export class ValueRegisters {
     const writes = [...this.writeQueues.values()].reduce((sum, { length }) => sum + length, 0)
     if (this.reads.size + writes >= MAX_PENDING_OPERATIONS)
       return `this agent has reached its limit of ${MAX_PENDING_OPERATIONS} concurrent register requests`
-    if (command.kind === 'lock.write') this.enqueueWrite({ ...command }, now)
-    else {
-      const { seen, waits } = command
-      this.startRead(
-        {
-          query,
-          name,
-          knownToken: seen,
-          minBallot: 0,
-          longPollEnd: waits ? now + LONG_POLL_MS : 0,
-        },
-        now,
-      )
+    if (command.kind === 'lock.write') {
+      this.enqueueWrite(command, now)
+    } else {
+      const longPollEnd = command.waits ? now + LONG_POLL_MS : 0
+      this.startRead({ query, name, knownToken: command.seen, minBallot: 0, longPollEnd }, now)
     }
     return undefined
   }
@@ -210,10 +133,7 @@ export class ValueRegisters {
   tick(now: Millis): void {
     for (const read of this.reads.values()) {
       if (now >= read.deadline) this.failOperation(read)
-      else if (now < read.retryAt) continue
-      else if (read.replies.size >= this.quorumSize || read.timeouts++ < MAX_REREADS)
-        this.sendReadRequests(read, now)
-      else this.resolveByBallot(read, now)
+      else if (now >= read.retryAt) this.retryRead(read, now)
     }
     for (const writes of this.writeQueues.values())
       for (const write of [...writes]) {
@@ -255,24 +175,19 @@ export class ValueRegisters {
 
   // ---- Reads ----
 
-  private startRead(
-    options: Pick<PendingRead, 'query' | 'name' | 'knownToken' | 'minBallot' | 'longPollEnd'>,
-    now: Millis,
-  ): void {
+  private startRead(options: ReadOptions, now: Millis): void {
     const deadline = Math.max(now, options.longPollEnd) + OPERATION_TIMEOUT_MS
-    const read: PendingRead = {
-      ...options,
-      requestId: ++this.lastRequestId,
-      beganAt: now,
-      wasWoken: false,
-      replies: new Map(),
-      rereads: 0,
-      timeouts: 0,
-      deadline,
-      retryAt: now,
-    }
+    const read = createRead(options, ++this.lastRequestId, deadline, now)
     this.reads.set(options.query, read)
     this.sendReadRequests(read, now)
+  }
+
+  /** Queries the voters again. If too few have replied too often, a ballot is tried instead. */
+  private retryRead(read: PendingRead, now: Millis): void {
+    const hasTimedOut = read.replies.size < this.quorumSize
+    if (hasTimedOut) read.timeouts++
+    if (hasTimedOut && read.timeouts > MAX_REREADS) this.resolveByBallot(read, now)
+    else this.sendReadRequests(read, now)
   }
 
   private sendReadRequests(read: PendingRead, now: Millis): void {
@@ -304,28 +219,25 @@ export class ValueRegisters {
       read.deadline = now + OPERATION_TIMEOUT_MS
       read.retryAt = this.computeRetryTime(now)
     }
-    // A value with ballot 0 was inherited through state transfer and may not be chosen, so it does
-    // not count.
-    const decidedReplies = [...replies.values()].filter(
-      ({ acceptedBallot, value }) => acceptedBallot > 0 || (value?.token ?? read.knownToken) === 0,
-    )
-    const found = decidedReplies.find(
-      ({ acceptedBallot }) =>
-        decidedReplies.filter((each) => each.acceptedBallot === acceptedBallot).length >=
-        this.quorumSize,
-    )
-    if (found !== undefined && found.acceptedBallot >= read.minBallot) {
+    const chosen = findChosenReply(read, this.quorumSize)
+    if (chosen === undefined || chosen.acceptedBallot < read.minBallot) {
+      if (replies.size >= this.quorumSize) this.handleDisagreement(read, now)
+      return
+    }
       // The voter that ended the long poll has a write that was never chosen. It would end every
       // long poll at once until a ballot replaces that write.
-      const wasWokenByUnchosenWrite = read.wasWoken && found.value === null
+      const wasWokenByUnchosenWrite = read.wasWoken && chosen.value === null
       if (wasWokenByUnchosenWrite && this.findWrite(read.query, read.name) === undefined)
         this.resolveByBallot(read, now)
-      else this.completeRead(read, found.acceptedBallot, found.value, now)
-    } else if (replies.size < this.quorumSize) return
-    else if (read.rereads < MAX_REREADS) {
-      if (read.retryAt > now + REREAD_DELAY_MS * 2) read.rereads++
+      else this.completeRead(read, chosen.acceptedBallot, chosen.value, now)
+  }
+
+  /** A write is probably in flight, so the voters are queried again a few times before a ballot. */
+  private handleDisagreement(read: PendingRead, now: Millis): void {
+    if (read.rereads >= MAX_REREADS) return this.resolveByBallot(read, now)
+    const isRereadScheduled = read.retryAt <= now + REREAD_DELAY_MS * 2
+    if (!isRereadScheduled) read.rereads++
       read.retryAt = Math.min(read.retryAt, this.computeRetryTime(now))
-    } else this.resolveByBallot(read, now)
   }
 
   /**
@@ -371,35 +283,13 @@ export class ValueRegisters {
 
   // ---- Writes ----
 
-  private enqueueWrite(
-    { query, name, after, text }: Pick<PendingWrite, 'query' | 'name' | 'after' | 'text'>,
-    now: Millis,
-    deadline = now + OPERATION_TIMEOUT_MS,
-  ): void {
-    const write: PendingWrite = {
-      query,
-      name,
-      after,
-      text,
-      change: { host: this.self, generation: this.generation, number: ++this.lastChangeNumber },
-      phase: 'queued',
-      ballot: 0,
-      force: false,
-      isApplied: false,
-      proposed: FREE_LOCK,
-      proposedAt: NEVER,
-      priorChanges: undefined,
-      lastProposedBallot: 0,
-      prepareReplies: new Map(),
-      accepted: new Map(),
-      nacked: new Set(),
-      failures: 0,
-      deadline,
-      retryAt: NEVER,
-    }
-    const writes = this.writeQueues.get(name) ?? []
-    this.writeQueues.set(name, writes)
-    if (writes.push(write) === 1) this.startWrite(write, now)
+  private enqueueWrite(options: WriteOptions, now: Millis, deadline = now + OPERATION_TIMEOUT_MS): void {
+    const change = { host: this.self, generation: this.generation, number: ++this.lastChangeNumber }
+    const write = createWrite(options, change, deadline)
+    const writes = this.writeQueues.get(write.name) ?? []
+    this.writeQueues.set(write.name, writes)
+    writes.push(write)
+    if (writes.length === 1) this.startWrite(write, now)
   }
 
   private startWrite(write: PendingWrite, now: Millis): void {
@@ -448,21 +338,21 @@ export class ValueRegisters {
     write.retryAt = now + this.random.between(RETRANSMIT_TIMEOUT_MS, RETRANSMIT_TIMEOUT_MS * 2)
     const replies = phase === 'prepare' ? prepareReplies : accepted
     for (const voter of this.voters) if (!replies.has(voter)) this.sendPhase(voter, write)
+    if (phase === 'prepare') this.skipSilentArbiter(write, now)
+  }
+
+  /** Lets the next voter arbitrate if a majority has replied to `prepare`, but not the arbiter. */
+  private skipSilentArbiter(write: PendingWrite, now: Millis): void {
+    const { prepareReplies, nacked } = write
     const { arbiter } = this
-    if (
-      phase === 'accept' ||
-      arbiter === undefined ||
-      prepareReplies.has(arbiter) ||
-      nacked.has(arbiter)
-    )
-      return
+    if (arbiter === undefined || prepareReplies.has(arbiter) || nacked.has(arbiter)) return
     if (prepareReplies.size + nacked.size < this.quorumSize) return
     this.unresponsive.add(arbiter)
     this.evaluatePrepareReplies(write, now)
   }
 
   private handleReply(from: HostId, reply: LockReply, now: Millis): void {
-    if (reply.name >= FIRST_LOCK_NAME) return
+    if (!isValueRegisterName(reply.name)) return
     // Update this even for a finished ballot. Otherwise a slow voter with a higher promise would
     // reject all later ballots.
     this.highestBallot = Math.max(
@@ -638,28 +528,4 @@ export class ValueRegisters {
     if (next === undefined) this.writeQueues.delete(write.name)
     else if (index === 0) this.startWrite(next, now)
   }
-}
-
-/**
- * Determines whether a write was applied, given the value chosen in `acceptedBallot`. The outcome
- * is 'undecided' while that value predates the proposal, because a voter may still have the proposal
- * and another agent may complete it.
- */
-function determineWriteOutcome(
-  { change, priorChanges, lastProposedBallot }: PendingWrite,
-  acceptedBallot: number,
-  value: LockValue | null,
-): 'applied' | 'undecided' | 'unknown' | 'not-applied' {
-  const changes = value?.kept?.changes ?? []
-  if (changes.some((each) => isSameId(each, change))) return 'applied'
-  if (priorChanges === undefined) return 'not-applied'
-  // After writes by `MAX_TRACKED_WRITERS` other agents, this write may have been applied and
-  // evicted from the list. It cannot have been evicted while the list still has an older write.
-  const hasOlderWrite = changes.some((each) =>
-    priorChanges.some((earlier) => isSameId(each, earlier)),
-  )
-  if (!hasOlderWrite && changes.length === MAX_TRACKED_WRITERS) return 'unknown'
-  // Voters do not persist an agreement on an empty register, so only another value rules the write
-  // out.
-  return acceptedBallot > lastProposedBallot && value !== null ? 'not-applied' : 'undecided'
 }

@@ -25,11 +25,8 @@ import {
 } from '../../../cluster/plan/layout.js'
 import { isExemptFromAutoReplace } from '../../../cluster/changes/cancel-requests.js'
 import { computeRebalancePass } from '../../../cluster/plan/rebalancing.js'
-import {
-  findSafelyRemovable,
-  isWorthRebalancing,
-  AUTO_REBALANCE_MAX_IMBALANCE,
-} from '../../../cluster/changes/rules.js'
+import { findSafelyRemovable } from '../../../cluster/changes/safe-removal.js'
+import { isWorthRebalancing, AUTO_REBALANCE_MAX_IMBALANCE } from '../../../cluster/changes/auto-rebalance.js'
 import {
   findRingMember,
   getNodeName,

@@ -109,7 +109,11 @@ import { Departure } from '../../../cluster/changes/departure.js'
 import { EphemeralMemberStore } from '../../../cluster/changes/ephemeral-members.js'
 import { WriteTickets } from '../../../cluster/write-tickets.js'
 import { RingSender } from '../../../cluster/ring-sender.js'
-import { RangeStreaming } from '../../../cluster/changes/stream-tasks.js'
+import { RangeCleanup } from '../../../cluster/changes/range-cleanup.js'
+import { ForeignRings } from '../../../cluster/changes/foreign-rings.js'
+import { HistoryFetcher } from '../../../cluster/changes/history-fetcher.js'
+import { CandidateRecords } from '../../../cluster/changes/candidate-records.js'
+import { RangeStreaming } from '../../../cluster/changes/range-streaming.js'
 import { Node } from '../../../cluster/node.js'
 import { Peers } from '../../../cluster/peers.js'
 import { RingOutbox, DurableMetadata } from '../../../cluster/ring-outbox.js'
@@ -124,6 +128,7 @@ export const nodeClasses: SnapshotClasses = {
   BoundedMap,
   BrokenLinks,
   CallerQueues,
+  CandidateRecords,
   ChangeRequests,
   ChunkedMessages,
   ClusterClock,
@@ -140,11 +145,13 @@ export const nodeClasses: SnapshotClasses = {
   EphemeralMemberStore,
   EvidenceLog,
   FailureDetector,
+  ForeignRings,
   FragmentTransport,
   FreeLockOffers,
   FullTables,
   Gossip,
   GossipRounds,
+  HistoryFetcher,
   InitialSync,
   IntegerColumn,
   IntervalWindow,
@@ -193,6 +200,7 @@ export const nodeClasses: SnapshotClasses = {
   ProgressAggregator,
   ProgressReporter,
   ProposalValidator,
+  RangeCleanup,
   RecordDistributor,
   RequestSelector,
   RingSender,
