@@ -85,7 +85,12 @@ test('the deletion grace period continues across records that change no range, a
   const dropsAfter = (change: RingChange): boolean => {
     const cleanup = new RangeCleanup(options, { outbox: new RingOutbox(), peers: createPeers() })
     const { record } = applyChanges(first, [change])
-    const localAcks = { hostId: options.self, clusterId: '', epoch: record.epoch, streamedMoves: [] }
+    const localAcks = {
+      hostId: options.self,
+      clusterId: '',
+      epoch: record.epoch,
+      streamedMoves: [],
+    }
     cleanup.advance(first.record, localAcks, true, 0)
     // Peers report the next record before the local node has persisted it.
     cleanup.advance(first.record, localAcks, false, 1)

@@ -251,7 +251,7 @@ export const lockBugs: readonly PlantedBug[] = [
   {
     bug: 'a retried register write does not recognize that it was applied',
     seed: 12,
-    file: 'cluster/locks/value-registers.ts',
+    file: 'cluster/locks/value-operations.ts',
     right: `  if (changes.some((each) => isSameId(each, change))) return 'applied'`,
     wrong: ``,
   },

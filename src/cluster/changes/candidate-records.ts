@@ -12,7 +12,13 @@ import type { HostId } from '../../gossip/identity.js'
 import type { Peers } from '../peers.js'
 import type { RecordDigest } from '../record/digest.js'
 import type { EncodedRecord } from '../record/record-codec.js'
-import { isVoter, majority, getRingVoters, type RecordMember, type RingRecord } from '../record/record.js'
+import {
+  isVoter,
+  majority,
+  getRingVoters,
+  type RecordMember,
+  type RingRecord,
+} from '../record/record.js'
 import type { UnconfirmedRecord } from '../ring-event.js'
 import type { RingOutbox } from '../ring-outbox.js'
 import type { RingMessageHeader } from './message.js'

@@ -65,7 +65,7 @@ export class HistoryFetcher {
     }
     const sources = listPresentRingPeers(peers, log.clusterId, this.self)
     this.lastPeer = pickOtherPeer(sources, this.lastPeer, this.random)
-    if (this.lastPeer === undefined) return retryTimer.restart(now, 2 ** this.attempts)
+    if (this.lastPeer === undefined) return retryTimer.restart(now, 1 << this.attempts)
     retryTimer.restart(now)
     outbox.send(this.lastPeer, { kind: 'fetchHistory', epoch: oldestEpoch - 1 })
   }

@@ -9,7 +9,8 @@
  * whole current record. This node also requests the whole record if a delta does not apply.
  *
  * Confirmation: a record whose parent digest links it to the current record is stored immediately,
- * because only chosen records are ever sent. Any other record must first be confirmed by its voters (`candidate-records.ts`).
+ * because only chosen records are ever sent. Any other record must first be confirmed by its voters
+ * (`candidate-records.ts`).
  *
  * First record: a node without a record queries the members that have one, highest epoch first, and
  * confirms the result in the same way. Assembling a ring from whichever members happen to respond
@@ -274,7 +275,9 @@ export class Learner {
     const { attempts, lastPeer = '' } = this.catchUpFetch
     const reporting = new Set(ahead)
     if (attempts < MIN_ATTEMPTS_BEFORE_ANY_PEER || !reporting.has(lastPeer)) return ahead
-    const others = listPresentRingPeers(this.peers, this.log.clusterId, this.self).filter((hostId) => !reporting.has(hostId))
+    const others = listPresentRingPeers(this.peers, this.log.clusterId, this.self).filter(
+      (hostId) => !reporting.has(hostId),
+    )
     return others.length > 0 ? others : ahead
   }
 

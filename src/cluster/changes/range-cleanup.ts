@@ -12,7 +12,14 @@ import { getPlacement } from '../../ring/placement.js'
 import { sameToken } from '../../ring/token.js'
 import type { Peers } from '../peers.js'
 import { getTokenRing } from '../plan/layout.js'
-import { getKeyspaceLabel, majority, findRingMember, getNodeName, getRingVoters, type RingRecord } from '../record/record.js'
+import {
+  getKeyspaceLabel,
+  majority,
+  findRingMember,
+  getNodeName,
+  getRingVoters,
+  type RingRecord,
+} from '../record/record.js'
 import type { CleanupPermission, ObsoleteRange } from '../ring-event.js'
 import type { RingOutbox } from '../ring-outbox.js'
 import { getAppliedEpoch, type LocalAcks } from './acks.js'
@@ -82,12 +89,7 @@ export class RangeCleanup {
    *
    * @param isStateCurrent whether the record is known to be the latest and the disk not to be stale
    */
-  advance(
-    record: RingRecord,
-    localAcks: LocalAcks,
-    isStateCurrent: boolean,
-    now: Millis,
-  ): void {
+  advance(record: RingRecord, localAcks: LocalAcks, isStateCurrent: boolean, now: Millis): void {
     const { epoch } = record
     if (this.hasNoStore || this.droppable?.epoch === epoch) return
     const previous = this.scheduledCleanup
@@ -194,4 +196,3 @@ export function findObsoleteRanges(record: RingRecord, self: HostId): ObsoleteRa
 function hasOwners({ owners }: ObsoleteRange, others: readonly HostId[]): boolean {
   return owners.every((id) => others.includes(id))
 }
-

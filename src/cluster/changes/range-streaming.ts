@@ -280,4 +280,3 @@ function encodeStreamedOrNull(moves: readonly string[]): Uint8Array | null {
 function encodeEpochOrNull(epoch: number | null): Uint8Array | null {
   return epoch === null ? null : encodeEpoch(epoch)
 }
-

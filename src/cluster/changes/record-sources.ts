@@ -5,23 +5,26 @@ import type { Peers } from '../peers.js'
 import type { RecordDigest } from '../record/digest.js'
 
 /** Returns the other nodes that are up and have a record of this ring. */
-export function listPresentRingPeers(peers: Peers, clusterId: RecordDigest, self: HostId): HostId[] {
-    const present: HostId[] = []
-    for (const { hostId, ring } of peers.all())
-      if (ring?.clusterId === clusterId && peers.isPresent(hostId) && hostId !== self)
-        present.push(hostId)
-    return present
-  }
+export function listPresentRingPeers(
+  peers: Peers,
+  clusterId: RecordDigest,
+  self: HostId,
+): HostId[] {
+  const present: HostId[] = []
+  for (const { hostId, ring } of peers.all())
+    if (ring?.clusterId === clusterId && peers.isPresent(hostId) && hostId !== self)
+      present.push(hostId)
+  return present
+}
 
-
-  /** Returns the peers that are up and have a record, highest epoch first. */
+/** Returns the peers that are up and have a record, highest epoch first. */
 export function listRecordHolders(peers: Peers) {
-    return [...peers.listRecordHolders()]
-      .flatMap(({ hostId, ring }) =>
-        ring === undefined || !peers.isPresent(hostId) ? [] : [{ ...ring, hostId }],
-      )
-      .sort((a, b) => b.epoch - a.epoch || (a.hostId < b.hostId ? -1 : 1))
-  }
+  return [...peers.listRecordHolders()]
+    .flatMap(({ hostId, ring }) =>
+      ring === undefined || !peers.isPresent(hostId) ? [] : [{ ...ring, hostId }],
+    )
+    .sort((a, b) => b.epoch - a.epoch || (a.hostId < b.hostId ? -1 : 1))
+}
 
 /** Picks a random peer, avoiding the one tried last if possible. */
 export function pickOtherPeer(

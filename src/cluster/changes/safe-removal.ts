@@ -1,6 +1,11 @@
 /** Finds the dead members that the voters can remove automatically. */
 import type { HostId } from '../../gossip/identity.js'
-import { forEachUnderReplicatedRange, getPlacement, getEffectiveLocation, type DatacenterQuota } from '../../ring/placement.js'
+import {
+  forEachUnderReplicatedRange,
+  getPlacement,
+  getEffectiveLocation,
+  type DatacenterQuota,
+} from '../../ring/placement.js'
 import { getTokenRing } from '../plan/layout.js'
 import { majority, type RingRecord } from '../record/record.js'
 

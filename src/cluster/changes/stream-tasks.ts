@@ -11,9 +11,20 @@ import { rangeContains } from '../../ring/range.js'
 import type { Refill } from '../../ring/refill.js'
 import type { Replication } from '../../ring/replication.js'
 import type { Transfer } from '../../ring/transfer.js'
-import { computeMoveRefills, computeMoveTransfers, getMovePlacements, mustMergeSources } from '../plan/affected-ranges.js'
+import {
+  computeMoveRefills,
+  computeMoveTransfers,
+  getMovePlacements,
+  mustMergeSources,
+} from '../plan/affected-ranges.js'
 import { countQuorumOverlap, isLocalReplacement } from '../plan/local-replacement.js'
-import { getKeyspaceLabel, majority, type RecordKeyspace, type Move, type RingRecord } from '../record/record.js'
+import {
+  getKeyspaceLabel,
+  majority,
+  type RecordKeyspace,
+  type Move,
+  type RingRecord,
+} from '../record/record.js'
 import type { RangeStreamTask, SourceQuorum } from '../ring-event.js'
 
 /**
@@ -169,4 +180,3 @@ function computeDatacenterQuorums(
     return { of: group.map(({ id }) => id), needed: majority(group.length) }
   })
 }
-

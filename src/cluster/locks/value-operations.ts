@@ -2,7 +2,8 @@
 import { NEVER, type Millis } from '../../base/machine.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { LockReply, LockBodyByKind } from './lock-message.js'
-import { MAX_TRACKED_WRITERS, FREE_LOCK, isSameId, LockValue, type RegisterChange } from './lock.js'
+import type { LockValue } from './lock.js'
+import { MAX_TRACKED_WRITERS, FREE_LOCK, isSameId, type RegisterChange } from './lock.js'
 
 type ReplyByKind<Kind extends LockReply['kind']> = Extract<LockReply, { readonly kind: Kind }>
 
@@ -73,54 +74,69 @@ export interface PendingWrite {
   retryAt: Millis
 }
 
-export type ReadOptions = Pick<PendingRead, 'query' | 'name' | 'knownToken' | 'minBallot' | 'longPollEnd'>
+export type ReadOptions = Pick<
+  PendingRead,
+  'query' | 'name' | 'knownToken' | 'minBallot' | 'longPollEnd'
+>
 export type WriteOptions = Pick<PendingWrite, 'query' | 'name' | 'after' | 'text'>
 
-export function createRead(options: ReadOptions, requestId: number, deadline: Millis, now: Millis): PendingRead {
+export function createRead(
+  options: ReadOptions,
+  requestId: number,
+  deadline: Millis,
+  now: Millis,
+): PendingRead {
   return {
-      ...options,
+    ...options,
     requestId,
-      beganAt: now,
-      wasWoken: false,
-      replies: new Map(),
-      rereads: 0,
-      timeouts: 0,
-      deadline,
-      retryAt: now,
-    }
+    beganAt: now,
+    wasWoken: false,
+    replies: new Map(),
+    rereads: 0,
+    timeouts: 0,
+    deadline,
+    retryAt: now,
+  }
 }
 
-export function createWrite({ query, name, after, text }: WriteOptions, change: RegisterChange, deadline: Millis): PendingWrite {
+export function createWrite(
+  { query, name, after, text }: WriteOptions,
+  change: RegisterChange,
+  deadline: Millis,
+): PendingWrite {
   return {
-      query,
-      name,
-      after,
-      text,
+    query,
+    name,
+    after,
+    text,
     change,
-      phase: 'queued',
-      ballot: 0,
-      force: false,
-      isApplied: false,
-      proposed: FREE_LOCK,
-      proposedAt: NEVER,
-      priorChanges: undefined,
-      lastProposedBallot: 0,
-      prepareReplies: new Map(),
-      accepted: new Map(),
-      nacked: new Set(),
-      failures: 0,
-      deadline,
-      retryAt: NEVER,
-    }
+    phase: 'queued',
+    ballot: 0,
+    force: false,
+    isApplied: false,
+    proposed: FREE_LOCK,
+    proposedAt: NEVER,
+    priorChanges: undefined,
+    lastProposedBallot: 0,
+    prepareReplies: new Map(),
+    accepted: new Map(),
+    nacked: new Set(),
+    failures: 0,
+    deadline,
+    retryAt: NEVER,
+  }
 }
 
 /** Returns a reply whose value a quorum of the replying voters has accepted in the same ballot. */
-export function findChosenReply({ replies, knownToken }: PendingRead, quorumSize: number): LockBodyByKind<'readResult'> | undefined {
-    // A value with ballot 0 was inherited through state transfer and may not be chosen, so it does
-    // not count.
-    const decidedReplies = [...replies.values()].filter(
-      ({ acceptedBallot, value }) => acceptedBallot > 0 || (value?.token ?? knownToken) === 0,
-    )
+export function findChosenReply(
+  { replies, knownToken }: PendingRead,
+  quorumSize: number,
+): LockBodyByKind<'readResult'> | undefined {
+  // A value with ballot 0 was inherited through state transfer and may not be chosen, so it does
+  // not count.
+  const decidedReplies = [...replies.values()].filter(
+    ({ acceptedBallot, value }) => acceptedBallot > 0 || (value?.token ?? knownToken) === 0,
+  )
   return decidedReplies.find(
     ({ acceptedBallot }) =>
       decidedReplies.filter((each) => each.acceptedBallot === acceptedBallot).length >= quorumSize,
@@ -129,8 +145,8 @@ export function findChosenReply({ replies, knownToken }: PendingRead, quorumSize
 
 /**
  * Determines whether a write was applied, given the value chosen in `acceptedBallot`. The outcome
- * is 'undecided' while that value predates the proposal, because a voter may still have the proposal
- * and another agent may complete it.
+ * is 'undecided' while that value predates the proposal, because a voter may still have the
+ * proposal and another agent may complete it.
  */
 export function determineWriteOutcome(
   { change, priorChanges, lastProposedBallot }: PendingWrite,

@@ -28,9 +28,19 @@ import { isQuorum, majority, type LockVoters } from '../record/record.js'
 import type { ValueCommand } from './lock-event.js'
 import type { LockReply, LockRequest, LockBodyByKind, LockBody } from './lock-message.js'
 import type { LockOutbox } from './lock-outbox.js'
-import { MAX_TRACKED_WRITERS, LockValue, isValueRegisterName } from './lock.js'
+import type { LockValue } from './lock.js'
+import { MAX_TRACKED_WRITERS, isValueRegisterName } from './lock.js'
 import { computeBallotBackoff } from './timing.js'
-import { createRead, createWrite, findChosenReply, determineWriteOutcome, type PendingRead, type PendingWrite, type ReadOptions, type WriteOptions } from './value-operations.js'
+import {
+  createRead,
+  createWrite,
+  findChosenReply,
+  determineWriteOutcome,
+  type PendingRead,
+  type PendingWrite,
+  type ReadOptions,
+  type WriteOptions,
+} from './value-operations.js'
 
 /** Maximum number of reads and writes in flight on one agent. */
 const MAX_PENDING_OPERATIONS = 256
@@ -224,12 +234,12 @@ export class ValueRegisters {
       if (replies.size >= this.quorumSize) this.handleDisagreement(read, now)
       return
     }
-      // The voter that ended the long poll has a write that was never chosen. It would end every
-      // long poll at once until a ballot replaces that write.
-      const wasWokenByUnchosenWrite = read.wasWoken && chosen.value === null
-      if (wasWokenByUnchosenWrite && this.findWrite(read.query, read.name) === undefined)
-        this.resolveByBallot(read, now)
-      else this.completeRead(read, chosen.acceptedBallot, chosen.value, now)
+    // The voter that ended the long poll has a write that was never chosen. It would end every
+    // long poll at once until a ballot replaces that write.
+    const wasWokenByUnchosenWrite = read.wasWoken && chosen.value === null
+    if (wasWokenByUnchosenWrite && this.findWrite(read.query, read.name) === undefined)
+      this.resolveByBallot(read, now)
+    else this.completeRead(read, chosen.acceptedBallot, chosen.value, now)
   }
 
   /** A write is probably in flight, so the voters are queried again a few times before a ballot. */
@@ -237,7 +247,7 @@ export class ValueRegisters {
     if (read.rereads >= MAX_REREADS) return this.resolveByBallot(read, now)
     const isRereadScheduled = read.retryAt <= now + REREAD_DELAY_MS * 2
     if (!isRereadScheduled) read.rereads++
-      read.retryAt = Math.min(read.retryAt, this.computeRetryTime(now))
+    read.retryAt = Math.min(read.retryAt, this.computeRetryTime(now))
   }
 
   /**
@@ -283,7 +293,11 @@ export class ValueRegisters {
 
   // ---- Writes ----
 
-  private enqueueWrite(options: WriteOptions, now: Millis, deadline = now + OPERATION_TIMEOUT_MS): void {
+  private enqueueWrite(
+    options: WriteOptions,
+    now: Millis,
+    deadline = now + OPERATION_TIMEOUT_MS,
+  ): void {
     const change = { host: this.self, generation: this.generation, number: ++this.lastChangeNumber }
     const write = createWrite(options, change, deadline)
     const writes = this.writeQueues.get(write.name) ?? []

@@ -26,7 +26,10 @@ import {
 import { isExemptFromAutoReplace } from '../../../cluster/changes/cancel-requests.js'
 import { computeRebalancePass } from '../../../cluster/plan/rebalancing.js'
 import { findSafelyRemovable } from '../../../cluster/changes/safe-removal.js'
-import { isWorthRebalancing, AUTO_REBALANCE_MAX_IMBALANCE } from '../../../cluster/changes/auto-rebalance.js'
+import {
+  isWorthRebalancing,
+  AUTO_REBALANCE_MAX_IMBALANCE,
+} from '../../../cluster/changes/auto-rebalance.js'
 import {
   findRingMember,
   getNodeName,
