@@ -65,7 +65,6 @@ test('every field type reachable from Node can be serialized', () => {
     'AutomaticRules.lastInputs: unknown',
     'MemberLifetime.collections: unknown',
     'PendingRequests.lastInputs: unknown',
-    'RingConsensus.lastEphemeralInputs.members: unknown',
   ])
   // CopyOnWritePages is abstract.
   expect(Object.keys(nodeClasses).filter((name) => !reachedClasses.has(name))).toEqual([
