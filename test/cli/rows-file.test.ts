@@ -531,6 +531,18 @@ test('every line of a file is counted once, under what became of it', () =>
 test.each([
   { oddity: 'spaces after the commas', content: '1, a\n2, b\n', options: {}, notice: /space/ },
   {
+    oddity: 'spaces after the commas below its header',
+    content: 'id,n\n1, a\n2, b\n',
+    options: { header: true },
+    notice: /^line 2 .*space/,
+  },
+  {
+    oddity: 'a space before one chosen key',
+    content: '1,2,3\n4,5, 6\n',
+    options: { columns: '3,1' },
+    notice: /^line 2 .*space/,
+  },
+  {
     oddity: 'a closing fence',
     content: 'id,n\n1,2\n```\n',
     options: { columns: 'id,n' },
@@ -539,4 +551,9 @@ test.each([
 ])('a file with $oddity gets a notice', async ({ content, options, notice }) => {
   const { notices } = await parseFile('a.csv', content, options)
   expect(notices).toEqual([expect.stringMatching(notice)])
+})
+
+test('a space inside quotes or in an unused column gets no notice', async () => {
+  const { notices } = await parseFile('a.csv', '1," 2", 3\n4," 5", 6\n', { columns: '1,2' })
+  expect(notices).toEqual([])
 })

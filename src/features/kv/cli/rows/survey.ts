@@ -40,8 +40,8 @@ export class FileSurvey {
   private firstSingleCellRow: Line | undefined
   /** The first row that ends before the value column of --columns, such as a remark. */
   private firstShortRow: Line | undefined
-  /** How many rows have a space after the first delimiter. */
-  private spacedRows = 0
+  /** The first row with a space between a delimiter and its key or value. */
+  private firstSpacedRow: Line | undefined
   /** Bounded by `MAX_LEADING_ROWS`. */
   private readonly leadingRows: LeadingRow[] = []
   /** The distinct results of `detectEscapes` so far; at most three. */
@@ -86,7 +86,8 @@ export class FileSurvey {
     this.maxCells = Math.max(this.maxCells, cells.length)
     if (cells.length === 1) this.firstSingleCellRow ??= record
     if (cells.length <= (this.format.columns?.[1] ?? 0)) this.firstShortRow ??= record
-    if (record.text[cells[1]?.from ?? -1] === ' ') this.spacedRows++
+    const isSpaced = (column: number) => column > 0 && record.text[cells[column]?.from ?? -1] === ' '
+    if ((this.format.columns ?? [0, 1]).some(isSpaced)) this.firstSpacedRow ??= record
     const last = cells.findLastIndex(({ text }) => text !== '')
     this.filledColumns = Math.max(this.filledColumns, last + 1)
   }
@@ -147,10 +148,10 @@ export class FileSurvey {
         `line ${this.firstShortRow.number} (${quoteCells([this.firstShortRow.text])}) ends before the value ` +
           'column; treating its value as empty. Delete the line if it is not data.',
       )
-    if (this.rows > 1 && this.spacedRows === this.rows)
+    if (this.firstSpacedRow !== undefined)
       notices.push(
-        'every line has a space after the delimiter; keeping it as part of the cell. Remove the ' +
-          'spaces if they are not data.',
+        `line ${this.firstSpacedRow.number} has a space after the delimiter; keeping such spaces as part of the cell. ` +
+          'Remove them if they are not data.',
       )
     const skippedRows = titleRows === 1 ? 'the row above it' : `the ${titleRows} rows above it`
     if (titleRows > 0)
