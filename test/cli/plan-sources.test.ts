@@ -129,6 +129,16 @@ test.each([
   ])
 })
 
+test.each([
+  { source: 'nodetool ring', text: NODETOOL_RING },
+  { source: 'nodetool status', text: NODETOOL_STATUS },
+  { source: 'murmur ring', text: formatRing(RING, true).join('\n') },
+])('plan reads $source with the spaces of a web page', async ({ text }) => {
+  const expected = await planOwnership(text)
+  for (const space of ['\u00a0', '\u2007', '\u202f'])
+    expect(await planOwnership(text.replaceAll(' ', space))).toEqual(expected)
+})
+
 test('a topology file can give token counts beside token lists', async () => {
   const nodes = [
     { name: 'a', tokens: ['0'] },

@@ -27,6 +27,8 @@ export class LineError extends Error {
   }
 }
 
+/** Web pages and mail programs align tables with non-breaking spaces. */
+const UNICODE_SPACE = /\p{Space_Separator}/gu
 const DATACENTER_LINE = /^Datacenter: (.*)$/
 const RING_HEADER = /^Address\s.*\bStatus\s+State\b.*\bToken$/
 /** A long rack name touches the status, and a narrow table has no load. */
@@ -49,6 +51,7 @@ const PROPERTY_LINE = /^((?:\\.|[^\s=:\\])+)\s*[=:\s]\s*([^:]+):([^:]+)$/
  */
 export function parseCassandraText(text: string): ImportedRing | undefined {
   const lines = stripVTControlCharacters(text)
+    .replace(UNICODE_SPACE, ' ')
     .split('\n')
     .map((line) => line.trim())
   if (lines.some((line) => RING_HEADER.test(line))) return parseRingTable(lines)
