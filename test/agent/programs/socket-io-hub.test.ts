@@ -1,6 +1,8 @@
-/** Tests which instances the socket.io hub sends a broadcast to. */
+/** Tests which instances the socket.io hub sends a broadcast to, and what a broadcast retains. */
 import { expect, test } from '@jest/globals'
 import { setImmediate as nextTurn } from 'node:timers/promises'
+import { promiseHooks } from 'node:v8'
+import { Server } from 'socket.io'
 import { encodeBinaryJson } from '../../../src/features/channels/agent/binary-json.js'
 import { ChannelError } from '../../../src/features/channels/agent/channel-error.js'
 import type {
@@ -8,6 +10,7 @@ import type {
   ProgramChannel,
 } from '../../../src/features/channels/agent/channels.js'
 import { AdapterHub } from '../../../src/features/channels/agent/socket-io-hub.js'
+import { createAdapter } from '../../../src/features/channels/agent/socket-io.js'
 
 test('a broadcast reaches an instance that has sent a message before gossip lists it, until it is gone', async () => {
   const recipients: string[] = []
@@ -39,4 +42,27 @@ test('a broadcast reaches an instance that has sent a message before gossip list
   }
 
   expect(recipients).toEqual(['peer'])
+})
+
+test.each<{ operation: string; run: (io: Server) => unknown }>([
+  { operation: 'emit', run: (io) => io.emit('event') },
+  { operation: 'socketsJoin', run: (io) => io.socketsJoin('room') },
+  { operation: 'socketsLeave', run: (io) => io.socketsLeave('room') },
+  { operation: 'disconnectSockets', run: (io) => io.disconnectSockets() },
+])('$operation leaves no promise callback on the heap until a burst ends', async ({ run }) => {
+  const channel: Pick<ProgramChannel, 'others' | 'close'> = { others: [], close: () => undefined }
+  const agent = { hostId: 'local', channel: () => channel as ProgramChannel }
+  const io = new Server({ adapter: createAdapter(agent) })
+  let callbacks = 0
+  const stopCounting = promiseHooks.onInit((_, parent: unknown) => {
+    if (parent !== undefined) callbacks++
+  })
+  try {
+    run(io)
+  } finally {
+    stopCounting()
+    await io.of('/').adapter.close()
+  }
+
+  expect(callbacks).toBe(0)
 })
