@@ -540,6 +540,7 @@ export class RunningAgent implements AgentCore, Host {
       certificateExpiry: () => this.components.api?.certificate?.expiresAt,
       keyring: configuration.keyring === '' ? undefined : resolve(configuration.keyring),
       ownKeys: this.hasManagedKeyring,
+      tokensFile: configuration.tokensFile === '' ? undefined : resolve(configuration.tokensFile),
       release: getVersion(),
       uptime: () => (monotonic() - this.startedAt) / 1000,
     }

@@ -84,6 +84,8 @@ export interface ApiSources {
   readonly keyring?: string | undefined
   /** Whether the keyring is the one in the data directory, which the agent manages itself. */
   readonly ownKeys?: boolean
+  /** The path of the agent's tokens file, if it has one. */
+  readonly tokensFile?: string | undefined
   /** The agent's version. */
   readonly release: string
   /** Seconds since the agent was started. */

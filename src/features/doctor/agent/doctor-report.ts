@@ -6,8 +6,10 @@
 import { isLiveMember } from '../../../gossip/member-status.js'
 import { collectFindings, getRecentActivity } from '../../../agent/api/ring-reports.js'
 import type { AgentSources } from '../../../agent/feature.js'
-import { toApiStep } from '../../../base/advice.js'
+import { createAdvice, toApiStep } from '../../../base/advice.js'
 import { summarizeImpact } from '../../common/core/diagnosis/impact.js'
+import type { Finding } from '../../../cluster/reports/finding.js'
+import { isStartAgentStep } from '../../../cluster/reports/start-flags.js'
 import { assessOutage } from '../../../cluster/reports/outage.js'
 import { countAllRanges } from '../core/range-counts.js'
 import {
@@ -21,7 +23,8 @@ export function createDoctorReport(sources: AgentSources) {
   const view = sources.view()
   const ring = sources.ring()
   const findings = collectFindings(sources, view, ring).map((each) => {
-    return { ...each, steps: each.steps.map(toApiStep) }
+    const finding = addTokensFile(each, sources.tokensFile)
+    return { ...finding, steps: finding.steps.map(toApiStep) }
   })
   const record = ring.current?.record
   const tolerance =
@@ -43,4 +46,18 @@ export function createDoctorReport(sources: AgentSources) {
       return reasons === undefined ? [] : [{ name, hostId, reasons }]
     }),
   }
+}
+
+/**
+ * Adds this agent's tokens file to the steps that start a new agent. Without it, that agent would
+ * give the whole cluster to every user of its host.
+ */
+function addTokensFile(finding: Finding<string>, tokensFile: string | undefined): Finding<string> {
+  if (tokensFile === undefined || !finding.steps.some(isStartAgentStep)) return finding
+  const steps = finding.steps.map((step) =>
+    isStartAgentStep(step)
+      ? { ...step, more: [...(step.more ?? []), '--tokens-file', tokensFile] }
+      : step,
+  )
+  return { ...finding, ...createAdvice(...steps) }
 }
