@@ -147,7 +147,7 @@ async function printJoinInstructions(
     )
     return
   }
-  const flags = [...(kv ? ['--kv'] : []), ...(ownData ? ['--own-data'] : [])]
+  const flags = [...(kv ? ['--kv'] : []), ...(ownData ? ['--external-data'] : [])]
   const lines = await agent.joinToken().then(
     (joinToken) => formatJoinInstructions(joinToken, flags),
     () => [],

@@ -21,7 +21,7 @@ const MAX_ADVISED_SEEDS = 3
 /** The flag that enables each kind of store. */
 export const FLAG_BY_STORE_KIND: Readonly<Record<string, string>> = {
   kv: '--kv',
-  own: '--own-data',
+  own: '--external-data',
 }
 
 /**

@@ -550,7 +550,7 @@ function checkMixedStores({ view, record, outage }: RingAssessment): Finding[] {
   const expectedKind = kinds.has('kv') ? 'kv' : 'own'
   // Advise on one member at a time. The finding then names the next.
   const [outlier] = kinds.get('') ?? kinds.get('own') ?? []
-  const disableFlags = kinds.has('') ? [] : ['--own-data', 'false']
+  const disableFlags = kinds.has('') ? [] : ['--external-data', 'false']
   const flags = [...disableFlags, FLAG_BY_STORE_KIND[expectedKind] ?? '']
   const steps = outlier === undefined ? [] : adviseRestart(record, outage, outlier.hostId, flags)
   return [createFinding('data.mixed', { members: stores }, steps)]

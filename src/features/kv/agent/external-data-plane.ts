@@ -1,7 +1,7 @@
 /**
- * The data plane for an external store (`--own-data`). In addition to range movements, the agent
+ * The data plane for an external store (`--external-data`). In addition to range movements, the agent
  * runs anti-entropy repair between that store and the other replicas, as it does for the embedded
- * store. This module is loaded only with `--own-data`.
+ * store. This module is loaded only with `--external-data`.
  */
 import { ExternalStore, ExternalStoreView } from '../core/repair/external-store.js'
 import type { KvState } from './kv-sources.js'

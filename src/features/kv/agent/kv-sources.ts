@@ -12,9 +12,9 @@ export interface RowStores {
   readonly kv?: KeyValue | undefined
   /** Reads all rows of the cluster. Absent without --kv. */
   readonly snapshots?: Snapshots | undefined
-  /** The external store that this agent serves. Absent without --own-data. */
+  /** The external store that this agent serves. Absent without --external-data. */
   readonly externalStore?: StoreReplica | undefined
-  /** The connection of that store. Absent without --own-data. */
+  /** The connection of that store. Absent without --external-data. */
   readonly storeConnection?: StoreConnection | undefined
   /** Starts repair ahead of schedule. Absent if the agent stores no rows. */
   readonly triggerRepair?: RepairNow['triggerRepair'] | undefined
