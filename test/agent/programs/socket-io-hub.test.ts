@@ -56,7 +56,7 @@ test.each<{ operation: string; run: (io: Server) => unknown }>([
   let callbacks = 0
   const stopCounting = promiseHooks.onInit((_, parent: unknown) => {
     if (parent !== undefined) callbacks++
-  })
+  }) as () => void
   try {
     run(io)
   } finally {

@@ -91,28 +91,38 @@ class AgentAdapter extends ClusterAdapterWithHeartbeat implements NamespaceAdapt
 
   override broadcast(packet: unknown, opts: BroadcastOptions): Promise<void> {
     if (opts.flags?.local !== true)
-      this.publishOperation({ type: MessageType.BROADCAST, data: { packet, opts: encodeOptions(opts) } })
+      this.publishOperation({
+        type: MessageType.BROADCAST,
+        data: { packet, opts: encodeOptions(opts) },
+      })
     this.broadcastLocally(packet, opts)
     return Promise.resolve()
   }
 
   override addSockets(opts: BroadcastOptions, rooms: Room[]): Promise<void> {
     if (opts.flags?.local !== true)
-      this.publishOperation({ type: MessageType.SOCKETS_JOIN, data: { opts: encodeOptions(opts), rooms } })
+      this.publishOperation({
+        type: MessageType.SOCKETS_JOIN,
+        data: { opts: encodeOptions(opts), rooms },
+      })
     Adapter.prototype.addSockets.call(this, opts, rooms)
     return Promise.resolve()
   }
 
   override delSockets(opts: BroadcastOptions, rooms: Room[]): Promise<void> {
     if (opts.flags?.local !== true)
-      this.publishOperation({ type: MessageType.SOCKETS_LEAVE, data: { opts: encodeOptions(opts), rooms } })
+      this.publishOperation({
+        type: MessageType.SOCKETS_LEAVE,
+        data: { opts: encodeOptions(opts), rooms },
+      })
     Adapter.prototype.delSockets.call(this, opts, rooms)
     return Promise.resolve()
   }
 
   override disconnectSockets(opts: BroadcastOptions, close: boolean): Promise<void> {
     const data = { opts: encodeOptions(opts), close }
-    if (opts.flags?.local !== true) this.publishOperation({ type: MessageType.DISCONNECT_SOCKETS, data })
+    if (opts.flags?.local !== true)
+      this.publishOperation({ type: MessageType.DISCONNECT_SOCKETS, data })
     Adapter.prototype.disconnectSockets.call(this, opts, close)
     return Promise.resolve()
   }

@@ -86,7 +86,8 @@ export class FileSurvey {
     this.maxCells = Math.max(this.maxCells, cells.length)
     if (cells.length === 1) this.firstSingleCellRow ??= record
     if (cells.length <= (this.format.columns?.[1] ?? 0)) this.firstShortRow ??= record
-    const isSpaced = (column: number) => column > 0 && record.text[cells[column]?.from ?? -1] === ' '
+    const isSpaced = (column: number | undefined) =>
+      column !== undefined && column > 0 && record.text[cells[column]?.from ?? -1] === ' '
     if ((this.format.columns ?? [0, 1]).some(isSpaced)) this.firstSpacedRow ??= record
     const last = cells.findLastIndex(({ text }) => text !== '')
     this.filledColumns = Math.max(this.filledColumns, last + 1)
