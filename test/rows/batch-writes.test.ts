@@ -137,3 +137,22 @@ test('a replica that lacks the ring record of an acknowledged write stores it on
   expect(await cluster.listHolders('apple')).toEqual(cluster.names)
   expect(cluster.listHinted('apple')).toEqual([])
 })
+
+test('each write of a batch waits for a hanging local disk until its own timeout', async () => {
+  const timeoutMs = 2000
+  const cluster = await DatacenterCluster.start([3])
+  cluster.getNode('n11').storage.write = () => new Promise(() => undefined)
+  const measureWrite = async (key: string): Promise<number> => {
+    const startedAt = cluster.time.now
+    expect(await putMerged(cluster, key, timeoutMs)).toMatchObject({ outcome: { kind: 'written' } })
+    return cluster.time.now - startedAt
+  }
+  // While the first batch runs, the other two writes collect in the next one.
+  const writes = []
+  for (const key of ['plum', 'apple', 'pear']) {
+    writes.push(measureWrite(key))
+    await cluster.advance(1)
+  }
+  await cluster.advance(2 * timeoutMs)
+  expect(await Promise.all(writes)).toEqual([timeoutMs, timeoutMs, timeoutMs])
+})

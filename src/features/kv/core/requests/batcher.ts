@@ -27,6 +27,8 @@ type RowRequest = GetRequest & Partial<Pick<PutRequest, 'value'>>
 
 /** A request with the callback for its result. */
 export interface WaitingRow<Request, Result> extends BatchRow<Request> {
+  /** The end of the request's own timeout, in monotonic time. */
+  readonly deadline: Millis
   readonly resolve: (result: Result) => void
 }
 
@@ -83,7 +85,7 @@ export class Batcher<Request extends RowRequest, Result> {
     let batch = this.collecting.get(group)
     if (batch === undefined || !this.hasSpaceFor(batch, bytes)) {
       batch?.close()
-      if (plan === undefined || !shouldBatch(plan, level)) return run([row], time.now() + timeoutMs)
+      if (plan === undefined || !shouldBatch(plan, level)) return run([row], row.deadline)
       batch = this.open(group, timeoutMs)
     }
     batch.bytes += bytes

@@ -317,12 +317,12 @@ export class KeyValue implements Pick<Service, 'answer'> {
     const deadline = now + timeoutMs
     const key = this.plane.getStorageKey(request)
     let done = await new Promise<DoneEffect>((resolve) => {
-      if (batcher === undefined) this.runWrites([{ request, key, resolve }], deadline)
-      else batcher.add({ request, key, resolve }, timeoutMs)
+      if (batcher === undefined) this.runWrites([{ request, key, deadline, resolve }], deadline)
+      else batcher.add({ request, key, deadline, resolve }, timeoutMs)
     })
     while (this.shouldRetryDuringStartup(done.outcome, deadline)) {
       await this.time.sleep(POLL_INTERVAL_MS)
-      const row = { request, key, attemptedEntry: done.tried }
+      const row = { request, key, deadline, attemptedEntry: done.tried }
       done = await new Promise((resolve) => this.runWrites([{ ...row, resolve }], deadline))
     }
     const outcome = toClientOutcome(done)
@@ -341,8 +341,8 @@ export class KeyValue implements Pick<Service, 'answer'> {
     const deadline = now + timeoutMs
     const key = this.plane.getStorageKey(request)
     const { outcome } = await new Promise<DoneEffect>((resolve) => {
-      if (batcher === undefined) this.runReads([{ request, key, resolve }], deadline)
-      else batcher.add({ request, key, resolve }, timeoutMs)
+      if (batcher === undefined) this.runReads([{ request, key, deadline, resolve }], deadline)
+      else batcher.add({ request, key, deadline, resolve }, timeoutMs)
     })
     if (!this.shouldRetryDuringStartup(outcome, deadline)) return { kind: 'ended', outcome }
     await this.time.sleep(POLL_INTERVAL_MS)
@@ -355,7 +355,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
     onFirstResult?: () => void,
   ): void {
     const started = this.plane.startWrites(rows, deadline, this.time.now())
-    this.runOperation(started, new WaitingClients(rows, deadline, this.time, onFirstResult))
+    this.runOperation(started, new WaitingClients(rows, this.time, onFirstResult))
   }
 
   private runReads(
@@ -364,7 +364,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
     onFirstResult?: () => void,
   ): void {
     const started = this.plane.startReads(rows, deadline, this.time.now())
-    this.runOperation(started, new WaitingClients(rows, deadline, this.time, onFirstResult))
+    this.runOperation(started, new WaitingClients(rows, this.time, onFirstResult))
   }
 
   /**
@@ -465,7 +465,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
     const now = this.time.now()
     const deadline = now + timeoutMs
     const { outcome } = await new Promise<DoneEffect>((resolve) => {
-      const clients = new WaitingClients([{ resolve }], deadline, this.time)
+      const clients = new WaitingClients([{ deadline, resolve }], this.time)
       this.runOperation(this.plane.startInternal(operation, deadline, now), clients)
     })
     return outcome

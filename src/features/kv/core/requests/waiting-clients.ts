@@ -8,13 +8,14 @@ import type { ServiceClock } from '../../../../base/timers.js'
 import type { DoneEffect } from './plane-effects.js'
 
 interface WaitingClient {
+  /** When the client gets its response at the latest, in monotonic time. */
+  readonly deadline: Millis
   readonly resolve: (done: DoneEffect) => void
 }
 
 export class WaitingClients {
   /** One for each row of the operation. */
   private readonly rows: readonly WaitingClient[]
-  private readonly deadline: Millis
   private readonly time: ServiceClock
   private onFirstResult: (() => void) | undefined
   private unfinishedCount: number
@@ -24,14 +25,8 @@ export class WaitingClients {
   private readonly delayed: DoneEffect[] = []
   private cancelTimer: (() => void) | undefined
 
-  constructor(
-    rows: readonly WaitingClient[],
-    deadline: Millis,
-    time: ServiceClock,
-    onFirstResult?: () => void,
-  ) {
+  constructor(rows: readonly WaitingClient[], time: ServiceClock, onFirstResult?: () => void) {
     this.rows = rows
-    this.deadline = deadline
     this.time = time
     this.onFirstResult = onFirstResult
     this.unfinishedCount = rows.length
@@ -53,11 +48,26 @@ export class WaitingClients {
 
   respond(done: DoneEffect): void {
     this.unfinishedCount--
-    if (done.outcome.kind !== 'written' || this.pendingWriteCount === 0) return this.resolve(done)
-    const { time } = this
-    if (this.delayed.length === 0)
-      this.cancelTimer = time.after(this.deadline - time.now(), () => this.resolveDelayed())
+    if (done.outcome.kind === 'written' && this.pendingWriteCount > 0) this.delay(done)
+    else this.resolve(done)
+  }
+
+  private delay(done: DoneEffect): void {
+    if (this.delayed.length === 0) {
+      const { deadline } = at(this.rows, done.index)
+      this.cancelTimer = this.time.after(deadline - this.time.now(), () =>
+        this.resolveDue(deadline),
+      )
+    }
     this.delayed.push(done)
+  }
+
+  /** Responds to the clients whose deadline has passed. Those that joined the batch later wait on. */
+  private resolveDue(timerAt: Millis): void {
+    const now = Math.max(timerAt, this.time.now())
+    for (const done of this.delayed.splice(0))
+      if (at(this.rows, done.index).deadline <= now) this.resolve(done)
+      else this.delay(done)
   }
 
   private resolveDelayed(): void {
