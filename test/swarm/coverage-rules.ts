@@ -28,6 +28,10 @@ const UNREACHED_FILES: Readonly<Record<string, readonly string[]>> = {
     `${KV}/memory-storage.ts`,
     `${KV}/requests/hosted-plane.ts`,
   ],
+  'No ring scenario makes an ephemeral node start over': [
+    'cluster/changes/lost-ring.ts',
+    'cluster/new-identity.ts',
+  ],
   'The swarm forms its clusters by gossip': ['gossip/membership/preset-members.ts'],
   'Drawn rings are not at feature levels 1 to 4': ['cluster/record/legacy-reason-text.ts'],
   'A full simulated disk has no reserve': [`${KV}/space-freeing-writes.ts`],
@@ -117,11 +121,9 @@ const UNREACHED_FUNCTIONS: Readonly<Record<string, Readonly<Record<string, reado
     ],
   },
   'They need a rare order of events': {
+    'cluster/locks/value-reads.ts': ['handleWriteFailed'],
     'cluster/changes/ring-acceptor.ts': ['discardAcceptedValue', 'discardAccepted'],
     [`${KV}/requests/consistency.ts`]: ['addGlobalQuorum'],
-  },
-  'Drawn rings are not at feature levels 2 to 4': {
-    'cluster/plan/committee.ts': ['selectAcrossRacks', 'getRackKey'],
   },
   'No scenario suspends a machine': { 'gossip/table/cluster-clock.ts': ['adjustSample'] },
   'No simulated disk reports that it has lost rows': {
