@@ -262,6 +262,10 @@ describe('event line', () => {
     )
   })
 
+  test('does not present the author of a request as an accuser', () => {
+    expect(formatLine({ time, event: 'operator.acted', by: 'alice' })).toMatch(/ {2}by alice$/)
+  })
+
   test('prints the fields of other events', () => {
     expect(
       formatLine({ time, event: 'seed.silent', node: 'n1', address: '10.0.0.1:7946', tries: 3 }),

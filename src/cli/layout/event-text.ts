@@ -46,14 +46,14 @@ export function formatEventDetails(event: DisplayEvent): string {
   const parts = Object.entries(event)
     .filter(([key]) => !HIDDEN_FIELDS.has(key) && !(isMemberEvent && HIDDEN_MEMBER_FIELDS.has(key)))
     .filter(([key]) => key !== 'generation' || !isMemberEvent || event.event === 'member.up')
-    .map(([key, value]) => formatField(key, value))
+    .map(([key, value]) => formatField(key === 'by' && isMemberEvent ? 'suspected by' : key, value))
   return parts.filter((part) => part !== '').join('  ')
 }
 
-function formatField(key: string, value: unknown): string {
+function formatField(label: string, value: unknown): string {
   const text = Array.isArray(value) ? value.map(formatValue).join(', ') : formatValue(value)
   if (text === '') return ''
-  return `${key === 'by' ? 'suspected by' : key} ${text}`
+  return `${label} ${text}`
 }
 
 function formatValue(value: unknown): string {
