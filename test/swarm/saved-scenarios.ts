@@ -9,12 +9,12 @@ import type { SwarmRun } from './planted-task.js'
 import type { PlantedBug } from './planted.js'
 
 export const SAVED_SCENARIOS_DIR = 'test/swarm/saved'
-/** The file name uses this many leading words of the bug's description, enough to be unique. */
-const FILE_NAME_WORDS = 9
 
+/** The file is named after the whole description of the bug. */
 export function getScenarioPath({ bug }: PlantedBug): string {
-  const words = bug.toLowerCase().match(/[a-z]+/g) ?? []
-  return `${SAVED_SCENARIOS_DIR}/${words.slice(0, FILE_NAME_WORDS).join('-')}.json`
+  const text = bug.toLowerCase().replaceAll("'", '')
+  const words = text.match(/[a-z0-9]+/g) ?? []
+  return `${SAVED_SCENARIOS_DIR}/${words.join('-')}.json`
 }
 
 export async function loadSavedRun(bug: PlantedBug): Promise<SwarmRun | undefined> {
