@@ -28,6 +28,7 @@ export const RING_MESSAGE_LABELS: ReleasedLabels = {
     voteCount: 'ballots',
     streamedMoves: 'copied',
     requests: 'intents',
+    change: 'wish',
     streamed: 'copied',
   },
 }

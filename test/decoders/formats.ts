@@ -75,6 +75,20 @@ function format<T extends object>(
   return { name, property, encoded, decode: codec.read, reencode }
 }
 
+/** The released fixtures freeze the name `wish` for the `change` of a request. */
+function withReleasedRequestNames(original: Format): Format {
+  const rename = (value: unknown): unknown => {
+    if (Array.isArray(value)) return value.map(rename)
+    if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return value
+    return Object.fromEntries(
+      Object.entries(value).map(([name, field]: [string, unknown]) =>
+        name === 'change' ? ['wish', field] : [name, rename(field)],
+      ),
+    )
+  }
+  return { ...original, decode: (bytes) => rename(original.decode(bytes)) }
+}
+
 const count = fc.nat(1_000_000)
 const shortBytes = fc.uint8Array({ minLength: 1, maxLength: 9 })
 const word = fc.string({ minLength: 1, maxLength: 8 })
@@ -97,11 +111,13 @@ const ring: readonly Format[] = [
     write: (record) => encodeRecord(record)?.bytes,
     read: (bytes) => decodeRecord(bytes)?.record,
   }),
-  format('a message of the chain', ringArbitrary.message, {
-    write: encodeRingMessage,
-    read: decodeRingMessage,
-    truncates: true,
-  }),
+  withReleasedRequestNames(
+    format('a message of the chain', ringArbitrary.message, {
+      write: encodeRingMessage,
+      read: decodeRingMessage,
+      truncates: true,
+    }),
+  ),
   format(
     'a progress summary',
     fc.record({ digest: ringArbitrary.digest, runs: ringArbitrary.progressRuns }),
@@ -110,11 +126,13 @@ const ring: readonly Format[] = [
       read: decodeProgressSummary,
     },
   ),
-  format('intents', fc.array(ringArbitrary.changeRequest, { minLength: 1, maxLength: 3 }), {
-    write: encodeChangeRequests,
-    read: decodeChangeRequests,
-    truncates: true,
-  }),
+  withReleasedRequestNames(
+    format('intents', fc.array(ringArbitrary.changeRequest, { minLength: 1, maxLength: 3 }), {
+      write: encodeChangeRequests,
+      read: decodeChangeRequests,
+      truncates: true,
+    }),
+  ),
   format('a vote', fc.record({ epoch: count, voteCount: count, promised: ballot, accepted }), {
     write: durable.encodeAcceptorState,
     read: (bytes) => restoreRingEntry(ringKeys.vote, bytes)?.vote,
