@@ -82,7 +82,8 @@ const UNREACHED_FUNCTIONS: Readonly<Record<string, Readonly<Record<string, reado
     [`${KV}/requests/data-plane.ts`]: ['close'],
   },
   'They are for users of the library, and an agent does not run them': {
-    [`${KV}/requests/data-plane.ts`]: ['getLatencies', 'put', 'get'],
+    [`${KV}/requests/data-plane.ts`]: ['canServe', 'getLatencies', 'put', 'get'],
+    [`${KV}/requests/replica.ts`]: ['canServe'],
     [`${KV}/store/versioned-store.ts`]: ['merge'],
   },
   'No scenario has a forced or contested bootstrap': {
