@@ -48,7 +48,7 @@ export class KeyspaceFollowUp {
       return
     const { local } = this.deps.requests
     for (const change of listKeyspaceAlterations(record, this.datacenters)) {
-      if (local.undecided.some(({ change }) => isSameChange(change, change))) continue
+      if (local.undecided.some((request) => isSameChange(request.change, change))) continue
       // The rest follows once the first requests are decided.
       if (!local.hasCapacityFor(change)) return
       submit(change)
