@@ -62,6 +62,28 @@ test.each([
   expect(listFindingCodes(cluster, first)).toEqual([])
 })
 
+test.each([0, 4, 6, 8, 10, 12, 20, 50])(
+  'a removal that is cancelled %i ms after its proposal changes both the ring and the keyspace, or neither',
+  (delay) => {
+    const { world, hostsIn } = createCluster({ dc1: 2, dc2: 1 })
+    const first = nth(hostsIn('dc1'), 0)
+    world.crash(nth(hostsIn('dc2'), 0))
+    world.run(DETECTION_MS)
+    removeDatacenter(world, first, 'dc2')
+    const { id } = nth(getRingView(first).localRequests, 0)
+    world.onEvent = ({ event }) => {
+      if (event.kind !== 'ring.proposed') return
+      world.onEvent = () => undefined
+      world.after(delay, () => void submitChange(world, first, { kind: 'cancel', move: id }))
+    }
+    world.run(2 * DETECTION_MS)
+
+    const { members, keyspaces } = getRingRecord(first)
+    const replication = formatReplicationOption(nth(keyspaces, 0).replication)
+    expect(replication).toBe(members.length === 2 ? 'dc1=2' : 'dc1=2,dc2=1')
+  },
+)
+
 test('a fenced survivor lends the returning side no quorum, and waits for a survivor that is down', () => {
   const cluster = createCluster({ dc1: 2, dc2: 2 })
   const { world, hostsIn } = cluster

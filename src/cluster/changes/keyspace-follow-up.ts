@@ -23,6 +23,8 @@ export class KeyspaceFollowUp {
   private readonly deps: KeyspaceFollowUpDeps
   /** Bounded by the datacenters of the ring. */
   private datacenters: readonly string[]
+  /** The last epoch at which the removal of all their nodes was requested or in progress. */
+  private removalEpoch: number | undefined
 
   constructor(deps: KeyspaceFollowUpDeps, restored: readonly string[]) {
     this.deps = deps
@@ -30,6 +32,7 @@ export class KeyspaceFollowUp {
   }
 
   add(datacenters: readonly string[]): void {
+    this.removalEpoch = undefined
     this.persist(sortUnique([...this.datacenters, ...datacenters]))
   }
 
@@ -42,6 +45,9 @@ export class KeyspaceFollowUp {
     const removed = this.listNodesBeingRemoved(record)
     const members = record.members.filter(({ dc }) => this.datacenters.includes(dc))
     const staying = members.filter(({ hostId }) => !removed.includes(hostId))
+    if (staying.length === 0) this.removalEpoch = record.epoch
+    // A removal that was withdrawn after its proposal may still be chosen as the next record.
+    else if (this.removalEpoch === record.epoch) return
     this.persist(this.datacenters.filter((dc) => staying.every((member) => member.dc !== dc)))
     // A replication change in progress determines which replicas are left.
     if (members.length > staying.length || record.moves.some(({ alters }) => alters !== null))
