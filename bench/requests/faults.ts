@@ -120,8 +120,8 @@ async function measureDuringJoin(
 /** Waits until n3 has the writes that it missed, because their replay would slow the next runs. */
 async function waitForHints(voters: VoterCluster): Promise<void> {
   const countDelivered = async (): Promise<number> =>
-    (await voters.readMetric('n1', DELIVERED_HINTS)) +
-    (await voters.readMetric('n2', DELIVERED_HINTS))
+    (await voters.readCounter('n1', DELIVERED_HINTS)) +
+    (await voters.readCounter('n2', DELIVERED_HINTS))
   for (let previous = -1; ;) {
     const delivered = await countDelivered()
     if (delivered === previous) return

@@ -88,6 +88,6 @@ async function measureSlowestProbe(api: string, durationMs: number): Promise<num
 }
 
 async function countSuspicions(voters: VoterCluster): Promise<number> {
-  const counts = VOTERS.map((name) => voters.readMetric(name, 'murmur_gossip_suspicions_total'))
+  const counts = VOTERS.map((name) => voters.readCounter(name, 'murmur_gossip_suspicions_total'))
   return (await Promise.all(counts)).reduce((sum, count) => sum + count, 0)
 }

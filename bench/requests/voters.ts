@@ -110,11 +110,11 @@ export class VoterCluster {
     return ticks.reduce((sum, each) => sum + each, 0) * 10
   }
 
-  /** Returns the value of a metric without labels. */
-  async readMetric(name: VoterName, metric: string): Promise<number> {
+  /** Returns a counter without labels. Some counters appear only once they are above zero. */
+  async readCounter(name: VoterName, metric: string): Promise<number> {
     const text = await (await fetch(`http://${this.apiAddress(name)}/metrics`)).text()
     const line = text.split('\n').find((each) => each.startsWith(`${metric} `))
-    return Number(assertDefined(line, `the metric ${metric}`).slice(metric.length))
+    return line === undefined ? 0 : Number(line.slice(metric.length))
   }
 
   pid(name: VoterName): number {
