@@ -146,15 +146,15 @@ export const RING_FINDINGS = {
       readonly otherClusterId: string
       readonly clusterId: string
       /** The only member of this ring, if it never had another one. */
-      readonly soleInitialMember?: string
+      readonly soleFounder?: string
     }
   >({
     summary: 'a node belongs to a different ring with the same name',
     critical: true,
-    cause: ({ node, address, otherClusterId, clusterId, soleInitialMember }) =>
+    cause: ({ node, address, otherClusterId, clusterId, soleFounder }) =>
       (address === undefined ? node : `The agent at the address of ${node} (${address})`) +
       ` belongs to ring ${shortId(otherClusterId)}, not to this ring ${shortId(clusterId)}` +
-      (soleInitialMember === undefined ? '' : `, which ${soleInitialMember} bootstrapped alone`),
+      (soleFounder === undefined ? '' : `, which ${soleFounder} bootstrapped alone`),
     impact:
       'Two rings run independently: they can grant the same lock and accept conflicting writes.',
   }),

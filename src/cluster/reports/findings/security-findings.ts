@@ -66,7 +66,7 @@ function describeMismatch({ address, problem, keyId }: KeyMismatch): string {
 
 type KeyConflict =
   /** Reported by the agent that rejects the traffic. */
-  | { readonly peers: readonly KeyMismatch[]; readonly soleInitialMember?: string }
+  | { readonly peers: readonly KeyMismatch[]; readonly soleFounder?: string }
   /** Derived from the key labels in gossip. */
   | (NodeEvidence & { readonly key: string; readonly missingOn: readonly string[] })
 
@@ -114,8 +114,8 @@ export const SECURITY_FINDINGS = {
     cause: (evidence) => {
       if ('node' in evidence)
         return `${evidence.node} encrypts with key ${evidence.key}, which is missing on ${formatList(evidence.missingOn)}`
-      const { peers, soleInitialMember } = evidence
-      const alone = soleInitialMember && `${soleInitialMember} bootstrapped a ring alone, and `
+      const { peers, soleFounder } = evidence
+      const alone = soleFounder && `${soleFounder} bootstrapped a ring alone, and `
       return `${alone ?? ''}${peers.map(describeMismatch).join(', ')}`
     },
     impact: 'The nodes cannot communicate and may report each other as down, although both run.',

@@ -72,7 +72,7 @@ export function checkForeignRings(
       ...(isAddressOnly && { address: from }),
       otherClusterId: id,
       clusterId: ring.clusterId,
-      ...(soleInitialMember && { soleInitialMember: soleInitialMember.name }),
+      ...(soleInitialMember && { soleFounder: soleInitialMember.name }),
     }
     const steps = adviseOnForeignRing(record, hostId, { node, from, self: findName(self) })
     return createFinding('ring.foreign', evidence, steps)
@@ -99,7 +99,7 @@ export function refineKeyMismatchFinding(
   const steps = [...adviseRejoinFormerRing(soleInitialMember, from), joinAdvice]
   return {
     ...finding,
-    ...createFinding('key.unknown', { peers, soleInitialMember: soleInitialMember.name }, steps),
+    ...createFinding('key.unknown', { peers, soleFounder: soleInitialMember.name }, steps),
   }
 }
 
