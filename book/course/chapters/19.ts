@@ -78,7 +78,9 @@ class Listener extends Part {
   }
 }
 
-const [EARLY, LATE, DEAD] = ['n2', 'n3', 'n4'] as const
+const EARLY = 'n2'
+const LATE = 'n3'
+const DEAD = 'n4'
 const SILENCE = 20_000
 const END = 28_000
 const REFUTATION = 31_000

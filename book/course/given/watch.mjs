@@ -16,7 +16,8 @@ closeSync(input)
 Atomics.store(pid, 0, child.pid ?? 0)
 
 // Looks are counted, not time: a machine that slept has not waited.
-let [seen, waited] = [0, 0]
+let seen = 0
+let waited = 0
 const looking = setInterval(() => {
   const now = Atomics.load(waiting, 0)
   waited = now !== 0 && now === seen ? waited + LOOK : 0
