@@ -14,7 +14,7 @@ import { createMoveAsideCommand } from './move-aside-command.js'
 
 /** The settings that determine how an agent finds its cluster. */
 export type JoinSettings = Pick<Configuration, 'dataDir' | 'seeds' | 'join' | 'keyring' | 'new'> &
-  Partial<Pick<Configuration, 'ephemeral'>>
+  Partial<Pick<Configuration, 'ephemeral' | 'storage'>>
 
 /** What is known about the ring that this host belonged to. */
 export interface PreviousMembership {
@@ -52,7 +52,20 @@ export function adviseFreshStart(
   previous: PreviousMembership = {},
 ): AdvisedStep[] {
   const moveAside: AdvisedStep = { do: 'run', argv: createMoveAsideCommand(settings.dataDir) }
-  return [...(settings.ephemeral === true ? [] : [moveAside]), adviseRejoin(settings, previous)]
+  return [
+    ...(settings.ephemeral === true ? [] : [moveAside]),
+    ...adviseEmptyEngine(settings),
+    adviseRejoin(settings, previous),
+  ]
+}
+
+/**
+ * A new node refuses an engine that is not empty. Even an engine that lost all its data may have
+ * stored a few writes before the agent noticed.
+ */
+function adviseEmptyEngine({ storage = '' }: JoinSettings): AdvisedStep[] {
+  if (storage === '') return []
+  return [manualStep(msg`If the engine ${storage} stores its rows elsewhere, empty it`)]
 }
 
 /**

@@ -207,7 +207,8 @@ test('a node whose engine was emptied is reported, and can be replaced as the do
   const a = await start('a', { expect: 3 })
   const settings = { expect: 3, seeds: [a.address] }
   await start('b', settings)
-  const c = await start('c', settings, options)
+  const withEngine = { ...settings, storage: 'durable-memory' }
+  const c = await start('c', withEngine, options)
   await bootstrapAndWriteRows(a)
   const written = await readEntries(engine, ALL_ROWS)
   await engine.drop(ALL_KEYS)
@@ -217,11 +218,12 @@ test('a node whose engine was emptied is reported, and can be replaced as the do
   const data = join(base, 'c')
   expect(findings()).toMatchObject({
     what: expect.stringContaining('now is empty'),
-    next: expect.stringMatching(/stop c.*mv .*c\.away.*--replace c/),
+    next: expect.stringMatching(/stop c.*mv .*c\.away.*durable-memory.*--replace c/),
   })
   await c.stop('drain')
   renameSync(data, `${data}.away`)
-  const replacement = await start('c', { ...settings, replace: 'c' }, options)
+  await engine.drop(ALL_KEYS)
+  const replacement = await start('c', { ...withEngine, replace: 'c' }, options)
   await until(() => a.ring().members.some(({ id }) => id === replacement.hostId))
   expect(await readEntries(engine, ALL_ROWS)).toEqual(written)
 })
