@@ -9,13 +9,7 @@ import type { HostId } from '../../../gossip/identity.js'
 import type { SeedView } from '../../../gossip/view.js'
 import type { StreamStallCause } from '../../changes/streaming-metadata.js'
 import { PREVIOUS_RELEASE_LEVEL } from '../../record/features.js'
-import {
-  defineFinding,
-  formatDuration,
-  shortId,
-  withVerb,
-  type NodeEvidence,
-} from './definition.js'
+import { defineFinding, shortId, withVerb, type NodeEvidence } from './definition.js'
 
 const NO_RING_IMPACT = 'Keyspaces, locks and shard groups are unavailable until there is a ring.'
 
@@ -213,8 +207,8 @@ export const RING_FINDINGS = {
     readonly fullest: string
     /** Ownership of the fullest node, relative to the mean of its rack. */
     readonly imbalance: number
-    /** How long the ring must be unchanged before autoRebalance acts; null if it will not. */
-    readonly autoRebalanceAfterSeconds: number | null
+    /** Kept for the scripts that read it. A ring that autoRebalance will even out is no finding. */
+    readonly autoRebalanceAfterSeconds: null
   }>({
     summary: 'a node owns much more than the mean of its rack',
     critical: false,
@@ -222,14 +216,7 @@ export const RING_FINDINGS = {
       `${fullest} owns ${imbalance.toFixed(2)} times the mean of its rack`,
     impact: ({ fullest }) =>
       `${fullest} stores more data and serves more requests than the others.`,
-    steps: ({ autoRebalanceAfterSeconds: pause }) => [
-      pause === null
-        ? { do: 'run', argv: ['murmur', 'rebalance'] }
-        : {
-            do: 'wait',
-            for: `autoRebalance starts once the ring has not changed for ${formatDuration(pause * 1000)}`,
-          },
-    ],
+    steps: () => [{ do: 'run', argv: ['murmur', 'rebalance'] }],
   }),
 
   'rack.small': defineFinding<{

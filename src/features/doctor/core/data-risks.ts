@@ -187,8 +187,9 @@ function checkPendingAutoReplace(
   })
 }
 
+/** Reports uneven ownership, unless the cluster will even it out by itself. */
 function checkRingBalance(record: RingRecord): Finding[] {
-  const { autoRebalance, rebalanceAbove, rebalancePause } = parseClusterSettings(record.config)
+  const { autoRebalance, rebalanceAbove } = parseClusterSettings(record.config)
   if (record.moves.length > 0 || record.members.length < 2) return []
   const maxImbalance = Math.max(rebalanceAbove, DEFAULT_MAX_IMBALANCE)
   const placement = getPlacement(getTokenRing(record), getAllocationReplication(record, []))
@@ -198,8 +199,7 @@ function checkRingBalance(record: RingRecord): Finding[] {
   const { evened } = computeRebalancePass(record, AUTO_REBALANCE_MAX_IMBALANCE)
   const ratio = Math.max(...evened.map(({ before }) => before))
   if (ratio <= maxImbalance) return []
-  const autoRebalanceAfterSeconds =
-    autoRebalance && isWorthRebalancing(record) ? rebalancePause : null
+  if (autoRebalance && isWorthRebalancing(record)) return []
   const { fullest } = getRackOwnership(placement)
     .filter(({ dc }) => evened.some((each) => each.dc === dc))
     .reduce((most, rack) => (rack.ratio > most.ratio ? rack : most))
@@ -207,7 +207,7 @@ function checkRingBalance(record: RingRecord): Finding[] {
     createFinding('ring.uneven', {
       fullest: getNodeName(record, fullest.id),
       imbalance: ratio,
-      autoRebalanceAfterSeconds,
+      autoRebalanceAfterSeconds: null,
     }),
   ]
 }
