@@ -92,6 +92,13 @@ export const MAX_IN_FLIGHT_BYTES_PER_REPLICA = 4 * 1024 * 1024
 const REQUEST_OVERHEAD_BYTES = 768
 const ROW_OVERHEAD_BYTES = 256
 /**
+ * Limits this coordinator's batches in the local store, which a hanging disk keeps after their
+ * clients have gone. It is twice what the API admits. The node stores hints for further rows.
+ */
+const MAX_LOCAL_BATCH_BYTES = 64 * 1024 * 1024
+/** A row of such a batch also keeps the state of its request in memory. */
+const LOCAL_ROW_OVERHEAD_BYTES = 4096
+/**
  * How often to recheck requests that are waiting for a newer ring record or for replicas to appear.
  */
 const POLL_INTERVAL_MS: Millis = 50
@@ -106,9 +113,10 @@ const MAX_IDLE_TIMER_MS: Millis = 50
  */
 const STARTUP_GRACE_MS: Millis = 3000
 
+const TOO_MANY_WRITES = 'too many writes to it are in flight'
 /** Stands for the reply to a write that was not sent, because its replica has too many in flight. */
 const QUEUE_FULL: BatchReply = {
-  answer: { kind: 'refused', why: 'too many writes to it are in flight' },
+  answer: { kind: 'refused', why: TOO_MANY_WRITES },
   moment: MIN_HLC_TIME,
 }
 /** The reason for rejecting a batch whose epoch is outdated. */
@@ -194,6 +202,8 @@ export class KeyValue implements Pick<Service, 'answer'> {
   private readonly timestampRequests: RequestCoalescer
   /** Limits the in-flight write bytes per replica. */
   private readonly writeSemaphores: Map<HostId, ByteSemaphore>
+  /** At most `MAX_LOCAL_BATCH_BYTES`. */
+  private localBatchBytes = 0
   /** The number of acknowledged writes that replicas have missed, counted once per replica. */
   missedWrites = 0
   private lastRequestAt: Millis = -BUSY_WINDOW_MS
@@ -643,14 +653,25 @@ export class KeyValue implements Pick<Service, 'answer'> {
 
   private writeBatch({ ticket, commands, operation }: EffectOf<'batch'>): void {
     const { plane, time } = this
+    const entries = listEntries(commands)
+    const bytes =
+      operation === undefined
+        ? 0
+        : countEntryBytes(entries) + entries.length * LOCAL_ROW_OVERHEAD_BYTES
+    if (this.localBatchBytes + bytes > MAX_LOCAL_BATCH_BYTES)
+      return this.performEffects(
+        plane.handleWriteResult(ticket, false, time.now(), TOO_MANY_WRITES),
+      )
+    this.localBatchBytes += bytes
     const clients = operation === undefined ? undefined : this.clients.get(operation)
     clients?.beginWrite()
     const complete = (effects: Effects, response?: ReplicaResponse): void => {
+      this.localBatchBytes -= bytes
       this.performEffects(effects)
       clients?.endWrite()
       this.recordWriteResult(this.deps.cluster.self, commands, response)
     }
-    void this.deps.store.putAll(listEntries(commands)).then(
+    void this.deps.store.putAll(entries).then(
       (results) =>
         complete(plane.handleBatchWriteResults(ticket, results, time.now()), { kind: 'written' }),
       (error: unknown) =>
