@@ -4,7 +4,11 @@ import { assertDefined } from '../../src/base/assert.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
 import { MIN_HLC_TIME } from '../../src/features/kv/core/hybrid-clock.js'
 import type { PutResult } from '../../src/features/kv/core/requests/key-value.js'
-import { encodeRowVersion, type Version } from '../../src/features/kv/core/version.js'
+import {
+  decodeRowVersion,
+  encodeRowVersion,
+  type Version,
+} from '../../src/features/kv/core/version.js'
 import { DatacenterCluster, LOCAL_ROUND_TRIP_MS } from './datacenter-cluster.js'
 
 const KEYS = Array.from({ length: 20 }, (_, i) => `row ${i}`)
@@ -156,3 +160,25 @@ test('each write of a batch waits for a hanging local disk until its own timeout
   await cluster.advance(2 * timeoutMs)
   expect(await Promise.all(writes)).toEqual([timeoutMs, timeoutMs, timeoutMs])
 })
+
+test.each([0, 1, 2, 3, 50])(
+  "a lock holder's write waits for a local disk that takes %i ms and lacks the row's fence",
+  async (diskMs) => {
+    const cluster = await DatacenterCluster.start([3])
+    const fence = { lock: 'till', token: 7 }
+    await storeOnOthers(cluster, 'apple', { guard: { ...fence, own: true, free: false } })
+    const { kv, storage } = cluster.getNode('n11')
+    const write = storage.write.bind(storage)
+    storage.write = async (changes) => {
+      await new Promise<void>((resolve) => void cluster.time.after(diskMs, resolve))
+      return write(changes)
+    }
+    // The local replica first records only the token, before or after the others store the write.
+    const row = { keyspace: 'shop', key: encodeUtf8('apple'), value: encodeUtf8('new'), fence }
+    const put = kv.putMerged({ ...row, level: 'QUORUM', seen: MIN_HLC_TIME }, 2000)
+    const storedAtResponse = put.then(() => storage.get(cluster.getStorageKey('apple')))
+    expect(await cluster.run(put)).toMatchObject({ outcome: 'written' })
+    const stored = assertDefined(await storedAtResponse, 'the local row')
+    expect(decodeRowVersion(stored)?.value).toEqual(row.value)
+  },
+)

@@ -16,7 +16,7 @@ import {
   type StartedRequest,
 } from './plane-effects.js'
 import { describeStoreError, LocalRowAccess } from './local-row-access.js'
-import { WaitingClients } from './waiting-clients.js'
+import { WaitingClients, type WaitingClient } from './waiting-clients.js'
 import { isTooFarAhead, MAX_HLC_TIME, MIN_HLC_TIME, type HlcTime } from '../hybrid-clock.js'
 import type { VersionedStore } from '../store/versioned-store.js'
 import { isWriteAccepted } from './missed-write-tracker.js'
@@ -197,7 +197,10 @@ export class KeyValue implements Pick<Service, 'answer'> {
   private readonly writes: WriteBatcher
   private readonly reads: Batcher<GetRequest, DoneEffect>
   private readonly time: ServiceClock
-  /** The clients of each in-flight operation; bounded by `MAX_IN_FLIGHT_OPERATIONS`. */
+  /**
+   * The clients that wait for each operation; bounded by `MAX_IN_FLIGHT_OPERATIONS` and by the
+   * requests in the local store.
+   */
   private readonly clients = new InFlightMap<Serial, WaitingClients>()
   private readonly timestampRequests: RequestCoalescer
   /** Limits the in-flight write bytes per replica. */
@@ -365,7 +368,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
     onFirstResult?: () => void,
   ): void {
     const started = this.plane.startWrites(rows, deadline, this.time.now())
-    this.runOperation(started, new WaitingClients(rows, this.time, onFirstResult))
+    this.runOperation(started, rows, onFirstResult)
   }
 
   private runReads(
@@ -374,7 +377,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
     onFirstResult?: () => void,
   ): void {
     const started = this.plane.startReads(rows, deadline, this.time.now())
-    this.runOperation(started, new WaitingClients(rows, this.time, onFirstResult))
+    this.runOperation(started, rows, onFirstResult)
   }
 
   /**
@@ -475,17 +478,18 @@ export class KeyValue implements Pick<Service, 'answer'> {
     const now = this.time.now()
     const deadline = now + timeoutMs
     const { outcome } = await new Promise<DoneEffect>((resolve) => {
-      const clients = new WaitingClients([{ deadline, resolve }], this.time)
-      this.runOperation(this.plane.startInternal(operation, deadline, now), clients)
+      this.runOperation(this.plane.startInternal(operation, deadline, now), [{ deadline, resolve }])
     })
     return outcome
   }
 
   private runOperation(
     { operation, effects }: StartedRequest<PlaneEffect<ReplyCallback>>,
-    clients: WaitingClients,
+    rows: readonly WaitingClient[],
+    onFirstResult?: () => void,
   ): void {
-    this.clients.set(operation, clients)
+    const forget = (): void => this.clients.delete(operation)
+    this.clients.set(operation, new WaitingClients(rows, this.time, forget, onFirstResult))
     this.performEffects(effects)
   }
 
@@ -532,14 +536,8 @@ export class KeyValue implements Pick<Service, 'answer'> {
         this.recordMiss(effect.by, effect.key, this.deps.cluster.isPresent(effect.by))
         break
       case 'done':
-        this.respondToClient(effect)
+        this.clients.get(effect.operation)?.respond(effect)
     }
-  }
-
-  private respondToClient(done: DoneEffect): void {
-    const clients = this.clients.get(done.operation)
-    clients?.respond(done)
-    if (clients?.isFinished === true) this.clients.delete(done.operation)
   }
 
   /**

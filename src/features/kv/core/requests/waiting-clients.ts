@@ -7,7 +7,7 @@ import type { Millis } from '../../../../base/machine.js'
 import type { ServiceClock } from '../../../../base/timers.js'
 import type { DoneEffect } from './plane-effects.js'
 
-interface WaitingClient {
+export interface WaitingClient {
   /** When the client gets its response at the latest, in monotonic time. */
   readonly deadline: Millis
   readonly resolve: (done: DoneEffect) => void
@@ -17,24 +17,31 @@ export class WaitingClients {
   /** One for each row of the operation. */
   private readonly rows: readonly WaitingClient[]
   private readonly time: ServiceClock
+  private readonly onLastResult: () => void
   private onFirstResult: (() => void) | undefined
-  private unfinishedCount: number
+  private waitingCount: number
   /** The writes that are in the local store. */
   private pendingWriteCount = 0
   /** Written rows that wait for those; bounded by the rows. */
   private readonly delayed: DoneEffect[] = []
   private cancelTimer: (() => void) | undefined
 
-  constructor(rows: readonly WaitingClient[], time: ServiceClock, onFirstResult?: () => void) {
+  /**
+   * @param onLastResult called once every client has its response. Local writes must be reported
+   *   until then, even if every row has its outcome: a replica that recorded only the fencing token
+   *   of a write is sent the write again
+   */
+  constructor(
+    rows: readonly WaitingClient[],
+    time: ServiceClock,
+    onLastResult: () => void,
+    onFirstResult?: () => void,
+  ) {
     this.rows = rows
     this.time = time
+    this.onLastResult = onLastResult
     this.onFirstResult = onFirstResult
-    this.unfinishedCount = rows.length
-  }
-
-  /** Whether every row has its outcome. */
-  get isFinished(): boolean {
-    return this.unfinishedCount === 0
+    this.waitingCount = rows.length
   }
 
   beginWrite(): void {
@@ -47,7 +54,6 @@ export class WaitingClients {
   }
 
   respond(done: DoneEffect): void {
-    this.unfinishedCount--
     if (done.outcome.kind === 'written' && this.pendingWriteCount > 0) this.delay(done)
     else this.resolve(done)
   }
@@ -79,6 +85,7 @@ export class WaitingClients {
     const { onFirstResult } = this
     this.onFirstResult = undefined
     at(this.rows, done.index).resolve(done)
+    if (--this.waitingCount === 0) this.onLastResult()
     onFirstResult?.()
   }
 }
