@@ -24,7 +24,7 @@ const HELP = `npm run soak -- [PART...] [--runs N] [--seed N] [--rounds N] [--fr
   samples     property tests with new seeds, and the full size of tests that CI only samples
   stalls      the quick tests of agents and clients, with a stall after each TCP connect
   processes   real agents are killed, replaced and removed under load, --rounds times
-  judge       fault injection with real agents in network namespaces: test/judge/README.md
+  judge       fault injection with real agents in network namespaces: test/linearizability/README.md
   datacenters docs/datacenters.md is followed under load, with delay between real agents
   deploy      the release on bare hosts and Kubernetes; installs packages: test/deploy/README.md
   upgrade     a rolling upgrade from a released build under load, --rounds times
@@ -43,7 +43,7 @@ const PROGRESS_FILE = join(root, '.murmur/soak.json')
 /** Above CI's seeds, and different for each commit. It stays the same while a soak is resumed. */
 const DEFAULT_SEED = 1_000_000 + (parseInt(readCommit() ?? '0', 16) % 10_000) * 100_000
 /**
- * Property tests, and tests that scale their size with `sample` from test/soak.ts. Decoders, seeds
+ * Property tests, and tests that scale their size with `sample` from test/harness/soak.ts. Decoders, seeds
  * and planted bugs have their own parts.
  */
 const SAMPLED_TESTS = readdirSync(join(root, 'test'), { recursive: true, encoding: 'utf8' })
@@ -60,20 +60,25 @@ const { values, positionals } = parseOptions()
 const [runs, seed, rounds] = [values.runs, values.seed, values.rounds].map(Number)
 const JEST = 'node_modules/jest/bin/jest.js'
 const STALLS = './scripts/jest/stalls.mjs'
+const STALLED_TESTS = ['agent', 'cli', 'client', 'compose', 'features', 'membership', 'smoke']
 
 /** @type {Record<string, Part>} */
 const parts = {
   gossip: swarmPart([]),
   ring: swarmPart(['--ring']),
   locks: swarmPart(['--locks']),
-  planted: { rounds: 1, what: () => 'every bug', args: () => [JEST, 'test/swarm/planted'] },
+  planted: {
+    rounds: 1,
+    what: () => 'every bug',
+    args: () => [JEST, 'test/simulations/swarm/planted'],
+  },
   decoders: { rounds: 1, what: () => 'all', args: () => [JEST, 'test/decoders'] },
   long: { rounds: 1, what: () => 'all', args: () => [JEST, '[.]soak[.]ts$'] },
   samples: { rounds: 1, what: () => 'all', args: () => [JEST, ...SAMPLED_TESTS] },
   stalls: {
     rounds: 1,
     what: () => 'all',
-    args: () => ['--import', STALLS, 'scripts/test.mjs', 'agent', 'cli', 'client', 'smoke'],
+    args: () => ['--import', STALLS, 'scripts/test.mjs', ...STALLED_TESTS],
   },
   processes: seededScriptPart('test/end-to-end/durability.ts'),
   judge: judgePart(),
@@ -174,7 +179,7 @@ function judgePart() {
   return {
     rounds: 8 * (rounds ?? 0),
     what: (round) => judgeArgs(round).join(' '),
-    args: (round) => ['--import', 'tsx', 'test/judge/run.ts', ...judgeArgs(round)],
+    args: (round) => ['--import', 'tsx', 'test/linearizability/run.ts', ...judgeArgs(round)],
     needs: ['root', 'go', 'cc', 'ip', 'nft'],
   }
 }

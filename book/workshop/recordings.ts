@@ -9,7 +9,7 @@ import { breach, chapters, fences, type Book, type Breach, type Rule } from './b
 import { perform } from './commands.js'
 import { isOneInclude } from './includes.js'
 
-/** Whether a path is a chapter's check output or figure, which test/course.slow.test.ts verifies. */
+/** Whether a path is a chapter's check output or figure, which test/book/course.slow.test.ts verifies. */
 const isReport = (path: string): boolean => /^(outputs|figures)\/mine-/.test(path)
 
 /**

@@ -23,9 +23,9 @@ export default class BundlingRunner extends TestRunner {
       coverage: this._globalConfig.collectCoverage,
     })
     try {
-      if (sources.includes('test/built.ts') && !(await build({ library: true })))
+      if (sources.includes('test/harness/built.ts') && !(await build({ library: true })))
         throw new Error('The build failed: see above.')
-      // Worker processes inherit both: test/built.ts reads the first, and framework.mjs the second.
+      // Worker processes inherit both: test/harness/built.ts reads the first, and framework.mjs the second.
       process.env['DIST_IS_BUILT'] = 'all'
       process.env['TESTS_BUNDLE'] = folder
       await super.runTests(...args)

@@ -9,7 +9,7 @@ import { dirname, join } from 'node:path'
 import type { AgentOptions } from '../../src/agent/agent-interface.js'
 import { runAgent, type Agent } from '../../src/compose/agent.js'
 import { configurationOf } from '../../src/agent/configuration/configuration.js'
-import { freeAddress } from '../ports.js'
+import { freeAddress } from '../harness/ports.js'
 
 type Settings = Readonly<Record<string, unknown>>
 

@@ -20,7 +20,7 @@ import type { Resolver } from '../../src/agent/net/seeds.js'
 import { Node } from '../../src/cluster/node.js'
 import { collectSelfReportedFindings } from '../../src/cluster/reports/findings-metadata.js'
 import { PROCESS_PAUSE_EVENTS, until } from '../harness/until.js'
-import { freeAddress } from '../ports.js'
+import { freeAddress } from '../harness/ports.js'
 
 let base = ''
 /** The agents to stop after each test. */

@@ -1,7 +1,7 @@
 /** Tests ephemeral (diskless) agents from the application's point of view. */
 import { expect, test } from '@jest/globals'
 import { until } from '../harness/until.js'
-import { setUpAgentCleanup, startAgent } from './locks/ring.js'
+import { setUpAgentCleanup, startAgent } from '../features/locks/ring.js'
 
 setUpAgentCleanup()
 

@@ -3,7 +3,7 @@
  * record comes from the real planner.
  */
 import { LOAD_METADATA_KEY } from '../../src/base/metadata-keys.js'
-import { noServices } from './services/no-services.js'
+import { noServices } from '../features/services/no-services.js'
 import { Journal } from '../../src/agent/events/journal.js'
 import { silentLog } from '../../src/agent/events/log.js'
 import { AgentLocks } from '../../src/features/locks/agent/locks.js'
@@ -17,7 +17,7 @@ import { createIdentity } from '../../src/gossip/identity.js'
 import type { GossipView, MemberView } from '../../src/gossip/view.js'
 import { networkTopologyStrategy } from '../../src/ring/replication.js'
 import { applyChanges, createJoiningNode } from '../cluster/fixture.js'
-import { FakeVoters } from './locks/fake-voters.js'
+import { FakeVoters } from '../features/locks/fake-voters.js'
 
 const TOKENS_PER_NODE = 8
 const HOUR = 3_600_000

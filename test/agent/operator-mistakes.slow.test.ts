@@ -34,7 +34,7 @@ import type { Node } from '../../src/cluster/node.js'
 import { findNonVotingMembers } from '../../src/cluster/reports/quorum-loss.js'
 import { collectSelfReportedFindings } from '../../src/cluster/reports/findings-metadata.js'
 import { until } from '../harness/until.js'
-import { zeroLogSector } from './data/zeroed-log.js'
+import { zeroLogSector } from '../features/kv/agent/zeroed-log.js'
 import { setUpAgentFixture } from './agent-fixture.js'
 
 const { base, agents, start } = setUpAgentFixture({ api: 'off' })

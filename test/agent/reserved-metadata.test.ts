@@ -1,7 +1,7 @@
 /** An application cannot change the metadata that its agent publishes. */
 import { expect, test } from '@jest/globals'
 import { RESERVED_METADATA_KEYS } from '../../src/base/metadata-keys.js'
-import { freeAddress } from '../ports.js'
+import { freeAddress } from '../harness/ports.js'
 import { until } from '../harness/until.js'
 import { setUpAgentFixture } from './agent-fixture.js'
 

@@ -5,7 +5,7 @@
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { exp, ln, log10 } from '../../src/base/math.js'
-import { sample } from '../soak.js'
+import { sample } from '../harness/soak.js'
 
 const LN_ERROR = 4e-15
 const EXP_ERROR = 1e-13

@@ -2,8 +2,8 @@
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { encodeUtf8, readUtf8, utf8Length, writeUtf8 } from '../../src/base/utf8.js'
-import { sample } from '../soak.js'
-import { anyCharacter } from '../any-character.js'
+import { sample } from '../harness/soak.js'
+import { anyCharacter } from '../harness/any-character.js'
 
 const encoder = new TextEncoder()
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })

@@ -5,9 +5,13 @@ import '../../src/agent/api/datacenter-removal.js'
 import { openApi } from '../../src/agent/api/server.js'
 import { runCli } from '../../src/cli/run.js'
 import { createVirtualAgentSources } from '../agent/virtual-agent.js'
-import { nth } from '../world/cluster-helpers.js'
-import { bootstrapDatacenters } from '../world/datacenter-helpers.js'
-import { getRingView, listRingMembers, waitForRingRecord } from '../world/ring-helpers.js'
+import { nth } from '../gossip/simulated/cluster-helpers.js'
+import { bootstrapDatacenters } from '../cluster/simulated/datacenter-helpers.js'
+import {
+  getRingView,
+  listRingMembers,
+  waitForRingRecord,
+} from '../cluster/simulated/ring-helpers.js'
 import { FakeContext } from './fake-context.js'
 
 test('datacenter remove names what stops it, previews as JSON, and removes further lost nodes', async () => {

@@ -22,7 +22,7 @@ import { openKeyring } from '../../src/agent/disk/keyring-file.js'
 import { decodeTextFile } from '../../src/client/text-encoding.js'
 import { runCli } from '../../src/cli/run.js'
 import { readUserToken, TOKEN_VARIABLE } from '../../src/client/user-token.js'
-import { initialPem } from '../agent/api/certificates.js'
+import { initialPem } from '../features/security/api/certificates.js'
 import { FakeContext } from './fake-context.js'
 import { createTestScope } from '../agent/test-scope.js'
 

@@ -15,7 +15,7 @@ import { TOKEN_VARIABLE } from '../../src/client/user-token.js'
 import { routes } from '../../src/client/routes.js'
 import { StubAgent, sendJsonLine } from '../cli/stub-agent.js'
 import { awaitWithTimeout, until } from '../harness/until.js'
-import { freeAddress, freePort } from '../ports.js'
+import { freeAddress, freePort } from '../harness/ports.js'
 
 let folder = ''
 /** n1, n2 and n3. Tests that stop an agent or change the ring start a ring of their own instead. */

@@ -18,7 +18,7 @@ import { Placement, getEffectiveLocation } from '../../src/ring/placement.js'
 import { Ring } from '../../src/ring/ring.js'
 import { sameToken, type Token } from '../../src/ring/token.js'
 import { anyClaims, anyReplication, anyToken } from '../ring/arbitrary.js'
-import { sample } from '../soak.js'
+import { sample } from '../harness/soak.js'
 import { bootstrapRing } from './fixture.js'
 
 interface Case {

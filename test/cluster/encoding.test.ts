@@ -18,7 +18,7 @@ import { RingRecord } from '../../src/cluster/record/record.js'
 import { encodeRecord, decodeRecord } from '../../src/cluster/record/record-codec.js'
 import { decodeGossipMessage } from '../../src/gossip/wire/codec.js'
 import { changeRequest, message, record } from './arbitrary.js'
-import { sample } from '../soak.js'
+import { sample } from '../harness/soak.js'
 import { bootstrapRing, hostIdFor } from './fixture.js'
 
 describe('ring record encoding', () => {

@@ -5,7 +5,7 @@
 import { describe, expect, test } from '@jest/globals'
 import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import { networkTopologyStrategy } from '../../src/ring/replication.js'
-import { sample } from '../soak.js'
+import { sample } from '../harness/soak.js'
 import { explore, type Scenario } from './fencing-model/explore.js'
 import type { ClientRequest } from './fencing-model/requests.js'
 import type { Topology } from './fencing-model/timeline.js'

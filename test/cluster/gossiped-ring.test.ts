@@ -13,7 +13,7 @@ import { resolveKnownRing } from '../../src/cluster/reports/known-ring.js'
 import type { MetadataEntryView, GossipView, MemberView } from '../../src/gossip/view.js'
 import { describeReplication } from '../../src/ring/replication.js'
 import { MAX_RING_TOKENS } from '../../src/ring/sorted-tokens.js'
-import { formCluster, nth, getGossipView } from '../world/cluster-helpers.js'
+import { formCluster, nth, getGossipView } from '../gossip/simulated/cluster-helpers.js'
 
 function hostId(number: number): string {
   return `00000000-0000-4000-8000-00000000000${number}`

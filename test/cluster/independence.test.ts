@@ -12,7 +12,7 @@ import { Placement } from '../../src/ring/placement.js'
 import { networkTopologyStrategy, type Replication } from '../../src/ring/replication.js'
 import { Ring, type PendingChange } from '../../src/ring/ring.js'
 import type { Token } from '../../src/ring/token.js'
-import { sample } from '../soak.js'
+import { sample } from '../harness/soak.js'
 
 function drawRing(random: Random, nodes: number, racks: number): Ring {
   return Ring.of(

@@ -21,7 +21,7 @@ import { sameToken } from '../../src/ring/token.js'
 import { diffPlacements } from '../../src/ring/transfer.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { getTokenRing } from '../../src/cluster/plan/layout.js'
-import { sample } from '../soak.js'
+import { sample } from '../harness/soak.js'
 import {
   applyChanges,
   bootstrapRing,

@@ -9,8 +9,8 @@ umask 022
 WORK=/run/operator
 # shellcheck source=lib.sh
 . "$(dirname "$0")/lib.sh"
-# shellcheck source=../namespaces.sh
-. "$scripts/../namespaces.sh"
+# shellcheck source=../harness/namespaces.sh
+. "$scripts/../harness/namespaces.sh"
 
 # A limit for each command and each wait, far above what a busy machine needs.
 LIMIT=240

@@ -3,7 +3,7 @@ import { expect, test } from '@jest/globals'
 import { spawn, spawnSync } from 'node:child_process'
 import { dirname } from 'node:path'
 import { findOnPath } from '../../scripts/mdbook.mjs'
-import { ensureBuilt } from '../built.js'
+import { ensureBuilt } from '../harness/built.js'
 import { waitForExit } from '../harness/live-cluster.js'
 import { TEST_TIMEOUT_MS } from '../harness/until.js'
 

@@ -12,7 +12,7 @@ import { findOnPath } from '../../scripts/mdbook.mjs'
 import { runAgent, type Agent } from '../../src/compose/agent.js'
 import { configurationOf } from '../../src/agent/configuration/configuration.js'
 import { runCli } from '../../src/cli/run.js'
-import { ensureBuilt } from '../built.js'
+import { ensureBuilt } from '../harness/built.js'
 import { FakeContext } from '../cli/fake-context.js'
 import { until } from '../harness/until.js'
 

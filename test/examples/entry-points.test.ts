@@ -3,7 +3,7 @@ import { beforeAll, expect, test } from '@jest/globals'
 import { transform } from 'esbuild'
 import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
-import { ensureBuilt } from '../built.js'
+import { ensureBuilt } from '../harness/built.js'
 import { TEST_TIMEOUT_MS } from '../harness/until.js'
 import { getExamplePath, getExpectedOutput, SUBPATHS } from './entry-points.js'
 

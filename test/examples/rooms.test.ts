@@ -20,7 +20,7 @@ import { silentLog } from '../../src/agent/events/log.js'
 import { Random } from '../../src/base/random.js'
 import { sendJson, withServer } from '../cli/fake-context.js'
 import { freeBasePort } from '../harness/live-cluster.js'
-import { sample } from '../soak.js'
+import { sample } from '../harness/soak.js'
 
 const RUNS = sample(2000, 40)
 const STEPS = 120

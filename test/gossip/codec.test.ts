@@ -10,7 +10,7 @@ import { WIRE_NUMBER_LIMIT, readRumor, writeRumor } from '../../src/gossip/wire/
 import { fnv1a, decodeGossipMessage, SECTION, WIRE_VERSION } from '../../src/gossip/wire/codec.js'
 import type { Identity } from '../../src/gossip/identity.js'
 import type { DecodeFailure, Message } from '../../src/gossip/wire/message.js'
-import { sample } from '../soak.js'
+import { sample } from '../harness/soak.js'
 import { encodeMessage, message, rumor } from './arbitrary.js'
 
 const MAX_MESSAGE_BYTES = 1048576

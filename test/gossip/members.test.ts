@@ -15,7 +15,7 @@ import {
   type MemberIndex,
 } from '../../src/gossip/table/members.js'
 import { isGone, isPresent, MEMBER_STATES } from '../../src/gossip/precedence.js'
-import { sample } from '../soak.js'
+import { sample } from '../harness/soak.js'
 import { createTestIdentity, createMemberTable } from './fixture.js'
 
 const state = fc.constantFrom(...MEMBER_STATES)

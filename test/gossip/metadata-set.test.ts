@@ -19,7 +19,7 @@ import { NodeMetadata } from '../../src/gossip/dissemination/node-metadata.js'
 import { NO_MEMBER, SELF, type MemberTable } from '../../src/gossip/table/members.js'
 import { Outbox } from '../../src/gossip/outbox.js'
 import { RumorQueue } from '../../src/gossip/dissemination/rumors.js'
-import { sample } from '../soak.js'
+import { sample } from '../harness/soak.js'
 import { drainEvents, createTestIdentity, createMemberTable } from './fixture.js'
 
 const QUOTA_BYTES = 1024

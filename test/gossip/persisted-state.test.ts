@@ -14,7 +14,7 @@ import {
   restoreGossipState,
 } from '../../src/gossip/table/persisted-state.js'
 import { MEMBER_STATES } from '../../src/gossip/precedence.js'
-import { sample } from '../soak.js'
+import { sample } from '../harness/soak.js'
 import { count, identity } from './arbitrary.js'
 import { createTestIdentity } from './fixture.js'
 

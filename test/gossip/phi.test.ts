@@ -12,7 +12,7 @@ import {
   computePhi,
   type PhiSettings,
 } from '../../src/gossip/probes/phi.js'
-import { sample } from '../soak.js'
+import { sample } from '../harness/soak.js'
 
 /** Akka's defaults, as far as they apply. */
 const akka: PhiSettings = { phiWindow: 1000, phiMinStdDev: 100, phiAcceptablePause: 0 }

@@ -12,7 +12,7 @@ import {
   supersedes,
   type MemberState,
 } from '../../src/gossip/precedence.js'
-import { sample } from '../soak.js'
+import { sample } from '../harness/soak.js'
 
 interface StateVersion {
   readonly state: MemberState

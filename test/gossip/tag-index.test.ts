@@ -5,7 +5,7 @@
 import { expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { TagIndex } from '../../src/gossip/table/tag-index.js'
-import { sample } from '../soak.js'
+import { sample } from '../harness/soak.js'
 
 interface Tagged {
   readonly tag: number

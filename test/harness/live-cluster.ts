@@ -19,8 +19,8 @@ import { FakeContext } from '../cli/fake-context.js'
 
 const root = fileURLToPath(new URL('../../', import.meta.url))
 
-export { ensureBuilt } from '../built.js'
-export { freeBasePort } from '../ports.js'
+export { ensureBuilt } from './built.js'
+export { freeBasePort } from './ports.js'
 
 export interface CommandResult {
   readonly code: number | null

@@ -10,7 +10,7 @@ import { openStoppedNode } from '../../src/agent/disk/offline-recovery.js'
 import { Client } from '../../src/client/client.js'
 import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import { ensureBuilt, LiveCluster } from '../harness/live-cluster.js'
-import { reserveReleasedPorts } from '../ports.js'
+import { reserveReleasedPorts } from '../harness/ports.js'
 import { until } from '../harness/until.js'
 import { INTERRUPTED_MOVEMENTS, RELEASED_BUILDS } from './fixtures.js'
 

@@ -6,7 +6,7 @@ import { execFileSync } from 'node:child_process'
 import { resolve } from 'node:path'
 import { assertDefined } from '../../src/base/assert.js'
 import { LiveCluster } from '../harness/live-cluster.js'
-import { reserveReleasedPorts } from '../ports.js'
+import { reserveReleasedPorts } from '../harness/ports.js'
 import { until } from '../harness/until.js'
 import { INTERRUPTED_MOVEMENTS } from './fixtures.js'
 

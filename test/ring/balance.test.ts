@@ -18,7 +18,7 @@ import { allocateSortedTokens } from '../../src/ring/sorted-tokens.js'
 import { compareTokens, formatToken, offsetToken } from '../../src/ring/token.js'
 import { computeTransfers } from '../../src/ring/transfer.js'
 import { createGapEffect, Zone } from '../../src/ring/zone.js'
-import { sample } from '../soak.js'
+import { sample } from '../harness/soak.js'
 import { anyClaims, anyReplication, token } from './arbitrary.js'
 
 const RF3 = networkTopologyStrategy({ dc1: 3 })

@@ -12,7 +12,7 @@ import { Placement } from '../../src/ring/placement.js'
 import { parseReplication, simpleStrategy, type Replication } from '../../src/ring/replication.js'
 import { Ring } from '../../src/ring/ring.js'
 import type { Token } from '../../src/ring/token.js'
-import { sample } from '../soak.js'
+import { sample } from '../harness/soak.js'
 import { anyClaims, anyReplication, anyToken, token } from './arbitrary.js'
 
 const Case = v.object({

@@ -8,7 +8,7 @@ import type { TokenAssignment } from '../../src/ring/member.js'
 import { rangeContains } from '../../src/ring/range.js'
 import { Ring } from '../../src/ring/ring.js'
 import { compareTokens, formatToken, tokenOf, type Token } from '../../src/ring/token.js'
-import { sample } from '../soak.js'
+import { sample } from '../harness/soak.js'
 import { anyClaims, anyToken, token } from './arbitrary.js'
 
 const TokenOwnership = v.object({

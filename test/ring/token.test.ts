@@ -8,8 +8,8 @@ import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import * as v from 'valibot'
 import * as tokens from '../../src/ring/token.js'
-import { sample } from '../soak.js'
-import { anyCharacter } from '../any-character.js'
+import { sample } from '../harness/soak.js'
+import { anyCharacter } from '../harness/any-character.js'
 
 const Vectors = v.object({
   published: v.array(v.object({ hex: v.string(), h1: v.string(), source: v.string() })),

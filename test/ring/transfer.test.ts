@@ -16,7 +16,7 @@ import { applyPendingChange, Ring, type PendingChange } from '../../src/ring/rin
 import { compareTokens, nextToken, sameToken, type Token } from '../../src/ring/token.js'
 import { totalTransferFraction, computeTransfers } from '../../src/ring/transfer.js'
 import { anyClaims, anyReplication, anyToken, token } from './arbitrary.js'
-import { sample } from '../soak.js'
+import { sample } from '../harness/soak.js'
 
 /** Returns each token of the rings and its successor, which samples every subrange. */
 function listBoundaryTokens(...rings: readonly Ring[]): Token[] {

@@ -10,8 +10,8 @@ import {
   startJoiningHost,
   createShopKeyspace,
   getRingRecord,
-} from '../world/ring-helpers.js'
-import { nth } from '../world/cluster-helpers.js'
+} from '../cluster/simulated/ring-helpers.js'
+import { nth } from '../gossip/simulated/cluster-helpers.js'
 
 test('a live joining node counts towards the quorum of the ranges already read from it', () => {
   const { world, hosts } = bootstrapCluster(3, { seed: 1 })

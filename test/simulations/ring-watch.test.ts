@@ -2,7 +2,7 @@
 import { expect, test } from '@jest/globals'
 import { runRing } from '../../simulations/data/ring-run.js'
 import type { RingScenario } from '../../simulations/data/ring-scenario.js'
-import { toBareScenario } from '../swarm/bare-scenario.js'
+import { toBareScenario } from './swarm/bare-scenario.js'
 
 const racks = [1, 3, 3, 2, 3, 3, 1, 1, 1]
 

@@ -1,6 +1,6 @@
 /** Exhaustive searches of the specifications, and planted bugs that those searches must find. */
 import { afterAll, describe, expect, test } from '@jest/globals'
-import { soaking } from '../soak.js'
+import { soaking } from '../harness/soak.js'
 import { hasSpin, Verifier } from './spin.js'
 
 const testWithSpin = hasSpin ? test : test.skip

@@ -11,7 +11,7 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { assertDefined } from '../../src/base/assert.js'
 import { shellQuote } from '../../src/base/shell-quote.js'
-import { ensureBuilt } from '../built.js'
+import { ensureBuilt } from '../harness/built.js'
 import { waitForExit, type CommandResult } from '../harness/live-cluster.js'
 import { until } from '../harness/until.js'
 

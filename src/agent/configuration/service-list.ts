@@ -52,7 +52,9 @@ function findEndOfService(line: string, start: number): number {
     if (startsWithSeparator(rest)) {
       const before = line.slice(start, offset)
       const after = line.slice(offset + 1)
-      const isInValue = isInCommand ? continuesCommand(before, after) : continuesValue(before, after)
+      const isInValue = isInCommand
+        ? continuesCommand(before, after)
+        : continuesValue(before, after)
       if (!isInValue) return offset
     }
     offset++

@@ -12,7 +12,7 @@ import { deferred } from '../../../src/agent/system/deferred.js'
 import { silentLog } from '../../../src/agent/events/log.js'
 import { splitAddress } from '../../../src/base/address.js'
 import type { NodeCommand } from '../../../src/cluster/node.js'
-import { withFakeTimers } from '../../fake-timers.js'
+import { withFakeTimers } from '../../harness/fake-timers.js'
 import { waitForRequest } from './received-request.js'
 
 let api: Api

@@ -13,7 +13,7 @@ import { assertDefined } from '../../../src/base/assert.js'
 import type { RouteDeclaration } from '../../../src/client/route-declaration.js'
 import { routes } from '../../../src/client/routes.js'
 import { until } from '../../harness/until.js'
-import { freeAddress } from '../../ports.js'
+import { freeAddress } from '../../harness/ports.js'
 
 const Content = v.record(
   v.string(),

@@ -11,7 +11,7 @@ import { configurationOf } from '../../../src/agent/configuration/configuration.
 import { openDataDirectory } from '../../../src/agent/disk/data-directory.js'
 import { OWNER_DIRECTORY } from '../../../src/agent/disk/level-lock.js'
 import { withFreeDataDirectory } from '../../../src/agent/joining/local-discovery.js'
-import { bundleTestProgram } from '../../bundled.js'
+import { bundleTestProgram } from '../../harness/bundled.js'
 import { tryOpen } from './open-elsewhere.js'
 
 const program = await bundleTestProgram('test/agent/disk/open-elsewhere.ts')

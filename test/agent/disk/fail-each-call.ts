@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { StateDatabase } from '../../../src/agent/disk/state-database.js'
 import { ALL_KEYS } from '../../../src/base/storage.js'
 import { LevelStorage } from '../../../src/features/kv/agent/level-storage.js'
-import { readEntries } from '../data/zeroed-log.js'
+import { readEntries } from '../../features/kv/agent/zeroed-log.js'
 
 interface Store {
   put(key: string, value: Uint8Array): Promise<void>

@@ -8,8 +8,8 @@ import { mkdtempSync, realpathSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { bundleTestProgram } from '../../bundled.js'
-import { soaking } from '../../soak.js'
+import { bundleTestProgram } from '../../harness/bundled.js'
+import { soaking } from '../../harness/soak.js'
 import type { failEachCall, Fault, Outcome } from './fail-each-call.js'
 
 const program = await bundleTestProgram('test/agent/disk/fail-each-call.ts')

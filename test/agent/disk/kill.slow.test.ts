@@ -6,7 +6,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { openDataDirectory } from '../../../src/agent/disk/data-directory.js'
-import { bundleTestProgram } from '../../bundled.js'
+import { bundleTestProgram } from '../../harness/bundled.js'
 import { until } from '../../harness/until.js'
 import type { writeForever } from './write-forever.js'
 

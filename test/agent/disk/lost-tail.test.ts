@@ -24,7 +24,7 @@ import {
   encodeStoredNumber,
 } from '../../../src/gossip/table/persisted-state.js'
 import { bootstrapRing, hostIdFor } from '../../cluster/fixture.js'
-import { sample } from '../../soak.js'
+import { sample } from '../../harness/soak.js'
 
 const CLUSTER = 'blue'
 const HOST_ID = hostIdFor('n1')

@@ -14,7 +14,7 @@ import { configurationOf } from '../../../src/agent/configuration/configuration.
 import { startListenerWatchdog } from '../../../src/agent/health/listener-watchdog.js'
 import { until } from '../../harness/until.js'
 import { createTestScope } from '../test-scope.js'
-import { freeAddress } from '../../ports.js'
+import { freeAddress } from '../../harness/ports.js'
 
 let folder = ''
 let socketDir = ''

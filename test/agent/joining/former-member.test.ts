@@ -10,7 +10,7 @@ import { join } from 'node:path'
 import { configurationOf } from '../../../src/agent/configuration/configuration.js'
 import { writeNodeManifest } from '../../../src/agent/disk/node-manifest.js'
 import { findMemberOfPreviousRing } from '../../../src/agent/joining/bootstrap-guard.js'
-import { freeAddress } from '../../ports.js'
+import { freeAddress } from '../../harness/ports.js'
 
 async function startServer(): Promise<readonly [Server, string]> {
   const server = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1')

@@ -12,8 +12,13 @@ import {
   type MemberObservations,
 } from '../../../src/cluster/reports/suspected.js'
 import { diagnose } from '../../../src/features/doctor/core/doctor.js'
-import { findEvents, getGossipView, getObservedState, nth } from '../../world/cluster-helpers.js'
-import { getRingView, waitForRingRecord } from '../../world/ring-helpers.js'
+import {
+  findEvents,
+  getGossipView,
+  getObservedState,
+  nth,
+} from '../../gossip/simulated/cluster-helpers.js'
+import { getRingView, waitForRingRecord } from '../../cluster/simulated/ring-helpers.js'
 
 const ADVERTISED = '203.0.113.5:7000'
 const INTERNAL = '192.168.0.2:7000'

@@ -6,7 +6,7 @@ import { MAX_FRAME_BYTES, encodeFrameHeader } from '../../../src/agent/net/frame
 import { bindSockets } from '../../../src/agent/net/sockets.js'
 import { OperatorError } from '../../../src/agent/failure.js'
 import { until } from '../../harness/until.js'
-import { freeAddress, freePort } from '../../ports.js'
+import { freeAddress, freePort } from '../../harness/ports.js'
 import { closePeers, IDLE_TIMEOUT_MS, startPeer, type Peer } from './peers.js'
 
 const cleanups: (() => void)[] = []

@@ -9,7 +9,7 @@ import {
   type HttpServer,
 } from '../../../src/agent/process/server-shutdown.js'
 import { until } from '../../harness/until.js'
-import { freePort } from '../../ports.js'
+import { freePort } from '../../harness/ports.js'
 
 /** Keeps the drain's deadlines from passing, however slowly the clients run. */
 function stopClock(): void {

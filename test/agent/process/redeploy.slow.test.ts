@@ -8,7 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { assertDefined, at } from '../../../src/base/assert.js'
 import { errorCodes, errorMessage } from '../../../src/base/error-details.js'
-import { bundleTestProgram } from '../../bundled.js'
+import { bundleTestProgram } from '../../harness/bundled.js'
 import { freeBasePort } from '../../harness/live-cluster.js'
 
 const INSTANCES = [0, 1, 2]

@@ -1,7 +1,7 @@
 /**
  * The replicas of one row during one round trip. The shipped `Coordinator`, `Replica` and write
  * rules make all decisions. This file stands in for `KeyValue` and `VersionedStore`, which are
- * asynchronous; `test/rows/datacenter-fencing.test.ts` checks that they behave the same.
+ * asynchronous; `test/features/kv/core/datacenter-fencing.test.ts` checks that they behave the same.
  */
 import { at, assertDefined } from '../../../src/base/assert.js'
 import { findRingMember } from '../../../src/cluster/record/record.js'

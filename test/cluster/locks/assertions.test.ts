@@ -5,7 +5,7 @@ import { Random } from '../../../src/base/random.js'
 import { encodeLockMessage, type LockMessage } from '../../../src/cluster/locks/lock-message.js'
 import { VALUE_REGISTER_PREFIX } from '../../../src/cluster/locks/lock.js'
 import { LockRegisters } from '../../../src/cluster/locks/lock-registers.js'
-import { sample } from '../../soak.js'
+import { sample } from '../../harness/soak.js'
 import { lockMessage } from './arbitrary.js'
 import { LockCluster } from './lock-cluster.js'
 

@@ -3,7 +3,7 @@
  * releases its locks hits a limit.
  */
 import { expect, test } from '@jest/globals'
-import { sample } from '../../soak.js'
+import { sample } from '../../harness/soak.js'
 import { LockCluster, LEASE_TTL_MS } from './lock-cluster.js'
 
 /** Counts the entries of all collections reachable from a value. */

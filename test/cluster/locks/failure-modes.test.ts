@@ -1,10 +1,10 @@
 /**
- * Tests locks under one kind of failure at a time, in virtual time. test/swarm/seeds.slow.test.ts
+ * Tests locks under one kind of failure at a time, in virtual time. test/simulations/swarm/seeds.slow.test.ts
  * combines the failures at random.
  */
 import { describe, expect, test } from '@jest/globals'
 import { FencedCounter } from '../../../simulations/locks/fenced-counter.js'
-import { sample } from '../../soak.js'
+import { sample } from '../../harness/soak.js'
 import { LockCluster, LEASE_TTL_MS } from './lock-cluster.js'
 
 /** Voters wait 2% longer than the lease, and waiters poll them periodically. */

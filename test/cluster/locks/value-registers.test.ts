@@ -1,6 +1,6 @@
 /**
  * Tests value registers, the compare-and-set values that lock voters store, in scripted scenarios
- * in virtual time. test/swarm/seeds.slow.test.ts tests them under random failures.
+ * in virtual time. test/simulations/swarm/seeds.slow.test.ts tests them under random failures.
  */
 import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../../src/base/assert.js'
@@ -12,8 +12,8 @@ import {
 } from '../../../src/cluster/locks/lock.js'
 import { FEATURE_LEVELS } from '../../../src/cluster/record/features.js'
 import { Node } from '../../../src/cluster/node.js'
-import { bootstrapCluster } from '../../world/ring-helpers.js'
-import { nth } from '../../world/cluster-helpers.js'
+import { bootstrapCluster } from '../simulated/ring-helpers.js'
+import { nth } from '../../gossip/simulated/cluster-helpers.js'
 import { LockCluster, type LockEventOfKind } from './lock-cluster.js'
 
 const NAME = `${VALUE_REGISTER_PREFIX}shop`

@@ -15,7 +15,7 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
-import { ensureBuilt } from '../../built.js'
+import { ensureBuilt } from '../../harness/built.js'
 import { until } from '../../harness/until.js'
 
 const COMMAND = fileURLToPath(new URL('../../../dist/murmur.js', import.meta.url))

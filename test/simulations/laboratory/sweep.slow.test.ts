@@ -13,7 +13,7 @@ import { expandCombinations } from '../../../simulations/laboratory/sweep/combin
 import { parseSeeds } from '../../../simulations/laboratory/sweep/seeds.js'
 import { selectVariants } from '../../../simulations/laboratory/plan.js'
 import { detectionScenario } from '../../../simulations/scenarios/detection.js'
-import { ensureBuilt } from '../../built.js'
+import { ensureBuilt } from '../../harness/built.js'
 import { FakeContext } from '../../cli/fake-context.js'
 
 let folder = ''

@@ -1,0 +1,178 @@
+/**
+ * Tests each course chapter: the complete solution passes the checks with the output shown in the
+ * book, each planted bug fails the expected check, and the skeleton fails each new check. The
+ * checks also run against each intermediate solution and the production node.
+ */
+import { describe, expect, test } from '@jest/globals'
+import { readFileSync } from 'node:fs'
+import type { AnyCheck, Chapter, Subject } from '../../book/course/chapter.js'
+import { FILES, inEarlierForm } from '../../book/course/earlier/form.js'
+import { figureOf } from '../../book/course/figure.js'
+import { Journal } from '../../book/course/given/journal.js'
+import { judge, type Judged } from '../../book/course/judge.js'
+import { reportOf, SEED } from '../../book/course/report.js'
+import { isLacking, unusedIn, withoutParts, withPart } from '../../book/course/node-text.js'
+import { Log } from '../../book/course/solution/interfaces.js'
+import {
+  chapters,
+  earlier,
+  ours,
+  planted,
+  shownFor,
+  skeleton,
+  solution,
+} from '../../book/course/subjects.js'
+import { sample } from '../harness/soak.js'
+
+/** Seeds that the soak tries in addition to the one used in the book. */
+const EXTRA_SEEDS = sample([8, 9, 10, 11], [])
+
+const allChapters = await chapters()
+
+/** Returns a description of each check that fails with any of the seeds. */
+async function findFailures(
+  subject: Subject,
+  checks: readonly AnyCheck[],
+  seeds: readonly number[],
+): Promise<string[]> {
+  const failures: string[] = []
+  for (const seed of seeds) failures.push(...(await findFailuresForSeed(subject, checks, seed)))
+  return failures
+}
+
+async function findFailuresForSeed(
+  subject: Subject,
+  checks: readonly AnyCheck[],
+  seed: number,
+): Promise<string[]> {
+  const judged = await judge(subject, checks, seed)
+  const failed = judged.filter(({ verdict }) => !verdict.ok)
+  return failed.map(({ check, verdict }) => `${check.promise}: ${verdict.saw} (seed ${seed})`)
+}
+
+/** Results for the production node, cached by check description because chapters share checks. */
+const productionResults = new Map<string, Promise<string[]>>()
+
+function findProductionFailures(check: AnyCheck): Promise<string[]> {
+  const failures = productionResults.get(check.promise) ?? findFailuresForSeed(ours, [check], SEED)
+  productionResults.set(check.promise, failures)
+  return failures
+}
+
+test('the journal restores all saved values after its log is trimmed', async () => {
+  const log = new Log()
+  const journal = await new Journal(log).read()
+  for (let i = 0; i < 3000; i++) await journal.save(`key ${i % 7}`, `text ${i}`)
+  expect(log.first).toBeGreaterThan(0)
+  expect(log.next - log.first).toBeLessThan(2000)
+  const texts = Array.from({ length: 7 }, (_, i) => [`key ${(2993 + i) % 7}`, `text ${2993 + i}`])
+  expect([...(await new Journal(log).read()).texts].sort()).toEqual(texts.sort())
+})
+
+const STARTER_NODE_SOURCE = readFileSync('book/course/start/node.ts', 'utf8')
+
+/** Returns the source of `mine/node.ts` as the `take` command would leave it after a chapter. */
+function addPartsUpTo(
+  text: string,
+  lastChapter: number,
+  layout: readonly Chapter[] = allChapters,
+): string {
+  return layout
+    .filter(({ number }) => number <= lastChapter)
+    .reduce(
+      (source, chapter) =>
+        chapter.part && isLacking(source, chapter, layout)
+          ? withPart(source, chapter.file, chapter.part)
+          : source,
+      text,
+    )
+}
+
+test('a part list in the legacy layout is accepted, and is upgraded when regenerated', () => {
+  const layout = inEarlierForm(allChapters)
+  const old = addPartsUpTo(STARTER_NODE_SOURCE, 35, layout)
+  expect(old).toContain('    ballot: new Moving(start),')
+  expect(unusedIn(old, layout, layout)).toEqual([])
+  const removed = layout.filter(({ file }) => FILES.includes(file))
+  expect(addPartsUpTo(withoutParts(old, removed), 35)).toBe(addPartsUpTo(STARTER_NODE_SOURCE, 35))
+})
+
+test('the part list grows with each chapter and never restores a replaced part', () => {
+  const complete = addPartsUpTo(STARTER_NODE_SOURCE, 35)
+  expect(complete).toContain('    joining: new Joining(start, moving),')
+  expect(complete).not.toContain('new Heartbeat(')
+  const misconnected = complete.replace('Joining(start, moving)', 'Joining(start, ballot)')
+  expect(unusedIn(misconnected, allChapters, allChapters).join()).toContain(
+    'it is `new Joining(start, moving)`',
+  )
+  // A reader's handwritten file has no unused imports.
+  const handwritten = complete.replace(/^import .*heartbeat\.js'\n/gm, '')
+  expect(addPartsUpTo(handwritten, 28)).toBe(handwritten)
+  expect(unusedIn(handwritten, allChapters.slice(0, 2), allChapters)).toEqual([])
+  const withoutLease = handwritten.replace('    lease: new Lease(start, rows),\n', '')
+  expect(unusedIn(withoutLease, allChapters, allChapters)).toEqual([
+    'mine/node.ts does not use mine/lease.ts yet. In its list belongs `lease: new Lease(start, rows)`.',
+  ])
+})
+
+/** Results for the complete solution, cached by check description. */
+const solutionResults = new Map<string, readonly Judged[]>()
+
+describe.each(
+  allChapters.map((chapter) => [`${chapter.number} ${chapter.title}`, chapter] as const),
+)('%s', (_, chapter) => {
+  const { number, checks, planted: bugs, part } = chapter
+  const currentChecks = checks.filter(({ until }) => until === undefined || until <= number)
+
+  test('the complete solution passes and prints the recorded output', async () => {
+    const isReplaced = allChapters.some((later) => part && later.part?.instead === part.name)
+    const known = isReplaced ? undefined : solutionResults
+    const subject = await shownFor(chapter)
+    const { lines, failures } = await reportOf(chapter, [chapter], subject, { known })
+    const command = `$ npm run mine -- ${number} --as solution`
+    const recorded = readFileSync(`book/src/outputs/mine-${number}.txt`, 'utf8').split('\n')
+    expect(recorded).toEqual([command, ...lines, ''])
+    expect(failures).toBe(0)
+  })
+
+  test.each(bugs.map((bug) => [bug.bug, bug] as const))(
+    'detects the planted bug: %s',
+    async (_bug, bug) => {
+      const [expectedCheck] = checks.filter(({ promise }) => promise.startsWith(bug.breaks))
+      const subject = await planted(number, bug)
+      // Use only the seed that readers run with, since they would not see a failure under any
+      // other.
+      expect(
+        await findFailuresForSeed(subject, expectedCheck ? [expectedCheck] : [], SEED),
+      ).not.toEqual([])
+    },
+  )
+
+  test('the recorded figure matches a fresh run', async () => {
+    const recorded = readFileSync(`book/src/figures/mine-${number}.svg`, 'utf8')
+    expect(await figureOf(chapter, await solution(number))).toBe(recorded)
+  })
+
+  if (number >= 23)
+    test('a solution in the legacy layout passes', async () => {
+      expect(await findFailures(await earlier(number), currentChecks, [SEED])).toEqual([])
+    })
+
+  test('the solution up to this chapter passes', async () => {
+    expect(
+      await findFailures(await solution(number), currentChecks, [SEED, ...EXTRA_SEEDS]),
+    ).toEqual([])
+  })
+
+  test('the skeleton fails each new check', async () => {
+    const judged = await judge(await skeleton(number), currentChecks, SEED)
+    expect(judged.map(({ check, verdict }) => [check.promise, verdict.ok])).toEqual(
+      currentChecks.map(({ promise }) => [promise, false]),
+    )
+  })
+
+  test('the production node passes the applicable checks', async () => {
+    const applicable = checks.filter(({ shipped }) => shipped)
+    expect((await Promise.all(applicable.map(findProductionFailures))).flat()).toEqual([])
+  })
+})

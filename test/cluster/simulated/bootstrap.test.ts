@@ -1,0 +1,185 @@
+/**
+ * Tests ring bootstrap: it waits for all expected nodes, and never creates two rings that share a
+ * node.
+ */
+import { describe, expect, test } from '@jest/globals'
+import { Random } from '../../../src/base/random.js'
+import type { VirtualHost } from '../../../simulations/host.js'
+import { World } from '../../../simulations/world.js'
+import { sample } from '../../harness/soak.js'
+import { nth, findEvents } from '../../gossip/simulated/cluster-helpers.js'
+import {
+  getRingEpoch,
+  bootstrapCluster,
+  healPartition,
+  listRingMembers,
+  partitionHosts,
+  getRingRecord,
+  getRingView,
+  waitForRingRecord,
+} from './ring-helpers.js'
+
+describe('ring bootstrap', () => {
+  test.each([1, 2, 3, 5, 12])('with %i nodes quickly creates a single ring', (count) => {
+    const { world, hosts } = bootstrapCluster(count, { seed: count })
+    expect(new Set(hosts.map((host) => getRingView(host).current?.digest)).size).toBe(1)
+    expect(getRingRecord(nth(hosts, 0)).members).toHaveLength(count)
+    expect(world.now).toBeLessThan(2500 + count * 450)
+  })
+
+  test('waits until all expected nodes have started', () => {
+    const world = new World({ seed: 4, expect: 4 })
+    const hosts = world.boot(3)
+    world.run(20_000)
+    expect(hosts.map(getRingEpoch)).toEqual([0, 0, 0])
+    const last = world.add('n4')
+    world.start(last, world.seedsOf(last))
+    waitForRingRecord(world, world.hosts, ({ members }) => members.length === 4)
+  })
+
+  test('does not happen unless a cluster size is expected', () => {
+    const world = new World({ seed: 5 })
+    const hosts = world.boot(3)
+    world.run(20_000)
+    expect(hosts.map(getRingEpoch)).toEqual([0, 0, 0])
+    expect(nth(hosts, 0).node?.status(world.now)).toMatchObject({
+      clusterId: null,
+      epoch: null,
+      settled: true,
+    })
+  })
+
+  test('does not happen beside a ring that has lost its majority', () => {
+    // Every node expects only one member, so each could bootstrap a ring alone.
+    const { world, hosts } = bootstrapCluster(1, { seed: 7 })
+    const startHost = (name: string): VirtualHost => {
+      const host = world.add(name)
+      world.start(host, [nth(hosts, 0).address])
+      return host
+    }
+    const others = [startHost('n2'), startHost('n3')]
+    waitForRingRecord(world, [...hosts, ...others], ({ members }) => members.length === 3)
+    for (const host of others) world.crash(host)
+    const late = startHost('n4')
+    world.run(60_000)
+    expect(getRingEpoch(late)).toBe(0)
+  })
+
+  test('does not happen after contact with a ring member that is now unreachable', () => {
+    const { world, hosts } = bootstrapCluster(1, { seed: 7 })
+    const late = world.add('n2')
+    world.start(late, [nth(hosts, 0).address])
+    world.until(() => getRingView(late).peers.length > 0, 5000, 0.05)
+    partitionHosts(world, [late])
+    world.run(40_000)
+    expect(getRingEpoch(late)).toBe(0)
+    healPartition(world)
+    waitForRingRecord(world, world.hosts, ({ members }) => members.length === 2, 60_000)
+  })
+
+  test.each([0, 0.5, 1])(
+    'does not happen after a restart, when the ring became unreachable %f ms after its first message',
+    (delay) => {
+      const { world, hosts } = bootstrapCluster(1, { seed: 7 })
+      const late = world.add('n2')
+      const node = world.start(late, [nth(hosts, 0).address])
+      world.until(() => node.view(world.now).members.length > 1, 5000, 0.05)
+      world.run(delay)
+      partitionHosts(world, [late])
+      world.run(5000)
+      world.crash(late)
+      world.start(late, [nth(hosts, 0).address])
+      world.run(20_000)
+      healPartition(world)
+      waitForRingRecord(world, world.hosts, ({ members }) => members.length === 2, 60_000)
+    },
+  )
+
+  test('by an operator includes all running nodes, and is rejected the second time', () => {
+    const world = new World({ seed: 6 })
+    const hosts = world.boot(3)
+    world.run(3000)
+    world.sendCommand(nth(hosts, 1), { kind: 'found' })
+    waitForRingRecord(world, hosts, ({ members }) => members.length === 3)
+    world.sendCommand(nth(hosts, 1), { kind: 'found' })
+    expect(findEvents(world, 'command.refused').map(({ event }) => event.reason)).toEqual([
+      'this node already belongs to a ring',
+    ])
+  })
+
+  test('by an operator succeeds with fewer nodes than expected', () => {
+    const world = new World({ seed: 1, expect: 3 })
+    const hosts = world.boot(2)
+    world.run(3000)
+    world.sendCommand(nth(hosts, 0), { kind: 'found' })
+    waitForRingRecord(world, hosts, ({ members }) => members.length === 2)
+    const late = world.add('n3')
+    world.start(late, world.seedsOf(late))
+    waitForRingRecord(world, world.hosts, ({ members }) => members.length === 3)
+  })
+
+  test('by an operator completes if another agent starts meanwhile', () => {
+    for (let seed = 1; seed <= 4; seed++) {
+      const world = new World({ seed })
+      const hosts = world.boot(3)
+      world.run(3000)
+      const highestId = nth(
+        [...hosts].sort((a, b) => (a.hostId < b.hostId ? 1 : -1)),
+        0,
+      )
+      world.sendCommand(highestId, { kind: 'found' })
+      const late = world.add('n4')
+      world.start(late, world.seedsOf(late))
+      waitForRingRecord(world, world.hosts, ({ members }) => members.length === 4)
+    }
+  })
+
+  test('completes if a node crashes and restarts after the first bootstrap vote', () => {
+    for (let seed = 1; seed <= sample(8, 2); seed++) {
+      const world = new World({ seed, expect: 3 })
+      const hosts = world.boot(3)
+      const votedAfterMs = world.until(
+        () => hosts.some((host) => getRingView(host).votedDigest !== ''),
+        9000,
+        1,
+      )
+      expect(votedAfterMs).toBeDefined()
+      const victim = nth(hosts, seed % 3)
+      world.crash(victim)
+      world.run(3000)
+      world.start(victim, world.seedsOf(victim))
+      waitForRingRecord(world, hosts, ({ members }) => members.length === 3)
+    }
+  })
+
+  test('in two halves that expect half each gives two rings that never merge', () => {
+    const world = new World({ seed: 7, expect: 2 })
+    const hosts = Array.from({ length: 4 }, (_, i) => world.add(`n${i + 1}`))
+    partitionHosts(world, hosts.slice(0, 2))
+    for (const host of hosts) world.start(host, world.seedsOf(host))
+    world.run(15_000)
+    healPartition(world)
+    world.run(30_000)
+    const rings = hosts.map((host) => listRingMembers(getRingRecord(host)).join())
+    expect(rings).toEqual(['n1,n2', 'n1,n2', 'n3,n4', 'n3,n4'])
+  })
+
+  test('under partitions and crashes never makes two rings that share a node', () => {
+    for (let seed = 1; seed <= sample(12, 2); seed++) {
+      const random = Random.from(seed).fork('founding')
+      const world = new World({ seed, expect: 3 })
+      const hosts = Array.from({ length: 5 }, (_, i) => world.add(`n${i + 1}`))
+      for (const host of hosts) world.start(host, world.seedsOf(host))
+      for (let step = 0; step < 12; step++) {
+        const host = random.pick(hosts)
+        if (random.int(3) === 0) partitionHosts(world, random.sample(hosts, 1 + random.int(4)))
+        else if (host.node === undefined) world.start(host, world.seedsOf(host))
+        else if (random.int(2) === 0) world.crash(host)
+        world.run(random.between(100, 2500))
+      }
+      healPartition(world)
+      for (const host of hosts) if (host.node === undefined) world.start(host, world.seedsOf(host))
+      waitForRingRecord(world, hosts, ({ members }) => members.length === 5, 60_000)
+    }
+  })
+})

@@ -1,0 +1,31 @@
+/**
+ * A node caches its next deadline and skips recomputing it after steps that cannot change it. This
+ * test checks the cached value against a full recomputation after every step.
+ */
+import { expect, test } from '@jest/globals'
+import { World } from '../../../simulations/world.js'
+import { nth } from '../../gossip/simulated/cluster-helpers.js'
+
+const SEED = 20_261_126
+
+test(`a node's cached wake-up time always equals its earliest deadline (seed ${SEED})`, () => {
+  const world = new World({ seed: SEED, link: { loss: 0.1 }, expect: 3, tokens: 4 })
+  let steps = 0
+  world.onStep = ({ name, node }) => {
+    if (node === undefined) return
+    steps++
+    if (node.wakeAt !== node.deadline)
+      throw new Error(`${name} at ${world.now}: ${node.wakeAt}, found ${node.deadline}`)
+  }
+  const hosts = world.boot(7)
+  const [victim, slow, leavingNode] = [nth(hosts, 1), nth(hosts, 2), nth(hosts, 3)]
+  world.run(5000)
+  world.sendCommand(nth(hosts, 0), { kind: 'publish', key: 'colour', value: new Uint8Array([7]) })
+  world.crash(victim)
+  world.stall(slow, 2500)
+  world.run(15_000)
+  world.start(victim, world.seedsOf(victim))
+  world.sendCommand(leavingNode, { kind: 'leave' })
+  world.run(15_000)
+  expect(steps).toBeGreaterThan(1000)
+})

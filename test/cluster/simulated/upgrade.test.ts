@@ -1,0 +1,107 @@
+/**
+ * Tests rolling upgrades. Each node advertises its supported feature level, the ring's level can be
+ * raised once all support it, and a node with an older version then stops following the ring.
+ */
+import { expect, test } from '@jest/globals'
+import { diagnose } from '../../../src/features/doctor/core/doctor.js'
+import { Node } from '../../../src/cluster/node.js'
+import type { VirtualHost } from '../../../simulations/host.js'
+import {
+  getRingEpoch,
+  bootstrapCluster,
+  submitChange,
+  startJoiningHost,
+  listRingMembers,
+  getRingRecord,
+  getRingView,
+  waitForRingRecord,
+} from './ring-helpers.js'
+import { nth, findEvents, getGossipView } from '../../gossip/simulated/cluster-helpers.js'
+
+const SEED = 5
+
+/** The feature level that each host's version supports, by host name. */
+const featureLevels = new Map<string, number>()
+const { world, hosts } = bootstrapCluster(3, {
+  seed: SEED,
+  make: (options, now, host) => new Node({ ...options, features: getFeatureLevel(host) }, now),
+})
+const [first, second] = [nth(hosts, 0), nth(hosts, 1)]
+
+function getFeatureLevel({ name }: VirtualHost): number {
+  return featureLevels.get(name) ?? 1
+}
+
+function restartWithFeatureLevel(host: VirtualHost, features: number): void {
+  world.crash(host)
+  featureLevels.set(host.name, features)
+  world.start(host, world.seedsOf(host))
+}
+
+function listSupportedLevels(): number[] {
+  return getRingRecord(first).members.map(({ features }) => features)
+}
+
+/** Each member advertises its new feature level after an upgrade. */
+function upgradeEveryMember(): void {
+  expect(listSupportedLevels()).toEqual([1, 1, 1])
+  for (const host of hosts) {
+    restartWithFeatureLevel(host, 2)
+    world.run(10_000)
+  }
+  waitForRingRecord(world, hosts, ({ members }) => members.every(({ features }) => features === 2))
+  expect(getRingRecord(first).features).toBe(1)
+  expect(hosts.flatMap((host) => getRingView(host).localRequests)).toEqual([])
+}
+
+/** The ring's feature level can be raised once all members support it. */
+function raiseFeatureLevel(): void {
+  submitChange(world, first, { kind: 'upgrade', features: 2 })
+  waitForRingRecord(world, hosts, ({ features }) => features === 2)
+}
+
+/** A node with an older version cannot join until it is upgraded, and reports why. */
+function joinWithOlderVersion(): void {
+  const old = startJoiningHost(world, 'n4')
+  world.run(20_000)
+  expect(getRingEpoch(old)).toBe(0)
+  expect(listRingMembers(getRingRecord(first))).toEqual(['n1', 'n2', 'n3'])
+  const events = findEvents(world, 'ring.outgrown').filter(({ by }) => by === 'n4')
+  const epoch = getRingEpoch(first)
+  expect(events.map(({ event }) => event)).toEqual([
+    { kind: 'ring.outgrown', epoch, features: 2, understood: 1 },
+  ])
+  const [finding] = diagnose(getGossipView(world, old), getRingView(old), 0)
+  expect(finding).toMatchObject({ grave: true, code: 'program.too-old' })
+  restartWithFeatureLevel(old, 2)
+  waitForRingRecord(world, [...hosts, old], (record) => listRingMembers(record).length === 4)
+}
+
+/** A downgraded member stays at its last supported record until it is upgraded again. */
+function downgradeOneMember(): void {
+  restartWithFeatureLevel(second, 3)
+  waitForRingRecord(world, hosts, () => listSupportedLevels().includes(3))
+  const { epoch } = getRingRecord(second)
+  world.crash(second)
+  for (const host of hosts.filter((each) => each !== second)) restartWithFeatureLevel(host, 3)
+  restartWithFeatureLevel(nth(world.hosts, 3), 3)
+  world.run(20_000)
+  submitChange(world, first, { kind: 'upgrade', features: 3 })
+  world.run(20_000)
+  expect(getRingRecord(first).features).toBe(3)
+  featureLevels.set(second.name, 2)
+  world.start(second, world.seedsOf(second))
+  world.run(20_000)
+  expect(getRingEpoch(second)).toBeLessThan(getRingEpoch(first))
+  expect(getRingEpoch(second)).toBeGreaterThanOrEqual(epoch)
+  expect(getRingView(second).unsupportedRecord).toMatchObject({ features: 3, understood: 2 })
+  restartWithFeatureLevel(second, 3)
+  waitForRingRecord(world, world.live, ({ features }) => features === 3)
+}
+
+test('a rolling upgrade raises the feature level, and older versions then stop following the ring', () => {
+  upgradeEveryMember()
+  raiseFeatureLevel()
+  joinWithOlderVersion()
+  downgradeOneMember()
+})

@@ -1,0 +1,42 @@
+/**
+ * Fuzzes every decoder with corrupt input. No decoder may throw, or use time or memory out of
+ * proportion to the input size.
+ */
+import { afterAll, beforeAll, expect, test } from '@jest/globals'
+import { readdirSync, readFileSync } from 'node:fs'
+import fc from 'fast-check'
+import { decoders } from './decoders.js'
+import { instrumentReader, checkResourceLimits } from './resource-limits.js'
+import { corrupted } from './corruption.js'
+import { sample } from '../harness/soak.js'
+
+const numRuns = sample(30_000, 100)
+
+let restoreReader = (): void => undefined
+beforeAll(() => {
+  restoreReader = instrumentReader()
+})
+afterAll(() => restoreReader())
+
+test.each(decoders)('$name', ({ bytes, read }) => {
+  fc.assert(
+    fc.property(corrupted(bytes), (input) => checkResourceLimits(read, input)),
+    { numRuns },
+  )
+})
+
+test('every source file that decodes bytes is covered by a fuzzed decoder', () => {
+  const files = readdirSync('src', { recursive: true, encoding: 'utf8' })
+  const decodingFiles = files
+    .filter((file) => file.endsWith('.ts'))
+    .filter((file) =>
+      /new Reader\(|\b(parse|beginning)\b[^}]*\} from '[^']*base\/codec/.test(
+        readFileSync(`src/${file}`, 'utf8'),
+      ),
+    )
+  // Exempt: endpoints.ts parses only locally encoded addresses, and codec.ts is the shared codec
+  // library.
+  const exempt = ['agent/net/endpoints.ts', 'base/codec.ts']
+  const covered = new Set([...exempt, ...decoders.flatMap(({ files }) => files)])
+  expect(decodingFiles.filter((file) => !covered.has(file))).toEqual([])
+})

@@ -1,0 +1,12 @@
+/**
+ * Checks that every encoder rejects values that exceed its decoder's limits, so that everything
+ * written can be read.
+ */
+import { test } from '@jest/globals'
+import fc from 'fast-check'
+import { formats } from './formats.js'
+import { sample } from '../harness/soak.js'
+
+test.each(formats)('$name', ({ property }) => {
+  fc.assert(property, { numRuns: sample(500, 2), endOnFailure: true })
+})

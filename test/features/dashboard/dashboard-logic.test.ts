@@ -1,0 +1,517 @@
+/**
+ * Tests the dashboard's logic without a browser: summary texts, the history timeline, and the
+ * requests and command lines of its forms.
+ */
+import { command, msg } from '../../../src/base/message.js'
+import { splitAtCommands } from '../../../src/features/dashboard/page/advice.js'
+import { describe, expect, test } from '@jest/globals'
+import { text } from 'node:stream/consumers'
+import type { DoctorResponse } from '../../../src/client/change-schemas.js'
+import { findOutages, findUpSince } from '../../../src/features/dashboard/page/panels/outages.js'
+import type { DisplayEvent } from '../../../src/cli/layout/event-text.js'
+import { EvidenceLog } from '../../../src/gossip/table/evidence.js'
+import { WallTime } from '../../../src/gossip/table/wall-time.js'
+import { runCli } from '../../../src/cli/run.js'
+import * as drafts from '../../../src/features/dashboard/page/changes/draft.js'
+import {
+  deleteRowDraft,
+  writeRowDraft,
+} from '../../../src/features/dashboard/page/changes/row-drafts.js'
+import {
+  createHeadline,
+  formatRestartSafety,
+  formatToleranceWithHint,
+} from '../../../src/features/common/cli/headline.js'
+import {
+  isForgetSuggested,
+  findSuggestedDraft,
+} from '../../../src/features/dashboard/page/changes/steps.js'
+import {
+  appendEvents,
+  buildHistory,
+  getNodesAt,
+  findUnavailableIntervals,
+} from '../../../src/features/dashboard/page/past/history.js'
+import { groupByRack, layOutSectors } from '../../../src/features/dashboard/page/ring/sectors.js'
+import { abbreviateNames } from '../../../src/features/dashboard/page/ring/short-names.js'
+import { computeTicks, createTimeline } from '../../../src/features/dashboard/page/past/timeline.js'
+import {
+  describeReplication,
+  networkTopologyStrategy,
+  parseReplication,
+  simpleStrategy,
+} from '../../../src/ring/replication.js'
+import { FakeContext, sendJson, withServer } from '../../cli/fake-context.js'
+import { computeRangeArcs } from '../../../src/features/dashboard/page/ring/range-arcs.js'
+
+const finding = (code: string, what: string, grave = false): DoctorResponse['findings'][number] => {
+  return { code, grave, what, next: 'Do it.' }
+}
+const doctor = (overrides: Partial<DoctorResponse>): DoctorResponse => {
+  return { well: true, findings: [], mayFail: 1, needed: [], ...overrides }
+}
+
+describe('ring diagram layout', () => {
+  test.each([1, 2, 60, 300])(
+    'gives every node a positive arc with %i single-node racks',
+    (count) => {
+      const nodes = Array.from({ length: count }, (_, i) => {
+        const location = { dc: `dc${i % 2}`, rack: `host${i}` }
+        return {
+          hostId: `h${i}`,
+          name: `n${i}`,
+          ...location,
+          liveness: 'up',
+          state: 'normal',
+        } as const
+      })
+      const sectors = layOutSectors(groupByRack(nodes), new Map())
+      const arcs = sectors.map(({ from, to }) => to - from)
+      expect(Math.min(...arcs)).toBeGreaterThan(0)
+      expect(arcs.reduce((a, b) => a + b, 0)).toBeGreaterThan(0.7)
+      expect(sectors.at(-1)?.to).toBeLessThanOrEqual(1 + 1e-9)
+    },
+  )
+})
+
+describe('dashboard headline', () => {
+  const degraded = finding('ranges.degraded', 'Keyspace shop: 9 of 80 ranges miss a copy')
+  const frozen = finding('ring.frozen', 'ring frozen at epoch 3', true)
+  const [n2, n3] = ['n2', 'n3'].map((node) => ({
+    ...finding('node.down', `${node} is down`),
+    node,
+  }))
+
+  test.each([
+    ['nothing', [], 'No problems found.'],
+    ['one finding', [degraded], 'Keyspace shop: 9 of 80 ranges miss a copy.'],
+    ['an effect and its cause', [degraded, n3], 'n3 is down.'],
+    ['two causes', [degraded, n3, n2], 'n2 and n3 are down.'],
+    ['a critical finding before others', [degraded, n3, frozen], 'ring frozen at epoch 3.'],
+  ])('summarizes %s', (_, findings, headline) => {
+    const present = findings.filter((each) => each !== undefined)
+    expect(createHeadline(doctor({ findings: present }), { moves: [] }).cause).toBe(headline)
+  })
+
+  test('does not advise restarting a node that is being replaced', () => {
+    const moves = [n2, n3].map((_, i) => {
+      const by = `n${i + 7}`
+      const replaces = [`n${i + 2}`]
+      return {
+        id: by,
+        what: '',
+        replaces,
+        by,
+        stage: 'prepare',
+        since: 4,
+        share: 0,
+        waitsFor: null,
+        copies: [],
+      }
+    })
+    const headlineFor = (findings: readonly (typeof degraded | undefined)[], activeMoves = moves) =>
+      createHeadline(doctor({ findings: findings.filter((each) => each !== undefined) }), {
+        moves: activeMoves,
+      })
+    expect(headlineFor([degraded, n3])).toMatchObject({
+      cause: 'n3 is down, and n8 is replacing it.',
+      advice: expect.stringContaining('No action is needed'),
+    })
+    expect(headlineFor([n2, n3]).cause).toBe(
+      'n2 and n3 are down, and n7 and n8 are replacing them.',
+    )
+    // The usual advice returns if a down node has no replacement, streaming is stalled, or the move
+    // is rolled back.
+    const streamingStalled = finding('copy.waits', 'n8 copies rows, and waits')
+    const rolledBack = moves.map((move) => ({ ...move, stage: 'back' }))
+    for (const headline of [
+      headlineFor([n2, n3], moves.slice(1)),
+      headlineFor([n2, n3, streamingStalled]),
+      headlineFor([n2, n3], rolledBack),
+    ])
+      expect(headline).toMatchObject({ cause: 'n2 and n3 are down.', advice: 'Do it.' })
+  })
+
+  test('is followed by the failure tolerance and the nodes that must not be stopped', () => {
+    const needed = ['n10', 'n2'].map((name) => {
+      return { name, hostId: name, reasons: [{ code: 'ring.frozen', what: 'it would freeze' }] }
+    })
+    expect(formatToleranceWithHint(doctor({ mayFail: 2 }), 5)).toMatch(
+      /tolerate 2 more node failures\.$/,
+    )
+    expect(formatRestartSafety(doctor({ mayFail: 0, needed }), 5)).toBe(
+      'Do not stop n2 or n10: it would freeze.',
+    )
+    expect(formatRestartSafety(doctor({ mayFail: 0, needed }), 2)).toMatch(/^Do not stop any node/)
+    // The two sentences must not contradict each other or the advice to restart a down node.
+    expect(formatToleranceWithHint(doctor({ mayFail: 1, needed }), 5)).toContain('not every node')
+    const down = doctor({ mayFail: 0, needed, findings: [finding('node.down', 'n3 is down')] })
+    expect(formatRestartSafety(down, 2)).toMatch(/^Do not stop another node/)
+    // A single-node cluster gets a hint on adding nodes instead of a warning.
+    const alone = doctor({ mayFail: 0 })
+    expect([formatToleranceWithHint(alone, 1), formatRestartSafety(alone, 1)].map(String)).toEqual([
+      expect.stringContaining('`murmur cluster join-token`'),
+      '',
+    ])
+  })
+})
+
+test.each([
+  [
+    'a Helm chart',
+    ['murmur-rack1-0', 'murmur-rack1-1', 'murmur-rack2-0'],
+    'rack1-0 rack1-1 rack2-0',
+  ],
+  ['a domain', ['n1.example.com', 'n2.example.com'], 'n1 n2'],
+  ['no word in common', ['frankfurt-1', 'frankfurt', 'paris-2'], 'fr…rt-1 fr…furt paris-2'],
+  ['one node', ['murmur-rack1-0'], 'mu…k1-0'],
+  ['names that already fit', ['n-1', 'n-2'], 'n-1 n-2'],
+  ['emoji', ['a🐦🐦🐦🐦🐦🐦🐦'], 'a🐦…🐦🐦🐦🐦'],
+])('shortened node names stay distinct: %s', (_, names, expected) => {
+  expect([...abbreviateNames(names).values()].join(' ')).toBe(expected)
+})
+
+test('the timeline draws intervals in proportion to their duration', () => {
+  const parseClock = (clock: string): number => Date.parse(`2026-03-01T${clock}Z`)
+  const createEvent = (event: string, clock: string): DisplayEvent => {
+    return { time: `2026-03-01T${clock}Z`, event, node: 'n3', hostId: 'n3', id: clock }
+  }
+  const history = buildHistory([
+    createEvent('member.up', '12:00:00.000'),
+    createEvent('member.suspect', '15:00:00.000'),
+    createEvent('member.down', '15:00:00.500'),
+    createEvent('member.up', '15:03:00.500'),
+  ])
+  const now = parseClock('15:05:00.000')
+  const intervals = findUnavailableIntervals(history, 'n3', now)
+  expect(intervals.map(({ liveness, from, to }) => [liveness, to - from])).toEqual([
+    ['suspect', 500],
+    ['down', 180_000],
+  ])
+  // The last change is recent, so the window is ten minutes. It widens to include the selected
+  // event.
+  const timeline = createTimeline(history, now, undefined, undefined)
+  expect(timeline.from).toBe(parseClock('14:55:00.000'))
+  expect(timeline.toPosition(parseClock('15:00:00.000'))).toBe(0.5)
+  expect(createTimeline(history, now, undefined, history[0]).from).toBe(parseClock('12:00:00.000'))
+  // A tick at 15:04 would overlap the label "now".
+  const ticks = computeTicks(timeline, now)
+  expect(ticks.map(({ time }) => time - parseClock('15:00:00.000'))).toEqual([
+    -240_000, -120_000, 0, 120_000,
+  ])
+})
+
+test.each([
+  ['2026-03-26T12:00Z', '2026-04-01T12:00Z'],
+  ['2026-10-22T12:00Z', '2026-10-28T12:00Z'],
+])('the timeline from %s to %s has one tick per midnight across a DST change', (first, last) => {
+  const zone = process.env['TZ']
+  process.env['TZ'] = 'Europe/Berlin'
+  try {
+    const [from, now] = [Date.parse(first), Date.parse(last)]
+    const toPosition = (time: number): number => (time - from) / (now - from)
+    const ticks = computeTicks({ span: now - from, from, toPosition }, now)
+    expect(ticks.map(({ time }) => new Date(time).getHours())).toEqual([0, 0, 0, 0, 0])
+    expect(new Set(ticks.map(({ label }) => label)).size).toBe(5)
+  } finally {
+    if (zone === undefined) delete process.env['TZ']
+    else process.env['TZ'] = zone
+  }
+})
+
+test('the history survives an agent restart, but resets if another agent takes the address', () => {
+  const createEvent = (agent: string, id: string): DisplayEvent => {
+    return { time: '2026-03-01T15:00:00.000Z', event: 'member.up', agent, id }
+  }
+  const [first, second, other] = [
+    createEvent('n1', '1-1'),
+    createEvent('n1', '2-1'),
+    createEvent('n2', '1-1'),
+  ]
+  // The second event is from n1 after a restart.
+  expect(appendEvents([first], [second])).toEqual([first, second])
+  expect(appendEvents([first, second], [other])).toEqual([other])
+})
+
+test('the history records epoch and liveness per event, and merges repeated events', () => {
+  const createEvent = (event: string, node: string, fields = {}): DisplayEvent => {
+    return { time: '2026-03-01T15:00:00.000Z', event, node, hostId: node, id: event, ...fields }
+  }
+  const history = buildHistory([
+    createEvent('ring.changed', 'n1', { epoch: 4 }),
+    createEvent('member.down', 'n3'),
+    createEvent('node.stalled', 'n1', { id: 'first' }),
+    createEvent('node.stalled', 'n1', { id: 'second' }),
+    createEvent('member.up', 'n3'),
+  ])
+  // The page selects a history entry by ID, so merging a repeated event must keep the first ID.
+  expect(history[2]?.id).toBe('first')
+  expect(history.map(({ event, repeatCount, epoch }) => [event, repeatCount, epoch])).toEqual([
+    ['ring.changed', 1, 4],
+    ['member.down', 1, 4],
+    ['node.stalled', 2, 4],
+    ['member.up', 1, 4],
+  ])
+  expect(history.map(({ livenesses }) => livenesses.get('n3'))).toEqual([
+    ...['up', 'down', 'down', 'up'],
+  ])
+})
+
+test.each([
+  { change: 'comes back', event: 'member.up', historyIndex: 0 },
+  { change: 'is removed', event: 'member.removed', historyIndex: 0 },
+  { change: 'has left without giving its ranges up', event: 'member.left', historyIndex: 1 },
+])(
+  'the past view shows a replica as down before it $change, and omits later joiners',
+  ({ event, historyIndex }) => {
+    const time = '2026-03-01T15:00:00.000Z'
+    const entry = buildHistory([
+      { time, event: 'agent.ready' },
+      { time, event, hostId: 'n3' },
+      { time, event: 'member.up', hostId: 'n4' },
+    ])[historyIndex]
+    const nodes = ['n3', 'n4'].map((name) => {
+      return { hostId: name, name, dc: 'dc1', rack: '', liveness: 'up', state: 'normal' } as const
+    })
+    const pastNodes = entry && getNodesAt(entry, { epoch: 2, nodes: nodes.slice(0, 1) }, nodes)
+    expect(pastNodes).toEqual([{ ...nodes[0], liveness: 'down' }])
+  },
+)
+
+test('forget is offered for a node outside the ring, but not for a joining member', () => {
+  const steps = [{ do: 'run', argv: ['murmur', 'forget', 'n4'], says: '' }]
+  const findings = [{ ...finding('node.outside', 'n4 is down and not in the ring'), steps }]
+  const nodes = ['n4', 'n5'].map((name) => ({ name, hostId: `id of ${name}` }))
+  expect(nodes.map((node) => isForgetSuggested(node, findings))).toEqual([true, false])
+})
+
+test('an absence lasts from the first down event until the node is up again', () => {
+  const createEvidence = (time: number, kind: string) => ({
+    time,
+    kind,
+    by: 'n1',
+    phi: null,
+    detail: kind,
+  })
+  const kinds = ['up', 'suspect', 'down', 'down', 'up', 'suspect', 'refuted', 'left']
+  expect(findOutages(kinds.map((kind, time) => createEvidence(time, kind)))).toEqual([
+    { from: 2, to: 4, cause: 'down' },
+    { from: 7, to: null, cause: 'left' },
+  ])
+})
+
+test('if suspicions evict older evidence, uptime is claimed only since the oldest entry', () => {
+  const log = new EvidenceLog(new WallTime(0, 0))
+  const recordEvidence = (kind: string, time: number): void =>
+    log.append('n3', { kind, by: 'n1', phi: null, detail: '' }, time)
+  const evidence = () => log.getEntries('n3').map((entry) => ({ ...entry }))
+  recordEvidence('up', 1)
+  expect(findUpSince(evidence())).toBeUndefined()
+  recordEvidence('down', 2)
+  recordEvidence('up', 3)
+  for (let time = 4; time < 35; time++) recordEvidence(time % 2 === 0 ? 'suspect' : 'refuted', time)
+  expect(findOutages(evidence())).toEqual([])
+  expect(findUpSince(evidence())).toBe(3)
+  recordEvidence('refuted', 35)
+  recordEvidence('suspect', 36)
+  expect(findUpSince(evidence())).toBe(5)
+})
+
+describe('cancel button for a blocked change', () => {
+  const move = { what: 'n4 joins', since: 4, share: 0.2, waitsFor: 'n3', copies: [] }
+  const moves = {
+    epoch: 4,
+    frozen: false,
+    moves: [
+      { ...move, id: 'a1', stage: 'back' },
+      { ...move, id: 'b2', stage: 'prepare' },
+    ],
+    intents: [{ id: 'c3', what: 'remove n5', why: 'no majority' }],
+  }
+  const cancellableFinding = (code: string, id: string) => ({
+    ...finding(code, `the change ${id} waits`),
+    steps: [{ do: 'run', argv: ['murmur', 'cancel', id], says: '' }],
+  })
+  test.each([
+    {
+      scenario: 'a change request',
+      blocking: cancellableFinding('intent.waits', 'c3'),
+      title: 'Cancel: remove n5',
+    },
+    {
+      scenario: 'a movement',
+      blocking: cancellableFinding('movement.waits', 'b2'),
+      title: 'Cancel: n4 joins',
+    },
+    {
+      scenario: 'a movement that is already rolling back',
+      blocking: finding('movement.waits', 'a1 waits'),
+      title: undefined,
+    },
+    {
+      scenario: 'a movement that has finished',
+      blocking: cancellableFinding('movement.waits', 'd4'),
+      title: undefined,
+    },
+  ])('is offered only for a cancellable change: $scenario', ({ blocking, title }) => {
+    expect(findSuggestedDraft(blocking, moves)?.title).toBe(title)
+  })
+})
+
+test('a generated command uses the host ID if two nodes share a name', () => {
+  const namesake = { hostId: 'f00', name: 'n3', hasDuplicateName: true }
+  const input = { values: { by: 'n9' }, isRiskAccepted: false }
+  const all = [
+    drafts.decommissionDraft(namesake),
+    drafts.removeDraft([namesake]),
+    drafts.replaceDraft(namesake, []),
+  ]
+  for (const draft of [...all, drafts.forgetDraft(namesake)])
+    expect(draft.request(input).command.split(' ')[2]).toBe('f00')
+})
+
+describe('a dashboard form sends the same request as its CLI command', () => {
+  const n3 = { hostId: 'n3', name: 'n3' }
+  const buildRequest = (
+    draft: drafts.ChangeDraft,
+    values: Record<string, string>,
+    isRisked = false,
+  ) => draft.request({ values, isRiskAccepted: isRisked })
+  test.each([
+    buildRequest(drafts.bootstrapDraft, {}),
+    buildRequest(drafts.decommissionDraft(n3), {}),
+    buildRequest(drafts.decommissionDraft(n3), {}, true),
+    buildRequest(drafts.removeDraft([n3, { hostId: 'n4', name: 'n4' }]), {}),
+    buildRequest(drafts.replaceDraft(n3, ['n9']), { by: 'n9' }),
+    buildRequest(drafts.forgetDraft(n3), {}),
+    buildRequest(drafts.cancelDraft('5f1c09a7b2e4d863', ''), {}),
+    buildRequest(drafts.rebalanceDraft, { bar: '1.1' }),
+    buildRequest(drafts.keyspaceDraft('create', '', ''), {
+      name: 'cart',
+      replication: 'dc1=3,dc2=2',
+    }),
+    buildRequest(drafts.keyspaceDraft('alter', 'cart', ''), { replication: 'simple:2' }),
+    buildRequest(drafts.dropKeyspaceDraft('cart'), {}),
+    buildRequest(drafts.configureDraft('autoReplace', ''), { value: 'true' }),
+    buildRequest(drafts.configureDraft('autoReplace', ''), { value: '' }),
+    buildRequest(drafts.configureDraft('app.java', ''), { value: '-Xmx2g' }),
+    buildRequest(drafts.upgradeDraft, {}),
+    buildRequest(drafts.repairDraft('cart'), {}),
+    buildRequest(drafts.repairDraft(''), {}),
+  ])('$command', async ({ command, build }) => {
+    const { path, body } = build(false)
+    let received: unknown
+    await withServer(
+      (request, response) =>
+        void text(request).then((sent) => {
+          received = { path: request.url, body: JSON.parse(sent) as unknown }
+          sendJson(response, { accepted: true, told: [], silent: [] }, 202)
+        }),
+      async (api) => {
+        const words = command.split(' ').slice(1)
+        const end = words.includes('--') ? words.indexOf('--') : words.length
+        const code = await runCli(words.toSpliced(end, 0, '--api', api), new FakeContext())
+        expect(code).toBe(0)
+      },
+    )
+    expect(received).toEqual({ path, body: JSON.parse(String(body)) as unknown })
+  })
+
+  test.each([simpleStrategy(3), networkTopologyStrategy({ dc1: 3, 'New York': 2 })])(
+    'the alter-keyspace form is prefilled with the current replication',
+    (replication) => {
+      const { fields = [], request } = drafts.keyspaceDraft(
+        'alter',
+        'cart',
+        drafts.toReplicationFlag(describeReplication(replication)),
+      )
+      const values = Object.fromEntries(fields.map(({ name, value }) => [name, value]))
+      const { body } = request({ values, isRiskAccepted: false }).build(false)
+      const strategy = replication.kind === 'simple' ? 'SimpleStrategy' : 'NetworkTopologyStrategy'
+      const sent = (JSON.parse(String(body)) as { replication: Record<string, string> }).replication
+      expect(parseReplication(strategy, sent)).toEqual({ kind: 'replication', replication })
+    },
+  )
+
+  test.each([
+    buildRequest(writeRowDraft({ keyspace: 'shop', key: 'a/b' }, null), { value: '0.80' }),
+    buildRequest(writeRowDraft({ keyspace: 'shop', key: 'owed' }, '3'), { value: '-5' }),
+    buildRequest(deleteRowDraft({ keyspace: 'shop', key: 'a/b' }, '0.80'), {}),
+  ])('$command', async ({ command, build }) => {
+    const { method, path, body = '' } = build(false)
+    let received: unknown
+    const responseBody = {
+      keyspace: 'shop',
+      key: '',
+      level: 'QUORUM',
+      stamp: '',
+      seen: '',
+      missed: [],
+    }
+    await withServer(
+      (request, response) =>
+        void text(request).then((sent) => {
+          received = [request.method, request.url, sent]
+          sendJson(response, responseBody)
+        }),
+      async (api) => {
+        const [, kv = '', verb = '', ...words] = command.split(' ')
+        const code = await runCli([kv, verb, '--api', api, ...words], new FakeContext())
+        expect(code).toBe(0)
+      },
+    )
+    expect(received).toEqual([method, `${path}?level=QUORUM`, body])
+  })
+})
+
+test("the keyspace form rejects invalid replication with the CLI's error message", () => {
+  const getProblem = (replication: string): string | undefined =>
+    drafts
+      .keyspaceDraft('alter', 'shop', '')
+      .request({ values: { replication }, isRiskAccepted: false }).problem
+  for (const invalid of ['3', 'dc1=3=4', '']) expect(getProblem(invalid)).toMatch(/dc1=3,dc2=2/)
+  for (const valid of ['SIMPLE:3', ' dc1 = 3, dc2=2']) expect(getProblem(valid)).toBeUndefined()
+})
+
+test.each([
+  [['up', 'up', 'up'], 'healthy'],
+  [['up', 'up', 'down'], 'under-replicated'],
+  [['up', 'rejected', 'down'], 'unavailable'],
+] as const)('a range whose agents are up and whose stores are %j is %s', (states, expected) => {
+  const nodes = states.map((state, i) => {
+    const identity = { hostId: `id${i}`, name: `n${i}`, dc: 'dc1', rack: 'rack1' }
+    return {
+      ...identity,
+      liveness: 'up',
+      state: 'normal',
+      store: { state, address: null },
+    } as const
+  })
+  const response = {
+    ...{ keyspace: 'shop', replication: 'dc1=3', replicationFrom: 'record', epoch: 2 },
+    ...{ waitingFor: [], nodes: [] },
+    ranges: [
+      { range: ['0', '0'] as [string, string], replicas: nodes.map(({ hostId }) => hostId) },
+    ],
+  }
+  expect(computeRangeArcs(response, nodes)).toMatchObject([{ state: expected }])
+})
+
+test('only the commands of structured advice can be copied', () => {
+  const listCommands = (...args: Parameters<typeof splitAtCommands>): string[] =>
+    splitAtCommands(...args).flatMap(({ text, isCommand }) => (isCommand ? [text] : []))
+  const forged = 'run `echo FORGED`, `murmur remove n1` or `'
+  expect(splitAtCommands(forged, { steps: [{ says: forged }] })).toEqual([
+    { text: forged, isCommand: false },
+  ])
+  const message = msg`${forged} and ${command('drain', 'n 2')}`
+  expect(listCommands(message)).toEqual(["murmur drain 'n 2'"])
+  const steps = [
+    { says: '', saysParts: message.parts },
+    { says: '', argv: ['patronictl', 'list'] },
+  ]
+  expect(listCommands(`${message.text}, \`patronictl list\``, { steps })).toEqual([
+    "murmur drain 'n 2'",
+    'patronictl list',
+  ])
+})

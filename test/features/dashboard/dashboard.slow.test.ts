@@ -1,0 +1,590 @@
+/**
+ * Tests the dashboard of a live cluster in Chromium: failure tolerance, outage history, locks,
+ * operator actions and loss of the agent. Skipped if Chromium is not installed.
+ */
+import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
+import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { readFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { gzipSync } from 'node:zlib'
+import { chromium, type Browser, type BrowserContextOptions } from 'playwright-core'
+import type { Page, Route } from 'playwright-core'
+import { runAgent } from '../../../src/compose/agent.js'
+import { openApi } from '../../../src/agent/api/server.js'
+import { createGrant } from '../../../src/features/security/api/grants.js'
+import { configurationOf } from '../../../src/agent/configuration/configuration.js'
+import { silentLog } from '../../../src/agent/events/log.js'
+import { deferred } from '../../../src/agent/system/deferred.js'
+import { assertDefined } from '../../../src/base/assert.js'
+import { browserPath } from '../../harness/browser.js'
+import { ensureBuilt, freeBasePort, LiveCluster } from '../../harness/live-cluster.js'
+import { TEST_TIMEOUT_MS, until } from '../../harness/until.js'
+import { withFeatures } from '../../agent/fake-sources.js'
+import { createLargeRingSources } from '../../agent/large-ring.js'
+
+/** Size budget of the page after compression. */
+const MAX_GZIPPED_PAGE_BYTES = 80 * 1024
+const axe = readFileSync('node_modules/axe-core/axe.min.js', 'utf8')
+const PHONE = { viewport: { width: 390, height: 844 } }
+
+const describeWithBrowser = browserPath === undefined ? describe.skip : describe
+describeWithBrowser(
+  `the dashboard${browserPath === undefined ? ': Chromium is missing' : ''}`,
+  () => {
+    let cluster: LiveCluster
+    let browser: Browser
+    let page: Page
+    /** Every URL that the page requested. */
+    let requestedUrls: string[] = []
+
+    beforeAll(async () => {
+      await ensureBuilt()
+      const executablePath = assertDefined(browserPath, 'a browser')
+      browser = await chromium.launch({
+        executablePath,
+        args: ['--no-sandbox'],
+        timeout: TEST_TIMEOUT_MS,
+      })
+    })
+
+    afterAll(() => browser.close())
+
+    async function startCluster(): Promise<void> {
+      cluster = new LiveCluster()
+      const base = String(await freeBasePort())
+      const up = ['up', '-n', '5', '--detach', '--expect', '5', '--base-port', base, '--', '--kv']
+      const { code, err } = await cluster.murmur('local', ...up)
+      expect({ code, err }).toEqual({ code: 0, err: '' })
+      const create = ['create', 'shop', '--replication', 'dc1=3', '--wait', '--api', 'n1']
+      expect((await cluster.runInProcess('keyspace', ...create)).code).toBe(0)
+      requestedUrls = []
+      page = await openPage(cluster.url('n1'))
+      page.on('request', (request) => requestedUrls.push(request.url()))
+      await page.reload()
+    }
+
+    async function stopCluster(): Promise<void> {
+      await page.close()
+      await cluster.close()
+    }
+
+    async function openPage(
+      url: string,
+      contextOptions: BrowserContextOptions = {},
+    ): Promise<Page> {
+      const opened = await browser.newPage(contextOptions)
+      opened.setDefaultTimeout(TEST_TIMEOUT_MS)
+      await opened.goto(url)
+      return opened
+    }
+
+    const waitForText = (text: string | RegExp, target = page): Promise<void> =>
+      target.getByText(text).first().waitFor()
+    const clickButton = (name: string | RegExp, target = page): Promise<void> =>
+      target.getByRole('button', { name, exact: true }).click()
+
+    /**
+     * Waits until `count` rows of the node table show `response` in the last column (safe to stop).
+     */
+    const waitForCanStop = (target: Page, expected: 'yes' | 'no', count: number): Promise<void> =>
+      target
+        .getByRole('row', { name: new RegExp(`^n\\d .* ${expected}$`) })
+        .nth(count - 1)
+        .waitFor()
+    const waitForFigure = (title: string, value: RegExp): Promise<void> =>
+      page.locator('.figure', { hasText: title }).locator('.value', { hasText: value }).waitFor()
+
+    /** Returns a key that has a replica on the node. */
+    async function findKeyReplicatedOn(node: string): Promise<string> {
+      for (let i = 0; ; i++) {
+        const response = await fetch(`${cluster.url('n1')}/v1/endpoints?keyspace=shop&key=row${i}`)
+        if ((await response.text()).includes(`"${node}"`)) return `row${i}`
+      }
+    }
+
+    // These tests share a cluster, because they leave its nodes and rows unchanged.
+    describe('of a healthy cluster', () => {
+      beforeAll(startCluster)
+      afterAll(stopCluster)
+
+      test('shows a healthy cluster and which nodes can stop, and contacts only its own agent', async () => {
+        await waitForCanStop(page, 'yes', 5)
+        await waitForFigure('Under-replicated ranges', /^0 of 80$/)
+        expect(await page.getByRole('region', { name: 'State' }).textContent()).not.toContain('`')
+        await page.getByRole('row', { name: /^n2 up .* 127\.0\.0\.1:\d+ \d+\.\d+\.\d+ / }).waitFor()
+        await page.getByRole('searchbox', { name: 'Key' }).fill('user:17')
+        await clickButton('Find')
+        await waitForText(/^Replicas of user:17: n\d, n\d, n\d\.$/)
+        const origin = new URL(cluster.url('n1')).origin
+        expect(requestedUrls.length).toBeGreaterThan(5)
+        expect(
+          requestedUrls.filter((url) => !url.startsWith(origin) && !url.startsWith('data:')),
+        ).toEqual([])
+        const file = await (await fetch(cluster.url('n1'))).text()
+        expect(gzipSync(file).length).toBeLessThan(MAX_GZIPPED_PAGE_BYTES)
+      })
+
+      test('lists registered services with their state and the reason for it', async () => {
+        expect((await cluster.runInProcess('service', 'add', 'web:9', '--api', 'n2')).err).toBe('')
+        await page.getByRole('row', { name: /^web starting .* n2 .*port 9$/ }).waitFor()
+        await cluster.runInProcess('service', 'remove', 'web:9', '--api', 'n2')
+        // Events are shown as readable text, not as event codes.
+        await page.locator('.events').getByText('Ring changed').first().waitFor()
+      })
+
+      test('edits a multi-line setting without corrupting it', async () => {
+        const readSetting = async (): Promise<unknown> =>
+          JSON.parse(
+            (await cluster.runInProcess('config', 'get', 'app.flags', '--json', '--api', 'n1')).out,
+          )
+        const flags = '{\n  "beta": true, "who": "👩‍🚀"\n}'
+        await cluster.runInProcess('config', 'set', 'app.flags', flags, '--wait', '--api', 'n1')
+        const tab = await openPage(cluster.url('n1'))
+        await tab.getByText('Cluster settings', { exact: true }).click()
+        await tab.getByRole('rowheader', { name: 'app.flags' }).waitFor()
+        expect(await tab.getByText(/^\(default: \)$/).count()).toBe(0)
+        await clickButton('Set app.flags', tab)
+        const dialog = tab.getByRole('dialog')
+        const field = dialog.getByRole('textbox')
+        await field.fill((await field.inputValue()).replace('true', 'false'))
+        await clickButton('Preview', tab)
+        await dialog.getByRole('button', { name: 'Set app.flags' }).click()
+        await clickButton('Close', tab)
+        const expected = flags.replace('true', 'false')
+        await until(
+          async () => JSON.stringify(await readSetting()).includes('false'),
+          'the new value',
+        )
+        expect(await readSetting()).toMatchObject({ value: expected })
+        await tab.close()
+      })
+
+      test('retries the ranges request after api.full', async () => {
+        const tab = await browser.newPage()
+        let requestCount = 0
+        await tab.route(/v1\/ranges/, async (route) => {
+          if (++requestCount > 1) return route.continue()
+          const error = { code: 'api.full', message: 'The agent has no room.', next: 'Ask again.' }
+          await route.fulfill({ status: 503, json: { error } })
+        })
+        await tab.goto(cluster.url('n1'))
+        await tab
+          .locator('svg.ring[aria-label*=" ranges"]:not([aria-label*=" 0 ranges"])')
+          .waitFor()
+        expect(requestCount).toBeGreaterThan(1)
+        await tab.close()
+      })
+
+      test('refreshes again if an event arrives during a refresh, even if the clock jumps back', async () => {
+        const tab = await browser.newPage()
+        await tab.clock.install({ time: 0 })
+        await tab.clock.pauseAt(60_000)
+        const pendingRoutes: Route[] = []
+        await tab.route(/v1\/access/, (route) => void pendingRoutes.push(route))
+        // The end of the event stream triggers a refresh, as an event does.
+        const stream = new Promise<Route>((resolve) => void tab.route(/v1\/events/, resolve))
+        await tab.goto(cluster.url('n1'))
+        await until(async () => (await tab.clock.runFor(50), pendingRoutes.length === 1))
+        await tab.clock.setSystemTime(0)
+        await Promise.all([
+          tab.waitForEvent('requestfinished', (it) => it.url().includes('v1/events')),
+          (await stream).fulfill({ body: '' }),
+        ])
+        await pendingRoutes[0]?.continue()
+        await waitForCanStop(tab, 'yes', 5)
+        await tab.clock.runFor(500)
+        await until(() => pendingRoutes.length === 2)
+        await tab.close()
+      })
+
+      test('reports missing responses as unknown, shows old dates in full, and tolerates a wrong browser clock', async () => {
+        const silentReplica = { hostId: 'n9', name: 'n9', why: 'down', newest: false, stamp: null }
+        const replicas = [{ ...silentReplica, found: false, value: null, encoding: 'utf8' }]
+        const intents = [
+          { id: 'c3', what: 'drop cart', why: 'no', stateSince: '2020-03-15T12:00:00Z' },
+        ]
+        const tab = await browser.newPage()
+        await tab.clock.setSystemTime(Date.now() + 3 * 86_400_000)
+        await tab.route(/kv\/shop\/a$/, (route) => route.abort())
+        await tab.route(/replicas/, (route) =>
+          route.fulfill({ json: { keyspace: 'shop', key: 'a', replicas } }),
+        )
+        await tab.route(/v1\/moves/, (route) =>
+          route.fulfill({ json: { epoch: 2, frozen: false, moves: [], intents } }),
+        )
+        await tab.goto(cluster.url('n1'))
+        const since = await tab.getByText(/^Since /).textContent()
+        await tab.getByRole('searchbox', { name: 'Key' }).fill('a')
+        await clickButton('Find', tab)
+        await clickButton('Write a', tab)
+        const hint = await tab.getByRole('dialog').locator('.free-text').textContent()
+        await tab.getByRole('dialog').getByRole('button', { name: 'Write a' }).click()
+        const outcome = await tab.getByRole('dialog').locator('.critical').textContent()
+        const node = await tab.locator('tr.up').first().textContent()
+        await tab.close()
+        expect([outcome, node, hint, since]).toEqual([
+          expect.stringContaining('may have been applied'),
+          expect.stringMatching(/for \d+ (s|min)/),
+          expect.stringMatching(/^No replica responded/),
+          expect.stringMatching(/^Since 2020-03-1/),
+        ])
+      })
+
+      test('does not stop a different agent that now has the same address', async () => {
+        const tab = await openPage(cluster.url('n1'))
+        await clickButton('n1', tab)
+        await clickButton('Stop n1 for a restart', tab)
+        await tab.locator('input[name=confirm]').fill('n1')
+        const otherAgentUrl = cluster.url('n2')
+        await tab.route(/v1\/drain/, async (route) => {
+          const { pathname, search } = new URL(route.request().url())
+          const headers = { ...(await route.request().allHeaders()), origin: otherAgentUrl }
+          const response = await route.fetch({
+            url: `${otherAgentUrl}${pathname}${search}`,
+            headers,
+          })
+          await route.fulfill({ response })
+        })
+        await tab.getByRole('dialog').locator('button[type=submit]').click()
+        await waitForText(/another agent.* n2\./, tab)
+        await tab.close()
+      })
+
+      test('updates the tab title with the state while the tab is hidden', async () => {
+        const tab = await browser.newPage()
+        await tab.clock.install()
+        await tab.goto(cluster.url('n1'))
+        const heading = assertDefined(
+          await tab.getByRole('heading', { level: 1 }).textContent(),
+          'a heading',
+        )
+        await until(async () => (await tab.title()).startsWith(heading), 'the state in the tab')
+        // Simulates a background tab.
+        await tab.evaluate(`Object.defineProperty(document, 'hidden', { value: true })
+      document.dispatchEvent(new Event('visibilitychange'))`)
+        await tab.route(/v1\//, (route) => route.abort())
+        await tab.clock.runFor(31_000)
+        const isSilent = async () => (await tab.title()).startsWith('n1 has not responded since')
+        await until(isSilent, 'the silence of the agent in the tab')
+        await tab.close()
+      })
+
+      test('the timeline stays at the selected time when the ring changes', async () => {
+        const tab = await browser.newPage()
+        const streams: Route[] = []
+        await tab.route(/v1\/events/, (route) => void streams.push(route))
+        const sendEvent = async (number: number, event: object): Promise<void> => {
+          await until(() => streams.length === number)
+          const id = `1-${number}`
+          const data = JSON.stringify({ id, time: new Date().toISOString(), agent: 'n1', ...event })
+          await streams.at(-1)?.fulfill({ body: `id: ${id}\ndata: ${data}\n\n` })
+        }
+        await tab.goto(cluster.url('n1'))
+        await sendEvent(1, { event: 'agent.ready' })
+        await tab.getByRole('slider').press('Home')
+        await sendEvent(2, { event: 'ring.changed', epoch: 2 })
+        await waitForText(/Showing the ring at [\d:]+, epoch 1\./, tab)
+        await tab.close()
+      })
+
+      test('the timeline shows the error if the agent has trimmed that history', async () => {
+        const tab = await browser.newPage()
+        await tab.route(/v1\/ranges.*epoch=/, async (route) => {
+          const error = {
+            code: 'history.trimmed',
+            message: 'It has no such record.',
+            next: 'Later.',
+          }
+          await route.fulfill({ status: 410, json: { error } })
+        })
+        await tab.goto(cluster.url('n1'))
+        await tab.getByRole('slider').focus()
+        await until(async () => {
+          await tab.keyboard.press('ArrowLeft')
+          return (await tab.getByText('It has no such record. Later.').count()) === 1
+        })
+        await tab.close()
+      })
+
+      test.each([
+        ['on a phone', PHONE],
+        ['in dark mode', { colorScheme: 'dark' as const }],
+      ])(
+        'has no accessibility violations and no horizontal overflow %s',
+        async (_, contextOptions) => {
+          const tab = await openPage(cluster.url('n2'), contextOptions)
+          await clickButton('n1', tab)
+          await waitForText('n1 has been up since n2 first saw it.', tab)
+          await tab.evaluate(axe)
+          const violations = await tab.evaluate(`axe.run().then(({ violations }) =>
+      violations.map(({ id, nodes }) => id + ': ' + nodes.map(({ html }) => html.slice(0, 120)).join()))`)
+          expect(violations).toEqual([])
+          expect(await tab.evaluate('document.documentElement.scrollWidth - innerWidth')).toBe(0)
+          await tab.close()
+        },
+      )
+    })
+
+    /** Writes a row. The page must show the version on each replica. */
+    async function expectRowWrite(): Promise<void> {
+      await page.getByRole('searchbox', { name: 'Key' }).fill('user:17')
+      await clickButton('Find')
+      const findVersionRow = (pattern: RegExp) => page.getByRole('row', { name: pattern })
+      await findVersionRow(/^n\d, n\d, n\d \D+$/).waitFor()
+      await clickButton('Write user:17')
+      const dialog = page.getByRole('dialog')
+      await dialog.getByLabel('Value').fill('Ada')
+      await dialog.getByText('murmur kv put shop user:17 Ada').waitFor()
+      const put = deferred<Route>()
+      await page.route(/kv\/shop\/user%3A17$/, (route) => put.resolve(route), { times: 1 })
+      await dialog.getByRole('button', { name: 'Write user:17' }).click()
+      // A keystroke while the write is in flight must not discard the response.
+      await dialog.getByLabel('Value').press('m')
+      await (await put.promise).continue()
+      await waitForText('Row written.')
+      await clickButton('Close')
+      await findVersionRow(/^n\d, n\d, n\d .*, written [\d:]+ Ada$/).waitFor()
+      // Writes by other clients appear too.
+      await fetch(`${cluster.url('n2')}/v1/kv/shop/user:17`, { method: 'PUT', body: 'Grace' })
+      await page.evaluate("document.dispatchEvent(new Event('visibilitychange'))")
+      await findVersionRow(/ Grace$/).waitFor()
+    }
+
+    /** The page must submit a change only once, and only after its preview was shown. */
+    async function expectSingleSubmit(): Promise<void> {
+      const writeRequests: string[] = []
+      const recordWrites = async (route: Route): Promise<void> => {
+        const request = route.request()
+        if (request.method() !== 'GET')
+          writeRequests.push(`${request.method()} ${request.postData() ?? ''}`)
+        // Keeps the request in flight long enough for a second key press.
+        if (request.method() === 'DELETE') await sleep(500)
+        await route.continue()
+      }
+      await page.route('**/v1/**', recordWrites)
+      await clickButton('Create a keyspace')
+      const dialog = page.getByRole('dialog')
+      await dialog.getByLabel('Name').fill('unwanted')
+      // The preview arrives before the second click.
+      await dialog.getByRole('button', { name: 'Preview' }).dblclick({ delay: 200 })
+      await dialog.getByRole('button', { name: 'Create a keyspace' }).waitFor()
+      // On a busy page, a keystroke and Enter can arrive with no render between them.
+      await page.evaluate(`(async () => {
+      const field = document.querySelector('dialog [name=name]')
+      field.value = 'unseen'
+      field.dispatchEvent(new Event('input'))
+      for (let i = 0; i < 20; i++) await null
+      field.form.requestSubmit()
+    })()`)
+      await dialog.getByRole('status').getByText('unseen').waitFor()
+      await clickButton('Cancel')
+      expect(writeRequests.length).toBeGreaterThan(0)
+      expect(writeRequests.filter((body) => !body.includes('"dry":true'))).toEqual([])
+
+      writeRequests.length = 0
+      await clickButton('Delete user:17')
+      await dialog.getByLabel('To confirm').fill('user:17')
+      await page.keyboard.press('Enter')
+      await page.keyboard.press('Enter')
+      await dialog.getByText('Row deleted.').waitFor()
+      await clickButton('Close')
+      expect(writeRequests).toEqual(['DELETE '])
+      await page.unroute('**/v1/**', recordWrites)
+    }
+
+    /** Kills and restarts n3. The page must show which nodes are unsafe to stop, then the cause. */
+    async function expectOutageReport(): Promise<void> {
+      const key = await findKeyReplicatedOn('n3')
+      await page.getByRole('searchbox', { name: 'Key' }).fill(key)
+      await clickButton('Find')
+      await cluster.runInProcess('local', 'kill', 'n3')
+      await page.getByRole('heading', { name: 'n3 is down.' }).waitFor()
+      await waitForText(new RegExp(`^Replicas of ${key}: .*n3 \\(down\\)`))
+      await waitForFigure('Under-replicated ranges', /^[1-9]\d* of 80$/)
+      await waitForFigure('Unavailable ranges', /^0 of 80$/)
+      // The banner shows the impact and the harmless step. Destructive steps stay collapsed.
+      const banner = page.getByRole('region', { name: 'State' })
+      expect(await banner.locator('.impact').textContent()).toContain('QUORUM')
+      expect(await banner.locator('.action').textContent()).toContain('n3')
+      expect(await banner.innerText()).not.toMatch(/--replace|murmur remove/)
+      await banner.locator('summary').click()
+      await banner.locator('code', { hasText: '--replace n3' }).waitFor()
+      await banner.locator('code', { hasText: 'murmur remove n3' }).waitFor()
+      const phone = await openPage(cluster.url('n1'), PHONE)
+      const nodes = await phone.getByRole('heading', { name: 'Nodes' }).boundingBox()
+      expect(nodes?.y).toBeLessThan(PHONE.viewport.height / 2)
+      await phone.close()
+      const removal = page.getByRole('button', { name: /^Remove/ })
+      expect(await removal.count()).toBe(0)
+      await clickButton('n3')
+      // Every range still has a quorum, so the node's detail view offers removal.
+      await removal.waitFor()
+      await clickButton('n3')
+      await waitForCanStop(page, 'no', 4)
+      await cluster.murmur('local', 'restart', 'n3')
+      await waitForCanStop(page, 'yes', 5)
+      await waitForText(new RegExp(`^Replicas of ${key}: n\\d, n\\d, n\\d\\.$`))
+      await clickButton('n3')
+      await waitForText(/^n3 was unavailable from [\d:]+ to [\d:]+, for .*: .*process/)
+      await clickButton('n3')
+    }
+
+    /** The page must show the holder of a lock, and update when the holder changes. */
+    async function expectLockHolder(): Promise<void> {
+      const row = (holder: string) =>
+        page.getByRole('row', { name: new RegExp(`^report ${holder} `) })
+      const first = cluster.start('lock', 'report', '--api', 'n1', 'sleep', '600')
+      await row('n1').waitFor()
+      // Simulates unresponsive lock voters: the page polls every second, and /v1/locks takes longer
+      // than that.
+      const unsettled = async (route: Route): Promise<void> => {
+        const response = await route.fetch()
+        const json: unknown = await response.json()
+        await route.fulfill({ response, json: Object.assign({}, json, { settled: false }) })
+      }
+      const slow = (route: Route): Promise<void> => sleep(1500).then(() => route.continue())
+      await page.route('**/v1/status*', unsettled)
+      await page.route('**/v1/locks', slow)
+      const second = cluster.start('lock', 'report', '--api', 'n2', 'sleep', '600')
+      first.kill()
+      await row('n2').waitFor()
+      second.kill()
+      await page.unrouteAll({ behavior: 'ignoreErrors' })
+    }
+
+    /** Decommissions n5. The page must show when that is complete. */
+    async function expectDecommission(): Promise<void> {
+      await clickButton('n5')
+      await clickButton('Decommission n5')
+      const dialog = page.getByRole('dialog')
+      await dialog.getByText('murmur decommission n5').waitFor()
+      await dialog.getByRole('cell', { name: 'shop' }).first().waitFor()
+      await dialog.getByRole('button', { name: 'Decommission n5' }).click()
+      await waitForText(/remaining|streaming is complete/)
+      await clickButton('Close')
+      await page.getByRole('button', { name: 'n5', exact: true }).waitFor({ state: 'detached' })
+    }
+
+    /** The timeline must go back to when n3 was down and n5 was still a member. */
+    async function expectTimeline(): Promise<void> {
+      const picture = page.getByRole('img', { name: /^Ring of 5 nodes .* n3 down/ })
+      await page.getByRole('slider').focus()
+      await until(async () => {
+        await page.keyboard.press('ArrowLeft')
+        // Each key press goes one step back. Wait for that ring to load before the next press.
+        await page.locator('[aria-busy=false] > [role=img]').waitFor()
+        return (await picture.count()) === 1
+      })
+      await waitForText(/Showing the ring at [\d:]+, epoch \d+\./)
+      await page.keyboard.press('End')
+      await picture.waitFor({ state: 'detached' })
+    }
+
+    /** Kills all agents. The page must link to the others, and show that its own is cut off or dead. */
+    async function expectLossOfAgent(): Promise<void> {
+      await page.getByText('Other agents').click()
+      const others = page.getByRole('banner').getByRole('link')
+      expect(await others.allTextContents()).toEqual(['n2', 'n3', 'n4'])
+      for (const name of ['n2', 'n3', 'n4']) await cluster.runInProcess('local', 'kill', name)
+      await waitForFigure('Unavailable ranges', /^[1-9]\d* of \d+$/)
+      await waitForCanStop(page, 'no', 1)
+      await clickButton('n3')
+      await waitForText(/^n3 has been unavailable since/)
+      expect(await page.getByRole('button', { name: /^Remove/ }).count()).toBe(0)
+      await cluster.runInProcess('local', 'kill', 'n1')
+      await page.getByRole('heading', { name: /^n1 has not responded since/ }).waitFor()
+    }
+
+    describe('of a changing cluster', () => {
+      beforeAll(startCluster)
+      afterAll(stopCluster)
+
+      test('follows writes, an outage, locks, a decommission and the loss of its agent', async () => {
+        await expectRowWrite()
+        await expectSingleSubmit()
+        await expectOutageReport()
+        await expectLockHolder()
+        await expectDecommission()
+        await expectTimeline()
+        await expectLossOfAgent()
+      })
+    })
+
+    test('groups 300 nodes by rack and lists those that are down by name', async () => {
+      const ring = createLargeRingSources(300, ['n7', 'n44'])
+      const api = await openApi({ host: '127.0.0.1', port: 0 }, Promise.resolve(withFeatures(ring)))
+      const tab = await openPage(`http://${api.address}/`, PHONE)
+      await tab.getByRole('heading', { name: 'n7 and n44 are down.' }).waitFor()
+      const nodes = tab.getByRole('row', { name: /^n\d+ / })
+      const names = async (): Promise<string[]> =>
+        (await nodes.allTextContents()).map((text) => /^n\d+/.exec(text)?.[0] ?? '')
+      expect(await names()).toEqual(['n7', 'n44'])
+      await tab.getByRole('searchbox', { name: 'Find nodes' }).fill('n217')
+      await until(async () => (await names()).join() === 'n217')
+      await clickButton('n217', tab)
+      await tab.getByRole('searchbox', { name: 'Find nodes' }).fill('')
+      // The URL restores the selected node.
+      const reopened = await openPage(tab.url(), PHONE)
+      await reopened.getByRole('button', { name: 'n217', expanded: true }).waitFor()
+      await reopened.close()
+      await clickButton('n217', tab)
+      await clickButton('dc1 / rack1', tab)
+      await nodes.nth(34).waitFor()
+      expect(await tab.evaluate('document.documentElement.scrollWidth - innerWidth')).toBe(0)
+      await tab.close()
+      await api.close()
+    })
+
+    test('prompts for an API token and shows actions only to the operate role', async () => {
+      const folder = await mkdtemp(join(tmpdir(), 'murmur-page-'))
+      const [reader, operator] = [createGrant('ann', 'read'), createGrant('bob', 'operate')]
+      const tokensFile = join(folder, 'tokens')
+      await writeFile(tokensFile, `${reader.line}\n${operator.line}\n`)
+      const settings = {
+        name: 'a',
+        bind: '127.0.0.1:0',
+        api: '127.0.0.1:0',
+        dataDir: folder,
+        expect: 1,
+      }
+      const agent = await runAgent(configurationOf({ ...settings, tokensFile }), { log: silentLog })
+      const tab = await openPage(`http://${agent.api}/`)
+      const signIn = async (token: string): Promise<void> => {
+        await tab.getByLabel('Token').fill(token)
+        await clickButton('Sign in', tab)
+      }
+      await waitForText('requires an API token.', tab)
+      const signedOutPage = await browser.newPage()
+      await signedOutPage.clock.install()
+      await signedOutPage.goto(`http://${agent.api}/`)
+      await waitForText('requires an API token.', signedOutPage)
+      let requests = 0
+      signedOutPage.on('request', () => requests++)
+      await signedOutPage.clock.runFor(20_000)
+      // The event stream may retry once if it was rejected before the page learned that it needs a
+      // token.
+      expect(requests).toBeLessThanOrEqual(1)
+      await signedOutPage.close()
+      // A token pasted from a chat may end in a zero-width space, which is invalid in a header.
+      await signIn('wrong\u200b')
+      await waitForText(/does not recognize/, tab)
+      await signIn(reader.token)
+      await waitForText(/^ann \(/, tab)
+      const rebalance = tab.getByRole('button', { name: 'Rebalance the ring' })
+      expect(await rebalance.count()).toBe(0)
+      await clickButton('Sign out', tab)
+      await until(async () => (await tab.title()).startsWith('Sign in'))
+      await signIn(operator.token)
+      await rebalance.waitFor()
+      // This cluster has no data store, keyspaces or locks, so the page leaves them out.
+      const titles = await tab.locator('h2, dt').allTextContents()
+      expect(titles).toEqual(['Nodes up', 'Gossip traffic (a)', 'Nodes', 'Ring', 'Events'])
+      await until(async () => !(await tab.title()).startsWith('Sign in'))
+      await tab.close()
+      await agent.stop('now')
+      await rm(folder, { recursive: true, force: true })
+    })
+  },
+)

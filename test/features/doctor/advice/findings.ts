@@ -1,0 +1,40 @@
+/**
+ * Helpers that run `murmur doctor` and other CLI commands against a host of the simulated network.
+ */
+// Imported up front, because on a busy machine a lazy import takes longer than a command's request
+// timeout.
+import '../../../../src/agent/api/changes.js'
+import { openApi } from '../../../../src/agent/api/server.js'
+import { assertDefined } from '../../../../src/base/assert.js'
+import { runCli } from '../../../../src/cli/run.js'
+import { diagnose } from '../../../../src/features/doctor/core/doctor.js'
+import type { Finding } from '../../../../src/cluster/reports/finding.js'
+import type { VirtualHost } from '../../../../simulations/host.js'
+import type { World } from '../../../../simulations/world.js'
+import { FakeContext } from '../../../cli/fake-context.js'
+import { getGossipView } from '../../../gossip/simulated/cluster-helpers.js'
+import { createVirtualAgentSources } from '../../../agent/virtual-agent.js'
+
+/** The wall time at the beginning of the virtual world, in epoch milliseconds. */
+const WORLD_START_MS = 1_700_000_000_000
+
+export function diagnoseHost(world: World, host: VirtualHost): Finding<string>[] {
+  const ring = assertDefined(host.node, `running node of ${host.name}`).ringView()
+  return diagnose(getGossipView(world, host), ring, WORLD_START_MS + world.now)
+}
+
+/** Runs a murmur command against the host's agent and returns the fake process with its output. */
+export async function runCliAt(
+  world: World,
+  host: VirtualHost,
+  argv: readonly string[],
+): Promise<FakeContext> {
+  const api = await openApi(
+    { host: '127.0.0.1', port: 0 },
+    Promise.resolve(createVirtualAgentSources(world, host)),
+  )
+  const context = new FakeContext()
+  await runCli([...argv.slice(1), '--api', api.address], context)
+  await api.close()
+  return context
+}

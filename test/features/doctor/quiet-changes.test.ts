@@ -1,0 +1,111 @@
+/** The doctor reports a ring change only when it stops making progress. */
+import { expect, test } from '@jest/globals'
+import type { VirtualHost } from '../../../simulations/host.js'
+import type { World } from '../../../simulations/world.js'
+import { assertDefined } from '../../../src/base/assert.js'
+import { STREAMING_METADATA_KEY } from '../../../src/base/metadata-keys.js'
+import { encodeStreamProgress } from '../../../src/cluster/changes/streaming-metadata.js'
+import { diagnose } from '../../../src/features/doctor/core/doctor.js'
+import { ProgressTracker } from '../../../src/features/doctor/core/progress-tracker.js'
+import { nth } from '../../gossip/simulated/cluster-helpers.js'
+import {
+  bootstrapCluster,
+  createShopKeyspace,
+  getRingRecord,
+  getRingView,
+  startJoiningHost,
+  submitChange,
+} from '../../cluster/simulated/ring-helpers.js'
+
+const STEP_MS = 500
+
+/** Streams never finish by themselves here. */
+function createCluster() {
+  const { world, hosts } = bootstrapCluster(5, { seed: 1, keepsData: true })
+  createShopKeyspace(world, hosts, 3)
+  const n1 = nth(hosts, 0)
+  const tracker = new ProgressTracker()
+  /** Runs the cluster, and returns every code that the doctor on n1 reports meanwhile. */
+  const collectCodes = (millis: number): string[] => {
+    const codes = new Set<string>()
+    const node = assertDefined(n1.node, 'a running node')
+    for (let elapsed = 0; elapsed < millis; elapsed += STEP_MS) {
+      world.run(STEP_MS)
+      const [view, ring] = [node.view(world.now), node.ringView()]
+      const progress = tracker.observe(ring, () => view, world.now)
+      for (const { code } of diagnose(view, ring, node.time(world.now), progress)) codes.add(code)
+    }
+    return [...codes].filter((code) => /\.(waits|behind|outside|banned)$/.test(code)).sort()
+  }
+  const decommission = (index: number): void =>
+    submitChange(world, n1, { kind: 'leave', hostId: nth(hosts, index).hostId, force: false })
+  return { world, hosts, n1, collectCodes, decommission }
+}
+
+function reportStream(world: World, host: VirtualHost, bytes: number, cause?: '' | 'full'): void {
+  const { id: move } = nth(getRingRecord(host).moves, 0)
+  const waits = cause === undefined ? { waitsFor: [] } : { waitsFor: ['x'], causes: [cause] }
+  const counts = { ranges: 2, rangesDone: 0, fraction: 0, bytesLeft: null, secondsLeft: null }
+  const value = encodeStreamProgress([{ move, bytes, ...counts, ...waits }])
+  world.sendCommand(host, { kind: 'publish', key: STREAMING_METADATA_KEY, value })
+}
+
+test('a decommission is no finding while rows arrive, and becomes one when they stop', () => {
+  const { world, hosts, collectCodes, decommission } = createCluster()
+  decommission(4)
+  expect(collectCodes(5000)).toEqual([])
+  for (let bytes = 1; bytes <= 3; bytes++) {
+    reportStream(world, nth(hosts, 1), bytes, '')
+    expect(collectCodes(40_000)).toEqual([])
+  }
+  expect(collectCodes(30_000)).toEqual(['copy.waits', 'movement.waits'])
+  reportStream(world, nth(hosts, 1), 4)
+  world.run(3000)
+  expect(collectCodes(5000)).toEqual([])
+})
+
+test('a decommissioned node is a finding only if its agent keeps running', () => {
+  const { world, n1, collectCodes, decommission } = createCluster()
+  decommission(4)
+  expect(collectCodes(5000)).toEqual([])
+  const { id } = nth(getRingRecord(n1).moves, 0)
+  for (const host of world.live) world.sendCommand(host, { kind: 'copied', move: id })
+  expect(collectCodes(8000)).toEqual([])
+  expect(getRingRecord(n1).banned).toMatchObject([{ as: 'left' }])
+  expect(collectCodes(8000)).toEqual(['node.banned'])
+})
+
+test.each([
+  ['a node that is down', (world: World, host: VirtualHost) => world.crash(host)],
+  ['a full disk', (world: World, host: VirtualHost) => reportStream(world, host, 1, 'full')],
+])('a movement that is blocked by %s is reported without delay', (_, obstruct) => {
+  const { world, hosts, collectCodes, decommission } = createCluster()
+  decommission(4)
+  collectCodes(5000)
+  obstruct(world, nth(hosts, 1))
+  expect(collectCodes(15_000)).toContain('movement.waits')
+})
+
+test('a queued change is a finding only if the movement ahead of it is', () => {
+  const { world, n1, collectCodes, decommission } = createCluster()
+  decommission(4)
+  collectCodes(5000)
+  submitChange(world, n1, { kind: 'rebalance', bar: 1001 })
+  expect(collectCodes(20_000)).toEqual([])
+  expect(getRingView(n1).pendingRequests).toHaveLength(1)
+  expect(collectCodes(50_000)).toEqual(['intent.waits', 'movement.waits'])
+})
+
+test('joins that wait for batchWindow are no finding, and one entry of the status', () => {
+  const { world, n1, collectCodes } = createCluster()
+  submitChange(world, n1, { kind: 'configure', name: 'batchWindow', value: '120' })
+  collectCodes(3000)
+  for (const name of ['n6', 'n7', 'n8']) startJoiningHost(world, name)
+  expect(collectCodes(100_000)).toEqual([])
+  expect(getRingView(n1).blockedChanges).toMatchObject(
+    Array.from({ length: 3 }, () => ({ reason: { code: 'wait.gathering', windowSeconds: 120 } })),
+  )
+  expect(n1.node?.status(world.now).waitingFor).toMatchObject([
+    { for: expect.stringContaining('n6') },
+  ])
+})

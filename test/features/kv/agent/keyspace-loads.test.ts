@@ -1,0 +1,93 @@
+/** Tests that a dry run tells keyspaces of different sizes apart, from the store to the estimate. */
+import { expect, test } from '@jest/globals'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { machineClock } from '../../../../src/agent/system/clock.js'
+import { Scope } from '../../../../src/agent/system/scope.js'
+import { at } from '../../../../src/base/assert.js'
+import { LOAD_METADATA_KEY } from '../../../../src/base/metadata-keys.js'
+import { Random } from '../../../../src/base/random.js'
+import { countEntryBytes, type Entry } from '../../../../src/base/storage.js'
+import {
+  divideLoad,
+  encodeLoad,
+  getMemberLoads,
+  hashKeyspace,
+} from '../../../../src/cluster/changes/load-metadata.js'
+import { createChangePreview } from '../../../../src/cluster/changes/preview.js'
+import type { EncodedRecord } from '../../../../src/cluster/record/record-codec.js'
+import { getKeyspaceLabel, type RecordKeyspace } from '../../../../src/cluster/record/record.js'
+import { LevelStorage } from '../../../../src/features/kv/agent/level-storage.js'
+import { LoadReporter } from '../../../../src/features/kv/agent/metadata-reports.js'
+import { ALL_ROWS } from '../../../../src/features/kv/core/row.js'
+import { simpleStrategy } from '../../../../src/ring/replication.js'
+import { applyChanges, bootstrapRing, hostIdFor } from '../../../cluster/fixture.js'
+import { createRows } from './streaming-fixtures.js'
+
+/** Returns a ring of two nodes, with keyspaces that have one replica each. */
+function createRing(keyspaceCount: number): EncodedRecord {
+  let ring = bootstrapRing('n1', 'n2')
+  for (let i = 0; i < keyspaceCount; i++)
+    ring = applyChanges(ring, [{ kind: 'create', name: `k${i}`, replication: simpleStrategy(1) }])
+  return ring
+}
+
+/** Returns the estimated bytes of a second replica, if both nodes publish this load. */
+function estimateSecondReplica(ring: EncodedRecord, name: string, load: Uint8Array): number {
+  const facts = [{ key: LOAD_METADATA_KEY, version: 1, value: load }]
+  const members = ['n1', 'n2'].map((node) => ({ hostId: hostIdFor(node), facts }))
+  const altered = applyChanges(ring, [{ kind: 'alter', name, replication: simpleStrategy(2) }])
+  return createChangePreview(ring.record, altered.record, getMemberLoads({ members })).bytes ?? NaN
+}
+
+function createIncompressibleRows(keyspace: RecordKeyspace, count: number): Entry[] {
+  const random = Random.from(count)
+  return createRows(count, 0, 1, getKeyspaceLabel(keyspace)).map(({ key }) => {
+    return { key, value: Uint8Array.from({ length: 4000 }, () => random.int(256)) }
+  })
+}
+
+test('a dry run is within 20 % for a large and a small keyspace in LevelDB', async () => {
+  const ring = createRing(2)
+  const { keyspaces } = ring.record
+  const rows = [300, 30].map((count, i) => createIncompressibleRows(at(keyspaces, i), count))
+  const directory = mkdtempSync(join(tmpdir(), 'murmur-loads-'))
+  const storage = await LevelStorage.open(directory, { reserve: 0 })
+  const errors: unknown[] = []
+  const scope = new Scope(machineClock, (error) => errors.push(error))
+  try {
+    await storage.write(rows.flat())
+    // Flushes the write buffer to table files.
+    await storage.compact(ALL_ROWS.from, ALL_ROWS.from)
+    const sources = {
+      measureSize: storage.size.bind(storage),
+      listKeyspaces: () => keyspaces,
+      getGossipInterval: () => 0,
+    }
+    const load = await new Promise<Uint8Array>((resolve) => {
+      new LoadReporter(scope, sources, (_, value) => resolve(value))
+    })
+    for (const [i, { name }] of keyspaces.entries()) {
+      const ratio = estimateSecondReplica(ring, name, load) / (2 * countEntryBytes(at(rows, i)))
+      expect(Math.abs(ratio - 1)).toBeLessThan(0.2)
+    }
+  } finally {
+    await scope.close()
+    await storage.close()
+    rmSync(directory, { recursive: true })
+  }
+  expect(errors).toEqual([])
+})
+
+test('keyspaces without a published size share the rest of the load equally', () => {
+  const ring = createRing(20)
+  const sizes = new Map(
+    ring.record.keyspaces.map((each) => [hashKeyspace(each), each.name === 'k0' ? 81_000 : 1000]),
+  )
+  const load = encodeLoad(100_000, divideLoad(100_000, sizes))
+  expect(['k0', 'k1', 'k9'].map((name) => estimateSecondReplica(ring, name, load))).toEqual([
+    162_000, 2000, 2000,
+  ])
+  expect(estimateSecondReplica(ring, 'k0', encodeLoad(100_000))).toBe(10_000)
+})

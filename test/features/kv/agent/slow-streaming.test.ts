@@ -1,0 +1,271 @@
+/**
+ * Tests that streaming completes from a heavily throttled source, and that deleted rows do not
+ * return when two sources are merged.
+ */
+import { expect, test } from '@jest/globals'
+import { MemberLifetime } from '../../../../src/base/member-lifetime.js'
+import { openResumableStream } from '../../../../src/features/common/core/rpc/resumable-stream.js'
+import {
+  STREAM_WINDOW_BYTES,
+  RpcError,
+  type StreamChunk,
+  type Rpc,
+} from '../../../../src/base/rpc.js'
+import { StreamingSource } from '../../../../src/features/kv/core/streaming/streaming-source.js'
+import { StreamingJournal } from '../../../../src/features/kv/core/streaming/streaming-journal.js'
+import { assertDefined } from '../../../../src/base/assert.js'
+import { RangeStreamer } from '../../../../src/features/kv/core/streaming/range-streamer.js'
+import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.js'
+import type { StreamingView } from '../../../../src/features/kv/core/cluster-view.js'
+import { AdaptiveRateLimiter } from '../../../../src/features/kv/core/rate-limiter.js'
+import { ALL_ROWS, decodeVersionTimestamp } from '../../../../src/features/kv/core/row.js'
+import { raiseWatermarksTo } from '../../../../src/features/kv/core/store/repair-watermarks.js'
+import { VersionedStore } from '../../../../src/features/kv/core/store/versioned-store.js'
+import { token } from '../../../ring/arbitrary.js'
+import { VirtualTime } from '../../../harness/virtual-time.js'
+import { MemoryWal, TEST_MOVE_ID, createRow, createRows, mustExist } from './streaming-fixtures.js'
+
+const MIB = 1024 * 1024
+const HOUR = 3_600_000
+
+/**
+ * Models `TcpRpc` in virtual time: the source sends while it has credit, and the receiver times out
+ * if nothing arrives.
+ */
+async function* withFlowControl(
+  time: VirtualTime,
+  chunks: AsyncIterable<StreamChunk>,
+  timeout: number,
+): AsyncGenerator<StreamChunk, void, undefined> {
+  const queue: StreamChunk[] = []
+  let credit = STREAM_WINDOW_BYTES
+  const state = { isCancelled: false, isEnded: false }
+  let wakeReceiver = (): void => undefined
+  let wakeSource = (): void => undefined
+  const send = async (): Promise<void> => {
+    for await (const chunk of chunks) {
+      credit -= chunk.bytes.length
+      queue.push(chunk)
+      wakeReceiver()
+      while (credit <= 0 && !state.isCancelled)
+        await new Promise<void>((resolve) => (wakeSource = resolve))
+      if (state.isCancelled) return
+    }
+    state.isEnded = true
+    wakeReceiver()
+  }
+  void send()
+  try {
+    for (;;) {
+      const chunk = queue.shift()
+      if (chunk !== undefined) {
+        credit += chunk.bytes.length
+        wakeSource()
+        yield chunk
+      } else if (state.isEnded) return
+      else {
+        const isTimedOut = await new Promise<boolean>((resolve) => {
+          const cancelTimer = time.after(timeout, () => resolve(true))
+          wakeReceiver = () => {
+            cancelTimer()
+            resolve(false)
+          }
+        })
+        if (isTimedOut) throw new RpcError('timeout', `no chunk within ${timeout} ms`)
+      }
+    }
+  } finally {
+    state.isCancelled = true
+    wakeSource()
+  }
+}
+
+async function* withoutKeepalives(
+  chunks: AsyncIterable<StreamChunk>,
+): AsyncGenerator<StreamChunk, void> {
+  for await (const chunk of chunks) if (chunk.bytes.length > 0) yield chunk
+}
+
+function createClusterView(self: string): StreamingView {
+  return {
+    self,
+    epoch: 5,
+    trusted: true,
+    isInOtherDatacenter: () => false,
+    isMoveInProgress: () => true,
+    hasKeyspace: () => true,
+    isDown: () => false,
+    canServeRows: () => true,
+    addressOf: () => 'there',
+    nameOf: (hostId: string) => hostId,
+    findHandoverRejection: () => undefined,
+    untilLeavesRing: new MemberLifetime<string>(),
+  }
+}
+
+/**
+ * Streams 8 MB (by default in four ranges) from a source whose 1 MiB/s limit drops to 1/16 because
+ * its event loop lags.
+ */
+async function runThrottledStream(
+  dropsKeepalives: boolean,
+  boundaryQuarters = [-2n, -1n, 0n, 1n, -2n],
+) {
+  const time = new VirtualTime()
+  const [sourceStorage, targetStorage] = [new MemoryStorage(), new MemoryStorage()]
+  await sourceStorage.write(createRows(2000, 4000))
+  const source = new StreamingSource({
+    storage: sourceStorage,
+    store: new VersionedStore(sourceStorage),
+    cluster: createClusterView('c'),
+    rateLimiter: new AdaptiveRateLimiter(MIB, time.clock(10), () => true),
+  })
+  const rpc: Rpc = {
+    serve: () => undefined,
+    ask: (_, method, body) => source.answer(method, body),
+    open: (_, method, body, { timeout }) => {
+      const open = (from: Uint8Array): AsyncIterable<StreamChunk> => {
+        const chunks = source.stream(method, body, from)
+        return withFlowControl(time, dropsKeepalives ? withoutKeepalives(chunks) : chunks, timeout)
+      }
+      return openResumableStream(open, timeout, time.clock())
+    },
+    close: () => Promise.resolve(),
+  }
+  const completedMoves: string[] = []
+  const streamer = new RangeStreamer({
+    storage: targetStorage,
+    store: new VersionedStore(targetStorage),
+    rpc,
+    journal: await StreamingJournal.open(new MemoryWal()),
+    cluster: createClusterView('d'),
+    settings: { rate: MIB, linkRate: 0, parallel: 4 },
+    time: time.clock(),
+    onMoveStreamed: (move) => completedMoves.push(move),
+  })
+  const boundaries = boundaryQuarters.map((quarters) => token(quarters * 2n ** 62n))
+  const tasks = boundaries.slice(1).map((right, i) => ({
+    keyspace: 'shop',
+    range: { left: mustExist(boundaries[i]), right },
+    source: 'c',
+    others: [],
+    quorums: [{ of: ['c'], needed: 1 }],
+    share: 0.25,
+  }))
+  streamer.startMove({ move: TEST_MOVE_ID, epoch: 5, tasks })
+  let received = 0
+  /** The bytes received when the progress first reported 75 %. */
+  let bytesAtThreeQuarters = 0
+  const isDone = await time.until(() => {
+    received = streamer.progress()[0]?.bytes ?? received
+    if ((streamer.progress()[0]?.fraction ?? 0) >= 0.75) bytesAtThreeQuarters ||= received
+    return completedMoves.length > 0
+  }, HOUR)
+  streamer.close()
+  return {
+    isDone,
+    minutes: time.now / 60_000,
+    received: received / MIB,
+    fractionAtThreeQuarters: bytesAtThreeQuarters / received,
+  }
+}
+
+test('streaming from a throttled source does not time out', async () => {
+  const { isDone, minutes, received } = await runThrottledStream(false)
+  expect(isDone).toBe(true)
+  // The source reads all rows twice, once for the digest.
+  expect(minutes).toBeLessThan(6)
+  expect(received).toBeLessThan(9)
+})
+
+test('streaming from a source that sends no keepalives resumes after timeouts', async () => {
+  const { isDone, received } = await runThrottledStream(true)
+  expect(isDone).toBe(true)
+  expect(received).toBeLessThan(16)
+})
+
+test('progress is accurate for a range that wraps around the ring', async () => {
+  const { fractionAtThreeQuarters } = await runThrottledStream(false, [0n, -1n])
+  expect(fractionAtThreeQuarters).toBeCloseTo(0.75, 1)
+})
+
+/**
+ * Sets up two sources: one has purged the tombstone of a row, and a stale disk still has the row.
+ */
+async function createTwoSources(others: readonly string[]) {
+  const time = new VirtualTime()
+  const deleted = createRow('deleted', 5, 'on a stale disk')
+  const createSource = (name: string) => {
+    const storage = new MemoryStorage()
+    const store = new VersionedStore(storage)
+    const rateLimiter = new AdaptiveRateLimiter(0, time.clock())
+    return {
+      store,
+      source: new StreamingSource({
+        storage,
+        store,
+        cluster: createClusterView(name),
+        rateLimiter,
+      }),
+    }
+  }
+  const [repaired, stale] = [createSource('repaired'), createSource('stale')]
+  await repaired.store.updateWatermarks(
+    [ALL_ROWS],
+    raiseWatermarksTo({ writeBarrier: 10, purgeWatermark: 10 }),
+  )
+  await stale.store.put(deleted)
+  const rpc: Rpc = {
+    serve: () => undefined,
+    ask: (to, method, body) => (to === 'stale' ? stale : repaired).source.answer(method, body),
+    open: (to, method, body) =>
+      (to === 'stale' ? stale : repaired).source.stream(method, body, new Uint8Array()),
+    close: () => Promise.resolve(),
+  }
+  const [storage, wal] = [new MemoryStorage(), new MemoryWal()]
+  const range = { left: token(0n), right: token(0n) }
+  const quorums = [{ of: others, needed: 2 }]
+  const tasks = [{ keyspace: 'shop', range, source: null, others, quorums, share: 1 }]
+  const tryStreaming = async (journal: StreamingJournal): Promise<boolean> => {
+    let isDone = false
+    const streamer = new RangeStreamer({
+      storage,
+      store: new VersionedStore(storage),
+      rpc,
+      journal,
+      time: time.clock(),
+      cluster: { ...createClusterView('d'), addressOf: (hostId) => hostId },
+      settings: { rate: 0, linkRate: 0, parallel: 1 },
+      onMoveStreamed: () => (isDone = true),
+    })
+    streamer.startMove({ move: TEST_MOVE_ID, epoch: 5, tasks })
+    return time.until(() => isDone, time.now + 1000)
+  }
+  return { deleted, repaired, storage, wal, tryStreaming }
+}
+
+test('a node killed between two sources does not resurrect a deleted row from the second', async () => {
+  const { deleted, storage, wal, tryStreaming } = await createTwoSources(['repaired', 'stale'])
+  const journal = await StreamingJournal.open(wal)
+  const recordProgress = journal.recordProgress.bind(journal)
+  journal.recordProgress = (transfer, progress) =>
+    recordProgress(transfer, progress).then(() => new Promise(() => undefined))
+  expect(await tryStreaming(journal)).toBe(false)
+  expect(await tryStreaming(await StreamingJournal.open(wal))).toBe(true)
+  expect(await storage.get(deleted.key)).toBeUndefined()
+})
+
+test('a fencing token on the second source does not resurrect a deleted row', async () => {
+  const { deleted, repaired, storage, wal, tryStreaming } = await createTwoSources([
+    'stale',
+    'repaired',
+  ])
+  const stamp = assertDefined(decodeVersionTimestamp(deleted.value), 'a timestamp')
+  const tokenOnly = await repaired.store.presentToken(deleted.key, {
+    lock: 'till',
+    token: 7,
+    stamp,
+  })
+  expect(await tryStreaming(await StreamingJournal.open(wal))).toBe(true)
+  expect(await storage.get(deleted.key)).toEqual(tokenOnly)
+})

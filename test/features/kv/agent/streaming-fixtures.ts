@@ -1,0 +1,286 @@
+/**
+ * Fixtures for streaming and cleanup tests: data nodes with a real transport, any storage, and a
+ * cluster view that the test controls.
+ */
+import { connect, createServer, type Server, type Socket } from 'node:net'
+import { once } from 'node:events'
+import { MemberLifetime } from '../../../../src/base/member-lifetime.js'
+import { machineClock } from '../../../../src/agent/system/clock.js'
+import { assertDefined } from '../../../../src/base/assert.js'
+import { StreamingSource } from '../../../../src/features/kv/core/streaming/streaming-source.js'
+import { StreamingJournal } from '../../../../src/features/kv/core/streaming/streaming-journal.js'
+import type {
+  StreamingView,
+  HandoverOrigin,
+} from '../../../../src/features/kv/core/cluster-view.js'
+import { RangeCleaner } from '../../../../src/features/kv/core/streaming/range-cleaner.js'
+import {
+  RangeStreamer,
+  type RangeStreamerSettings,
+} from '../../../../src/features/kv/core/streaming/range-streamer.js'
+import { AdaptiveRateLimiter } from '../../../../src/features/kv/core/rate-limiter.js'
+import type { WorkerClock } from '../../../../src/base/timers.js'
+import { ServiceRouter } from '../../../../src/features/common/core/rpc/service-router.js'
+import { TcpRpc } from '../../../../src/features/common/agent/rpc/tcp-rpc.js'
+import { VersionedStore } from '../../../../src/features/kv/core/store/versioned-store.js'
+import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.js'
+import type { StreamChunk } from '../../../../src/base/rpc.js'
+import { encodeRowEntry } from '../../../../src/features/kv/core/row.js'
+import type { Entry, Storage, StorageError } from '../../../../src/base/storage.js'
+import type { Logged, Position, Wal } from '../../../../src/features/kv/core/wal.js'
+
+export const TEST_MOVE_ID = 'm1'
+
+/** The cluster state that all test nodes see. */
+export class StreamingTestCluster {
+  epoch = 5
+  trusted = true
+  readonly moves = new Set([TEST_MOVE_ID])
+  readonly down = new Set<string>()
+  readonly dropped = new Set<string>()
+  readonly nodes = new Map<string, DataNode>()
+
+  async add(name: string, storage: Storage = new MemoryStorage(), wal?: Wal): Promise<DataNode> {
+    const node = await DataNode.open(this, name, storage, wal ?? new MemoryWal())
+    this.nodes.set(name, node)
+    return node
+  }
+
+  async close(): Promise<void> {
+    for (const node of this.nodes.values()) await node.close()
+  }
+}
+
+export class DataNode implements StreamingView {
+  readonly untilLeavesRing = new MemberLifetime<string>()
+  readonly completedMoves: string[] = []
+  /** The epoch of each handover that this node received. */
+  readonly handoverEpochs: number[] = []
+  /** Handovers from an earlier epoch are rejected. */
+  minHandoverEpoch = 0
+  readonly sockets = new Set<Socket>()
+  readonly store: VersionedStore
+  readonly rpc: TcpRpc
+  readonly cleaner: RangeCleaner
+  readonly storage: Storage
+  readonly journal: StreamingJournal
+  readonly name: string
+  /** Called with 1 when the node starts serving a stream and with -1 when it finishes. */
+  onStream: (change: number) => Promise<void> = () => Promise.resolve()
+  hasLostRows = false
+  diskFullError: StorageError | undefined
+  private readonly cluster: StreamingTestCluster
+  private readonly server: Server
+  private port = 0
+
+  private constructor(
+    cluster: StreamingTestCluster,
+    name: string,
+    storage: Storage,
+    journal: StreamingJournal,
+  ) {
+    this.cluster = cluster
+    this.name = name
+    this.storage = storage
+    this.journal = journal
+    this.store = new VersionedStore(storage)
+    this.rpc = new TcpRpc({
+      introduce: () => ({ cluster: 'blue', clusterId: '', address: this.address }),
+      dial: (to) => {
+        const [host = '', port] = to.split(':')
+        return connect({ host, port: Number(port), noDelay: true })
+      },
+    })
+    this.server = createServer({ noDelay: true }, (socket) => {
+      this.sockets.add(socket)
+      this.rpc.accept(socket)
+    })
+    const limiter = new AdaptiveRateLimiter(0, machineClock)
+    const common = { storage, store: this.store, cluster: this, rateLimiter: limiter }
+    const services = new ServiceRouter()
+    const source = new StreamingSource(common)
+    services.add('copy', {
+      answer: (method, body) => source.answer(method, body),
+      stream: (method, body, from) => this.trackStream(source.stream(method, body, from)),
+    })
+    this.rpc.serve(services)
+    this.cleaner = new RangeCleaner({ ...common, rpc: this.rpc, time: machineClock })
+  }
+
+  static async open(
+    cluster: StreamingTestCluster,
+    name: string,
+    storage: Storage,
+    wal: Wal,
+  ): Promise<DataNode> {
+    const node = new DataNode(cluster, name, storage, await StreamingJournal.open(wal))
+    node.server.listen(0, '127.0.0.1')
+    await once(node.server, 'listening')
+    const address = node.server.address()
+    node.port = typeof address === 'object' && address !== null ? address.port : 0
+    return node
+  }
+
+  createStreamer(
+    settings: Partial<RangeStreamerSettings> = {},
+    time: WorkerClock = machineClock,
+  ): RangeStreamer {
+    return new RangeStreamer({
+      time,
+      storage: this.storage,
+      store: this.store,
+      rpc: this.rpc,
+      journal: this.journal,
+      cluster: this,
+      settings: { rate: 0, linkRate: 0, parallel: 2, ...settings },
+      onMoveStreamed: (move) => this.completedMoves.push(move),
+      hasLostRows: () => this.hasLostRows,
+      getDiskFullError: () => this.diskFullError,
+    })
+  }
+
+  get address(): string {
+    return `127.0.0.1:${this.port}`
+  }
+
+  get epoch(): number {
+    return this.cluster.epoch
+  }
+
+  get trusted(): boolean {
+    return this.cluster.trusted
+  }
+
+  isMoveInProgress(move: string): boolean {
+    return this.cluster.moves.has(move)
+  }
+
+  get self(): string {
+    return this.name
+  }
+
+  hasKeyspace(keyspace: string): boolean {
+    return !this.cluster.dropped.has(keyspace)
+  }
+
+  isDown(hostId: string): boolean {
+    return this.cluster.down.has(hostId)
+  }
+
+  isInOtherDatacenter(): boolean {
+    return false
+  }
+
+  canServeRows(hostId: string): boolean {
+    return !this.isDown(hostId)
+  }
+
+  findHandoverRejection(_: readonly Entry[], origin?: HandoverOrigin): string | undefined {
+    if (origin === undefined) return undefined
+    this.handoverEpochs.push(origin.epoch)
+    return origin.epoch < this.minHandoverEpoch
+      ? `STALE_RING: this node is at ${this.minHandoverEpoch}`
+      : undefined
+  }
+
+  addressOf(hostId: string): string | undefined {
+    return this.cluster.nodes.get(hostId)?.address
+  }
+
+  nameOf(hostId: string): string {
+    return hostId
+  }
+
+  private async *trackStream(
+    chunks: AsyncIterable<StreamChunk>,
+  ): AsyncGenerator<StreamChunk, void, undefined> {
+    await this.onStream(1)
+    try {
+      yield* chunks
+    } finally {
+      await this.onStream(-1)
+    }
+  }
+
+  /** Destroys all inbound connections. */
+  breakConnections(): void {
+    for (const socket of this.sockets) socket.destroy()
+    this.sockets.clear()
+  }
+
+  async writeRows(entries: readonly Entry[]): Promise<void> {
+    await this.storage.write(entries)
+  }
+
+  async readAllRows(): Promise<Map<string, string>> {
+    const found = new Map<string, string>()
+    for await (const batch of this.storage.scan({ from: new Uint8Array(), to: null }))
+      for (const { key, value } of batch) found.set(toHex(key), toHex(value))
+    return found
+  }
+
+  async close(): Promise<void> {
+    await this.rpc.close()
+    await this.cleaner.close()
+    await new Promise((resolve) => this.server.close(resolve))
+  }
+}
+
+/** An in-memory write-ahead log. */
+export class MemoryWal implements Wal {
+  first = 0
+  private readonly records: Uint8Array[] = []
+
+  get next(): Position {
+    return this.first + this.records.length
+  }
+
+  append(records: readonly Uint8Array[]): Promise<Position> {
+    const { next } = this
+    this.records.push(...records)
+    return Promise.resolve(next)
+  }
+
+  async *read(from: Position): AsyncIterable<Logged> {
+    for (const [i, record] of [...this.records].entries())
+      if (this.first + i >= from) yield await Promise.resolve({ position: this.first + i, record })
+  }
+
+  trim(before: Position): Promise<void> {
+    const count = Math.max(0, Math.min(before, this.next) - this.first)
+    this.records.splice(0, count)
+    this.first += count
+    return Promise.resolve()
+  }
+
+  close(): Promise<void> {
+    return Promise.resolve()
+  }
+}
+
+const HOST_ID = '00000000-0000-0000-0000-00000000000a'
+
+/** Creates a row with the timestamp `millis`. A null value creates a tombstone. */
+export function createRow(
+  key: string,
+  millis: number,
+  value: string | null,
+  keyspace = 'shop',
+): Entry {
+  const timestamp = { millis, counter: 0, hostId: HOST_ID }
+  const bytes = value === null ? null : Buffer.from(value)
+  return encodeRowEntry({ keyspace, key: Buffer.from(key), value: bytes, stamp: timestamp })
+}
+
+export function createRows(count: number, size = 100, millis = 1, keyspace = 'shop'): Entry[] {
+  const value = 'x'.repeat(size)
+  return Array.from({ length: count }, (_, i) => createRow(`key ${i}`, millis, value, keyspace))
+}
+
+export function toHex(bytes: Uint8Array): string {
+  return Buffer.from(bytes).toString('hex')
+}
+
+export function mustExist<T>(value: T | undefined): T {
+  return assertDefined(value, 'a defined value')
+}

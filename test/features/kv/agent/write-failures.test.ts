@@ -1,0 +1,243 @@
+/**
+ * Tests how a full or hung disk is reported, even without writes, and how disk space is reclaimed.
+ */
+import { afterEach, beforeEach, expect, test } from '@jest/globals'
+import { randomBytes } from 'node:crypto'
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { runAgent } from '../../../../src/compose/agent.js'
+import { configurationOf } from '../../../../src/agent/configuration/configuration.js'
+import { EngineStorage } from '../../../../src/features/kv/agent/supervised-engine.js'
+import { DiskReserve } from '../../../../src/agent/disk/free-space.js'
+import { DISK_FAULTS } from '../../../../src/agent/disk/disk-fault.js'
+import { toStorageError } from '../../../../src/agent/disk/level-errors.js'
+import { LevelFile } from '../../../../src/agent/disk/level-file.js'
+import { deferred } from '../../../../src/agent/system/deferred.js'
+import { LevelStorage } from '../../../../src/features/kv/agent/level-storage.js'
+import { StorageHealth } from '../../../../src/features/kv/agent/storage-health.js'
+import type { Finding } from '../../../../src/cluster/reports/finding.js'
+import { runCli } from '../../../../src/cli/run.js'
+import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.js'
+import { ALL_ROWS } from '../../../../src/features/kv/core/row.js'
+import { NO_OP_CHANGE } from '../../../../src/base/storage.js'
+import { raiseWatermarksTo } from '../../../../src/features/kv/core/store/repair-watermarks.js'
+import { FakeContext } from '../../../cli/fake-context.js'
+import { until } from '../../../harness/until.js'
+import { createRow, createRows, StreamingTestCluster } from './streaming-fixtures.js'
+import { createTestScope } from '../../../agent/test-scope.js'
+
+let directory = ''
+
+beforeEach(async () => {
+  directory = await mkdtemp(join(tmpdir(), 'murmur-refused-'))
+})
+
+afterEach(() => rm(directory, { recursive: true, force: true }))
+
+function createHealthRecorder() {
+  const activeFindings: Finding[] = []
+  const log: string[] = []
+  const findings = {
+    report: (finding: Finding) => void activeFindings.push(finding),
+    clear: (code: string) =>
+      void activeFindings.splice(
+        activeFindings.findIndex((each) => each.code === code),
+        1,
+      ),
+  }
+  const health = new StorageHealth((level, text) => log.push(`${level} ${text}`))
+  return { activeFindings, log, findings, health }
+}
+
+test('low disk space is reported once, before any write, and clears when space is freed', async () => {
+  const { activeFindings, log, findings, health } = createHealthRecorder()
+  let free = 1000
+  const diskOptions = { reserve: 1e6, free: () => Promise.resolve(free) }
+  const storage = await LevelStorage.open(directory, {
+    ...diskOptions,
+    heard: health.onWriteResult,
+  })
+  const probing = createTestScope()
+  health.start(probing, findings, () => storage.probe())
+  await storage.probe()
+  free = 999
+  await expect(storage.write([{ key: Buffer.from('a'), value: null }])).rejects.toMatchObject({
+    trouble: 'full',
+  })
+  expect(activeFindings).toMatchObject([
+    { code: 'rows.refused', grave: true, what: expect.stringContaining('0 MiB free') },
+  ])
+  free = 1e9
+  await storage.probe()
+  expect(activeFindings).toEqual([])
+  expect(log.map((line) => line.split(' ')[0])).toEqual(['error', 'info'])
+  expect(health.writeFailures).toBe(3)
+  void probing.close()
+  await storage.close()
+})
+
+test.each(['LevelDB', 'an engine'])(
+  '%s below its disk reserve still deletes a dropped keyspace but rejects new rows',
+  async (kind) => {
+    const { activeFindings, findings, health } = createHealthRecorder()
+    const MIB = 1024 * 1024
+    let freeBytes = 1000 * MIB
+    const free = (): Promise<number> => Promise.resolve(freeBytes)
+    const engineOptions = { name: 'own', diskReserve: new DiskReserve(directory, 256 * MIB, free) }
+    const storage =
+      kind === 'LevelDB'
+        ? await LevelStorage.open(directory, {
+            reserve: 256 * MIB,
+            free,
+            heard: health.onWriteResult,
+          })
+        : new EngineStorage(new MemoryStorage(), {
+            ...engineOptions,
+            onWriteResult: health.onWriteResult,
+          })
+    const cluster = new StreamingTestCluster()
+    const { store, cleaner } = await cluster.add('a', storage)
+    await store.merge(createRows(10))
+    await store.updateWatermarks(
+      [ALL_ROWS],
+      raiseWatermarksTo({ writeBarrier: 1, purgeWatermark: 1 }),
+    )
+    freeBytes = 64 * MIB
+    const probing = createTestScope()
+    health.start(probing, findings, () => storage.probe())
+    void probing.close()
+    await storage.probe()
+    cleaner.enqueue({ kind: 'ring.drop', epoch: cluster.epoch, spares: [], keyspaces: [] })
+    await until(() => cleaner.counts.dropped === 10, 'rows to be dropped')
+    expect(activeFindings.map(({ code }) => code)).toEqual(['rows.refused'])
+    await expect(store.put(createRow('late', 9, 'x'))).rejects.toMatchObject({ trouble: 'full' })
+    freeBytes--
+    await expect(storage.write([NO_OP_CHANGE])).rejects.toMatchObject({ trouble: 'full' })
+    await cluster.close()
+    await storage.close()
+  },
+)
+
+test('cleanup returns the space of deleted rows to the disk', async () => {
+  const storage = await LevelStorage.open(directory, { reserve: 0 })
+  const cluster = new StreamingTestCluster()
+  const { cleaner } = await cluster.add('a', storage)
+  // Random bytes, so that LevelDB cannot compress them.
+  await storage.write(createRows(10).map(({ key }) => ({ key, value: randomBytes(500_000) })))
+  cleaner.enqueue({ kind: 'ring.drop', epoch: cluster.epoch, spares: [], keyspaces: [] })
+  await until(() => cleaner.cleanedEpoch === cluster.epoch, 'cleanup')
+  expect(await storage.size()).toBeLessThan(500_000)
+  await cluster.close()
+  await storage.close()
+})
+
+test('space held by an open scan is reclaimed after the scan ends', async () => {
+  const storage = await LevelStorage.open(directory, { reserve: 0 })
+  await storage.write(createRows(10).map(({ key }) => ({ key, value: randomBytes(100_000) })))
+  // Flushes the memtable to table files.
+  await storage.compact(ALL_ROWS.from, ALL_ROWS.from)
+  const scan = storage.scan(ALL_ROWS)[Symbol.asyncIterator]()
+  await scan.next()
+  await storage.drop(ALL_ROWS)
+  await storage.compact(ALL_ROWS.from, Uint8Array.of(255))
+  await scan.return?.()
+  // An empty compaction, only to wait for the previous one.
+  await storage.compact(Uint8Array.of(255), Uint8Array.of(255))
+  expect(await storage.size()).toBeLessThan(100_000)
+  await storage.close()
+})
+
+test('cleanup compacts early if its deletions fill the disk', async () => {
+  const storage = new MemoryStorage()
+  const cluster = new StreamingTestCluster()
+  const compacted = deferred<Uint8Array>()
+  const compact = (_: Uint8Array, to: Uint8Array): Promise<void> => {
+    compacted.resolve(to)
+    return Promise.resolve()
+  }
+  const { cleaner } = await cluster.add('a', Object.assign(storage, { compact }))
+  await storage.write(createRows(10, 100_000))
+  const write = storage.write.bind(storage)
+  storage.write = (changes) =>
+    cleaner.counts.dropped === 0 ? write(changes) : Promise.reject(new Error('full'))
+  cleaner.enqueue({ kind: 'ring.drop', epoch: cluster.epoch, spares: [], keyspaces: [] })
+  expect((await storage.digest({ ...ALL_ROWS, to: await compacted.promise })).entries).toBe(0)
+  expect(cleaner.counts.dropped).toBeLessThan(10)
+  await cluster.close()
+})
+
+test('a hung disk is reported until a write completes', async () => {
+  const { activeFindings, findings, health } = createHealthRecorder()
+  const file = await LevelFile.open(directory, {
+    reserve: 0,
+    patience: 5,
+    heard: health.onWriteResult,
+  })
+  const probing = createTestScope()
+  health.start(probing, findings, () => file.probe())
+  await file.probe()
+  const sync = deferred<undefined>()
+  const write = file.write(0, () => sync.promise)
+  await until(() => activeFindings.length > 0, 'a finding')
+  expect(activeFindings).toMatchObject([
+    { code: 'rows.refused', what: expect.stringContaining('0.005 s') },
+  ])
+  sync.resolve(undefined)
+  await write
+  expect(activeFindings).toEqual([])
+  void probing.close()
+  await file.close()
+})
+
+test('running out of file descriptors is reported with advice to raise the limit', () => {
+  const { activeFindings, findings, health } = createHealthRecorder()
+  const probing = createTestScope()
+  health.start(probing, findings, () => Promise.resolve())
+  void probing.close()
+  health.onWriteResult(
+    toStorageError(directory, new Error('IO error: 000005.ldb: Too many open files')),
+  )
+  expect(activeFindings.map(({ code }) => code)).toEqual(['rows.refused'])
+  expect(activeFindings[0]?.next).toContain(DISK_FAULTS['open-file-limit'].remedy)
+})
+
+test('a full disk is reported by the CLI, the doctor, the log and the metrics', async () => {
+  const log: string[] = []
+  const settings = { bind: '127.0.0.1:0', api: '127.0.0.1:0', dataDir: directory, name: 'n1' }
+  const agent = await runAgent(
+    configurationOf({ ...settings, expect: 1, kv: true, dataReserve: 1_048_576, rankDelay: 50 }),
+    {
+      log: {
+        writes: () => true,
+        event: () => undefined,
+        dropped: 0,
+        onGap: () => undefined,
+        say: (_, text) => void log.push(text),
+        close: () => Promise.resolve(),
+      },
+    },
+  )
+  const murmur = async (...args: readonly string[]): Promise<string> => {
+    const context = new FakeContext()
+    await runCli([...args, '--api', agent.api], context)
+    return context.out.text + context.err.text
+  }
+  try {
+    await agent.ready
+    await until(async () => {
+      await murmur('keyspace', 'create', 'shop', '--replication', 'dc1=1', '--wait')
+      return (await murmur('keyspace', 'list')).includes('shop')
+    }, 'a keyspace')
+    expect(await murmur('kv', 'put', 'shop', 'a', 'b')).toMatch(/n1: disk is full/)
+    const { cause, remedy } = DISK_FAULTS['no-space']
+    await until(async () => (await murmur('doctor')).includes(cause), cause)
+    expect(log.filter((line) => line.includes(cause))).toContainEqual(
+      expect.stringContaining(remedy),
+    )
+    const metrics = await (await fetch(`http://${agent.api}/metrics`)).text()
+    expect(metrics).toMatch(/murmur_row_storage_errors_total [1-9]/)
+  } finally {
+    await agent.stop('now')
+  }
+})

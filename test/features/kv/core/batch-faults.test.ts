@@ -1,0 +1,161 @@
+/** Tests that a fault affects only the rows of a batch that it concerns. */
+import { expect, test } from '@jest/globals'
+import { encodeUtf8 } from '../../../../src/base/utf8.js'
+import { MIN_HLC_TIME } from '../../../../src/features/kv/core/hybrid-clock.js'
+import type { PutResult } from '../../../../src/features/kv/core/requests/key-value.js'
+import { encodeRowVersion, type Version } from '../../../../src/features/kv/core/version.js'
+import { DatacenterCluster } from './datacenter-cluster.js'
+
+const KEYS = Array.from({ length: 500 }, (_, i) => `row ${i}`)
+const TIMEOUT_MS = 5000
+const MAX_REQUESTS = 30
+const DAY_MS = 86_400_000
+
+async function storeEverywhere(
+  cluster: DatacenterCluster,
+  key: string,
+  version: Partial<Version>,
+): Promise<void> {
+  const value = encodeRowVersion({ stamp: cluster.timestamp, value: encodeUtf8('old'), ...version })
+  for (const name of cluster.names)
+    await cluster.getNode(name).store.put({ key: cluster.getStorageKey(key), value })
+}
+
+function storeFromFuture(cluster: DatacenterCluster, key: string): Promise<void> {
+  const stamp = { ...cluster.timestamp, millis: cluster.timestamp.millis + DAY_MS }
+  return storeEverywhere(cluster, key, { stamp })
+}
+
+/** Writes all keys through n11, and returns each row's outcome or error code. */
+async function writeAll(cluster: DatacenterCluster, method: 'putAll' | 'putMerged') {
+  const { kv } = cluster.getNode('n11')
+  const common = { keyspace: 'shop', value: encodeUtf8('new'), seen: MIN_HLC_TIME }
+  const puts = KEYS.map((key) => ({ ...common, key: encodeUtf8(key), level: 'QUORUM' as const }))
+  const writing: Promise<readonly PutResult[]> =
+    method === 'putAll'
+      ? kv.putAll(puts, TIMEOUT_MS)
+      : Promise.all(puts.map((put) => kv.putMerged(put, TIMEOUT_MS)))
+  // Long enough to count the requests that follow the responses, too.
+  await cluster.advance(60_000)
+  return (await writing).map((result) => {
+    if (result.kind !== 'ended') return result.kind
+    return result.outcome.kind === 'failed' ? result.outcome.trouble : result.outcome.kind
+  })
+}
+
+interface Situation {
+  readonly name: string
+  readonly prepare: (cluster: DatacenterCluster) => unknown
+  /** The replicas that must get a hint for every row. */
+  readonly hinted?: readonly string[]
+}
+
+const SITUATIONS: readonly Situation[] = [
+  { name: 'all replicas are healthy', prepare: () => undefined },
+  { name: 'a replica is down', prepare: (cluster) => cluster.markDown('n12'), hinted: ['n12'] },
+  {
+    name: 'a replica takes 2.5 s to respond',
+    prepare: (cluster) => (cluster.getExtraDelay = (name) => (name === 'n12' ? 2500 : 0)),
+  },
+  {
+    name: 'a replica is silent',
+    prepare: (cluster) => (cluster.drops = (_, to) => to === 'n12'),
+    hinted: ['n12'],
+  },
+  {
+    name: 'a replica refuses connections',
+    prepare: (cluster) => (cluster.refuses = (_, to) => to === 'n12'),
+    hinted: ['n12'],
+  },
+  {
+    name: "a replica's disk is unconfirmed",
+    prepare: (cluster) => (cluster.getNode('n12').ring.trusted = false),
+    hinted: ['n12'],
+  },
+  {
+    name: 'another row was written with clocks a day ahead',
+    prepare: (cluster) => storeFromFuture(cluster, 'other'),
+  },
+  {
+    name: 'one of the rows was written with clocks a day ahead',
+    prepare: (cluster) => storeFromFuture(cluster, 'row 7'),
+  },
+]
+
+const METHODS = ['putAll', 'putMerged'] as const
+
+test.each(SITUATIONS.flatMap((each) => METHODS.map((method) => ({ ...each, method }))))(
+  `$method writes 500 rows with at most ${MAX_REQUESTS} requests if $name`,
+  async ({ prepare, method, hinted = [] }) => {
+    const cluster = await DatacenterCluster.start([3])
+    await prepare(cluster)
+    expect(await writeAll(cluster, method)).toEqual(KEYS.map(() => 'written'))
+    expect(cluster.calls.length).toBeLessThanOrEqual(MAX_REQUESTS)
+    expect(cluster.hints.size).toBe(hinted.length * KEYS.length)
+    expect(cluster.listHinted('row 7')).toEqual(hinted)
+    expect(await cluster.request('get', 'QUORUM', 'row 7')).toMatchObject({ outcome: 'new' })
+  },
+)
+
+test.each(SITUATIONS.filter(({ name }) => name.startsWith('a replica')))(
+  'an import of more rows than a replica can queue keeps its rate if $name',
+  async ({ prepare }) => {
+    const measureImport = async (cluster: DatacenterCluster): Promise<number> => {
+      const value = new Uint8Array(400_000)
+      const row = { keyspace: 'shop', value, level: 'QUORUM', seen: MIN_HLC_TIME } as const
+      const { kv } = cluster.getNode('n11')
+      // The first write finds out which replicas answer timestamp queries quickly.
+      await cluster.request('batch', 'QUORUM', 'first')
+      const startedAt = cluster.time.now
+      const importRows = async (): Promise<void> => {
+        for (const key of KEYS.slice(0, 60)) {
+          const [result] = await kv.putAll([{ ...row, key: encodeUtf8(key) }], TIMEOUT_MS)
+          expect(result).toMatchObject({ outcome: { kind: 'written' } })
+        }
+      }
+      let hasEnded = false
+      const importing = importRows().finally(() => (hasEnded = true))
+      await cluster.time.until(() => hasEnded, Infinity)
+      await importing
+      return cluster.time.now - startedAt
+    }
+    const healthyMs = await measureImport(await DatacenterCluster.start([3]))
+    const faulty = await DatacenterCluster.start([3])
+    await prepare(faulty)
+    expect(healthyMs / (await measureImport(faulty))).toBeGreaterThanOrEqual(0.8)
+  },
+)
+
+test.each(METHODS)('with %s, only the fenced row of a batch is sent again', async (method) => {
+  const cluster = await DatacenterCluster.start([3])
+  await storeEverywhere(cluster, 'row 7', {
+    guard: { lock: 'till', token: 7, own: true, free: false },
+  })
+  const expected = KEYS.map((key) => (key === 'row 7' ? 'guarded' : 'written'))
+  expect(await writeAll(cluster, method)).toEqual(expected)
+  expect(cluster.calls.length).toBeLessThanOrEqual(MAX_REQUESTS)
+  expect(cluster.hints.size).toBe(0)
+})
+
+test('a replica that rejects one row after the batch is acknowledged gets a hint for only that row', async () => {
+  const cluster = await DatacenterCluster.start([3])
+  const guard = { lock: 'till', token: 7, own: true, free: false }
+  const value = encodeRowVersion({ stamp: cluster.timestamp, value: encodeUtf8('old'), guard })
+  await cluster.getNode('n13').store.put({ key: cluster.getStorageKey('row 7'), value })
+  cluster.getExtraDelay = (name) => (name === 'n13' ? 200 : 0)
+  expect(await writeAll(cluster, 'putMerged')).toEqual(KEYS.map(() => 'written'))
+  expect([cluster.hints.size, cluster.listHinted('row 7')]).toEqual([1, ['n13']])
+})
+
+test('a coordinator that stops stores hints for the acknowledged rows that are still in flight', async () => {
+  const cluster = await DatacenterCluster.start([3])
+  cluster.drops = (_, to) => to === 'n13'
+  const { kv } = cluster.getNode('n11')
+  const row = { keyspace: 'shop', value: null, level: 'QUORUM', seen: MIN_HLC_TIME } as const
+  const writes = ['apple', 'pear'].map((key) =>
+    kv.putMerged({ ...row, key: encodeUtf8(key) }, TIMEOUT_MS),
+  )
+  for (const write of writes) expect(await cluster.run(write)).toMatchObject({ outcome: 'written' })
+  kv.close()
+  expect([cluster.listHinted('apple'), cluster.listHinted('pear')]).toEqual([['n13'], ['n13']])
+})

@@ -1,0 +1,80 @@
+/** Tests batches whose rows have the same replicas until a node joins and takes over some of them. */
+import { expect, test } from '@jest/globals'
+import { assertDefined } from '../../../../src/base/assert.js'
+import { encodeUtf8 } from '../../../../src/base/utf8.js'
+import { getReplicaPlan } from '../../../../src/cluster/plan/replica-plan.js'
+import { MIN_HLC_TIME } from '../../../../src/features/kv/core/hybrid-clock.js'
+import { decodeRowLocation } from '../../../../src/features/kv/core/row.js'
+import { applyChanges, createJoiningNode } from '../../../cluster/fixture.js'
+import { DatacenterCluster, LOCAL_ROUND_TRIP_MS } from './datacenter-cluster.js'
+
+const KEYS = Array.from({ length: 100 }, (_, i) => `row ${i}`)
+const TIMEOUT_MS = 2000
+
+/**
+ * Prepares the join of n14, which never responds. A level of ALL can then be met only for rows that
+ * do not move.
+ */
+async function prepareJoin() {
+  const cluster = await DatacenterCluster.start([3])
+  const { records } = cluster.getNode('n11').ring
+  const current = assertDefined(records.at(-1), 'a record')
+  const who = createJoiningNode('n14', 8, current.record.features)
+  const joining = applyChanges(current, [{ kind: 'join', who }])
+  const isMoving = (key: string): boolean => {
+    const location = assertDefined(decodeRowLocation(cluster.getStorageKey(key)), 'a location')
+    return getReplicaPlan(joining.record, location)?.writes.length === 2
+  }
+  const startJoin = (): void => {
+    for (const name of cluster.names) cluster.getNode(name).ring.records = [...records, joining]
+  }
+  cluster.refuses = (_, to) => to === 'n14'
+  // A coordinator follows the first row of its batch, so that row must stay in place.
+  const keys = [...KEYS.filter((key) => !isMoving(key)), ...KEYS.filter(isMoving)]
+  expect(new Set(keys.map(isMoving))).toEqual(new Set([false, true]))
+  return { cluster, keys, isMoving, startJoin, epoch: joining.record.epoch }
+}
+
+function write(cluster: DatacenterCluster, key: string, level: 'QUORUM' | 'ALL') {
+  const row = { keyspace: 'shop', key: encodeUtf8(key), value: encodeUtf8(key), level }
+  return cluster.getNode('n11').kv.putMerged({ ...row, seen: MIN_HLC_TIME }, TIMEOUT_MS)
+}
+
+/** Before the batch, and on the way to the replicas and back, in its query and in its write. */
+const JOIN_TIMES = [0, 0.25, 0.75, 1.25, 1.75].map((trips) => trips * LOCAL_ROUND_TRIP_MS)
+
+test.each(JOIN_TIMES)(
+  'if a join starts %d ms into a batch of writes, exactly its moving rows need the new replica',
+  async (joinAt) => {
+    const { cluster, keys, isMoving, startJoin } = await prepareJoin()
+    cluster.time.after(joinAt, startJoin)
+    const writes = keys.map((key) => write(cluster, key, 'ALL'))
+    const outcomes = []
+    for (const each of writes) outcomes.push((await cluster.run(each)).outcome)
+    expect(outcomes).toEqual(keys.map((key) => (isMoving(key) ? 'refused' : 'written')))
+  },
+)
+
+test.each(JOIN_TIMES)(
+  'if a join starts %d ms into a batch of writes, its rows keep sharing their requests',
+  async (joinAt) => {
+    const { cluster, keys, isMoving, startJoin } = await prepareJoin()
+    cluster.time.after(joinAt, startJoin)
+    for (const each of keys.map((key) => write(cluster, key, 'QUORUM')))
+      expect(await cluster.run(each)).toMatchObject({ outcome: 'written' })
+    await cluster.advance(TIMEOUT_MS)
+    expect(cluster.calls.length).toBeLessThanOrEqual(30)
+    for (const key of keys) expect(cluster.listHinted(key)).toEqual(isMoving(key) ? ['n14'] : [])
+  },
+)
+
+test('a batch of reads is repeated under the new record if a join moves some of its rows', async () => {
+  const { cluster, keys, startJoin, epoch } = await prepareJoin()
+  cluster.time.after(0.75 * LOCAL_ROUND_TRIP_MS, startJoin)
+  const { kv } = cluster.getNode('n11')
+  const reads = keys.map((key) =>
+    kv.getMerged({ keyspace: 'shop', key: encodeUtf8(key), level: 'QUORUM' }, TIMEOUT_MS),
+  )
+  await cluster.advance(TIMEOUT_MS)
+  for (const read of reads) expect(await read).toMatchObject({ outcome: { kind: 'row', epoch } })
+})

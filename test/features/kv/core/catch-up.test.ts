@@ -1,0 +1,379 @@
+/**
+ * Tests catch-up: a restarted node counts as stale until no peer holds hints for it, and then
+ * publishes that it is up to date.
+ */
+import { afterEach, expect, jest, test } from '@jest/globals'
+import { MemberLifetime } from '../../../../src/base/member-lifetime.js'
+import { CAUGHT_UP_METADATA_KEY, REPAIR_METADATA_KEY } from '../../../../src/base/metadata-keys.js'
+import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
+import { machineClock } from '../../../../src/agent/system/clock.js'
+import { deferred } from '../../../../src/agent/system/deferred.js'
+import { assertDefined } from '../../../../src/base/assert.js'
+import type { WorkerClock } from '../../../../src/base/timers.js'
+import { encodeNumberMetadata } from '../../../../src/features/kv/core/repair/cleanup-metadata.js'
+import { computeRepairSegments } from '../../../../src/features/kv/core/repair/segment.js'
+import { FEATURE_LEVELS } from '../../../../src/cluster/record/features.js'
+import { CatchUp } from '../../../../src/features/kv/core/repair/catch-up.js'
+import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.js'
+import { RpcError, UNKNOWN_SERVICE_CODE } from '../../../../src/base/rpc.js'
+import { decodeCaughtUpGeneration } from '../../../../src/cluster/reports/caught-up-metadata.js'
+import { Hints } from '../../../../src/features/kv/core/repair/hints.js'
+import type { RepairProgress } from '../../../../src/cluster/reports/repair-progress.js'
+import { encodeRepairMetadata } from '../../../../src/cluster/reports/repair-metadata.js'
+import type { NodeEvent } from '../../../../src/cluster/node.js'
+import { StreamingJournal } from '../../../../src/features/kv/core/streaming/streaming-journal.js'
+import { ClusterView } from '../../../../src/features/kv/core/cluster-view.js'
+import { MissedLog } from '../../../../src/features/kv/core/requests/missed-log.js'
+import { RowServices } from '../../../../src/features/kv/core/row-services.js'
+import { VersionedStore } from '../../../../src/features/kv/core/store/versioned-store.js'
+import { TcpRpc } from '../../../../src/features/common/agent/rpc/tcp-rpc.js'
+import { MemoryWal } from '../agent/streaming-fixtures.js'
+import { until } from '../../../harness/until.js'
+import { VirtualTime } from '../../../harness/virtual-time.js'
+import { bootstrapRing, hostIdFor, withKeyspace } from '../../../cluster/fixture.js'
+
+const ringWithoutKeyspace = bootstrapRing('n1', 'n2', 'n3')
+const NOW = 1000
+const GENERATION = 7
+/** The node's start time according to the majority of cluster clocks. */
+const START_TIME = 1_000_000
+const GOSSIP_STARTED = {
+  kind: 'gossip.started',
+  self: { generation: GENERATION },
+} as unknown as NodeEvent
+const createMemberUpEvent = (name: string): NodeEvent =>
+  ({ kind: 'member.up', member: { hostId: hostIdFor(name) } }) as unknown as NodeEvent
+
+const running: CatchUp[] = []
+afterEach(() => running.splice(0).forEach((each) => each.close()))
+
+/**
+ * Creates the catch-up state of n1 and of its peer n2. Peer n3 rejects the RPC, like an older
+ * build.
+ */
+async function createFixture(
+  staleRepairTarget?: number,
+  { record } = withKeyspace(ringWithoutKeyspace),
+) {
+  const down = new Set<string>()
+  const metadata = new Map<string, Uint8Array>()
+  const cluster = {
+    untilLeavesRing: new MemberLifetime<string>(),
+    self: hostIdFor('n1'),
+    record,
+    trusted: true,
+    hasLostRows: false,
+    storesRows: () => true,
+    isPresent: (hostId: string) => !down.has(hostId),
+    addressOf: (hostId: string) => hostId,
+    time: () => START_TIME,
+    getMetadata: () => metadata,
+  }
+  const repairProgress: RepairProgress[] = []
+  const publishedGenerations: number[] = []
+  const caughtUpReports: string[] = []
+  const peers = new Map<string, CatchUp>()
+  /** A node sleeps only after a poll that has left it behind. */
+  let sleepCount = 0
+  const time: WorkerClock = {
+    now: () => machineClock.now(),
+    sleep: (_, stop) => {
+      sleepCount++
+      return machineClock.sleep(1, stop)
+    },
+  }
+  /** Waits until the node has completed a poll, and is either up to date or about to poll again. */
+  const awaitPoll = (): Promise<void> => {
+    const sleepsBefore = sleepCount
+    const isUpToDate = (): boolean => publishedGenerations.at(-1) === GENERATION
+    return until(() => sleepCount > sleepsBefore || isUpToDate(), 'a poll to complete')
+  }
+  const ask = (to: string, method: string, body: Uint8Array): Promise<Uint8Array> =>
+    peers.get(to)?.answer(method, body) ??
+    Promise.reject(
+      new RpcError('refused', `unknown method ${method}`, undefined, UNKNOWN_SERVICE_CODE),
+    )
+  const createCatchUp = async (): Promise<{ hints: Hints; node: CatchUp }> => {
+    const pause = (): Promise<void> => Promise.resolve()
+    const hints = await Hints.open(new MemoryStorage(), { pause, time: () => NOW, maxBytes: 30 })
+    const node = new CatchUp({
+      cluster,
+      hints,
+      rpc: { ask },
+      repairer: { progress: repairProgress },
+      startHintReplay: () => undefined,
+      time,
+      staleRepairTarget,
+      onCaughtUp: (hostId) => caughtUpReports.push(hostId),
+      sendCommand: (command) => {
+        if (command.kind === 'publish' && command.key === CAUGHT_UP_METADATA_KEY)
+          publishedGenerations.push(decodeCaughtUpGeneration(command.value))
+      },
+    })
+    running.push(node)
+    return { hints, node }
+  }
+  const { node, hints: ownHints } = await createCatchUp()
+  const { hints, node: peer } = await createCatchUp()
+  peers.set(hostIdFor('n2'), peer)
+  return {
+    node,
+    ownHints,
+    peer,
+    hints,
+    publishedGenerations,
+    down,
+    repairProgress,
+    caughtUpReports,
+    metadata,
+    awaitPoll,
+  }
+}
+
+test('a node is up to date once no live peer holds hints for it, including peers on older builds', async () => {
+  const { node, hints, publishedGenerations, down } = await createFixture()
+  hints.add(hostIdFor('n1'), Uint8Array.of(0x61, 0, 1))
+  down.add(hostIdFor('n2'))
+  node.handleEvent(GOSSIP_STARTED)
+  await until(() => publishedGenerations.length > 0, 'the node to be up to date')
+  expect(publishedGenerations).toEqual([GENERATION])
+  // n2, which holds a hint for n1, comes back up.
+  down.clear()
+  node.handleEvent(createMemberUpEvent('n2'))
+  await until(() => publishedGenerations.length > 1, 'the node to be stale')
+  expect(publishedGenerations).toEqual([GENERATION, 0])
+  await hints.forget(hostIdFor('n1'))
+  await until(() => publishedGenerations.length > 2, 'the node to be up to date again')
+  expect(publishedGenerations).toEqual([GENERATION, 0, GENERATION])
+})
+
+test('a response requested before local health degraded is ignored', async () => {
+  const { node, peer, hints, publishedGenerations } = await createFixture()
+  const response = deferred<Uint8Array>()
+  const peerHandler = jest.spyOn(peer, 'answer').mockReturnValueOnce(response.promise)
+  node.handleEvent(GOSSIP_STARTED)
+  hints.add(hostIdFor('n1'), Uint8Array.of(0x61, 0, 1))
+  node.handleEvent({ kind: 'health.changed', score: 1 })
+  response.resolve(Uint8Array.of(0))
+  await until(
+    () => publishedGenerations.length > 0 || peerHandler.mock.calls.length > 1,
+    'a second poll of n2',
+  )
+  expect(publishedGenerations).toEqual([])
+  await hints.forget(hostIdFor('n1'))
+  await until(() => publishedGenerations.length > 0, 'the node to be up to date')
+  expect(publishedGenerations).toEqual([GENERATION])
+})
+
+test("after a peer's hints overflow, the node is up to date once repair passes that time", async () => {
+  const { node, hints, publishedGenerations, repairProgress, caughtUpReports, awaitPoll } =
+    await createFixture()
+  hints.add(hostIdFor('n1'), new Uint8Array(31).fill(0x61))
+  await hints.close()
+  expect(hints.getPending(hostIdFor('n1'))).toEqual({ count: 0, lastUnhintedMissAt: NOW })
+  node.handleEvent(GOSSIP_STARTED)
+  await awaitPoll()
+  expect(caughtUpReports).toEqual([])
+  expect(publishedGenerations).toEqual([])
+  repairProgress.push({ keyspace: 'shop@2', upTo: NOW, waitsFor: [], since: 0, marks: 0 })
+  await until(() => publishedGenerations.length > 0, 'the node to be up to date')
+  expect(publishedGenerations).toEqual([GENERATION])
+  expect(hints.all).toEqual([])
+  expect(caughtUpReports).toContain(hostIdFor('n1'))
+})
+
+test('a running node learns by gossip that it missed writes without hints', async () => {
+  const { node, hints, publishedGenerations, repairProgress, caughtUpReports, metadata } =
+    await createFixture()
+  node.handleEvent(GOSSIP_STARTED)
+  await until(() => publishedGenerations.length > 0, 'the node to be up to date')
+  caughtUpReports.length = 0
+  hints.markHintsLost([hostIdFor('n1')])
+  await hints.close()
+  const hintTotals = hints.all.map((totals) => ({ ...totals, lastUnhintedMissAt: START_TIME }))
+  metadata.set(
+    hostIdFor('n2'),
+    encodeRepairMetadata({ keyspaces: [], hints: hintTotals }) ?? new Uint8Array(),
+  )
+  repairProgress.push({ keyspace: 'shop@2', upTo: NOW, waitsFor: [], since: 0, marks: 0 })
+  node.handleEvent({
+    ...createMemberUpEvent('n2'),
+    kind: 'member.facts',
+    keys: [REPAIR_METADATA_KEY],
+  } as NodeEvent)
+  await until(() => caughtUpReports.length > 0, 'n2 to receive the repair progress')
+  expect(hints.all).toEqual([])
+})
+
+test('after missing writes on its own full disk, the node is up to date once repair passes that time', async () => {
+  const { node, ownHints, publishedGenerations, repairProgress, caughtUpReports } =
+    await createFixture()
+  node.handleEvent(GOSSIP_STARTED)
+  await until(() => publishedGenerations.length > 0, 'the node to be up to date')
+  ownHints.add(hostIdFor('n1'), new Uint8Array(31).fill(0x61))
+  await ownHints.close()
+  // This entry was caused by the response from n2.
+  expect(caughtUpReports.splice(0)).toEqual([hostIdFor('n1')])
+  node.pollIfMissingOwnWrites()
+  await until(() => publishedGenerations.length > 1, 'the node to be stale')
+  expect(caughtUpReports).toEqual([])
+  repairProgress.push({ keyspace: 'shop@2', upTo: NOW, waitsFor: [], since: 0, marks: 0 })
+  await until(() => publishedGenerations.length > 2, 'the node to be up to date')
+  expect(publishedGenerations).toEqual([GENERATION, 0, GENERATION])
+  expect(caughtUpReports).toContain(hostIdFor('n1'))
+})
+
+test('a node with a stale disk stays behind until repair passes its start time', async () => {
+  const { node, publishedGenerations, repairProgress } = await createFixture()
+  const progress = { keyspace: 'shop@2', waitsFor: [], since: 0, marks: 0 }
+  repairProgress.push({ ...progress, upTo: START_TIME - 600_000 })
+  node.handleEvent(GOSSIP_STARTED)
+  await until(() => publishedGenerations.length > 0, 'the node to be up to date')
+  node.markStale()
+  expect(publishedGenerations).toEqual([GENERATION, 0])
+  repairProgress[0] = { ...progress, upTo: START_TIME }
+  await until(() => publishedGenerations.length > 2, 'repair to complete')
+  expect(publishedGenerations).toEqual([GENERATION, 0, GENERATION])
+})
+
+test('a stale disk detected before a restart keeps the node behind until repair completes', async () => {
+  const { node, publishedGenerations, repairProgress, awaitPoll } = await createFixture(START_TIME)
+  const progress = { keyspace: 'shop@2', waitsFor: [], since: 0, marks: 0 }
+  repairProgress.push({ ...progress, upTo: START_TIME - 1 })
+  node.handleEvent(GOSSIP_STARTED)
+  expect(node.markStale()).toBeUndefined()
+  node.pollIfMissingOwnWrites()
+  await awaitPoll()
+  expect(publishedGenerations).toEqual([])
+  repairProgress[0] = { ...progress, upTo: START_TIME }
+  await until(() => publishedGenerations.length > 0, 'repair to complete')
+  expect(publishedGenerations).toEqual([GENERATION])
+})
+
+test('a node that owns no ranges does not wait for repair', async () => {
+  const { node, hints, publishedGenerations } = await createFixture(undefined, ringWithoutKeyspace)
+  hints.markHintsLost([hostIdFor('n1')])
+  await hints.close()
+  node.handleEvent(GOSSIP_STARTED)
+  await until(() => publishedGenerations.length > 0, 'the node to be up to date')
+  expect(publishedGenerations).toEqual([GENERATION])
+})
+
+/** Creates the row services of n1 with no reachable peers. */
+async function createRowServices(sleep: () => Promise<void>, clock?: WorkerClock) {
+  const noop = (): undefined => undefined
+  const node = {
+    records: [withKeyspace(ringWithoutKeyspace)],
+    trusted: true,
+    isPresent: () => true,
+  }
+  const cluster = new ClusterView(
+    { ...node, addressOf: noop, time: () => START_TIME },
+    hostIdFor('n1'),
+    '',
+  )
+  const storage = new MemoryStorage()
+  const files = { write: () => Promise.resolve(), after: machineClock.after, wallTime: () => NOW }
+  const services = new RowServices({
+    cluster,
+    rawStorage: storage,
+    store: new VersionedStore(storage),
+    journal: await StreamingJournal.open(new MemoryWal()),
+    hints: await Hints.open(storage, { pause: sleep, time: () => NOW }),
+    missedLog: new MissedLog({ missed: [] }, files),
+    rpc: new TcpRpc({ introduce: jest.fn<() => never>(), dial: jest.fn<() => never>() }),
+    settings: { rate: 0, linkRate: 0, parallel: 1 },
+    time: { ...machineClock, sleep, ...clock },
+    sessionId: 1,
+    getStoredBytes: () => 0,
+    sendCommand: noop,
+    log: noop,
+    reportFinding: noop,
+    onStaleDisk: noop,
+  })
+  return { services, cluster }
+}
+
+test('a repair round that started before data loss does not raise the purge watermark', async () => {
+  const { services, cluster } = await createRowServices(yieldToEventLoop)
+  const record = { ...withKeyspace(ringWithoutKeyspace).record, features: FEATURE_LEVELS.repair }
+  jest.spyOn(cluster, 'record', 'get').mockReturnValue(record)
+  const { keyspace, range } = assertDefined(
+    computeRepairSegments(record, hostIdFor('n1'), 1)[0],
+    'a segment',
+  )
+  const round = {
+    epoch: record.epoch,
+    leader: hostIdFor('n2'),
+    to: hostIdFor('n1'),
+    keyspace,
+    range,
+  }
+  const watermarks = { writeBarrier: NOW, upTo: NOW, purgeWatermark: 0 }
+  const raiseRequest = {
+    ...round,
+    ...watermarks,
+    sessionId: 1,
+    operation: { kind: 'raiseWatermark' },
+  } as const
+  expect(await services.repairReplica.handleRequest(raiseRequest)).toEqual({ kind: 'raised' })
+  void services.recoverLostRows()
+  const response = await services.repairReplica.handleRequest(raiseRequest)
+  await services.close()
+  expect(response).toBeUndefined()
+})
+
+test('recovery from data loss waits for range movements that were in flight', async () => {
+  const { record } = withKeyspace(ringWithoutKeyspace)
+  const setActiveMove = (id: string): void => {
+    const moves = [{ id }] as unknown as typeof record.moves
+    jest.spyOn(cluster, 'record', 'get').mockReturnValue({ ...record, moves })
+  }
+  let polls = 0
+  const sleep = (): Promise<void> => {
+    polls++
+    return yieldToEventLoop()
+  }
+  const { services, cluster } = await createRowServices(sleep)
+  // Repair has completed for all ranges that the node currently owns.
+  const progress = { keyspace: 'shop', upTo: NOW, since: 0, marks: 0, waitsFor: [] }
+  jest.spyOn(services.repairer, 'progress', 'get').mockReturnValue([progress])
+  setActiveMove('in progress')
+  let isRecovered: boolean | undefined
+  void services.recoverLostRows().then((outcome) => (isRecovered = outcome))
+  await until(() => polls > 10 || isRecovered !== undefined, 'several polls')
+  expect(isRecovered).toBeUndefined()
+  setActiveMove('started after the loss')
+  await until(() => isRecovered === true, 'recovery')
+  await services.close()
+})
+
+test('recovery from data loss also requires repair of the ranges gained in a movement', async () => {
+  const time = new VirtualTime()
+  const { services, cluster } = await createRowServices(yieldToEventLoop, time.clock())
+  const before = { ...withKeyspace(ringWithoutKeyspace, 1).record, features: FEATURE_LEVELS.repair }
+  const moves = [{ id: 'in progress' }] as unknown as typeof before.moves
+  const record = jest.spyOn(cluster, 'record', 'get').mockReturnValue({ ...before, moves })
+  const isMoveInProgress = jest.spyOn(cluster, 'isMoveInProgress').mockReturnValue(true)
+  const cleaned = before.members.map(
+    ({ hostId }) => [hostId, encodeNumberMetadata(before.epoch)] as const,
+  )
+  jest.spyOn(cluster, 'getMetadata').mockReturnValue(new Map(cleaned))
+  let isRecovered = false
+  void services.recoverLostRows().then((outcome) => (isRecovered = outcome))
+  record.mockReturnValue(before)
+  await yieldToEventLoop()
+  services.repairer.start()
+  await time.until(() => false, 5000)
+  expect(services.repairer.progress).toMatchObject([{ upTo: expect.any(Number) }])
+  // The new ranges cannot be repaired, because their other replicas are unreachable.
+  record.mockReturnValue({
+    ...withKeyspace(ringWithoutKeyspace, 3).record,
+    epoch: before.epoch + 1,
+    features: FEATURE_LEVELS.repair,
+  })
+  isMoveInProgress.mockReturnValue(false)
+  await time.until(() => isRecovered, 10_000)
+  await services.close()
+  expect(isRecovered).toBe(false)
+})

@@ -1,0 +1,152 @@
+/**
+ * Tests fenced rows under delayed, reordered and lost messages. A former lock holder must not
+ * change anything that its successor has seen.
+ */
+import { expect, test } from '@jest/globals'
+import { Random } from '../../../../src/base/random.js'
+import { encodeUtf8 } from '../../../../src/base/utf8.js'
+import { MAX_FEATURE_LEVEL } from '../../../../src/cluster/record/features.js'
+import { MAX_CLOCK_AHEAD_MS } from '../../../../src/features/kv/core/hybrid-clock.js'
+import { DataPlane } from '../../../../src/features/kv/core/requests/data-plane.js'
+import {
+  decodeRowVersion,
+  encodeRowVersion,
+  type Fence,
+} from '../../../../src/features/kv/core/version.js'
+import { ClientHistory } from '../../../../simulations/data/history.js'
+import { sample } from '../../../harness/soak.js'
+import { bootstrapRing, hostIdFor, withKeyspace } from '../../../cluster/fixture.js'
+import { LossyCluster, START_TIME, type ClientOperation } from './lossy-cluster.js'
+
+const NAMES = ['n1', 'n2', 'n3'] as const
+const ring = withKeyspace(bootstrapRing(...NAMES))
+const { record } = ring
+const key = encodeUtf8('row')
+const RUNS = sample(300, 30)
+
+function createCluster(seed: number, lossOneIn?: number): LossyCluster {
+  return new LossyCluster(
+    seed,
+    { ...ring, record: { ...record, features: MAX_FEATURE_LEVEL } },
+    lossOneIn === undefined ? {} : { lossOneIn },
+  )
+}
+
+/** Returns a description of the first fencing violation in the client history, or undefined. */
+function findFencingViolation(history: readonly ClientOperation[]): string | undefined {
+  const writes = new Map(
+    history.flatMap((operation) =>
+      operation.value ? [[operation.value, operation] as const] : [],
+    ),
+  )
+  const completed = history.filter(({ completedAt }) => completedAt !== undefined)
+  for (const read of completed.filter(({ value }) => value === undefined)) {
+    const value = read.valueRead ?? null
+    const writer = value === null ? undefined : writes.get(value)
+    for (const earlier of completed.filter(
+      ({ completedAt = Infinity }) => completedAt < read.startedAt,
+    )) {
+      const seen = earlier.value === undefined ? (earlier.valueRead ?? null) : earlier.value
+      // A null result cannot be attributed to a particular write, so it is not checked.
+      if (value !== null && value !== seen && getToken(writer) < getToken(earlier))
+        return `${value} of token ${getToken(writer)} is read at ${read.startedAt} after ${seen} under ${getToken(earlier)}`
+      const isOlder = (writer?.completedAt ?? (writer ? Infinity : -1)) < earlier.startedAt
+      if (value !== null && earlier.value !== undefined && isOlder && value !== earlier.value)
+        return `${value} was read at ${read.startedAt}, but ${earlier.value} had overwritten it`
+    }
+  }
+  return undefined
+}
+
+function getToken(operation: ClientOperation | undefined): number {
+  return operation?.fence?.token ?? 0
+}
+
+async function runRandomWorkload(seed: number): Promise<LossyCluster> {
+  const cluster = createCluster(seed)
+  const random = Random.from(seed).fork('clients')
+  let token = 1
+  let values = 0
+  for (let i = 0; i < 36; i++) {
+    if (random.int(5) === 0) token++
+    const presentedToken = random.int(3) === 0 ? Math.max(1, token - 1) : token
+    const fence = random.int(8) === 0 ? undefined : { lock: 'a', token: presentedToken }
+    cluster.submit(random.int(2) === 0 ? { fence } : { fence, value: `v${++values}` })
+    await cluster.advance(random.between(0, 20))
+  }
+  await cluster.runUntilIdle()
+  await cluster.run()
+  return cluster
+}
+
+test("a former holder's write never becomes visible after its successor's operation completes", async () => {
+  const counts = { succeeded: 0, failed: 0 }
+  for (let seed = 1; seed <= RUNS; seed++) {
+    const { operations } = await runRandomWorkload(seed)
+    expect([seed, findFencingViolation(operations)]).toEqual([seed, undefined])
+    for (const { outcome } of operations)
+      counts[outcome?.kind === 'failed' ? 'failed' : 'succeeded'] += 1
+  }
+  expect(counts.succeeded).toBeGreaterThan(10 * RUNS)
+  expect(counts.failed).toBeGreaterThan(RUNS / 2)
+})
+
+test('a guarded row accepts only the current token until a holder deletes it', async () => {
+  const cluster = createCluster(1, 2 ** 30)
+  const run = (fence: Fence | undefined, value?: string | null) => cluster.run({ fence, value })
+  /** Returns the guard that rejected the operation, or else the kind of its outcome. */
+  const getOutcome = async (fence: Fence | undefined, value?: string | null): Promise<unknown> => {
+    const { outcome } = await run(fence, value)
+    return outcome?.kind === 'failed' ? outcome.guard : outcome?.kind
+  }
+  expect(await getOutcome(undefined, 'plain')).toBe('written')
+  expect((await run({ lock: 'a', token: 5 })).valueRead).toBe('plain')
+  expect(await getOutcome(undefined, 'late')).toMatchObject({ lock: 'a', token: 5, free: false })
+  expect(await getOutcome({ lock: 'a', token: 4 }, 'late')).toMatchObject({ lock: 'a', token: 5 })
+  expect(await getOutcome({ lock: 'b', token: 9 }, 'late')).toMatchObject({ lock: 'a', token: 5 })
+  expect(await getOutcome({ lock: 'b', token: 9 })).toMatchObject({ lock: 'a', token: 5 })
+  expect(await getOutcome({ lock: 'a', token: 6 }, 'mine')).toBe('written')
+  expect(await getOutcome({ lock: 'a', token: 5 })).toMatchObject({ lock: 'a', token: 6 })
+  expect((await run(undefined)).valueRead).toBe('mine')
+
+  expect(await getOutcome({ lock: 'a', token: 6 }, null)).toBe('written')
+  expect(await getOutcome(undefined, 'anybody')).toBe('written')
+  expect(await getOutcome(undefined, 'anybody again')).toBe('written')
+  expect(await getOutcome({ lock: 'a', token: 5 }, 'late')).toMatchObject({ lock: 'a', token: 6 })
+  expect((await run(undefined)).valueRead).toBe('anybody again')
+  expect((await run({ lock: 'a', token: 7 })).valueRead).toBe('anybody again')
+  expect(await getOutcome(undefined, 'late')).toMatchObject({ lock: 'a', token: 7, free: false })
+})
+
+test("an unfenced write inherits the row's guard, so a write with an older token cannot supersede it", async () => {
+  const cluster = createCluster(1, 2 ** 30)
+  await cluster.run({ fence: { lock: 'a', token: 6 }, value: null })
+  const { outcome } = await cluster.run({ value: 'anybody' })
+  const storedVersion = outcome?.kind === 'written' ? outcome.version : new Uint8Array()
+  const guard = { lock: 'a', token: 6, own: true, free: true }
+  expect(decodeRowVersion(storedVersion)).toMatchObject({ value: encodeUtf8('anybody'), guard })
+
+  const stamp = { millis: START_TIME + 9 * MAX_CLOCK_AHEAD_MS, counter: 0, hostId: hostIdFor('n1') }
+  const history = new ClientHistory('shop', ['dc1'])
+  const violations = [5, 6].map((token) => {
+    const version = encodeRowVersion({ stamp, value: key, guard: { ...guard, token } })
+    return history.checkNotShadowed('row', { version, losses: 0 }, storedVersion)
+  })
+  expect(violations).toEqual([undefined, expect.stringContaining('hidden')])
+})
+
+test('a fenced read fails below feature level 2', () => {
+  const levelOneRecord = { ...record, features: 1 }
+  const cluster = {
+    self: hostIdFor('n1'),
+    dc: 'dc1',
+    record: levelOneRecord,
+    history: [levelOneRecord],
+    trusted: true,
+    isPresent: () => true,
+  }
+  const plane = new DataPlane<string>(cluster, { at: (now) => now })
+  const fence = { lock: 'a', token: 1 }
+  const { effects } = plane.get({ keyspace: 'shop', key, level: 'QUORUM', fence }, 9, 0)
+  expect(effects).toMatchObject([{ kind: 'done', outcome: { trouble: 'level' } }])
+})

@@ -1,0 +1,53 @@
+/** The test of random histories, which both tiers run with different numbers of seeds. */
+import { expect, test } from '@jest/globals'
+import { MAX_FEATURE_LEVEL } from '../../../../src/cluster/record/features.js'
+import type { EncodedRecord } from '../../../../src/cluster/record/record-codec.js'
+import { FORWARD_METHOD } from '../../../../src/features/kv/core/requests/forwarding-codec.js'
+import {
+  BATCH_READ_METHOD,
+  BATCH_WRITE_METHOD,
+  DIGEST_READ_METHOD,
+  REPLICA_REQUEST_METHOD,
+} from '../../../../src/features/kv/core/requests/request-codec.js'
+import { networkTopologyStrategy } from '../../../../src/ring/replication.js'
+import { applyChanges, bootstrapRing, withKeyspace } from '../../../cluster/fixture.js'
+import { findViolation, runRandomHistory } from './random-history.js'
+
+// With three replicas, two nodes only coordinate.
+export const fiveNodes = withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4', 'n5'), 3)
+const singleReplica = withKeyspace(bootstrapRing('n1', 'n2', 'n3'), 1)
+const twoDatacenters = applyChanges(
+  bootstrapRing('n1@dc1/rack1', 'n2@dc1/rack1', 'n3@dc2/rack1', 'n4@dc2/rack1', 'n5@dc2/rack1'),
+  [{ kind: 'create', name: 'shop', replication: networkTopologyStrategy({ dc1: 2, dc2: 3 }) }],
+)
+
+export function atLevel(ring: EncodedRecord, features = MAX_FEATURE_LEVEL): EncodedRecord {
+  return { ...ring, record: { ...ring.record, features } }
+}
+
+const BATCH_METHODS = [BATCH_READ_METHOD, BATCH_WRITE_METHOD]
+
+/** Defines a test for each kind of ring, which checks `runs` histories. */
+export function testRandomHistories(runs: number): void {
+  test.each([
+    [
+      'with three replicas',
+      atLevel(fiveNodes),
+      [...BATCH_METHODS, FORWARD_METHOD, REPLICA_REQUEST_METHOD],
+    ],
+    ['with one replica', atLevel(singleReplica), BATCH_METHODS],
+    ['in two datacenters', atLevel(twoDatacenters), [FORWARD_METHOD, DIGEST_READ_METHOD]],
+  ])('random histories are linearizable %s', async (_, ring, expectedMethods) => {
+    let completedCount = 0
+    const methods: string[] = []
+    for (let seed = 1; seed <= runs; seed++) {
+      const cluster = await runRandomHistory(seed, ring)
+      const { operations } = cluster
+      expect([seed, findViolation(operations)]).toEqual([seed, undefined])
+      completedCount += operations.filter(({ completedAt }) => completedAt !== undefined).length
+      methods.push(...cluster.methods)
+    }
+    expect(completedCount).toBeGreaterThan(30 * runs)
+    expect(methods).toEqual(expect.arrayContaining(expectedMethods))
+  })
+}

@@ -1,0 +1,164 @@
+/**
+ * Tests the repair schedule. A segment is repaired by its first live replica, or by any replica
+ * that detects a mismatch.
+ */
+import { expect, test } from '@jest/globals'
+import { MemberLifetime } from '../../../../src/base/member-lifetime.js'
+import { assertDefined } from '../../../../src/base/assert.js'
+import {
+  REPAIR_INTERVAL_MS,
+  RepairSchedule,
+} from '../../../../src/features/kv/core/repair/schedule.js'
+import { rangeFraction } from '../../../../src/ring/range.js'
+import { nextToken } from '../../../../src/ring/token.js'
+import { bootstrapRing, hostIdFor, withKeyspace } from '../../../cluster/fixture.js'
+
+const untilLeavesRing = new MemberLifetime<string>()
+const { record } = withKeyspace(bootstrapRing('n1', 'n2', 'n3'), 3)
+const MINUTE_MS = 60_000
+const CLEAN_RESULT = { allParticipated: true, isEqual: true, awaitsCleanup: false }
+
+test('a replica that detects a mismatch leads rounds until the replicas are equal', () => {
+  const self = hostIdFor('n2')
+  const schedule = new RepairSchedule({
+    untilLeavesRing,
+    self,
+    isPresent: () => true,
+    getPurgeWatermark: () => 0,
+  })
+  schedule.updateRing(record, 1, 0)
+  const ledSegments: (readonly string[])[] = []
+  for (let segment = schedule.takeNext(0); segment !== undefined; segment = schedule.takeNext(0)) {
+    ledSegments.push(segment.replicas)
+    schedule.onRoundEnded(segment, CLEAN_RESULT, 0)
+  }
+  expect(ledSegments.length).toBeGreaterThan(0)
+  expect(ledSegments.every(([first]) => first === self)).toBe(true)
+  const other = assertDefined(
+    schedule.segments.find(({ replicas: [first] }) => first !== self),
+    'a segment led by another node',
+  )
+  schedule.markDisputed(other.keyspace, other.range.right)
+  expect(schedule.takeNext(0)).toBe(other)
+  schedule.onRoundEnded(other, { ...CLEAN_RESULT, isEqual: false }, 0)
+  expect(schedule.takeNext(MINUTE_MS - 1)).toBeUndefined()
+  expect(schedule.takeNext(MINUTE_MS)).toBe(other)
+  schedule.onRoundEnded(other, CLEAN_RESULT, MINUTE_MS)
+  expect(schedule.takeNext(2 * MINUTE_MS)).toBeUndefined()
+})
+
+test("a segment blocked by a former owner's rows is repaired again after their cleanup", () => {
+  const self = hostIdFor('n1')
+  const schedule = new RepairSchedule({
+    untilLeavesRing,
+    self,
+    isPresent: () => true,
+    getPurgeWatermark: () => 0,
+  })
+  schedule.updateRing(record, 1, 0)
+  const first = assertDefined(schedule.takeNext(0), 'a segment')
+  for (let segment = schedule.takeNext(0); segment !== undefined; segment = schedule.takeNext(0))
+    schedule.onRoundEnded(segment, { ...CLEAN_RESULT, awaitsCleanup: segment === first }, 0)
+  expect([schedule.awaitsCleanup, schedule.takeNext(MINUTE_MS)]).toEqual([true, undefined])
+  schedule.onCleanupDone()
+  expect([schedule.awaitsCleanup, schedule.takeNext(MINUTE_MS)]).toEqual([false, first])
+})
+
+test('a segment is repaired again if a replica returns during its round', () => {
+  const schedule = new RepairSchedule({
+    untilLeavesRing,
+    self: hostIdFor('n1'),
+    isPresent: () => true,
+    getPurgeWatermark: () => 0,
+  })
+  schedule.updateRing(record, 1, 0)
+  const segment = assertDefined(schedule.takeNext(0), 'a segment')
+  schedule.onReplicaReturned(hostIdFor('n3'))
+  schedule.onRoundEnded(segment, { ...CLEAN_RESULT, allParticipated: false }, 0)
+  expect(schedule.takeNext(0)).toBe(segment)
+  schedule.onRoundEnded(segment, CLEAN_RESULT, 0)
+  expect(schedule.takeNext(0)).not.toBe(segment)
+})
+
+test('rounds are not postponed after a clock that was a year ahead is corrected', () => {
+  const YEAR = 365 * 24 * 60 * MINUTE_MS
+  let purgeWatermark = 0
+  const schedule = new RepairSchedule({
+    untilLeavesRing,
+    self: hostIdFor('n1'),
+    isPresent: () => true,
+    getPurgeWatermark: () => purgeWatermark,
+  })
+  const runDueRounds = (now: number): number => {
+    schedule.updateRing(record, 1, now)
+    let count = 0
+    for (
+      let segment = schedule.takeNext(now);
+      segment !== undefined;
+      segment = schedule.takeNext(now), count++
+    )
+      schedule.onRoundEnded(segment, CLEAN_RESULT, now)
+    return count
+  }
+  const count = runDueRounds(YEAR)
+  expect(count).toBeGreaterThan(0)
+  purgeWatermark = YEAR
+  expect([
+    runDueRounds(0),
+    runDueRounds(REPAIR_INTERVAL_MS - 1),
+    runDueRounds(REPAIR_INTERVAL_MS),
+    runDueRounds(REPAIR_INTERVAL_MS + MINUTE_MS),
+  ]).toEqual([0, 0, count, 0])
+})
+
+test("a node with a slow clock does not repeat another node's rounds", () => {
+  const now = 10 * REPAIR_INTERVAL_MS
+  let purgeWatermark = 0
+  const schedule = new RepairSchedule({
+    untilLeavesRing,
+    self: hostIdFor('n2'),
+    isPresent: () => true,
+    getPurgeWatermark: () => purgeWatermark,
+  })
+  schedule.updateRing(record, 1, 0)
+  const ledSegments = schedule.segments.filter(({ replicas }) => replicas[0] === hostIdFor('n2'))
+  for (const segment of ledSegments) schedule.onRoundEnded(segment, CLEAN_RESULT, now)
+  expect(schedule.takeNext(now)).toBeDefined()
+  purgeWatermark = now + MINUTE_MS
+  expect(schedule.takeNext(now)).toBeUndefined()
+})
+
+test.each([
+  { size: 1, splits: 8 },
+  { size: 16, splits: 12 },
+])('at store size $size, a failing segment is split $splits times', ({ size, splits }) => {
+  const schedule = new RepairSchedule({
+    untilLeavesRing,
+    self: hostIdFor('n1'),
+    isPresent: () => true,
+    getPurgeWatermark: () => 0,
+  })
+  schedule.updateRing(record, 0, 0)
+  const before = schedule.segments.length
+  schedule.updateRing(record, size, 0)
+  for (let round = 0; round < 30; round++)
+    schedule.onRoundFailed(assertDefined(schedule.segments[0], 'a segment'), 0)
+  expect(schedule.segments.length - before).toBe(splits)
+})
+
+test('splitting a range between adjacent tokens does not wrap around the ring', () => {
+  // The planner produces adjacent tokens when the best position is already taken.
+  const [first, second, third] = record.members
+  const tokens = [nextToken(assertDefined(first?.tokens[0], 'a token'))]
+  const members = [first, second && { ...second, tokens }, third].flatMap((each) => each ?? [])
+  const schedule = new RepairSchedule({
+    untilLeavesRing,
+    self: hostIdFor('n1'),
+    isPresent: () => true,
+    getPurgeWatermark: () => 0,
+  })
+  schedule.updateRing({ ...record, members }, 1, 0)
+  for (const segment of schedule.segments)
+    for (const now of [0, MINUTE_MS]) schedule.onRoundFailed(segment, now)
+  expect(schedule.segments.reduce((sum, { range }) => sum + rangeFraction(range), 0)).toBeCloseTo(1)
+})

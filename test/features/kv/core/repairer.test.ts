@@ -1,0 +1,148 @@
+/** Tests how the repairer reacts to a failing replica, and when it splits repair segments. */
+import { expect, test } from '@jest/globals'
+import { assertDefined } from '../../../../src/base/assert.js'
+import { MemberLifetime } from '../../../../src/base/member-lifetime.js'
+import type { Rpc } from '../../../../src/base/rpc.js'
+import type { ClusterView } from '../../../../src/features/kv/core/cluster-view.js'
+import {
+  decodeRepairRequest,
+  encodeRepairResponse,
+} from '../../../../src/features/kv/core/repair/repair-messages.js'
+import type {
+  RepairRoundRequest,
+  RepairResponse,
+} from '../../../../src/features/kv/core/repair/repair-messages.js'
+import { Repairer } from '../../../../src/features/kv/core/repair/repairer.js'
+import { EMPTY_SKETCH } from '../../../../src/features/kv/core/repair/sketch.js'
+import { WatermarkMap } from '../../../../src/features/kv/core/store/repair-watermarks.js'
+import { bootstrapRing, hostIdFor, withKeyspace } from '../../../cluster/fixture.js'
+import { VirtualTime } from '../../../harness/virtual-time.js'
+
+const shop = withKeyspace(bootstrapRing('n1', 'n2', 'n3'), 3)
+
+const START_TIME = 1e12
+const KEY = Uint8Array.of(1)
+const ROW_SUMMARY = { key: KEY, rank: KEY, hash: new Uint8Array(8) }
+
+interface RepairerOptions {
+  /** Delays or fails the responses of n3. */
+  readonly onRequestToN3?: (time: VirtualTime, request: RepairRoundRequest) => Promise<void>
+  /** Whether n3 has missed writes for which no hints exist. */
+  readonly isN3Behind?: () => boolean
+  readonly isRowMissingOnN3?: boolean
+  readonly downReplica?: string
+}
+
+/** Runs n1's repairer for some minutes of virtual time and returns its number of segments. */
+async function countSegmentsAfter(
+  minutes: number,
+  {
+    onRequestToN3,
+    isN3Behind = () => false,
+    isRowMissingOnN3 = false,
+    downReplica,
+  }: RepairerOptions = {},
+): Promise<number> {
+  const time = new VirtualTime()
+  const record = { ...shop.record, features: 2 }
+  const createSketches = (to: string) =>
+    isRowMissingOnN3
+      ? [to === hostIdFor('n3') ? EMPTY_SKETCH : { ...EMPTY_SKETCH, entries: 1 }]
+      : []
+  const respond = ({ operation, to }: RepairRoundRequest): RepairResponse => {
+    if (operation.kind === 'sketch')
+      return { kind: 'sketches', sessionId: 1, sketches: createSketches(to) }
+    if (operation.kind === 'summarize')
+      return { kind: 'summaries', summaries: to === hostIdFor('n3') ? [] : [ROW_SUMMARY] }
+    if (operation.kind === 'fetch') return { kind: 'rows', entries: [{ key: KEY, value: KEY }] }
+    return { kind: 'raised' }
+  }
+  const cluster: Partial<ClusterView> = {
+    self: hostIdFor('n1'),
+    trusted: true,
+    record,
+    epoch: record.epoch,
+    time: (now) => now + START_TIME,
+    isBehind: (hostId) => hostId === hostIdFor('n3') && isN3Behind(),
+    isPresent: (hostId) => hostId !== downReplica,
+    addressOf: (hostId) => hostId,
+    getMetadata: () => new Map(),
+    untilLeavesRing: new MemberLifetime<string>(),
+  }
+  const ask = async (to: string, _: string, body: Uint8Array): Promise<Uint8Array> => {
+    const request = assertDefined(decodeRepairRequest(body), 'a request')
+    if (to === hostIdFor('n3')) await onRequestToN3?.(time, request)
+    return assertDefined(encodeRepairResponse(respond(request)), 'a response')
+  }
+  const repairer = new Repairer({
+    cluster: cluster as ClusterView,
+    store: { readWatermarks: () => Promise.resolve(WatermarkMap.fromEntries([])) },
+    rpc: { ask } as Partial<Rpc> as Rpc,
+    responder: {
+      tombstones: { getTotal: () => 0 },
+      handleRequest: (request) => Promise.resolve(respond(request)),
+    },
+    getStoredBytes: () => 0,
+    isBusy: () => false,
+    time: time.clock(),
+  })
+  repairer.start()
+  const end = minutes * 60_000
+  await time.until(() => time.now > end, end + 60_000)
+  repairer.stop()
+  return repairer.segments.length
+}
+
+test('segments are not split if a replica fails immediately, as with a full disk', async () => {
+  const baseline = await countSegmentsAfter(1)
+  const refused = await countSegmentsAfter(1, {
+    onRequestToN3: () => Promise.reject(new Error('the disk is full')),
+  })
+  expect(refused).toBe(baseline)
+})
+
+test('segments are not split if a replica accepts the write barrier but rejects rows', async () => {
+  const baseline = await countSegmentsAfter(0.1)
+  const onRequestToN3 = (_: VirtualTime, { operation }: RepairRoundRequest): Promise<void> =>
+    operation.kind === 'merge' ? Promise.reject(new Error('the disk is full')) : Promise.resolve()
+  expect(await countSegmentsAfter(0.2, { onRequestToN3, isRowMissingOnN3: true })).toBe(baseline)
+})
+
+test('segments are split if a replica times out reading them', async () => {
+  const baseline = await countSegmentsAfter(1)
+  const slow = await countSegmentsAfter(30, {
+    onRequestToN3: async (time) => {
+      await time.clock().sleep(120_000)
+      throw new Error('timed out')
+    },
+  })
+  expect(slow).toBeGreaterThan(baseline)
+})
+
+test('a returning replica that missed unhinted writes is repaired within minutes, and rounds then stop', async () => {
+  const writeBarriers: number[] = []
+  const onRequestToN3 = (_: VirtualTime, { writeBarrier }: RepairRoundRequest): Promise<void> => {
+    writeBarriers.push(writeBarrier)
+    return Promise.resolve()
+  }
+  // Rounds started at the replica's return cover only writes older than a minute.
+  await countSegmentsAfter(10, {
+    onRequestToN3,
+    isN3Behind: () => writeBarriers.every((barrier) => barrier < START_TIME),
+  })
+  expect(Math.max(...writeBarriers)).toBeGreaterThan(START_TIME)
+  expect(Math.max(...writeBarriers)).toBeLessThan(START_TIME + 180_000)
+})
+
+test('segments whose row summaries exceed the response size are split, even while another replica is down', async () => {
+  const baseline = await countSegmentsAfter(0.1)
+  const onRequestToN3 = (_: VirtualTime, { operation }: RepairRoundRequest): Promise<void> =>
+    operation.kind === 'summarize' ? Promise.reject(new Error('too long')) : Promise.resolve()
+  expect(
+    await countSegmentsAfter(0.1, {
+      onRequestToN3,
+      isRowMissingOnN3: true,
+      downReplica: hostIdFor('n2'),
+    }),
+  ).toBeGreaterThan(baseline)
+})

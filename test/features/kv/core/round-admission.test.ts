@@ -1,0 +1,48 @@
+/** Tests the conditions under which a replica takes part in a repair round. */
+import { expect, test } from '@jest/globals'
+import { assertDefined } from '../../../../src/base/assert.js'
+import { getKeyspaceLabel, type RingRecord } from '../../../../src/cluster/record/record.js'
+import { findRoundRejection } from '../../../../src/features/kv/core/repair/round-admission.js'
+import { computeRepairSegments } from '../../../../src/features/kv/core/repair/segment.js'
+import {
+  applyChanges,
+  finishMoves,
+  bootstrapRing,
+  hostIdFor,
+  createJoiningNode,
+  withKeyspace,
+} from '../../../cluster/fixture.js'
+
+const stableRing = withKeyspace(bootstrapRing('n1', 'n2', 'n3'), 3)
+const label = getKeyspaceLabel(assertDefined(stableRing.record.keyspaces[0], 'a keyspace'))
+const movingRing = applyChanges(stableRing, [{ kind: 'join', who: createJoiningNode('n4') }])
+
+function getRejectionReasons(record: RingRecord, features = 2): readonly (string | undefined)[] {
+  const cluster = { self: hostIdFor('n2'), record: { ...record, features }, trusted: true }
+  return computeRepairSegments(stableRing.record, hostIdFor('n1'), 1).map(({ range }) => {
+    const watermarks = { writeBarrier: 5, upTo: 5, purgeWatermark: 0 }
+    const header = {
+      epoch: record.epoch,
+      leader: hostIdFor('n1'),
+      to: hostIdFor('n2'),
+      sessionId: 0,
+      keyspace: label,
+    }
+    return findRoundRejection(
+      { ...header, ...watermarks, range, operation: { kind: 'raiseWatermark' } },
+      cluster,
+      1,
+    )
+  })
+}
+
+test('a replica rejects repair of a moving range, and all repair below feature level 2', () => {
+  expect(new Set(getRejectionReasons(stableRing.record))).toEqual(new Set([undefined]))
+  expect(new Set(getRejectionReasons(movingRing.record))).toEqual(
+    new Set(['the range is moving', undefined]),
+  )
+  expect(getRejectionReasons(finishMoves(movingRing).record)).not.toContain('the range is moving')
+  expect(new Set(getRejectionReasons(stableRing.record, 1))).toEqual(
+    new Set(['repair needs feature level 2']),
+  )
+})

@@ -1,0 +1,87 @@
+/** Tests which nodes a cluster snapshot reads from. */
+import { expect, test } from '@jest/globals'
+import { Snapshots } from '../../../../src/features/kv/core/streaming/snapshots.js'
+import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.js'
+import { ClusterView } from '../../../../src/features/kv/core/cluster-view.js'
+import { AdaptiveRateLimiter } from '../../../../src/features/kv/core/rate-limiter.js'
+import { VersionedStore } from '../../../../src/features/kv/core/store/versioned-store.js'
+import type { Rpc } from '../../../../src/base/rpc.js'
+import { bootstrapRing, hostIdFor, withKeyspace } from '../../../cluster/fixture.js'
+
+const UNUSED_RPC: Rpc = {
+  serve: () => undefined,
+  ask: () => Promise.reject(new Error('unexpected request')),
+  open: () => {
+    throw new Error('unexpected stream')
+  },
+  close: () => Promise.resolve(),
+}
+
+const ring = withKeyspace(bootstrapRing('n1', 'n2', 'n3'))
+const [n1, n2, n3] = [hostIdFor('n1'), hostIdFor('n2'), hostIdFor('n3')]
+
+interface CoverageOptions {
+  /** Whether the disk of n1 may be stale. */
+  readonly isLocalDiskStale?: boolean
+  /** A peer that has reported a failing or stale disk. */
+  readonly unusableDisk?: string
+  readonly down?: string
+  readonly isPartial?: boolean
+}
+
+/** Returns the nodes that a snapshot taken on n1 would read and skip. */
+function checkCoverage({
+  isLocalDiskStale = false,
+  unusableDisk,
+  down,
+  isPartial = false,
+}: CoverageOptions) {
+  const node = {
+    records: [ring],
+    trusted: !isLocalDiskStale,
+    isPresent: (hostId: string) => hostId !== down,
+    isMute: (hostId: string) => hostId === unusableDisk,
+    addressOf: () => undefined,
+    time: () => 0,
+  }
+  const storage = new MemoryStorage()
+  const snapshots = new Snapshots({
+    storage,
+    store: new VersionedStore(storage),
+    rpc: UNUSED_RPC,
+    cluster: new ClusterView(node, n1, 'dc1'),
+    rateLimiter: new AdaptiveRateLimiter(0, { now: () => 0, sleep: () => Promise.resolve() }),
+  })
+  return snapshots.checkCoverage(ring.record, isPartial)
+}
+
+test('a full snapshot skips the local node if its disk may be stale', () => {
+  expect(checkCoverage({ isLocalDiskStale: true })).toEqual({
+    readable: [n2, n3],
+    unreadable: [n1],
+    incompleteKeyspaces: [],
+  })
+})
+
+test('a snapshot skips a peer that reports an unusable disk', () => {
+  expect(checkCoverage({ unusableDisk: n2 })).toEqual({
+    readable: [n1, n3],
+    unreadable: [n2],
+    incompleteKeyspaces: [],
+  })
+})
+
+test('a keyspace is incomplete if only one of its three replicas is readable', () => {
+  expect(checkCoverage({ isLocalDiskStale: true, down: n3 }).incompleteKeyspaces).toEqual(['shop'])
+})
+
+test('a partial snapshot reads from a node whose disk may be stale', () => {
+  expect(checkCoverage({ isLocalDiskStale: true, down: n3, isPartial: true }).readable).toEqual([
+    n1,
+    n2,
+  ])
+})
+
+test('two up-to-date replicas of three give full coverage', () => {
+  expect(checkCoverage({ down: n3 }).incompleteKeyspaces).toEqual([])
+})

@@ -1,0 +1,257 @@
+/**
+ * Tests which rows a snapshot contains: every row that a majority acknowledged, and none whose
+ * deletion was fully repaired.
+ */
+import { expect, jest, test } from '@jest/globals'
+import { serveSnapshot } from '../../../../src/features/kv/agent/snapshot-handlers.js'
+import { deferred } from '../../../../src/agent/system/deferred.js'
+import type { KvSources } from '../../../../src/features/kv/agent/kv-sources.js'
+import { assertDefined } from '../../../../src/base/assert.js'
+import type { Rpc } from '../../../../src/base/rpc.js'
+import { encodeUtf8 } from '../../../../src/base/utf8.js'
+import { getKeyspaceLabel } from '../../../../src/cluster/record/record.js'
+import { MIN_TOKEN } from '../../../../src/ring/token.js'
+import { RangeCleaner } from '../../../../src/features/kv/core/streaming/range-cleaner.js'
+import { Snapshots } from '../../../../src/features/kv/core/streaming/snapshots.js'
+import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.js'
+import { ClusterView } from '../../../../src/features/kv/core/cluster-view.js'
+import { AdaptiveRateLimiter } from '../../../../src/features/kv/core/rate-limiter.js'
+import { encodeRowEntry, getKeyspaceSpan } from '../../../../src/features/kv/core/row.js'
+import { CorruptRowError, type Entry, type Span } from '../../../../src/base/storage.js'
+import {
+  NO_WATERMARKS,
+  raiseWatermarksTo,
+} from '../../../../src/features/kv/core/store/repair-watermarks.js'
+import { VersionedStore } from '../../../../src/features/kv/core/store/versioned-store.js'
+import { bootstrapRing, hostIdFor, withKeyspace } from '../../../cluster/fixture.js'
+import { VirtualTime } from '../../../harness/virtual-time.js'
+
+const ring = withKeyspace(bootstrapRing('n1', 'n2', 'n3'))
+const SHOP = getKeyspaceLabel(assertDefined(ring.record.keyspaces[0], 'a keyspace'))
+const ids = ['n1', 'n2', 'n3'].map(hostIdFor)
+const rateLimiter = new AdaptiveRateLimiter(0, { now: () => 0, sleep: () => Promise.resolve() })
+
+function createRow(key: string, millis = 1000): Entry {
+  const stamp = { millis, counter: 0, hostId: hostIdFor('n1') }
+  return encodeRowEntry({ keyspace: SHOP, key: encodeUtf8(key), value: encodeUtf8('x'), stamp })
+}
+
+/**
+ * A store in which one row can be made corrupt, with no repair available. Scans read each row
+ * lazily, so they see concurrent changes.
+ */
+class CorruptibleStorage extends MemoryStorage {
+  readonly versionedStore: VersionedStore = new VersionedStore(this)
+  corruptKey: Uint8Array | undefined
+  /** Called after each row. */
+  onRow: () => Promise<void> = () => Promise.resolve()
+
+  override async *scan(span: Span): AsyncIterable<readonly Entry[]> {
+    for await (const batch of super.scan(span))
+      for (const { key } of batch) {
+        if (key.join() === this.corruptKey?.join())
+          throw new CorruptRowError(key, 'The row is damaged.')
+        const value = await this.get(key)
+        if (value === undefined) continue
+        yield [{ key, value }]
+        await this.onRow()
+      }
+  }
+}
+
+/** Creates the snapshot service of the first of three live nodes. */
+function createSnapshotService(stores: readonly CorruptibleStorage[]): Snapshots {
+  const createNode = (self: string, rpc: Rpc): Snapshots => {
+    const node = {
+      records: [ring],
+      trusted: true,
+      isPresent: () => true,
+      addressOf: (hostId: string) => hostId,
+      time: () => 0,
+    }
+    const storage = assertDefined(stores[ids.indexOf(self)], 'a store')
+    const cluster = new ClusterView(node, self, 'dc1')
+    return new Snapshots({
+      storage,
+      store: storage.versionedStore,
+      rpc,
+      rateLimiter,
+      cluster,
+    })
+  }
+  const rpc: Rpc = {
+    serve: () => undefined,
+    ask: () => Promise.reject(new Error('unexpected request')),
+    open: (to, method, body) => createNode(to, rpc).stream(method, body, new Uint8Array()),
+    close: () => Promise.resolve(),
+  }
+  return createNode(assertDefined(ids[0], 'a node'), rpc)
+}
+
+/** Returns the snapshot's sorted row keys, concatenated, and its trailer lines. */
+async function takeSnapshot(
+  stores: readonly CorruptibleStorage[],
+  partial = false,
+): Promise<[string, string]> {
+  const snapshots = createSnapshotService(stores)
+  const sources = { snapshots, record: () => ring, view: () => ({ cluster: 'blue' }) }
+  const response = serveSnapshot(sources as unknown as KvSources, partial, true)
+  let text = ''
+  for await (const chunk of response.body as AsyncIterable<Uint8Array>)
+    text += Buffer.from(chunk).toString()
+  const lines = text.trim().split('\n').slice(1)
+  const end = lines.findIndex((line) => line.startsWith('{'))
+  const keys = lines.slice(0, end).map((line) => (JSON.parse(line) as string[])[1])
+  return [keys.sort().join(''), lines.slice(end).join('\n')]
+}
+
+async function createThreeStores(
+  names: string,
+): Promise<[CorruptibleStorage, CorruptibleStorage, CorruptibleStorage]> {
+  const stores: [CorruptibleStorage, CorruptibleStorage, CorruptibleStorage] = [
+    new CorruptibleStorage(),
+    new CorruptibleStorage(),
+    new CorruptibleStorage(),
+  ]
+  for (const store of stores) await store.write(names.split('').map((name) => createRow(name)))
+  return stores
+}
+
+test('a row that is corrupt on one node is saved from the other replicas', async () => {
+  const stores = await createThreeStores('abcd')
+  stores[2].corruptKey = createRow('b').key
+  expect(await takeSnapshot(stores)).toEqual(['abcd', '{"rows":4}'])
+  stores[2].corruptKey = undefined
+  stores[0].corruptKey = createRow('c').key
+  expect(await takeSnapshot(stores, true)).toEqual(['abcd', '{"rows":4}'])
+  expect(await takeSnapshot(stores)).toEqual(['abcd', '{"rows":4}'])
+})
+
+test('if a row is corrupt on a majority, the snapshot fails unless it is partial', async () => {
+  const stores = await createThreeStores('abcd')
+  stores[0].corruptKey = stores[2].corruptKey = createRow('b').key
+  const [, end] = await takeSnapshot(stores)
+  expect(end).toMatch(/"error":".*shop.* corrupt on n1, .* --partial /)
+  expect(await takeSnapshot(stores, true)).toEqual(['abcd', '{"rows":4}\n{"short":["shop"]}'])
+  stores[1].corruptKey = createRow('b').key
+  expect((await takeSnapshot(stores))[1]).toContain('error')
+  expect(await takeSnapshot(stores, true)).toEqual(['acd', '{"rows":3}\n{"short":["shop"]}'])
+})
+
+test('a purged row on a stale disk is not saved', async () => {
+  const stores = await createThreeStores('ab')
+  for (const store of stores.slice(0, 2)) {
+    await store.versionedStore.updateWatermarks(
+      [getKeyspaceSpan(SHOP)],
+      raiseWatermarksTo({ writeBarrier: 5000, purgeWatermark: 5000 }),
+    )
+    await store.write([{ key: createRow('a').key, value: null }])
+  }
+  // The third store is a stale disk. Row c is above the purge watermark, so the other two may
+  // simply have missed it.
+  await stores[2].write([createRow('c', 6000)])
+  expect(await takeSnapshot(stores)).toEqual(['bc', '{"rows":2}'])
+  // A majority now has row a, so the second store must have lost it.
+  await stores[0].write([createRow('a')])
+  expect(await takeSnapshot(stores)).toEqual(['abc', '{"rows":3}'])
+})
+
+test('rows that two nodes drop during the scan are not treated as deleted', async () => {
+  const stores = await createThreeStores('abcdefgh')
+  for (const store of stores.slice(0, 2)) {
+    const { versionedStore } = store
+    await versionedStore.updateWatermarks(
+      [getKeyspaceSpan(SHOP)],
+      raiseWatermarksTo({ writeBarrier: 5000, purgeWatermark: 5000 }),
+    )
+    store.onRow = async () => {
+      store.onRow = () => Promise.resolve()
+      await versionedStore.updateWatermarks([getKeyspaceSpan(SHOP)], () => NO_WATERMARKS)
+      await store.drop(getKeyspaceSpan(SHOP))
+    }
+  }
+  expect(await takeSnapshot(stores)).toEqual(['abcdefgh', '{"rows":8}'])
+})
+
+test('cleanup of moved rows waits for a running snapshot', async () => {
+  const [storage] = await createThreeStores('abcdefgh')
+  const node = { records: [ring], trusted: true, isPresent: () => true, time: () => 0 }
+  const self = hostIdFor('n1')
+  const cluster = new ClusterView({ ...node, addressOf: () => 'there' }, self, 'dc1')
+  const rpc = { ask: () => Promise.resolve(new Uint8Array()) } as Partial<Rpc> as Rpc
+  const deps = { storage, store: storage.versionedStore, rpc, rateLimiter, cluster }
+  const snapshots = new Snapshots(deps)
+  const time = new VirtualTime()
+  const cleaner = new RangeCleaner({
+    ...deps,
+    time: time.clock(),
+    isSnapshotActive: () => snapshots.isBeingRead,
+  })
+  const { epoch } = ring.record
+  // The range moves to n2, which the snapshot read before it had any rows.
+  const range = { left: MIN_TOKEN, right: MIN_TOKEN }
+  const spares = [{ keyspace: SHOP, range, owners: [hostIdFor('n2')] }]
+  const found: Entry[] = []
+  for await (const entry of snapshots.mergeRows([self])) {
+    if (found.push(entry) > 1) continue
+    cleaner.enqueue({ kind: 'ring.drop', epoch, spares, keyspaces: [SHOP] })
+    await time.until(() => cleaner.cleanedEpoch === epoch || time.now > 20_000, 60_000)
+  }
+  expect(found).toHaveLength(8)
+  await time.until(() => cleaner.cleanedEpoch === epoch, 60_000)
+  expect(cleaner.counts.dropped).toBe(8)
+})
+
+test('the snapshot stream sends keepalives while it scans only tombstones', async () => {
+  const stamp = { millis: 1000, counter: 0, hostId: hostIdFor('n1') }
+  const stores = await createThreeStores('')
+  const tombstones = Array.from({ length: 40 }, (_, i) =>
+    encodeRowEntry({ keyspace: SHOP, key: encodeUtf8(`${i}`), value: null, stamp }),
+  )
+  await stores[0].write(tombstones)
+  let now = 0
+  stores[0].onRow = () => Promise.resolve(void (now += 3000))
+  const clock = jest.spyOn(performance, 'now').mockImplementation(() => now)
+  const snapshots = createSnapshotService(stores)
+  const sources = { snapshots, record: () => ring, view: () => ({ cluster: 'blue' }) }
+  const { body } = serveSnapshot(sources as unknown as KvSources, false, false)
+  let [text, lastOutputAt, longestGapMs] = ['', 0, 0]
+  for await (const chunk of body as AsyncIterable<Uint8Array>) {
+    text += Buffer.from(chunk).toString()
+    longestGapMs = Math.max(longestGapMs, now - lastOutputAt)
+    lastOutputAt = now
+  }
+  clock.mockRestore()
+  expect(longestGapMs).toBeLessThan(30_000)
+  const lines = text.trimEnd().split('\n')
+  expect(lines.map((line): unknown => JSON.parse(line))).toMatchObject([{}, { rows: 0 }])
+})
+
+test('the snapshot stream sends keepalives while it waits for the next row', async () => {
+  const nextRow = deferred<undefined>()
+  const snapshots = {
+    checkCoverage: () => ({ readable: [], unreadable: [], incompleteKeyspaces: [] }),
+    async *mergeRows() {
+      await nextRow.promise
+      yield createRow('a')
+    },
+  }
+  const sources = { snapshots, record: () => ring, view: () => ({ cluster: 'blue' }) }
+  const { body } = serveSnapshot(sources as unknown as KvSources, false, false)
+  let text = ''
+  const read = async (): Promise<void> => {
+    for await (const chunk of body as AsyncIterable<Uint8Array>)
+      text += Buffer.from(chunk).toString()
+  }
+  jest.useFakeTimers()
+  try {
+    const reading = read()
+    await jest.advanceTimersByTimeAsync(30_000)
+    expect(text).toMatch(/^\{.*\}\n +$/)
+    nextRow.resolve(undefined)
+    await reading
+  } finally {
+    jest.useRealTimers()
+  }
+  expect(text).toMatch(/\n\{"rows":1\}\n$/)
+})

@@ -1,0 +1,102 @@
+/** Tests the timestamp query of a batch of writes, against that of a single write. */
+import { expect, test } from '@jest/globals'
+import { assertDefined } from '../../../../src/base/assert.js'
+import { encodeUtf8 } from '../../../../src/base/utf8.js'
+import { MIN_HLC_TIME } from '../../../../src/features/kv/core/hybrid-clock.js'
+import { HEDGE_DELAY_MS } from '../../../../src/features/kv/core/requests/attempt-targets.js'
+import { encodeRowVersion } from '../../../../src/features/kv/core/version.js'
+import { DatacenterCluster, LOCAL_ROUND_TRIP_MS } from './datacenter-cluster.js'
+
+const TIMEOUT_MS = 2000
+/** A timestamp query and a write. */
+const WRITE_MS = 2 * LOCAL_ROUND_TRIP_MS
+
+/** Writes a row at QUORUM through n11. */
+function write(cluster: DatacenterCluster, method: 'put' | 'putMerged' = 'putMerged') {
+  const row = { keyspace: 'shop', key: encodeUtf8('apple'), value: encodeUtf8('new') }
+  const request = { ...row, level: 'QUORUM', seen: MIN_HLC_TIME } as const
+  return cluster.run(cluster.getNode('n11').kv[method](request, TIMEOUT_MS))
+}
+
+/** Stores a version of the row from a clock that is 30 seconds fast. */
+async function storeFromFastClock(cluster: DatacenterCluster, names: string[]): Promise<void> {
+  const stamp = { ...cluster.timestamp, millis: cluster.timestamp.millis + 30_000 }
+  const value = encodeRowVersion({ stamp, value: encodeUtf8('old') })
+  for (const name of names)
+    await cluster.getNode(name).store.put({ key: cluster.getStorageKey('apple'), value })
+}
+
+const FAULTS = ['none', 'slow', 'silent', 'refusing', 'unconfirmed'] as const
+type Fault = (typeof FAULTS)[number]
+
+function injectFaults(cluster: DatacenterCluster, faults: Record<string, Fault>): void {
+  cluster.getExtraDelay = (name) => (faults[name] === 'slow' ? 4 * HEDGE_DELAY_MS : 0)
+  cluster.drops = (_, to) => faults[to] === 'silent'
+  cluster.refuses = (_, to) => faults[to] === 'refusing'
+  for (const name of cluster.names)
+    cluster.getNode(name).ring.trusted = faults[name] !== 'unconfirmed'
+}
+
+test.each([
+  ['n11', 'n12'],
+  ['n11', 'n13'],
+  ['n12', 'n13'],
+])(
+  'whatever the faults of other replicas, a merged write with a quorum keeps up with a single one, and supersedes a version on %s and %s',
+  async (...holders) => {
+    const run = async (method: 'put' | 'putMerged', faults: Record<string, Fault>) => {
+      const cluster = await DatacenterCluster.start([3])
+      await storeFromFastClock(cluster, holders)
+      injectFaults(cluster, faults)
+      const { outcome, millis } = await write(cluster, method)
+      injectFaults(cluster, {})
+      return { outcome, millis, read: (await cluster.request('get', 'ALL', 'apple')).outcome }
+    }
+    for (const n12 of FAULTS)
+      for (const n13 of FAULTS) {
+        const faults = { n12, n13 }
+        const hasQuorum = [n12, n13].some((fault) => fault === 'none' || fault === 'slow')
+        const merged = await run('putMerged', faults)
+        expect({ faults, isWritten: merged.outcome === 'written', read: merged.read }).toEqual({
+          faults,
+          isWritten: hasQuorum,
+          read: hasQuorum ? 'new' : 'old',
+        })
+        // If a replica rejects the batch, its row is written once more.
+        const maxMillis = (await run('put', faults)).millis + LOCAL_ROUND_TRIP_MS
+        expect(merged.millis).toBeLessThanOrEqual(hasQuorum ? maxMillis : TIMEOUT_MS)
+      }
+  },
+)
+
+test.each(['n11', 'n12'])(
+  'the timestamp query of a batch does not count the unconfirmed disk of %s',
+  async (unconfirmed) => {
+    const cluster = await DatacenterCluster.start([3])
+    // The unconfirmed node acknowledged this write too, before its disk was restored from a backup.
+    await storeFromFastClock(cluster, ['n13'])
+    cluster.getExtraDelay = (name) => (name === 'n13' ? 4 * HEDGE_DELAY_MS : 0)
+    cluster.getNode(unconfirmed).ring.trusted = false
+    expect(await write(cluster)).toMatchObject({ outcome: 'written' })
+    injectFaults(cluster, {})
+    expect(await cluster.request('get', 'ALL', 'apple')).toMatchObject({ outcome: 'new' })
+  },
+)
+
+test('a silent replica delays the timestamp query of one batch, and later ones avoid it', async () => {
+  const cluster = await DatacenterCluster.start([3])
+  cluster.drops = (_, to) => to === cluster.calls[0]?.to
+  expect(await write(cluster)).toEqual({ outcome: 'written', millis: HEDGE_DELAY_MS + WRITE_MS })
+  expect(await write(cluster)).toEqual({ outcome: 'written', millis: WRITE_MS })
+})
+
+test('a timestamp query starts again as soon as a replica reports a newer ring record', async () => {
+  const cluster = await DatacenterCluster.start([3])
+  const getFirstQueried = (): string => assertDefined(cluster.calls[0], 'a request').to
+  for (const name of ['n12', 'n13']) cluster.banAt(name, 'n19')
+  cluster.drops = (from, to) => from === 'n11' && to !== getFirstQueried()
+  cluster.time.after(LOCAL_ROUND_TRIP_MS / 2, () => cluster.banAt('n11', 'n19'))
+  const { outcome, millis } = await write(cluster)
+  expect(outcome).toBe('written')
+  expect(millis).toBeLessThanOrEqual(LOCAL_ROUND_TRIP_MS + HEDGE_DELAY_MS + WRITE_MS)
+})

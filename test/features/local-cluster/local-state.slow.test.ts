@@ -1,0 +1,563 @@
+/**
+ * Tests the state file, ports and process tracking of `murmur local`. It must never mistake an
+ * unrelated process for one of its agents.
+ */
+import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals'
+import { spawn, type ChildProcess } from 'node:child_process'
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { createServer } from 'node:net'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { withFileLock } from '../../../src/features/common/cli/file-lock.js'
+import {
+  addAgent,
+  requireLocalAgent,
+  planAgents,
+  killAgent,
+} from '../../../src/features/local-cluster/cli/cluster.js'
+import { findRequiredApi, startCluster } from '../../../src/features/local-cluster/cli/cluster.js'
+import { listLocalAgents } from '../../../src/cli/client/local-agents.js'
+import { waitForOwnership } from '../../../src/features/local-cluster/cli/join-wait.js'
+import {
+  findFreeBasePort,
+  maxBasePort,
+  isPortFree,
+  getAgentPorts,
+  findTakenPorts,
+} from '../../../src/features/local-cluster/cli/ports.js'
+import {
+  buildAgentArguments,
+  sharedEnvironment,
+  readStderrTail,
+  signalAgent,
+  spawnAgent,
+} from '../../../src/features/local-cluster/cli/process.js'
+import { readCommandLine, isRunning, getAgentPaths } from '../../../src/cli/client/local-agents.js'
+import {
+  createLocalState,
+  readLocalState,
+  recordAgentPid,
+  writeLocalState,
+} from '../../../src/cli/client/local-cluster-state.js'
+import type { LocalAgent } from '../../../src/cli/client/local-cluster-state.js'
+import { formatDroppedFlags } from '../../../src/features/local-cluster/cli/up.js'
+import {
+  seesAllUp,
+  waitForClusterStart,
+  waitForStableCluster,
+} from '../../../src/features/local-cluster/cli/convergence.js'
+import { runCli } from '../../../src/cli/run.js'
+import {
+  formatDirFlag,
+  getInvocationName,
+} from '../../../src/features/local-cluster/cli/invocation.js'
+import { TEST_TIMEOUT_MS, until } from '../../harness/until.js'
+import {
+  FakeContext,
+  clusterStatus,
+  sendJson,
+  nodeStatus,
+  withServer,
+} from '../../cli/fake-context.js'
+
+let dir = ''
+const children: ChildProcess[] = []
+
+beforeEach(() => {
+  dir = mkdtempSync(join(tmpdir(), 'murmur-local-'))
+})
+
+afterEach(() => {
+  for (const child of children.splice(0)) child.kill('SIGKILL')
+  rmSync(dir, { recursive: true, force: true })
+})
+
+/**
+ * Spawns an idle process whose command line looks like an agent's.
+ * @returns its PID
+ */
+function spawnFakeAgent(clusterDir = dir, name = 'n1'): number | null {
+  const args = [
+    '-e',
+    'setInterval(Date, 1000)',
+    'agent',
+    '--data-dir',
+    getAgentPaths(clusterDir, name).data,
+  ]
+  const child = spawn(process.execPath, args, { stdio: 'ignore' })
+  children.push(child)
+  return child.pid ?? null
+}
+
+function agent(number: number, pid: number | null = null): LocalAgent {
+  const name = `n${number}`
+  return { name, pid, bind: `127.0.0.1:${7945 + number}`, api: `127.0.0.1:${7979 + number}` }
+}
+
+const stateWith = (...agents: LocalAgent[]) => ({
+  ...createLocalState(7946, ['--profile', 'calm']),
+  agents,
+})
+
+test('the command line of a process is readable immediately after spawn', () => {
+  const lines = Array.from({ length: 200 }, () => {
+    const child = spawn('sleep', ['60'], { stdio: 'ignore' })
+    const line = readCommandLine(child.pid ?? 0).join(' ')
+    child.kill('SIGKILL')
+    return line
+  })
+  expect(new Set(lines)).toEqual(new Set(['sleep 60']))
+})
+
+describe('the state file', () => {
+  test('round-trips and leaves no temporary file', () => {
+    const state = stateWith(agent(1, 4711), agent(2))
+    writeLocalState(dir, state)
+    expect(readLocalState(dir)).toEqual(state)
+    expect(readdirSync(dir)).toEqual(['cluster.json'])
+  })
+
+  test('gives a clear error if its directory is a regular file', () => {
+    writeFileSync(join(dir, 'plain'), '')
+    expect(() => writeLocalState(join(dir, 'plain'), stateWith())).toThrow('another --dir')
+  })
+
+  test('reads as undefined if missing, and throws if invalid', () => {
+    expect(readLocalState(join(dir, 'none'))).toBeUndefined()
+    for (const text of [
+      '',
+      '{',
+      '[]',
+      '{"format":99}',
+      JSON.stringify({ format: 1, agents: [] }),
+    ]) {
+      writeFileSync(join(dir, 'cluster.json'), text)
+      expect(() => readLocalState(dir)).toThrow('is not a valid state file')
+    }
+  })
+
+  test('updates one agent without changing the others', () => {
+    writeLocalState(dir, stateWith(agent(1, 11), agent(2, 22)))
+    recordAgentPid(dir, 'n2', null)
+    expect(readLocalState(dir)?.agents.map(({ pid }) => pid)).toEqual([11, null])
+  })
+})
+
+test('agents keep their individual flags when the cluster is restarted', () => {
+  const previous = [agent(1, 11), { ...agent(2, 22), flags: ['--rack', 'rack2'] }]
+  const expected = [agent(1), { ...agent(2), flags: ['--rack', 'rack2'] }]
+  expect(planAgents(7946, 1, previous)).toEqual(expected)
+  expect(planAgents(7946, 3, previous)).toEqual([...expected, agent(3)])
+})
+
+test('a failed spawn leaves a readable state file', () => {
+  const state = stateWith(agent(1))
+  writeLocalState(dir, state)
+  const invocation = { program: join(dir, 'none'), args: [] }
+  recordAgentPid(dir, 'n1', spawnAgent(state, agent(1), dir, invocation))
+  expect(readLocalState(dir)).toEqual(state)
+})
+
+describe('ports', () => {
+  test('n1 gets the default ports, and no two agents share a port', () => {
+    expect(getAgentPorts(7946, 0)).toEqual({ gossip: 7946, api: 7980 })
+    expect(getAgentPorts(7946, 1)).toEqual({ gossip: 7947, api: 7981 })
+    const all = Array.from({ length: 200 }, (_, i) => getAgentPorts(7946, i))
+    const used = all.flatMap(({ gossip, api }) => [gossip, api])
+    expect(new Set(used).size).toBe(400)
+    expect(getAgentPorts(maxBasePort(200), 199).api).toBe(65535)
+  })
+
+  test('ports in use are reported, and a free base port is found above them', async () => {
+    const isFree = (port: number): Promise<boolean> =>
+      Promise.resolve(port !== 7947 && port !== 8046)
+    expect(await findTakenPorts(7946, [0, 1], isFree)).toEqual([
+      { name: 'n2', port: 7947, use: 'gossip' },
+    ])
+    expect(await findFreeBasePort(7946, 3, isFree)).toBe(8146)
+  })
+
+  test('startup fails with a clear error if a port is in use', async () => {
+    const server = createServer()
+    await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
+    const address = server.address()
+    const port = typeof address === 'object' && address !== null ? address.port : 0
+    try {
+      expect(await isPortFree(port)).toBe(false)
+      const started = startCluster({ dir, count: 2, basePort: port, flags: [] })
+      await expect(started).rejects.toThrow(
+        new RegExp(`^Port ${port}, which n1 needs for gossip, is already in use`),
+      )
+      expect(readLocalState(dir)).toBeUndefined()
+    } finally {
+      await new Promise((resolve) => server.close(resolve))
+    }
+  })
+})
+
+describe('concurrent local commands', () => {
+  const { argv } = process
+
+  beforeEach(() => {
+    const script = join(dir, 'ends-at-once.cjs')
+    writeFileSync(script, '')
+    process.argv = [process.execPath, script]
+  })
+
+  afterEach(() => {
+    process.argv = argv
+  })
+
+  test('adding an agent keeps a concurrent change to the state file', async () => {
+    const basePort = (await findFreeBasePort(20_000, 3)) ?? 0
+    writeLocalState(dir, { ...stateWith(agent(1, 4711), agent(2)), basePort })
+    const added = addAgent(dir)
+    // Simulate another command restarting n1 concurrently.
+    recordAgentPid(dir, 'n1', 4712)
+    const { pid } = await added
+    const { agents } = readLocalState(dir) ?? {}
+    expect(agents?.map((each) => [each.name, each.pid])).toEqual([
+      ['n1', 4712],
+      ['n2', null],
+      ['n3', pid],
+    ])
+  })
+
+  test('a node that has left the ring is not started with the others', async () => {
+    const basePort = (await findFreeBasePort(20_000, 2)) ?? 0
+    mkdirSync(getAgentPaths(dir, 'n1').data, { recursive: true })
+    writeFileSync(join(getAgentPaths(dir, 'n1').data, 'left'), '')
+    const started = await startCluster({ dir, count: 2, basePort, flags: [] })
+    expect(started.map(({ name }) => name)).toEqual(['n2'])
+  })
+
+  test('startup notices a cluster that was started while it searched for free ports', async () => {
+    const basePort = (await findFreeBasePort(20_000, 2)) ?? 0
+    const started = startCluster({ dir, count: 2, basePort, flags: [] })
+    writeLocalState(dir, { ...stateWith(agent(1, spawnFakeAgent())), basePort })
+    await expect(started).rejects.toThrow('A local cluster is already running')
+  })
+
+  test('killing an agent keeps the PID of a concurrent restart', async () => {
+    const first = agent(1, spawnFakeAgent())
+    writeLocalState(dir, stateWith(first))
+    const killed = killAgent(dir, first)
+    recordAgentPid(dir, 'n1', 4712)
+    await killed
+    expect(readLocalState(dir)?.agents).toEqual([agent(1, 4712)])
+  })
+
+  test.each([['down'], ['kill', 'n1']])(
+    '%s waits for a restart in progress and stops the new process',
+    async (...words) => {
+      writeLocalState(dir, stateWith(agent(1)))
+      const context = new FakeContext()
+      const [exitCode] = await withFileLock(dir, async () => {
+        const running = runCli(['local', ...words, '--dir', dir], context)
+        await Promise.race([running, sleep(100)])
+        recordAgentPid(dir, 'n1', spawnFakeAgent())
+        return [running]
+      })
+      expect([await exitCode, listLocalAgents(dir)[0]?.running]).toEqual([0, false])
+    },
+  )
+
+  test('an agent that is named twice is killed once', async () => {
+    writeLocalState(dir, stateWith(agent(1, spawnFakeAgent())))
+    const context = new FakeContext()
+    expect([
+      await runCli(['local', 'kill', 'n1', 'n1', '--dir', dir], context),
+      context.err.text,
+    ]).toEqual([0, ''])
+  })
+})
+
+describe('a PID in the state file', () => {
+  const agentArgv = ['node', 'murmur.js', 'agent', '--name', 'n1', '--data-dir']
+
+  test('counts as running if it is an agent on this data directory', () => {
+    const line = [...agentArgv, getAgentPaths(dir, 'n1').data]
+    expect(isRunning(agent(1, 4711), dir, () => line)).toBe(true)
+    expect(isRunning(agent(1, 4711), dir, () => [line.join(' ')])).toBe(true)
+    expect(isRunning(agent(2, 4711), dir, () => line)).toBe(false)
+    expect(isRunning(agent(1, null), dir, () => line)).toBe(false)
+  })
+
+  test('counts as running if the directory is reached through a symlink', () => {
+    mkdirSync(join(dir, 'real'))
+    symlinkSync('real', join(dir, 'link'))
+    const commandLineVia = (name: string) => () => [
+      ...agentArgv,
+      getAgentPaths(join(dir, name), 'n1').data,
+    ]
+    expect(isRunning(agent(1, 4711), join(dir, 'real'), commandLineVia('link'))).toBe(true)
+    expect(isRunning(agent(1, 4711), join(dir, 'link'), commandLineVia('real'))).toBe(true)
+    expect(isRunning(agent(1, 4711), join(dir, 'link'), commandLineVia('other'))).toBe(false)
+  })
+
+  test('counts as stopped if its command line differs or is missing', () => {
+    expect(isRunning(agent(1, 4711), dir, () => ['vim', 'agent', '--data-dir'])).toBe(false)
+    expect(isRunning(agent(1, 4711), dir, () => [...agentArgv, '/elsewhere/n1/data'])).toBe(false)
+    expect(isRunning(agent(1, 4711), dir, () => [])).toBe(false)
+  })
+
+  test('is never signalled if it belongs to an unrelated process', async () => {
+    writeLocalState(dir, stateWith(agent(1, process.pid)))
+    expect(readCommandLine(process.pid).length).toBeGreaterThan(0)
+    expect(signalAgent(agent(1, process.pid), dir, 'SIGKILL')).toBe(false)
+    expect(listLocalAgents(dir)).toMatchObject([{ name: 'n1', running: false, pid: null }])
+    const context = new FakeContext()
+    expect(await runCli(['local', 'kill', 'n1', '--dir', dir], context)).toBe(1)
+    expect(context.err.text).toBe(
+      `murmur: n1 is not running. Start it with \`murmur local restart n1 --dir ${dir}\`.\n`,
+    )
+    expect(await runCli(['local', 'down', '--dir', dir], context)).toBe(0)
+  })
+})
+
+describe('agents that another user started', () => {
+  test('give a clear error if their logs are not writable', () => {
+    writeFileSync(join(dir, 'n1'), '')
+    const invocation = { program: process.execPath, args: [] }
+    const start = (): unknown => spawnAgent(stateWith(agent(1)), agent(1), dir, invocation)
+    expect(start).toThrow('/log (')
+  })
+
+  test('give a clear error if they cannot be signalled', async () => {
+    writeLocalState(dir, stateWith(agent(1, spawnFakeAgent())))
+    const error = Object.assign(new Error('kill EPERM'), { code: 'EPERM' })
+    const kill = jest.spyOn(process, 'kill').mockImplementation(() => {
+      throw error
+    })
+    try {
+      const context = new FakeContext()
+      expect(await runCli(['local', 'down', '--dir', dir], context)).toBe(1)
+      expect(context.err.text).toMatch(/^murmur: .* n1 \(kill EPERM\)/)
+    } finally {
+      kill.mockRestore()
+    }
+  })
+})
+
+test('an agent gets two other agents as seeds, preferring running ones', () => {
+  const state = stateWith(agent(1, 4711), agent(2, 4712), agent(3, 4713), agent(4, 4714))
+  const getSeeds = (target: LocalAgent, ...running: readonly string[]): string | undefined => {
+    const lines = running.map((name) => ['agent', '--data-dir', getAgentPaths(dir, name).data, ''])
+    const readFakeCommandLine = (pid: number): string[] =>
+      lines.find((line) => line.includes(getAgentPaths(dir, `n${pid - 4710}`).data)) ?? []
+    const args = buildAgentArguments(state, target, dir, readFakeCommandLine)
+    return args[args.indexOf('--seeds') + 1]
+  }
+  expect(getSeeds(agent(1))).toBe('127.0.0.1:7947,127.0.0.1:7948')
+  expect(getSeeds(agent(3))).toBe('127.0.0.1:7946,127.0.0.1:7947')
+  expect(getSeeds(agent(2), 'n4')).toBe('127.0.0.1:7949,127.0.0.1:7946')
+  expect(getSeeds(agent(2), 'n3', 'n4')).toBe('127.0.0.1:7948,127.0.0.1:7949')
+  const alone = buildAgentArguments(stateWith(agent(1)), agent(1), dir)
+  expect(alone).not.toContain('--seeds')
+  expect(alone.slice(-2)).toEqual(['--profile', 'calm'])
+})
+
+describe('local commands', () => {
+  test('list --json has a stable shape', async () => {
+    writeLocalState(dir, stateWith(agent(1, 99_999_999)))
+    const context = new FakeContext()
+    expect(await runCli(['local', 'list', '--json', '--dir', dir], context)).toBe(0)
+    expect(JSON.parse(context.out.text)).toEqual([
+      {
+        name: 'n1',
+        pid: null,
+        running: false,
+        bind: '127.0.0.1:7946',
+        api: '127.0.0.1:7980',
+        dataDir: join(dir, 'n1', 'data'),
+      },
+    ])
+  })
+
+  test('without a cluster, list is empty and other commands suggest local up', async () => {
+    const context = new FakeContext()
+    expect(await runCli(['local', 'list', '--json', '--dir', dir], context)).toBe(0)
+    expect(JSON.parse(context.out.text)).toEqual([])
+    for (const command of [['down'], ['kill', 'n1'], ['restart', 'n1'], ['add']]) {
+      const other = new FakeContext()
+      expect(await runCli(['local', ...command, '--dir', dir], other)).toBe(1)
+      expect(other.err.text).toBe(
+        `murmur: There is no local cluster in ${dir}. Start one with \`murmur local up --dir ${dir}\`.\n`,
+      )
+    }
+  })
+
+  test('up gives a clear error if the directory cannot be created', async () => {
+    writeFileSync(join(dir, 'file'), '')
+    const context = new FakeContext()
+    const belowFile = join(dir, 'file', 'here')
+    expect(await runCli(['local', 'up', '--secure', '--dir', belowFile], context)).toBe(1)
+    expect(context.err.text).toMatch(/^murmur: Cannot write the keyring /)
+  })
+
+  test('an unreadable state file does not mask a connection error', async () => {
+    mkdirSync(join(dir, '.murmur'))
+    writeFileSync(join(dir, '.murmur', 'cluster.json'), '{')
+    const context = new FakeContext()
+    context.cwd = dir
+    expect(await runCli(['status', '--api', '127.0.0.1:2'], context)).toBe(1)
+    expect(context.err.text).toMatch(/^murmur: Cannot reach an agent at 127\.0\.0\.1:2 /)
+  })
+
+  test('an unknown agent name gets a suggestion and the list of agents', () => {
+    writeLocalState(dir, stateWith(agent(2), agent(13)))
+    expect(() => requireLocalAgent(dir, 'n14')).toThrow(
+      `There is no agent n14 in ${dir}, did you mean n13? The agents are n2, n13.`,
+    )
+  })
+})
+
+test('the cluster counts as formed only if every requested agent is up', () => {
+  const status = clusterStatus([nodeStatus(1), nodeStatus(2, { liveness: 'suspect' })])
+  expect(seesAllUp(status, ['n1'])).toBe(true)
+  expect(seesAllUp(status, ['n1', 'n2'])).toBe(false)
+})
+
+test('suggested commands are quoted for the shell', () => {
+  expect(getInvocationName('/usr/bin/murmur', '/home/a')).toBe('murmur')
+  expect(getInvocationName('/home/a/dist/murmur.js', '/home/a')).toBe('node dist/murmur.js')
+  expect(getInvocationName('/opt/m/dist/murmur.js', '/home/a')).toBe('node /opt/m/dist/murmur.js')
+  expect(getInvocationName('/home/a/my code/murmur.js', '/home/a')).toBe("node 'my code/murmur.js'")
+  expect(formatDirFlag('/home/a/.murmur', '/home/a')).toBe('')
+  expect(formatDirFlag('/home/a/my ring', '/home/a')).toBe(" --dir 'my ring'")
+})
+
+test('per-agent environment variables are not passed to local agents', () => {
+  const env = { MURMUR_CONSUL: '127.0.0.1:8500', MURMUR_RECORD: 'rec', MURMUR_AGENT_API: 'off' }
+  expect(sharedEnvironment({ ...env, MURMUR_KV: 'true', PATH: '/bin' })).toEqual({
+    MURMUR_KV: 'true',
+    PATH: '/bin',
+  })
+})
+
+test('no agent is added beyond the last port', async () => {
+  writeLocalState(dir, { ...stateWith(agent(1)), basePort: maxBasePort(1) })
+  await expect(addAgent(dir)).rejects.toThrow(`a --base-port of at most ${maxBasePort(2)}`)
+})
+
+test('the error for a running cluster in another directory suggests its API address', async () => {
+  writeLocalState(
+    dir,
+    stateWith({ ...agent(1, spawnFakeAgent()), bind: '127.0.0.1:9000', api: '127.0.0.1:9034' }),
+  )
+  await expect(startCluster({ dir, flags: [] })).rejects.toThrow('status --api 127.0.0.1:9034`')
+})
+
+test("the error log excerpt covers only the agent's latest start", async () => {
+  for (const words of ['before', 'now']) {
+    spawnAgent(stateWith(), agent(1), dir, { program: 'sh', args: ['-c', `echo ${words} >&2`] })
+    await until(() => readStderrTail(dir, 'n1').endsWith(words), 'the output of the agent')
+  }
+  expect(readStderrTail(dir, 'n1')).toBe('now')
+})
+
+test('flags of the previous start that are now omitted are listed', () => {
+  const previous = ['--expect', '3', '--kv', '--profile', 'calm']
+  expect(formatDroppedFlags(previous, ['--profile=wan'])).toMatch(/\(--kv\).*up -- FLAGS/)
+  expect(formatDroppedFlags(previous, previous.slice(2))).toBe('')
+})
+
+test('startup continues if a replaced node exits, but fails if any other node exits', () =>
+  withServer(
+    (_, response) => sendJson(response, clusterStatus([nodeStatus(1)])),
+    async (api) => {
+      const agents = [agent(1, spawnFakeAgent()), agent(2)].map((each) => ({ ...each, api }))
+      writeLocalState(dir, stateWith(...agents))
+      const { err } = getAgentPaths(dir, 'n2')
+      mkdirSync(join(err, '..'), { recursive: true })
+      const messages: string[] = []
+      const waitForStart = () =>
+        waitForClusterStart(dir, agents, new AbortController().signal, (line) =>
+          messages.push(line),
+        )
+      writeFileSync(err, 'error The disk is full. (data.unwritable)\n')
+      await expect(waitForStart()).rejects.toThrow('n2 exited')
+      writeFileSync(err, 'error This node was replaced. (self.banned)\n')
+      expect((await waitForStart())?.nodes).toHaveLength(1)
+      expect(messages).toEqual([expect.stringMatching(/^n2 was removed or replaced/)])
+    },
+  ))
+
+test('Ctrl-C ends the wait for a ring', async () => {
+  const stop = new AbortController()
+  let polls = 0
+  await withServer(
+    (_, response) => {
+      if (++polls === 2) stop.abort()
+      sendJson(response, { ...clusterStatus([nodeStatus(1)]), epoch: null })
+    },
+    async (api) => {
+      const agents = [{ ...agent(1, spawnFakeAgent()), api }]
+      const status = await waitForStableCluster(dir, agents, stop.signal, true, () => undefined)
+      expect([status, polls]).toEqual([undefined, 2])
+    },
+  )
+})
+
+test('the advice for a rejected new agent includes the API address of its cluster', () =>
+  withServer(
+    ({ url = '' }, response) => {
+      if (!url.startsWith('/v1/events'))
+        return sendJson(response, { ...clusterStatus([nodeStatus(2)]), epoch: 1 })
+      const event = { time: '', event: 'ring.refused', reason: 'See `murmur status`.' }
+      response.writeHead(200).write(`id: 1-1\ndata: ${JSON.stringify(event)}\n\n`)
+    },
+    async (api) => {
+      const added = { ...agent(1, spawnFakeAgent()), api }
+      writeLocalState(dir, stateWith(added))
+      const options = { stop: new AbortController().signal, print: () => undefined }
+      await expect(waitForOwnership(dir, added, 1, options)).rejects.toThrow(
+        `murmur status --api ${api}`,
+      )
+    },
+  ))
+
+test('advice includes --api if a command without it could reach another cluster', () => {
+  const defaultDir = join(dir, '.murmur')
+  writeLocalState(defaultDir, stateWith(agent(1, spawnFakeAgent(defaultDir))))
+  expect(findRequiredApi(defaultDir, dir, {})).toBeUndefined()
+  expect(findRequiredApi(defaultDir, dir, { MURMUR_API: '10.0.0.1:7980' })).toBe('127.0.0.1:7980')
+  // From another directory, a local cluster there would take precedence over the default port.
+  expect(findRequiredApi(defaultDir, '/elsewhere', {})).toBe('127.0.0.1:7980')
+})
+
+test('local kill suggests querying a surviving agent, or reports that none is left', async () => {
+  writeLocalState(dir, stateWith(...[1, 2, 3].map((i) => agent(i, spawnFakeAgent(dir, `n${i}`)))))
+  const [firstKill, lastKill] = [new FakeContext(), new FakeContext()]
+  expect(await runCli(['local', 'kill', 'n1', 'n2', '--dir', dir], firstKill)).toBe(0)
+  expect(firstKill.out.text.match(/--api [\d.:]+/g)).toEqual(Array(2).fill(`--api ${agent(3).api}`))
+  expect(await runCli(['local', 'kill', 'n3', 'n1', '--dir', dir], lastKill)).toBe(1)
+  expect(lastKill.out.text).toMatch(/^Killed n3 \(process \d+\); no agent is left\.\n$/)
+})
+
+test("startup fails at once if an agent's API port is blocked for HTTP clients", async () => {
+  const agents = [{ ...agent(1), api: '127.0.0.1:10080' }]
+  const starting = waitForClusterStart(
+    dir,
+    agents,
+    AbortSignal.timeout(TEST_TIMEOUT_MS),
+    () => undefined,
+  )
+  await expect(starting).rejects.toThrow(/n1 .*another --base-port/)
+})
+
+test('startup polls again if critical findings are reported while agents start', async () => {
+  let polls = 0
+  await withServer(
+    (_, response) =>
+      sendJson(response, { ...clusterStatus([nodeStatus(1)]), grave: ++polls === 1 ? 3 : 0 }),
+    async (api) => {
+      const agents = [{ ...agent(1, spawnFakeAgent()), api }]
+      const { signal } = new AbortController()
+      expect((await waitForStableCluster(dir, agents, signal, false, () => undefined))?.grave).toBe(
+        0,
+      )
+    },
+  )
+})

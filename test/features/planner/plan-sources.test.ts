@@ -1,0 +1,195 @@
+/** Tests that `murmur plan` reads a ring from each kind of source that operators have. */
+import { expect, test } from '@jest/globals'
+import { Readable } from 'node:stream'
+import { formatRing } from '../../../src/cli/layout/ring.js'
+import type { RingResponse } from '../../../src/client/response-schemas.js'
+import { buildProgram } from '../../../src/cli/program.js'
+import { FakeContext, nodeStatus, sendJson, withServer } from '../../cli/fake-context.js'
+
+interface NodeOwnership {
+  readonly name: string
+  readonly dc: string
+  readonly rack: string
+  readonly tokens: number
+  readonly effective: number
+}
+
+/** Runs `plan ownership` with the text on standard input. */
+async function planOwnership(text: string, args = ['--topology', '-']): Promise<NodeOwnership[]> {
+  const context = new FakeContext()
+  context.input = Readable.from([Buffer.from(text)])
+  await buildProgram(context).parseAsync(['plan', 'ownership', '--json', ...args], { from: 'user' })
+  return (JSON.parse(context.out.text) as { nodes: NodeOwnership[] }).nodes
+}
+
+const QUARTER = 2n ** 62n
+
+const RING: RingResponse = {
+  cluster: 'demo',
+  clusterId: null,
+  epoch: 7,
+  digest: null,
+  keyspace: 'shop',
+  replication: 'SimpleStrategy {1}',
+  waitingFor: [],
+  clashes: [],
+  nodes: [
+    { ...nodeStatus(1), tokens: [String(-QUARTER), '0'] },
+    { ...nodeStatus(2, { rack: 'a long rack name', liveness: 'down' }), tokens: [String(QUARTER)] },
+    { ...nodeStatus(3), tokens: [] },
+  ],
+}
+
+const RING_OWNERSHIP = [
+  { name: 'n1', dc: 'dc1', rack: 'rack1', tokens: 2, effective: 0.75 },
+  { name: 'n2', dc: 'dc1', rack: 'a long rack name', tokens: 1, effective: 0.25 },
+]
+
+test.each([
+  { source: 'murmur ring', text: formatRing(RING, true).join('\n') },
+  { source: 'murmur ring in a narrow terminal', text: formatRing(RING, true, 60).join('\r\n') },
+  { source: 'murmur ring --json', text: JSON.stringify(RING) },
+])('plan reads the tokens and the replication from $source', async ({ text }) => {
+  expect(await planOwnership(text)).toMatchObject(RING_OWNERSHIP)
+})
+
+test('plan reads the tokens from nodetool status if every node has one', async () => {
+  const status = `Datacenter: eu
+--  Address   Load    Owns (effective)  Host ID                               Token  Rack
+UN  10.0.0.1  70 KiB  75.0%             6d194555-f6eb-41d0-c000-000000000001  -${QUARTER}  r1
+DN  10.0.0.2  ?       ?                 6d194555-f6eb-41d0-c000-000000000002  0  r2
+`
+  expect(await planOwnership(status, ['--topology', '-', '--replication', '1'])).toMatchObject([
+    { name: '10.0.0.1', dc: 'eu', rack: 'r1', tokens: 1, effective: 0.75 },
+    { name: '10.0.0.2', dc: 'eu', rack: 'r2', tokens: 1, effective: 0.25 },
+  ])
+})
+
+test("plan reads a keyspace's ring from a running agent", async () => {
+  await withServer(
+    ({ url }, response) => sendJson(response, url === '/v1/ring?keyspace=shop' ? RING : {}),
+    async (api) => {
+      const nodes = await planOwnership('', ['--api', api, '--keyspace', 'shop'])
+      expect(nodes).toMatchObject(RING_OWNERSHIP)
+    },
+  )
+})
+
+const NODETOOL_RING = `[root@db1 ~]# nodetool ring
+
+Datacenter: eu
+==========
+Address    Rack        Status State   Load            Owns                Token
+                                                                          ${QUARTER}
+10.0.0.1   1a          Up     Normal  1,5 GiB         ?                   -${QUARTER}
+10.0.0.2   eu-central-1bDown   Leaving ?               ?                   ${QUARTER}
+
+Datacenter: us
+==========
+Address    Rack        Status State   Load            Owns                Token
+
+fd00::3    r1          Up     Normal  70.1 KB         100.00%             17
+
+  Warning: "nodetool ring" is used to output all the tokens of a node.
+`
+
+const NODETOOL_STATUS = `Datacenter: eu
+==============
+Status=Up/Down
+|/ State=Normal/Leaving/Joining/Moving
+--  Address   Load     Tokens  Owns  Host ID                               Rack
+UN  10.0.0.1  1.5 GiB  1       ?     6d194555-f6eb-41d0-c000-000000000001  1a
+DN  10.0.0.2  ?        1       50.0% 6d194555-f6eb-41d0-c000-000000000002  eu-central-1b
+Datacenter: us
+==============
+--  Address   Load     Tokens  Owns  Host ID                               Rack
+UJ  fd00::3   7 bytes  1       ?     6d194555-f6eb-41d0-c000-000000000003  r1
+
+Note: Non-system keyspaces don't have the same replication settings
+`
+
+const PROPERTIES = String.raw`# Address=Datacenter:Rack
+10.0.0.1=eu:1a
+10.0.0.2 = eu:eu-central-1b
+
+fd00\:\:3=us:r1
+default=eu:1a
+`
+
+test.each([
+  { source: 'nodetool ring', text: NODETOOL_RING, args: [] },
+  { source: 'nodetool status', text: NODETOOL_STATUS, args: [] },
+  { source: 'cassandra-topology.properties', text: PROPERTIES, args: ['--num-tokens', '1'] },
+])('plan reads the nodes from $source', async ({ text, args }) => {
+  const nodes = await planOwnership(text, ['--topology', '-', '--replication', 'eu=2', ...args])
+  expect(nodes).toMatchObject([
+    { name: '10.0.0.1', dc: 'eu', rack: '1a', tokens: 1, effective: 1 },
+    { name: '10.0.0.2', dc: 'eu', rack: 'eu-central-1b', tokens: 1, effective: 1 },
+    { name: 'fd00::3', dc: 'us', rack: 'r1', tokens: 1, effective: 0 },
+  ])
+})
+
+test.each([
+  { source: 'nodetool ring', text: NODETOOL_RING },
+  { source: 'nodetool status', text: NODETOOL_STATUS },
+  { source: 'murmur ring', text: formatRing(RING, true).join('\n') },
+])('plan reads $source with the spaces of a web page', async ({ text }) => {
+  const expected = await planOwnership(text)
+  for (const space of ['\u00a0', '\u2007', '\u202f'])
+    expect(await planOwnership(text.replaceAll(' ', space))).toEqual(expected)
+})
+
+test('a topology file can give token counts beside token lists', async () => {
+  const nodes = [
+    { name: 'a', tokens: ['0'] },
+    { name: 'b', tokens: 8 },
+    { name: 'c', dc: 'dc2', tokens: 4 },
+  ]
+  const file = { strategy: 'NetworkTopologyStrategy', replication: { dc1: 1, dc2: 1 }, nodes }
+  const planned = await planOwnership(JSON.stringify(file))
+  expect(planned.map(({ tokens }) => tokens)).toEqual([1, 8, 4])
+})
+
+test.each([
+  { fault: 'a cut row', line: 7, text: NODETOOL_RING.replace(/Normal {2}1,5.*/, '') },
+  { fault: 'a missing last row', line: 6, text: NODETOOL_RING.replace(/10\.0\.0\.2.*\n/, '') },
+  { fault: 'a 127-bit token', line: 14, text: NODETOOL_RING.replace(/17$/m, String(2n ** 126n)) },
+  { fault: 'a node without a rack', line: 3, text: PROPERTIES.replace(':eu-central-1b', '') },
+])('plan rejects $fault and names line $line', async ({ text, line }) => {
+  await expect(planOwnership(text)).rejects.toMatchObject({
+    exitCode: 2,
+    message: expect.stringContaining(`line ${line} `),
+  })
+})
+
+const STATUS_HEADER = '--  Address  Load  Tokens  Owns  Host ID  Rack'
+const RING_HEADER = 'Address  Rack  Status  State  Load  Owns  Token'
+
+test('plan reads a node with any two state letters', async () => {
+  const letters = 'ABCDEFGHIJKLMNOPQRSTUVWXYZ?'.split('')
+  const rows = letters.map(
+    (letter, i) => `${letter}${letters.at(-i)}  10.0.0.${i}  ?  1  ?  id  r1`,
+  )
+  expect(await planOwnership([STATUS_HEADER, ...rows].join('\n'))).toHaveLength(letters.length)
+})
+
+test.each([
+  { table: 'in colour', text: `\u001b[1m${RING_HEADER}\u001b[0m\na  r1  Up  Normal  ?  ?  5` },
+  { table: 'with another state', text: `${RING_HEADER}\na  Rack One  Excluded  Stopped  ?  ?  5` },
+  {
+    table: 'by name',
+    text: '--  Name  Load  Tokens  Owns  Host ID  Rack  Address\nUN  a  ?  1  ?  id  r1  b:1',
+  },
+])('plan reads a table $table', async ({ text }) => {
+  expect(await planOwnership(text)).toMatchObject([{ name: 'a', tokens: 1 }])
+})
+
+test.each([
+  {
+    fault: 'an unknown column',
+    text: `Datacenter: eu\n${RING_HEADER}  Zone\na  r1  Up  Normal  ?  ?  5  z`,
+  },
+  { fault: 'no header', text: 'Datacenter: eu\nUN  10.0.0.1  1 MiB  16  ?  id  r1' },
+])('plan names the line of a table with $fault', async ({ text }) => {
+  await expect(planOwnership(text)).rejects.toThrow(/: line 2 .*header/)
+})

@@ -1,0 +1,35 @@
+/** Tests `murmur key status` against a stub agent. */
+import { expect, test } from '@jest/globals'
+import { runCli } from '../../../../src/cli/run.js'
+import {
+  clusterStatus,
+  FakeContext,
+  sendJson,
+  nodeStatus,
+  withServer,
+} from '../../../cli/fake-context.js'
+
+test('key status lists a stopped member, but not one that left the ring', async () => {
+  const nodes = [
+    nodeStatus(1),
+    nodeStatus(2, { liveness: 'down' }),
+    nodeStatus(3, { liveness: 'down', state: 'left' }),
+  ]
+  const members = nodes.map(({ hostId, name, address, dc, rack, liveness }) => ({
+    ...{ hostId, name, address, dc, rack, liveness, gone: liveness === 'up' ? null : 'left' },
+    ...{ generation: 1, incarnation: 0, phi: null, version: 1, ring: null, self: false, facts: [] },
+  }))
+  const responses: Readonly<Record<string, unknown>> = {
+    '/v1/gossip': { members },
+    '/v1/doctor': { well: true, findings: [], mayFail: null, needed: [] },
+    '/v1/status': clusterStatus(nodes),
+  }
+  const context = new FakeContext()
+  await withServer(
+    ({ url = '' }, response) => sendJson(response, responses[url]),
+    async (api) => {
+      expect(await runCli(['key', 'status', '--json', '--api', api], context)).toBe(0)
+    },
+  )
+  expect(JSON.parse(context.out.text)).toMatchObject({ nodes: [{ name: 'n1' }, { name: 'n2' }] })
+})

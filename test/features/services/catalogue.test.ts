@@ -1,0 +1,132 @@
+/**
+ * Tests the incremental service catalogue: it rereads only members that changed, and misses no kind
+ * of change.
+ */
+import { afterEach, expect, jest, test } from '@jest/globals'
+import { setImmediate as turn } from 'node:timers/promises'
+import {
+  SERVICES_METADATA_KEY,
+  UNHEALTHY_SERVICES_METADATA_KEY,
+} from '../../../src/base/metadata-keys.js'
+import { World } from '../../../simulations/world.js'
+import { toEventPayload } from '../../../src/agent/events/events.js'
+import { Catalogue } from '../../../src/features/services/agent/catalogue.js'
+import { handleDiscoveryCall } from '../../../src/features/consul/agent/discovery.js'
+import { noServices } from './no-services.js'
+import { assertDefined } from '../../../src/base/assert.js'
+import { isLockEvent } from '../../../src/cluster/locks/lock-event.js'
+import {
+  encodeServices,
+  encodeServiceHealth,
+} from '../../../src/cluster/reports/service-metadata.js'
+import { createTestScope } from '../../agent/test-scope.js'
+
+const WEB = { id: 'web', name: 'web', host: '', port: 80, tags: [], texts: [] }
+
+afterEach(() => void jest.restoreAllMocks())
+
+/** Creates four simulated nodes and a catalogue on the first. */
+function createFixture() {
+  const world = new World({ seed: 1 })
+  world.boot(4)
+  world.run(1000)
+  const node = assertDefined(world.host('n1').node, 'the first node')
+  const events: string[] = []
+  const catalogue = new Catalogue({
+    scope: createTestScope(),
+    node,
+    emit: (event, details, about) =>
+      events.push(`${about?.name} ${'state' in details ? String(details.state) : event}`),
+  })
+  world.onEvent = ({ by, event }) => {
+    if (by === 'n1' && !isLockEvent(event)) catalogue.handleMemberEvent(toEventPayload(event))
+  }
+  const publish = (name: string, key: string, value: Uint8Array | null): void =>
+    world.sendCommand(world.host(name), { kind: 'publish', key, value })
+  /** Runs the cluster, then returns the new events and whether the services' index grew. */
+  const runAndCollect = async () => {
+    const index = catalogue.getIndex('services')
+    world.run(2000)
+    await turn()
+    return [events.splice(0).sort(), catalogue.getIndex('services') > index]
+  }
+  return { world, node, catalogue, publish, runAndCollect }
+}
+
+test('each change of a service or its node emits exactly one event', async () => {
+  const { world, publish, runAndCollect } = createFixture()
+  for (const name of ['n1', 'n2', 'n3', 'n4'])
+    publish(name, SERVICES_METADATA_KEY, encodeServices([WEB]))
+  expect(await runAndCollect()).toEqual([[1, 2, 3, 4].map((i) => `n${i} service.up`), true])
+  publish('n2', 'other', Uint8Array.of(1))
+  publish('n3', SERVICES_METADATA_KEY, encodeServices([{ ...WEB, tags: ['new'] }]))
+  expect(await runAndCollect()).toEqual([[], true])
+  publish(
+    'n2',
+    UNHEALTHY_SERVICES_METADATA_KEY,
+    encodeServiceHealth({ unhealthy: [{ id: 'web', state: 'failing', words: '' }] }),
+  )
+  expect(await runAndCollect()).toEqual([['n2 failing'], true])
+  publish('n2', UNHEALTHY_SERVICES_METADATA_KEY, null)
+  expect(await runAndCollect()).toEqual([['n2 service.up'], true])
+  // The node state changes while its metadata stays the same.
+  world.sendCommand(world.host('n2'), { kind: 'drain' })
+  expect(await runAndCollect()).toEqual([['n2 down'], true])
+  // The metadata changes while the node state stays the same.
+  world.crash(world.host('n3'))
+  world.start(world.host('n3'), [world.host('n1').address])
+  expect(await runAndCollect()).toEqual([['n3 gone'], true])
+  world.sendCommand(world.host('n4'), { kind: 'leave' })
+  expect(await runAndCollect()).toEqual([['n4 gone'], true])
+  world.start(world.add('n5'), [world.host('n1').address])
+  expect(await runAndCollect()).toEqual([[], false])
+})
+
+test('a watch that saw a state which was reverted in the same tick is woken', async () => {
+  const { catalogue, publish, runAndCollect } = createFixture()
+  const query = async () => {
+    const call = {
+      method: 'GET',
+      path: '/v1/health/service/web',
+      query: new URLSearchParams('passing'),
+      body: new Uint8Array(),
+      signal: new AbortController().signal,
+    }
+    const response = await handleDiscoveryCall(call, { ...noServices, catalogue, warn: jest.fn() })
+    return { body: response?.body, index: Number(response?.headers['x-consul-index']) }
+  }
+  publish('n1', SERVICES_METADATA_KEY, encodeServices([WEB]))
+  await runAndCollect()
+  const failing = encodeServiceHealth({ unhealthy: [{ id: 'web', state: 'failing', words: '' }] })
+  publish('n1', UNHEALTHY_SERVICES_METADATA_KEY, failing)
+  const during = await query()
+  publish('n1', UNHEALTHY_SERVICES_METADATA_KEY, null)
+  await runAndCollect()
+  expect(during.body).toBe('[]')
+  expect((await query()).index).toBeGreaterThan(during.index)
+})
+
+test('a change of one member does not reread the others', async () => {
+  const { node, publish, runAndCollect, world } = createFixture()
+  for (const name of ['n2', 'n3', 'n4']) publish(name, SERVICES_METADATA_KEY, encodeServices([WEB]))
+  await runAndCollect()
+  publish('n2', SERVICES_METADATA_KEY, null)
+  world.run(2000)
+  const read = jest.spyOn(node.table, 'identity')
+  await turn()
+  const memberIndexes = new Set(read.mock.calls.flat())
+  expect([...memberIndexes]).toEqual([node.table.indexOfHost(world.host('n2').hostId)])
+})
+
+test('a failed gossip-only member is listed as down until it is forgotten', () => {
+  const { world, catalogue } = createFixture()
+  const findMember = () => catalogue.nodes.find(({ name }) => name === 'app')
+  const app = world.add('app', { gossipOnly: true })
+  world.start(app, [world.host('n1').address])
+  world.run(2000)
+  world.crash(app)
+  world.run(10_000)
+  expect(findMember()).toMatchObject({ isDown: true })
+  world.run(360_000)
+  expect(findMember()).toBeUndefined()
+})

@@ -1,0 +1,69 @@
+/** Tests that phi tolerates a member for longer while it is irregular, and only that member. */
+import { expect, test } from '@jest/globals'
+import { injectFault } from '../../../simulations/fault.js'
+import type { VirtualHost } from '../../../simulations/host.js'
+import type { World } from '../../../simulations/world.js'
+import { createGossipTable } from '../../../src/agent/api/gossip-table.js'
+import { assertDefined } from '../../../src/base/assert.js'
+import {
+  findEvents,
+  findMemberView,
+  formCluster,
+  getGossipView,
+  listMarkedDown,
+  nth,
+} from './cluster-helpers.js'
+
+const PAUSE_MS = 4500
+/** Longer than `phiWindow` heartbeat periods. */
+const RECOVERY_MS = 200_000
+
+/** Pauses a host, and returns whether any node marked it down. */
+function isMarkedDownInPause(world: World, host: VirtualHost): boolean {
+  const since = world.now
+  world.stall(host, PAUSE_MS)
+  world.run(15_000)
+  return listMarkedDown(world, since).includes(host.name)
+}
+
+/** Forms eight nodes, one of which then pauses five times. */
+function createWithIrregularMember() {
+  const { world, hosts } = formCluster(8, { seed: 1 })
+  const irregular = nth(hosts, 7)
+  const markedDown = Array.from({ length: 5 }, () => isMarkedDownInPause(world, irregular))
+  return { world, hosts, irregular, markedDown }
+}
+
+test('a member with recurring pauses is tolerated, until it has been regular for a while (seed 1)', () => {
+  const { world, hosts, irregular, markedDown } = createWithIrregularMember()
+  expect([markedDown.at(0), markedDown.at(-1)]).toEqual([true, false])
+  expect(isMarkedDownInPause(world, nth(hosts, 3))).toBe(true)
+  world.run(RECOVERY_MS)
+  expect(isMarkedDownInPause(world, irregular)).toBe(true)
+})
+
+test('every node learns that a member is irregular, also those that do not monitor it (seed 1)', () => {
+  const { world, hosts, irregular } = createWithIrregularMember()
+  const views = hosts.slice(0, 7).map((host) => findMemberView(world, host, irregular.hostId))
+  expect(views.some((view) => view?.phi === null)).toBe(true)
+  for (const view of views) expect(view?.extraTolerance).toBeGreaterThan(PAUSE_MS / 2)
+})
+
+test('the gossip table shows the rising phi of a suspect, and then that phi decided (seed 1)', () => {
+  const { world, hosts } = formCluster(2, { seed: 1, settings: { phiThreshold: 12 } })
+  const [observer, victim] = [nth(hosts, 0), nth(hosts, 1)]
+  const readEntry = () => {
+    const node = assertDefined(observer.node, 'the running node')
+    const table = createGossipTable(getGossipView(world, observer), [], (id) => node.evidence(id))
+    return table.members.find(({ hostId }) => hostId === victim.hostId)
+  }
+  injectFault(world, { kind: 'outage', nodes: [victim.name] })
+  world.until(() => findEvents(world, 'member.suspect').length > 0, 10_000, 1)
+  world.run(1400)
+  expect(readEntry()).toMatchObject({ liveness: 'suspect', phi: expect.closeTo(8, 1) })
+  world.run(710)
+  expect(readEntry()).toMatchObject({
+    liveness: 'down',
+    downReason: expect.stringMatching(/12\.0.*2\.1 s/),
+  })
+})

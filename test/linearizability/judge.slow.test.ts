@@ -1,0 +1,33 @@
+/** Runs the judge once for each kind of workload. `npm run soak -- judge` runs other seeds. */
+import { expect, test } from '@jest/globals'
+import { spawn } from 'node:child_process'
+import { findOnPath } from '../../scripts/mdbook.mjs'
+import { ensureBuilt } from '../harness/built.js'
+import { waitForExit } from '../harness/live-cluster.js'
+
+const TOOLS = ['go', 'cc', 'ip', 'nft']
+const canRun =
+  process.getuid?.() === 0 &&
+  TOOLS.every((tool) => findOnPath(tool, process.env['PATH'] ?? '') !== null)
+const testAsRoot = canRun ? test : test.skip
+
+testAsRoot.each([
+  { kind: 'rows', seed: 1 },
+  { kind: 'locks', seed: 2 },
+  { kind: 'texts', seed: 3 },
+  { kind: 'shares', seed: 4 },
+])('the judge finds no violation in the workload $kind (seed $seed)', async ({ kind, seed }) => {
+  await ensureBuilt()
+  const args = [
+    '--import',
+    'tsx',
+    'test/linearizability/run.ts',
+    '--kind',
+    kind,
+    '--seed',
+    String(seed),
+  ]
+  const { code, out, err } = await waitForExit(spawn(process.execPath, args))
+  // The output is included only to make a failure readable.
+  expect({ code, output: code === 0 ? '' : out + err }).toEqual({ code: 0, output: '' })
+})

@@ -1,0 +1,10 @@
+/** Gives tests access to a membership's member table, which applications cannot see. */
+import { assert } from '../../src/base/assert.js'
+import type { Membership } from '../../src/entry/gossip.js'
+import { MemberMachine } from '../../src/membership/member-machine.js'
+
+export function getMachine(membership: Membership): MemberMachine {
+  const machine: unknown = Reflect.get(membership, 'machine')
+  assert(machine instanceof MemberMachine, 'a membership runs a member machine')
+  return machine
+}

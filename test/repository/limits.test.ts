@@ -1,0 +1,137 @@
+/** Checks that the table in docs/limits.md matches the constants in the code. */
+import { expect, test } from '@jest/globals'
+import { readFileSync } from 'node:fs'
+import { maxHeaderSize } from 'node:http'
+import { MAX_BODY_BYTES } from '../../src/agent/api/body.js'
+import { READ_AHEAD_BYTES, READ_AHEAD_ROWS } from '../../src/features/kv/agent/batch-reads.js'
+import {
+  MAX_IN_FLIGHT_ROW_BYTES,
+  MAX_UNSENT_BATCH_BYTES,
+} from '../../src/features/kv/agent/kv-handlers.js'
+import { MAX_API_BATCH_ROWS } from '../../src/client/request-schemas.js'
+import {
+  MAX_LOCK_STREAMS,
+  MAX_LOCKS_PER_SESSION,
+  MAX_SESSIONS,
+} from '../../src/features/locks/agent/lock-clients.js'
+import {
+  MAX_LOCK_WATCHERS,
+  MAX_WATCHED_LOCKS,
+} from '../../src/features/locks/agent/lock-reports.js'
+import { MAX_API_CONNECTIONS, API_IDLE_TIMEOUT_MS } from '../../src/agent/api/connection-gate.js'
+import { MAX_IN_FLIGHT_BYTES_PER_REPLICA } from '../../src/features/kv/core/requests/key-value.js'
+import {
+  MAX_IN_FLIGHT_REQUEST_BYTES,
+  HANDSHAKE_TIMEOUT_MS,
+} from '../../src/features/common/agent/rpc/rpc-server.js'
+import { SEND_STALL_TIMEOUT_MS } from '../../src/features/common/agent/rpc/rpc-socket.js'
+import { MAX_INBOUND_RPC_CONNECTIONS } from '../../src/features/common/agent/rpc/tcp-rpc.js'
+import { MAX_SHARE_PAYLOAD_BYTES } from '../../src/features/sharding/agent/share-messages.js'
+import {
+  MAX_CHANNELS,
+  MAX_CHANNEL_MESSAGE_BYTES,
+} from '../../src/features/channels/agent/channel-codec.js'
+import { MAX_QUEUED_BYTES } from '../../src/features/channels/agent/outbox.js'
+import { MAX_IN_FLIGHT_BYTES } from '../../src/features/channels/agent/channels.js'
+import { MAX_RPC_PAYLOAD_BYTES } from '../../src/base/rpc.js'
+import { coreAgentSettings } from '../../src/agent/configuration/settings.js'
+import { MAX_STORE_SUBSCRIBERS } from '../../src/features/kv/agent/external-store-handlers.js'
+import { MAX_FRAME_BYTES } from '../../src/agent/net/frames.js'
+import { MAX_SNAPSHOT_BYTES } from '../../src/features/recording/agent/segment.js'
+import { MAX_STATE_BATCH_BYTES } from '../../src/agent/disk/state-store.js'
+import { MAX_CONNECTIONS, MAX_PARTIAL_FRAME_BYTES } from '../../src/agent/net/streams.js'
+import { MAX_GROUP_COMMIT_BYTES } from '../../src/features/kv/core/store/versioned-store.js'
+import { MAX_CONFIGURATION_BYTES } from '../../src/agent/configuration/configuration-file.js'
+import { MAX_NESTING_DEPTH } from '../../src/base/json.js'
+import { MAX_TOPOLOGY_BYTES } from '../../src/features/planner/cli/topology-source.js'
+import { MAX_SCENARIO_BYTES } from '../../simulations/laboratory/scenario-file.js'
+import { HELD_STREAM_IDLE_TIMEOUT_MS } from '../../src/base/machine.js'
+import { MAX_ROW_KEY_BYTES, MAX_ROW_VALUE_BYTES } from '../../src/features/kv/core/row.js'
+import { MAX_HOSTS_PER_REQUEST } from '../../src/cluster/change-request.js'
+import { MAX_BANNED_NODES } from '../../src/cluster/plan/stages.js'
+import { MAX_RECORD_LIST_LENGTH } from '../../src/cluster/record/record.js'
+import {
+  MAX_SHARED_GROUPS,
+  MAX_SHARDS,
+} from '../../src/features/sharding/agent/shard-assignment.js'
+import { MAX_RECORD_BYTES } from '../../src/cluster/record/fields.js'
+import { MAX_HINT_BYTES_PER_REPLICA } from '../../src/features/kv/core/repair/hints.js'
+import { MAX_NAME_BYTES } from '../../src/gossip/identity.js'
+import { MAX_METADATA_VALUE_BYTES } from '../../src/gossip/wire/member-update.js'
+import { gossipSettings } from '../../src/gossip/settings.js'
+
+const formatCount = (count: number): string => count.toLocaleString('en-US')
+const formatSeconds = (millis: number): string => `${millis / 1000} s`
+
+/** Uses the largest unit that represents the size exactly. */
+function formatBytes(bytes: number): string {
+  if (bytes % 2 ** 20 === 0) return `${bytes / 2 ** 20} MiB`
+  return bytes % 1024 === 0 ? `${bytes / 1024} KiB` : `${formatCount(bytes)} bytes`
+}
+
+/** The expected limit of each row of the page. */
+const limits: Readonly<Record<string, string>> = {
+  'Row value': formatBytes(MAX_ROW_VALUE_BYTES),
+  'Row key': formatBytes(MAX_ROW_KEY_BYTES),
+  'Batch size': formatCount(MAX_API_BATCH_ROWS),
+  'Concurrent reads per batch': formatCount(READ_AHEAD_ROWS),
+  'Read-ahead per batch': formatBytes(READ_AHEAD_BYTES),
+  'Client data in flight': formatBytes(MAX_IN_FLIGHT_ROW_BYTES),
+  'Writes in flight to one replica': formatBytes(MAX_IN_FLIGHT_BYTES_PER_REPLICA),
+  'Unread batch responses': formatBytes(MAX_UNSENT_BATCH_BYTES),
+  'Hints per replica, on each coordinator': formatBytes(MAX_HINT_BYTES_PER_REPLICA),
+  'Rows per disk write': formatBytes(MAX_GROUP_COMMIT_BYTES),
+  'Request path and headers': formatBytes(maxHeaderSize),
+  'Request body, before and after decompression': formatBytes(MAX_BODY_BYTES),
+  'API connections': formatCount(MAX_API_CONNECTIONS),
+  'API idle timeout': formatSeconds(API_IDLE_TIMEOUT_MS),
+  'Event streams, and ring watches (`apiStreams`)': formatCount(
+    coreAgentSettings.apiStreams.default,
+  ),
+  'Subscribers to `/v1/moves/events`': formatCount(MAX_STORE_SUBSCRIBERS),
+  'Locks held by individual HTTP streams': formatCount(MAX_LOCK_STREAMS),
+  'Lock sessions': formatCount(MAX_SESSIONS),
+  'Locks per session': formatCount(MAX_LOCKS_PER_SESSION),
+  'Lock watchers': formatCount(MAX_LOCK_WATCHERS),
+  'Locks visible to a watcher': formatCount(MAX_WATCHED_LOCKS),
+  'Shards per group': formatCount(MAX_SHARDS),
+  'Shard groups': formatCount(MAX_SHARED_GROUPS),
+  'Shard request or response': formatBytes(MAX_SHARE_PAYLOAD_BYTES),
+  Channels: formatCount(MAX_CHANNELS),
+  'Channel message': formatBytes(MAX_CHANNEL_MESSAGE_BYTES),
+  'Queued socket.io messages to one instance': formatBytes(MAX_QUEUED_BYTES),
+  'Channel response': formatBytes(MAX_RPC_PAYLOAD_BYTES),
+  'Unanswered messages to one instance': formatBytes(MAX_IN_FLIGHT_BYTES),
+  'Ring record': formatBytes(MAX_RECORD_BYTES),
+  'Settings in the ring record': formatCount(MAX_RECORD_LIST_LENGTH),
+  'Banned nodes in the ring record': formatCount(MAX_BANNED_NODES),
+  'Nodes per `murmur remove`': formatCount(MAX_HOSTS_PER_REQUEST),
+  'Node state per disk write': formatBytes(MAX_STATE_BATCH_BYTES),
+  'Metadata key': formatBytes(MAX_NAME_BYTES),
+  'Metadata value': formatBytes(MAX_METADATA_VALUE_BYTES),
+  'Metadata per node (`maxMetadataBytes`)': formatBytes(gossipSettings.factQuota.default),
+  'Gossip connections': formatCount(MAX_CONNECTIONS),
+  'Liveness connection idle timeout': formatSeconds(HELD_STREAM_IDLE_TIMEOUT_MS),
+  'Gossip frame': formatBytes(MAX_FRAME_BYTES),
+  'Partially received gossip frames': formatBytes(MAX_PARTIAL_FRAME_BYTES),
+  'Inbound RPC connections': formatCount(MAX_INBOUND_RPC_CONNECTIONS),
+  'RPC handshake timeout': formatSeconds(HANDSHAKE_TIMEOUT_MS),
+  'RPC requests in flight per peer': formatBytes(MAX_IN_FLIGHT_REQUEST_BYTES),
+  'Unread RPC response timeout': formatSeconds(SEND_STALL_TIMEOUT_MS),
+  'Configuration file': formatBytes(MAX_CONFIGURATION_BYTES),
+  'Scenario file': formatBytes(MAX_SCENARIO_BYTES),
+  'Topology file': formatBytes(MAX_TOPOLOGY_BYTES),
+  'Nesting in these files': formatCount(MAX_NESTING_DEPTH),
+  'Snapshot in a recording': formatBytes(MAX_SNAPSHOT_BYTES),
+}
+
+test('docs/limits.md lists each limit with its value in the code and the result of exceeding it', () => {
+  const rows = readFileSync('docs/limits.md', 'utf8')
+    // `ring-capacity.slow.test.ts` checks this section.
+    .replace(/^## Cluster size[^#]*/m, '')
+    .split('\n')
+    .filter((line) => /^\| (?!Item \|)/.test(line))
+    .map((line) => line.split('|').map((cell) => cell.trim()))
+  expect(Object.fromEntries(rows.map(([, item, limit]) => [item, limit]))).toEqual(limits)
+  expect(rows.filter(([, , , whenExceeded]) => whenExceeded === '')).toEqual([])
+})

@@ -1,0 +1,147 @@
+/**
+ * Tests the build and install scripts, which run before any dependency is installed, and checks
+ * package-lock.json.
+ */
+import { describe, expect, test } from '@jest/globals'
+import { spawnSync } from 'node:child_process'
+import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import * as v from 'valibot'
+import { findDifference, withResolvedUrls } from '../../scripts/install.mjs'
+import { checkNodeVersion } from '../../scripts/node-version.mjs'
+
+/** Copies the given project files into a new temporary directory. */
+function copyToTempDir(...names: readonly string[]): string {
+  const folder = mkdtempSync(join(tmpdir(), 'murmur-bare-'))
+  for (const name of names) cpSync(name, join(folder, name), { recursive: true })
+  return folder
+}
+
+describe('the Node version check', () => {
+  test.each(['20.19.0', '20.20.2', '22.1.0', '24.0.0'])('accepts %s', (version) => {
+    expect(checkNodeVersion(version)).toBeNull()
+  })
+
+  test.each(['18.20.4', '20.9.0', '20.18.3', '8.0.0'])(
+    'rejects %s with a one-sentence message',
+    (version) => {
+      expect(checkNodeVersion(version)).toMatch(
+        /^Murmuration needs Node 20\.19 .* Node [\d.]+: .*\.$/,
+      )
+    },
+  )
+})
+
+test('a build step reruns only if its input hash changed or an output is missing', () => {
+  const folder = copyToTempDir('scripts', 'package.json')
+  const script = `
+    import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
+    import { once } from './scripts/build.mjs'
+    const file = process.cwd() + '/dist/made.js'
+    const work = async () => { console.log('made'); mkdirSync('dist', { recursive: true }); writeFileSync(file, ''); return true }
+    for (const hash of ['a', 'a', 'b', 'b']) await once('part', hash, work, () => [file])
+    rmSync(file)
+    await once('part', 'b', work, () => [file])`
+  const args = ['--input-type=module', '--eval', script]
+  const { stdout, stderr } = spawnSync(process.execPath, args, { cwd: folder, encoding: 'utf8' })
+  rmSync(folder, { recursive: true })
+  expect([stdout, stderr]).toEqual(['made\n'.repeat(3), ''])
+})
+
+describe('the dependency installer', () => {
+  const lock = {
+    '': { version: '0.1.0' },
+    'node_modules/a': { version: '1.0.0', integrity: 'sha512-a' },
+    'node_modules/b': { version: '2.0.0', integrity: 'sha512-b', optional: true },
+  }
+  const a = lock['node_modules/a']
+
+  test.each([
+    { scenario: 'everything', installed: { ...lock }, difference: null },
+    { scenario: 'all but what is optional', installed: { 'node_modules/a': a }, difference: null },
+    { scenario: 'nothing', installed: null, difference: 'none is installed yet' },
+    {
+      scenario: 'too little',
+      installed: { 'node_modules/b': lock['node_modules/b'] },
+      difference: 'node_modules/a is missing',
+    },
+    {
+      scenario: 'another version',
+      installed: { 'node_modules/a': { ...a, version: '1.0.1' } },
+      difference: 'node_modules/a is not the one of the lock file',
+    },
+    {
+      scenario: 'other content',
+      installed: { 'node_modules/a': { ...a, integrity: 'sha512-x' } },
+      difference: 'node_modules/a is not the one of the lock file',
+    },
+  ])(
+    'compares the lock file with an installation that has $scenario',
+    ({ installed, difference }) => {
+      expect(findDifference(lock, installed)).toBe(difference)
+    },
+  )
+
+  test('the build script loads without any installed packages', () => {
+    const folder = copyToTempDir('scripts', 'package.json')
+    const args = ['--input-type=module', '--eval', "await import('./scripts/build.mjs')"]
+    const { stderr } = spawnSync(process.execPath, args, { cwd: folder, encoding: 'utf8' })
+    rmSync(folder, { recursive: true })
+    expect(stderr).toBe('')
+  })
+
+  test('derives registry URLs from real package names, including aliases', () => {
+    const packages = {
+      '': { name: 'own' },
+      'node_modules/a/node_modules/@b/c': { version: '1.0.0', integrity: 'sha512-c' },
+      'node_modules/alias': { name: 'd', version: '2.0.0', integrity: 'sha512-d' },
+      'node_modules/a/node_modules/inside': { version: '3.0.0' },
+    }
+    const entries = Object.values(withResolvedUrls(packages, 'https://example.org/npm/'))
+    expect(entries.map(({ resolved }) => resolved)).toEqual([
+      undefined,
+      'https://example.org/npm/@b/c/-/c-1.0.0.tgz',
+      'https://example.org/npm/d/-/d-2.0.0.tgz',
+      undefined,
+    ])
+  })
+
+  test('reports a missing lock file', () => {
+    expect(findDifference(null, lock)).toBe('there is no lock file')
+  })
+})
+
+describe('the lock file', () => {
+  const Lock = v.object({
+    packages: v.record(
+      v.string(),
+      v.object({
+        version: v.optional(v.string()),
+        integrity: v.optional(v.string()),
+        optionalDependencies: v.optional(v.record(v.string(), v.string())),
+      }),
+    ),
+  })
+  const text = readFileSync('package-lock.json', 'utf8')
+  const entries = Object.entries(v.parse(Lock, JSON.parse(text)).packages)
+  const packages = entries.filter(([path]) => path !== '')
+
+  test('contains no registry URLs', () => {
+    expect(text).not.toMatch(/"resolved"|https?:\/\/[^"]*\.tgz/)
+  })
+
+  test('has an integrity hash for every package', () => {
+    expect(packages.length).toBeGreaterThan(100)
+    expect(packages.filter(([, entry]) => entry.integrity === undefined)).toEqual([])
+  })
+
+  test('lists the optional packages of every platform, as npm ci requires', () => {
+    const known = new Set(packages.map(([path]) => path.replace(/^.*node_modules\//, '')))
+    const optionalNames = packages.flatMap(([, entry]) =>
+      Object.keys(entry.optionalDependencies ?? {}),
+    )
+    expect(optionalNames.length).toBeGreaterThan(10)
+    expect(optionalNames.filter((name) => !known.has(name))).toEqual([])
+  })
+})

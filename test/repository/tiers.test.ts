@@ -1,0 +1,25 @@
+/** Checks the rules of README.md that keep tests from dropping out of their tier. */
+import { expect, test } from '@jest/globals'
+import { readFileSync } from 'node:fs'
+import { readSources } from '../harness/sources.js'
+
+const MAX_FILES_OUTSIDE_CI = 8
+
+const sources = readSources('test')
+const readme = readFileSync('test/README.md', 'utf8')
+
+test(`at most ${MAX_FILES_OUTSIDE_CI} test files stay outside CI, and test/README.md lists them`, () => {
+  const outside = sources.map(({ path }) => path).filter((path) => path.endsWith('.soak.ts'))
+  const listed = [...readme.matchAll(/^\| `(\S+\.soak\.ts)` \|/gm)].map(
+    ([, path]) => `test/${path}`,
+  )
+  expect(listed.sort()).toEqual(outside.sort())
+  expect(outside.length).toBeLessThanOrEqual(MAX_FILES_OUTSIDE_CI)
+})
+
+test('no test of the quick tier can skip itself on another machine', () => {
+  const quick = sources.filter(({ path }) => /(?<!\.slow)\.test\.ts$/.test(path))
+  const skipping = quick.filter(({ text }) => /\b(test|describe)\.skip\b/.test(text))
+  expect(quick.length).toBeGreaterThan(0)
+  expect(skipping.map(({ path }) => path)).toEqual([])
+})

@@ -1,0 +1,46 @@
+/**
+ * Selects the planted bug that is active in this worker thread, as given by each task.
+ *
+ * Data derived from a ring record is cached by digest, and two runs of one seed produce the same
+ * records. The cache is therefore flushed before each run, so that one bug is not detected through
+ * state that another left behind.
+ */
+import { parentPort } from 'node:worker_threads'
+import { assert, assertDefined } from '../../../src/base/assert.js'
+import {
+  encodeRecord,
+  decodeRecord,
+  type EncodedRecord,
+} from '../../../src/cluster/record/record-codec.js'
+import { bootstrapRing } from '../../cluster/fixture.js'
+import { NO_BUG, type PlantedTask } from './planted-task.js'
+
+/** More records than the cache holds. */
+const EVICTION_RECORD_COUNT = 200
+const { record } = bootstrapRing('n1')
+const evictionRecords = Array.from({ length: EVICTION_RECORD_COUNT }, (_, attempt) =>
+  assertDefined(encodeRecord({ ...record, attempt }), 'a record that fits'),
+)
+let previousRecord = flushRecordCache()
+
+/** @public The index of the active bug. The code that switches.ts generates reads it. */
+export let activeBug = NO_BUG
+
+parentPort?.on('message', ({ bug }: PlantedTask) => {
+  activeBug = NO_BUG
+  const currentRecord = flushRecordCache()
+  assert(currentRecord !== previousRecord, 'the record cache was flushed')
+  previousRecord = currentRecord
+  activeBug = bug
+})
+
+/**
+ * Evicts the cache by decoding unrelated records.
+ * @returns the first of them, newly decoded
+ */
+function flushRecordCache(): EncodedRecord {
+  const decoded = evictionRecords.map(({ bytes }) =>
+    assertDefined(decodeRecord(bytes), 'a record that can be read'),
+  )
+  return assertDefined(decoded[0], 'the first')
+}

@@ -1,0 +1,112 @@
+/**
+ * Regression tests from shrunk failures of the lock swarm. Some were bugs in the product, others
+ * were checks that demanded too much.
+ */
+import { expect, test } from '@jest/globals'
+import { runLockScenario } from '../../../simulations/locks/lock-run.js'
+import type { LockScenario, LockStep } from '../../../simulations/locks/lock-scenario.js'
+
+const BASE_SCENARIO = {
+  agents: ['n1', 'n2', 'n3', 'n4'],
+  voters: 3,
+  ttl: 2000,
+  usesDatagrams: false,
+  releaseOnExitShare: 0,
+  register: { writers: 0, pause: 0 },
+  clockRates: [],
+} as const
+
+const cutStep = (at: number, from: string[], to: string[], span: number): LockStep => ({
+  at,
+  action: { kind: 'cut', from, to, span },
+})
+const reconfigureStep = (at: number, ...nodes: string[]): LockStep => ({
+  at,
+  action: { kind: 'reconfigure', nodes },
+})
+const restartStep = (at: number, disk: 'kept' | 'old', ...nodes: string[]): LockStep => ({
+  at,
+  action: { kind: 'restart', nodes, disk },
+})
+
+test('a session that expires just after the faults end may delay its waiters without a violation', () => {
+  const scenario: LockScenario = {
+    ...BASE_SCENARIO,
+    name: 'a session that expires after the faults',
+    maxWriteLatency: 300,
+    maxConfigurationDelay: 20,
+    load: {
+      clientsPerAgent: 1,
+      names: 1,
+      uniqueNameShare: 0,
+      hold: 5000,
+      pause: 20,
+      cancelledShare: 0,
+    },
+    link: { delay: { kind: 'uniform', from: 0.2, to: 0.8 }, loss: 0.2, repeated: 0.1 },
+    steps: [
+      cutStep(4370, ['n2', 'n3', 'n4'], ['n1'], 910),
+      reconfigureStep(5170, 'n3'),
+      cutStep(5400, ['n2'], ['n3', 'n4'], 1170),
+    ],
+    faultPhase: 6570,
+  }
+  expect(runLockScenario(scenario, 68).violations).toEqual([])
+})
+
+test('it is no violation that nothing is granted after the only voter detects its stale disk', () => {
+  const scenario: LockScenario = {
+    ...BASE_SCENARIO,
+    name: 'a stale disk that is detected late',
+    maxWriteLatency: 0,
+    maxConfigurationDelay: 3000,
+    load: {
+      clientsPerAgent: 1,
+      names: 2,
+      uniqueNameShare: 0.3,
+      hold: 5000,
+      pause: 20,
+      cancelledShare: 0,
+    },
+    link: { delay: { kind: 'uniform', from: 1, to: 40 }, loss: 0.02, repeated: 0.1, lateMax: 3000 },
+    steps: [
+      cutStep(1400, ['n1', 'n2'], ['n3'], 580),
+      reconfigureStep(1510, 'n4', 'n2', 'n1'),
+      restartStep(2020, 'kept', 'n3', 'n4'),
+      reconfigureStep(2260, 'n1'),
+      restartStep(3010, 'kept', 'n2'),
+      restartStep(3130, 'old', 'n1'),
+      restartStep(3470, 'kept', 'n4'),
+    ],
+    faultPhase: 4550,
+  }
+  const { violations, counts } = runLockScenario(scenario, 10)
+  expect(violations).toEqual([])
+  expect(counts['stale lock voters']).toBe(1)
+  // With this seed the disk predates the node becoming a voter, and no peer remembers a later
+  // write.
+  expect(runLockScenario(scenario, 2).violations).toEqual([])
+})
+
+test('a late reply to one register read is not taken as a reply to the next read', () => {
+  const scenario: LockScenario = {
+    ...BASE_SCENARIO,
+    name: 'value registers with late messages',
+    agents: ['n1', 'n2', 'n3'],
+    maxWriteLatency: 0,
+    maxConfigurationDelay: 500,
+    steps: [],
+    faultPhase: 6300,
+    load: {
+      clientsPerAgent: 1,
+      names: 4,
+      uniqueNameShare: 0,
+      hold: 1000,
+      pause: 2000,
+      cancelledShare: 0.3,
+    },
+    register: { writers: 2, pause: 5 },
+    link: { delay: { kind: 'uniform', from: 1, to: 40 }, loss: 0.2, late: 0.02, lateMax: 3000 },
+  }
+  expect(runLockScenario(scenario, 20_068).violations).toEqual([])
+})

@@ -1,0 +1,134 @@
+/**
+ * Mutation tests for the randomized simulation (the swarm). Each bug is planted in a copy of the
+ * code and must be detected by a randomly generated scenario, not by a test written for it.
+ *
+ * A bug has either a seed that generates such a scenario or a saved, shrunk scenario (in `saved/`).
+ * If that run no longer detects the bug, the test searches for another, and the soak saves it.
+ */
+import { afterAll, beforeAll, expect, test } from '@jest/globals'
+import { transform } from 'esbuild'
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { assertDefined } from '../../../src/base/assert.js'
+import type { Violation } from '../../../simulations/checks/check.js'
+import { WorkerPool as Pool } from '../../../simulations/laboratory/worker-pool.js'
+import type { SwarmKind } from '../../../simulations/laboratory/swarm/task.js'
+import { sample, soaking } from '../../harness/soak.js'
+import {
+  bundleThread,
+  applySourceChange,
+  listSourceChanges,
+  getSourcePath,
+  createBugPlugin,
+} from './bundle.js'
+import { getScenarioPath, saveRun, SAVED_SCENARIOS_DIR, loadSavedRun } from './saved-scenarios.js'
+import type { PlantedBug } from './planted.js'
+import { SEEDS_PER_SWARM } from './seed-counts.js'
+import { NO_BUG, type PlantedTask } from './planted-task.js'
+import {
+  drawRun,
+  findFirstFailure,
+  generateCandidateRuns,
+  shrinkRun,
+  type RunExecutor,
+} from './search.js'
+import { isSwitchable, createSwitchPlugin } from './switches.js'
+
+/** One thread is enough if the recorded seed still detects the bug. */
+const THREADS = sample(2, 1)
+
+type WorkerPool = Pool<PlantedTask, Violation | null>
+
+export interface BugGroup {
+  /** The swarm whose scenarios detect these bugs. */
+  readonly swarm: SwarmKind
+  readonly bugs: readonly PlantedBug[]
+  /** The maximum number of seeds to search. */
+  readonly seeds: number
+}
+
+export function defineMutationTests(...groups: readonly BugGroup[]): void {
+  const bugs = groups.flatMap(({ bugs, ...group }) => bugs.map((bug) => ({ ...bug, ...group })))
+  let folder = ''
+  let switchedPool: WorkerPool | undefined
+  const relocated: string[] = []
+  /** Serialized runs that are known to pass without a bug. */
+  const passed = new Set<string>()
+  beforeAll(async () => {
+    folder = mkdtempSync(join(tmpdir(), 'murmur-planted-'))
+    switchedPool = new Pool(
+      await bundleThread(folder, 'switches', createSwitchPlugin(bugs)),
+      THREADS,
+    )
+  })
+  afterAll(async () => {
+    if (relocated.length > 0)
+      console.log(
+        `Found by other runs than before, which the soak writes to ${SAVED_SCENARIOS_DIR}:\n${relocated.join('\n')}`,
+      )
+    await switchedPool?.close()
+    rmSync(folder, { recursive: true })
+  })
+
+  test('every planted bug matches the current source once and still compiles', async () => {
+    const planted = bugs.flatMap(listSourceChanges).map((change) => {
+      const text = applySourceChange(
+        readFileSync(join('src', getSourcePath(change)), 'utf8'),
+        change,
+      )
+      return transform(text, { loader: 'ts', sourcefile: change.file })
+    })
+    await Promise.all(planted)
+  })
+
+  test('every planted bug has a seed or a readable scenario, and every saved scenario has one bug', async () => {
+    for (const bug of bugs) expect(bug.seed ?? (await loadSavedRun(bug))?.seed).toBeGreaterThan(0)
+    for (const file of readdirSync(SAVED_SCENARIOS_DIR))
+      expect(
+        bugs.filter((bug) => getScenarioPath(bug) === `${SAVED_SCENARIOS_DIR}/${file}`),
+      ).toHaveLength(1)
+  })
+
+  test.each(bugs)(
+    'the swarm detects the planted bug: $bug',
+    async (bug) => {
+      const shared = assertDefined(switchedPool, 'the threads')
+      const bugIndex = bugs.indexOf(bug)
+      // A bug in code that runs at module load cannot be switched on, so it needs its own bundle.
+      const dedicatedPool: WorkerPool | undefined = isSwitchable(bug)
+        ? undefined
+        : new Pool(await bundleThread(folder, `bug-${bugIndex}`, createBugPlugin(bug)), THREADS)
+      const runWithBug: RunExecutor = (run) =>
+        (dedicatedPool ?? shared).run({ ...run, bug: bugIndex })
+      const runWithoutBug: RunExecutor = (run) => shared.run({ ...run, bug: NO_BUG })
+      await expectDetection(bug, runWithBug, runWithoutBug).finally(() => dedicatedPool?.close())
+    },
+    900_000,
+  )
+
+  async function expectDetection(
+    bug: (typeof bugs)[number],
+    runWithBug: RunExecutor,
+    runWithoutBug: RunExecutor,
+  ): Promise<void> {
+    const { swarm, seeds } = bug
+    const savedRun = await loadSavedRun(bug)
+    const recordedRun = savedRun ?? drawRun(swarm, assertDefined(bug.seed, 'a seed'))
+    const isStillDetected = (await runWithBug(recordedRun)) !== null
+    const detectingRun = isStillDetected
+      ? recordedRun
+      : await findFirstFailure(generateCandidateRuns(bug, recordedRun, seeds), runWithBug, THREADS)
+    const run = assertDefined(detectingRun, 'a run that finds the bug')
+    // The run must pass without the bug. For the first seeds, seeds.slow.test.ts already
+    // checks that.
+    const text = JSON.stringify(run)
+    const isCoveredBySuite =
+      !soaking && isStillDetected && savedRun === undefined && run.seed <= SEEDS_PER_SWARM[swarm]
+    if (!isCoveredBySuite && !passed.has(text)) expect(await runWithoutBug(run)).toBeNull()
+    passed.add(text)
+    if (isStillDetected) return
+    relocated.push(`${bug.bug}: ${run.scenario.name}, seed ${run.seed}`)
+    if (soaking) saveRun(bug, await shrinkRun(run, runWithBug, runWithoutBug))
+  }
+}

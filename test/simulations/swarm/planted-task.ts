@@ -1,0 +1,18 @@
+/** The task that is sent to a mutation test worker. */
+import type { RingScenario } from '../../../simulations/data/ring-scenario.js'
+import type { LockScenario } from '../../../simulations/locks/lock-scenario.js'
+import type { Scenario } from '../../../simulations/scenario.js'
+
+/** A scenario of one of the swarms, and the seed for its random choices. */
+export type SwarmRun = { readonly seed: number } & (
+  | { readonly swarm: 'gossip'; readonly scenario: Scenario }
+  | { readonly swarm: 'ring'; readonly scenario: RingScenario }
+  | { readonly swarm: 'locks'; readonly scenario: LockScenario }
+)
+
+export type PlantedTask = SwarmRun & {
+  /** The index in the list of bugs, or `NO_BUG` to run the unmodified code. */
+  readonly bug: number
+}
+
+export const NO_BUG = -1

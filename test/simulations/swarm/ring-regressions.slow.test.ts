@@ -1,0 +1,717 @@
+/**
+ * Regression tests from shrunk failures of the ring swarm. Some were bugs in the product, others
+ * were checks that demanded too much.
+ */
+import { expect, test } from '@jest/globals'
+import { RingRun, runRing } from '../../../simulations/data/ring-run.js'
+import type { RingScenario } from '../../../simulations/data/ring-scenario.js'
+import { injectFault } from '../../../simulations/fault.js'
+import { seeds } from '../../harness/soak.js'
+import { toBareScenario } from './bare-scenario.js'
+
+const createNodeSpec = (name: string) => ({ name, dc: 'dc1', rack: 'rack1', startAt: 0 })
+const listNodeNames = (count: number): string[] =>
+  Array.from({ length: count }, (_, i) => `n${i + 1}`)
+
+test('a movement does not wait for the streaming of a keyspace that was dropped', async () => {
+  const scenario: RingScenario = {
+    name: 'dropped while it is copied',
+    initialSize: 3,
+    tokens: 4,
+    replicationFactor: 3,
+    maxRowLatency: 400,
+    // The keyspace is dropped before the faults end, because one of its two replicas may be on the
+    // node with the stale disk.
+    nodes: listNodeNames(5).map(createNodeSpec),
+    maxWriteLatency: 20,
+    faultPhase: 35_000,
+    load: { clients: 6, keys: 4, pause: 250 },
+    links: [{ link: { delay: { kind: 'uniform', from: 0.2, to: 0.8 }, loss: 0 } }],
+    steps: [
+      { at: 3325, action: { kind: 'start', nodes: ['n4'] } },
+      { at: 4230, action: { kind: 'stall', nodes: ['n1'], span: 1500 } },
+      { at: 4734, action: { kind: 'restart', nodes: ['n1'], disk: 'old' } },
+      {
+        at: 10_047,
+        action: {
+          kind: 'request',
+          by: 'n1',
+          request: { kind: 'create', keyspace: 'k0', replicationFactor: 2 },
+        },
+      },
+      { at: 14_959, action: { kind: 'start', nodes: ['n5'] } },
+      { at: 24_878, action: { kind: 'request', by: 'n3', request: { kind: 'cancel' } } },
+      {
+        at: 29_175,
+        action: { kind: 'request', by: 'n5', request: { kind: 'drop keyspace', keyspace: 'k0' } },
+      },
+    ],
+  }
+  const { violations, counts } = await runRing(scenario, 1)
+  expect(violations).toEqual([])
+  expect(counts['movements done']).toBeGreaterThan(0)
+})
+
+test('a rollback does not skip a partitioned joining node that is the only read replica', async () => {
+  const cancel = { kind: 'request', by: 'n2', request: { kind: 'cancel' } } as const
+  const scenario: RingScenario = {
+    name: 'cut off while it is read from',
+    initialSize: 4,
+    tokens: 4,
+    replicationFactor: 1,
+    maxRowLatency: 4,
+    nodes: listNodeNames(5).map(createNodeSpec),
+    maxWriteLatency: 0,
+    faultPhase: 18_000,
+    load: { clients: 6, keys: 12, pause: 250 },
+    links: [{ link: { delay: { kind: 'uniform', from: 0.2, to: 0.8 }, loss: 0.02 } }],
+    steps: [
+      { at: 672, action: { kind: 'start', nodes: ['n5'] } },
+      { at: 9000, action: cancel },
+      { at: 12_000, action: cancel },
+    ],
+  }
+  const run = new RingRun(scenario, 1)
+  const { world } = run.cluster
+  const { onEvent } = world
+  const isReadFrom = () => {
+    const moves = world.host('n5').node?.record?.record.moves ?? []
+    return moves.some(({ stage }) => stage === 'read-new')
+  }
+  let isCutOff = false
+  world.onEvent = (emitted) => {
+    onEvent(emitted)
+    if (isCutOff || emitted.by !== 'n5' || emitted.event.kind !== 'ring.changed' || !isReadFrom())
+      return
+    isCutOff = true
+    injectFault(world, { kind: 'partition', sides: [['n5']], span: 15_000 })
+  }
+  const { violations, counts } = await run.run(false)
+  expect(violations).toEqual([])
+  expect(counts['aborts from read-new']).toBe(1)
+})
+
+/** Shrunk swarm failures: rows are acknowledged, and then both disks are rolled back. */
+const twoNodeRing = {
+  name: 'both set back',
+  initialSize: 2,
+  nodes: [createNodeSpec('n1'), createNodeSpec('n2')],
+  replicationFactor: 3,
+  maxRowLatency: 4,
+}
+const rollbackAfterWrites: RingScenario = {
+  ...twoNodeRing,
+  tokens: 2,
+  faultPhase: 9510,
+  maxWriteLatency: 0,
+  load: { clients: 2, keys: 40, pause: 250 },
+  links: [{ link: { delay: { kind: 'exponential', from: 0.2, mean: 20 }, loss: 0 } }],
+  steps: [
+    { at: 0, action: { kind: 'crash', nodes: ['n2'] } },
+    { at: 5767, action: { kind: 'restart', nodes: ['n1'], disk: 'old' } },
+    { at: 6914, action: { kind: 'restart', nodes: ['n2'], disk: 'old' } },
+  ],
+}
+const leave = { kind: 'decommission', node: 'n1', force: false } as const
+const rollbackWithNewRecords: RingScenario = {
+  ...twoNodeRing,
+  tokens: 4,
+  faultPhase: 30_000,
+  maxWriteLatency: 20,
+  load: { clients: 4, keys: 12, pause: 100 },
+  links: [{ link: { delay: { kind: 'uniform', from: 20, to: 120 }, loss: 0.02 } }],
+  steps: [
+    { at: 13_402, action: { kind: 'stall', nodes: ['n2', 'n1'], span: 9104 } },
+    { at: 13_473, action: { kind: 'restart', nodes: ['n2'], disk: 'old' } },
+    { at: 16_022, action: { kind: 'restart', nodes: ['n1'], disk: 'old' } },
+    { at: 19_050, action: { kind: 'request', by: 'n2', request: leave } },
+  ],
+}
+
+test.each([
+  ['315480: its earlier rows need not survive', rollbackAfterWrites, 315_480],
+  ['320947: its new records do not count as conflicts', rollbackWithNewRecords, 320_947],
+])(
+  'a ring whose disks were all rolled back counts as a new ring, seed %s',
+  async (_, scenario, seed) => {
+    const { violations, counts } = await runRing(toBareScenario(scenario), seed)
+    expect(counts['stale disks restored']).toBe(2)
+    expect(counts.writes).toBeGreaterThan(0)
+    expect(counts['majorities lost']).toBe(1)
+    expect(violations).toEqual([])
+  },
+)
+
+/** Shrunk from seed 353167: at RF 1, a paused node is removed with data loss accepted. */
+const removedWhileAlive: RingScenario = {
+  ...twoNodeRing,
+  name: 'removed while alive',
+  initialSize: 3,
+  tokens: 2,
+  replicationFactor: 1,
+  maxRowLatency: 400,
+  nodes: ['n1', 'n2', 'n3'].map(createNodeSpec),
+  maxWriteLatency: 0,
+  faultPhase: 14_500,
+  load: { clients: 3, keys: 40, pause: 100 },
+  links: [{ link: { delay: { kind: 'uniform', from: 0.2, to: 0.8 }, loss: 0 } }],
+  steps: [
+    {
+      at: 1057,
+      action: {
+        kind: 'request',
+        by: 'n3',
+        request: { kind: 'remove', node: 'n2', loseData: true },
+      },
+    },
+    { at: 2119, action: { kind: 'stall', nodes: ['n1', 'n2'], span: 1500 } },
+    { at: 3339, action: { kind: 'stall', nodes: ['n2'], span: 11_200 } },
+  ],
+}
+
+test('writes acknowledged by a node that is unaware of its removal may be lost, seed 353167', async () => {
+  const { violations, counts } = await runRing(toBareScenario(removedWhileAlive), 353_167)
+  expect(counts['removals with data loss']).toBe(1)
+  expect(violations).toEqual([])
+})
+
+/**
+ * Shrunk from seed 354025: a joining node whose movement is rolled back is down and gets a stale
+ * disk.
+ */
+const downWithStaleDisk: RingScenario = {
+  ...removedWhileAlive,
+  name: 'down with an old disk',
+  maxWriteLatency: 200,
+  faultPhase: 25_471,
+  nodes: ['n1', 'n2', 'n3', 'n4'].map(createNodeSpec),
+  load: { clients: 2, keys: 4, pause: 250 },
+  steps: [
+    { at: 2999, action: { kind: 'start', nodes: ['n4'] } },
+    { at: 5663, action: { kind: 'mid-move crash', nodes: ['n1', 'n4'], by: 'n3' } },
+    { at: 5718, action: { kind: 'stall', nodes: ['n4'], span: 3000 } },
+    { at: 5992, action: { kind: 'request', by: 'n1', request: { kind: 'cancel' } } },
+    {
+      at: 6674,
+      action: {
+        kind: 'request',
+        by: 'n3',
+        request: { kind: 'decommission', node: 'n1', force: true },
+      },
+    },
+    { at: 8598, action: { kind: 'cut', from: ['n1', 'n3'], to: ['n3', 'n1', 'n2'], span: 1500 } },
+    {
+      at: 24_057,
+      action: { kind: 'trap', on: 'proposed', wait: 0, what: 'crash', span: 1500, to: [] },
+    },
+    { at: 24_677, action: { kind: 'restart', nodes: ['n4'], disk: 'old' } },
+  ],
+}
+
+test('a stale disk restored on a down node during the rollback of its join causes no violation, seed 354025', async () => {
+  const { violations, counts } = await runRing(toBareScenario(downWithStaleDisk), 354_025)
+  expect(counts['stale disks restored']).toBe(1)
+  expect(violations).toEqual([])
+})
+
+/** Counters that must be non-zero for a run to be meaningful. */
+const REQUIRED_COUNTERS = [
+  'tombstones purged',
+  'replicas with lost rows',
+  'rows back from a backup',
+  'rows lost',
+] as const
+
+/**
+ * Repair runs while a range moves, a disk is full and a node is down. No deleted row may reappear,
+ * and in the end all replicas must be equal and all tombstones purged.
+ */
+test.each(seeds(4, 5, 6))(
+  'repair converges during a range movement, a full disk and a crash, seed %i',
+  async (seed) => {
+    const scenario: RingScenario = {
+      name: 'repaired',
+      initialSize: 3,
+      tokens: 2,
+      replicationFactor: 3,
+      maxRowLatency: 4,
+      nodes: listNodeNames(4).map(createNodeSpec),
+      maxWriteLatency: 0,
+      faultPhase: 10_000,
+      repairInterval: 500,
+      load: { clients: 4, keys: 12, pause: 100, deletions: 3 },
+      links: [{ link: { delay: { kind: 'uniform', from: 0.2, to: 0.8 }, loss: 0 } }],
+      steps: [
+        { at: 1000, action: { kind: 'disk full', nodes: ['n1'], span: 3000 } },
+        { at: 2000, action: { kind: 'crash', nodes: ['n3'] } },
+        { at: 3000, action: { kind: 'start', nodes: ['n4'] } },
+        { at: 9000, action: { kind: 'start', nodes: ['n3'] } },
+      ],
+      finalRowFaults: [
+        { kind: 'restore rows', node: 'n2' },
+        { kind: 'lose rows', node: 'n2', oneIn: 1 },
+      ],
+    }
+    const { violations, counts } = await runRing(toBareScenario(scenario), seed, true)
+    expect(violations).toEqual([])
+    expect(REQUIRED_COUNTERS.filter((what) => counts[what] === 0)).toEqual([])
+  },
+)
+
+test('a voter whose disk writes fail is not replaced as if its disk were stale', async () => {
+  const racks = [{ rack: 'rack2' }, { dc: 'dc2' }, {}, { dc: 'dc2' }]
+  const scenario: RingScenario = {
+    name: 'advised beside failing disks',
+    initialSize: 3,
+    tokens: 4,
+    replicationFactor: 3,
+    maxRowLatency: 4,
+    maxWriteLatency: 20,
+    faultPhase: 6371,
+    followsAdvice: true,
+    nodes: listNodeNames(4).map((name, i) => ({ ...createNodeSpec(name), ...racks[i] })),
+    load: { clients: 1, keys: 4, pause: 250 },
+    links: [{ link: { delay: { kind: 'exponential', from: 0.2, mean: 20 }, loss: 0 } }],
+    steps: [
+      { at: 2446, action: { kind: 'start', nodes: ['n4'] } },
+      { at: 2788, action: { kind: 'stall', nodes: ['n1'], span: 8000 } },
+      {
+        at: 3605,
+        action: { kind: 'disk', nodes: listNodeNames(4), storing: 'fails', span: 12_000 },
+      },
+    ],
+  }
+  const run = new RingRun(toBareScenario(scenario), 456)
+  const { violations, counts } = await run.run(true)
+  expect(violations).toEqual([])
+  expect(counts['state write failures']).toBeGreaterThan(0)
+  expect(run.cluster.world.hosts.map(({ name }) => name)).toEqual(listNodeNames(4))
+})
+
+test('a joining node streams from the other replicas if its source has a stale disk', async () => {
+  const scenario: RingScenario = {
+    name: 'copied beside an old disk',
+    initialSize: 4,
+    tokens: 4,
+    replicationFactor: 3,
+    maxRowLatency: 4,
+    nodes: listNodeNames(5).map(createNodeSpec),
+    maxWriteLatency: 0,
+    faultPhase: 12_000,
+    load: { clients: 2, keys: 12, pause: 250 },
+    links: [{ link: { delay: { kind: 'uniform', from: 0.2, to: 0.8 }, loss: 0 } }],
+    steps: [
+      { at: 1000, action: { kind: 'restart', nodes: ['n4'], disk: 'old' } },
+      { at: 2000, action: { kind: 'start', nodes: ['n5'] } },
+    ],
+  }
+  const run = new RingRun(scenario, 1)
+  const { violations, counts } = await run.run(true)
+  expect(violations).toEqual([])
+  expect(counts).toMatchObject({ 'stale ring voters': 1, 'multi-source streams': 1 })
+  // The node with the stale disk did not have to be stopped.
+  expect(run.cluster.world.host('n4').node).toBeDefined()
+})
+
+test('the final snapshot of a run waits for nodes that have all just restarted', async () => {
+  const scenario: RingScenario = {
+    name: 'all start in the recovery phase',
+    initialSize: 2,
+    tokens: 4,
+    replicationFactor: 2,
+    maxRowLatency: 4,
+    nodes: listNodeNames(2).map(createNodeSpec),
+    maxWriteLatency: 0,
+    faultPhase: 2000,
+    load: { clients: 1, keys: 4, pause: 250 },
+    links: [{ link: { delay: { kind: 'uniform', from: 60, to: 120 }, loss: 0 } }],
+    steps: [{ at: 0, action: { kind: 'crash', nodes: listNodeNames(2) } }],
+  }
+  const { violations, counts } = await runRing(scenario, 1)
+  expect(violations).toEqual([])
+  expect(counts.snapshots).toBe(1)
+})
+
+test('a write whose hint is lost in a crash of its coordinator may wait for repair', async () => {
+  const scenario: RingScenario = {
+    name: 'crash before the hints are flushed',
+    initialSize: 3,
+    tokens: 1,
+    replicationFactor: 2,
+    maxRowLatency: 4,
+    nodes: listNodeNames(3).map(createNodeSpec),
+    maxWriteLatency: 0,
+    faultPhase: 11_872,
+    load: { clients: 4, keys: 120, pause: 50, fencing: false, atOne: true },
+    links: [{ link: { delay: { kind: 'uniform', from: 0.2, to: 0.8 }, loss: 0 } }],
+    steps: [
+      { at: 2789, action: { kind: 'crash', nodes: ['n1'] } },
+      { at: 2814, action: { kind: 'crash', nodes: ['n2'] } },
+      { at: 3436, action: { kind: 'start', nodes: ['n3'] } },
+      { at: 10_872, action: { kind: 'start', nodes: ['n2'] } },
+    ],
+    deadNode: { node: 'n1', within: 154_349 },
+    prelude: { death: { node: 'n3', ago: 3_598_559 } },
+    followsAdvice: true,
+  }
+  const run = new RingRun(toBareScenario(scenario), 12_929)
+  const { violations } = await run.run(true)
+  expect(violations).toEqual([])
+  const { missedWrites } = run.cluster.checks.getRowStore(run.cluster.world.host('n2').hostId)
+  const { hostId } = run.cluster.world.host('n3')
+  expect(
+    missedWrites.earlierHints.map((hints) => missedWrites.hasLostHints(hints, hostId)),
+  ).toEqual([true])
+})
+
+test('a node whose decommission completes just before a recovery is not a survivor', async () => {
+  const scenario: RingScenario = {
+    name: 'decommission before a recovery',
+    features: 5,
+    initialSize: 4,
+    tokens: 1,
+    replicationFactor: 3,
+    maxRowLatency: 4,
+    nodes: listNodeNames(4).map((name, i) => ({ ...createNodeSpec(name), dc: `dc${1 + (i % 2)}` })),
+    maxWriteLatency: 20,
+    faultPhase: 6510,
+    load: { clients: 6, keys: 40, pause: 40, fencing: false },
+    links: [{ link: { delay: { kind: 'uniform', from: 20, to: 120 }, loss: 0 } }],
+    steps: [
+      {
+        at: 2656,
+        action: {
+          kind: 'request',
+          by: 'n2',
+          request: { kind: 'decommission', node: 'n4', force: true },
+        },
+      },
+      {
+        at: 3736,
+        action: {
+          kind: 'trap',
+          on: 'proposed',
+          wait: 5,
+          what: 'stall',
+          span: 5000,
+          to: ['n2', 'n4'],
+        },
+      },
+    ],
+    removesDatacenter: true,
+    followsAdvice: true,
+  }
+  const { violations, counts } = await runRing(toBareScenario(scenario), 6107)
+  expect(violations).toEqual([])
+  expect(counts['rings recovered online']).toBe(1)
+})
+
+test('an external store that lags behind its removal with data loss may lose writes', async () => {
+  const scenario: RingScenario = {
+    name: 'removed while its store serves by an older record',
+    nodes: listNodeNames(4).map((name, i) => ({
+      ...createNodeSpec(name),
+      rack: 'rack2',
+      startAt: i < 3 ? 0 : null,
+    })),
+    links: [{ link: { delay: { kind: 'uniform', from: 0.2, to: 0.8 }, loss: 0 } }],
+    initialSize: 3,
+    tokens: 2,
+    replicationFactor: 1,
+    load: { clients: 3, keys: 40, pause: 250, fencing: false, batches: true, bursts: true },
+    maxRowLatency: 4,
+    maxWriteLatency: 20,
+    steps: [
+      { at: 0, action: { kind: 'crash', nodes: ['n3'] } },
+      { at: 1229, action: { kind: 'disk', nodes: ['n1', 'n3'], storing: 'fails', span: 1500 } },
+      { at: 1710, action: { kind: 'crash', nodes: ['n1'] } },
+      { at: 1980, action: { kind: 'restart', nodes: ['n1'], disk: 'kept' } },
+      { at: 3022, action: { kind: 'disk', nodes: ['n3', 'n1'], storing: 'fails', span: 12000 } },
+      { at: 4019, action: { kind: 'disk', nodes: ['n4', 'n1'], storing: 'fails', span: 300 } },
+      { at: 4163, action: { kind: 'restart', nodes: ['n4'], disk: 'kept' } },
+      {
+        at: 5316,
+        action: {
+          kind: 'trap',
+          on: 'proposed',
+          wait: 10,
+          what: 'cut off',
+          span: 300,
+          to: ['n1', 'n2'],
+        },
+      },
+      { at: 5973, action: { kind: 'start', nodes: ['n3'] } },
+      {
+        at: 7943,
+        action: {
+          kind: 'request',
+          by: 'n2',
+          request: { kind: 'remove', node: 'n1', loseData: true },
+        },
+      },
+      { at: 10473, action: { kind: 'start', nodes: ['n1', 'n3'] } },
+      { at: 14473, action: { kind: 'crash', nodes: ['n1'] } },
+      { at: 27069, action: { kind: 'start', nodes: ['n1'] } },
+    ],
+    faultPhase: 28069,
+    repairInterval: 3000,
+    storeFailureInterval: 20000,
+    olderBuilds: [],
+  }
+  const { violations, counts } = await runRing(toBareScenario(scenario), 2802)
+  expect(violations).toEqual([])
+  expect(counts['removals with data loss']).toBe(1)
+})
+
+test('another replica may acknowledge a write at ONE that the fence on the coordinator rejects', async () => {
+  // After the partition, n3 lacks the fences. With slow disks, it may accept a write before the
+  // coordinator's own replica has rejected it.
+  const scenario: RingScenario = {
+    name: 'one replica misses the fences',
+    nodes: listNodeNames(3).map(createNodeSpec),
+    initialSize: 3,
+    links: [{ link: { delay: { kind: 'uniform', from: 0.2, to: 0.8 }, loss: 0 } }],
+    tokens: 4,
+    replicationFactor: 3,
+    load: { clients: 100, keys: 100, pause: 100, fencing: true, atOne: true },
+    maxRowLatency: 100,
+    maxWriteLatency: 0,
+    steps: [{ at: 0, action: { kind: 'partition', sides: [['n1', 'n2'], ['n3']], span: 1500 } }],
+    faultPhase: 3500,
+  }
+  const { violations, excused } = await runRing(toBareScenario(scenario), 1)
+  expect(violations).toEqual([])
+  expect(excused["the coordinator's own fence rejects a write"]).toBe(1)
+})
+
+test('a voter that drains need not schedule its own replacement', async () => {
+  const scenario: RingScenario = {
+    nodes: ['dc1', 'dc1', 'dc1', 'dc2', 'dc3'].map((dc, i) => ({
+      ...createNodeSpec(`n${i + 1}`),
+      dc,
+      startAt: i < 5 ? 0 : null,
+    })),
+    name: 'drain of a voter',
+    links: [{ link: { delay: { kind: 'uniform', from: 0.2, to: 0.8 }, loss: 0 } }],
+    tokens: 2,
+    replicationFactor: 3,
+    initialSize: 5,
+    steps: [],
+    faultPhase: 1000,
+    load: { clients: 3, keys: 40, pause: 200, fencing: true, merged: true, mergedReads: true },
+    maxRowLatency: 50,
+    maxWriteLatency: 0,
+    repairInterval: 4000,
+    prelude: { moved: ['n2', 'n3', 'n4', 'n5'], shutdown: { how: 'drain', downtime: 60000 } },
+  }
+  expect((await runRing(toBareScenario(scenario), 4665)).violations).toEqual([])
+})
+
+test('the operator forgets a node whose host has only the data directory of a removed node', async () => {
+  // n7 gets a second host ID from an empty disk, and then returns to its first disk. The join of
+  // the first host ID is cancelled, so n7 exits whenever the operator starts it.
+  const scenario: RingScenario = {
+    name: 'two host IDs, one removed',
+    features: 5,
+    initialSize: 2,
+    nodes: [
+      { name: 'n1', dc: 'dc1', rack: 'rack3', startAt: 0 },
+      { name: 'n2', dc: 'dc1', rack: 'rack2', startAt: 0 },
+      { name: 'n3', dc: 'dc1', rack: 'rack1', startAt: null },
+      { name: 'n4', dc: 'dc1', rack: 'rack3', startAt: null },
+      { name: 'n5', dc: 'dc1', rack: 'rack1', startAt: null },
+      { name: 'n6', dc: 'dc1', rack: 'rack3', startAt: null },
+      { name: 'n7', dc: 'dc1', rack: 'rack2', startAt: null },
+      { name: 'n8', dc: 'dc1', rack: 'rack1', startAt: null },
+      { name: 'n9', dc: 'dc1', rack: 'rack2', startAt: null },
+    ],
+    links: [{ link: { delay: { kind: 'lognormal', median: 2, sigma: 1.5 }, loss: 0 } }],
+    tokens: 2,
+    replicationFactor: 1,
+    load: { clients: 6, keys: 4, pause: 100, fencing: false, batches: true },
+    maxRowLatency: 400,
+    maxWriteLatency: 0,
+    steps: [
+      {
+        at: 4092,
+        action: {
+          kind: 'request',
+          by: 'n2',
+          request: { kind: 'decommission', node: 'n1', force: false },
+        },
+      },
+      { at: 5378, action: { kind: 'start', nodes: ['n4'] } },
+      { at: 6854, action: { kind: 'lossy', nodes: ['n1'], way: 'in', share: 0.2, span: 300 } },
+      {
+        at: 6906,
+        action: { kind: 'lossy', nodes: ['n3', 'n4', 'n2'], way: 'both', share: 0.6, span: 1500 },
+      },
+      { at: 7568, action: { kind: 'start', nodes: ['n5'] } },
+      { at: 14377, action: { kind: 'stall', nodes: ['n4'], span: 10000 } },
+      { at: 16403, action: { kind: 'start', nodes: ['n7'] } },
+      { at: 18719, action: { kind: 'start', nodes: ['n8'] } },
+      { at: 20580, action: { kind: 'request', by: 'n8', request: { kind: 'cancel' } } },
+      {
+        at: 20743,
+        action: { kind: 'lossy', nodes: ['n4', 'n3', 'n5'], way: 'both', share: 0.6, span: 6144 },
+      },
+      { at: 21546, action: { kind: 'restart', nodes: ['n7'], disk: 'lost' } },
+      { at: 21823, action: { kind: 'restart', nodes: ['n7'], disk: 'found' } },
+      { at: 22467, action: { kind: 'request', by: 'n2', request: { kind: 'cancel' } } },
+    ],
+    faultPhase: 23467,
+    followsAdvice: true,
+  }
+  const run = new RingRun(toBareScenario(scenario), 2588)
+  const { violations } = await run.run(true)
+  expect(violations).toEqual([])
+  const { world } = run.cluster
+  const members = world.host('n2').node?.view(world.now).members ?? []
+  const departures = members.filter(({ name }) => name === 'n7').map(({ gone }) => gone)
+  expect(departures.sort()).toEqual(['left', 'removed'])
+})
+
+test('the operator keeps a paused node when another node of the same advice cannot start', async () => {
+  const scenario: RingScenario = {
+    name: 'one node paused, one with a removed disk',
+    initialSize: 5,
+    tokens: 4,
+    replicationFactor: 3,
+    maxRowLatency: 4,
+    nodes: listNodeNames(5).map(createNodeSpec),
+    maxWriteLatency: 0,
+    faultPhase: 85_000,
+    load: { clients: 1, keys: 8, pause: 500, fencing: false },
+    links: [{ link: { delay: { kind: 'uniform', from: 0.2, to: 0.8 }, loss: 0 } }],
+    steps: [
+      { at: 1000, action: { kind: 'crash', nodes: ['n5'] } },
+      {
+        at: 15_000,
+        action: {
+          kind: 'request',
+          by: 'n1',
+          request: { kind: 'remove', node: 'n5', loseData: false },
+        },
+      },
+      { at: 35_000, action: { kind: 'restart', nodes: ['n5'], disk: 'lost' } },
+      { at: 70_000, action: { kind: 'restart', nodes: ['n5'], disk: 'found' } },
+      { at: 71_000, action: { kind: 'stall', nodes: ['n4'], span: 30_000 } },
+    ],
+    followsAdvice: true,
+  }
+  const run = new RingRun(scenario, 1)
+  const { violations, counts } = await run.run(true)
+  expect(violations).toEqual([])
+  expect(counts['removals with data loss']).toBe(0)
+  expect(run.cluster.checks.newest?.members.map(({ name }) => name)).toContain('n4')
+})
+
+test('a snapshot finishes although a backlog of hints takes most of the rate limit', async () => {
+  const clockOffsets = { n1: 38, n2: 1036, n3: 3560, n4: 2361, n9: 1550 }
+  const scenario: RingScenario = {
+    name: 'hints after full disks',
+    initialSize: 4,
+    tokens: 1,
+    replicationFactor: 3,
+    maxRowLatency: 4,
+    nodes: listNodeNames(9).map((name, i) => ({
+      ...createNodeSpec(name),
+      startAt: i < 4 ? 0 : null,
+    })),
+    maxWriteLatency: 0,
+    faultPhase: 22_560,
+    load: {
+      clients: 4,
+      keys: 120,
+      pause: 100,
+      fencing: false,
+      deletions: 8,
+      atOne: true,
+      bursts: true,
+    },
+    links: [{ link: { delay: { kind: 'uniform', from: 0.2, to: 0.8 }, loss: 0 } }],
+    steps: [
+      ...Object.entries(clockOffsets).map(([name, offset]) => ({
+        at: 0,
+        action: { kind: 'clock offset' as const, nodes: [name], offset },
+      })),
+      { at: 5969, action: { kind: 'crash', nodes: ['n3'] } },
+      { at: 10_800, action: { kind: 'start', nodes: ['n9'] } },
+      { at: 17_560, action: { kind: 'disk full', nodes: ['n2', 'n1', 'n4', 'n9'], span: 9000 } },
+      { at: 17_561, action: { kind: 'start', nodes: ['n3'] } },
+    ],
+    repairInterval: 3000,
+  }
+  const { violations, counts, excused } = await runRing(scenario, 270)
+  expect(violations).toEqual([])
+  expect(counts.snapshots).toBe(1)
+  expect(excused['a snapshot shares the rate limit with a backlog of hints']).toBe(1)
+})
+
+/** Five ephemeral members, of which three vote. */
+const ephemeralRing: Omit<RingScenario, 'name' | 'steps' | 'faultPhase'> = {
+  initialSize: 5,
+  tokens: 4,
+  replicationFactor: 1,
+  maxRowLatency: 4,
+  nodes: listNodeNames(5).map(createNodeSpec),
+  maxWriteLatency: 0,
+  load: { clients: 0, keys: 1, pause: 1000, fencing: false },
+  links: [{ link: { delay: { kind: 'uniform', from: 0.2, to: 0.8 }, loss: 0 } }],
+  policies: {
+    settings: { autoRebalance: 'false' },
+    joinerTimeout: 90_000,
+    ephemeral: true,
+    within: 120_000,
+  },
+  thresholds: {
+    membersWithoutCommittee: 3,
+    committeeSize: 3,
+    groupSize: 2,
+    summarizedMoves: 1,
+    chunkBytes: 512,
+  },
+}
+
+test.each([
+  { killed: ['n5'], excusedRuns: 0, members: 4 },
+  { killed: ['n4', 'n5'], excusedRuns: 1, members: 5 },
+])(
+  'killed ephemeral voters $killed must be removed only if their committee keeps its quorum',
+  async ({ killed, excusedRuns, members }) => {
+    const scenario: RingScenario = {
+      ...ephemeralRing,
+      name: 'ephemeral voters killed',
+      features: 5,
+      faultPhase: 4000,
+      steps: [{ at: 3000, action: { kind: 'crash', nodes: killed } }],
+    }
+    const run = new RingRun(scenario, 320)
+    const { violations, excused } = await run.run(true)
+    expect(violations).toEqual([])
+    expect(excused['no liveness without a quorum of voters'] ?? 0).toBe(excusedRuns)
+    expect(run.cluster.checks.newest?.members).toHaveLength(members)
+  },
+)
+
+test('an ephemeral node whose join is rolled back joins under a new host ID', async () => {
+  const scenario: RingScenario = {
+    ...ephemeralRing,
+    name: 'ephemeral joiner banned',
+    features: 5,
+    replicationFactor: 2,
+    nodes: [...ephemeralRing.nodes, { ...createNodeSpec('n6'), startAt: null }],
+    faultPhase: 60_000,
+    steps: [
+      { at: 0, action: { kind: 'disk hang', nodes: ['n6'], span: 30_000 } },
+      { at: 0, action: { kind: 'start', nodes: ['n6'] } },
+      { at: 5000, action: { kind: 'crash', nodes: ['n4'] } },
+    ],
+  }
+  const run = new RingRun(scenario, 627)
+  const { violations } = await run.run(true)
+  expect(violations).toEqual([])
+  const { members = [], banned = [] } = run.cluster.checks.newest ?? {}
+  expect(members.map(({ name }) => name).sort()).toEqual(['n1', 'n2', 'n3', 'n5', 'n6'])
+  expect(banned.map(({ name }) => name).sort()).toEqual(['n4', 'n6'])
+})

@@ -1,0 +1,88 @@
+/**
+ * Runs each randomized simulation (swarm) and checks all its properties: hundreds of seeds in CI,
+ * thousands in the soak. The soak also requires that every monitored kind of event occurred.
+ *
+ * - gossip: membership under faults.
+ * - ring: conflicting operator requests, crashes, lost and stale disks and partitions, while
+ *   clients read and write. No acknowledged write may be lost.
+ * - locks: voters restart, pause, are replaced and fail disk writes, while all agents contend for a
+ *   few locks. No lock may have two holders, and after the faults end every caller must get every
+ *   lock.
+ *
+ * The same runs show which protocol code no seed reaches.
+ */
+import { afterAll, beforeAll, expect, test } from '@jest/globals'
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { getOrCompute } from '../../../src/base/cache.js'
+import { WorkerPool } from '../../../simulations/laboratory/worker-pool.js'
+import type {
+  SwarmKind,
+  SwarmResponse,
+  SwarmTask,
+} from '../../../simulations/laboratory/swarm/task.js'
+import { surveySeeds, type SwarmSurvey } from '../../../simulations/laboratory/swarm/survey.js'
+import { sample, soaking } from '../../harness/soak.js'
+import { bundleCoveredWorker } from './bundle.js'
+import { formatCoverage, mapCoverageToFiles, requestCoverage } from './coverage.js'
+import { findCoverageGaps, findObsoleteRules, PROTOCOL_FOLDERS } from './coverage-rules.js'
+import { SEEDS_PER_SWARM } from './seed-counts.js'
+
+/** CI leaves the second core to other test files. */
+const THREADS = sample(2, 1)
+const SWARMS = ['gossip', 'ring', 'locks'] as const
+const TIMEOUT_MS = 7_200_000
+
+let folder = ''
+let bundles: Awaited<ReturnType<typeof bundleCoveredWorker>>
+let pool: WorkerPool<SwarmTask, SwarmResponse>
+beforeAll(async () => {
+  folder = mkdtempSync(join(tmpdir(), 'murmur-swarm-'))
+  bundles = await bundleCoveredWorker(folder)
+  pool = new WorkerPool(bundles.thread, THREADS)
+})
+afterAll(async () => {
+  await pool.close()
+  rmSync(folder, { recursive: true })
+})
+
+const surveys = new Map<SwarmKind, Promise<SwarmSurvey>>()
+
+/** Runs the seeds of a swarm, unless another test has done so. */
+function getSurvey(swarm: SwarmKind): Promise<SwarmSurvey> {
+  const options = { swarm, firstSeed: 1, runs: SEEDS_PER_SWARM[swarm], threads: THREADS }
+  return getOrCompute(surveys, swarm, () => surveySeeds(pool, options))
+}
+
+test.each(SWARMS)(
+  'all seeds of the %s swarm pass, and the soak covers every kind of event',
+  async (swarm) => {
+    const runs = SEEDS_PER_SWARM[swarm]
+    const survey = await getSurvey(swarm)
+    expect(survey.failures).toEqual([])
+    // CI's seeds are too few to cover rare events.
+    if (soaking) expect(survey.idle).toEqual([])
+    expect(survey.runs).toBe(runs)
+    if (swarm === 'gossip') expect(survey.nodeHours).toBeGreaterThan(runs / 20)
+  },
+  TIMEOUT_MS,
+)
+
+test(
+  'the seeds reach every protocol file, and every function that decides a vote, a quorum, a timestamp or a deletion',
+  async () => {
+    for (const swarm of SWARMS) await getSurvey(swarm)
+    const reports = await requestCoverage(bundles.thread, THREADS)
+    const files = mapCoverageToFiles(
+      reports,
+      readFileSync(bundles.worker, 'utf8'),
+      PROTOCOL_FOLDERS,
+    )
+    mkdirSync('coverage', { recursive: true })
+    writeFileSync('coverage/swarm.txt', formatCoverage(files))
+    expect(findCoverageGaps(files)).toEqual([])
+    expect(findObsoleteRules(files)).toEqual([])
+  },
+  TIMEOUT_MS,
+)

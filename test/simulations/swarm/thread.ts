@@ -1,0 +1,23 @@
+/**
+ * The worker thread for mutation tests. The module that selects the bug must be imported first, so
+ * that its message listener runs before this one.
+ */
+import './active-bug.js'
+import { parentPort } from 'node:worker_threads'
+import { sha256 } from '../../../src/agent/system/entropy.js'
+import { setSha256Implementation } from '../../../src/cluster/record/digest.js'
+import { tryRingScenario } from '../../../simulations/data/ring-trial.js'
+import { runLockTrial } from '../../../simulations/locks/lock-trial.js'
+import { tryScenario, type SeedTrial } from '../../../simulations/swarm/trial.js'
+import type { SwarmRun } from './planted-task.js'
+
+setSha256Implementation(sha256)
+
+parentPort?.on('message', (run: SwarmRun) => {
+  void runScenario(run).then(({ violation }) => parentPort?.postMessage(violation))
+})
+
+async function runScenario({ swarm, scenario, seed }: SwarmRun): Promise<SeedTrial> {
+  if (swarm === 'ring') return await tryRingScenario(scenario, seed)
+  return swarm === 'locks' ? runLockTrial(scenario, seed) : tryScenario(scenario, seed)
+}

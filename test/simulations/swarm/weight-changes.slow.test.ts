@@ -1,0 +1,84 @@
+/** Weight changes in the ring swarm: it draws them, and they keep every invariant under load. */
+import { expect, test } from '@jest/globals'
+import { drawRingScenario } from '../../../simulations/data/draw-ring.js'
+import { RingRun } from '../../../simulations/data/ring-run.js'
+import type {
+  OperatorRequest,
+  RingScenario,
+  RingStep,
+} from '../../../simulations/data/ring-scenario.js'
+
+const requestAt = (at: number, by: string, request: OperatorRequest): RingStep => ({
+  at,
+  action: { kind: 'request', by, request },
+})
+const reweight = (at: number, by: string, weight: number): RingStep =>
+  requestAt(at, by, { kind: 'reweight', node: 'n2', weight })
+
+test('more than one scenario in twenty changes a weight', () => {
+  const drawn = Array.from({ length: 200 }, (_, i) => drawRingScenario(i + 1)).filter(({ steps }) =>
+    steps.some(({ action }) => action.kind === 'request' && action.request.kind === 'reweight'),
+  )
+  expect(drawn.length).toBeGreaterThan(10)
+})
+
+test.each<[string, number, readonly RingStep[]]>([
+  [
+    'a crash of the node and of the agent that took the request',
+    0.25,
+    [
+      reweight(2000, 'n1', 0.25),
+      { at: 2600, action: { kind: 'crash', nodes: ['n1', 'n2'] } },
+      { at: 7000, action: { kind: 'start', nodes: ['n1', 'n2'] } },
+    ],
+  ],
+  [
+    'a second request at another agent',
+    0.75,
+    [reweight(2000, 'n1', 0.25), reweight(2400, 'n3', 0.75)],
+  ],
+  ['a return to the first weight', 0.5, [reweight(2000, 'n1', 0.25), reweight(2400, 'n3', 0.5)]],
+  [
+    'a cancellation',
+    0.5,
+    [
+      {
+        at: 1900,
+        action: { kind: 'slow disk', nodes: ['n3', 'n4'], span: 8000, maxLatency: 3000 },
+      },
+      reweight(2000, 'n1', 0.25),
+      // A cancel does nothing before its agent has seen the movement, which the slow disks delay.
+      ...Array.from({ length: 40 }, (_, i) => requestAt(2200 + 200 * i, 'n5', { kind: 'cancel' })),
+    ],
+  ],
+])(
+  'a weight change with %s loses no row and ends at the weight %d',
+  async (name, weight, steps) => {
+    const scenario: RingScenario = {
+      ...{
+        name,
+        steps,
+        initialSize: 5,
+        tokens: 8,
+        replicationFactor: 3,
+        maxRowLatency: 400,
+        maxWriteLatency: 20,
+        faultPhase: 12_000,
+      },
+      nodes: ['n1', 'n2', 'n3', 'n4', 'n5'].map((node) => ({
+        name: node,
+        dc: 'dc1',
+        rack: 'rack1',
+        startAt: 0,
+      })),
+      load: { clients: 4, keys: 40, pause: 250 },
+      links: [{ link: { delay: { kind: 'uniform', from: 0.2, to: 0.8 }, loss: 0 } }],
+    }
+    const run = new RingRun(scenario, 1)
+    expect((await run.run(false)).violations).toEqual([])
+    const history = run.cluster.world.host('n5').node?.ringView().history ?? []
+    expect(history.some(({ record }) => record.moves.some(({ reweights }) => reweights))).toBe(true)
+    const member = history.at(-1)?.record.members.find((each) => each.name === 'n2')
+    expect(member?.weight).toBe(weight * 1000)
+  },
+)
