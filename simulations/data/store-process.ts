@@ -9,7 +9,7 @@ import {
   raiseWatermarksTo,
   type RepairWatermarks,
 } from '../../src/features/kv/core/store/repair-watermarks.js'
-import { selectNextSource } from '../../src/features/kv/core/streaming/range-streamer.js'
+import { selectNextSource } from '../../src/features/kv/core/streaming/source-selection.js'
 import { getRangeSpans } from '../../src/features/kv/core/row.js'
 import type { Entry } from '../../src/base/storage.js'
 import type { StoreRepairOrder } from '../../src/features/kv/core/repair/store-replica.js'

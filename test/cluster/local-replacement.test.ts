@@ -14,7 +14,7 @@ import { NO_ABANDONED_NODES } from '../../src/cluster/plan/step.js'
 import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import { getKeyspaceLabel, type Move } from '../../src/cluster/record/record.js'
 import { getAckRequirements } from '../../src/features/kv/core/requests/consistency.js'
-import { selectNextSource } from '../../src/features/kv/core/streaming/range-streamer.js'
+import { selectNextSource } from '../../src/features/kv/core/streaming/source-selection.js'
 import {
   networkTopologyStrategy,
   simpleStrategy,

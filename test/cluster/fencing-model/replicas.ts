@@ -7,7 +7,7 @@ import { at, assertDefined } from '../../../src/base/assert.js'
 import { findRingMember } from '../../../src/cluster/record/record.js'
 import type { RangeStreamTask } from '../../../src/cluster/ring-event.js'
 import type { HostId } from '../../../src/gossip/identity.js'
-import { selectNextSource } from '../../../src/features/kv/core/streaming/range-streamer.js'
+import { selectNextSource } from '../../../src/features/kv/core/streaming/source-selection.js'
 import { MIN_HLC_TIME } from '../../../src/features/kv/core/hybrid-clock.js'
 import { Coordinator } from '../../../src/features/kv/core/requests/coordinator.js'
 import type {

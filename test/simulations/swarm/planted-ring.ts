@@ -27,7 +27,7 @@ export const ringBugs: readonly PlantedBug[] = [
     bug: 'a range is streamed from any single replica',
     seed: 414,
     scenarioFilter: movesAfterMisses,
-    file: 'features/kv/core/streaming/range-streamer.ts',
+    file: 'features/kv/core/streaming/source-selection.ts',
     right: `if (source !== null && done.has(source)) return { kind: 'complete' }`,
     wrong: `if (done.size > 0) return { kind: 'complete' }
   const near = others.find((hostId) => !isDown(hostId))

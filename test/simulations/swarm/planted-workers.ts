@@ -40,7 +40,7 @@ export const storageWorkerBugs: readonly PlantedBug[] = [
     bug: 'an interrupted stream counts as complete',
     seed: 1157,
     scenarioFilter: hasSingleReplica,
-    file: 'features/kv/core/streaming/range-streamer.ts',
+    file: 'features/kv/core/streaming/range-transfer.ts',
     right: `        this.timeoutMs = Math.min(2 * this.timeoutMs, MAX_SOURCE_TIMEOUT_MS)
       return false`,
     wrong: `        this.timeoutMs = Math.min(2 * this.timeoutMs, MAX_SOURCE_TIMEOUT_MS)
@@ -113,13 +113,13 @@ export const storageWorkerBugs: readonly PlantedBug[] = [
     bug: 'streaming to a full disk is retried without backoff',
     seed: 109,
     scenarioFilter: fillsDiskWhileStreaming,
-    file: 'features/kv/core/streaming/range-streamer.ts',
+    file: 'features/kv/core/streaming/source-selection.ts',
     right: `this.retryDelayMs = Math.min(retryDelayMs * 2, MAX_RETRY_DELAY_MS)`,
     wrong: `this.retryDelayMs = Math.min(retryDelayMs, 50)`,
     // A retry fetches no rows while the disk is known to be full, which would mask the bug.
     also: [
       {
-        file: 'features/kv/core/streaming/range-streamer.ts',
+        file: 'features/kv/core/streaming/range-transfer.ts',
         right: `if (diskFullError !== undefined) throw diskFullError`,
         wrong: ``,
       },

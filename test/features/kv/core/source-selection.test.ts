@@ -8,7 +8,7 @@ import { findStreamingRejection } from '../../../../src/features/kv/core/streami
 import {
   selectNextSource,
   SourceSelector,
-} from '../../../../src/features/kv/core/streaming/range-streamer.js'
+} from '../../../../src/features/kv/core/streaming/source-selection.js'
 import { MIN_TOKEN } from '../../../../src/ring/token.js'
 
 const task = {

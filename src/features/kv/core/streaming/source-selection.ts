@@ -1,0 +1,96 @@
+/** Chooses the replicas from which a range is streamed. */
+import type { Millis } from '../../../../base/machine.js'
+import type { RangeStreamTask } from '../../../../cluster/ring-event.js'
+import type { HostId } from '../../../../gossip/identity.js'
+import type { StreamingView } from '../cluster-view.js'
+
+/**
+ * The retry delay doubles after each failure. The maximum is low, so that a recovered source is
+ * soon noticed.
+ */
+const INITIAL_RETRY_DELAY_MS: Millis = 200
+const MAX_RETRY_DELAY_MS: Millis = 5000
+
+/**
+ * Decides which replica to stream a range from next, when to retry, and when the range is complete.
+ */
+export class SourceSelector {
+  private readonly task: RangeStreamTask
+  /** The sources from which the whole range has been streamed; bounded by the replicas. */
+  private readonly done = new Set<HostId>()
+  private retryDelayMs = INITIAL_RETRY_DELAY_MS
+
+  constructor(task: RangeStreamTask) {
+    this.task = task
+  }
+
+  get completedCount(): number {
+    return this.done.size
+  }
+
+  /** Returns the next step. If the keyspace has been dropped, the range counts as complete. */
+  next(cluster: Pick<StreamingView, 'isDown' | 'canServeRows' | 'hasKeyspace'>): NextSource {
+    const { task, done } = this
+    if (!cluster.hasKeyspace(task.keyspace)) return { kind: 'complete' }
+    const next = selectNextSource(task, done, (hostId) => !cluster.canServeRows(hostId))
+    // As a last resort, try replicas whose disk is stale or failing. Their rejection explains what
+    // the transfer is waiting for.
+    return next.kind === 'wait'
+      ? selectNextSource(task, done, (hostId) => cluster.isDown(hostId))
+      : next
+  }
+
+  markCompleted(from: HostId): void {
+    this.done.add(from)
+    this.retryDelayMs = INITIAL_RETRY_DELAY_MS
+  }
+
+  /**
+   * Records a failed attempt.
+   * @returns the delay before the next attempt
+   */
+  recordFailure(): Millis {
+    const { retryDelayMs } = this
+    this.retryDelayMs = Math.min(retryDelayMs * 2, MAX_RETRY_DELAY_MS)
+    return retryDelayMs
+  }
+}
+
+/**
+ * The next step in streaming a range. The replica that gives up the range is preferred, because
+ * every acknowledged write then keeps its number of replicas. If that replica is down, enough of
+ * the others are merged to include every write acknowledged at QUORUM, since any single one may
+ * have missed a write.
+ */
+type NextSource =
+  | { readonly kind: 'complete' }
+  | { readonly kind: 'stream'; readonly hostId: HostId }
+  | { readonly kind: 'wait'; readonly for: readonly HostId[] }
+
+export type PendingSource = Exclude<NextSource, { kind: 'complete' }>
+
+// ANCHOR: next-source
+/**
+ * Chooses the next source for a range.
+ * @param done the sources that have been fully streamed
+ * @param isDown whether a member is unusable as a source
+ */
+export function selectNextSource(
+  task: Pick<RangeStreamTask, 'source' | 'others' | 'quorums'>,
+  done: ReadonlySet<HostId>,
+  isDown: (hostId: HostId) => boolean,
+): NextSource {
+  const { source, others, quorums } = task
+  if (source !== null && done.has(source)) return { kind: 'complete' }
+  if (source !== null && !isDown(source)) return { kind: 'stream', hostId: source }
+  const unmet = quorums.filter(
+    ({ of, needed }) => of.filter((hostId) => done.has(hostId)).length < needed,
+  )
+  if (unmet.length === 0) return { kind: 'complete' }
+  const wanted = new Set(unmet.flatMap(({ of }) => of))
+  const candidates = others.filter((hostId) => wanted.has(hostId) && !done.has(hostId))
+  const next = candidates.find((hostId) => !isDown(hostId))
+  if (next !== undefined) return { kind: 'stream', hostId: next }
+  return { kind: 'wait', for: source === null ? candidates : [source, ...candidates] }
+}
+// ANCHOR_END: next-source
