@@ -66,6 +66,7 @@ const DECIDING_FILES: readonly string[] = [
   ...inFolder('gossip', 'precedence table/cluster-clock table/generation'),
   // Deletions.
   ...inFolder(`${KV}/store`, 'repair-watermarks stored-row-reader versioned-store write-rules'),
+  ...inFolder(`${KV}/store`, 'batch-writer commit-queue stored-watermarks'),
   ...inFolder(`${KV}/repair`, 'repair-replica round round-admission'),
   `${KV}/streaming/range-cleaner.ts`,
   'gossip/table/tombstones.ts',
@@ -118,7 +119,6 @@ const UNREACHED_FUNCTIONS: Readonly<Record<string, Readonly<Record<string, reado
       'mayHaveFencedRows',
       'writeFencedRowsMarker',
       'retryRestore',
-      'markLost',
     ],
   },
   'They need a rare order of events': {

@@ -16,7 +16,7 @@ import {
 export const storageWorkerBugs: readonly PlantedBug[] = [
   {
     bug: 'a write is merged with the stored row while another write is in flight',
-    file: 'features/kv/core/store/versioned-store.ts',
+    file: 'features/kv/core/store/commit-queue.ts',
     right: `if (!this.isCommitting) void this.runCommitLoop()`,
     wrong: `void this.runCommitLoop()`,
   },
@@ -24,7 +24,7 @@ export const storageWorkerBugs: readonly PlantedBug[] = [
     bug: 'a batch counts as stored although the disk rejected it',
     seed: 18,
     scenarioFilter: fillsDisk,
-    file: 'features/kv/core/store/versioned-store.ts',
+    file: 'features/kv/core/store/commit-queue.ts',
     right: `      for (const { reject } of tasks) reject(error)`,
     wrong: `      for (const { resolve } of tasks) resolve()`,
   },
@@ -103,7 +103,7 @@ export const storageWorkerBugs: readonly PlantedBug[] = [
     bug: 'one row that the engine rejects fails its whole batch',
     seed: 50,
     scenarioFilter: hasLongKeys,
-    file: 'features/kv/core/store/versioned-store.ts',
+    file: 'features/kv/core/store/commit-queue.ts',
     right: `if (
         half > 0 &&
         failures`,

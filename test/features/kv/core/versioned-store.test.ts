@@ -7,10 +7,8 @@ import fc from 'fast-check'
 import { compareBytes } from '../../../../src/base/byte-order.js'
 import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.js'
 import { WATERMARK_KEYS_SPAN } from '../../../../src/features/kv/core/store/repair-watermarks.js'
-import {
-  MAX_GROUP_COMMIT_BYTES,
-  VersionedStore,
-} from '../../../../src/features/kv/core/store/versioned-store.js'
+import { MAX_GROUP_COMMIT_BYTES } from '../../../../src/features/kv/core/store/commit-queue.js'
+import { VersionedStore } from '../../../../src/features/kv/core/store/versioned-store.js'
 import { encodeRowEntry } from '../../../../src/features/kv/core/row.js'
 import type { WriteResult } from '../../../../src/features/kv/core/store/write-rules.js'
 import { decodeRowVersion } from '../../../../src/features/kv/core/version.js'
