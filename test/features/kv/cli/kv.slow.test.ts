@@ -10,7 +10,7 @@ import { text } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
 import * as v from 'valibot'
 import { MAX_BODY_BYTES } from '../../../../src/agent/api/body.js'
-import { BulkLoader } from '../../../../src/features/kv/cli/rows/load.js'
+import { BulkLoader } from '../../../../src/features/kv/cli/rows/bulk-loader.js'
 import { runCli } from '../../../../src/cli/run.js'
 import { FakeContext, withServer } from '../../../cli/fake-context.js'
 

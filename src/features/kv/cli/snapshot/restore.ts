@@ -9,13 +9,9 @@ import { acceptedSchema } from '../../../../client/change-schemas.js'
 import { ChangeTracker } from '../../../../client/change-tracker.js'
 import type { CommandContext } from '../../../../cli/command-context.js'
 import { CommandFailure, usageError } from '../../../../cli/failure.js'
-import {
-  formatFailures,
-  encodeForBatch,
-  BulkLoader,
-  failuresToJson,
-  type FailedRow,
-} from '../rows/load.js'
+import { encodeForBatch } from '../rows/batches.js'
+import { BulkLoader } from '../rows/bulk-loader.js'
+import { failuresToJson, formatFailures, type FailedRow } from '../rows/failed-rows.js'
 import type { FileRow, RowsFile } from '../rows/rows-file.js'
 import { resolveTargetUrl } from '../../../../cli/client/target.js'
 import {
