@@ -50,20 +50,13 @@ export class MissedWriteChecks {
   findCorruptRows(record: RingRecord, { live, getRowStore }: RunningDisks): string[] {
     const keyspace = record.keyspaces.find(({ name }) => name === KEYSPACE)
     if (keyspace === undefined) return []
-    return [...new Set(this.written.map(({ key }) => key))].flatMap((name) => {
-      const key = encodeRowKey(getKeyspaceLabel(keyspace), encodeUtf8(name))
-      const replicaPlan = getReplicaPlan(
-        record,
-        assertDefined(decodeRowLocation(key), 'the place of a key'),
-      )
+    const keys = new Set(this.written.map(({ key }) => key))
+    return [...keys].flatMap((key) => {
+      const rowKey = encodeRowKey(getKeyspaceLabel(keyspace), encodeUtf8(key))
+      const replicas = listReadReplicas(record, rowKey)
       return live
-        .filter(
-          (id) =>
-            replicaPlan !== undefined &&
-            includesReplica(replicaPlan.reads, id) &&
-            getRowStore(id).isCorrupt(key),
-        )
-        .map((id) => `${name} is corrupt at ${id} though it was read from all`)
+        .filter((id) => replicas.includes(id) && getRowStore(id).isCorrupt(rowKey))
+        .map((id) => `${key} is corrupt at ${id} though it was read from all`)
     })
   }
 
@@ -75,8 +68,8 @@ export class MissedWriteChecks {
     const reported = new Set(
       disks.live.flatMap((hostId) => disks.getRowStore(hostId).missedWrites.reportedReplicas),
     )
-    const isUnknown = (id: HostId): boolean => !reported.has(id)
-    return this.findMisses(record, disks, isUnknown).map(
+    const isUnreported = (id: HostId): boolean => !reported.has(id)
+    return this.findMisses(record, disks, isUnreported).map(
       (what) => `${what}, and no node reports it`,
     )
   }
@@ -102,45 +95,63 @@ export class MissedWriteChecks {
   ): string[] {
     const keyspace = record.keyspaces.find(({ name }) => name === KEYSPACE)
     if (keyspace === undefined) return []
-    const { live } = disks
     const found = new Set<string>()
     for (const write of this.written) {
-      const { key: name, version, coordinator, record: recordAtWrite } = write
-      const key = encodeRowKey(getKeyspaceLabel(keyspace), encodeUtf8(name))
-      const location = assertDefined(decodeRowLocation(key), 'the place of a key')
-      const writeSets = getReplicaPlan(recordAtWrite, location)?.writes ?? []
-      const replicas = getReplicaPlan(record, location)?.reads.members ?? []
-      const { unrecorded, isRolledBack } = disks.getRowStore(coordinator).missedWrites
-      if (!live.includes(coordinator) || isRolledBack) continue
-      // A former replica hands a row over to the current replicas before deleting it.
-      const formerReplicas = live.filter((hostId) => replicas.every(({ id }) => id !== hostId))
-      const isHandoverPending = formerReplicas.some((hostId) => {
-        const stored = disks.getRowStore(hostId).get(key)
-        return stored !== null && compareBytes(stored, version) >= 0
-      })
-      if (isHandoverPending || isLost(key, version, getReplicaPlan(recordAtWrite, location), disks))
-        continue
-      const ids = replicas.map(({ id }) => id)
-      for (const id of ids) {
-        const store = disks.getRowStore(id)
-        // A replica that streamed the range after the write has only what its sources had.
-        const keptRangeSinceWrite =
-          recordAtWrite.epoch >= store.streamedAtEpoch && !store.hasDropped(key)
-        const wasSentWrite =
-          keptRangeSinceWrite && writeSets.some((replicaSet) => includesReplica(replicaSet, id))
-        if (
-          !wasSentWrite ||
-          unrecorded.has(id) ||
-          !isRequired(id, ids, write) ||
-          store.isCorrupt(key)
-        )
-          continue
-        if (!store.hasSeenVersion(key, version))
-          found.add(`${id} lacks a write of ${name} that ${coordinator} acknowledged`)
+      const rowKey = encodeRowKey(getKeyspaceLabel(keyspace), encodeUtf8(write.key))
+      const replicas = listReadReplicas(record, rowKey)
+      if (isWriteExempt(write, rowKey, replicas, disks)) continue
+      for (const id of replicas) {
+        if (isReplicaExempt(id, write, rowKey, disks) || !isRequired(id, replicas, write)) continue
+        if (!disks.getRowStore(id).hasSeenVersion(rowKey, write.version))
+          found.add(`${id} lacks a write of ${write.key} that ${write.coordinator} acknowledged`)
       }
     }
     return [...found]
   }
+}
+
+function findReplicaPlan(record: RingRecord, rowKey: Uint8Array): ReplicaPlan | undefined {
+  return getReplicaPlan(record, assertDefined(decodeRowLocation(rowKey), 'the location of a row'))
+}
+
+function listReadReplicas(record: RingRecord, rowKey: Uint8Array): HostId[] {
+  return findReplicaPlan(record, rowKey)?.reads.members.map(({ id }) => id) ?? []
+}
+
+/** Whether any replica may lack this write without a report. */
+function isWriteExempt(
+  { version, coordinator, record }: AckedWrite,
+  rowKey: Uint8Array,
+  replicas: readonly HostId[],
+  disks: RunningDisks,
+): boolean {
+  const { live, getRowStore } = disks
+  // Only the coordinator knows who missed the write.
+  if (getRowStore(coordinator).missedWrites.isRolledBack || !live.includes(coordinator)) return true
+  // A former replica hands a row over to the current replicas before deleting it.
+  const formerReplicas = live.filter((hostId) => !replicas.includes(hostId))
+  const isHandoverPending = formerReplicas.some((hostId) => {
+    const stored = getRowStore(hostId).get(rowKey)
+    return stored !== null && compareBytes(stored, version) >= 0
+  })
+  if (isHandoverPending) return true
+  return isOnlyCopyCorrupted(rowKey, version, findReplicaPlan(record, rowKey), disks)
+}
+
+/** Whether this replica may lack the write without a report. */
+function isReplicaExempt(
+  id: HostId,
+  { coordinator, record }: AckedWrite,
+  rowKey: Uint8Array,
+  { getRowStore }: RunningDisks,
+): boolean {
+  const store = getRowStore(id)
+  // A replica that streamed the range after the write has only what its sources had.
+  if (record.epoch < store.streamedAtEpoch || store.hasDropped(rowKey)) return true
+  const writeSets = findReplicaPlan(record, rowKey)?.writes ?? []
+  const wasSentWrite = writeSets.some((replicaSet) => includesReplica(replicaSet, id))
+  if (!wasSentWrite) return true
+  return getRowStore(coordinator).missedWrites.unrecorded.has(id) || store.isCorrupt(rowKey)
 }
 
 /**
@@ -149,8 +160,8 @@ export class MissedWriteChecks {
  * have handed the version back since.
  * @param planAtWrite the row's replicas at the time of the write
  */
-function isLost(
-  key: Uint8Array,
+function isOnlyCopyCorrupted(
+  rowKey: Uint8Array,
   version: Uint8Array,
   planAtWrite: ReplicaPlan | undefined,
   { live, getRowStore }: RunningDisks,
@@ -159,10 +170,10 @@ function isLost(
     planAtWrite !== undefined &&
     !includesReplica(planAtWrite.reads, id) &&
     planAtWrite.writes.some((replicaSet) => includesReplica(replicaSet, id))
-  const corruptedAt = live.filter((hostId) => getRowStore(hostId).hasCorrupted(key, version))
+  const corruptedAt = live.filter((hostId) => getRowStore(hostId).hasCorrupted(rowKey, version))
   const others = live.filter((hostId) => !corruptedAt.includes(hostId) && !isPending(hostId))
   return (
     corruptedAt.length > 0 &&
-    others.every((hostId) => !getRowStore(hostId).hasSeenVersion(key, version))
+    others.every((hostId) => !getRowStore(hostId).hasSeenVersion(rowKey, version))
   )
 }
