@@ -55,8 +55,20 @@ export interface TopView extends Pick<NodeTableOptions, 'order' | 'isReversed' |
   readonly now: number
 }
 
+type Move = MovesResponse['moves'][number]
+
+/** A range movement or a pending change request. */
+interface ChangeRow {
+  readonly cells: string[]
+  readonly waitReason: string | null
+}
+
 /** Maximum lines in each of the sections on ring changes and locks. */
 const MAX_SECTION_LINES = 5
+/** The node table needs its heading, one node and the node count. */
+const MIN_NODE_TABLE_ROWS = 3
+/** The headline takes at most a third of the screen. */
+const SCREEN_ROWS_PER_HEADLINE_ROW = 3
 /** Maximum number of locks in one response. */
 const LOCKS_PAGE_SIZE = 1000
 
@@ -74,31 +86,44 @@ export function renderTop(
   if (cluster.status === undefined || details === undefined)
     return [cluster.error ?? 'Connecting ...']
   const { status } = cluster
-  const up = status.nodes.filter(({ liveness }) => liveness === 'up').length
-  const size = listPresentNodes(status).length
-  const headlineLines =
+  const headline =
     renderStaleNotice(cluster, colours) ??
-    renderHeadline(details, { up, size }, colours, createCommandStyle(view.api))
-  const state = headlineLines.flatMap((line) => wrap(line, columns))
-  const summary = colours.dim(formatSummary(status, cluster))
-  const head = [...state.slice(0, Math.ceil(rows / 3)), summary, '']
-  const isLive = rows !== Infinity
-  const foot = isLive ? ['', renderKeyHelp(view, colours)] : []
-  const maxLines = isLive ? MAX_SECTION_LINES : Infinity
-  const sections = [
-    ...renderMoves(details.moves, maxLines, colours),
-    ...renderLocks(details, view.now, maxLines, colours),
+    renderHeadline(status, details, colours, createCommandStyle(view.api))
+  const maxHeadlineRows = Math.ceil(rows / SCREEN_ROWS_PER_HEADLINE_ROW)
+  const header = [
+    ...headline.flatMap((line) => wrap(line, columns)).slice(0, maxHeadlineRows),
+    colours.dim(formatSummary(status, cluster)),
+    '',
   ]
-  const availableRows = Math.max(rows - head.length - foot.length, 3)
-  // Three rows hold the heading, one node and the node count.
-  const minNodeRows = Math.max(3, Math.ceil(availableRows / 2))
-  const forNodes = Math.min(size + 1, minNodeRows)
-  const rest = sections.slice(0, availableRows - forNodes)
+  const footer = rows === Infinity ? [] : ['', renderKeyHelp(view, colours)]
+  const bodyRows = Math.max(rows - header.length - footer.length, MIN_NODE_TABLE_ROWS)
+  const body = renderBody(view, status, details, bodyRows, colours)
+  return [...header, ...body, ...footer].map((line) => clip(line, columns))
+}
+
+/**
+ * Fills the rows with the node table, ring changes and locks. Up to half of them are reserved for
+ * the table, which also gets those that the other sections do not need.
+ */
+function renderBody(
+  view: TopView,
+  status: ClusterStatus,
+  details: TopDetails,
+  rows: number,
+  colours: Colours,
+): string[] {
+  const fullTableRows = listPresentNodes(status).length + 1
+  const reservedRows = Math.min(fullTableRows, Math.max(MIN_NODE_TABLE_ROWS, Math.ceil(rows / 2)))
+  const maxSectionLines = rows === Infinity ? Infinity : MAX_SECTION_LINES
+  const sections = [
+    ...renderMoves(details.moves, maxSectionLines, colours),
+    ...renderLocks(details, view.now, maxSectionLines, colours),
+  ].slice(0, rows - reservedRows)
   const notes = buildNodeNotes(status, details, view.now)
-  const nodes = formatTopNodes(status, { ...view, notes }, availableRows - rest.length, colours)
-  const middle = [...nodes, ...rest]
-  const blank = new Array<string>(isLive ? Math.max(0, availableRows - middle.length) : 0).fill('')
-  return [...head, ...middle, ...blank, ...foot].map((line) => clip(line, columns))
+  const table = formatTopNodes(status, { ...view, notes }, rows - sections.length, colours)
+  const lines = [...table, ...sections]
+  if (rows !== Infinity) while (lines.length < rows) lines.push('')
+  return lines
 }
 
 /**
@@ -119,8 +144,8 @@ function renderStaleNotice(
 
 /** The main problem with its impact and first step, and the fault tolerance of the cluster. */
 function renderHeadline(
+  status: ClusterStatus,
   { doctor, moves }: TopDetails,
-  { up, size }: Readonly<Record<'up' | 'size', number>>,
   colours: Colours,
   style: MessageStyle,
 ): string[] {
@@ -129,8 +154,10 @@ function renderHeadline(
   const hasMore = steps.length > 1 || doctor.findings.length > findings.length
   const more = hasMore ? msg`Run ${command('doctor')} for details.` : ''
   const action = renderMessage(joinMessages([steps[0] ?? '', more]), style)
+  const nodeCount = listPresentNodes(status).length
+  const upCount = status.nodes.filter(({ liveness }) => liveness === 'up').length
   const tolerance = renderMessage(
-    msg`${formatToleranceWithHint(doctor, size)} ${formatRestartSafety(doctor, up)}`,
+    msg`${formatToleranceWithHint(doctor, nodeCount)} ${formatRestartSafety(doctor, upCount)}`,
     style,
   )
   return [paint(`${cause} ${impact}`.trim()), action, tolerance.trim()].filter(
@@ -151,27 +178,38 @@ function formatSummary(status: ClusterStatus, { agentAddress, error }: WatchedCl
 
 /** Lists range movements and pending change requests, each followed by what it is waiting for. */
 function renderMoves(moves: TopDetails['moves'], maxLines: number, colours: Colours): string[] {
-  const rows = moves.moves.map(({ id, what, copies }) => {
-    if (copies.length === 0) return [id, toCommandLabel(what)]
-    const fraction = copies.reduce((sum, stream) => sum + stream.fraction, 0) / copies.length
-    const bytes = copies.reduce((sum, { bytesLeft }) => sum + (bytesLeft ?? 0), 0)
-    const seconds = Math.max(...copies.map(({ secondsLeft }) => secondsLeft ?? 0))
-    const left = `${formatBytes(bytes)}, about ${formatSeconds(seconds)} left`
-    return [id, toCommandLabel(what), `${(fraction * 100).toFixed(0)}%`, bytes === 0 ? '' : left]
+  const changes: ChangeRow[] = [
+    ...moves.moves.map((move) => ({
+      cells: [move.id, toCommandLabel(move.what), ...formatStreamProgress(move)],
+      waitReason: findWaitReason(move),
+    })),
+    ...moves.intents.map(({ id, what, why }) => ({
+      cells: [id, toCommandLabel(what)],
+      waitReason: why,
+    })),
+  ]
+  const lines = formatTable(changes.map(({ cells }) => cells)).flatMap((line, i) => {
+    const waitReason = changes[i]?.waitReason ?? null
+    return waitReason === null ? [line] : [line, `  ${waitReason}`]
   })
-  const waits = moves.moves.map(({ copies, waitsFor }) => {
-    const stuck = copies.flatMap((stream) => stream.waitsFor)
-    if (stuck.length > 0) return `waiting for ${stuck.join('; ')}`
-    // Waiting for a stream that is making progress is normal, so it is not shown.
-    return copies.length > 0 ? null : waitsFor
-  })
-  const intents = moves.intents.map(({ id, what }) => [id, toCommandLabel(what)])
-  const reasons = [...waits, ...moves.intents.map(({ why }) => why)]
-  const lines = formatTable([...rows, ...intents]).flatMap((line, i) => {
-    const why = reasons[i] ?? null
-    return why === null ? [line] : [line, `  ${why}`]
-  })
-  return renderSection(`Ring changes: ${reasons.length}`, lines, maxLines, colours)
+  return renderSection(`Ring changes: ${changes.length}`, lines, maxLines, colours)
+}
+
+/** Returns a cell for the percentage and one for what is left; none if nothing is streamed. */
+function formatStreamProgress({ copies: streams }: Move): string[] {
+  if (streams.length === 0) return []
+  const fraction = streams.reduce((sum, stream) => sum + stream.fraction, 0) / streams.length
+  const bytes = streams.reduce((sum, { bytesLeft }) => sum + (bytesLeft ?? 0), 0)
+  const seconds = Math.max(...streams.map(({ secondsLeft }) => secondsLeft ?? 0))
+  const left = `${formatBytes(bytes)}, about ${formatSeconds(seconds)} left`
+  return [`${(fraction * 100).toFixed(0)}%`, bytes === 0 ? '' : left]
+}
+
+function findWaitReason({ copies: streams, waitsFor }: Move): ChangeRow['waitReason'] {
+  const obstacles = streams.flatMap((stream) => stream.waitsFor)
+  if (obstacles.length > 0) return `waiting for ${obstacles.join('; ')}`
+  // Waiting for a stream that is making progress is normal, so it is not shown.
+  return streams.length > 0 ? null : waitsFor
 }
 
 function renderLocks(
