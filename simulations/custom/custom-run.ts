@@ -51,8 +51,10 @@ export class CustomProtocolRun implements MeasurableRun {
   readonly kernel: Kernel<CustomProtocolNode, ScenarioCommand, SimulatedMemberEvent>
   /** The nodes that start as a formed cluster; bounded by the scenario. */
   private initialMembers: readonly SimulatedMember[] = []
-  /** The view of the formed cluster, while its nodes are being started. */
-  private initialView: ReportedMembers | undefined
+  /** The members that each of those nodes knows at its first start. */
+  private initialView = new ReportedMembers()
+  /** Whether the formed cluster has started. Nodes that start later know no members. */
+  private isSetUp = false
   private readonly roundMs: Millis
   /** The names of all nodes; bounded by the scenario. */
   private readonly names: ReadonlySet<string>
@@ -122,18 +124,13 @@ export class CustomProtocolRun implements MeasurableRun {
     const { nodes, steps } = scenario
     const hosts = nodes.map(({ name, dc, rack }) => kernel.add(name, { dc, rack }))
     recorder.observe(kernel)
-    const isFirst = (i: number): boolean => scenario.settled === true && nodes[i]?.startAt === 0
-    const preloadedHosts = hosts.filter((_, i) => isFirst(i))
-    this.initialMembers = preloadedHosts.map(({ name, address }) => ({ name, address }))
-    this.initialView = new ReportedMembers(preloadedHosts.map(({ name }) => name))
-    for (const [i, host] of preloadedHosts.entries()) {
-      this.startHost(host)
-      onSetup?.((i + 1) / preloadedHosts.length)
-    }
-    this.initialView = undefined
+    const startsFormed = (i: number): boolean =>
+      scenario.settled === true && nodes[i]?.startAt === 0
+    const formedHosts = hosts.filter((_, i) => startsFormed(i))
+    this.startFormedCluster(formedHosts, onSetup)
     for (const [i, host] of hosts.entries()) {
       const startAt = nodes[i]?.startAt ?? null
-      if (!isFirst(i) && startAt !== null) kernel.after(startAt, () => this.startHost(host))
+      if (!startsFormed(i) && startAt !== null) kernel.after(startAt, () => this.startHost(host))
     }
     // As in a murmur run, at equal times the order is: fault, its registration with the recorder,
     // sample.
@@ -144,10 +141,21 @@ export class CustomProtocolRun implements MeasurableRun {
       kernel.after(at, () => recorder.sample(at))
   }
 
+  private startFormedCluster(hosts: readonly Host[], onSetup?: (fraction: number) => void): void {
+    this.initialMembers = hosts.map(({ name, address }) => ({ name, address }))
+    this.initialView = new ReportedMembers(hosts.map(({ name }) => name))
+    for (const [i, host] of hosts.entries()) {
+      this.startHost(host)
+      onSetup?.((i + 1) / hosts.length)
+    }
+    this.isSetUp = true
+  }
+
   private startHost(host: Host): void {
     if (host.node !== undefined) return
     this.kernel.startProcess(host, [])
-    this.record(host, { kind: 'gossip.started', self: { generation: host.startCount } })
+    const self = { generation: host.startCount }
+    this.recorder.onEvent({ kind: 'gossip.started', self }, host, this.now)
     // Run an empty step, because the kernel reads a machine's wake-up time only after a step.
     this.kernel.drive(host, () => [])
   }
@@ -158,13 +166,15 @@ export class CustomProtocolRun implements MeasurableRun {
     random: Random,
   ): CustomProtocolNode {
     const { protocol, settings } = this.configured
-    const { initialMembers, initialView } = this
-    let members: readonly SimulatedMember[] | undefined = initialView ? undefined : []
+    const { initialMembers, isSetUp } = this
+    const view = isSetUp ? new ReportedMembers() : this.initialView.copy()
+    const knownMembers = isSetUp ? [] : initialMembers
+    let otherMembers: readonly SimulatedMember[] | undefined
     const seeds = this.getSeeds(name)
     const isFirst = index === 0
     this.seeds.set(name, seeds)
     this.startTimes.set(name, Math.floor(now))
-    return new CustomProtocolNode(name, initialView?.copy() ?? new ReportedMembers(), () =>
+    return new CustomProtocolNode(name, view, () =>
       protocol.start({
         name,
         address,
@@ -178,7 +188,7 @@ export class CustomProtocolRun implements MeasurableRun {
         now,
         // Built on demand, because a list for every node takes quadratic time and memory.
         get members() {
-          return (members ??= initialMembers.filter((member) => member.name !== name))
+          return (otherMembers ??= knownMembers.filter((member) => member.name !== name))
         },
       }),
     )
@@ -239,7 +249,7 @@ export class CustomProtocolRun implements MeasurableRun {
     const isPreviousProcess = started !== undefined && started < (this.startTimes.get(name) ?? 0)
     const member = {
       name,
-      generation: this.kernel.host(name).startCount - Number(isPreviousProcess),
+      generation: this.kernel.host(name).startCount - (isPreviousProcess ? 1 : 0),
     }
     const record = (event: RecordedEvent): void => this.recorder.onEvent(event, by, at)
     switch (kind) {
@@ -259,10 +269,6 @@ export class CustomProtocolRun implements MeasurableRun {
         return record({ kind: 'member.refuted', member })
     }
     record({ kind: 'view.changed', size: by.node?.table.present ?? 0 })
-  }
-
-  private record(by: Host, event: RecordedEvent): void {
-    this.recorder.onEvent(event, by, this.now)
   }
 }
 
