@@ -19,7 +19,7 @@ import {
   type MeasurePlotInput,
   type SweepPoint,
 } from './sweep-points.js'
-import { LABEL_OFFSET_PX, LEGEND_OFFSET_PX } from './value-axis.js'
+import { LABEL_OFFSET_PX, LEGEND_OFFSET_PX, type ValueAxis } from './value-axis.js'
 
 export interface TrendOptions {
   /** The parameter on the x axis, and its unit. */
@@ -35,65 +35,43 @@ const LOG_AXIS_RATIO = 8
 
 const HEIGHT_PX = 400
 const MARGIN_TOP_PX = 28
+const PLOT_HEIGHT_PX = HEIGHT_PX - MARGIN_TOP_PX - LEGEND_OFFSET_PX
 const INSET_BOTTOM_PX = 6
 const BAR_CAP_PX = 3
 /** Curves are offset horizontally, or equal values and their error bars would overlap. */
 const CURVE_SPACING_PX = 6
 const MAX_SPREAD_PX = 36
 
+const CAPTION = 'The line is the mean and its bars the 95 % confidence interval.'
+const THEORY_CAPTION = 'Dashed: the expected rounds of the protocol that has the same colour.'
+
 type Row = Pick<SweepPoint, 'group'>
 
-export function plotTrend(input: MeasurePlotInput, options: TrendOptions): Drawing {
-  const { measure, title, points } = input
-  const groups = points.map(({ group }) => group)
-  const { scale, getX, compare } = createParameterAxis(groups, options)
-  const sorted = points.toSorted(compare)
-  const curves = groupIntoCurves(groups, options.others)
-  const theory = sorted.flatMap(({ group }) => {
-    const { name, rounds } = (measure === 'factRounds' ? options.getTheory(group) : undefined) ?? {}
-    return rounds === undefined ? [] : [{ group, name, rounds }]
-  })
-  const values = createMeasureAxis(
-    'y',
-    input,
-    theory.map(({ rounds }) => rounds),
-  )
-  const selectRows = <R extends Row>(rows: readonly R[], curve: Curve): R[] =>
-    rows.filter(({ group }) => curve.groups.includes(group))
+/** The number of rounds that theory predicts for a group. */
+interface TheoryPoint extends Row {
+  readonly name: string | undefined
+  readonly rounds: number
+}
 
-  const drawCurve = (curve: Curve, index: number): Plot.Markish[] => {
-    const curvePoints = selectRows(sorted, curve)
-    const bars = clampIntervals(curvePoints, values)
-    const distribution = Math.min(MAX_SPREAD_PX, CURVE_SPACING_PX * curves.length)
-    const dx = Math.round(((index + 0.5) / curves.length - 0.5) * distribution)
-    const line = { dx, stroke: curve.colour }
-    return [
-      Plot.line(selectRows(theory, curve), {
-        ...line,
-        x: getX,
-        y: 'rounds',
-        strokeWidth: 1,
-        strokeDasharray: '5 4',
-      }),
-      Plot.line(curvePoints, { ...line, x: getX, y: 'mean', strokeWidth: 2 }),
-      Plot.ruleX(bars, { ...line, x: getX, y1: 'meanLow', y2: 'meanHigh' }),
-      ...['meanLow', 'meanHigh'].map((y) =>
-        Plot.ruleY(bars, { ...line, x1: getX, x2: getX, y, inset: -BAR_CAP_PX }),
-      ),
-      Plot.dot(curvePoints, {
-        x: getX,
-        y: 'mean',
-        dx,
-        fill: curve.colour,
-        symbol: curve.shape,
-        r: 3.5,
-      }),
-    ]
-  }
-  const plotHeight = HEIGHT_PX - MARGIN_TOP_PX - LEGEND_OFFSET_PX
-  const getEndHeight = (curve: Curve): number =>
-    INSET_BOTTOM_PX +
-    values.positionOf(selectRows(sorted, curve).at(-1)?.mean ?? 0) * (plotHeight - INSET_BOTTOM_PX)
+/** What all curves of a plot share. The points are in the order of the x axis. */
+interface Trend {
+  readonly points: readonly SweepPoint[]
+  readonly theory: readonly TheoryPoint[]
+  readonly getX: (row: Row) => number
+  readonly yAxis: ValueAxis
+}
+
+export function plotTrend(input: MeasurePlotInput, options: TrendOptions): Drawing {
+  const { measure, title } = input
+  const groups = input.points.map(({ group }) => group)
+  const { scale, getX } = createParameterAxis(groups, options)
+  const points = input.points.toSorted((one, other) => getX(one) - getX(other))
+  const curves = groupIntoCurves(groups, options.others)
+  const theory = measure === 'factRounds' ? listTheoryPoints(points, options) : []
+  const predictedRounds = theory.map(({ rounds }) => rounds)
+  const yAxis = createMeasureAxis('y', input, predictedRounds)
+  const trend = { points, theory, getX, yAxis }
+  const theoryLegend = theory.slice(0, 1).map(({ name }) => `dashed: ${name}`)
 
   const svg = renderPlot(
     { label: title, height: HEIGHT_PX },
@@ -102,26 +80,73 @@ export function plotTrend(input: MeasurePlotInput, options: TrendOptions): Drawi
       marginTop: MARGIN_TOP_PX,
       marginBottom: LEGEND_OFFSET_PX,
       x: scale,
-      y: { ...values.scale, nice: false, insetBottom: INSET_BOTTOM_PX },
+      y: { ...yAxis.scale, nice: false, insetBottom: INSET_BOTTOM_PX },
       marks: [
-        ...values.marks,
-        ...curves.flatMap(drawCurve),
-        ...labelCurves(curves, getEndHeight, plotHeight),
-        createMeanLegend(
-          points,
-          theory.slice(0, 1).map(({ name }) => `dashed: ${name}`),
-        ),
+        ...yAxis.marks,
+        ...curves.flatMap((curve, i) => drawCurve(trend, curve, computeOffset(i, curves.length))),
+        ...labelCurves(curves, (curve) => computeEndHeight(trend, curve), PLOT_HEIGHT_PX),
+        createMeanLegend(input.points, theoryLegend),
       ],
     },
   )
-  const theoryCaption = ' Dashed: the expected rounds of the protocol that has the same colour.'
-  const caption = 'The line is the mean and its bars the 95 % confidence interval.'
-  return {
-    title,
-    caption: theory.length > 0 ? caption + theoryCaption : caption,
-    svg,
-    data: toDataRows(input),
-  }
+  const caption = theory.length > 0 ? `${CAPTION} ${THEORY_CAPTION}` : CAPTION
+  return { title, caption, svg, data: toDataRows(input) }
+}
+
+function listTheoryPoints(points: readonly Row[], { getTheory }: TrendOptions): TheoryPoint[] {
+  return points.flatMap(({ group }) => {
+    const { name, rounds } = getTheory(group) ?? {}
+    return rounds === undefined ? [] : [{ group, name, rounds }]
+  })
+}
+
+/** Draws a curve's dashed prediction, its means and their error bars, `dx` pixels to the right. */
+function drawCurve(
+  { points, theory, getX, yAxis }: Trend,
+  curve: Curve,
+  dx: number,
+): Plot.Markish[] {
+  const curvePoints = selectRows(points, curve)
+  const bars = clampIntervals(curvePoints, yAxis)
+  const line = { dx, stroke: curve.colour }
+  return [
+    Plot.line(selectRows(theory, curve), {
+      ...line,
+      x: getX,
+      y: 'rounds',
+      strokeWidth: 1,
+      strokeDasharray: '5 4',
+    }),
+    Plot.line(curvePoints, { ...line, x: getX, y: 'mean', strokeWidth: 2 }),
+    Plot.ruleX(bars, { ...line, x: getX, y1: 'meanLow', y2: 'meanHigh' }),
+    ...['meanLow', 'meanHigh'].map((y) =>
+      Plot.ruleY(bars, { ...line, x1: getX, x2: getX, y, inset: -BAR_CAP_PX }),
+    ),
+    Plot.dot(curvePoints, {
+      x: getX,
+      y: 'mean',
+      dx,
+      fill: curve.colour,
+      symbol: curve.shape,
+      r: 3.5,
+    }),
+  ]
+}
+
+/** The horizontal offset of a curve in pixels. The offsets are centred on zero. */
+function computeOffset(index: number, curveCount: number): number {
+  const spread = Math.min(MAX_SPREAD_PX, CURVE_SPACING_PX * curveCount)
+  return Math.round(((index + 0.5) / curveCount - 0.5) * spread)
+}
+
+/** The height of a curve's last point above the x axis, in pixels. */
+function computeEndHeight({ points, yAxis }: Trend, curve: Curve): number {
+  const lastMean = selectRows(points, curve).at(-1)?.mean ?? 0
+  return INSET_BOTTOM_PX + yAxis.positionOf(lastMean) * (PLOT_HEIGHT_PX - INSET_BOTTOM_PX)
+}
+
+function selectRows<R extends Row>(rows: readonly R[], curve: Curve): R[] {
+  return rows.filter(({ group }) => curve.groups.includes(group))
 }
 
 /** Numbers get a linear or logarithmic axis. Other values are spaced evenly, in their order. */
@@ -146,5 +171,5 @@ function createParameterAxis(groups: readonly RunGroup[], { axis, axisUnit }: Tr
     tickFormat: (position: number) => texts[ticks.indexOf(position)],
     inset: MAX_SPREAD_PX / 2 + 4,
   }
-  return { scale, getX, compare: (one: Row, other: Row) => getX(one) - getX(other) }
+  return { scale, getX }
 }
