@@ -67,6 +67,14 @@ function matchesNameOrId({ name, hostId }: VirtualHost, nameOrId: string): boole
   return name === nameOrId || hostId === nameOrId
 }
 
+/** The name must be unused, because the checks find the host of an event by its name. */
+function pickReplacementName({ hosts }: World, replaced: string): string {
+  const used = new Set(hosts.map(({ name }) => name))
+  let name = `${replaced.slice(0, 4)}'`
+  while (used.has(name)) name += "'"
+  return name
+}
+
 export class SimulatedOperator {
   private readonly site: OperatorSite
   private readonly runCommand: CommandRunner
@@ -138,7 +146,7 @@ export class SimulatedOperator {
         this.stop(step.node)
         return
       case 'replace': {
-        const replacement = world.add(`${step.node.slice(0, 4)}'`, {
+        const replacement = world.add(pickReplacementName(world, step.node), {
           ...(step.dc !== undefined && { dc: step.dc }),
           ...(step.rack !== undefined && { rack: step.rack }),
           tieBreaker: step.tokens === 0,
@@ -198,7 +206,6 @@ export class SimulatedOperator {
     for (const host of matching)
       if (host.node === undefined && lostForGood?.has(host.hostId) !== true)
         world.start(host, world.seedsOf(host))
-    // Replacements of one node share their name, and the first may have been removed.
     const remaining = matching.filter((host) => !this.isRemoved(host))
     if (remaining.length === 0) return matching.length === 0
     return remaining.every(({ node }) => node !== undefined)
