@@ -1,6 +1,7 @@
 /** Tests the simulated operators that repair rings in the swarm. */
 import { expect, test } from '@jest/globals'
 import { AdviceFollower } from '../../simulations/data/advice-follower.js'
+import { SimulatedOperator } from '../../simulations/data/advised-operator.js'
 import { isSalvageable } from '../../simulations/data/operator-cleanup.js'
 import { World } from '../../simulations/world.js'
 import { assertDefined } from '../../src/base/assert.js'
@@ -40,4 +41,34 @@ test('the operator bootstraps a ring if the doctor advises it', async () => {
   await new AdviceFollower(world, () => undefined).followNextFinding()
   world.run(20_000)
   expect(hosts.map((host) => getRingRecord(host).members.length)).toEqual([2, 2])
+})
+
+test('each replacement that the operator starts for the same node has its own name', async () => {
+  const { world, hosts } = bootstrapCluster(3, { seed: 1 })
+  const { name: node } = nth(hosts, 2)
+  const operator = new SimulatedOperator({ world, hosts }, nth(hosts, 0), () => Promise.resolve(''))
+  await operator.followSteps([
+    { do: 'replace', node },
+    { do: 'replace', node },
+  ])
+  expect(world.hosts.slice(3).map(({ name }) => name)).toEqual([`${node}'`, `${node}''`])
+})
+
+test('the doctor advises no further replacement while one waits for another dead node', async () => {
+  const { world, hosts } = bootstrapCluster(5, { seed: 1 })
+  createShopKeyspace(world, hosts, 2)
+  for (const host of hosts.slice(3)) world.crash(host)
+  world.run(20_000)
+  const follower = new AdviceFollower(world, () => undefined)
+  follower.abandonCrashedHosts()
+  await follower.followNextFinding()
+  world.run(5000)
+  const { blockedChanges = [] } = nth(hosts, 0).node?.ringView() ?? {}
+  expect(blockedChanges.map(({ reason }) => reason?.code)).toEqual(['wait.nodes-down'])
+  const actions = follower.openFindings.flatMap(({ steps }) => steps.map((step) => step.do))
+  expect(actions).not.toContain('replace')
+
+  await follower.followNextFinding()
+  world.run(30_000)
+  expect(getRingRecord(nth(hosts, 0)).members).toHaveLength(3)
 })

@@ -313,6 +313,8 @@ function adviseRestartOrReplace(
     }
     return [...listRecoverySteps(record, others, quorumLoss), joining]
   }
+  // A further new agent would only wait too.
+  const isReplacementFutile = quorumLoss === 'last copies' && hasBlockedReplacement(ring)
   return [
     ...lost.flatMap((each) => {
       const other = successors.get(each.hostId)
@@ -337,8 +339,17 @@ function adviseRestartOrReplace(
       return adviseOnLostDisk(record, each, other, quorumLoss)
     }),
     ...(quorumLoss === 'voters' && successors.size > 0 ? [READ_QUORUM_LOSS_RUNBOOK] : []),
-    ...adviseOnAbsentMembers(record, others, quorumLoss),
+    ...adviseOnAbsentMembers(record, others, isReplacementFutile ? 'majority' : quorumLoss),
   ]
+}
+
+/** Whether a requested replacement cannot start without members that are down. */
+function hasBlockedReplacement({ pendingRequests, blockedChanges }: RingView): boolean {
+  return blockedChanges.some(
+    ({ id, reason }) =>
+      reason?.code === 'wait.nodes-down' &&
+      pendingRequests.some((request) => request.id === id && request.change.kind === 'replace'),
+  )
 }
 
 /** Advises on whole datacenters if the members make up just those, and otherwise on each member. */

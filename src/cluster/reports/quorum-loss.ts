@@ -51,7 +51,8 @@ export function countAvailableVoters(
 
 /**
  * Returns the worst loss across the ring voters and all ranges. Replicas are counted per
- * datacenter, as when a removal is validated.
+ * datacenter, as when a removal is validated. 'majority' is worse than 'last copies', because a
+ * replacement then waits for the other members that are down.
  */
 export function computeQuorumLoss(
   record: RingRecord,
@@ -74,8 +75,8 @@ export function computeQuorumLoss(
         if (!group.some((member) => isLost[member])) return
         const available = group.filter((member) => isAvailable[member]).length
         if (available >= majority(group.length)) return
-        if (group.length - 1 < majority(group.length)) quorumLoss = 'last copies'
-        else if (quorumLoss === 'nothing') quorumLoss = 'majority'
+        if (group.length - 1 >= majority(group.length)) quorumLoss = 'majority'
+        else if (quorumLoss === 'nothing') quorumLoss = 'last copies'
       })
     })
   }
