@@ -179,7 +179,8 @@ async function joinOnce(): Promise<{ seconds: number; commits: number[]; barrier
   const replication = networkTopologyStrategy({ dc1: 3 })
   agents[0]?.command({ kind: 'intend', change: { kind: 'create', name: 'shop', replication } })
   await until(() => agents.every((agent) => epochOf(agent) >= 2))
-  const [commits, barriers]: [number[], number[]] = [[], []]
+  const commits: number[] = []
+  const barriers: number[] = []
   let proposed = 0
   let changed = 0
   for (const agent of agents)

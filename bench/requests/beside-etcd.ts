@@ -23,7 +23,8 @@ export async function benchLocksAgainstEtcd(rounds: number): Promise<Figure[]> {
   const folder = mkdtempSync(join(tmpdir(), 'murmur-etcd-'))
   try {
     const client = buildGoClient(folder)
-    const [ours, baseline]: [LockMeasurement[], LockMeasurement[]] = [[], []]
+    const ours: LockMeasurement[] = []
+    const baseline: LockMeasurement[] = []
     for (let round = 1; round <= rounds; round++) {
       baseline.push(await measureEtcdLocks(join(folder, `round-${round}`), client))
       ours.push(await measureAgentLocks())

@@ -84,7 +84,8 @@ export async function runComparisons(
 ): Promise<Figure[]> {
   const figures: Figure[] = []
   for (const comparison of comparisons) {
-    const [ours, baseline]: [Load[], Load[]] = [[], []]
+    const ours: Load[] = []
+    const baseline: Load[] = []
     for (let round = 0; round < rounds; round++) {
       baseline.push(await runLoad(client, comparison, comparison.baseline))
       ours.push(await runLoad(client, comparison, comparison.ours))

@@ -38,7 +38,8 @@ const FAILOVER_WRITE_INTERVAL_MS = 20
 /** @param rounds the number of fresh clusters per system */
 export async function benchKeysAgainstEtcd(rounds: number): Promise<Figure[]> {
   const folder = mkdtempSync(join(tmpdir(), 'murmur-store-'))
-  const [ours, baseline]: [WriteLatencies[], WriteLatencies[]] = [[], []]
+  const ours: WriteLatencies[] = []
+  const baseline: WriteLatencies[] = []
   try {
     for (let round = 1; round <= rounds; round++) {
       baseline.push(await measureEtcd(join(folder, `round-${round}`)))

@@ -161,7 +161,8 @@ export async function benchRowsAgainstEtcd(
  */
 export async function benchAgainstBuild(rounds: number, command: string): Promise<Figure[]> {
   return withClient(async (client) => {
-    const [current, other] = [new VoterCluster(['--kv']), new VoterCluster(['--kv'], command)]
+    const current = new VoterCluster(['--kv'])
+    const other = new VoterCluster(['--kv'], command)
     try {
       for (const voters of [current, other]) {
         await voters.start()
@@ -171,7 +172,8 @@ export async function benchAgainstBuild(rounds: number, command: string): Promis
       const figures: Figure[] = []
       for (const operation of ['get', 'write', 'read'] as const) {
         const path = operation === 'get' ? '/readyz' : '/v1/kv/bench/'
-        const [ours, baseline] = [describeServers(current, path), describeServers(other, path)]
+        const ours = describeServers(current, path)
+        const baseline = describeServers(other, path)
         const comparisons = CLIENT_COUNTS.map((clients) => ({
           label: `${operation} ${path} beside the other build, clients: ${clients}`,
           ...{ operation, clients, ours, baseline, rows: ROWS, minRateFraction: 1 },

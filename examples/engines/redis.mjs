@@ -14,8 +14,10 @@ import { Redis } from 'ioredis'
 /** Rows read per batch. A batch is split if its values exceed PAGE_BYTES. */
 const PAGE_ROWS = 100
 const PAGE_BYTES = 256 * 1024
-/** A sorted set of all keys, and a hash from key to value. */
-const [KEYS, VALUES] = ['murmur:keys', 'murmur:values']
+/** A sorted set of all keys. */
+const KEYS = 'murmur:keys'
+/** A hash from key to value. */
+const VALUES = 'murmur:values'
 
 export default async function open() {
   const redis = new Redis(process.env.REDIS_URL ?? 'redis://127.0.0.1:6379', { lazyConnect: true })

@@ -34,7 +34,8 @@ export const settings = {
  * @returns {SimulatedMachine}
  */
 export function start({ name, address, seeds, members, random, settings: options, now }) {
-  const [interval, timeout] = [Number(options['interval']), Number(options['timeout'])]
+  const interval = Number(options['interval'])
+  const timeout = Number(options['timeout'])
   /** Time of the last heartbeat from each live member, by name. */
   const lastSeen = new Map(members.map((member) => [member.name, now]))
   /** Heartbeat targets: the seeds and every address learned since. */

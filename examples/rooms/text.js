@@ -77,7 +77,8 @@ export function applyChange(text, change) {
 export function transform(first, second) {
   const firstTransformed = /** @type {Step[]} */ ([])
   const secondTransformed = /** @type {Step[]} */ ([])
-  const [a, b] = [new ChangeCursor(first), new ChangeCursor(second)]
+  const a = new ChangeCursor(first)
+  const b = new ChangeCursor(second)
   for (;;) {
     const firstInsert = a.takeText()
     const secondInsert = firstInsert === '' ? b.takeText() : ''
@@ -89,7 +90,8 @@ export function transform(first, second) {
     const length = Math.min(a.length, b.length)
     if (length === Infinity)
       return [trimTrailingRetain(firstTransformed), trimTrailingRetain(secondTransformed)]
-    const [firstRetains, secondRetains] = [a.advance(length), b.advance(length)]
+    const firstRetains = a.advance(length)
+    const secondRetains = b.advance(length)
     if (secondRetains) appendStep(firstTransformed, firstRetains ? length : -length)
     if (firstRetains) appendStep(secondTransformed, secondRetains ? length : -length)
   }

@@ -15,7 +15,8 @@ import { parseHTML } from 'linkedom'
  * }} Element
  */
 
-const [ELEMENT, TEXT] = [1, 3]
+const ELEMENT = 1
+const TEXT = 3
 const VOID_ELEMENTS = new Set(['br', 'hr', 'img', 'wbr'])
 
 /** @param {string} html the content of a body element */

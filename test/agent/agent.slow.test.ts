@@ -46,7 +46,8 @@ async function startAgent(
   { settings = {}, resolver }: StartOptions = {},
 ): Promise<Agent> {
   // Reserved ports, because tests use an agent's addresses again after it has stopped.
-  const [bind, api] = [await freeAddress(), await freeAddress()]
+  const bind = await freeAddress()
+  const api = await freeAddress()
   const defaults = { name, bind, api, dataDir: join(base, name) }
   const configuration = configurationOf({
     ...defaults,

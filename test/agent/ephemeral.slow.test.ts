@@ -7,7 +7,8 @@ setUpAgentCleanup()
 
 test('an ephemeral agent is joined and ready only once it is a ring member', async () => {
   const settings = { ephemeral: true, expect: 3 }
-  const [a, b] = [await startAgent('a', settings), await startAgent('b', settings)]
+  const a = await startAgent('a', settings)
+  const b = await startAgent('b', settings)
   const epochs = Promise.all(
     [a, b].map(async (agent) => {
       await agent.joined

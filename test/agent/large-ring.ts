@@ -26,7 +26,8 @@ const GIB = 2 ** 30
 /** @param down the names of nodes that went down half an hour ago */
 export function createLargeRingSources(count: number, down: readonly string[]): FakeSources {
   const names = Array.from({ length: count }, (_, i) => {
-    const [dc, rack] = [1 + (i % 3), 1 + (Math.floor(i / 3) % 3)]
+    const dc = 1 + (i % 3)
+    const rack = 1 + (Math.floor(i / 3) % 3)
     return `n${i + 1}@dc${dc}/rack${rack}`
   })
   const initial = createFirstRecord(

@@ -91,7 +91,8 @@ test('--new does not bootstrap a second ring after the first node lost its disk 
 test('--new does not bootstrap a second ring while the cluster is down, and leaves no directory behind', async () => {
   const [a] = await startCluster()
   await Promise.all(agents.map((agent) => agent.stop('now')))
-  const [data, old] = [join(base, 'a'), join(base, 'a.old')]
+  const data = join(base, 'a')
+  const old = join(base, 'a.old')
   renameSync(data, old)
   const firstNodeSettings = { bind: a.address, new: true }
   const rejection = await start('a', firstNodeSettings).catch((error: unknown) => error)

@@ -266,7 +266,8 @@ test('a restarted agent uses its stored ring record', async () => {
 })
 
 test('bootstrap is rejected next to an existing ring that has no quorum', async () => {
-  const [n1, n2] = [await startAgent('n1', 2), await startAgent('n2', 2)]
+  const n1 = await startAgent('n1', 2)
+  const n2 = await startAgent('n2', 2)
   await until(() => describeMembers(n1) === 'n1 normal, n2 normal')
   await n2.stop('drain')
   const late = await startAgent('n3', 0)

@@ -81,7 +81,8 @@ test('writing a byte and a 48-bit integer in one call equals two separate writes
       fc.integer({ min: 0, max: MAX_U48 }),
       fc.nat(9),
       (first, value, limit) => {
-        const [one, two] = [new Writer(9).reset(limit), new Writer(9).reset(limit)]
+        const one = new Writer(9).reset(limit)
+        const two = new Writer(9).reset(limit)
         one.u8u48(first, value)
         two.u8(first)
         two.u48(value)
@@ -220,7 +221,8 @@ describe('a reader', () => {
       [3, true],
       [4, false],
     ] as const) {
-      const [blob, text] = [new Reader(four), new Reader(four)]
+      const blob = new Reader(four)
+      const text = new Reader(four)
       expect([blob.blob(maxBytes).length, text.text(maxBytes).length]).toEqual(
         failed ? [0, 0] : [4, 4],
       )

@@ -5,7 +5,8 @@ import { InFlightMap } from '../../src/base/in-flight-map.js'
 test('an InFlightMap behaves like a Map under any sequence of changes', () => {
   const changes = fc.array(fc.tuple(fc.nat(5), fc.option(fc.record({ id: fc.nat() }))))
   const property = fc.property(changes, (steps) => {
-    const [actual, expected] = [new InFlightMap<number, object>(), new Map<number, object>()]
+    const actual = new InFlightMap<number, object>()
+    const expected = new Map<number, object>()
     for (const [key, value] of steps) {
       for (const map of [actual, expected])
         if (value === null) map.delete(key)

@@ -6,7 +6,8 @@ import { writeSnapshot } from '../../src/features/recording/core/snapshot-writer
 function createState() {
   const outer = new MemberLifetime<string>()
   const inner = outer.createNested()
-  const [map, set] = [outer.createMap<number>(), inner.createSet()]
+  const map = outer.createMap<number>()
+  const set = inner.createSet()
   for (const member of ['a', 'b']) {
     map.set(member, 1)
     set.add(member)

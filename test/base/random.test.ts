@@ -92,7 +92,8 @@ describe('a forked generator', () => {
   })
 
   test('is uncorrelated with its siblings: their bits agree half the time', () => {
-    const [left, right] = [Random.from(5).fork('left'), Random.from(5).fork('right')]
+    const left = Random.from(5).fork('left')
+    const right = Random.from(5).fork('right')
     let agree = 0
     for (let i = 0; i < 2000; i++) {
       for (let rest = ~(left.bits() ^ right.bits()) >>> 0; rest > 0; rest >>>= 1) agree += rest & 1
@@ -195,7 +196,8 @@ test('the mixing function avalanches: each input bit flips each output bit about
   const flips = Array.from({ length: 64 * 32 }, () => 0)
   const rounds = 400
   for (let round = 0; round < rounds; round++) {
-    const [a, b] = [random.bits(), random.bits()]
+    const a = random.bits()
+    const b = random.bits()
     const mixed = scramble(a, b)
     for (let bit = 0; bit < 64; bit++) {
       const flip = (1 << (bit % 32)) >>> 0

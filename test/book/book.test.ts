@@ -167,7 +167,8 @@ describe('validation of a source anchor', () => {
 test("the book's simplified ring walk selects the same replicas as Placement", () => {
   const random = Random.from(7)
   for (let i = 0; i < 50; i++) {
-    const [nodes, racks] = [random.int(8) + 3, random.int(4) + 1]
+    const nodes = random.int(8) + 3
+    const racks = random.int(4) + 1
     const members = Array.from({ length: nodes }, (_, node) => ({
       id: `n${node}`,
       dc: 'dc1',

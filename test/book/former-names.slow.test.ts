@@ -50,7 +50,8 @@ const LIST_MISSING = `
   console.log(JSON.stringify(missing))`
 
 test('files that are taken again get the names that the rest of the folder uses', () => {
-  const [names, node] = [readdirSync(join(checkout, 'mine')), readMine('node.ts')]
+  const names = readdirSync(join(checkout, 'mine'))
+  const node = readMine('node.ts')
   remove('swim', 'doubt', 'doors', 'promises', 'balance', 'rows', 'healer')
   runMine('take', '35')
   expect(readdirSync(join(checkout, 'mine'))).toEqual(names)

@@ -265,7 +265,8 @@ const TYPESCRIPT = { facts: Facts, swim: Swim, health: LocalHealth, members: Mem
  * Builds the book's solution up to a chapter, substituting the given classes for chapters 17 to 20.
  */
 async function createMixedNode(upTo: number, overrides: Partial<Classes>): Promise<Subject> {
-  const [book, current] = [await solution(upTo), { ...TYPESCRIPT, ...overrides }]
+  const book = await solution(upTo)
+  const current = { ...TYPESCRIPT, ...overrides }
   const swim = (start: Start): Part =>
     upTo < 19 ? new current.swim(start) : new current.health(start, new current.swim(start))
   const facts = (start: Start): Part =>

@@ -31,7 +31,8 @@ test('the exercises of the weekend route start and pass without any other chapte
   cpSync('book/course', join(checkout, 'book/course'), { recursive: true })
   for (const name of ['src', 'simulations', 'node_modules', 'tsconfig.json', 'package.json'])
     symlinkSync(resolve(name), join(checkout, name))
-  const [all, route] = [await chapters(), readRoute()]
+  const all = await chapters()
+  const route = readRoute()
 
   for (const number of route) {
     expect(runMine('start', number)).toMatchObject({ status: 0, stderr: '' })

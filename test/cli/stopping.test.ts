@@ -33,10 +33,8 @@ async function runWithDrainStatus(
 }
 
 test('drain --check reports safety through its exit status and stops nothing', async () => {
-  const [safeResult, unsafeResult] = [
-    await runWithDrainStatus(200, 'drain', '--check'),
-    await runWithDrainStatus(503, 'drain', '--check'),
-  ]
+  const safeResult = await runWithDrainStatus(200, 'drain', '--check')
+  const unsafeResult = await runWithDrainStatus(503, 'drain', '--check')
   expect(safeResult).toMatchObject({ code: 0, out: 'n5 is safe to stop.\n' })
   expect(unsafeResult).toMatchObject({ code: 1, err: expect.stringContaining('would be frozen') })
   expect([...safeResult.requests, ...unsafeResult.requests]).toEqual(Array(2).fill('GET /v1/drain'))
@@ -79,7 +77,8 @@ test('drain --wait polls until stopping is safe, and prints the reason for waiti
 
 test('drain --wait tolerates one failed request, but fails if the agent stays unreachable', async () => {
   const context = new FakeContext()
-  let [requestCount, dropsLeft] = [0, 1]
+  let requestCount = 0
+  let dropsLeft = 1
   const handleRequest = (_: IncomingMessage, response: ServerResponse): void => {
     const isBroken = ++requestCount > 1 && dropsLeft-- > 0
     if (isBroken) response.destroy()
@@ -93,7 +92,8 @@ test('drain --wait tolerates one failed request, but fails if the agent stays un
   await withServer(handleRequest, async (api) => {
     expect(await runCli(['drain', '--check', '--wait', '60', '--api', api], context)).toBe(0)
     expect([requestCount, context.out.text]).toEqual([3, 'n5 is safe to stop.\n'])
-    ;[requestCount, dropsLeft] = [0, Infinity]
+    requestCount = 0
+    dropsLeft = Infinity
     expect(await runCli(['drain', '--check', '--wait', '0.6', '--api', api], context)).toBe(1)
     expect(context.err.text).toContain('Cannot reach an agent')
   })

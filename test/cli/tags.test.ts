@@ -105,7 +105,8 @@ test('status --tag matches a value that is displayed escaped', async () => {
 })
 
 test('status --watch --tag exits and closes its streams if the agent is too old', () => {
-  let [opened, closed] = [0, 0]
+  let opened = 0
+  let closed = 0
   let isFirst = true
   const pendingResponses: (() => void)[] = []
   return withServer(

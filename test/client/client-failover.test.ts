@@ -159,7 +159,8 @@ test('the request timeout extends to cover a longer replica timeout', async () =
 })
 
 test('closing the event iterator at a gap leaves no stream open', async () => {
-  let [streams, open] = [0, 0]
+  let streams = 0
+  let open = 0
   const stubs = new StubCluster()
   const streaming: typeof fetch = (url, init) => {
     if (typeof url !== 'string' || !url.endsWith('/v1/events')) return stubs.fetch(url, init)
@@ -404,7 +405,8 @@ test('a client that only follows events discovers agents that join later', async
   const stubs = new StubCluster()
   stubs.behaviours = ['is healthy']
   const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>()
-  const [first, up] = [writable.getWriter(), 'data: {"event":"member.up"}\n\n']
+  const first = writable.getWriter()
+  const up = 'data: {"event":"member.up"}\n\n'
   const fetch: typeof stubs.fetch = (url, init) => {
     if (url === 'http://127.0.0.1:2/v1/events') return Promise.resolve(new Response(up))
     const isFirst = url === 'http://127.0.0.1:1/v1/events' && !readable.locked

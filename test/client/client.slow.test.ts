@@ -385,7 +385,8 @@ test('no request is lost while an agent restarts', async () => {
 
 test('a waiting lock request fails over when its agent stops', async () => {
   const held = await at(agents, 1).lock('moved')
-  const [first, second] = [new StubAgent(), new StubAgent()]
+  const first = new StubAgent()
+  const second = new StubAgent()
   await Promise.all([first.listen(), second.listen()])
   try {
     await Promise.all([first, second].map(({ api }) => new Client({ agents: api }).lock('moved')))
@@ -413,7 +414,8 @@ test('a lock request fails over if its agent stops before the first status messa
   const stopping = new StubAgent()
   await stopping.listen()
   try {
-    ;[stopping.hasQuorum, stopping.sendsHeartbeats] = [false, false]
+    stopping.hasQuorum = false
+    stopping.sendsHeartbeats = false
     const pendingLock = new Client({ agents: [stopping.api, getApiAddress(1)] }).lock('asked early')
     await Promise.race([pendingLock, until(() => stopping.streams.length === 1)])
     const error = { code: 'lock.closed', message: 'This agent stops.', next: '' }

@@ -85,7 +85,8 @@ const arbitraryWrite = fc.record({
 test('concurrent writes have the same outcomes and effects as sequential ones', async () => {
   const writes = fc.array(arbitraryWrite, { minLength: 10, maxLength: 20 })
   const property = fc.asyncProperty(writes, fc.boolean(), async (calls, knowsMergedWrites) => {
-    const [sequential, concurrent] = [new StubAgents(), new StubAgents()]
+    const sequential = new StubAgents()
+    const concurrent = new StubAgents()
     concurrent.knowsMergedWrites = knowsMergedWrites
     const call = ({ client }: StubAgents, { keyspace, key, value, options }: (typeof calls)[0]) =>
       toOutcome(

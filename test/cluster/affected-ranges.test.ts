@@ -41,7 +41,8 @@ const anyCase: fc.Arbitrary<Case> = fc
   })
   .map(({ claims, kind, replications, altered, tokens }) => {
     const [one, other, ...rest] = removeDuplicateTokens([...claims, { ...at(claims, 0), tokens }])
-    const [first, second] = [assertDefined(one, 'a member'), assertDefined(other, 'another')]
+    const first = assertDefined(one, 'a member')
+    const second = assertDefined(other, 'another')
     const others = rest.slice(0, -1)
     const withNewTokens = { ...first, tokens: assertDefined(rest.at(-1), 'other tokens').tokens }
     const keyspaces = replications.map((replication, i) => ({
@@ -134,9 +135,11 @@ function addRangeDifference(
   end: Token,
   found: ExpectedReplicas,
 ): void {
-  const [oldByDc, newByDc] = [groupReplicas(before, end), groupReplicas(after, end)]
+  const oldByDc = groupReplicas(before, end)
+  const newByDc = groupReplicas(after, end)
   const [all, then] = [before, after].map((each) => each.replicasOf(end).map(({ id }) => id))
-  const [oldReplicas, newReplicas] = [assertDefined(all, 'before'), assertDefined(then, 'after')]
+  const oldReplicas = assertDefined(all, 'before')
+  const newReplicas = assertDefined(then, 'after')
   const isSameStrategy = before.replication.kind === after.replication.kind
   if (isSameStrategy && oldReplicas.join() === newReplicas.join()) return
   for (const id of newReplicas) if (!oldReplicas.includes(id)) found.targets.add(id)

@@ -9,7 +9,8 @@ test('the placement cache evicts old client-supplied replications and keeps thos
   const ring = getTokenRing(bootstrapRing('n1', 'n2', 'n3').record)
   const getPlacementFor = (factor: number, from: Keyspace['from']): object =>
     getKeyspacePlacement(ring, { name: 'shop', replication: simpleStrategy(factor), from })
-  const [fromRecord, fromCaller] = [getPlacementFor(1, 'record'), getPlacementFor(2, 'asked')]
+  const fromRecord = getPlacementFor(1, 'record')
+  const fromCaller = getPlacementFor(2, 'asked')
   expect(getPlacementFor(2, 'asked')).toBe(fromCaller)
   for (let factor = 3; factor < 100; factor++) getPlacementFor(factor, 'asked')
   expect(getPlacementFor(1, 'record')).toBe(fromRecord)

@@ -47,7 +47,8 @@ describe.each([1, 2, 3, 4, 5])('changing the replication factor from %i', (befor
       const [old, then] = [before, next].map(
         (n) => new Placement(getTokenRing(record), simpleStrategy(n)),
       )
-      const [from, to] = [assertDefined(old, 'before'), assertDefined(then, 'after')]
+      const from = assertDefined(old, 'before')
+      const to = assertDefined(then, 'after')
       const refilled = computeRequiredRefills(from, to)
       for (const { replicas, range } of diffPlacements(from, to)) {
         const { oldReplicas, newReplicas } = replicas
@@ -117,7 +118,8 @@ test('after any replication change, every read quorum sees a write acknowledged 
   )
   const ring = getTokenRing(twoDatacenterRing.record)
   const property = fc.property(anyReplication, anyReplication, (before, next) => {
-    const [from, to] = [new Placement(ring, before), new Placement(ring, next)]
+    const from = new Placement(ring, before)
+    const to = new Placement(ring, next)
     const refilled = computeRequiredRefills(from, to)
     const seen = new Set<unknown>()
     for (const { replicas, range } of diffPlacements(from, to, true)) {

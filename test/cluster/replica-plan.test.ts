@@ -39,10 +39,8 @@ describe.each(changes)('during a movement of kind $kind', (change) => {
 
   test('writes go to the old and new replicas, and reads switch from old to new', () => {
     for (const key of keys) {
-      const [oldReplicas, newReplicas] = [
-        findReplicas(ringWithKeyspace, key).reads,
-        findReplicas(done, key).reads,
-      ]
+      const oldReplicas = findReplicas(ringWithKeyspace, key).reads
+      const newReplicas = findReplicas(done, key).reads
       const both =
         String(oldReplicas) === String(newReplicas) ? [oldReplicas] : [oldReplicas, newReplicas]
       expect(findReplicas(prepared, key)).toEqual({ writes: both, reads: oldReplicas })

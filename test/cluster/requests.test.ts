@@ -126,7 +126,8 @@ function decideRequests(
 }
 
 test('a movement that voters rolled back does not supersede a later operator request', () => {
-  const [first, second] = [createAlterRequest(3, 1), createAlterRequest(4, 2)]
+  const first = createAlterRequest(3, 1)
+  const second = createAlterRequest(4, 2)
   const { requests } = createRequests([first])
   const moving = decideRequests(ringWithKeyspace, first)
   requests.applyRecord(moving.record, 0)
@@ -232,10 +233,8 @@ test.each([
   "a cancelled setting is not reverted over another agent's request that %s",
   (_, decided, expectedCodes) => {
     const change = { kind: 'configure', name: 'autoReplaceAfter', value: '14400' } as const
-    const [localRequest, remoteRequest] = [
-      createSettingRequest('10800'),
-      createChangeRequest(hostIdFor('n2'), 2, 2, change),
-    ]
+    const localRequest = createSettingRequest('10800')
+    const remoteRequest = createChangeRequest(hostIdFor('n2'), 2, 2, change)
     const peers = createPeers()
     jest
       .spyOn(peers, 'listRequesters')

@@ -12,12 +12,13 @@ import { at } from '../../src/base/assert.js'
 import { hasDatacenterMajority } from '../../src/cluster/changes/datacenter-check.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
 
-const [S, A, B, N] = [0, 1, 2, 3]
+const S = 0
+const A = 1
+const B = 2
+const N = 3
 const PEERS = [A, B, N]
-const [OLD, NEW] = [
-  [S, A, B],
-  [N, A, B],
-]
+const OLD = [S, A, B]
+const NEW = [N, A, B]
 const READ_SETS = [OLD, OLD, NEW, NEW]
 const WRITE_SETS = [[OLD], [OLD, NEW], [OLD, NEW], [NEW]]
 const LAST_EPOCH = 3
@@ -102,7 +103,8 @@ function explore(scenario: Scenario): { isSafe: boolean; servesAfterRestart: boo
   const none = [0, 0, 0, 0]
   const start: State = { chosen: 0, applied: none, seen: none, replied: null, isKnownStale: false }
   const states = new Map([[JSON.stringify(start), start]])
-  let [isSafe, servesAfterRestart] = [true, false]
+  let isSafe = true
+  let servesAfterRestart = false
   for (const state of states.values()) {
     const { replied, isKnownStale } = state
     const isServing = replied === null || (!isKnownStale && scenario.mayServe(replied))

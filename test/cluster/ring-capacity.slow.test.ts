@@ -70,7 +70,8 @@ function withRebalanceOfAll(record: RingRecord, getTokens: () => Token[]): RingR
 }
 
 function findLargestRing(fits: (count: number) => boolean): number {
-  let [low, high] = [1, MAX_RECORD_MEMBERS + 1]
+  let low = 1
+  let high = MAX_RECORD_MEMBERS + 1
   while (low + 1 < high) {
     const middle = (low + high) >> 1
     if (fits(middle)) low = middle

@@ -142,7 +142,8 @@ export function checkSizeLimit<T extends object>(
   const fields = findGrowableFields(copy, codec.boundedFields ?? [])
   const field = fields[fieldIndex % fields.length]
   if (field === undefined) return
-  let [accepted, rejected] = [0, getMaxSize(field, codec.bits ?? 53) + 1]
+  let accepted = 0
+  let rejected = getMaxSize(field, codec.bits ?? 53) + 1
   let size = rejected - 1
   while (accepted + 1 < rejected) {
     resizeField(field, size)

@@ -10,7 +10,9 @@ const token = readFileSync('/etc/murmur/secret/token', 'utf8').trim()
 const client = new Client({ agents: ['http://orders-api:7980'], token })
 const log = (/** @type {string} */ text) =>
   console.log(new Date().toISOString().slice(11, 19), text)
-let [succeeded, failed, lastOutcome] = [0, 0, 'ok']
+let succeeded = 0
+let failed = 0
+let lastOutcome = 'ok'
 setInterval(() => log(`${succeeded} well, ${failed} failed`), 1000)
 for (let i = 0; ; i++) {
   let outcome = 'ok'

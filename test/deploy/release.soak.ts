@@ -48,7 +48,8 @@ const getAgentPid = (): string => runOnHost('systemctl show murmur --property Ma
 
 beforeAll(async () => {
   if (!canRun) return
-  const [content, node] = [join(folder, 'content'), join(folder, 'node')]
+  const content = join(folder, 'content')
+  const node = join(folder, 'node')
   execFileSync('sh', ['deploy/pack.sh', content])
   mkdirSync(join(content, 'share'))
   for (const kind of ['1', 'bash', 'zsh', 'fish'])

@@ -17,7 +17,8 @@ import { FakeContext } from '../cli/fake-context.js'
 import { until } from '../harness/until.js'
 
 const folder = mkdtempSync(join(tmpdir(), 'murmur-engines-'))
-const [redisSocket, pythonSocket] = [join(folder, 'redis.sock'), join(folder, 'python.sock')]
+const redisSocket = join(folder, 'redis.sock')
+const pythonSocket = join(folder, 'python.sock')
 const engines = {
   SQLite: { program: 'node', start: [], storage: 'examples/engines/sqlite.mjs' },
   Redis: {

@@ -65,7 +65,8 @@ describeWithBrowser(`rooms${browserPath === undefined ? ': Chromium is missing' 
   }
 
   test("two browsers keep editing without loss when the room's owner is killed", async () => {
-    const [a, b] = [await openPage(0), await openPage(1)]
+    const a = await openPage(0)
+    const b = await openPage(1)
     await write(a, 'The herons are back.')
     await until(async () => (await readText(b)) === 'The herons are back.')
     await b.getByRole('textbox').press('Control+End')

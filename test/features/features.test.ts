@@ -45,7 +45,8 @@ test('every feature with an agent side is listed, and declares the features that
     /^src[/]features[/](?!common[/])([^/]+)[/](?!cli[/]|page[/])/.exec(path)?.[1]
   const imported = new Map(folders.map((name) => [name, new Set<string>()]))
   for (const { from, to } of collectImports('.')) {
-    const [importer, target] = [getFeatureName(from), getFeatureName(to)]
+    const importer = getFeatureName(from)
+    const target = getFeatureName(to)
     if (importer && target && importer !== target) imported.get(importer)?.add(target)
   }
   const listed = FEATURES.filter(({ load }) => load !== undefined)

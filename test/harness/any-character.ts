@@ -5,7 +5,8 @@
 import fc from 'fast-check'
 
 /** UTF-16 surrogates are skipped because UTF-8 cannot encode them. */
-const [FIRST_SURROGATE, SURROGATE_COUNT] = [0xd800, 0x800]
+const FIRST_SURROGATE = 0xd800
+const SURROGATE_COUNT = 0x800
 
 export const anyCharacter = fc
   .integer({ min: 0, max: 0x10ffff - SURROGATE_COUNT })

@@ -48,7 +48,8 @@ test(
     for (let i = 0; i <= LOOPING_MEMBERS; i++) addresses.push(await freeAddress())
     const children: ChildProcess[] = []
     const start = async (index: number): Promise<void> => {
-      const [bind, seeds] = [at(addresses, index), addresses.slice(0, 1)]
+      const bind = at(addresses, index)
+      const seeds = addresses.slice(0, 1)
       const options = JSON.stringify({ name: `m${index}`, bind, seeds, gossip: GOSSIP })
       children[index] = fork(outfile, [options], { execArgv: [] })
       await readReport(at(children, index))

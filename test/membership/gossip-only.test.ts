@@ -174,7 +174,10 @@ test.each([
   ({ gossipOnly, delay }) => {
     const world = new World({ seed: 8 })
     const add = (name: string) => world.add(name, { gossipOnly })
-    const [a1, a2, b1, b2] = [add('a1'), add('a2'), add('b1'), add('b2')]
+    const a1 = add('a1')
+    const a2 = add('a2')
+    const b1 = add('b1')
+    const b2 = add('b2')
     for (const host of [a1, b1]) world.start(host)
     world.start(a2, [a1.address])
     world.run(5000)
@@ -198,7 +201,8 @@ test.each([
 
 test('a restarted agent without seeds is found by a member that it has never met', () => {
   const { world, hosts } = formCluster(2, { seed: 9 })
-  const [first, second] = [nth(hosts, 0), nth(hosts, 1)]
+  const first = nth(hosts, 0)
+  const second = nth(hosts, 1)
   world.crash(first)
   world.run(10_000)
   const late = world.add('late')
@@ -297,7 +301,9 @@ test('a leave is announced if it directly follows a change that discards deleted
 
 test('a node that left does not bring back a member whose tombstone expired while it was isolated', () => {
   const { world, hosts } = formCluster(3, { seed: 14, settings: { tombstoneFloor: 30_000 } })
-  const [first, second, third] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2)]
+  const first = nth(hosts, 0)
+  const second = nth(hosts, 1)
+  const third = nth(hosts, 2)
   // The third node has the second as down, and misses its leave.
   world.crash(second)
   world.run(10_000)

@@ -20,7 +20,8 @@ cluster.program = resolve(program)
 
 /** Polls without a pause, because a stage can last only milliseconds. */
 async function waitForStage(): Promise<void> {
-  const [url, signal] = [`${cluster.url('n1')}/v1/moves`, AbortSignal.timeout(60_000)]
+  const url = `${cluster.url('n1')}/v1/moves`
+  const signal = AbortSignal.timeout(60_000)
   for (;;) {
     const response = await fetch(url, { signal })
     if ((await response.text()).includes(`"stage":"${stage}"`)) return

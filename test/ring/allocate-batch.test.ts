@@ -8,7 +8,9 @@ import { networkTopologyStrategy } from '../../src/ring/replication.js'
 import { Ring } from '../../src/ring/ring.js'
 
 const REPLICATION = networkTopologyStrategy({ dc1: 3, dc2: 3 })
-const [FOUNDERS, JOINERS, TOKENS] = [48, 24, 16]
+const FOUNDERS = 48
+const JOINERS = 24
+const TOKENS = 16
 
 function measureImbalance(ring: Ring): number {
   return Math.max(...getRackOwnership(new Placement(ring, REPLICATION)).map(({ ratio }) => ratio))

@@ -200,7 +200,8 @@ test.each([
     }
     const effect = createGapEffect()
     for (let step = 0; step < 100; step++) {
-      const [gap, node] = [anyToken(), random.int(size)]
+      const gap = anyToken()
+      const node = random.int(size)
       const width = at(zone.widths, gap) * random.between(0, 1)
       zone.computeEffect(effect, gap, node)
       zone.insert(gap, node, { hi: step, lo: step }, width, effect)

@@ -10,11 +10,10 @@ import { TokenSlider } from '../../src/ring/token-slider.js'
 import { type Zone, createZone } from '../../src/ring/zone.js'
 
 const MAX_IMBALANCE = 1.02
-/**
- * The slider's own constants: the fraction of a range that must remain, and the smallest
- * significant amount.
- */
-const [MIN_RANGE_FRACTION, EPSILON] = [0.1, 1e-7]
+/** The fraction of a range that must remain, as in the slider. */
+const MIN_RANGE_FRACTION = 0.1
+/** The smallest significant amount, as in the slider. */
+const EPSILON = 1e-7
 
 function createRandomZone(seed: number): Zone {
   const random = Random.from(seed)
@@ -44,10 +43,8 @@ function slideNaively(zone: Zone, targetLoad: number): void {
   const minWidths = widths.map((width) => width * MIN_RANGE_FRACTION)
   const boundaryNodes = zone.findBoundaryNodes()
   const boundaries = Array.from({ length: size }, (_, position) => position).flatMap((position) => {
-    const [nodeBefore, nodeAfter] = [
-      at(boundaryNodes.onlyBefore, position),
-      at(boundaryNodes.onlyAfter, position),
-    ]
+    const nodeBefore = at(boundaryNodes.onlyBefore, position)
+    const nodeAfter = at(boundaryNodes.onlyAfter, position)
     if (nodeBefore < 0 || nodeAfter < 0) return []
     const next = (position + 1) % size
     return [
@@ -89,7 +86,8 @@ function slideNaively(zone: Zone, targetLoad: number): void {
 test.each(Array.from({ length: 60 }, (_, i) => i))(
   'the token slider matches the naive implementation on random ring %d',
   (seed) => {
-    const [optimized, reference] = [createRandomZone(seed), createRandomZone(seed)]
+    const optimized = createRandomZone(seed)
+    const reference = createRandomZone(seed)
     const targetLoad = optimized.loads.reduce((sum, load) => sum + load, 0) / optimized.loads.length
     new TokenSlider(
       optimized,

@@ -98,7 +98,8 @@ test('a read at ONE must see a write at ALL', () => {
 
 test('a read or snapshot at QUORUM must not return a write at ONE that a later write has replaced', () => {
   const history = new ClientHistory('shop', ['dc1'])
-  const [milk, eggs] = [encodeVersion('milk', NOON), encodeVersion('eggs', NOON + 1)]
+  const milk = encodeVersion('milk', NOON)
+  const eggs = encodeVersion('eggs', NOON + 1)
   history.recordAck('cart', 'ONE', coordinator, milk)
   history.recordAck('cart', 'QUORUM', coordinator, eggs)
   const lowerBound = history.getLowerBound('cart', 'QUORUM', coordinator)

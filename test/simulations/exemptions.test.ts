@@ -33,7 +33,8 @@ function encodeVersion(millis: number): Uint8Array {
 }
 
 test('an accepted data loss excuses only the writes that no surviving replica holds', () => {
-  const [held, lost] = [encodeVersion(1000), encodeVersion(2000)]
+  const held = encodeVersion(1000)
+  const lost = encodeVersion(2000)
   const history = new ClientHistory(KEYSPACE, ['dc1'])
   for (const version of [held, lost])
     history.recordAck('cart', 'QUORUM', { dc: 'dc1', record }, version)

@@ -108,12 +108,10 @@ test('publish, leave and ban faults apply to the named nodes (seed 6)', () => {
   injectFault(world, { kind: 'leave', nodes: ['n2'] })
   injectFault(world, { kind: 'ban', node: 'n3', as: 'removed', by: 'n1' })
   world.run(5000)
-  const [publisher, left, banned, other] = [
-    nth(hosts, 0),
-    nth(hosts, 1),
-    nth(hosts, 2),
-    nth(hosts, 5),
-  ]
+  const publisher = nth(hosts, 0)
+  const left = nth(hosts, 1)
+  const banned = nth(hosts, 2)
+  const other = nth(hosts, 5)
   expect(getObservedState(world, other, left)).toBe('left')
   expect(getObservedState(world, other, banned)).toBe('removed')
   const facts = getGossipView(world, other).members.find(
@@ -194,7 +192,8 @@ describe('network faults', () => {
 
   test('echo duplicates a fraction of the frames sent to a host (seed 12)', () => {
     const { world } = formCluster(2, { seed: 12 })
-    const [one, other] = [world.host('n1'), world.host('n2')]
+    const one = world.host('n1')
+    const other = world.host('n2')
     const received: number[] = []
     assertDefined(other.node, 'n2').receive = (_, bytes, via) => {
       if (via === 'stream') received.push(bytes[0] ?? 0)
@@ -242,7 +241,9 @@ describe('network faults', () => {
   test('link temporarily adds loss from one node to another, in one direction', () => {
     const { world, hosts } = formCluster(3, { seed: 14 })
     const { links } = world.network
-    const [one, two, three] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2)]
+    const one = nth(hosts, 0)
+    const two = nth(hosts, 1)
+    const three = nth(hosts, 2)
     const losses = (): number[] =>
       [links.getLink(one, two), links.getLink(two, one), links.getLink(one, three)].map(
         ({ loss }) => loss,

@@ -164,7 +164,9 @@ describe('rapid', () => {
   })
 
   test('delays the cut for an unstable subject until an alert is implied or reinforced', () => {
-    const [a, b, healthy] = [createProcess(1), createProcess(2), createProcess(3)]
+    const a = createProcess(1)
+    const b = createProcess(2)
+    const healthy = createProcess(3)
     const alerts = [
       { subject: a, rings: [0, 1, 2] },
       { subject: b, rings: [0, 1] },

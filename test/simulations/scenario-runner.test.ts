@@ -40,11 +40,9 @@ test('a scenario with faults passes, and its counters reflect the faults', () =>
 })
 
 test('the same seed gives the same hash, another seed another', () => {
-  const [first, second, third] = [
-    runScenario(scenario, 1),
-    runScenario(scenario, 1),
-    runScenario(scenario, 2),
-  ]
+  const first = runScenario(scenario, 1)
+  const second = runScenario(scenario, 1)
+  const third = runScenario(scenario, 2)
   expect(second).toEqual(first)
   expect(third.traceHash).not.toBe(first.traceHash)
 })

@@ -75,7 +75,9 @@ function addTickerHost(kernel: Kernel<Ticker, never, Beat>) {
 
 describe('a bandwidth-limited link', () => {
   const stations = [0, 1, 2].map((index) => ({ index, name: `n${index}`, dc: 'dc1' }))
-  const [one, two, three] = [nth(stations, 0), nth(stations, 1), nth(stations, 2)]
+  const one = nth(stations, 0)
+  const two = nth(stations, 1)
+  const three = nth(stations, 2)
   const link = { ...FAULT_FREE_LINK, capacity: 10_000 }
 
   test('sends packets sequentially at its capacity', () => {

@@ -89,7 +89,8 @@ class Recording {
   })
 
   add(op: Operation, x = 0, y = 0, z = 0): Entry {
-    const [at, position] = [this.world?.now ?? 0, this.entries.length]
+    const at = this.world?.now ?? 0
+    const position = this.entries.length
     const entry = { op, x, y, z, at, position, isConfirmed: true, followers: [] }
     this.entries.push(entry)
     return entry
@@ -356,7 +357,8 @@ acceptor['handlePrepare'] = wrap(
         acceptedBallot,
       ]
       if (recording.replies.has(key.join())) return
-      const [p, a] = [recording.getAgent(from.host).index, recording.getAgent(self['self']).index]
+      const p = recording.getAgent(from.host).index
+      const a = recording.getAgent(self['self']).index
       recording.replies.set(key.join(), recording.addTentative(promised ? 'promise' : 'nack', p, a))
     }
   },

@@ -63,7 +63,8 @@ test('a join moves ranges of many pages, and dropping the keyspace deletes its r
   await new LocalRows(storage).merge(keyspace, rows)
   const joined = new MemoryStorage()
   startStore(await start('n2', { seeds: [agent.address] }), joined)
-  const [kept, moved] = [storage.getRows(keyspace), joined.getRows(keyspace)]
+  const kept = storage.getRows(keyspace)
+  const moved = joined.getRows(keyspace)
   await until(() => moved.size > 0 && kept.size + moved.size === rows.length && isCleaned(client))
   expect(moved.size).toBeGreaterThan(1000)
   expect(new Set([...kept.keys(), ...moved.keys()]).size).toBe(rows.length)

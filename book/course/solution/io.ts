@@ -21,7 +21,8 @@ export class DiskLog extends Log {
   constructor(path: string) {
     mkdirSync(dirname(path), { recursive: true })
     const lines = existsSync(path) ? readFileSync(path, 'utf8').split('\n') : []
-    let [first, records]: [Position, Uint8Array[]] = [0, []]
+    let first: Position = 0
+    let records: Uint8Array[] = []
     // Anything after the last newline is a torn write.
     for (const line of lines.slice(0, -1)) {
       const entry = JSON.parse(line) as number | string[]

@@ -96,7 +96,8 @@ export function discardAcceptedValue(vote: RingAcceptorState, ballot: Ballot): R
 export function assertTransition(before: RingAcceptorState, after: RingAcceptorState): void {
   assert(after.voteCount >= before.voteCount, 'the count of stored votes never decreases')
   if (after.epoch !== before.epoch) return
-  const [{ promised: old }, { promised, accepted }] = [before, after]
+  const old = before.promised
+  const { promised, accepted } = after
   const keepsPromise = old === null || (promised !== null && !isHigherBallot(old, promised))
   assert(keepsPromise, 'an acceptor never lowers its promise within an epoch')
   if (accepted === null || accepted === before.accepted) return

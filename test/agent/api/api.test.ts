@@ -696,8 +696,10 @@ describe('ring and endpoints', () => {
   })
 
   test('/v1/ranges lists all replicas of each range, including those that are down', async () => {
-    const [one, two] = [createMember(1, 'n1').hostId, createMember(2, 'n2').hostId]
-    const [low, high] = ['-4611686018427387904', '4611686018427387904']
+    const one = createMember(1, 'n1').hostId
+    const two = createMember(2, 'n2').hostId
+    const low = '-4611686018427387904'
+    const high = '4611686018427387904'
     expect((await sendRequest('/v1/ranges?keyspace=ks&replication=dc1%3D2')).body).toEqual({
       keyspace: 'ks',
       replication: 'NetworkTopologyStrategy {dc1=2}',

@@ -44,7 +44,8 @@ async function readToEnd(socket: Socket): Promise<string> {
 }
 
 test('shutdown completes requests in flight and rejects later ones without effect', async () => {
-  const [early, concurrent] = [await openKeepAliveConnection(), await openKeepAliveConnection()]
+  const early = await openKeepAliveConnection()
+  const concurrent = await openKeepAliveConnection()
   const received = waitForRequest('/v1/facts/early')
   early.write(formatPutHeaders('early'))
   await received

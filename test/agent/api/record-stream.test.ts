@@ -107,10 +107,8 @@ test('if the history starts at the recovery, a watcher receives all records sinc
 })
 
 test('a watcher waits while the agent fetches history, and misses no record after the recovery', async () => {
-  const [epoch5, epoch6] = [
-    withNewKeyspace(recoveredEpoch4, 'd'),
-    withNewKeyspace(withNewKeyspace(recoveredEpoch4, 'd'), 'e'),
-  ]
+  const epoch5 = withNewKeyspace(recoveredEpoch4, 'd')
+  const epoch6 = withNewKeyspace(withNewKeyspace(recoveredEpoch4, 'd'), 'e')
   isFetchingHistory = true
   history = [epoch5]
   expect(await fetchEventIds('', '2')).toEqual(['2'])

@@ -222,10 +222,12 @@ test('~ expands to the home directory unless a directory with that literal name 
     flags: { join: '~/code' },
     env: { MURMUR_HEALTH_FILE: '~/health' },
   })
-  const [code, healthFile] = [join(homedir(), 'code'), join(homedir(), 'health')]
+  const code = join(homedir(), 'code')
+  const healthFile = join(homedir(), 'health')
   expect(withPaths).toMatchObject({ configuration: { join: code, healthFile } })
   expect(await loadDataDir('~other/x')).toMatchObject({ configuration: { dataDir: '~other/x' } })
-  const [originalCwd, folder] = [process.cwd(), mkdtempSync(join(tmpdir(), 'murmur-home-'))]
+  const originalCwd = process.cwd()
+  const folder = mkdtempSync(join(tmpdir(), 'murmur-home-'))
   mkdirSync(join(folder, '~/murmur'), { recursive: true })
   process.chdir(folder)
   try {

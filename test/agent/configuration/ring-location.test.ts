@@ -101,7 +101,8 @@ test("a member whose settings already differed at upgrade uses the ring's values
 test("an agent with another host's data directory is warned, and not advised to adopt its rack", () => {
   const encoded = bootstrapRing('n1', 'n2')
   const members = encoded.record.members.map((each, i) => ({ ...each, rack: `r${i + 1}` }))
-  const [n1, n2] = [assertDefined(members[0], 'n1'), assertDefined(members[1], 'n2')]
+  const n1 = assertDefined(members[0], 'n1')
+  const n2 = assertDefined(members[1], 'n2')
   const location = { dc: n1.dc, rack: n1.rack, tokens: weightToTokenCount(n1.weight) }
   const restoredRing = { record: { ...encoded, record: { ...encoded.record, members } } }
   const checkStartAt = (address: string) => () =>

@@ -68,7 +68,8 @@ const control = (command: string): boolean => existsSync(`/fault/${command}`)
 /** Prints the outcomes as JSON. */
 export async function failEachCall(root: string, { store, error, count }: Fault): Promise<void> {
   const open: OpenStore = STORES[store]
-  const [original, directory] = [join(root, 'original'), join(root, 'copy')]
+  const original = join(root, 'original')
+  const directory = join(root, 'copy')
   const stored = await createOriginal(open, original)
   const outcomes: Outcome[] = []
   for (let position = 0; ; position++) {

@@ -141,7 +141,8 @@ function failNextSync(errorText = 'Input/output error'): void {
 
 test('a row whose sync failed is visible immediately or never', async () => {
   const storage = await LevelStorage.open(directory)
-  const [failedKey, nextKey] = [Buffer.from('refused'), Buffer.from('next')]
+  const failedKey = Buffer.from('refused')
+  const nextKey = Buffer.from('next')
   failNextSync()
   await expect(storage.write([{ key: failedKey, value: failedKey }])).rejects.toThrow(
     /output error/,

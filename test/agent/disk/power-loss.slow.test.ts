@@ -24,7 +24,8 @@ const NAMES = ['n1', 'n2', 'n3']
 /** Each client writes sequentially. */
 const CLIENTS_PER_AGENT = 2
 const folder = mkdtempSync(join(tmpdir(), 'murmur-plug-'))
-const [disk, copy] = [join(folder, 'disk'), join(folder, 'copy')]
+const disk = join(folder, 'disk')
+const copy = join(folder, 'copy')
 
 /**
  * The long commit interval leaves only explicit syncs. A periodic journal commit could persist

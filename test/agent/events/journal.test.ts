@@ -32,14 +32,15 @@ function missedEventNames(journal: Journal, id: string | undefined): readonly st
 
 test('an event emitted by a listener is delivered and logged after its cause', () => {
   const journal = createJournal(0)
-  const [received, written]: string[][] = [[], []]
+  const received: string[] = []
+  const written: string[] = []
   const emit = (event: string): void => {
-    journal.emit({ level: 'info', event, details: {} }, (emitted) => written?.push(emitted.event))
+    journal.emit({ level: 'info', event, details: {} }, (emitted) => written.push(emitted.event))
   }
   journal.subscribe(({ event }) => {
     if (event === 'cause') emit('effect')
   })
-  journal.subscribe(({ event }) => received?.push(event))
+  journal.subscribe(({ event }) => received.push(event))
   emit('cause')
   emit('later')
   const all = ['cause', 'effect', 'later']

@@ -111,7 +111,8 @@ test('a log file that is moved or deleted is recreated', () => {
 })
 
 test('events and messages are written in order, and errors also go to stderr', async () => {
-  const [out, err] = [new PassThrough(), new PassThrough()]
+  const out = new PassThrough()
+  const err = new PassThrough()
   const file = { path, size: 0, days: 0, keep: 1 }
   const log = openLog({ format: 'text', level: 'info', out, err, file })
   const eventFields = { node: 'n1', hostId: 'a', agent: 'n1', time: 'now', id: '1-1' }
@@ -130,7 +131,8 @@ test('events and messages are written in order, and errors also go to stderr', a
 })
 
 test('the log file is complete even if stderr dropped lines', async () => {
-  const [out, err] = [new PassThrough(), new PassThrough()]
+  const out = new PassThrough()
+  const err = new PassThrough()
   const log = openLog({
     format: 'text',
     level: 'info',
@@ -163,7 +165,8 @@ test('rotation renames the target of a symlink, not the link', () => {
 })
 
 test('a log that is closed twice closes no other file', async () => {
-  const [out, err] = [new PassThrough(), new PassThrough()]
+  const out = new PassThrough()
+  const err = new PassThrough()
   const file = { path, size: 0, days: 0, keep: 1 }
   const log = openLog({ format: 'text', level: 'info', out, err, file })
   await log.close()
@@ -230,7 +233,8 @@ test('a failed rotation is reported once, loses no lines, and is retried', () =>
 })
 
 test('a file that becomes unwritable is reported on stderr and to the doctor until it works', async () => {
-  const [out, err] = [new PassThrough(), new PassThrough()]
+  const out = new PassThrough()
+  const err = new PassThrough()
   const file = { path, size: 0, days: 0, keep: 1 }
   const log = openLog({ format: 'text', level: 'info', out, err, file })
   const findings = { report: jest.fn(), clear: jest.fn() }

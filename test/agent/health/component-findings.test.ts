@@ -79,7 +79,8 @@ function createHost(seeds: readonly string[]): Host {
 
 test('a peer with an unknown key raises key.unknown until the key is added', async () => {
   const [key1, key2] = ['1', '2'].map((id) => `${id} ${id.repeat(64)}\n`)
-  const [path, peerPath] = [join(base, 'ours'), join(base, 'theirs')]
+  const path = join(base, 'ours')
+  const peerPath = join(base, 'theirs')
   writeFileSync(path, key1 ?? '', { mode: 0o600 })
   writeFileSync(peerPath, key2 ?? '', { mode: 0o600 })
   const settings = { encryption: 'require', cluster: 'c' } as const

@@ -142,10 +142,8 @@ test('steps are gossiped as structured data from their feature level, and as tex
 test('evidence, commands and settings are gossiped from feature level 5, and version 0.1.0 can skip them', () => {
   const finding = createFinding('bind.loopback', { bind: '127.0.0.1:7946', seed: '10.0.0.2:7946' })
   const encode = (features: number) => assertDefined(encodeFindings([finding], features), 'bytes')
-  const [withoutEvidence, withEvidence] = [
-    encode(FEATURE_LEVELS.findingSteps),
-    encode(FEATURE_LEVELS.findingEvidence),
-  ]
+  const withoutEvidence = encode(FEATURE_LEVELS.findingSteps)
+  const withEvidence = encode(FEATURE_LEVELS.findingEvidence)
   expect(decodeFindings(withEvidence)).toEqual([
     { ...finding, node: 'n3', what: `n3: ${finding.what}` },
   ])

@@ -236,7 +236,8 @@ test('two silent seeds get separate findings that clear independently', async ()
     refutations: 1,
     keyProbeResult: 'the seed',
   })
-  const [encrypted, blocked] = [await startSilentServer(), await startSilentServer()]
+  const encrypted = await startSilentServer()
+  const blocked = await startSilentServer()
   for (const { address } of [encrypted, blocked]) seeds.push({ address, state: 'trying' })
   await monitor.diagnoseSilentSeed(encrypted.address)
   keyProbe.result = undefined

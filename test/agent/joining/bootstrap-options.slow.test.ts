@@ -26,7 +26,8 @@ import { createNoRingAdvisor } from '../../../src/agent/health/no-ring-advice.js
 import { until } from '../../harness/until.js'
 import { createTestScope } from '../test-scope.js'
 
-const [HOME, CWD] = [process.env['HOME'], process.cwd()]
+const HOME = process.env['HOME']
+const CWD = process.cwd()
 let base = ''
 /** The agents to stop after each test. */
 let agents: Agent[] = []
@@ -296,7 +297,8 @@ test('ephemeral instances can start concurrently with one token and one director
 })
 
 test('a --keyring that a token replaces is backed up', async () => {
-  const [keyring, key] = [join(base, 'keys'), generateKey([])]
+  const keyring = join(base, 'keys')
+  const key = generateKey([])
   writeFileSync(keyring, formatKeyLine(key), { mode: 0o600 })
   await startAgent({ ...nodeSettings('a'), keyring, join: createForeignToken() })
   const backupPath = `${keyring}.${key.mark}`

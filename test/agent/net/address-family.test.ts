@@ -61,7 +61,8 @@ test('an IPv4-only agent reports an IPv6 member with both addresses until it is 
   const check = new AddressFamilyCheck({ address: '10.9.0.3:7946', canSendTo, findings })
   const markUp = (member: Identity): void =>
     check.handleEvent({ kind: 'member.up', member, incarnation: 0 })
-  const [a, b] = [createTestIdentity(1), createTestIdentity(2)]
+  const a = createTestIdentity(1)
+  const b = createTestIdentity(2)
 
   markUp({ ...a, address: ADDRESS_BY_IP_VERSION[4] })
   expect(current).toBeUndefined()

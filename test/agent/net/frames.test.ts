@@ -43,7 +43,8 @@ test('a frame header alone allocates no buffer, in the gossip and RPC decoders',
   header.writeUInt32BE(MAX_FRAME_BYTES, 4)
   const before = process.memoryUsage().arrayBuffers
   const readers = Array.from({ length: 100 }, () => {
-    const [reader, rpcDecoder] = [new FrameReader(), new RpcFrameDecoder()]
+    const reader = new FrameReader()
+    const rpcDecoder = new RpcFrameDecoder()
     expect(reader.push(encodeFrameHeader(MAX_FRAME_BYTES))).toEqual([])
     expect(reader.push(Buffer.from('x'))).toEqual([])
     expect(rpcDecoder.push(header, () => undefined)).toBeUndefined()

@@ -5,7 +5,8 @@ import { bindSockets } from '../../../src/agent/net/sockets.js'
 import { AgentTransport } from '../../../src/agent/net/transport.js'
 
 test('the identity check queries known members even if many seeds are host names', async () => {
-  const [bound, member] = [await bindSockets('127.0.0.1', 0), await bindSockets('127.0.0.1', 0)]
+  const bound = await bindSockets('127.0.0.1', 0)
+  const member = await bindSockets('127.0.0.1', 0)
   const transport = new AgentTransport(bound)
   const other = new AgentTransport(member)
   const names = Array.from({ length: 8 }, (_, i) => `murmur-${i}.example:7946`)

@@ -74,7 +74,8 @@ test('the internal address of a member that leaves is forgotten', () => {
 
 test('a down member does not take the route of the live member that now has its address', () => {
   const world = new World({ seed: 2 })
-  const [seed, old] = [world.add('seed'), world.add('old')]
+  const seed = world.add('seed')
+  const old = world.add('old')
   const start = (host: VirtualHost, internal: string): void => {
     world.start(host, [seed.address])
     const value = Buffer.from(internal)
@@ -126,7 +127,9 @@ test.each([
 test('the doctor names the internal address of a down member, within its datacenter only', () => {
   const world = new World({ seed: 3, expect: 3 })
   const hosts = ['dc1', 'dc1', 'dc2'].map((dc, i) => world.add(`n${i + 1}`, { dc }))
-  const [local, member, remote] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2)]
+  const local = nth(hosts, 0)
+  const member = nth(hosts, 1)
+  const remote = nth(hosts, 2)
   for (const host of hosts) world.start(host, [local.address])
   const value = Buffer.from(INTERNAL)
   world.sendCommand(member, { kind: 'publish', key: INTERNAL_ADDRESS_METADATA_KEY, value })

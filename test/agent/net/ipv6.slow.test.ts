@@ -10,7 +10,8 @@ const testWithIpv6 = addresses.some((each) => each?.address === '::1') ? test : 
 afterEach(closePeers)
 
 testWithIpv6('UDP and TCP share one port number on ::1', async () => {
-  const [a, b] = [await startPeer('::1'), await startPeer('::1')]
+  const a = await startPeer('::1')
+  const b = await startPeer('::1')
   a.datagrams.send(b.address, Buffer.from('hello'))
   await until(() => b.received.includes('datagram hello'))
   expect(b.senders).toEqual([a.address])

@@ -98,14 +98,10 @@ test("a name resolves to all its addresses except the agent's own, and is refres
 
 test('a socket on all interfaces treats any loopback address with its port as itself', async () => {
   jest.useRealTimers()
-  const [wildcardSockets, loopbackSockets] = [
-    await bindSockets('0.0.0.0', 0),
-    await bindSockets('127.0.0.1', 0),
-  ]
-  const [wildcard, loopback] = [
-    new AgentTransport(wildcardSockets),
-    new AgentTransport(loopbackSockets),
-  ]
+  const wildcardSockets = await bindSockets('0.0.0.0', 0)
+  const loopbackSockets = await bindSockets('127.0.0.1', 0)
+  const wildcard = new AgentTransport(wildcardSockets)
+  const loopback = new AgentTransport(loopbackSockets)
   const hosts = ['127.0.1.1', '127.0.0.1', '192.0.2.1']
   const checkHosts = ({ port }: BoundSockets, transport: AgentTransport): boolean[] =>
     hosts.map((host) => transport.isOwnAddress(`${host}:${port}`))

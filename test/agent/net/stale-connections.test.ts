@@ -55,7 +55,9 @@ const EVENTS: readonly NodeEvent[] = [
 ]
 
 test.each(EVENTS)('after $kind, frames and requests go to the new instance', async (event) => {
-  const [local, oldHost, newHost] = [await startHost(), await startHost(), await startHost()]
+  const local = await startHost()
+  const oldHost = await startHost()
+  const newHost = await startHost()
   const { endpoints, streams } = local.transport
   const send = (label: string): void => {
     streams.send(member.address, Buffer.from(`frame ${label}`))

@@ -26,7 +26,8 @@ function connectRaw(address: string): Socket {
 }
 
 test('UDP and TCP share one port number', async () => {
-  const [a, b] = [await startPeer(), await startPeer()]
+  const a = await startPeer()
+  const b = await startPeer()
   a.datagrams.send(b.address, Buffer.from('hello'))
   await until(() => b.received.includes('datagram hello'))
   expect(b.senders).toEqual([a.address])
@@ -35,7 +36,8 @@ test('UDP and TCP share one port number', async () => {
 })
 
 test('a reply reuses the inbound connection', async () => {
-  const [a, b] = [await startPeer(), await startPeer()]
+  const a = await startPeer()
+  const b = await startPeer()
   a.streams.send(b.address, Buffer.from('request'))
   await until(() => b.received.length === 1)
   b.streams.send(b.senders[0] ?? '', Buffer.from('response'))
@@ -77,7 +79,8 @@ const isConnectedTo = (peer: Peer) => (socket: Socket) =>
 
 test('idle connections are closed without notification', async () => {
   const passIdleTimeout = controlIdleTimers()
-  const [a, b] = [await startPeer(), await startPeer()]
+  const a = await startPeer()
+  const b = await startPeer()
   a.streams.send(b.address, Buffer.from('x'))
   await until(() => b.received.length === 1)
   // The timer of a expires first, so b sees its peer close.
@@ -88,7 +91,8 @@ test('idle connections are closed without notification', async () => {
 
 test('a persistent connection stays open when idle, and its end is reported', async () => {
   const passIdleTimeout = controlIdleTimers()
-  const [a, b] = [await startPeer(), await startPeer()]
+  const a = await startPeer()
+  const b = await startPeer()
   a.streams.send(b.address, Buffer.from('request'), 'own')
   await until(() => b.received.length === 1)
   b.streams.send(b.senders[0] ?? '', Buffer.from('response'), 'kept')
@@ -110,7 +114,8 @@ test('a persistent connection stays open when idle, and its end is reported', as
 
 test('a persistent connection that never gets a reply is reported as lost', async () => {
   const passIdleTimeout = controlIdleTimers()
-  const [a, b] = [await startPeer(), await startPeer()]
+  const a = await startPeer()
+  const b = await startPeer()
   a.streams.send(b.address, Buffer.from('request'), 'own')
   await until(() => b.received.length === 1)
   passIdleTimeout(isConnectedTo(b))
@@ -119,7 +124,8 @@ test('a persistent connection that never gets a reply is reported as lost', asyn
 })
 
 test('a connection closed by the peer is reported as lost', async () => {
-  const [a, b] = [await startPeer(), await startPeer()]
+  const a = await startPeer()
+  const b = await startPeer()
   a.streams.send(b.address, Buffer.from('x'))
   await until(() => b.received.length === 1)
   b.streams.close()
@@ -137,7 +143,8 @@ test('an oversized frame closes the connection and is counted', async () => {
 })
 
 test('a flood of malformed input does not affect other peers', async () => {
-  const [a, b] = [await startPeer(), await startPeer()]
+  const a = await startPeer()
+  const b = await startPeer()
   for (let i = 0; i < 30; i++) {
     const client = connectRaw(a.address)
     client.write(Buffer.alloc(4000, 0x80 + i))
@@ -150,7 +157,8 @@ test('a flood of malformed input does not affect other peers', async () => {
 
 test('a connection beyond the limit evicts the one that has been idle longest', async () => {
   const a = await startPeer('127.0.0.1', { maxConnections: 2 })
-  const [first, second] = [connectRaw(a.address), connectRaw(a.address)]
+  const first = connectRaw(a.address)
+  const second = connectRaw(a.address)
   await until(() => a.streams.connectionCount === 2)
   first.write(Buffer.concat([encodeFrameHeader(1), Buffer.from('1')]))
   await until(() => a.received.includes('1'))
@@ -187,7 +195,8 @@ test('many silent or stalled connections do not lock out peers', async () => {
 })
 
 test('two frames of the maximum size can be sent in one tick', async () => {
-  const [a, b] = [await startPeer(), await startPeer()]
+  const a = await startPeer()
+  const b = await startPeer()
   for (let i = 0; i < 2; i++) a.streams.send(b.address, Buffer.alloc(MAX_FRAME_BYTES))
   expect(a.streams.overflowed).toBe(0)
   await until(() => b.streams.framesIn === 2)

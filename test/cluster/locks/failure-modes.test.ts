@@ -72,7 +72,8 @@ test.each([
   for (let seed = 1; seed <= sample(200, 5); seed++) {
     const cluster = new LockCluster(voters + 2, voters, { seed })
     const { world } = cluster
-    const [holder, rival] = [`n${voters + 1}`, `n${voters + 2}`]
+    const holder = `n${voters + 1}`
+    const rival = `n${voters + 2}`
     const held = cluster.acquire(holder, 'report')
     cluster.waitForGrant(held)
     const waitingClaim = cluster.acquire(rival, 'report')

@@ -35,10 +35,8 @@ test('a session that replaces one from a clock far ahead stays valid when real t
     number: 1,
     ttl: LEASE_TTL_MS,
   })
-  const [fromFutureClock, next] = [
-    sessionStartedAt(startTime + 2 * year),
-    sessionStartedAt(startTime),
-  ]
+  const fromFutureClock = sessionStartedAt(startTime + 2 * year)
+  const next = sessionStartedAt(startTime)
   sessions.renew(fromFutureClock, 0)
   sessions.rejectRenewals(fromFutureClock, LEASE_TTL_MS)
   sessions.markRevoked(fromFutureClock, LEASE_TTL_MS)

@@ -26,7 +26,11 @@ interface ContentionResult {
 function runContendingWriters(link: Partial<Link>, durationMs: Millis): ContentionResult {
   const { world } = new LockCluster(5, 5, { link })
   const writerByQuery = new Map<number, string>()
-  let [queries, successfulWrites, unanswered, longestGap, lastSuccessAt] = [0, 0, 0, 0, world.now]
+  let queries = 0
+  let successfulWrites = 0
+  let unanswered = 0
+  let longestGap = 0
+  let lastSuccessAt = world.now
   const write = (by: string, after: number): void => {
     const query = ++queries
     writerByQuery.set(query, by)
@@ -72,10 +76,8 @@ test('contending writers make progress over links with 60 to 140 ms of delay', (
 test('lost, duplicated and reordered fragments are reassembled into one message, leaving no state behind', () => {
   const random = Random.from(7)
   const outboxes = { a: new LockOutbox(), b: new LockOutbox() }
-  const [a, b] = [
-    new FragmentTransport(outboxes.a, 512, random),
-    new FragmentTransport(outboxes.b, 512, random),
-  ]
+  const a = new FragmentTransport(outboxes.a, 512, random)
+  const b = new FragmentTransport(outboxes.b, 512, random)
   const message = Uint8Array.from({ length: 100_000 }, () => random.int(256))
   const received: Uint8Array[] = []
   let now = 0

@@ -8,7 +8,9 @@ import { LockCluster } from './lock-cluster.js'
 test('release messages free the locks of a dead holder at once, even if a voter missed the grant', () => {
   const cluster = new LockCluster(5, 3)
   const { world } = cluster
-  const [n1, n3, n4] = [cluster.host('n1'), cluster.host('n3'), cluster.host('n4')]
+  const n1 = cluster.host('n1')
+  const n3 = cluster.host('n3')
+  const n4 = cluster.host('n4')
   world.crash(n1)
   cluster.waitForGrant(cluster.acquire('n4', 'doc'))
   world.start(n1)

@@ -8,7 +8,8 @@ import { LockCluster, LEASE_TTL_MS } from './lock-cluster.js'
 test('once the startup grace period of a restarted voter ends, another voter can stop without delaying grants', () => {
   const cluster = new LockCluster(4, 3)
   const { world } = cluster
-  const [n1, n2] = [cluster.host('n1'), cluster.host('n2')]
+  const n1 = cluster.host('n1')
+  const n2 = cluster.host('n2')
   cluster.waitForGrant(cluster.acquire('n4', 'before'))
   const isInStartupGrace = (): boolean => n1.node?.locks.isInStartupGrace(world.now) === true
   expect(isInStartupGrace()).toBe(false)
@@ -26,7 +27,9 @@ test.each([1500, 1650, 1800])(
   (offset) => {
     const cluster = new LockCluster(5, 3, { ttl: 5000, ttls: { n4: 10_000 } })
     const { world } = cluster
-    const [n1, n2, n3] = [cluster.host('n1'), cluster.host('n2'), cluster.host('n3')]
+    const n1 = cluster.host('n1')
+    const n2 = cluster.host('n2')
+    const n3 = cluster.host('n3')
     world.run(5000)
     const old = new Map(n1.disk)
     world.crash(n3)
@@ -77,7 +80,8 @@ test('a voter keeps a revoked session revoked after a late message about an earl
   const cluster = new LockCluster(5, 3)
   const { world } = cluster
   const { network } = world
-  const [holder, waiter] = [cluster.host('n4'), cluster.host('n5')]
+  const holder = cluster.host('n4')
+  const waiter = cluster.host('n5')
   const releaseMessages = assertDefined(holder.node, 'the first process').locks.createExitMessages()
   world.crash(holder)
   world.start(holder)

@@ -3,7 +3,8 @@ import { expect, test } from '@jest/globals'
 import { LockCluster } from './lock-cluster.js'
 
 const ALL = ['n1', 'n2', 'n3', 'n4', 'n5', 'n6', 'n7']
-const [HOLDER, WAITER] = ['n6', 'n7']
+const HOLDER = 'n6'
+const WAITER = 'n7'
 /** The startup grace period of an acceptor is 3.3 s. */
 const AFTER_STARTUP_MS = 4000
 

@@ -10,7 +10,10 @@ import { hostIdFor } from '../fixture.js'
 import { LockCluster, LEASE_TTL_MS } from './lock-cluster.js'
 
 const LOCK_COUNT = 12_000
-const [A, B, C, D] = [hostIdFor('n1'), hostIdFor('n2'), hostIdFor('n3'), hostIdFor('n4')]
+const A = hostIdFor('n1')
+const B = hostIdFor('n2')
+const C = hostIdFor('n3')
+const D = hostIdFor('n4')
 
 function createStateWithLocks(): RestoredLocks {
   const session = { host: A, generation: 5, number: 1, ttl: 10_000 }

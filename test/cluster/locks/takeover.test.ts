@@ -13,7 +13,8 @@ test('revocations that straddle a reconfiguration do not give a lock a second ho
   const cluster = new LockCluster(6, 3, { ttl: TTL_MS, ttls: { n6: 60_000 } })
   const { world } = cluster
   const { network } = world
-  const [holder, waiter] = ['n5', 'n6']
+  const holder = 'n5'
+  const waiter = 'n6'
   const held = cluster.acquire(holder, 'doc')
   cluster.waitForGrant(held)
 
@@ -89,7 +90,9 @@ test('a takeover from a dead holder needs one prepare after its lease is revoked
 test('a waiter takes over from a second holder whose whole lease passed while the waiter was partitioned', () => {
   const cluster = new LockCluster(6, 3, { ttl: TTL_MS, ttls: { n6: 60_000 } })
   const { world } = cluster
-  const [first, second, waiter] = ['n4', 'n5', 'n6']
+  const first = 'n4'
+  const second = 'n5'
+  const waiter = 'n6'
   cluster.waitForGrant(cluster.acquire(first, 'doc'))
   const waiting = cluster.acquire(waiter, 'doc')
   world.crash(cluster.host(first))

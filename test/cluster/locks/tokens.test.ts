@@ -40,7 +40,8 @@ test.each([
   recover(cluster, voters)
   let token = acquireAndRelease(cluster, CLIENT)
   for (let round = 0; round < restarts; round++) {
-    const [since, previous] = [world.now, token]
+    const since = world.now
+    const previous = token
     for (const name of voters) cluster.restart(name)
     token = acquireAndRelease(cluster, CLIENT)
     // No round gains on the clock, so no number of rounds does.

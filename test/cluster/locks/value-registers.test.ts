@@ -293,7 +293,8 @@ test('a first write accepted by one voter is not reported as failed if it can st
       'a voter',
     ),
   )
-  const [writer, rival] = [cluster.host('n4'), cluster.host('n5')]
+  const writer = cluster.host('n4')
+  const rival = cluster.host('n5')
   world.network.onSent = ({ bytes }) => {
     if (Buffer.from(bytes).includes('first text'))
       world.network.passes = (from, to) => from !== writer || to === first

@@ -106,7 +106,8 @@ describe('a removal that waits for a majority', () => {
 
   test('is withdrawn even if the requesting agent cannot persist the withdrawal', () => {
     const { world, hosts } = requestRemovalWithoutQuorum()
-    const [n1, n5] = [nth(hosts, 0), nth(hosts, 4)]
+    const n1 = nth(hosts, 0)
+    const n5 = nth(hosts, 4)
     n1.diskMode = 'fails'
     startHosts(world, hosts.slice(2))
     world.run(5000)
@@ -118,7 +119,9 @@ describe('a removal that waits for a majority', () => {
 
   test('can be cancelled through another agent, and stays cancelled', () => {
     const { world, hosts } = requestRemovalWithoutQuorum()
-    const [n1, n2, n5] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 4)]
+    const n1 = nth(hosts, 0)
+    const n2 = nth(hosts, 1)
+    const n5 = nth(hosts, 4)
     const [blockedChange] = getRingView(n2).blockedChanges
     expect(blockedChange?.why).toBe('waits for a majority of the voters')
     submitChange(world, n2, { kind: 'cancel', move: blockedChange?.id ?? '' })

@@ -23,7 +23,9 @@ import {
 } from './ring-helpers.js'
 import { nth, findEvents } from '../../gossip/simulated/cluster-helpers.js'
 
-const [SECOND, MINUTE, HOUR] = [1000, 60_000, 3_600_000]
+const SECOND = 1000
+const MINUTE = 60_000
+const HOUR = 3_600_000
 const JOINER_TIMEOUT_MS = 40 * SECOND
 const AUTO_REPLACE = { autoReplace: 'true', autoReplaceAfter: '300' }
 
@@ -35,7 +37,8 @@ function createRing(settings: Readonly<Record<string, string>> = {}) {
     keepsData: true,
     make: (options, now) => new Node({ ...options, ringSettings: timeouts }, now),
   })
-  const [n1, n4] = [nth(hosts, 0), nth(hosts, 3)]
+  const n1 = nth(hosts, 0)
+  const n4 = nth(hosts, 3)
   createShopKeyspace(world, hosts)
   for (const [name, value] of Object.entries(settings))
     submitChange(world, n1, { kind: 'configure', name, value })

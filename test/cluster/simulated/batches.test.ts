@@ -56,7 +56,9 @@ test('nodes that start within batchWindow of each other join in one movement', (
 
 test('a dead joiner is withdrawn after the timeout, and the others stream only affected ranges', () => {
   const { world, n1, joiners, finishStreams, listStreams } = startBatch()
-  const [n4, n5, n6] = [nth(joiners, 0), nth(joiners, 1), nth(joiners, 2)]
+  const n4 = nth(joiners, 0)
+  const n5 = nth(joiners, 1)
+  const n6 = nth(joiners, 2)
   finishStreams([n4])
   world.crash(n6)
   world.run(20_000)
@@ -84,7 +86,8 @@ test('a dead joiner is withdrawn after the timeout, and the others stream only a
 
 test('two joiners that die once they are read block the batch until the advice is followed', () => {
   const { world, n1, joiners, finishStreams } = startBatch()
-  const [n4, ...dead] = [nth(joiners, 0), nth(joiners, 1), nth(joiners, 2)]
+  const n4 = nth(joiners, 0)
+  const dead = [nth(joiners, 1), nth(joiners, 2)]
   finishStreams(dead)
   for (const host of dead) world.crash(host)
   finishStreams([n4])
@@ -106,7 +109,8 @@ test('two joiners that die once they are read block the batch until the advice i
 
 test('a majority of the voters that leaves together stays until the others have the record', () => {
   const { world, hosts } = bootstrapCluster(5, { seed: 1, keepsData: true })
-  const [staying, leaving] = [hosts.slice(0, 2), hosts.slice(2)]
+  const staying = hosts.slice(0, 2)
+  const leaving = hosts.slice(2)
   const n1 = nth(hosts, 0)
   createShopKeyspace(world, hosts, 2)
   for (const { hostId } of leaving) submitChange(world, n1, { kind: 'leave', hostId, force: false })

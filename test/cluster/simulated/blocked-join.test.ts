@@ -24,7 +24,8 @@ import { nth, findEvents } from '../../gossip/simulated/cluster-helpers.js'
 function createBlockedJoin() {
   const { world, hosts } = bootstrapCluster(3, { seed: 1 })
   createShopKeyspace(world, hosts, 1)
-  const [n1, n3] = [nth(hosts, 0), nth(hosts, 2)]
+  const n1 = nth(hosts, 0)
+  const n3 = nth(hosts, 2)
   world.crash(n3)
   world.run(15_000)
   const joiningNode = startJoiningHost(world, 'n4')

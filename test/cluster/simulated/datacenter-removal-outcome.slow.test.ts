@@ -80,7 +80,8 @@ test('a removed datacenter that held the quorum stops when it boots, and again w
 
 test('a removed datacenter that has gone on to later epochs stops once the link is back', () => {
   const { world, hostsIn } = createCluster({ dc1: 1, dc2: 2 })
-  const [survivor, lost] = [world.host('n1'), world.host('n2')]
+  const survivor = world.host('n1')
+  const lost = world.host('n2')
   partitionHosts(world, hostsIn('dc1'))
   world.run(DETECTION_MS)
   removeDatacenter(world, survivor, 'dc2')

@@ -87,7 +87,8 @@ test.each([0, 4, 6, 8, 10, 12, 20, 50])(
 test('a fenced survivor lends the returning side no quorum, and waits for a survivor that is down', () => {
   const cluster = createCluster({ dc1: 2, dc2: 2 })
   const { world, hostsIn } = cluster
-  const [first, second] = [nth(hostsIn('dc1'), 0), nth(hostsIn('dc1'), 1)]
+  const first = nth(hostsIn('dc1'), 0)
+  const second = nth(hostsIn('dc1'), 1)
   const returning = nth(hostsIn('dc2'), 0)
   const { epoch } = getRingRecord(first)
   partitionHosts(world, hostsIn('dc1'))
@@ -142,7 +143,8 @@ test('without a quorum, a dry run of remove points to the removal of the datacen
 
 test('doctor advises the keyspace alter that is left after the nodes of a datacenter were removed', () => {
   const { world, hostsIn } = createCluster({ dc1: 2, dc2: 1 })
-  const [first, lost] = [nth(hostsIn('dc1'), 0), nth(hostsIn('dc2'), 0)]
+  const first = nth(hostsIn('dc1'), 0)
+  const lost = nth(hostsIn('dc2'), 0)
   world.crash(lost)
   world.run(DETECTION_MS)
   submitChange(world, first, { kind: 'remove', hostIds: [lost.hostId], loseData: true })
@@ -215,7 +217,8 @@ test('a removal is rejected unless the datacenter is known and down, and the sur
 
 test('a fenced survivor rejects the repair rounds and handovers of a lost member', () => {
   const { world, hostsIn } = createCluster({ dc1: 2, dc2: 2 })
-  const [first, second] = [nth(hostsIn('dc1'), 0), nth(hostsIn('dc1'), 1)]
+  const first = nth(hostsIn('dc1'), 0)
+  const second = nth(hostsIn('dc1'), 1)
   for (const host of hostsIn('dc2')) world.crash(host)
   world.run(DETECTION_MS)
   world.crash(second)
@@ -239,7 +242,8 @@ test('a fenced survivor rejects the repair rounds and handovers of a lost member
 
 test('a recovery that waits for a dead survivor completes once that is removed too, and a tie-breaker remains', () => {
   const { world, hostsIn } = createCluster({ dc1: 1, dc2: 3, dc3: 1 })
-  const [first, dead] = [nth(hostsIn('dc1'), 0), nth(hostsIn('dc3'), 0)]
+  const first = nth(hostsIn('dc1'), 0)
+  const dead = nth(hostsIn('dc3'), 0)
   const tieBreaker = world.add('tie', { dc: 'dc3', tieBreaker: true })
   world.start(tieBreaker, world.seedsOf(tieBreaker))
   waitForRingRecord(world, world.hosts, ({ members }) => members.length === 6)

@@ -99,7 +99,8 @@ describe.each(sample([2, 3], [3]))('at feature level %i', (features) => {
       ({ createChange, remainingNames }) => {
         const { world, hosts } = bootstrapWithData(5, features)
         completeStreams(world)
-        const [n1, n5] = [nth(hosts, 0), nth(hosts, 4)]
+        const n1 = nth(hosts, 0)
+        const n5 = nth(hosts, 4)
         crashAndDetect(world, n5)
         const change = createChange(hosts)
         const current = assertDefined(n1.node?.record, 'a record')
@@ -147,7 +148,8 @@ describe.each(sample([2, 3], [3]))('at feature level %i', (features) => {
 
   test('no range is assigned to a node with a stale disk', () => {
     const { world, hosts } = bootstrapCluster(4, { seed: 1, keepsData: true })
-    const [n1, n4] = [nth(hosts, 0), nth(hosts, 3)]
+    const n1 = nth(hosts, 0)
+    const n4 = nth(hosts, 3)
     const backup = new Map(n4.disk)
     createShopKeyspace(world, hosts, 3)
     completeStreams(world)
@@ -180,7 +182,10 @@ describe.each(sample([2, 3], [3]))('at feature level %i', (features) => {
     'removing a dead node rolls back a decommission that waits for it, which is then resubmitted$titleSuffix',
     ({ restarted }) => {
       const { world, hosts } = bootstrapWithData(5, features)
-      const [n1, n2, n4, n5] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 3), nth(hosts, 4)]
+      const n1 = nth(hosts, 0)
+      const n2 = nth(hosts, 1)
+      const n4 = nth(hosts, 3)
+      const n5 = nth(hosts, 4)
       submitChange(world, n1, leaveChange(n4))
       world.run(5000)
       expect(listMovementKinds(world)).toContain('leave')
@@ -217,7 +222,10 @@ describe.each(sample([2, 3], [3]))('at feature level %i', (features) => {
   test('two dead nodes are both removed if requested through different agents', () => {
     const { world, hosts } = bootstrapWithData(7, features)
     completeStreams(world)
-    const [n1, n2, n6, n7] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 5), nth(hosts, 6)]
+    const n1 = nth(hosts, 0)
+    const n2 = nth(hosts, 1)
+    const n6 = nth(hosts, 5)
+    const n7 = nth(hosts, 6)
     // With five replicas, the two dead nodes are not a majority of any range.
     submitChange(world, n1, {
       kind: 'alter',
@@ -289,7 +297,8 @@ describe.each(sample([2, 3], [3]))('at feature level %i', (features) => {
   test('a replacement that dies while streaming can itself be replaced', () => {
     const { world, hosts } = bootstrapWithData(4, features)
     crashAndDetect(world, nth(hosts, 3))
-    const [deadJoiner, replacement] = [world.add('n5'), world.add('n6')]
+    const deadJoiner = world.add('n5')
+    const replacement = world.add('n6')
     deadJoiner.replaces = 'n4'
     world.start(deadJoiner, world.seedsOf(deadJoiner))
     world.run(5000)
@@ -378,7 +387,8 @@ function waitForReadStage(world: World): void {
 
 test('a rollback proceeds without a dead old replica once data loss is accepted', () => {
   const { world, hosts } = bootstrapWithData(5, 4, 2)
-  const [n1, n2] = [nth(hosts, 0), nth(hosts, 1)]
+  const n1 = nth(hosts, 0)
+  const n2 = nth(hosts, 1)
   completeStreams(world)
   submitChange(world, n1, leaveChange(nth(hosts, 4)))
   waitForReadStage(world)
@@ -424,7 +434,8 @@ describe('a survivor that dies during recovery streaming can be removed', () => 
     ['in the read-new stage', 2, true],
   ])('%s', (_, replicas, inReadStage) => {
     const { world, hosts } = startRecovery(replicas)
-    const [n1, n3] = [nth(hosts, 0), nth(hosts, 2)]
+    const n1 = nth(hosts, 0)
+    const n3 = nth(hosts, 2)
     if (inReadStage) {
       completeStreams(world)
       waitForReadStage(world)
@@ -447,7 +458,8 @@ describe('a survivor that dies during recovery streaming can be removed', () => 
 
 test('a keyspace that would use a node being removed is created after the removal', () => {
   const { world, hosts } = bootstrapWithData(5, 4)
-  const [n1, n5] = [nth(hosts, 0), nth(hosts, 4)]
+  const n1 = nth(hosts, 0)
+  const n5 = nth(hosts, 4)
   crashAndDetect(world, n5)
   submitChange(world, n1, removeChange(n5))
   world.run(5000)
@@ -466,7 +478,9 @@ test('a decommission that would cost the ring its quorum waits until the dead vo
   const make = (options: NodeOptions, now: number): Node =>
     new Node({ ...options, features: 4 }, now)
   const { world, hosts } = bootstrapCluster(3, { seed: 1, make })
-  const [n1, n2, n3] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2)]
+  const n1 = nth(hosts, 0)
+  const n2 = nth(hosts, 1)
+  const n3 = nth(hosts, 2)
   world.run(5000)
   crashAndDetect(world, n3)
   submitChange(world, n2, leaveChange(n2))
@@ -514,7 +528,9 @@ test('a decommission blocked by the quorum proceeds once the preceding one is ca
 
 test('the decommission of a node with a stale disk is not blocked by other waiting decommissions', () => {
   const { world, hosts } = bootstrapCluster(5, { seed: 1 })
-  const [n1, n2, n4] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 3)]
+  const n1 = nth(hosts, 0)
+  const n2 = nth(hosts, 1)
+  const n4 = nth(hosts, 3)
   const backup = new Map(n4.disk)
   submitChange(world, n1, { kind: 'configure', name: 'app.a', value: '1' })
   waitForRingRecord(world, hosts, ({ epoch }) => epoch === 2)

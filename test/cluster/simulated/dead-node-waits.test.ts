@@ -23,7 +23,8 @@ function createJoinThatNeedsDeadNode(features?: number) {
   const options = { seed: 1, keepsData: true, ...(features !== undefined && { features }) }
   const { world, hosts } = bootstrapCluster(4, options)
   createShopKeyspace(world, hosts, 2)
-  const [n1, n3] = [nth(hosts, 0), nth(hosts, 2)]
+  const n1 = nth(hosts, 0)
+  const n3 = nth(hosts, 2)
   const n5 = startJoiningHost(world, 'n5')
   world.run(5000)
   world.crash(n3)
@@ -113,7 +114,8 @@ test.each([
     getRingRecord(nth(owners, 0)).locks?.voters.includes(hostId) === true
   expect(tieBreakers.every(isLockVoter)).toBe(true)
   const others = owners.filter((host) => !isLockVoter(host))
-  const [operator, leavers] = [nth(others, 0), [nth(others, 1), nth(owners.filter(isLockVoter), 0)]]
+  const operator = nth(others, 0)
+  const leavers = [nth(others, 1), nth(owners.filter(isLockVoter), 0)]
 
   for (const host of tieBreakers) world.crash(host)
   world.run(detectionMs)

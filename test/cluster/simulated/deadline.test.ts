@@ -18,7 +18,9 @@ test(`a node's cached wake-up time always equals its earliest deadline (seed ${S
       throw new Error(`${name} at ${world.now}: ${node.wakeAt}, found ${node.deadline}`)
   }
   const hosts = world.boot(7)
-  const [victim, slow, leavingNode] = [nth(hosts, 1), nth(hosts, 2), nth(hosts, 3)]
+  const victim = nth(hosts, 1)
+  const slow = nth(hosts, 2)
+  const leavingNode = nth(hosts, 3)
   world.run(5000)
   world.sendCommand(nth(hosts, 0), { kind: 'publish', key: 'colour', value: new Uint8Array([7]) })
   world.crash(victim)

@@ -17,7 +17,8 @@ import { nth, findEvents } from '../../gossip/simulated/cluster-helpers.js'
 
 test('a restarted decommissioned node reports that it left the ring and how to rejoin', () => {
   const { world, hosts } = bootstrapCluster(4, { seed: 1 })
-  const [n1, n4] = [nth(hosts, 0), nth(hosts, 3)]
+  const n1 = nth(hosts, 0)
+  const n4 = nth(hosts, 3)
   submitChange(world, n1, { kind: 'leave', hostId: n4.hostId, force: false })
   waitForRingRecord(world, hosts, ({ members }) => members.length === 3)
   world.run(2000)

@@ -63,7 +63,9 @@ test.each([500, 3000, 8000])(
   'locks stay available and the ring recovers if an instance keeps crashing %i ms after each start',
   (uptimeMs) => {
     const { world, hosts, seeds, clusterId, originalClusterId } = startCluster(1)
-    const [a, b, c] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2)]
+    const a = nth(hosts, 0)
+    const b = nth(hosts, 1)
+    const c = nth(hosts, 2)
     world.crash(c)
     let last = c
     for (let restart = 0; restart < 10; restart++) {
@@ -83,7 +85,8 @@ test.each([500, 3000, 8000])(
 
 test('an instance with a disk stays a member while ephemeral peers are replaced and while it is down', () => {
   const { world, hosts, seeds, clusterId, originalClusterId } = startCluster(2, ['disk', 'b', 'c'])
-  const [durableHost, ...others] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2)]
+  const durableHost = nth(hosts, 0)
+  const others = [nth(hosts, 1), nth(hosts, 2)]
   let liveHosts = [durableHost]
   for (const other of others) {
     world.crash(other)
@@ -103,7 +106,9 @@ test('an instance with a disk stays a member while ephemeral peers are replaced 
 
 test("the ring recovers if another cluster reuses a dead instance's address", () => {
   const { world, hosts, seeds, clusterId, originalClusterId } = startCluster(3)
-  const [a, b, dead] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2)]
+  const a = nth(hosts, 0)
+  const b = nth(hosts, 1)
+  const dead = nth(hosts, 2)
   world.crash(dead)
   world.run(1000)
   const foreignNode = addAtSameAddress(world, dead, 'stranger')

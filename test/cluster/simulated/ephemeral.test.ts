@@ -110,7 +110,8 @@ describe.each(seeds(1, 3))('three ephemeral members (seed %i)', (seed) => {
 
 test("a new instance at a killed member's address can acquire locks before that member is removed", () => {
   const { world, hosts } = bootstrapCluster(3, { seed: 3, make: createNode })
-  const [dead, by] = [nth(hosts, 0), nth(hosts, 1)]
+  const dead = nth(hosts, 0)
+  const by = nth(hosts, 1)
   world.run(12_000)
   world.crash(dead)
   const next = world.add('n4')
@@ -309,7 +310,9 @@ describe('an ephemeral member alongside two members with disks', () => {
 
   test('is removed after a crash even if both others have restarted since', () => {
     const { world, hosts } = bootstrapCluster(3, { seed: 8, make: createMixedNode })
-    const [one, two, dead] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2)]
+    const one = nth(hosts, 0)
+    const two = nth(hosts, 1)
+    const dead = nth(hosts, 2)
     world.run(2000)
     world.crash(dead)
     world.run(2000)
@@ -320,7 +323,9 @@ describe('an ephemeral member alongside two members with disks', () => {
 
   test.each(seeds(1, 8))('counts as one voter despite a crash loop (seed %i)', (seed) => {
     const { world, hosts } = bootstrapCluster(3, { seed, make: createMixedNode })
-    const [one, two, looping] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2)]
+    const one = nth(hosts, 0)
+    const two = nth(hosts, 1)
+    const looping = nth(hosts, 2)
     const restartWithEmptyDisk = (): void => {
       world.loseDisk(looping)
       world.start(looping, world.seedsOf(looping))
@@ -378,7 +383,8 @@ test('an instance that restarts with an empty disk replaces its former self', ()
 
 test('a waiter that has outlasted many redeploys gets the lock within 2 s of its release', () => {
   const { world, hosts } = bootstrapCluster(3, { seed: 1, make: createNode })
-  const [holder, waiter] = [nth(hosts, 0), nth(hosts, 1)]
+  const holder = nth(hosts, 0)
+  const waiter = nth(hosts, 1)
   const claims = [{ claim: 1, name: 'job', note: '' }]
   world.run(12_000)
   for (const host of [holder, waiter]) {

@@ -26,7 +26,9 @@ test('a movement waits until a majority of external stores serve its epoch', () 
   ).toBeDefined()
   const joinEpoch = getRingEpoch(nth(hosts, 0))
   // All nodes have the new epoch, but a store may still be writing only to the old replicas.
-  const [one, two, slow] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2)]
+  const one = nth(hosts, 0)
+  const two = nth(hosts, 1)
+  const slow = nth(hosts, 2)
   world.sendCommand(one, { kind: 'served', epoch: joinEpoch })
   world.run(10_000)
   expect(getRingView(n4).copies).toEqual([])

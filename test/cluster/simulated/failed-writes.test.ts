@@ -39,7 +39,8 @@ test.each([1, 3])(
 
 test('a voter that cannot persist its vote advertises that it is not voting, until its disk recovers', () => {
   const { world, hosts } = bootstrapCluster(3, { seed: 32 })
-  const [first, , third] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2)]
+  const first = nth(hosts, 0)
+  const third = nth(hosts, 2)
   const isAdvertisedAsVoting = (): boolean | undefined =>
     getRingView(first).peers.find(({ hostId }) => hostId === third.hostId)?.votes
   createShopKeyspace(world, hosts)

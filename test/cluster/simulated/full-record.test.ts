@@ -77,7 +77,8 @@ function restartWithConfig(
 
 test('at the settings limit, a further setting is rejected with advice, and other changes still work', () => {
   const { world, hosts } = restartWithConfig(createSettings(MAX_SETTINGS - 1))
-  const [first, second] = [nth(hosts, 0), nth(hosts, 1)]
+  const first = nth(hosts, 0)
+  const second = nth(hosts, 1)
   world.run(5000)
   submitChange(world, first, { kind: 'configure', name: 'app.last', value: '1' })
   waitForRingRecord(world, hosts, ({ config }) => config.length === MAX_SETTINGS)
@@ -97,7 +98,8 @@ test('at the settings limit, a further setting is rejected with advice, and othe
  */
 function encodeOversizedRecord(current: EncodedRecord): Uint8Array {
   const { bytes } = createNextRecord(current, { why: ['app.! is set to 1'] })
-  const [encodedCount, increasedCount] = [Uint8Array.of(0x80, 0x20), Uint8Array.of(0x81, 0x20)]
+  const encodedCount = Uint8Array.of(0x80, 0x20)
+  const increasedCount = Uint8Array.of(0x81, 0x20)
   const at = Buffer.from(bytes).indexOf(
     Buffer.concat([encodedCount, Uint8Array.of(9), encodeUtf8('app.00000')]),
   )
@@ -164,7 +166,8 @@ describe('a ring blocked by an accepted value that no node can decode', () => {
 
 test("a node emits ring.unreadable once if it cannot decode a peer's record", () => {
   const { world, hosts } = bootstrapCluster(2, { seed: 4 })
-  const [n1, n2] = [nth(hosts, 0), nth(hosts, 1)]
+  const n1 = nth(hosts, 0)
+  const n2 = nth(hosts, 1)
   const clusterId = n2.node?.record?.digest ?? ''
   const header = { sender: n2.hostId, clusterId, epoch: 7, digest: clusterId, voteCount: 1 }
   const body = { kind: 'records', records: [Uint8Array.of(9)] } as const

@@ -159,7 +159,8 @@ test.each([
 
 test("a replacement at a lock voter's address is not mistaken for that voter with a stale disk", () => {
   const { world, hosts } = bootstrapCluster(3, { seed: 5 })
-  const [dead, requester] = [nth(hosts, 0), nth(hosts, 1)]
+  const dead = nth(hosts, 0)
+  const requester = nth(hosts, 1)
   const acquireAndRelease = (): void => {
     const before = lastRequestId
     waitForGrant(world, requestLock(world, requester, 'passed on'), 5000)

@@ -70,7 +70,8 @@ test('a request in a minority partition reports the missing majority, and is gra
 test('a holder that starts a new generation has time to stop before its lock is granted again', () => {
   const { world, hosts } = bootstrapCluster(3, { seed: 12 })
   const clients = new LockClients(world)
-  const [holder, waiter] = [nth(hosts, 0), nth(hosts, 1)]
+  const holder = nth(hosts, 0)
+  const waiter = nth(hosts, 1)
   const request = clients.acquire(holder, 'doc')
   clients.waitForGrant(request)
   const competingRequest = clients.acquire(waiter, 'doc')

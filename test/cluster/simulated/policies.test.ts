@@ -113,7 +113,8 @@ describe('with autoReplace, nodes that are down', () => {
 
   test('are kept after their removal is cancelled, until they restart and fail again', () => {
     const { world, hosts, listLive } = createConfiguredRing(8, AUTO_REPLACE, { nodes: 4 })
-    const [n1, n4] = [nth(hosts, 0), nth(hosts, 3)]
+    const n1 = nth(hosts, 0)
+    const n4 = nth(hosts, 3)
     world.crash(n4)
     const findRemovalId = (): string | undefined =>
       getRingView(n1).pendingRequests.find(({ change }) => change.kind === 'remove')?.id
@@ -184,7 +185,8 @@ describe('automatic rebalancing after nodes leave', () => {
       ...EAGER_REBALANCE,
       autoRebalance: 'false',
     })
-    const [first, last] = [nth(stay, 0), nth(stay, 3)]
+    const first = nth(stay, 0)
+    const last = nth(stay, 3)
     const expectNoChange = (): void => {
       const before = listChanges(world)
       world.run(100_000)

@@ -130,10 +130,8 @@ test('after a change in a large ring all nodes know all epochs, although non-vot
 describe('in a large ring with faults', () => {
   test('a store that lags behind blocks the cleanup on other nodes, and is shown as it is', () => {
     const ring = new RingWithStores(1)
-    const [observer, slow] = [
-      nth(ring.listMembers('voter'), 1),
-      nth(ring.listMembers('non-voter'), 5),
-    ]
+    const observer = nth(ring.listMembers('voter'), 1)
+    const slow = nth(ring.listMembers('non-voter'), 5)
     ring.change(observer)
     ring.world.run(5000)
     ring.stuckStores.add(slow.name)
@@ -150,10 +148,8 @@ describe('in a large ring with faults', () => {
   test('a disk that was rolled back is detected, although only a summary had the later epoch', () => {
     const ring = new RingWithStores(1)
     const { world } = ring
-    const [voter, restored] = [
-      nth(ring.listMembers('voter'), 1),
-      nth(ring.listMembers('non-voter'), 5),
-    ]
+    const voter = nth(ring.listMembers('voter'), 1)
+    const restored = nth(ring.listMembers('non-voter'), 5)
     const backup = new Map(restored.disk)
     ring.change(voter)
     world.run(5000)
@@ -173,10 +169,8 @@ describe('in a large ring with faults', () => {
   test('a member that missed a record and cannot reach the collector fetches it elsewhere', () => {
     const ring = new RingWithStores(1)
     const { world } = ring
-    const [collector, member] = [
-      nth(ring.listMembers('voter'), 0),
-      nth(ring.listMembers('non-voter'), 5),
-    ]
+    const collector = nth(ring.listMembers('voter'), 0)
+    const member = nth(ring.listMembers('non-voter'), 5)
     partitionHosts(world, [member])
     ring.change(collector)
     const others = world.hosts.filter((host) => host !== member)
@@ -199,10 +193,8 @@ describe('in a large ring with faults', () => {
   test('when the collector restarts, the members report again instead of gossiping', () => {
     const ring = new RingWithStores(1)
     const { world } = ring
-    const [collector, nonVoters] = [
-      nth(ring.listMembers('voter'), 0),
-      ring.listMembers('non-voter'),
-    ]
+    const collector = nth(ring.listMembers('voter'), 0)
+    const nonVoters = ring.listMembers('non-voter')
     ring.change(collector)
     world.run(20_000)
     const versions = nonVoters.map(getMetadataVersion)

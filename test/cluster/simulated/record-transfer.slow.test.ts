@@ -58,7 +58,8 @@ test('a node that is several large records behind receives no more at once than 
     return { name: `app.${100 + i}`, value: 'x'.repeat(16_000) }
   })
   const world = createWorldWithRing({ nodes: 3, config })
-  const [proposer, lagging] = [nth(world.hosts, 0), nth(world.hosts, 2)]
+  const proposer = nth(world.hosts, 0)
+  const lagging = nth(world.hosts, 2)
   world.run(2000)
   world.crash(lagging)
   for (const value of ['true', 'false', 'true', 'false']) {
@@ -80,7 +81,8 @@ test('a node that is several large records behind receives no more at once than 
 test('a node fetches the whole record if a delta does not apply', () => {
   const world = createWorldWithRing({ nodes: 3 })
   world.run(2000)
-  const [sender, receiver] = [nth(world.hosts, 0), nth(world.hosts, 2)]
+  const sender = nth(world.hosts, 0)
+  const receiver = nth(world.hosts, 2)
   const base = assertDefined(receiver.node?.record, 'a record').digest
   const head = {
     sender: sender.hostId,

@@ -228,7 +228,8 @@ test.each(Object.entries(scenarios))(
 
 test(`an agent rejects requests beyond ${MAX_REQUESTS_PER_NODE} pending ones, but still accepts a cancel`, () => {
   const { world, hosts } = bootstrapCluster(3, { seed: 1 })
-  const [n1, n2] = [nth(hosts, 0), nth(hosts, 1)]
+  const n1 = nth(hosts, 0)
+  const n2 = nth(hosts, 1)
   world.crash(nth(hosts, 2))
   world.crash(n2)
   world.run(10_000)
@@ -281,7 +282,9 @@ test.each<{ subject: string; change: RingChange; revert: RingChange }>([
 test('a blocked replication change that is reverted through another agent has no effect', () => {
   const { world, hosts } = bootstrapCluster(3, { seed: 1 })
   createShopKeyspace(world, hosts)
-  const [n1, n2, n3] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2)]
+  const n1 = nth(hosts, 0)
+  const n2 = nth(hosts, 1)
+  const n3 = nth(hosts, 2)
   world.crash(n3)
   world.run(10_000)
   submitChange(world, n1, { kind: 'alter', ...shopWithReplicas(1) })

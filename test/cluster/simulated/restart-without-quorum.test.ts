@@ -14,7 +14,8 @@ function listServed(host: VirtualHost, coordinators: readonly VirtualHost[]): st
 test('a node restarted without a ring quorum serves its datacenter once a majority of that is up', () => {
   const { world, hostsIn } = bootstrapDatacenters({ dc1: 3, dc2: 3 })
   const local = hostsIn('dc1')
-  const [first, second] = [nth(local, 0), nth(local, 1)]
+  const first = nth(local, 0)
+  const second = nth(local, 1)
   partitionHosts(world, local)
   for (const host of local) world.crash(host)
 

@@ -280,7 +280,8 @@ describe('a partition', () => {
     const { world, hosts } = bootstrapCluster(5, { seed: 12 })
     const left = hosts.slice(0, 3)
     const right = hosts.slice(3)
-    const [minorityJoiner, majorityJoiner] = [world.add('n6'), world.add('n7')]
+    const minorityJoiner = world.add('n6')
+    const majorityJoiner = world.add('n7')
     partitionHosts(world, [...right, minorityJoiner])
     world.start(
       minorityJoiner,
@@ -431,7 +432,8 @@ describe('the node to be replaced', () => {
 
   test('must exist and be in the same rack, or the request is rejected locally', () => {
     const { world, hosts } = bootstrapCluster(3, { seed: 19 })
-    const [unknownTarget, wrongRack] = [world.add('n4'), world.add('n5', { rack: 'other' })]
+    const unknownTarget = world.add('n4')
+    const wrongRack = world.add('n5', { rack: 'other' })
     unknownTarget.replaces = 'n9'
     wrongRack.replaces = 'n3'
     world.crash(nth(hosts, 2))

@@ -53,7 +53,8 @@ test('a node without a store does not join a ring whose members have one, and re
 test('a member without a store does not acknowledge streaming if other members hold data', () => {
   const { world, hosts } = bootstrapCluster(4, { seed: 22 })
   createShopKeyspace(world, hosts)
-  const [first, last] = [nth(hosts, 0), nth(hosts, 3)]
+  const first = nth(hosts, 0)
+  const last = nth(hosts, 3)
   publishStoreKind(world, hosts.slice(0, 3), 'kv')
   submitChange(world, first, { kind: 'leave', hostId: nth(hosts, 1).hostId, force: false })
   world.run(20_000)

@@ -143,7 +143,9 @@ describe('while most members of a large ring stream', () => {
     raiseReplicationFactor(world)
     world.run(5000)
     const targets = listMembers(world, 'non-voter').filter(isStreaming)
-    const [observer, healthy, blocked] = [nth(targets, 0), nth(targets, 20), nth(targets, 21)]
+    const observer = nth(targets, 0)
+    const healthy = nth(targets, 20)
+    const blocked = nth(targets, 21)
     const { move } = nth(getRingView(healthy).copies, 0)
     const publish = (host: VirtualHost, waitsFor: string[]): void => {
       const progress = { move, ranges: 2, rangesDone: 1, fraction: 0.5, bytes: 1, waitsFor }
@@ -173,7 +175,8 @@ describe('while most members of a large ring stream', () => {
       raiseReplicationFactor(world)
       world.run(5000)
       const targets = listMembers(world, 'non-voter').filter(isStreaming)
-      const [restored, slow] = [nth(targets, 5), nth(targets, 6)]
+      const restored = nth(targets, 5)
+      const slow = nth(targets, 6)
       const backup = backupTime === 'before' ? earlyDisks.get(restored) : new Map(restored.disk)
       finishStreams(
         world,
@@ -261,7 +264,8 @@ describe('while most members of a large ring stream', () => {
 /** Finishes all streams but one, and returns a non-voter that has finished and the one left. */
 function finishAllButOne(world: World): Record<'finished' | 'slow', VirtualHost> {
   const targets = listMembers(world, 'non-voter').filter(isStreaming)
-  const [finished, slow] = [nth(targets, 5), nth(targets, 6)]
+  const finished = nth(targets, 5)
+  const slow = nth(targets, 6)
   finishStreams(
     world,
     world.live.filter((host) => host !== slow),
@@ -400,7 +404,8 @@ describe('finished streams count, and unfinished ones do not,', () => {
   ])('when the ring $direction 50 members during the movement', ({ nodes }) => {
     const world = createRing({ nodes })
     // These two share no range, so their movements run side by side.
-    const [leaving, distant] = [nth(world.hosts, 10), nth(world.hosts, 35)]
+    const leaving = nth(world.hosts, 10)
+    const distant = nth(world.hosts, 35)
     submitChange(world, leaving, { kind: 'leave', hostId: leaving.hostId, force: false })
     world.run(10_000)
     const targets = world.live.filter(isStreaming)

@@ -87,7 +87,8 @@ describe.each(seeds(1, 2))(
 
 test('a lagging node does not adopt an undecided record, even if it sees that one first (seed 3)', () => {
   const { world, hosts } = bootstrapCluster(5, { seed: 3 })
-  const [lagging, divergent] = [nth(hosts, 3), nth(hosts, 4)]
+  const lagging = nth(hosts, 3)
+  const divergent = nth(hosts, 4)
   const others = hosts.slice(0, 3)
   world.crash(lagging)
   world.crash(divergent)
@@ -130,7 +131,9 @@ test('a record after an unfillable epoch gap is adopted once its voters confirm 
 
 test('in a ring of three, two nodes are a majority that can confirm a record after a gap (seed 5)', () => {
   const { world, hosts } = bootstrapCluster(3, { seed: 5 })
-  const [remaining, departing, lagging] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2)]
+  const remaining = nth(hosts, 0)
+  const departing = nth(hosts, 1)
+  const lagging = nth(hosts, 2)
   world.crash(lagging)
   for (let i = 0; i < 3; i++) {
     submitChange(world, ...createConfigChange(remaining, i))

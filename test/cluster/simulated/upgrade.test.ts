@@ -26,7 +26,8 @@ const { world, hosts } = bootstrapCluster(3, {
   seed: SEED,
   make: (options, now, host) => new Node({ ...options, features: getFeatureLevel(host) }, now),
 })
-const [first, second] = [nth(hosts, 0), nth(hosts, 1)]
+const first = nth(hosts, 0)
+const second = nth(hosts, 1)
 
 function getFeatureLevel({ name }: VirtualHost): number {
   return featureLevels.get(name) ?? 1

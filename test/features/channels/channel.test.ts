@@ -177,7 +177,8 @@ test('each instance advertises the URL of its HTTP server', async () => {
   const lateServer = createServer()
   const a = await start('a', { server })
   const b = await start('b', { server: lateServer })
-  const [channelA, channelB] = [a.channel('news'), b.channel('news')]
+  const channelA = a.channel('news')
+  const channelB = b.channel('news')
   const getPeerUrl = ({ others }: ProgramChannel): string | undefined => others[0]?.url
   await until(() => getPeerUrl(channelB) !== undefined && channelA.others.length === 1)
   expect(getPeerUrl(channelB)).toBe(a.url)

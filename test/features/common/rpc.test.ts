@@ -75,7 +75,8 @@ function getPort(address: AddressInfo | string | null): number {
 }
 
 async function createPair(): Promise<RpcPair> {
-  const [asker, answerer] = [await startEndpoint(), await startEndpoint()]
+  const asker = await startEndpoint()
+  const answerer = await startEndpoint()
   const cut = (): void => {
     for (const socket of answerer.sockets) socket.destroy()
     answerer.sockets.clear()

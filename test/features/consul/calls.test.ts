@@ -90,7 +90,8 @@ async function createSession(): Promise<string> {
 }
 
 test('only one session acquires the leader key, and reads return the Consul indexes', async () => {
-  const [first, second] = [await createSession(), await createSession()]
+  const first = await createSession()
+  const second = await createSession()
   expect(await sendRequest('PUT', `${LEADER_PATH}?acquire=${first}`, 'pg1')).toMatchObject({
     body: true,
   })
@@ -358,7 +359,8 @@ test('only Patroni may deregister a service with GET', async () => {
 
 test('with a tokens file, each route requires a token with the right role', async () => {
   const folder = await mkdtemp(join(tmpdir(), 'murmur-consul-'))
-  const [rows, read] = [createGrant('patroni', 'rows'), createGrant('someone', 'read')]
+  const rows = createGrant('patroni', 'rows')
+  const read = createGrant('someone', 'read')
   const operate = createGrant('web', 'operate')
   await writeFile(join(folder, 'tokens'), `${rows.line}\n${read.line}\n${operate.line}\n`)
   const scope = createTestScope()

@@ -77,7 +77,8 @@ async function fetchText(port: number, path: string, host = 'localhost'): Promis
 
 /** Runs one of the programs in `clients/`, which all perform the same steps. */
 async function expectLifeCycle(program: string, args: string[], env: object = {}): Promise<void> {
-  const [peer, port] = [await startAgent(), await startService()]
+  const peer = await startAgent()
+  const port = await startService()
   const parameters = [String(peer.port), String(port), `${QUIET_MS / 1000}s`]
   const { stdout } = await run(program, [...args, ...parameters], {
     env: { ...process.env, ...env },
@@ -182,7 +183,8 @@ testIf(
   hasPrometheusWithConsul(),
   'Prometheus follows its targets across a quiet watch',
   async () => {
-    const [peer, servicePort] = [await startAgent(), await startService()]
+    const peer = await startAgent()
+    const servicePort = await startService()
     await peer.register({ Name: 'node_exporter', Port: servicePort })
     const port = await freePort()
     const discovery = { server: `127.0.0.1:${peer.port}`, refresh_interval: '1s' }
@@ -210,7 +212,8 @@ testIf(
   isInstalled('consul'),
   "Consul's command line registers a service and manages it",
   async () => {
-    const [peer, port] = [await startAgent(), await startService()]
+    const peer = await startAgent()
+    const port = await startService()
     const env = { ...process.env, CONSUL_HTTP_ADDR: `127.0.0.1:${peer.port}` }
     const consul = async (...args: string[]): Promise<string> =>
       (await run('consul', args, { env })).stdout

@@ -136,7 +136,8 @@ export const BEHAVIOUR_DIFFERENCES: readonly BehaviourDifference[] = [
   {
     name: 'TCP beside another type is a second check, where Consul runs only one of them',
     async run({ peer, port, register }) {
-      const [HTTP, TCP] = [`http://127.0.0.1:${port}/200`, `127.0.0.1:${port}`]
+      const HTTP = `http://127.0.0.1:${port}/200`
+      const TCP = `127.0.0.1:${port}`
       await register({ Name: 'web', Check: { HTTP, TCP, Interval: '1s', Status: 'passing' } })
       return (await peer.listChecks('web')).map(({ CheckID }) => CheckID)
     },

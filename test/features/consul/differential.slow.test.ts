@@ -27,7 +27,8 @@ const SLOW_RESPONSE_MS = sample(6000, 100)
 
 const service = createServer(createCheckHandler(SLOW_RESPONSE_MS))
 const tlsService = createTlsServer(initialPem, createCheckHandler(SLOW_RESPONSE_MS))
-let [port, tlsPort] = [0, 0]
+let port = 0
+let tlsPort = 0
 let agent: RunningPeer | undefined
 let consul: RunningPeer | undefined
 

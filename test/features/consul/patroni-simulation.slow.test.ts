@@ -7,7 +7,8 @@ const SEED_COUNT = sample(300, 1)
 const DURATION_MS = 300_000
 
 test('a leader keeps the leader key while its session lasts, and reads never go back in time', async () => {
-  let [leaders, reads] = [0, 0]
+  let leaders = 0
+  let reads = 0
   for (let seed = 1; seed <= SEED_COUNT; seed++) {
     const outcome = await runPatroni(seed, DURATION_MS)
     expect({ seed, violations: outcome.violations }).toEqual({ seed, violations: [] })

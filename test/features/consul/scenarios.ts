@@ -128,7 +128,8 @@ export const SCENARIOS: readonly Scenario[] = [
   {
     name: 'the agent describes itself with the fields that strict clients require',
     async run({ peer, register }) {
-      const [string, number] = [expect.any(String), expect.any(Number)]
+      const string = expect.any(String)
+      const number = expect.any(Number)
       const versions = ['Protocol', 'Delegate'].flatMap((prefix) =>
         ['Min', 'Max', 'Cur'].map((suffix) => [prefix + suffix, number] as const),
       )

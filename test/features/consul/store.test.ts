@@ -63,7 +63,8 @@ afterEach(() => {
 
 test('a session that is not renewed expires once, and its keys are deleted', () =>
   withFakeTimers(async () => {
-    const [store, otherStore] = [createStore(), createStore()]
+    const store = createStore()
+    const otherStore = createStore()
     const startedAt = performance.now()
     await store.update((document) => createSession(document, 'a', SESSION_OPTIONS))
     await store.update((document) => putKey(document, 'leader', { value: 'x', acquire: 'a' }))
@@ -110,7 +111,8 @@ test('a change rejected by a full store does not fail the rest of its batch', as
 
 test("the store records each primary's term and the last renewal of an expired primary", () =>
   withFakeTimers(async () => {
-    const [store, otherStore] = [createStore(), createStore()]
+    const store = createStore()
+    const otherStore = createStore()
     const leader = 'service/shop/leader'
     const acquireLeader = async (
       store: ConsulStore,
@@ -159,7 +161,8 @@ test.each<{ change: string; key: string; bytes: number }>([
 test('a completely full store evicts old terms to fit a new leader or a renewal', async () => {
   let now = 1_790_000_000_000
   const store = createStore(() => now)
-  const [history, leader] = ['service/shop/history', 'service/shop/leader']
+  const history = 'service/shop/history'
+  const leader = 'service/shop/leader'
   const lead = (acquire: string): Promise<PutKeyResult> =>
     store.update((document) => putKey(document, leader, { value: btoa(acquire), acquire }))
   const resign = (): Promise<boolean> =>

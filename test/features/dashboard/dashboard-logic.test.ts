@@ -208,7 +208,8 @@ test.each([
   const zone = process.env['TZ']
   process.env['TZ'] = 'Europe/Berlin'
   try {
-    const [from, now] = [Date.parse(first), Date.parse(last)]
+    const from = Date.parse(first)
+    const now = Date.parse(last)
     const toPosition = (time: number): number => (time - from) / (now - from)
     const ticks = computeTicks({ span: now - from, from, toPosition }, now)
     expect(ticks.map(({ time }) => new Date(time).getHours())).toEqual([0, 0, 0, 0, 0])
@@ -223,11 +224,9 @@ test('the history survives an agent restart, but resets if another agent takes t
   const createEvent = (agent: string, id: string): DisplayEvent => {
     return { time: '2026-03-01T15:00:00.000Z', event: 'member.up', agent, id }
   }
-  const [first, second, other] = [
-    createEvent('n1', '1-1'),
-    createEvent('n1', '2-1'),
-    createEvent('n2', '1-1'),
-  ]
+  const first = createEvent('n1', '1-1')
+  const second = createEvent('n1', '2-1')
+  const other = createEvent('n2', '1-1')
   // The second event is from n1 after a restart.
   expect(appendEvents([first], [second])).toEqual([first, second])
   expect(appendEvents([first, second], [other])).toEqual([other])

@@ -539,7 +539,8 @@ describeWithBrowser(
 
     test('prompts for an API token and shows actions only to the operate role', async () => {
       const folder = await mkdtemp(join(tmpdir(), 'murmur-page-'))
-      const [reader, operator] = [createGrant('ann', 'read'), createGrant('bob', 'operate')]
+      const reader = createGrant('ann', 'read')
+      const operator = createGrant('bob', 'operate')
       const tokensFile = join(folder, 'tokens')
       await writeFile(tokensFile, `${reader.line}\n${operator.line}\n`)
       const settings = {

@@ -46,7 +46,8 @@ testWithHaproxy(
     const agent = await runAgent(configurationOf(settings))
 
     const directory = mkdtempSync(join(tmpdir(), 'murmur-haproxy-'))
-    const [file, statsSocket] = [join(directory, 'haproxy.cfg'), join(directory, 'stats')]
+    const file = join(directory, 'haproxy.cfg')
+    const statsSocket = join(directory, 'stats')
     writeFileSync(file, createConfiguration(dns, statsSocket))
     const haproxy = spawn('haproxy', ['-db', '-f', file])
     let log = ''

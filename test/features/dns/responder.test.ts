@@ -6,7 +6,9 @@ import type { DetailedServiceInstance } from '../../../src/cluster/reports/servi
 import type { DnsZoneData } from '../../../src/features/dns/agent/names.js'
 import { buildDnsResponse, type DnsTransport } from '../../../src/features/dns/agent/responder.js'
 
-const [FORMERR, NXDOMAIN, REFUSED] = [1, 3, 5]
+const FORMERR = 1
+const NXDOMAIN = 3
+const REFUSED = 5
 
 function createInstance(
   host: string,

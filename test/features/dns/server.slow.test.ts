@@ -71,11 +71,9 @@ test('a query during startup waits until the names are known', async () => {
 
 test('malformed queries are ignored and do not affect valid ones', async () => {
   const valid = encodeQuery('n1.node.murmur.internal')
-  const [wrongQuestionCount, invalidUtf8, dotInLabel] = [
-    Buffer.from(valid),
-    Buffer.from(valid),
-    Buffer.from(valid),
-  ]
+  const wrongQuestionCount = Buffer.from(valid)
+  const invalidUtf8 = Buffer.from(valid)
+  const dotInLabel = Buffer.from(valid)
   wrongQuestionCount.writeUInt16BE(65_535, 4)
   invalidUtf8.fill(0xff, 13, 15)
   dotInLabel.write('.', 14)

@@ -544,7 +544,8 @@ test('--replace with an ambiguous name is rejected, and the suggested host ID wo
   waitForRingRecord(world, [...hosts, twin], ({ members }) => members.length === 5)
   world.crash(twin)
   world.run(10_000)
-  const [byName, byHostId] = [world.add('n8'), world.add('n9')]
+  const byName = world.add('n8')
+  const byHostId = world.add('n9')
   byName.replaces = 'n4'
   world.start(byName, world.seedsOf(byName))
   world.run(5000)

@@ -78,12 +78,10 @@ test('modes that cannot communicate are critical', () => {
 })
 
 test('a key rotation is reported in stages: distribute, activate, retire', () => {
-  const [old, both, moved, last] = [
-    'require 1:aaaa',
-    'require 1:aaaa 2:bbbb',
-    'require 2:bbbb 1:aaaa',
-    'require 2:bbbb',
-  ]
+  const old = 'require 1:aaaa'
+  const both = 'require 1:aaaa 2:bbbb'
+  const moved = 'require 2:bbbb 1:aaaa'
+  const last = 'require 2:bbbb'
   const rotationFinding = (evidence: object) => [
     { code: 'key.rotation', evidence, steps: [{ do: 'mend' }] },
   ]
@@ -138,7 +136,8 @@ test('if keyrings are incompatible, the advice is to copy the one compatible wit
   const copyKeyringSteps = (from: string, ...to: readonly string[]): unknown => [
     { do: 'copy keyring', from, to },
   ]
-  const [one, other] = ['require 1:aaaa', 'require 1:cccc']
+  const one = 'require 1:aaaa'
+  const other = 'require 1:cccc'
   expect(getSteps(`n1: ${other}`, `n2: ${one}`, `n3: ${one}`)).toEqual(copyKeyringSteps('n2', 'n1'))
   expect(getSteps('n1: require 2:bbbb 1:aaaa', `n2: ${one}`)).toEqual(copyKeyringSteps('n1', 'n2'))
 })

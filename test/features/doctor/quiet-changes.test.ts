@@ -31,7 +31,8 @@ function createCluster() {
     const node = assertDefined(n1.node, 'a running node')
     for (let elapsed = 0; elapsed < millis; elapsed += STEP_MS) {
       world.run(STEP_MS)
-      const [view, ring] = [node.view(world.now), node.ringView()]
+      const view = node.view(world.now)
+      const ring = node.ringView()
       const progress = tracker.observe(ring, () => view, world.now)
       for (const { code } of diagnose(view, ring, node.time(world.now), progress)) codes.add(code)
     }

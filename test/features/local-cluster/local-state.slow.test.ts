@@ -529,7 +529,8 @@ test('advice includes --api if a command without it could reach another cluster'
 
 test('local kill suggests querying a surviving agent, or reports that none is left', async () => {
   writeLocalState(dir, stateWith(...[1, 2, 3].map((i) => agent(i, spawnFakeAgent(dir, `n${i}`)))))
-  const [firstKill, lastKill] = [new FakeContext(), new FakeContext()]
+  const firstKill = new FakeContext()
+  const lastKill = new FakeContext()
   expect(await runCli(['local', 'kill', 'n1', 'n2', '--dir', dir], firstKill)).toBe(0)
   expect(firstKill.out.text.match(/--api [\d.:]+/g)).toEqual(Array(2).fill(`--api ${agent(3).api}`))
   expect(await runCli(['local', 'kill', 'n3', 'n1', '--dir', dir], lastKill)).toBe(1)

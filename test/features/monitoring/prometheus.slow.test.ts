@@ -19,7 +19,8 @@ import { freePort } from '../../harness/ports.js'
 
 const deploy = fileURLToPath(new URL('../../../deploy/', import.meta.url))
 const path = process.env['PATH'] ?? ''
-const [prometheus, promtool] = [findOnPath('prometheus', path), findOnPath('promtool', path)]
+const prometheus = findOnPath('prometheus', path)
+const promtool = findOnPath('promtool', path)
 const isInstalled = prometheus !== null && promtool !== null
 
 /** Longer than the `for` duration of any alert. */

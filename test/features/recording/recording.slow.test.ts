@@ -503,7 +503,8 @@ test('an exit during rotation keeps the previous segment', async () => {
 
 test('a rename that runs only after the flush at exit loses no segment', async () => {
   const files = await RecordingFiles.open(path, 4, () => undefined)
-  const [submitted, resumed] = [deferred<undefined>(), deferred<undefined>()]
+  const submitted = deferred<undefined>()
+  const resumed = deferred<undefined>()
   const { rename } = fsPromises
   const delayedRename = jest.spyOn(fsPromises, 'rename').mockImplementation(async (from, to) => {
     submitted.resolve(undefined)
@@ -545,7 +546,8 @@ test.each(['closed', 'renamed'])(
     // Simulates a rename that has completed but whose callback has not run yet.
     if (stage === 'renamed') renameSync(path, `${path}.1`)
     files.closeSync()
-    const [hasPreviousSegment, last] = [existsSync(`${path}.1`), readFileSync(path, 'latin1')]
+    const hasPreviousSegment = existsSync(`${path}.1`)
+    const last = readFileSync(path, 'latin1')
     await files.close()
     expect(hasPreviousSegment).toBe(true)
     expect(last).toContain('the last steps')

@@ -106,7 +106,8 @@ test('a killed service disappears from DNS, is reported, and returns when restar
 })
 
 test('a service is up once its HTTP check passes, and can be drained and removed', async () => {
-  const [n1, n2] = [await startAgent('n1'), await startAgent('n2')]
+  const n1 = await startAgent('n1')
+  const n2 = await startAgent('n2')
   let status = 503
   const server: Server = createServer((_, response) => response.writeHead(status).end('warming up'))
   await once(server.listen(0, '127.0.0.1'), 'listening')

@@ -41,11 +41,9 @@ function isFullyAssigned(...shares: readonly Share[]): boolean {
 
 test('a new member takes over an equal share, and no shard ever has two owners', async () => {
   const cluster = new FakeShardCluster()
-  const [a, b, c] = [
-    addGroupMember(cluster, 'a'),
-    addGroupMember(cluster, 'b'),
-    addGroupMember(cluster, 'c'),
-  ]
+  const a = addGroupMember(cluster, 'a')
+  const b = addGroupMember(cluster, 'b')
+  const c = addGroupMember(cluster, 'c')
   await until(() => isFullyAssigned(a, b, c))
   expect([a, b, c].map((share) => share.own.length).sort()).toEqual([85, 85, 86])
   const d = addGroupMember(cluster, 'd')
@@ -61,7 +59,8 @@ test('a new member takes over an equal share, and no shard ever has two owners',
 
 test('the shards of a dead member move with higher tokens once its locks expire', async () => {
   const cluster = new FakeShardCluster()
-  const [a, b] = [addGroupMember(cluster, 'a'), addGroupMember(cluster, 'b')]
+  const a = addGroupMember(cluster, 'a')
+  const b = addGroupMember(cluster, 'b')
   await until(() => isFullyAssigned(a, b))
   const [orphanedShard = -1] = b.own
   cluster.kill('b')
@@ -90,7 +89,8 @@ test('close stops all shards and hands them over', async () => {
 
 test('agent shutdown waits for a group that is already closing', async () => {
   const cluster = new FakeShardCluster()
-  const [stopStarted, saved] = [deferred<undefined>(), deferred<undefined>()]
+  const stopStarted = deferred<undefined>()
+  const saved = deferred<undefined>()
   const calls: string[] = []
   const shares = cluster.addAgent('a')
   const stop = async (): Promise<void> => {
@@ -157,7 +157,8 @@ test('a request in flight completes before the handover, and later requests go t
 /** Creates members a and b, and returns a with a key that b owns. */
 async function createRequesterAndOwner() {
   const cluster = new FakeShardCluster()
-  const [a, b] = [addGroupMember(cluster, 'a'), addGroupMember(cluster, 'b')]
+  const a = addGroupMember(cluster, 'a')
+  const b = addGroupMember(cluster, 'b')
   await until(() => isFullyAssigned(a, b))
   const key = assertDefined(
     KEYS.find((each) => a.owner(each)?.hostId === 'b'),
@@ -205,7 +206,8 @@ test("a lost lock aborts the shard's signal, and the shard restarts", async () =
 /** Creates a group with one shard and a request whose handler waits for `answer`. */
 async function startPendingRequest(options: Partial<ShareOptions> = {}) {
   const cluster = new FakeShardCluster()
-  const [handlerCalled, answer] = [deferred<undefined>(), deferred<Uint8Array>()]
+  const handlerCalled = deferred<undefined>()
+  const answer = deferred<Uint8Array>()
   const calls: string[] = []
   const a = addGroupMember(cluster, 'a', {
     parts: 1,

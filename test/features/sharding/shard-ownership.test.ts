@@ -82,7 +82,8 @@ test('shards are balanced even if evenly spaced tokens align with the shard boun
 })
 
 test('adding a participant moves at most 25% more shards than the minimum', () => {
-  let [minimumMoves, moved] = [0, 0]
+  let minimumMoves = 0
+  let moved = 0
   for (let round = 0; round < 50; round++) {
     const ids = Array.from({ length: 4 }, (_, i) => `${round * 4 + i}`.padStart(32, '0'))
     const ring = createRing(ids)

@@ -100,7 +100,8 @@ test('banning an unknown host or the local node is rejected with a reason (seed 
 
 test('banning an already removed member is rejected, and it stays removed (seed 6)', () => {
   const { world, hosts } = formCluster(3, { seed: 6 })
-  const [victim, other] = [nth(hosts, 2), nth(hosts, 1)]
+  const victim = nth(hosts, 2)
+  const other = nth(hosts, 1)
   world.crash(victim)
   const ban = (as: 'removed' | 'replaced') =>
     world.sendCommand(other, { kind: 'ban', hostId: victim.hostId, as })

@@ -115,7 +115,9 @@ test.each(cases)(
       return measureCollections(assertDefined(nth(hosts, 0).node, 'the running node'))
     }
 
-    const [first, second, third] = [runPhase(), runPhase(), runPhase()]
+    const first = runPhase()
+    const second = runPhase()
+    const third = runPhase()
 
     const growing = [...third.keys()].filter((location) => {
       const [a = 0, b = 0, c = 0] = [first, second, third].map((sizes) => sizes.get(location))

@@ -76,7 +76,8 @@ describe.each([2 * YEAR_MS, -2 * YEAR_MS, -53 * YEAR_MS])(
 describe('one of two nodes starts two years ahead, so there is no majority clock', () => {
   const startWithSkew = () => {
     const { world, hosts } = formCluster(2, { seed: 12 })
-    const [accurate, skewed] = [nth(hosts, 0), nth(hosts, 1)]
+    const accurate = nth(hosts, 0)
+    const skewed = nth(hosts, 1)
     restartWithClockOffset(world, skewed, 2 * YEAR_MS)
     world.run(20_000)
     return { world, accurate, skewed }
@@ -184,7 +185,8 @@ test.each([2, 5])(
 
 test("a removed node's skewed clock is not reported when it tries to rejoin", () => {
   const { world, hosts } = formCluster(4, { seed: 17 })
-  const [first, removed] = [nth(hosts, 0), nth(hosts, 3)]
+  const first = nth(hosts, 0)
+  const removed = nth(hosts, 3)
   world.crash(removed)
   world.run(15_000)
   world.sendCommand(first, { kind: 'ban', hostId: removed.hostId, as: 'removed' })
@@ -225,7 +227,8 @@ test('skewed nodes whose only message is their leave are ignored, and do not out
 
 test('a paused node does not mistake old timestamps in queued messages for clock skew (seed 1)', () => {
   const { world, hosts } = formCluster(3, { seed: 1 })
-  const [stalled, skewed] = [nth(hosts, 1), nth(hosts, 2)]
+  const stalled = nth(hosts, 1)
+  const skewed = nth(hosts, 2)
   world.stall(stalled, 100_000)
   world.run(110_000)
   expect(findEvents(world, 'clock.differs')).toEqual([])

@@ -42,7 +42,8 @@ function injectMessage(
   hosts: readonly VirtualHost[],
   fields: Partial<CraftedMessage>,
 ): void {
-  const [to, from] = [nth(hosts, 0), nth(hosts, 1)]
+  const to = nth(hosts, 0)
+  const from = nth(hosts, 1)
   world.inject(
     to.address,
     from.address,

@@ -92,7 +92,8 @@ test('two clusters that list each other as seeds stay separate (seed 3)', () => 
 
 test('a packet with the local cluster fingerprint but another cluster name is rejected (seed 4)', () => {
   const { world, hosts } = formCluster(2, { seed: 4 })
-  const [host, peer] = [nth(hosts, 0), nth(hosts, 1)]
+  const host = nth(hosts, 0)
+  const peer = nth(hosts, 1)
   const before = listDistinctDigests(world)
   const sender = computeInstanceId(
     peer.hostId,
@@ -174,8 +175,10 @@ describe('two rings with the same cluster name', () => {
     'are not mixed by nodes without a ring that relay pings for each other (seed %i)',
     (seed) => {
       const { world, hosts, foreignHosts } = bootstrapTwoRings(seed)
-      const [ours, theirs] = [nth(hosts, 0).address, nth(foreignHosts, 0).address]
-      const [one, other] = [world.add('one'), world.add('other')]
+      const ours = nth(hosts, 0).address
+      const theirs = nth(foreignHosts, 0).address
+      const one = world.add('one')
+      const other = world.add('other')
       // Each adopts a different ring tentatively, and joins neither because it has seeds in both.
       world.start(one, [ours, theirs])
       world.start(other, [theirs, ours])
@@ -201,7 +204,8 @@ test.each(Array.from({ length: sample(40, 8) }, (_, i) => i + 20))(
   (seed) => {
     const { world, hosts, foreignHosts } = bootstrapTwoRings(seed)
     const random = Random.from(seed)
-    const [dead, seedHost] = [nth(hosts, 1), nth(foreignHosts, 0)]
+    const dead = nth(hosts, 1)
+    const seedHost = nth(foreignHosts, 0)
     const resolvedSeeds = [seedHost.address, ...(random.int(3) === 0 ? [dead.address] : [])]
     world.crash(dead)
     world.run(random.between(1000, 10_000))

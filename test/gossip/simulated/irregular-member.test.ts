@@ -51,7 +51,8 @@ test('every node learns that a member is irregular, also those that do not monit
 
 test('the gossip table shows the rising phi of a suspect, and then that phi decided (seed 1)', () => {
   const { world, hosts } = formCluster(2, { seed: 1, settings: { phiThreshold: 12 } })
-  const [observer, victim] = [nth(hosts, 0), nth(hosts, 1)]
+  const observer = nth(hosts, 0)
+  const victim = nth(hosts, 1)
   const readEntry = () => {
     const node = assertDefined(observer.node, 'the running node')
     const table = createGossipTable(getGossipView(world, observer), [], (id) => node.evidence(id))

@@ -53,7 +53,8 @@ const CONTACTS: Readonly<Record<string, Contact>> = {
   'joins through a stalled seed and two dead ones': {
     stepMs: 40,
     prepare(world, hosts) {
-      const [seed, joiner] = [nth(hosts, 0), world.add('joiner')]
+      const seed = nth(hosts, 0)
+      const joiner = world.add('joiner')
       world.stall(seed, SEED_STALL_MS)
       world.start(joiner, [seed.address, world.add('dead1').address, world.add('dead2').address])
       return runUntilNextMessage(world, joiner)

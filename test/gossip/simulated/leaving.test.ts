@@ -62,7 +62,8 @@ test('all peers learn of a leave although three in ten packets are lost (seed 5)
 
 test('the only peer learns of a leave even if the first leave message is lost (seed 12)', () => {
   const { world, hosts } = formCluster(2, { seed: 12 })
-  const [observer, leavingNode] = [nth(hosts, 0), nth(hosts, 1)]
+  const observer = nth(hosts, 0)
+  const leavingNode = nth(hosts, 1)
   world.network.passes = () => false
   world.sendCommand(leavingNode, { kind: 'leave' })
   world.run(50)
@@ -75,7 +76,8 @@ describe.each(seeds(6, 7))(
   'a node that missed a leave restarts with its stale view (seed %i)',
   (seed) => {
     const { world, hosts } = formCluster(6, { seed })
-    const [leavingNode, staleNode] = [nth(hosts, 1), nth(hosts, 4)]
+    const leavingNode = nth(hosts, 1)
+    const staleNode = nth(hosts, 4)
     world.crash(staleNode)
     world.run(8000)
     world.sendCommand(leavingNode, { kind: 'leave' })
@@ -162,7 +164,8 @@ describe.each(seeds(13, 14))(
   'a live node that is falsely rumored to have left (seed %i)',
   (seed) => {
     const { world, hosts } = formCluster(5, { seed })
-    const [rumorSource, host] = [nth(hosts, 0), nth(hosts, 3)]
+    const rumorSource = nth(hosts, 0)
+    const host = nth(hosts, 3)
     const getInstanceId = (hostId: string): number =>
       computeInstanceId(hostId, findMemberView(world, rumorSource, hostId)?.generation ?? 0)
     const about = getInstanceId(host.hostId)
@@ -215,7 +218,8 @@ test('after a generation change, a node monitors exactly the members that list i
 
 test('the evidence log shows that a drained member announced its own shutdown (seed 1)', () => {
   const { world, hosts } = formCluster(2, { seed: 1 })
-  const [remaining, drained] = [nth(hosts, 0), nth(hosts, 1)]
+  const remaining = nth(hosts, 0)
+  const drained = nth(hosts, 1)
   const lastEvidence = (): string | undefined =>
     remaining.node?.evidence(drained.hostId).at(-1)?.detail
   world.sendCommand(drained, { kind: 'drain' })

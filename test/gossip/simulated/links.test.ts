@@ -83,7 +83,8 @@ test('datagrams late by up to 3 s raise no false alarm (seed 7)', () => {
 
 describe.each([8, 9])('two nodes with a one-way link failure (seed %i)', (seed) => {
   const { world, hosts } = formCluster(10, { seed })
-  const [receiver, sender] = [nth(hosts, 2), nth(hosts, 5)]
+  const receiver = nth(hosts, 2)
+  const sender = nth(hosts, 5)
   world.network.passes = (from, to) => !(from === sender && to === receiver)
   const since = world.now
   const before = countPackets(world)
@@ -119,7 +120,8 @@ test('a node whose outgoing packets are all lost is marked down once, and recove
 
 test('a link that flaps every second gets no node marked down (seed 11)', () => {
   const { world, hosts } = formCluster(10, { seed: 11 })
-  const [left, right] = [nth(hosts, 1), nth(hosts, 6)]
+  const left = nth(hosts, 1)
+  const right = nth(hosts, 6)
   world.network.passes = (from, to) => {
     const isFlappingLink = (from === left && to === right) || (from === right && to === left)
     return !isFlappingLink || Math.floor(world.now / 1000) % 2 === 0

@@ -135,7 +135,8 @@ describe('no node is marked down', () => {
 
 test('a peer that closes idle connections is not marked down, and reconnects back off (seed 12)', () => {
   const { world, hosts } = formCluster(2, { seed: 12 })
-  const [one, other] = [nth(hosts, 0), nth(hosts, 1)]
+  const one = nth(hosts, 0)
+  const other = nth(hosts, 1)
   let connects = 0
   world.network.onSent = ({ from, via, bytes }) => {
     const message = decodeGossipMessage(bytes, MAX_RECEIVED_FRAME_BYTES)

@@ -111,7 +111,8 @@ describe('a wrong clock', () => {
     'off by %d ms is no longer reported some time after its node crashed',
     (offsetMs) => {
       const world = new World({ seed: 5, settings: SLOW_PROBING })
-      const [remaining, departing] = [world.add('stays'), world.add('goes')]
+      const remaining = world.add('stays')
+      const departing = world.add('goes')
       world.start(remaining)
       departing.wallClockOffset = offsetMs
       world.start(departing, [remaining.address])
@@ -128,7 +129,8 @@ test('a member that does not return after a full restart is eventually shown as 
   const world = new World({ seed: 6, settings: SLOW_PROBING })
   const hosts = world.boot(3)
   world.run(MINUTE)
-  const [stay, lost] = [hosts.slice(0, 2), nth(hosts, 2)]
+  const stay = hosts.slice(0, 2)
+  const lost = nth(hosts, 2)
   for (const host of hosts) world.crash(host)
   for (const host of stay) world.start(host, world.seedsOf(host))
   world.run(2 * HOUR)

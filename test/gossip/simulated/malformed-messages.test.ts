@@ -153,7 +153,8 @@ describe.each(seeds(5, 6))('replaying every message of an eventful run (seed %i)
 
 test('an oversized datagram or stream frame is counted as malformed (seed 7)', () => {
   const { world, hosts } = formCluster(2, { seed: 7 })
-  const [host, peer] = [nth(hosts, 0), nth(hosts, 1)]
+  const host = nth(hosts, 0)
+  const peer = nth(hosts, 1)
   world.inject(host.address, peer.address, new Uint8Array(1401))
   world.inject(host.address, peer.address, new Uint8Array(1_048_577), 'stream')
   expect(getGossipView(world, host).counters['junk.oversized']).toBe(2)

@@ -180,7 +180,8 @@ test('peers accept metadata from a node with a larger quota than their own (seed
 
 test('anti-entropy delivers metadata whose rumors were lost (seed 8)', () => {
   const { world, hosts } = formCluster(6, { seed: 8 })
-  const [owner, unreachable] = [nth(hosts, 1), nth(hosts, 4)]
+  const owner = nth(hosts, 1)
+  const unreachable = nth(hosts, 4)
   world.network.passes = (_, to) => to !== unreachable
   world.sendCommand(owner, { kind: 'publish', key: 'zone', value: new Uint8Array([7]) })
   world.run(1400)
@@ -196,7 +197,8 @@ test('anti-entropy delivers metadata whose rumors were lost (seed 8)', () => {
 
 test('a node that missed an entry pulls it when the next one arrives (seed 10)', () => {
   const { world, hosts } = formCluster(6, { seed: 10 })
-  const [owner, unreachable] = [nth(hosts, 1), nth(hosts, 4)]
+  const owner = nth(hosts, 1)
+  const unreachable = nth(hosts, 4)
   world.network.passes = (_, to) => to !== unreachable
   world.sendCommand(owner, { kind: 'publish', key: 'first', value: new Uint8Array([1]) })
   world.run(1200)
@@ -252,7 +254,8 @@ test('deleting a nonexistent entry succeeds with a full quota', () => {
 
 test('an application may reuse its buffer for the next published value (seed 1)', () => {
   const { world, hosts } = formCluster(2, { seed: 1 })
-  const [owner, other] = [nth(hosts, 0), nth(hosts, 1)]
+  const owner = nth(hosts, 0)
+  const other = nth(hosts, 1)
   const value = Buffer.alloc(1)
   for (const count of [1, 2]) {
     value[0] = count

@@ -57,7 +57,9 @@ describe('detection of broken links', () => {
     'both ends of a link that is cut in %s name the third member as relay until it heals',
     (directions) => {
       const { world, hosts } = formCluster(3, { seed: 1 })
-      const [a, b, c] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2)]
+      const a = nth(hosts, 0)
+      const b = nth(hosts, 1)
+      const c = nth(hosts, 2)
       if (directions === 'both directions') cutLink(world, a, c)
       else world.network.passes = (from, to) => from !== a || to !== c
       world.run(10_000)
@@ -88,7 +90,9 @@ describe('detection of broken links', () => {
 
   test('requests for rows are relayed only by members with a key-value store', () => {
     const { world, hosts } = formCluster(9, { seed: 2 })
-    const [a, b, c] = [nth(hosts, 0), nth(hosts, 8), nth(hosts, 1)]
+    const a = nth(hosts, 0)
+    const b = nth(hosts, 8)
+    const c = nth(hosts, 1)
     for (const host of [a, b, c])
       world.sendCommand(host, {
         kind: 'publish',
@@ -103,7 +107,9 @@ describe('detection of broken links', () => {
 
   test('a member that restarts behind a broken link is admitted through a relay', () => {
     const { world, hosts } = formCluster(3, { seed: 4 })
-    const [a, b, c] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2)]
+    const a = nth(hosts, 0)
+    const b = nth(hosts, 1)
+    const c = nth(hosts, 2)
     cutLink(world, a, c)
     world.crash(c)
     world.run(10_000)
@@ -115,7 +121,9 @@ describe('detection of broken links', () => {
 
   test('a member that was marked down comes back when a partition heals except for one link', () => {
     const { world, hosts } = formCluster(3, { seed: 5 })
-    const [a, b, c] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2)]
+    const a = nth(hosts, 0)
+    const b = nth(hosts, 1)
+    const c = nth(hosts, 2)
     world.network.passes = (from, to) => from !== c && to !== c
     world.run(30_000)
     expect(getObservedState(world, a, c)).toBe('down')
@@ -156,7 +164,9 @@ describe('detection of broken links', () => {
 describe('reports of a partial partition', () => {
   test('every member reports link.broken until the link heals, and only the relay must not stop', () => {
     const { world, hosts } = bootstrapCluster(3, { seed: 6 })
-    const [a, b, c] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2)]
+    const a = nth(hosts, 0)
+    const b = nth(hosts, 1)
+    const c = nth(hosts, 2)
     createShopKeyspace(world, hosts)
     cutLink(world, a, c)
     world.run(10_000)

@@ -64,7 +64,8 @@ describe.each([
 describe.each(seeds(6, 7))('a member that left or crashed during a partition (seed %i)', (seed) => {
   const { world, hosts } = formCluster(9, { seed })
   const side = hosts.slice(0, 4)
-  const [leavingNode, victim] = [nth(hosts, 0), nth(hosts, 1)]
+  const leavingNode = nth(hosts, 0)
+  const victim = nth(hosts, 1)
   split(world, side)
   world.run(20_000)
   world.sendCommand(leavingNode, { kind: 'leave' })

@@ -67,7 +67,8 @@ test('a disk failure after startup is reported and does not stop the node (seed 
 
 test('failed member writes are retried after the disk recovers (seed 14)', () => {
   const { world, hosts } = formCluster(3, { seed: 14 })
-  const [host, late] = [nth(hosts, 0), world.add('late')]
+  const host = nth(hosts, 0)
+  const late = world.add('late')
   host.diskMode = 'fails'
   world.start(late, [nth(hosts, 1).address])
   world.run(5000)

@@ -25,7 +25,8 @@ describe.each([
   'one of $count nodes restarts after $downtimeMs ms (seed $seed)',
   ({ count, downtimeMs, seed }) => {
     const { world, hosts } = formCluster(count, { seed })
-    const [observer, host] = [nth(hosts, 0), nth(hosts, count - 1)]
+    const observer = nth(hosts, 0)
+    const host = nth(hosts, count - 1)
     const before = findMemberView(world, observer, host.hostId)?.generation ?? 0
     world.crash(host)
     world.run(downtimeMs)
@@ -60,7 +61,9 @@ describe.each([
 
 test('rumors about an earlier generation do not affect the current one (seed 5)', () => {
   const { world, hosts } = formCluster(5, { seed: 5 })
-  const [observer, rumorSource, host] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 4)]
+  const observer = nth(hosts, 0)
+  const rumorSource = nth(hosts, 1)
+  const host = nth(hosts, 4)
   const oldGeneration = findMemberView(world, observer, host.hostId)?.generation ?? 0
   world.crash(host)
   world.start(host)
@@ -126,7 +129,8 @@ test.each(seeds(6, 7))(
   'with liveness connections, the old instance of a wiped node is marked down within 3 s (seed %i)',
   (seed) => {
     const { world, hosts } = formCluster(6, { seed })
-    const [host, others] = [nth(hosts, 3), hosts.filter((_, i) => i !== 3)]
+    const host = nth(hosts, 3)
+    const others = hosts.filter((_, i) => i !== 3)
     const oldHostId = host.hostId
     const since = world.now
     world.crash(host)
@@ -222,7 +226,8 @@ test('a node that left and restarted while partitioned rejoins after the partiti
 
 test("a node learns of a peer's restart that happened during its own long pause (seed 12)", () => {
   const { world, hosts } = formCluster(6, { seed: 12 })
-  const [paused, other] = [nth(hosts, 1), nth(hosts, 4)]
+  const paused = nth(hosts, 1)
+  const other = nth(hosts, 4)
   world.stall(paused, 30_000)
   world.run(15_000)
   world.crash(other)

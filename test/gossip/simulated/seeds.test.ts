@@ -97,7 +97,8 @@ describe.each(seeds(5, 6))('two independently formed groups (seed %i)', (seed) =
 
 test('a split in which each side forgot the other heals by seeds (seed 7)', () => {
   const { world, hosts } = formCluster(4, { seed: 7, settings: { tombstoneFloor: 10_000 } })
-  const [left, right] = [hosts.slice(0, 2), hosts.slice(2)]
+  const left = hosts.slice(0, 2)
+  const right = hosts.slice(2)
   world.network.passes = (from, to) => left.includes(from) === left.includes(to)
   world.run(8000)
   for (const host of hosts) world.crash(host)
@@ -119,7 +120,8 @@ test('a seed whose round trip exceeds ackCap is still joined (seed 1)', () => {
 
 test('with a full member table, a responding seed is shown as refused, and members.full is emitted once for each side (seed 1)', () => {
   const world = new World({ seed: 1, settings: { membersMax: 1 } })
-  const [full, seed] = [world.add('full'), world.add('seed')]
+  const full = world.add('full')
+  const seed = world.add('seed')
   world.start(full, [seed.address])
   world.run(2000)
   world.start(seed)

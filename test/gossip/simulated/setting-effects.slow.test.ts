@@ -176,7 +176,8 @@ test.each(Object.entries(effects))('%s changes the outcome of its experiment', (
   const run = 'raises' in effect ? effect.raises : effect.lowers
   const sum = (settings: Settings = {}) =>
     SEEDS.reduce((total, seed) => total + run(settings, seed), 0)
-  const [before, after] = [sum(effect.given), sum({ ...effect.given, [key]: effect.value })]
+  const before = sum(effect.given)
+  const after = sum({ ...effect.given, [key]: effect.value })
   const [lower, higher] = 'raises' in effect ? [before, after] : [after, before]
   expect(higher).toBeGreaterThan(MIN_RATIO * lower)
 })

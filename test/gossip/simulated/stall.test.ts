@@ -100,7 +100,8 @@ test('a permanently isolated node eventually marks all peers down (seed 9)', () 
 
 test('a node detects a crash that happened during its own pause (seed 7)', () => {
   const { world, hosts } = formCluster(6, { seed: 7 })
-  const [paused, victim] = [nth(hosts, 1), nth(hosts, 4)]
+  const paused = nth(hosts, 1)
+  const victim = nth(hosts, 4)
   world.stall(paused, 4000)
   world.crash(victim)
   world.run(14_000)
@@ -114,7 +115,8 @@ test('a node detects a crash that happened during its own pause (seed 7)', () =>
 test('a pause with an ack in flight does not inflate the round-trip estimate (seed 11)', () => {
   const link = { delay: { kind: 'uniform', from: 40, to: 50 } } as const
   const { world, hosts } = formCluster(2, { seed: 11, link })
-  const [paused, victim] = [nth(hosts, 0), nth(hosts, 1)]
+  const paused = nth(hosts, 0)
+  const victim = nth(hosts, 1)
   const isProbing = (): boolean =>
     paused.node?.queues().some(({ name, length }) => name === 'probes' && length > 0) === true
   expect(world.until(isProbing, 5000, 1)).toBeDefined()
@@ -149,13 +151,15 @@ test('a node that paused just before a suspicion expired waits another second (s
   world.run(1100)
   world.stall(nth(hosts, 0), 2000)
   world.run(6000)
-  const [stalls, downEvents] = [findEvents(world, 'node.stalled'), findEvents(world, 'member.down')]
+  const stalls = findEvents(world, 'node.stalled')
+  const downEvents = findEvents(world, 'member.down')
   expect(Math.round(nth(downEvents, 0).at - nth(stalls, 0).at)).toBeGreaterThanOrEqual(1000)
 })
 
 test('a node without peers keeps a health score of 0 after a pause, since no ack could restore it (seed 1)', () => {
   const { world, hosts } = formCluster(2, { seed: 1 })
-  const [remaining, departing] = [nth(hosts, 0), nth(hosts, 1)]
+  const remaining = nth(hosts, 0)
+  const departing = nth(hosts, 1)
   const scoreAfterStall = (): number => {
     world.stall(remaining, 5000)
     world.run(6000)

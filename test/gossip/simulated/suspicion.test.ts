@@ -74,7 +74,8 @@ function createWithCrashedNode(seed: number): {
   injectSuspicion: (suspectingHosts: readonly VirtualHost[]) => void
 } {
   const { world, hosts } = formCluster(6, { seed, settings: NO_PROBING })
-  const [observer, victim] = [nth(hosts, 0), nth(hosts, 2)]
+  const observer = nth(hosts, 0)
+  const victim = nth(hosts, 2)
   const about = getInstanceId(world, observer, victim)
   world.crash(victim)
   const injectSuspicion = (suspectingHosts: readonly VirtualHost[]): void => {
@@ -140,7 +141,9 @@ test('later confirmations shorten a running suspicion (seed 8)', () => {
 
 test('false suspect and down rumors about a live member are refuted in time (seed 9)', () => {
   const { world, hosts } = formCluster(6, { seed: 9, settings: NO_PROBING })
-  const [observer, victim, rumorSource] = [nth(hosts, 0), nth(hosts, 2), nth(hosts, 3)]
+  const observer = nth(hosts, 0)
+  const victim = nth(hosts, 2)
+  const rumorSource = nth(hosts, 3)
   const about = getInstanceId(world, observer, victim)
   const accusers = [{ by: getInstanceId(world, observer, rumorSource), phi: 20 }]
   for (const state of ['suspect', 'down'] as const) {

@@ -57,7 +57,8 @@ describe.each(seeds(1, 2))(
 
 test('a down member blocks tombstone collection until it is removed (seed 3)', () => {
   const { world, hosts } = formCluster(5, { seed: 3, settings })
-  const [victim, leavingNode] = [nth(hosts, 1), nth(hosts, 3)]
+  const victim = nth(hosts, 1)
+  const leavingNode = nth(hosts, 3)
   world.crash(victim)
   world.run(8000)
   world.sendCommand(leavingNode, { kind: 'leave' })
@@ -86,7 +87,8 @@ describe.each(seeds(5, 6))(
   'a node that was down for longer than tombstoneFloor (seed %i)',
   (seed) => {
     const { world, hosts } = formCluster(5, { seed, settings })
-    const [staleNode, leavingNode] = [nth(hosts, 1), nth(hosts, 3)]
+    const staleNode = nth(hosts, 1)
+    const leavingNode = nth(hosts, 3)
     world.crash(staleNode)
     world.run(8000)
     world.sendCommand(leavingNode, { kind: 'leave' })
@@ -144,7 +146,8 @@ test('after an outage longer than tombstoneFloor, nodes reconnect even if restar
 
 test('a node that restarts with its clock set back does not resurrect a departed member (seed 7)', () => {
   const { world, hosts } = formCluster(5, { seed: 7, settings })
-  const [staleNode, leavingNode] = [nth(hosts, 1), nth(hosts, 3)]
+  const staleNode = nth(hosts, 1)
+  const leavingNode = nth(hosts, 3)
   world.crash(leavingNode)
   world.run(3000)
   world.sendCommand(staleNode, { kind: 'leave' })
@@ -165,7 +168,8 @@ test('a node that restarts with its clock set back does not resurrect a departed
 
 describe('a node that missed a leave and restarts in a partition (seed 9)', () => {
   const { world, hosts } = formCluster(5, { seed: 9, settings })
-  const [staleNode, leavingNode] = [nth(hosts, 1), nth(hosts, 3)]
+  const staleNode = nth(hosts, 1)
+  const leavingNode = nth(hosts, 3)
   world.crash(staleNode)
   world.sendCommand(leavingNode, { kind: 'leave' })
   world.run(MIN_AGE_MS / 2)
@@ -310,7 +314,8 @@ test('tombstones are dropped even if two new nodes took the last slot on differe
   const { world, hosts } = formCluster(5, { seed: 1, settings: { ...settings, membersMax: 6 } })
   for (const leavingNode of hosts.slice(3)) world.sendCommand(leavingNode, { kind: 'leave' })
   world.run(2000)
-  const [first, second] = [nth(hosts, 0), nth(hosts, 1)]
+  const first = nth(hosts, 0)
+  const second = nth(hosts, 1)
   world.start(world.add('a'), [first.address])
   world.start(world.add('b'), [second.address])
   world.run(5000)

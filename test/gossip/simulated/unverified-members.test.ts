@@ -59,7 +59,8 @@ test.each([
   'a nonexistent node rumored to be $state never becomes a member (seed $seed)',
   ({ state, seed }) => {
     const { world, hosts } = formCluster(4, { seed })
-    const [host, source] = [nth(hosts, 0), nth(hosts, 1)]
+    const host = nth(hosts, 0)
+    const source = nth(hosts, 1)
     const before = listDistinctDigests(world)
     let pings = 0
     world.network.onSent = ({ to }) => {
@@ -104,7 +105,9 @@ test('a rumored live node becomes a member only after it responds (seed 3)', () 
 
 test('a rumor of a generation that the member never started is ignored (seed 4)', () => {
   const { world, hosts } = formCluster(4, { seed: 4 })
-  const [host, source, victim] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2)]
+  const host = nth(hosts, 0)
+  const source = nth(hosts, 1)
+  const victim = nth(hosts, 2)
   const before = listDistinctDigests(world)
   const current = findMemberView(world, host, victim.hostId)
   const identity = createIdentity({
@@ -121,7 +124,8 @@ test('a rumor of a generation that the member never started is ignored (seed 4)'
 
 test('a generation far in the future is counted as malformed (seed 5)', () => {
   const { world, hosts } = formCluster(3, { seed: 5 })
-  const [host, source] = [nth(hosts, 0), nth(hosts, 1)]
+  const host = nth(hosts, 0)
+  const source = nth(hosts, 1)
   const before = listDistinctDigests(world)
   injectMemberRumor(
     world,
@@ -136,7 +140,8 @@ test('a generation far in the future is counted as malformed (seed 5)', () => {
 
 test('verification of new members resumes after the pending ping table was full (seed 7)', () => {
   const { world, hosts } = formCluster(3, { seed: 7 })
-  const [host, source] = [nth(hosts, 0), nth(hosts, 1)]
+  const host = nth(hosts, 0)
+  const source = nth(hosts, 1)
   const sender = getInstanceId(world, host, source)
   for (let seq = 0; seq < 1100; seq++) {
     const address = '10.99.0.1:7946'
@@ -166,7 +171,8 @@ test('verification of new members resumes after the pending ping table was full 
 
 test('rumors of 500 nonexistent nodes cause a bounded number of pings (seed 6)', () => {
   const { world, hosts } = formCluster(3, { seed: 6 })
-  const [host, source] = [nth(hosts, 0), nth(hosts, 1)]
+  const host = nth(hosts, 0)
+  const source = nth(hosts, 1)
   let pings = 0
   world.network.onSent = ({ to }) => {
     if (to.startsWith('10.88.')) pings++

@@ -119,10 +119,8 @@ function findRowViolations(
   replicas: readonly string[],
   versions: readonly number[],
 ): string[] {
-  const [minVersion, minVersionAtAll] = [
-    ledger.minVersion(row),
-    ledger.minVersionOnAllReplicas(row),
-  ]
+  const minVersion = ledger.minVersion(row)
+  const minVersionAtAll = ledger.minVersionOnAllReplicas(row)
   const current = versions.filter((version) => version >= minVersion).length
   const faults: string[] = []
   if (current * 2 <= replicas.length)

@@ -64,7 +64,8 @@ test('an interrupted sweep without --data keeps its runs in a folder that can be
   const args = [COMMAND, ...'simulate small --seeds 1 --compare ./endless.mjs --csv'.split(' ')]
   const env = { ...process.env, TMPDIR: temporary }
   const child = spawn(process.execPath, args, { cwd, env })
-  const [exited, stderr] = [once(child, 'exit'), text(child.stderr)]
+  const exited = once(child, 'exit')
+  const stderr = text(child.stderr)
   try {
     // The first row is printed when the first run has finished.
     await once(child.stdout, 'data')

@@ -84,7 +84,9 @@ describe('churn', () => {
   })
 
   test('differs between seeds but has the same duration', () => {
-    const [one, same, other] = [parseScenario(file), parseScenario(file), parseScenario(file, 2)]
+    const one = parseScenario(file)
+    const same = parseScenario(file)
+    const other = parseScenario(file, 2)
     expect(same).toEqual(one)
     expect(other.steps).not.toEqual(one.steps)
     expect(other.faultPhase).toBe(one.faultPhase)

@@ -86,7 +86,8 @@ function listFunctions(reports: readonly ThreadCoverage[]): BundledFunction[] {
     new Set(all.filter(({ ranges: [range] }) => range?.count === 1).map(toId))
   const atLoad = reports.flatMap((report) => report.atLoad)
   const inRuns = reports.flatMap((report) => report.inRuns)
-  const [loading, reached] = [listRun(atLoad), listRun(inRuns)]
+  const loading = listRun(atLoad)
+  const reached = listRun(inRuns)
   const all = new Map([...atLoad, ...inRuns].map((each) => [toId(each), each]))
   return [...all]
     .filter(([id]) => !loading.has(id))

@@ -130,7 +130,8 @@ test('the external stores of a removed datacenter that boots again are never rep
   })
   await run.run(true)
   const { world, checks } = run.cluster
-  const [survivor, lost] = [world.host('n1'), listHostsIn(run, 'dc2')]
+  const survivor = world.host('n1')
+  const lost = listHostsIn(run, 'dc2')
   for (const host of lost) world.crash(host)
   await world.runAsync(DETECTION_MS)
   removeDatacenter(world, survivor, 'dc2')

@@ -68,7 +68,8 @@ function withSwitch(
   text: string,
   [body, changesHere]: [ts.Node, readonly SwitchedChange[]],
 ): string {
-  const [from, to] = [body.getStart(), body.getEnd()]
+  const from = body.getStart()
+  const to = body.getEnd()
   const original = text.slice(from, to)
   const switched = [...new Set(changesHere.map(({ bug }) => bug))].reduce((otherwise, bug) => {
     const changes = changesHere.filter((entry) => entry.bug === bug).map(({ change }) => change)

@@ -280,7 +280,9 @@ function withDeadSeed(): Scenario {
 function withStalledBootstrap(): Scenario {
   const world = new World({ seed: SEED, expect: 3 })
   const hosts = world.boot(3)
-  const [n1, n2, n3] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2)]
+  const n1 = nth(hosts, 0)
+  const n2 = nth(hosts, 1)
+  const n3 = nth(hosts, 2)
   const hasBootstrapVote = (host: VirtualHost): boolean =>
     (host.node?.ringView().votedDigest ?? '') !== ''
   world.until(() => hasBootstrapVote(n1) || hasBootstrapVote(n2), 20_000, 1)
@@ -368,7 +370,8 @@ function withRestartedLeaver(): Scenario {
 /** A member of a ring with two replicas fails while it is being decommissioned. */
 function withFailedLeaver(disk: 'kept' | 'lost'): Scenario {
   const { world, hosts } = createClusterWithKeyspace(4, 2)
-  const [first, last] = [nth(hosts, 0), nth(hosts, 3)]
+  const first = nth(hosts, 0)
+  const last = nth(hosts, 3)
   submitChange(world, first, { kind: 'leave', hostId: last.hostId, force: true })
   world.until(() => first.node?.record?.record.moves.length === 1, 10_000, 1)
   world.crash(last)

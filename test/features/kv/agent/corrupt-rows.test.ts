@@ -517,7 +517,8 @@ describe('streaming that is blocked by a corrupt row', () => {
 })
 
 test('a single bit flip in a value, key or checksum never yields a wrong value', () => {
-  const [row, value] = [encodeUtf8('a key'), encodeUtf8('a value')]
+  const row = encodeUtf8('a key')
+  const value = encodeUtf8('a value')
   const stored = addValueChecksum(row, value)
   expect(stripValueChecksum(row, stored, false)).toEqual(Buffer.from(value))
   const flipped = (bytes: Uint8Array, bit: number): Uint8Array =>

@@ -373,10 +373,8 @@ test('a first start that fails late leaks no timers, and the engine stays usable
   await once(server, 'listening')
   const { port } = server.address() as AddressInfo
   const tooManyServices = Array.from({ length: MAX_SERVICES + 1 }, (_, i) => `web${i}:${port}`)
-  const [set, clear] = [
-    jest.spyOn(globalThis, 'setInterval'),
-    jest.spyOn(globalThis, 'clearInterval'),
-  ]
+  const set = jest.spyOn(globalThis, 'setInterval')
+  const clear = jest.spyOn(globalThis, 'clearInterval')
   await expect(start(tooManyServices)).rejects.toMatchObject({ code: 'services.full' })
   const leakedTimers = set.mock.results.filter(
     ({ value }) => !clear.mock.calls.flat().some((each) => each === value),

@@ -74,7 +74,8 @@ test('a cached row that a reopen has lost is stored again when repair sends it',
 
 test('an engine emptied at run time rejects reads and writes until it is restored', async () => {
   const engine = new MemoryStorage()
-  const [onError, onRestored] = [jest.fn(), jest.fn()]
+  const onError = jest.fn()
+  const onRestored = jest.fn()
   const storage = await openStorage(
     { directory: base, reserve: 0, heard: onError, onEngineRestored: onRestored, rebuildSteps: [] },
     { name: './own.mjs', open: () => engine },

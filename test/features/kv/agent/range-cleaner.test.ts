@@ -46,7 +46,8 @@ const createDropEffect = (obsoleteRanges: readonly ObsoleteRange[], keyspaces = 
 
 test('rows that an owner lacks are handed over before they are deleted', async () => {
   const formerOwner = await cluster.add('c')
-  const [a, b] = [await cluster.add('a'), await cluster.add('b')]
+  const a = await cluster.add('a')
+  const b = await cluster.add('b')
   const rows = createRows(2000)
   const orphan = createRow('key 7', 9, 'acknowledged at ONE by c alone')
   await formerOwner.writeRows([...rows, orphan])
@@ -295,7 +296,8 @@ test.each([1, 500])(
       }
     }
     const storage = new CorruptStorage()
-    const [formerOwner, owner] = [await cluster.add('c'), await cluster.add('a', storage)]
+    const formerOwner = await cluster.add('c')
+    const owner = await cluster.add('a', storage)
     await formerOwner.writeRows(rows)
     await storage.write([{ key, value: Uint8Array.of(0) }])
     owner.store.restoreRow = () => Promise.resolve('lost')

@@ -65,7 +65,8 @@ const totalBytes = (entries: readonly Entry[]): number =>
   entries.reduce((sum, { key, value }) => sum + key.length + value.length, 0)
 
 test('exactly the rows of the range are streamed from the outgoing replica', async () => {
-  const [target, source] = [await cluster.add('y'), await cluster.add('c')]
+  const target = await cluster.add('y')
+  const source = await cluster.add('c')
   await cluster.add('a')
   const rows = createRows(3000)
   await source.writeRows([...rows, createRow('key 1', 1, 'of another keyspace', 'shoe')])
@@ -83,7 +84,8 @@ test.each([
   { name: 'the purge watermark of its source', hasLostRows: false, purgeWatermark: 5 },
   { name: 'no purge watermark if its disk has lost rows', hasLostRows: true, purgeWatermark: 0 },
 ])('a new replica takes $name', async ({ hasLostRows, purgeWatermark }) => {
-  const [target, source] = [await cluster.add('y'), await cluster.add('c')]
+  const target = await cluster.add('y')
+  const source = await cluster.add('c')
   const kept = createRow('one', 2, 'x')
   await source.writeRows([kept])
   await source.store.updateWatermarks([ALL_ROWS], () => ({ writeBarrier: 5, purgeWatermark: 5 }))
@@ -99,7 +101,8 @@ test.each([
 })
 
 test('streaming keeps the newer version of each row', async () => {
-  const [target, source] = [await cluster.add('y'), await cluster.add('c')]
+  const target = await cluster.add('y')
+  const source = await cluster.add('c')
   const everything = { ...task, range: { left: token(0), right: token(0) } }
   const old = Array.from({ length: 50 }, (_, i) => createRow(`key ${i}`, 10, `old ${i}`))
   const fresh = Array.from({ length: 50 }, (_, i) =>
@@ -117,7 +120,8 @@ test('streaming keeps the newer version of each row', async () => {
 describe('when the outgoing replica is dead', () => {
   test('the newest version of each row is merged from a majority of the others', async () => {
     const target = await cluster.add('y')
-    const [a, b] = [await cluster.add('a'), await cluster.add('b')]
+    const a = await cluster.add('a')
+    const b = await cluster.add('b')
     cluster.down.add('c')
     await a.writeRows([
       createRow('one', 2, 'new'),
@@ -143,7 +147,8 @@ describe('when the outgoing replica is dead', () => {
   })
 
   test('streaming waits for a majority, names the missing nodes, and resumes when one returns', async () => {
-    const [target, source] = [await cluster.add('y'), await cluster.add('c')]
+    const target = await cluster.add('y')
+    const source = await cluster.add('c')
     const a = await cluster.add('a')
     for (const name of ['c', 'b']) cluster.down.add(name)
     const rows = createRows(100)
@@ -163,7 +168,8 @@ describe('when the outgoing replica is dead', () => {
 })
 
 test('a stream that ends after its move was cancelled and cleaned up leaves no trace', async () => {
-  const [target, source] = [await cluster.add('y'), await cluster.add('c')]
+  const target = await cluster.add('y')
+  const source = await cluster.add('c')
   const everything = { ...task, range: { left: token(0), right: token(0) } }
   const rows = createRows(10)
   await source.writeRows(rows)
@@ -174,7 +180,8 @@ test('a stream that ends after its move was cancelled and cleaned up leaves no t
   // Delays the last journal write of the stream.
   const { journal } = target
   const recordProgress = journal.recordProgress.bind(journal)
-  let [isRecording, resume] = [false, (): void => undefined]
+  let isRecording = false
+  let resume = (): void => undefined
   journal.recordProgress = async (...args) => {
     isRecording = true
     await new Promise<void>((resolve) => (resume = resolve))
@@ -203,7 +210,8 @@ test('a stream that ends after its move was cancelled and cleaned up leaves no t
 })
 
 test('streaming retries a source that is at an older epoch or does not trust its disk', async () => {
-  const [target, source] = [await cluster.add('y'), await cluster.add('c')]
+  const target = await cluster.add('y')
+  const source = await cluster.add('c')
   await source.writeRows(createRows(10))
   cluster.epoch = 4
   const streamer = target.createStreamer()
@@ -234,7 +242,8 @@ test('streaming stops when the move no longer exists', async () => {
 })
 
 test('streaming resumes from its position after a broken connection', async () => {
-  const [target, source] = [await cluster.add('y'), await cluster.add('c')]
+  const target = await cluster.add('y')
+  const source = await cluster.add('c')
   const rows = createRows(8000, 300)
   await source.writeRows(rows)
   const streamer = target.createStreamer({ rate: 10_000_000 })
@@ -311,7 +320,8 @@ test('streaming reports a full disk, waits, and loses no row', async () => {
       return Promise.reject(new StorageError('full', 'The disk is full.', 'Free disk space.'))
     }
   }
-  const [target, source] = [await cluster.add('y', new FullDiskStorage()), await cluster.add('c')]
+  const target = await cluster.add('y', new FullDiskStorage())
+  const source = await cluster.add('c')
   const rows = createRows(500)
   await source.writeRows(rows)
   const streamer = target.createStreamer()
@@ -329,7 +339,8 @@ test('streaming reports a full disk, waits, and loses no row', async () => {
 })
 
 test('no row is fetched while the disk is known to be full', async () => {
-  const [target, source] = [await cluster.add('y'), await cluster.add('c')]
+  const target = await cluster.add('y')
+  const source = await cluster.add('c')
   const rows = createRows(500)
   await source.writeRows(rows)
   target.diskFullError = new StorageError('full', 'The disk is full.', 'Free disk space.')
@@ -352,10 +363,8 @@ test('rows that the disk silently dropped are detected by digest and fetched aga
       return super.write(writesToDrop-- > 0 ? changes.slice(1) : changes)
     }
   }
-  const [target, source] = [
-    await cluster.add('y', new WriteDroppingStorage()),
-    await cluster.add('c'),
-  ]
+  const target = await cluster.add('y', new WriteDroppingStorage())
+  const source = await cluster.add('c')
   const rows = createRows(500)
   await source.writeRows(rows)
   target.createStreamer().startMove(createStreamEffect())
@@ -364,7 +373,8 @@ test('rows that the disk silently dropped are detected by digest and fetched aga
 })
 
 test('a move of many ranges reuses its connections, and reports completion exactly once', async () => {
-  const [target, source] = [await cluster.add('y'), await cluster.add('c')]
+  const target = await cluster.add('y')
+  const source = await cluster.add('c')
   const rows = createRows(2000)
   await source.writeRows(rows)
   const boundaries = Array.from({ length: 17 }, (_, i) =>
@@ -386,7 +396,8 @@ test('a move of many ranges reuses its connections, and reports completion exact
 })
 
 test('ranges whose source is down do not block other ranges', async () => {
-  const [target, source] = [await cluster.add('y'), await cluster.add('c')]
+  const target = await cluster.add('y')
+  const source = await cluster.add('c')
   await source.writeRows(createRows(100))
   cluster.moves.add('m2')
   cluster.down.add('gone')
@@ -409,7 +420,8 @@ test('ranges whose source is down do not block other ranges', async () => {
 test('a range completed before a restart stays complete although its source has died', async () => {
   const wal = new MemoryWal()
   const storage = new MemoryStorage()
-  const [target, source] = [await cluster.add('y', storage, wal), await cluster.add('c')]
+  const target = await cluster.add('y', storage, wal)
+  const source = await cluster.add('c')
   await source.writeRows(createRows(100))
   const first = target.createStreamer()
   const blockedTask = {
@@ -467,13 +479,15 @@ describe('streaming limits', () => {
   })
 
   test('parallel limits the number of concurrent ranges', async () => {
-    const [target, source] = [await cluster.add('y'), await cluster.add('c')]
+    const target = await cluster.add('y')
+    const source = await cluster.add('c')
     await source.writeRows(createRows(2000, 500))
     const boundaries = Array.from({ length: 9 }, (_, i) => token(BigInt(i) * 2n ** 59n))
     const tasks = boundaries.slice(1).map((right, i) => {
       return { ...task, range: { left: mustExist(boundaries[i]), right } }
     })
-    let [peak, streams] = [0, 0]
+    let peak = 0
+    let streams = 0
     source.onStream = async (change) => {
       peak = Math.max(peak, (streams += change))
       // Holds each stream until three are open, and long enough for a fourth to start.

@@ -112,7 +112,8 @@ async function runThrottledStream(
   boundaryQuarters = [-2n, -1n, 0n, 1n, -2n],
 ) {
   const time = new VirtualTime()
-  const [sourceStorage, targetStorage] = [new MemoryStorage(), new MemoryStorage()]
+  const sourceStorage = new MemoryStorage()
+  const targetStorage = new MemoryStorage()
   await sourceStorage.write(createRows(2000, 4000))
   const source = new StreamingSource({
     storage: sourceStorage,
@@ -209,7 +210,8 @@ async function createTwoSources(others: readonly string[]) {
       }),
     }
   }
-  const [repaired, stale] = [createSource('repaired'), createSource('stale')]
+  const repaired = createSource('repaired')
+  const stale = createSource('stale')
   await repaired.store.updateWatermarks(
     [ALL_ROWS],
     raiseWatermarksTo({ writeBarrier: 10, purgeWatermark: 10 }),
@@ -222,7 +224,8 @@ async function createTwoSources(others: readonly string[]) {
       (to === 'stale' ? stale : repaired).source.stream(method, body, new Uint8Array()),
     close: () => Promise.resolve(),
   }
-  const [storage, wal] = [new MemoryStorage(), new MemoryWal()]
+  const storage = new MemoryStorage()
+  const wal = new MemoryWal()
   const range = { left: token(0n), right: token(0n) }
   const quorums = [{ of: others, needed: 2 }]
   const tasks = [{ keyspace: 'shop', range, source: null, others, quorums, share: 1 }]

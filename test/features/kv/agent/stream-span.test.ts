@@ -71,10 +71,8 @@ test('a write that fails while the source is idle fails the stream without an un
 })
 
 test("old local rows below the source's purge watermark are deleted", async () => {
-  const [kept, written] = [
-    createRow('kept', 5, 'same as on the source'),
-    createRow('written', 20, 'meanwhile'),
-  ]
+  const kept = createRow('kept', 5, 'same as on the source')
+  const written = createRow('written', 20, 'meanwhile')
   const deleted = Array.from({ length: 9 }, (_, i) => createRow(`deleted ${i}`, 5, 'long ago'))
   const digester = new Digester()
   digester.add(kept)

@@ -249,7 +249,8 @@ describe('saving a snapshot', () => {
     ['the API token may not write rows', { kv: true }, {}, 'operate', 'rows,operate'],
   ])('a restore changes nothing if %s', async (_, store, flaw, roles, named) => {
     const { token, line } = createGrant('alice', roles)
-    const [tokensFile, tokenFile] = [join(folder, 'tokens'), join(folder, 'token')]
+    const tokensFile = join(folder, 'tokens')
+    const tokenFile = join(folder, 'token')
     writeFileSync(tokensFile, line)
     writeFileSync(tokenFile, token)
     const addresses = { bind: '127.0.0.1:0', api: '127.0.0.1:0', dataDir: join(folder, 'alone') }

@@ -121,7 +121,8 @@ test('a fenced row fails alone, and the rest of its batch is written', async () 
   await storeOnOthers(cluster, 'apple', {
     guard: { lock: 'till', token: 7, own: true, free: false },
   })
-  const [fenced, plain] = [putMerged(cluster, 'apple'), putMerged(cluster, 'pear')]
+  const fenced = putMerged(cluster, 'apple')
+  const plain = putMerged(cluster, 'pear')
   expect(await cluster.run(plain)).toEqual({ outcome: 'written', millis: WRITE_MS })
   expect(await cluster.run(fenced)).toMatchObject({ outcome: 'guarded' })
 })

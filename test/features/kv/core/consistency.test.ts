@@ -155,7 +155,8 @@ test('any two quorums of the same replicas intersect', () => {
       (replicas, firstResponses, secondResponses) => {
         const selectAcknowledged = (responses: readonly string[]): Member[] =>
           replicas.filter((_, i) => responses[i] === 'yes')
-        const [one, two] = [selectAcknowledged(firstResponses), selectAcknowledged(secondResponses)]
+        const one = selectAcknowledged(firstResponses)
+        const two = selectAcknowledged(secondResponses)
         fc.pre(
           isEnoughByDefinition('QUORUM', replicas, one) &&
             isEnoughByDefinition('QUORUM', replicas, two),

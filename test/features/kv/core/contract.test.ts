@@ -202,10 +202,8 @@ describe('the engine contract', () => {
   }
 
   test('fails an engine whose scans never end', async () => {
-    const [repeating, idle] = [
-      createEndlessScanStore((last) => last.slice(-1)),
-      createEndlessScanStore(() => []),
-    ]
+    const repeating = createEndlessScanStore((last) => last.slice(-1))
+    const idle = createEndlessScanStore(() => [])
     await expect(runCase(repeating, 'applies the last')).rejects.toThrow('each key once')
     await expect(runCase(idle, 'applies the last')).rejects.toThrow('a scan to end')
   })

@@ -115,10 +115,8 @@ test("a request is stale exactly if its key's replicas changed since its epoch",
 
 test('a ring change makes old requests stale only for the ranges that it affects', () => {
   const epochs = records.map(({ epoch }) => epoch)
-  const [join, cancelled] = [
-    assertDefined(epochs.at(-2), 'join'),
-    assertDefined(epochs.at(-1), 'cancel'),
-  ]
+  const join = assertDefined(epochs.at(-2), 'join')
+  const cancelled = assertDefined(epochs.at(-1), 'cancel')
   const decisions = keys.map(
     (key) =>
       applyFence(createRequest(join - 1, key, 'write'), hostIdFor('n1'), recordsUpTo(cancelled))

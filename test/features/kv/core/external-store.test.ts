@@ -18,7 +18,8 @@ import { bootstrapRing, hostIdFor, withKeyspace } from '../../../cluster/fixture
 const NOW = 1_000_000
 
 test('a reconnected store must report again that it has cleaned up and is up to date', () => {
-  const [self, other] = [hostIdFor('n1'), hostIdFor('n2')]
+  const self = hostIdFor('n1')
+  const other = hostIdFor('n2')
   const { record: shop } = withKeyspace(bootstrapRing('n1', 'n2'), 2)
   const encoded = assertDefined(encodeRecord({ ...shop, features: 2 }), 'a record')
   const metadata = new Map<string, Uint8Array>()

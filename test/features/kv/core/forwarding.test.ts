@@ -144,7 +144,8 @@ describe('with the link between n11 and n13 broken', () => {
 
 test('a forwarder limits the bytes in flight to a silent replica, and still serves the others', async () => {
   const time = new VirtualTime()
-  const [healthy, silent] = [hostIdFor('n21'), hostIdFor('n22')]
+  const healthy = hostIdFor('n21')
+  const silent = hostIdFor('n22')
   const acknowledgement = Uint8Array.of(1)
   let silentBytes = 0
   const forwarder = new Forwarder({

@@ -13,7 +13,8 @@ import { encodeHintTotals } from '../../../../src/features/kv/core/repair/hint-c
 import { MAX_BATCH_HINTS, Hints } from '../../../../src/features/kv/core/repair/hints.js'
 import { hostIdFor } from '../../../cluster/fixture.js'
 
-const [n1, n2] = [hostIdFor('n1'), hostIdFor('n2')]
+const n1 = hostIdFor('n1')
+const n2 = hostIdFor('n2')
 const NOW = 1000
 const immediateOptions = { pause: () => Promise.resolve(), time: () => NOW }
 

@@ -30,7 +30,8 @@ test.each([0, 1, 10, 100, 1000])(
       )
       if (first === undefined || second === undefined) throw new Error('two filters')
       for (let same = 0; same < 500; same++) {
-        const [token, hash] = [randomToken(random), randomToken(random)]
+        const token = randomToken(random)
+        const hash = randomToken(random)
         for (const filter of [first, second]) filter.toggle(token, hash)
       }
       for (const token of changed) {

@@ -99,7 +99,8 @@ test('a replica that missed a write while up is reported with zero downtime', ()
 })
 
 test('the doctor reports each replica once, however many coordinators list it', () => {
-  const [one, other] = [createTracker(), createTracker()]
+  const one = createTracker()
+  const other = createTracker()
   one.recordMissWhileDown(n3, shop, NOW)
   one.onReplicaUp(n3, NOW + 20 * MINUTE_MS)
   other.recordMissWhileDown(n3, shop, NOW + 5 * MINUTE_MS)

@@ -236,7 +236,8 @@ test('a replica that restarts during a round does not raise its purge watermark'
 })
 
 test('repairing a few scattered rows transfers few bytes, whichever replica lacks them', async () => {
-  const [count, size] = [10_000, 200]
+  const count = 10_000
+  const size = 200
   const written = Array.from({ length: count }, (_, key) => createRow(key, 2, 'n'.repeat(size)))
   const missed = Array.from({ length: count / 100 }, (_, key) =>
     createRow(key, 1, 'o'.repeat(size)),
@@ -449,7 +450,8 @@ test('a round keeps a row that a majority has, even if only one of them stored a
 test('a round keeps a row that one replica has lost while another has overwritten it', async () => {
   const replicas = createReplicas()
   const getReplica = (name: string) => assertDefined(replicas.get(hostIdFor(name)), 'a replica')
-  const [kept, partialWrite] = [createRow(1, 5, 'kept'), createRow(1, NOW + 1, 'partial write')]
+  const kept = createRow(1, 5, 'kept')
+  const partialWrite = createRow(1, NOW + 1, 'partial write')
   for (const { store } of replicas.values()) await store.put(kept)
   await runRound(replicas, WHOLE_RING)
   await getReplica('n1').storage.write([{ key: kept.key, value: null }])

@@ -18,7 +18,9 @@ const UNUSED_RPC: Rpc = {
 }
 
 const ring = withKeyspace(bootstrapRing('n1', 'n2', 'n3'))
-const [n1, n2, n3] = [hostIdFor('n1'), hostIdFor('n2'), hostIdFor('n3')]
+const n1 = hostIdFor('n1')
+const n2 = hostIdFor('n2')
+const n3 = hostIdFor('n3')
 
 interface CoverageOptions {
   /** Whether the disk of n1 may be stale. */

@@ -215,7 +215,9 @@ test('the snapshot stream sends keepalives while it scans only tombstones', asyn
   const snapshots = createSnapshotService(stores)
   const sources = { snapshots, record: () => ring, view: () => ({ cluster: 'blue' }) }
   const { body } = serveSnapshot(sources as unknown as KvSources, false, false)
-  let [text, lastOutputAt, longestGapMs] = ['', 0, 0]
+  let text = ''
+  let lastOutputAt = 0
+  let longestGapMs = 0
   for await (const chunk of body as AsyncIterable<Uint8Array>) {
     text += Buffer.from(chunk).toString()
     longestGapMs = Math.max(longestGapMs, now - lastOutputAt)

@@ -150,7 +150,8 @@ test('group commits are bounded in bytes, and concurrent lookups in number', asy
 
 test('lookups are batched, and fall back to single gets if a batch fails', async () => {
   const batchSizes: number[] = []
-  let [isCorrupt, gets] = [false, 0]
+  let isCorrupt = false
+  let gets = 0
   class RecordingStorage extends MemoryStorage {
     override get(key: Uint8Array): Promise<Uint8Array | undefined> {
       gets++
@@ -174,7 +175,8 @@ test('lookups are batched, and fall back to single gets if a batch fails', async
   expect(batchSizes.splice(0)).toEqual([16, 32])
   await store.merge(rows(48, Uint8Array.of(1)))
   expect(batchSizes.splice(0)).toEqual([16, 16, 16])
-  ;[isCorrupt, gets] = [true, 0]
+  isCorrupt = true
+  gets = 0
   await store.merge(rows(50, Uint8Array.of(3)))
   expect([batchSizes.length, gets]).toEqual([0, 50])
   expect([...(await readContents(storage)).values()].filter((value) => value === '3')).toHaveLength(

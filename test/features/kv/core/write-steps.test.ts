@@ -19,7 +19,8 @@ import type { Entry } from '../../../../src/base/storage.js'
 import { hostIdFor } from '../../../cluster/fixture.js'
 
 const NOON = 1_800_000_000_000
-const [self, other] = [hostIdFor('n1'), hostIdFor('n2')]
+const self = hostIdFor('n1')
+const other = hostIdFor('n2')
 const latestTime: HlcTime = { millis: NOON, counter: 3 }
 const { key } = createRow({ ...latestTime, hostId: self })
 const target = { level: 'QUORUM', key, fence: null } as const

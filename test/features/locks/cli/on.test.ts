@@ -68,7 +68,8 @@ test('on passes each event to the command, one at a time', async () => {
 
 test('--once: only one of two subscribers runs the command, and the other takes over if it dies', async () => {
   const script = 'echo $MURMUR_NODE >>once'
-  const [one, other] = [await startOn(script, '--once'), await startOn(script, '--once')]
+  const one = await startOn(script, '--once')
+  const other = await startOn(script, '--once')
   agent.emitEvent('member.down', downEvent('4'))
   await until(() => [one, other].some(({ context }) => context.err.text.includes('exited with 0')))
   await until(() => agent.requests.length >= 2)

@@ -12,7 +12,8 @@ import { collectSelfReportedFindings } from '../../../../src/cluster/reports/fin
 import { until } from '../../../harness/until.js'
 import { setUpAgentFixture } from '../../../agent/agent-fixture.js'
 
-const [KEY_1, KEY_2] = [`1 ${'1'.repeat(64)}`, `2 ${'2'.repeat(64)}`]
+const KEY_1 = `1 ${'1'.repeat(64)}`
+const KEY_2 = `2 ${'2'.repeat(64)}`
 
 const { base, agents, start } = setUpAgentFixture({ api: 'off' })
 

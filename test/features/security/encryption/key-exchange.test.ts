@@ -168,7 +168,8 @@ test('an offered key with the same ID as the primary key is not added', () => {
   const [low, high] = [generateKey([1]), generateKey([1])].sort((a, b) =>
     Buffer.compare(a.bytes, b.bytes),
   )
-  const [primaryKey, offered] = [assertDefined(low, 'a key'), assertDefined(high, 'a key')]
+  const primaryKey = assertDefined(low, 'a key')
+  const offered = assertDefined(high, 'a key')
   const agents = [createAgent([primaryKey, first]), createAgent([first, offered])]
   assertDefined(agents[1], 'the other').offer = encodeKeyOffer(offered, first)
   broadcastState(agents, 1)

@@ -39,7 +39,8 @@ async function runCli(...args: string[]): Promise<{ code: number; out: string; e
   return { code, out: context.out.text, err: context.err.text }
 }
 
-const [KEY_A, KEY_B] = ['a'.repeat(64), 'b'.repeat(64)]
+const KEY_A = 'a'.repeat(64)
+const KEY_B = 'b'.repeat(64)
 
 test('readKeyring keeps the key order, skips comments and reads the encryption mode', () => {
   const { keys, mode } = parseKeyring(

@@ -34,7 +34,8 @@ afterEach(() => {
   for (const cleanup of cleanups.splice(0)) cleanup()
 })
 
-const [KEY_1, KEY_2] = ['1'.repeat(64), '2'.repeat(64)]
+const KEY_1 = '1'.repeat(64)
+const KEY_2 = '2'.repeat(64)
 const parseKeyring = (...lines: string[]): Keyring => readKeyring(lines.join('\n'))
 const DEFAULT_KEYRING = parseKeyring(`1 ${KEY_1}`)
 
@@ -66,7 +67,8 @@ const HELLO = Buffer.from(TEXT)
 const FROM = '127.0.0.1:1'
 
 test('an encrypted datagram has 36 bytes of overhead and cannot be replayed', () => {
-  const [a, b] = [createCipher(), createCipher()]
+  const a = createCipher()
+  const b = createCipher()
   const sealed = a.cipher.seal(HELLO)
   expect(sealed.length - HELLO.length).toBe(36)
   expect(Buffer.from(sealed).includes(HELLO.subarray(0, 5))).toBe(false)
@@ -76,7 +78,8 @@ test('an encrypted datagram has 36 bytes of overhead and cannot be replayed', ()
 })
 
 test('a datagram from sealDetached is accepted however late it arrives', () => {
-  const [a, b] = [createCipher(), createCipher()]
+  const a = createCipher()
+  const b = createCipher()
   const sealed = a.cipher.sealDetached(HELLO)
   for (let i = 0; i < 2000; i++) b.cipher.open(a.cipher.seal(HELLO), FROM)
   expect(b.cipher.open(sealed, FROM)).toEqual(HELLO)
@@ -101,13 +104,15 @@ test.each<readonly [TrafficRejectionReason, (sealed: Buffer) => Uint8Array]>([
   ['foreign', () => createCipher(DEFAULT_KEYRING, 'require', 'other').cipher.seal(HELLO)],
   ['foreign', (sealed) => Buffer.concat([sealed.subarray(0, 2), randomBytes(80)])],
 ])('a datagram that is %s is dropped and counted', (reason, createDatagram) => {
-  const [a, b] = [createCipher(), createCipher()]
+  const a = createCipher()
+  const b = createCipher()
   expect(b.cipher.open(createDatagram(Buffer.from(a.cipher.seal(HELLO))), FROM)).toBeUndefined()
   expect(b.counts()).toEqual({ [reason]: 1 })
 })
 
 test('a datagram with any flipped bit is rejected', () => {
-  const [a, b] = [createCipher(), createCipher()]
+  const a = createCipher()
+  const b = createCipher()
   b.cipher.open(a.cipher.seal(HELLO), FROM)
   const sealed = Buffer.from(a.cipher.seal(HELLO))
   for (let bit = 0; bit < sealed.length * 8; bit++) {
@@ -128,7 +133,8 @@ test('a datagram reflected to its sender is rejected, also after a session chang
 })
 
 test('datagrams may be reordered within the replay window, but not duplicated', () => {
-  const [a, b] = [createCipher(), createCipher()]
+  const a = createCipher()
+  const b = createCipher()
   const sealed = Array.from({ length: 2 * REPLAY_WINDOW_SIZE }, (_, i) =>
     a.cipher.seal(Buffer.from([i & 255])),
   )
@@ -172,7 +178,8 @@ test('a clock jump starts a new session', () => {
 test('new sessions are rate-limited per second, and existing sessions continue', () => {
   // Freezes time, so that all sessions fall into one second on any machine.
   jest.useFakeTimers()
-  const [a, b] = [createCipher(), createCipher()]
+  const a = createCipher()
+  const b = createCipher()
   expect(b.cipher.open(a.cipher.seal(HELLO), FROM)).toEqual(HELLO)
   const newSessions = createCipher()
   for (let i = 0; i < MAX_NEW_SESSIONS_PER_SECOND + 50; i++) {
@@ -196,13 +203,15 @@ test.each<{ sender: Mode; receiver: Mode; isAccepted: boolean }>([
 ])(
   'a sender in mode $sender is accepted by a receiver in mode $receiver: $isAccepted',
   ({ sender: from, receiver: to, isAccepted }) => {
-    const [a, b] = [createCipher(DEFAULT_KEYRING, from), createCipher(DEFAULT_KEYRING, to)]
+    const a = createCipher(DEFAULT_KEYRING, from)
+    const b = createCipher(DEFAULT_KEYRING, to)
     expect(b.cipher.open(a.cipher.seal(HELLO), FROM) !== undefined).toBe(isAccepted)
   },
 )
 
 test('key rotation drops no datagram, and a removed key is rejected', () => {
-  const [a, b] = [createCipher(), createCipher()]
+  const a = createCipher()
+  const b = createCipher()
   const replayed = a.cipher.seal(HELLO)
   expect(b.cipher.open(replayed, FROM)).toEqual(HELLO)
   const steps = [
@@ -248,7 +257,8 @@ async function startPeer(keyring?: Keyring, mode?: Mode, cluster?: string): Prom
 }
 
 test('encrypted datagrams and frames are delivered over real sockets', async () => {
-  const [a, b] = [await startPeer(), await startPeer()]
+  const a = await startPeer()
+  const b = await startPeer()
   a.transport.datagrams.send(b.address, HELLO)
   a.transport.streams.send(b.address, HELLO)
   await until(() => b.received.length === 2)
@@ -264,7 +274,8 @@ test.each<readonly [string, Keyring, string, TrafficRejectionReason]>([
   ['a different key with the same ID', parseKeyring(`1 ${KEY_2}`), 'orders', 'tunnel.foreign'],
   ['the name of another cluster', DEFAULT_KEYRING, 'other', 'tunnel.foreign'],
 ])('a connection with %s is rejected and delivers nothing', async (_, keyring, cluster, reason) => {
-  const [a, b] = [await startPeer(keyring, 'require', cluster), await startPeer()]
+  const a = await startPeer(keyring, 'require', cluster)
+  const b = await startPeer()
   a.transport.streams.send(b.address, HELLO)
   await until(() => a.received.length === 1)
   expect(a.received).toEqual(['lost'])
@@ -306,7 +317,8 @@ test('a server with a certificate instead of the pre-shared key receives no data
 })
 
 test('removing a key closes the connections that use it', async () => {
-  const [a, b] = [await startPeer(), await startPeer()]
+  const a = await startPeer()
+  const b = await startPeer()
   a.transport.streams.send(b.address, HELLO, 'own')
   await until(() => b.received.length === 1)
   b.cipher.setKeyring(parseKeyring(`2 ${KEY_2}`), 'require')
@@ -315,7 +327,8 @@ test('removing a key closes the connections that use it', async () => {
 })
 
 test('removing a key closes a connection that is still in its handshake', async () => {
-  const [a, b] = [await startPeer(), await startPeer()]
+  const a = await startPeer()
+  const b = await startPeer()
   const socket = a.cipher.connect({ host: '127.0.0.1', port: b.port })
   cleanups.push(() => void socket.destroy())
   // At this point the client's last handshake message is in flight to b.
