@@ -1,7 +1,8 @@
 /**
  * Project-specific lint rules, loaded as a plugin by .oxlintrc.json. They keep the product and the
  * simulator deterministic across machines, give the agent's timers an owner, keep file paths
- * unescaped, and make sure that each name is imported from the file that defines it.
+ * unescaped, keep assignments plain, and make sure that each name is imported from the file that
+ * defines it.
  */
 
 /**
@@ -16,9 +17,18 @@ const REEXPORT_MESSAGE = 'do not re-export: import from the defining file'
 const COMMAND_MESSAGE = 'write a command as a value: command() of src/base/message.ts'
 const SCOPE_MESSAGE = 'use a Scope (src/agent/system/scope.ts), or disable this rule with a reason'
 const SETTING_MESSAGE = 'write a setting as a value: setting() of src/base/message.ts'
+const TUPLE_MESSAGE = 'assign each value in a statement of its own; only a swap may use a tuple'
 /** Matches an agent flag inside a sentence. Flags of other commands may stay plain text. */
 const AGENT_FLAG =
   '^(?!(.|\\n)*fleet[.]sh)(.|\\n)*[a-z:,] [(]?--(?!wait|partial|fencing-token)[a-z]'
+
+/**
+ * @typedef {{ type: string, elements?: readonly (SyntaxNode | null)[] }} SyntaxNode
+ * @typedef {{
+ *   report(fault: { node: unknown, message: string }): void,
+ *   sourceCode: { getText(node: SyntaxNode): string }
+ * }} RuleContext
+ */
 
 /**
  * Creates a rule from a map of AST selectors to error messages.
@@ -27,7 +37,7 @@ const AGENT_FLAG =
  */
 function createRule(messages) {
   return {
-    /** @param {{ report(fault: { node: unknown, message: string }): void }} context */
+    /** @param {RuleContext} context */
     create: (context) =>
       Object.fromEntries(
         Object.entries(messages).map(([selector, message]) => [
@@ -38,6 +48,39 @@ function createRule(messages) {
         ]),
       ),
   }
+}
+
+/** Rejects `[a, b] = [x, y]`, in which the reader must count positions to pair names and values. */
+const noTupleAssignment = {
+  /** @param {RuleContext} context */
+  create(context) {
+    /** @param {SyntaxNode} list */
+    const listTexts = ({ elements = [] }) =>
+      elements.map((each) => (each === null ? '' : context.sourceCode.getText(each)))
+    return {
+      /** @param {{ id: SyntaxNode, init: SyntaxNode | null }} node */
+      VariableDeclarator(node) {
+        if (isTupleAssignment(node.id, node.init)) context.report({ node, message: TUPLE_MESSAGE })
+      },
+      /** @param {{ left: SyntaxNode, right: SyntaxNode }} node */
+      AssignmentExpression(node) {
+        if (!isTupleAssignment(node.left, node.right)) return
+        const isSwap = listTexts(node.left).join() === listTexts(node.right).reverse().join()
+        if (!isSwap) context.report({ node, message: TUPLE_MESSAGE })
+      },
+    }
+  },
+}
+
+/**
+ * A literal with a spread is a list of unknown length, so it does not count as a tuple.
+ *
+ * @param {SyntaxNode} target
+ * @param {SyntaxNode | null} value
+ */
+function isTupleAssignment(target, value) {
+  if (target.type !== 'ArrayPattern' || value?.type !== 'ArrayExpression') return false
+  return !value.elements?.some((each) => each?.type === 'SpreadElement')
 }
 
 const plugin = {
@@ -75,6 +118,7 @@ const plugin = {
         SETTING_MESSAGE,
       [`TemplateElement[value.cooked=/${AGENT_FLAG}/]`]: SETTING_MESSAGE,
     }),
+    'no-tuple-assignment': noTupleAssignment,
     'one-name': createRule({
       ExportDefaultDeclaration: 'use a named export, so that all importers use the same name',
       ExportAllDeclaration: REEXPORT_MESSAGE,

@@ -1,7 +1,7 @@
 /**
  * Checks that the lint rules in .oxlintrc.json detect nondeterministic code. These rules keep the
- * product and the simulator independent of the machine and the time. Another rule rejects agent
- * timers that have no scope.
+ * product and the simulator independent of the machine and the time. Other rules reject agent
+ * timers that have no scope, and tuple assignments.
  */
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { spawnSync } from 'node:child_process'
@@ -39,6 +39,10 @@ const VIOLATIONS = {
   'src/a.ts': 'const x = y as string',
   'src/b.ts': 'export default 1',
   'src/gossip/c.ts': "export { b } from './b.js'",
+  'src/d.ts': 'const [a, b] = [x, y]',
+  'src/e.ts': '[this.a, this.b] = [x, y]',
+  'src/f.ts': '[a, b] = [b, a + b]',
+  'test/a.ts': 'const [a, ...rest]: number[] = [x, y, z]',
 }
 const ALLOWED = {
   'src/agent/c.ts': 'const now = Date.now()',
@@ -49,6 +53,10 @@ const ALLOWED = {
   'src/gossip/e.ts': 'const x = Math.sqrt(Math.max(1, 2)) + 2 ** 32',
   'src/c.ts': "const x = ['a'] as const",
   'src/index.ts': "export { b } from './b.js'",
+  'src/g.ts': '[a, b] = [b, a]',
+  'src/h.ts': '[list[i], list[j]] = [list[j], list[i]]',
+  'src/i.ts': 'const [first] = [...left, ...right]',
+  'test/b.ts': 'const [a, b] = [x, y].map(parse)',
 }
 
 /** A temporary project with the same lint configuration. */
@@ -61,7 +69,7 @@ beforeAll(() => {
     mkdirSync(dirname(join(folder, path)), { recursive: true })
     writeFileSync(join(folder, path), text)
   }
-  const args = [OXLINT, '--format=json', '--allow=no-unused-vars', 'src', 'simulations']
+  const args = [OXLINT, '--format=json', '--allow=no-unused-vars', 'src', 'simulations', 'test']
   const { stdout } = spawnSync(process.execPath, args, { cwd: folder, encoding: 'utf8' })
   const { diagnostics } = JSON.parse(stdout) as Report
   flaggedFiles = diagnostics.map(({ filename }) => filename)
