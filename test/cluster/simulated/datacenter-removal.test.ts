@@ -74,7 +74,7 @@ test.each([0, 4, 6, 8, 10, 12, 20, 50])(
     world.onEvent = ({ event }) => {
       if (event.kind !== 'ring.proposed') return
       world.onEvent = () => undefined
-      world.after(delay, () => void submitChange(world, first, { kind: 'cancel', move: id }))
+      world.after(delay, () => submitChange(world, first, { kind: 'cancel', move: id }))
     }
     world.run(2 * DETECTION_MS)
 
