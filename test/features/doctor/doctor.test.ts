@@ -4,36 +4,21 @@
  */
 import {
   ENCRYPTION_METADATA_KEY,
-  EPHEMERAL_METADATA_KEY,
-  FINDINGS_METADATA_KEY,
   MISSED_WRITES_METADATA_KEY,
-  STORE_KIND_METADATA_KEY,
   STREAMING_METADATA_KEY,
 } from '../../../src/base/metadata-keys.js'
 import { rejectOperation } from '../../../src/cluster/plan/step.js'
 import { expect, test } from '@jest/globals'
-import { createAdvice, formatSteps, type AdvisedStep } from '../../../src/base/advice.js'
+import { formatSteps, type AdvisedStep } from '../../../src/base/advice.js'
 import { assertDefined } from '../../../src/base/assert.js'
 import { encodeUtf8 } from '../../../src/base/utf8.js'
 import { encodeStreamProgress } from '../../../src/cluster/changes/streaming-metadata.js'
 import { diagnose } from '../../../src/features/doctor/core/doctor.js'
 import type { FindingCode } from '../../../src/cluster/reports/finding.js'
 import { encodeMissedWrites } from '../../../src/cluster/reports/missed-writes-metadata.js'
-import { checkNotJoined } from '../../../src/cluster/reports/no-ring.js'
-import { encodeRecord, type EncodedRecord } from '../../../src/cluster/record/record-codec.js'
-import { FEATURE_LEVELS } from '../../../src/cluster/record/features.js'
-import { getClusterId } from '../../../src/cluster/record/record.js'
-import { encodeFindings } from '../../../src/cluster/reports/findings-metadata.js'
-import type { PeerView, RingView } from '../../../src/cluster/reports/ring-view.js'
-import { countKeyspaceRanges } from '../../../src/features/doctor/core/range-counts.js'
-import { createRingStatus } from '../../../src/cluster/reports/ring-status.js'
-import { createClusterStatus } from '../../../src/cluster/reports/status.js'
+import type { EncodedRecord } from '../../../src/cluster/record/record-codec.js'
+import type { RingView } from '../../../src/cluster/reports/ring-view.js'
 import type { GossipView, MemberView } from '../../../src/gossip/view.js'
-import {
-  networkTopologyStrategy,
-  simpleStrategy,
-  type Replication,
-} from '../../../src/ring/replication.js'
 import { createFirstRecord } from '../../../src/cluster/plan/first-record.js'
 import {
   applyChanges,
@@ -43,118 +28,25 @@ import {
   createJoiningNode,
   withKeyspace,
 } from '../../cluster/fixture.js'
+import {
+  NOW,
+  fourNodeRing,
+  createMember,
+  createGossipView,
+  createRingView,
+  createPeerView,
+  allMembers,
+  membersWithDown,
+  createMemberWithFinding,
+  KV_STORE_METADATA,
+  withLockVoters,
+} from '../../cluster/views.js'
+import { summarizeStep, findAdvisedSteps } from './advised-steps.js'
 
-const NOW = 1_000_000
-const fourNodeRing = withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4'))
-
-function createMember(name: string, overrides: Partial<MemberView> = {}): MemberView {
-  const { hostId, address, dc, rack } = createJoiningNode(name)
-  const numbers = { generation: 1, incarnation: 0, tokenCount: 8, since: NOW - 60_000, version: 1 }
-  const view = { liveness: 'up', gone: null, phi: null, rtt: null } as const
-  const lists = { facts: [], observers: [], self: name === 'n1' }
-  return { hostId, name, address, dc, rack, ...numbers, ...view, ...lists, ...overrides }
-}
-
-function createGossipView(...members: readonly MemberView[]): GossipView {
-  const rest = { digest: 0, differing: [], clocks: [], health: 0, seeds: [], counters: {} }
-  return { cluster: 'demo', self: hostIdFor('n1'), started: true, members, ...rest }
-}
-
-function createRingView(
-  encoded: EncodedRecord | null,
-  overrides: Partial<RingView> = {},
-): RingView {
-  const clusterId = encoded === null ? '' : getClusterId(encoded.record, encoded.digest)
-  const lists = {
-    history: [],
-    blockedChanges: [],
-    localRequests: [],
-    pendingRequests: [],
-    requestStatuses: [],
-    ended: [],
-    peers: [],
-    foreignRings: [],
-    unconfirmedRecords: [],
-    copies: [],
-    drop: null,
-    cleanupWaitsFor: null,
-    served: null,
-  }
-  return {
-    current: encoded,
-    clusterId,
-    frozen: false,
-    votes: true,
-    isFetchingHistory: false,
-    unsupportedRecord: null,
-    votedDigest: '',
-    initialMembers: [],
-    obstacle: null,
-    bootstrap: null,
-    ...lists,
-    ...overrides,
-  }
-}
-
-function createPeerView(
-  name: string,
-  encoded: EncodedRecord,
-  overrides: Partial<PeerView> = {},
-): PeerView {
-  const { record, digest } = encoded
-  const clusterId = getClusterId(record, digest)
-  const reported = { clusterId, epoch: record.epoch, digest }
-  return {
-    hostId: hostIdFor(name),
-    present: true,
-    votes: true,
-    served: null,
-    ...reported,
-    ...overrides,
-  }
-}
-
-const allMembers = ['n1', 'n2', 'n3', 'n4'].map((name) => createMember(name))
-const membersWithDown = (...names: string[]): MemberView[] =>
-  allMembers.map((each) => (names.includes(each.name) ? { ...each, liveness: 'down' } : each))
-
-function createMemberWithFinding(
-  name: string,
-  code: FindingCode = 'rows.refused',
-  what = 'rows are refused',
-): MemberView {
-  const finding = { code, grave: true, what, next: '' } as const
-  const value = assertDefined(encodeFindings([finding]), 'a metadata value')
-  return createMember(name, { facts: [{ key: FINDINGS_METADATA_KEY, value, version: 1 }] })
-}
-
-test('a healthy ring has no findings', () => {
-  expect(diagnose(createGossipView(...allMembers), createRingView(fourNodeRing), NOW)).toEqual([])
-})
-
-/** Summarizes a step without its prose, so that rewording the advice does not break these tests. */
-function summarizeStep(step: AdvisedStep): string {
-  if (step.do === 'run')
-    return `run ${step.argv.join(' ')}${step.on === undefined ? '' : ` on ${step.on}`}`
-  const subject = 'nodes' in step ? step.nodes.join() : 'node' in step ? step.node : ''
-  return `${step.do} ${subject}${'section' in step ? step.section : ''}`.trim()
-}
-
-const KV_STORE_METADATA = { key: STORE_KIND_METADATA_KEY, value: encodeUtf8('kv'), version: 1 }
 const ACCEPT_ENCRYPTION_METADATA = {
   key: ENCRYPTION_METADATA_KEY,
   value: encodeUtf8('accept 1:aaaa'),
   version: 1,
-}
-
-/** Returns the same ring with its first three members as lock voters. */
-function withLockVoters({ record }: EncodedRecord): EncodedRecord {
-  const voters = record.members.slice(0, 3).map(({ hostId }) => hostId)
-  const locks = { since: 1, voters, before: [], began: 1, resets: 0 }
-  return assertDefined(
-    encodeRecord({ ...record, features: FEATURE_LEVELS.locks, locks }),
-    'a record that fits',
-  )
 }
 
 interface DoctorCase {
@@ -167,6 +59,10 @@ interface DoctorCase {
   /** Matches the advice, as `summarizeStep` abbreviates it. 'mend' is a manual fix. */
   readonly steps: RegExp
 }
+
+test('a healthy ring has no findings', () => {
+  expect(diagnose(createGossipView(...allMembers), createRingView(fourNodeRing), NOW)).toEqual([])
+})
 
 test.each<DoctorCase>([
   {
@@ -617,7 +513,9 @@ test.each<DoctorCase>([
     condition: 'a change blocked by a node that lost its disk, while another node is down',
     code: 'intent.waits',
     view: createGossipView(...membersWithDown('n3', 'n4'), createMember('n5'), {
-      ...{ ...createMember('n9'), name: 'n3', address: createJoiningNode('n3').address },
+      ...createMember('n9'),
+      name: 'n3',
+      address: createJoiningNode('n3').address,
     }),
     ringView: createRingView(bootstrapRing('n1', 'n2', 'n3', 'n4', 'n5'), {
       blockedChanges: [{ id: 'f00', why: 'waits for n3 to copy', missing: [hostIdFor('n3')] }],
@@ -666,41 +564,6 @@ test('the doctor gives advice if the bootstrap record would be too large', () =>
   const [found] = diagnose(createGossipView(...allMembers), createRingView(null, { obstacle }), NOW)
   const { why: reason, next } = obstacle
   expect(found).toMatchObject({ code: 'ring.too-large', grave: true, evidence: { reason }, next })
-})
-
-test('an agent that expects more nodes says how many are missing, and advises no manual bootstrap', () => {
-  const seeds = [{ address: '10.0.0.9:7946', state: 'trying', tries: 3 }] as const
-  const bootstrap = { expected: 3, present: 1 }
-  for (const view of [
-    createGossipView(createMember('n1')),
-    { ...createGossipView(createMember('n1')), seeds },
-  ]) {
-    const found = diagnose(view, createRingView(null, { bootstrap }), NOW)
-    expect(found).toMatchObject([{ code: 'ring.none', evidence: { bootstrap } }])
-    expect(found[0]?.steps.map(summarizeStep)).not.toContain('run murmur cluster bootstrap')
-  }
-})
-
-test.each([3, 4, 5])(
-  'the at-risk count is the number of ranges that the worst further failure makes unavailable, at RF %i',
-  (factor) => {
-    const names = ['n1', 'n2', 'n3', 'n4', 'n5', 'n6']
-    const { record } = withKeyspace(bootstrapRing(...names), factor)
-    const keyspace = assertDefined(record.keyspaces[0], 'a keyspace')
-    const count = (...absent: string[]) =>
-      countKeyspaceRanges(record, keyspace, new Set(absent.map(hostIdFor)))
-    for (const first of names) {
-      const worst = Math.max(...names.map((second) => count(first, second).unavailable))
-      expect(count(first)).toMatchObject({ unavailable: 0, atRisk: worst })
-    }
-  },
-)
-
-test('the doctor reports members that share a name', () => {
-  const same = allMembers.map((each) => ({ ...each, name: 'same' }))
-  const found = diagnose(createGossipView(...same), createRingView(fourNodeRing), NOW)
-  const evidence = { node: 'same', hostIds: allMembers.map(({ hostId }) => hostId) }
-  expect(found).toMatchObject([{ code: 'name.shared', evidence }])
 })
 
 test.each([
@@ -767,39 +630,15 @@ test.each([
 test('a removed node is not reported as foreign once a new node runs at its address', () => {
   const { address } = createJoiningNode('n9')
   const gone = { ...createMember('n9', { liveness: 'down' }), gone: 'removed' } as const
-  const foreigners = [{ id: 'aa11', from: gone.hostId }]
+  const foreignRings = [{ id: 'aa11', from: gone.hostId }]
   const codes = (...extraMembers: readonly MemberView[]): string[] =>
     diagnose(
       createGossipView(...allMembers, gone, ...extraMembers),
-      createRingView(fourNodeRing, { foreignRings: foreigners }),
+      createRingView(fourNodeRing, { foreignRings }),
       NOW,
     ).map(({ code }) => code)
   expect(codes()).toEqual(['ring.foreign'])
   expect(codes({ ...createMember('n8'), address })).not.toContain('ring.foreign')
-})
-
-test('a node of another ring with the same cluster name is not reported as a foreign seed or advised to join', () => {
-  const other = bootstrapRing('n5')
-  const { address } = createJoiningNode('n5')
-  const seeds = [
-    { address, state: 'foreign', tries: 1 },
-    { address: '10.0.0.9:7946', state: 'foreign', tries: 1 },
-  ] as const
-  const view = {
-    ...createGossipView(...allMembers, createMember('n5', { liveness: 'down' })),
-    seeds,
-  }
-  const foreigners = [{ id: 'aa11', from: '10.0.0.7:7946' }]
-  const found = diagnose(
-    view,
-    createRingView(fourNodeRing, {
-      peers: [createPeerView('n5', other)],
-      foreignRings: foreigners,
-    }),
-    NOW,
-  )
-  expect(found.map(({ code }) => code)).toEqual(['ring.foreign', 'ring.foreign', 'node.outside'])
-  expect(found.at(-1)?.steps.map(summarizeStep)).toEqual(['wait', 'run murmur forget n5'])
 })
 
 test('node.expiring is not reported for a node that is already being replaced', () => {
@@ -829,57 +668,6 @@ test('key.unknown is listed before the quorum loss that it causes', () => {
   expect(found.map(({ code }) => code).slice(0, 2)).toEqual(['key.unknown', 'ring.frozen'])
 })
 
-test('a node that cannot join the remnant of an ephemeral ring gets advice for ephemeral rings', () => {
-  const facts = [{ key: EPHEMERAL_METADATA_KEY, value: new Uint8Array(), version: 1 }]
-  const doubts = [
-    { epoch: 2, digest: fourNodeRing.digest, by: hostIdFor('n2'), confirmed: 1, needed: 3 },
-  ]
-  const view = createRingView(null, {
-    peers: [createPeerView('n2', fourNodeRing)],
-    unconfirmedRecords: doubts,
-  })
-  const found = checkNotJoined(
-    createGossipView(createMember('n1'), createMember('n2', { facts })),
-    view,
-  )
-  expect(found?.next).toContain('ephemeral')
-})
-
-function findAdvisedSteps(
-  code: FindingCode,
-  view: GossipView,
-  ringView: RingView,
-): readonly AdvisedStep[] {
-  return diagnose(view, ringView, NOW).find((each) => each.code === code)?.steps ?? []
-}
-
-test('a member that moved to the address of a down node is not mistaken for that node with an empty disk', () => {
-  const { address } = createJoiningNode('n3')
-  const moved = membersWithDown('n3').map((each) =>
-    each.name === 'n2' ? { ...each, address } : each,
-  )
-  const steps = findAdvisedSteps(
-    'node.down',
-    createGossipView(...moved),
-    createRingView(fourNodeRing),
-  )
-  expect(steps.map(summarizeStep).join('; ')).toBe(
-    'start n3; reconnect n3; replace n3; run murmur remove n3',
-  )
-})
-
-test('the stale disk of an already replaced member does not block the advice to replace another', () => {
-  const ringAtRf2 = withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4'), 2)
-  const peers = ['n3', 'n9'].map((name) => createPeerView(name, ringAtRf2, { votes: false }))
-  const gone = createMember('n9', { liveness: 'down', gone: 'replaced' })
-  const steps = findAdvisedSteps(
-    'voter.mute',
-    createGossipView(...allMembers, gone),
-    createRingView(ringAtRf2, { peers }),
-  )
-  expect(steps.map(summarizeStep).join('; ')).toMatch(/^stop n3; replace n3; run murmur replace n3/)
-})
-
 test('node.expiring is not reported for nodes that autoReplace will not remove', () => {
   const on = { kind: 'configure', name: 'autoReplace', value: 'true' } as const
   const expiring = (encoded: EncodedRecord, ...members: MemberView[]): readonly AdvisedStep[] =>
@@ -896,66 +684,6 @@ test('node.expiring is not reported for nodes that autoReplace will not remove',
   ]).toEqual([[], [], []])
 })
 
-test.each([
-  [['kv', 'kv', 'own', 'kv'], 'n3', ['--external-data', 'false', '--kv']],
-  [['own', 'kv', 'own', 'own'], 'n1', ['--external-data', 'false', '--kv']],
-  [['', 'kv', '', ''], 'n1', ['--kv']],
-  [['', 'own', '', ''], 'n1', ['--external-data']],
-  [['own', 'own', '', 'kv'], 'n3', ['--kv']],
-])(
-  'the restart advice for mixed stores %j never makes a node lose its rows',
-  (kinds, node, flags) => {
-    const members = allMembers.map((each, i) => {
-      return { ...each, facts: [{ ...KV_STORE_METADATA, value: encodeUtf8(kinds[i] ?? '') }] }
-    })
-    const steps = findAdvisedSteps(
-      'data.mixed',
-      createGossipView(...members),
-      createRingView(fourNodeRing),
-    )
-    expect(steps.at(-1)).toMatchObject({ do: 'restart', node, flags })
-  },
-)
-
-test('the status of a node with an outdated epoch waits for that node, not for its peers', () => {
-  const ahead = ['n2', 'n3'].map((name) =>
-    createPeerView(name, fourNodeRing, { epoch: 5, digest: 'ab' }),
-  )
-  const { waitingFor } = createClusterStatus(
-    createGossipView(...allMembers),
-    undefined,
-    createRingView(fourNodeRing, { peers: ahead }),
-  )
-  expect(waitingFor).toEqual([{ name: 'n1', hostId: hostIdFor('n1'), for: 'to apply epoch 5' }])
-})
-
-test('the ring status lists nodes by host ID, including nodes not seen in gossip', () => {
-  const { nodes } = createRingStatus(
-    createGossipView(...allMembers.filter(({ name }) => name !== 'n2')),
-    undefined,
-    fourNodeRing,
-  )
-  expect(nodes.map(({ name }) => name)).toEqual(['n1', 'n2', 'n3', 'n4'])
-})
-
-test('the status has an effective ownership only if all keyspaces have the same replication', () => {
-  const getTotal = (encoded: EncodedRecord) => {
-    const { nodes } = createRingStatus(createGossipView(...allMembers), undefined, encoded)
-    expect(nodes.reduce((sum, { owns }) => sum + (owns ?? 0), 0)).toBeCloseTo(1)
-    const shares = nodes.map(({ ownsEffective }) => ownsEffective)
-    return shares.every((share) => typeof share === 'number')
-      ? shares.reduce((sum, share) => sum + share)
-      : [...new Set(shares)]
-  }
-  const withSecond = (replication: Replication) =>
-    applyChanges(fourNodeRing, [{ kind: 'create', name: 'second', replication }])
-  expect(getTotal(bootstrapRing('n1', 'n2', 'n3', 'n4'))).toEqual([undefined])
-  expect(getTotal(fourNodeRing)).toBeCloseTo(3)
-  expect(getTotal(withSecond(networkTopologyStrategy({ dc1: 3 })))).toBeCloseTo(3)
-  expect(getTotal(withSecond(networkTopologyStrategy({ dc1: 2 })))).toEqual([null])
-  expect(getTotal(withSecond(simpleStrategy(3)))).toEqual([null])
-})
-
 test('a ring in which every node replicates all data is not uneven, whatever the token counts', () => {
   const encoded = withKeyspace(
     createFirstRecord(
@@ -968,7 +696,7 @@ test('a ring in which every node replicates all data is not uneven, whatever the
     createRingView(encoded),
     NOW,
   )
-  expect(JSON.stringify(found)).not.toContain('ring.uneven')
+  expect(found.map(({ code }) => code)).not.toContain('ring.uneven')
 })
 
 test('a joining node that is down counts against write availability, because writes need a quorum of the new replicas too', () => {
@@ -1018,78 +746,6 @@ test('a removed previous lock voter counts as unavailable during a handover', ()
   expect([steps('n4')[0], steps()]).toEqual(['start n4', []])
 })
 
-/**
- * Gives n3 the name of n4 and a recent start time, as if both ran on one host and n3 restarted
- * after n4 went down.
- */
-const renameN3ToN4 = <T extends { readonly name: string }>(each: T): T =>
-  each.name === 'n3' ? { ...each, name: 'n4', since: NOW } : each
-
-function createRingViewWithDuplicateName(encoded: EncodedRecord): RingView {
-  return createRingView({
-    ...encoded,
-    record: { ...encoded.record, members: encoded.record.members.map(renameN3ToN4) },
-  })
-}
-
-test.each<[string, EncodedRecord, string[]]>([
-  ['at RF 3', fourNodeRing, ['n4']],
-  ['at RF 1', withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4'), 1), ['n4']],
-  ['in a ring without quorum', fourNodeRing, ['n2', 'n4']],
-  [
-    'while it is removed',
-    applyChanges(fourNodeRing, [{ kind: 'remove', hostIds: [hostIdFor('n4')], loseData: false }]),
-    ['n4'],
-  ],
-])(
-  'the advice for a down member ignores a restarted member with the same name: %s',
-  (_, encoded, downNames) => {
-    const steps = findAdvisedSteps(
-      'node.down',
-      createGossipView(...membersWithDown(...downNames).map(renameN3ToN4)),
-      createRingViewWithDuplicateName(encoded),
-    )
-    expect(steps.map((step) => summarizeStep(step).replaceAll(hostIdFor('n4'), 'n4'))).toEqual(
-      findAdvisedSteps(
-        'node.down',
-        createGossipView(...membersWithDown(...downNames)),
-        createRingView(encoded),
-      ).map(summarizeStep),
-    )
-  },
-)
-
-test('the advice for a down member ignores a non-joining node with the same name at another address', () => {
-  const steps = (name: string): readonly AdvisedStep[] => {
-    const outsider = {
-      ...createMemberWithFinding('n5', 'node.outside', 'it does not join the ring'),
-      name,
-    }
-    return findAdvisedSteps(
-      'node.down',
-      createGossipView(...membersWithDown('n4'), outsider),
-      createRingView(fourNodeRing),
-    )
-  }
-  expect(steps('n4')).toEqual(steps('n5'))
-})
-
-test('the failing disk of a node hides no finding about another node with the same name', () => {
-  const view = [
-    createMember('n1'),
-    createMember('n2'),
-    renameN3ToN4(createMemberWithFinding('n3', 'disk.failing')),
-    createMember('n4'),
-  ]
-  const peers = ['n3', 'n4'].map((name) => createPeerView(name, fourNodeRing, { votes: false }))
-  const found = diagnose(
-    createGossipView(...view),
-    { ...createRingViewWithDuplicateName(fourNodeRing), peers },
-    NOW,
-  )
-  expect(found.filter(({ code }) => code === 'voter.mute')).toHaveLength(1)
-})
-
 test('the downtime of a replica ends when it returns, even if a down coordinator last reported it absent', () => {
   const absence = {
     hostId: hostIdFor('n2'),
@@ -1122,20 +778,6 @@ test('the downtime of a replica ends when it returns, even if a down coordinator
   expect(reported({ since: 31_000, liveness: 'down' }, 'down')).toMatchObject({
     downMs: NOW - 1000,
   })
-})
-
-test('a down bootstrap node is not assumed to have lost its disk because another one has the same name', () => {
-  const twins = ['n1', 'n2'].map((name) => ({ hostId: hostIdFor(name), name: 'n1' }))
-  const view = createGossipView(createMember('n1'), {
-    ...createMember('n2', { liveness: 'down' }),
-    name: 'n1',
-  })
-  const steps = findAdvisedSteps(
-    'ring.founding',
-    view,
-    createRingView(null, { votedDigest: 'ab', initialMembers: twins }),
-  )
-  expect(steps).toMatchObject([{ do: 'start' }, { do: 'mend', when: 'disk gone' }])
 })
 
 test('a node of another ring is no longer reported after `murmur forget`', () => {
@@ -1181,47 +823,4 @@ test('copy.waits is not reported from the last gossiped progress of a down node'
       createRingView(fourNodeRing),
     ).map(summarizeStep)
   expect([found('up'), found('down')]).toEqual([['mend', 'run murmur cancel f00'], []])
-})
-
-test('a change blocked by the record size limit gets its own advice instead of "wait"', () => {
-  const blockedChange = {
-    id: 'f00',
-    why: 'no room',
-    missing: [],
-    ...createAdvice('Drop keyspaces'),
-  }
-  expect(
-    findAdvisedSteps(
-      'intent.waits',
-      createGossipView(...allMembers),
-      createRingView(fourNodeRing, { blockedChanges: [blockedChange] }),
-    ),
-  ).toEqual(blockedChange.steps)
-})
-
-test('the outdated epoch of a departed node does not cause advice to start voters that are all up', () => {
-  const doubts = [{ epoch: 9, digest: 'cd', by: hostIdFor('n3'), confirmed: 1, needed: 3 }]
-  const peers = [createPeerView('n5', fourNodeRing, { present: false, epoch: 1, digest: 'ab' })]
-  const steps = findAdvisedSteps(
-    'record.doubted',
-    createGossipView(...allMembers),
-    createRingView(fourNodeRing, { unconfirmedRecords: doubts, peers }),
-  )
-  expect(steps.map(summarizeStep)).toEqual(['stop n3', 'replace n3'])
-})
-
-test('a joining node that lost its disk is cancelled, because only a full member can be replaced', () => {
-  const joiner = createJoiningNode('n5')
-  const ring = applyChanges(fourNodeRing, [{ kind: 'join', who: joiner }])
-  const withEmptyDisk = createMember('n9', { name: joiner.name, address: joiner.address })
-  const view = createGossipView(
-    ...allMembers,
-    createMember('n5', { liveness: 'down' }),
-    withEmptyDisk,
-  )
-  const finding = diagnose(view, createRingView(ring), NOW).find(({ code }) => code === 'node.down')
-  expect(finding?.steps).toEqual([
-    { do: 'start', nodes: ['n5'], at: joiner.address },
-    { do: 'run', argv: ['murmur', 'cancel', ring.record.moves[0]?.id], when: 'disk gone' },
-  ])
 })
