@@ -1,0 +1,18 @@
+/** The input that the doctor's checks of a ring share. */
+import type { GossipView } from '../../../gossip/view.js'
+import type { RingRecord } from '../../../cluster/record/record.js'
+import type { Outage } from '../../../cluster/reports/outage.js'
+import type { RingView } from '../../../cluster/reports/ring-view.js'
+import type { RingProgress } from './progress-tracker.js'
+
+/** What the checks of a ring look at. */
+export interface RingAssessment {
+  readonly view: GossipView
+  readonly ring: RingView
+  /** The current record of `ring`. */
+  readonly record: RingRecord
+  readonly outage: Outage
+  /** Epoch milliseconds. */
+  readonly now: number
+  readonly progress: RingProgress
+}

@@ -1,0 +1,196 @@
+/** Findings about ring changes and streams that make no progress. */
+import type { AdvisedStep } from '../../../base/advice.js'
+import type { GossipView } from '../../../gossip/view.js'
+import { previewChange } from '../../../cluster/changes/preview.js'
+import { formatChangeLabel, type ChangeRequest } from '../../../cluster/change-request.js'
+import { listStreamProgress } from '../../../cluster/changes/streaming-metadata.js'
+import { findRequiredAbsentNodes, formatMoveLabel } from '../../../cluster/plan/stages.js'
+import { selectPartsOf, toMoveId } from '../../../cluster/record/batch.js'
+import type { EncodedRecord } from '../../../cluster/record/record-codec.js'
+import type { Move, RingRecord } from '../../../cluster/record/record.js'
+import { createFinding, type Finding } from '../../../cluster/reports/finding.js'
+import { getCommandLineName } from '../../../cluster/recovery-advice.js'
+import type { HostId } from '../../../gossip/identity.js'
+import { NO_ABANDONED_NODES } from '../../../cluster/plan/step.js'
+import type { BlockedChange } from '../../../cluster/plan/plan.js'
+import { adviseOnBlockedLink } from '../../../cluster/reports/blocked-links.js'
+import { listBlockedChanges, type ExplainedChange } from '../../../cluster/reports/blocked-changes.js'
+import { adviseStoreStart } from '../../../cluster/reports/findings/store-findings.js'
+import type { RingAssessment } from './ring-assessment.js'
+
+const CONTINUES_AUTOMATICALLY: AdvisedStep = {
+  do: 'wait',
+  for: 'the change continues automatically',
+}
+
+/**
+ * Returns the blocked changes that deserve a finding. It leaves out a movement that advances with
+ * nothing in its way, and a request that only awaits its turn.
+ */
+export function listStuckChanges(assessment: RingAssessment): readonly ExplainedChange[] {
+  const { view, ring, record, outage, progress } = assessment
+  const all = listBlockedChanges(view, ring)
+  if (outage.quorumLoss === 'voters') return all
+  const isMove = ({ id }: BlockedChange): boolean => record.moves.some((move) => move.id === id)
+  const stuckMoves = all.filter(
+    (each) => isMove(each) && (hasObstacle(each, assessment) || !progress.isMoveAdvancing(each.id)),
+  )
+  const isRequestStuck = ({ reason, behind }: BlockedChange): boolean => {
+    if (behind !== undefined) return stuckMoves.some(({ id }) => id === behind)
+    if (reason?.code === 'wait.move-limit') return stuckMoves.length > 0
+    return reason?.code !== 'wait.gathering' && reason?.code !== 'wait.earlier-requests'
+  }
+  return all.filter((each) => (isMove(each) ? stuckMoves.includes(each) : isRequestStuck(each)))
+}
+
+/** Whether a movement waits for something that is known to need an operator. */
+function hasObstacle(blocked: ExplainedChange, { view, record, outage }: RingAssessment): boolean {
+  const awaited = listAwaitedMembers(blocked, record, outage.down)
+  return (
+    (blocked.steps ?? []).length > 0 ||
+    awaited.some((hostId) => outage.down.has(hostId)) ||
+    adviseOnBlockedLink(view, awaited) !== undefined ||
+    listStreamProgress(view).some(
+      ({ move, causes = [] }) => toMoveId(move) === blocked.id && causes.some((it) => it !== ''),
+    )
+  )
+}
+
+/** A stuck change, with the movement or the pending request that it refers to. */
+interface StuckChange {
+  readonly blocked: ExplainedChange
+  readonly move: Move | undefined
+  readonly request: ChangeRequest | undefined
+  readonly awaited: readonly HostId[]
+}
+
+export function checkBlockedChanges(
+  current: EncodedRecord,
+  stuck: readonly ExplainedChange[],
+  assessment: RingAssessment,
+): Finding[] {
+  const { ring, record, outage } = assessment
+  return stuck.map((blocked) => {
+    const { id, why } = blocked
+    const awaited = listAwaitedMembers(blocked, record, outage.down)
+    const move = record.moves.find((other) => other.id === id)
+    const request = ring.pendingRequests.find((other) => other.id === id)
+    const change = { blocked, move, request, awaited }
+    return createFinding(
+      move ? 'movement.waits' : 'intent.waits',
+      { id, change: formatStuckChange(change, record), reason: why, waitingFor: awaited },
+      adviseOnStuckChange(change, current, assessment),
+    )
+  })
+}
+
+function formatStuckChange({ move, request }: StuckChange, record: RingRecord): string {
+  if (move !== undefined) return formatMoveLabel(record, move)
+  return request === undefined ? '' : formatChangeLabel(request.change, record)
+}
+
+function adviseOnStuckChange(
+  change: StuckChange,
+  current: EncodedRecord,
+  { view, record, outage }: RingAssessment,
+): readonly (AdvisedStep | string)[] {
+  const { blocked, move, request, awaited } = change
+  const { id, next, steps: ownSteps = [] } = blocked
+  // The change waits not for a node but for space in the ring record, which only an operator can
+  // free.
+  if (awaited.length === 0 && ownSteps.length > 0) return ownSteps
+  if (move?.stage === 'back' && next !== undefined) return [next]
+
+  const down = awaited.filter((hostId) => outage.down.has(hostId))
+  const downNames = record.members
+    .filter(({ hostId }) => down.includes(hostId))
+    .map((member) => getCommandLineName(record, member))
+  // Members that are running again without their disks cannot be brought back by a start.
+  const startable = outage.steps.flatMap((step) =>
+    step.do === 'start' && step.at === undefined ? step.nodes : [],
+  )
+  // Without a quorum, a cancel would wait too.
+  const needsRecovery =
+    outage.quorumLoss === 'voters' || !downNames.every((name) => startable.includes(name))
+  if (outage.steps.length > 0 && needsRecovery) return outage.steps
+  // Replacements of several lost members can each need the others. Removing them together works.
+  const removeAll = outage.steps.find((step) => step.do === 'run' && step.when === 'all gone')
+  if (request?.change.kind === 'replace' && downNames.length > 0 && removeAll !== undefined)
+    return [{ do: 'start', nodes: startable }, removeAll, createCancelStep(id)]
+
+  const cancelIds = mayCancel(change, current, view.self) ? listIdsToCancel(change, down) : []
+  return [...adviseResumption(change, downNames, view), ...cancelIds.map(createCancelStep)]
+}
+
+function adviseResumption(
+  { blocked, awaited }: StuckChange,
+  downNames: readonly string[],
+  view: GossipView,
+): readonly AdvisedStep[] {
+  if (downNames.length > 0) return [{ do: 'start', nodes: downNames }]
+  if (blocked.storesDown !== undefined) return [adviseStoreStart(blocked.storesDown)]
+  return adviseOnBlockedLink(view, awaited) ?? [CONTINUES_AUTOMATICALLY]
+}
+
+/**
+ * False for a movement that is already rolling back or that a recovery started, and for a request
+ * that is merely queued behind another.
+ */
+function mayCancel({ blocked, move, request }: StuckChange, current: EncodedRecord, self: HostId): boolean {
+  if (move === undefined) return blocked.behind === undefined && request?.change.kind !== 'cancel'
+  return previewChange(current, { kind: 'cancel', move: blocked.id }, self).kind === 'done'
+}
+
+/** In a batch, only the parts of the nodes that are down need to be cancelled. */
+function listIdsToCancel({ blocked, move }: StuckChange, down: readonly HostId[]): string[] {
+  if (move?.batch === undefined) return [blocked.id]
+  const parts = selectPartsOf(move, down)
+  return parts.length < move.batch.parts.length ? parts.map(({ id }) => id) : [blocked.id]
+}
+
+/**
+ * The planner names the members that a movement waits for next. If those are up, they may in turn
+ * need members that are down: the sources of their rows, or the previous lock voters.
+ */
+function listAwaitedMembers(
+  { id, missing }: BlockedChange,
+  record: RingRecord,
+  down: ReadonlySet<HostId>,
+): readonly HostId[] {
+  const move = record.moves.find((other) => other.id === id)
+  const isDown = (hostId: HostId): boolean => down.has(hostId)
+  if (move === undefined || down.size === 0 || missing.some(isDown)) return missing
+  const required = findRequiredAbsentNodes(record, move, isDown, {
+    getAppliedEpoch: () => move.since,
+    hasStreamed: (_, hostId) => !missing.includes(hostId),
+    abandoned: NO_ABANDONED_NODES,
+  })
+  return [...missing, ...required]
+}
+
+function createCancelStep(id: string): AdvisedStep {
+  return { do: 'run', argv: ['murmur', 'cancel', id], when: 'unwanted' }
+}
+
+/** Reports streaming that is blocked, with the reason given by the waiting node. */
+export function checkBlockedStreams(
+  stuck: readonly BlockedChange[],
+  { view, progress }: RingAssessment,
+): Finding[] {
+  return listStreamProgress(view).flatMap(({ name, move: streamId, waitsFor, causes = [] }) => {
+    const move = toMoveId(streamId)
+    const offersCancel = stuck.every(({ id }) => id !== move)
+    const isPassing =
+      offersCancel && progress.isMoveAdvancing(move) && causes.every((it) => it === '')
+    if (isPassing) return []
+    return waitsFor.map((reason, i) =>
+      createFinding('copy.waits', {
+        node: name,
+        move,
+        reason,
+        cause: causes[i] ?? '',
+        offersCancel,
+      }),
+    )
+  })
+}
