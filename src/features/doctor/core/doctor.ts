@@ -16,15 +16,28 @@ import { addClusterFlags } from '../../../cluster/reports/start-flags.js'
 import type { HostId } from '../../../gossip/identity.js'
 import { createRepairStatus } from '../../../cluster/reports/repair-status.js'
 import type { RingView } from '../../../cluster/reports/ring-view.js'
-import { refineKeyMismatchFinding, checkNonMembers, checkForeignRings } from './non-members.js'
+import { refineKeyMismatchFinding, checkForeignRings } from './foreign-rings.js'
+import { checkNonMembers } from './non-members.js'
 import { checkExternalStores } from './external-stores.js'
 import { UNKNOWN_PROGRESS } from './progress-tracker.js'
 import { checkUpgradePath } from '../../../cluster/reports/upgrade-path.js'
-import { checkDownNodes, checkLaggingNodes, checkDuplicateNames, checkDatacenterNames, checkSettingMismatches, checkMixedStores } from './member-findings.js'
+import {
+  checkDownNodes,
+  checkLaggingNodes,
+  checkDuplicateNames,
+  checkDatacenterNames,
+  checkSettingMismatches,
+  checkMixedStores,
+} from './member-findings.js'
 import type { RingAssessment } from './ring-assessment.js'
 import { keepRootCauses } from './root-causes.js'
 import { listStuckChanges, checkBlockedChanges, checkBlockedStreams } from './stuck-changes.js'
-import { checkUnconfirmedRecords, checkStaleVoters, checkRingQuorum, checkLockQuorum } from './voter-findings.js'
+import {
+  checkUnconfirmedRecords,
+  checkStaleVoters,
+  checkRingQuorum,
+  checkLockQuorum,
+} from './voter-findings.js'
 
 const DAY_MS = 86_400_000
 const HOUR_MS = 3_600_000
@@ -105,7 +118,7 @@ function checkEncryption(view: GossipView, record?: RingRecord, outage?: Outage)
 }
 
 function checkRing(assessment: RingAssessment): HostFinding[] {
-  const { view, ring, record, outage, now, progress } = assessment
+  const { view, ring, record, outage, now } = assessment
   const { current } = ring
   // Every other check would be based on an outdated ring record.
   if (current === null || ring.unsupportedRecord !== null) return checkVersionTooOld(ring)
@@ -135,7 +148,7 @@ function checkRing(assessment: RingAssessment): HostFinding[] {
     ...checkBlockedChanges(current, stuck, assessment),
     ...checkBlockedStreams(stuck, assessment),
     ...checkMixedStores(assessment),
-    ...checkNonMembers(view, record, ring, outage, now, progress),
+    ...checkNonMembers(assessment),
   ]
 }
 

@@ -1,211 +1,30 @@
-/**
- * Findings about nodes that are visible but are not members of this ring: they belong to another
- * ring, have not joined yet, or were permanently removed.
- */
-import type { Address } from '../../../base/machine.js'
+/** Findings about nodes in gossip that have not joined this ring, or were permanently removed. */
 import { manualStep, type AdvisedStep } from '../../../base/advice.js'
-import { command, msg, setting } from '../../../base/message.js'
 import type { HostId } from '../../../gossip/identity.js'
-import type { GossipView, MemberView } from '../../../gossip/view.js'
+import type { MemberView } from '../../../gossip/view.js'
 import { getJoiningNode } from '../../../cluster/change-request.js'
 import { getStoreKinds } from '../../../cluster/changes/streaming-metadata.js'
-import {
-  findBannedNode,
-  findRingMember,
-  findSoleInitialMember,
-  type RecordMember,
-  type RingRecord,
-} from '../../../cluster/record/record.js'
+import { findBannedNode, findRingMember, type RingRecord } from '../../../cluster/record/record.js'
 import { getCommandLineName, listRejoinAsNewNodeSteps } from '../../../cluster/recovery-advice.js'
 import { adviseOnBlockedLink } from '../../../cluster/reports/blocked-links.js'
-import { adviseRemoteDoctor, type Outage } from '../../../cluster/reports/outage.js'
 import { createFinding, type Finding } from '../../../cluster/reports/finding.js'
-import {
-  decodeMemberFindings,
-  getMismatchedAddresses,
-} from '../../../cluster/reports/findings-metadata.js'
-import {
-  findHostsInOtherRings,
-  JOINS_AUTOMATICALLY,
-  findActivePeersInOtherRings,
-} from '../../../cluster/reports/no-ring.js'
-import type { RingView } from '../../../cluster/reports/ring-view.js'
-import type { RingProgress } from './progress-tracker.js'
-
-export function checkForeignRings(
-  { members, self }: GossipView,
-  ring: RingView,
-  record: RingRecord,
-): Finding[] {
-  const hasLiveMemberAt = (from: Address): boolean => {
-    const resolved = members.find(({ hostId }) => hostId === from)?.address ?? from
-    return members.some(({ address, liveness }) => address === resolved && liveness === 'up')
-  }
-  // Gossip does not accept the name of a node from another ring, so try the ring record first.
-  const findName = (hostId: HostId): string =>
-    (findRingMember(record, hostId) ?? findBannedNode(record, hostId))?.name ??
-    members.find((member) => member.hostId === hostId)?.name ??
-    hostId
-  const foreignNodes = [
-    ...findActivePeersInOtherRings({ members }, ring).map(({ hostId, clusterId }) => {
-      const node = findName(hostId)
-      const from = members.find((member) => member.hostId === hostId)?.address ?? node
-      return { hostId, node, isAddressOnly: false, id: clusterId, from }
-    }),
-    // If an agent of this ring is now up at that address, the foreign agent has stopped.
-    ...ring.foreignRings
-      .filter(({ from }) => !hasLiveMemberAt(from))
-      .map(({ id, from }) => {
-        // A member may have been started with the data directory of another cluster.
-        const gossiped = members.find(({ address }) => address === from)
-        const recorded = gossiped ?? record.members.find(({ address }) => address === from)
-        // A node that gossip has not seen is known only by its host ID or its address.
-        const hostId = recorded?.hostId ?? from
-        const node = findName(hostId)
-        return { hostId, node, isAddressOnly: gossiped !== undefined, id, from }
-      }),
-  ]
-  const soleInitialMember = findSoleInitialMember(record)
-  return foreignNodes.map(({ hostId, node, isAddressOnly, id, from }) => {
-    const evidence = {
-      node,
-      ...(isAddressOnly && { address: from }),
-      otherClusterId: id,
-      clusterId: ring.clusterId,
-      ...(soleInitialMember && { soleFounder: soleInitialMember.name }),
-    }
-    const steps = adviseOnForeignRing(record, hostId, { node, from, self: findName(self) })
-    return createFinding('ring.foreign', evidence, steps)
-  })
-}
-
-/**
- * Refines a `key.unknown` finding on a node that bootstrapped a ring alone. The peers with another
- * key are either members of the ring that this host really belongs to, or joining nodes with the
- * wrong key.
- */
-export function refineKeyMismatchFinding(
-  record: RingRecord,
-  finding: Finding<string>,
-): Finding<string> {
-  const soleInitialMember = findSoleInitialMember(record)
-  if (finding.code !== 'key.unknown' || soleInitialMember === undefined) return finding
-  const addresses = getMismatchedAddresses(finding)
-  const [from] = addresses
-  if (from === undefined) return finding
-  const peers = addresses.map((address) => ({ address, problem: 'unspecified' as const }))
-  const joinAdvice = msg`If the output does not list this host and that agent is meant to join this
-    ring, restart that agent with the join token from ${command('cluster join-token')}`
-  const steps = [...adviseRejoinFormerRing(soleInitialMember, from), joinAdvice]
-  return {
-    ...finding,
-    ...createFinding('key.unknown', { peers, soleFounder: soleInitialMember.name }, steps),
-  }
-}
-
-function createStatusStep(from: Address): AdvisedStep {
-  return { do: 'run', argv: ['murmur', 'status'], on: from }
-}
-
-/**
- * Only the other ring knows whether this host belongs to it, so the operator checks there before
- * stopping anything.
- */
-function adviseRejoinFormerRing({ name }: RecordMember, from: Address): AdvisedStep[] {
-  const restart = msg`Then start it with its original data directory and without ${setting('new')}.
-    Keep the current directory until you have verified your data`
-  return [
-    createStatusStep(from),
-    { do: 'stop', node: name, when: 'listed there' },
-    manualStep(restart),
-    { do: 'join', seeds: [from], when: 'disk gone' },
-  ]
-}
-
-/**
- * After a recovery both sides see each other, and only the side that continued knows which members
- * were removed.
- */
-function adviseOnForeignRing(
-  record: RingRecord,
-  hostId: HostId,
-  { node, from, self }: Readonly<Record<'node' | 'self', string> & { from: Address }>,
-): AdvisedStep[] {
-  const recorded = findRingMember(record, hostId)
-  const wasRemoved = recorded?.state === 'lost' || findBannedNode(record, hostId) !== undefined
-  if (wasRemoved)
-    return [
-      ...listRejoinAsNewNodeSteps(node),
-      { do: 'mend', how: 'Keep its old data directory until you have verified your data' },
-    ]
-  if (recorded !== undefined) return adviseRemoteDoctor(node)
-  const keepBothStep = manualStep(
-    msg`To keep both rings, give one of them a different ${setting('cluster')} name`,
-  )
-  const soleInitialMember = findSoleInitialMember(record)
-  if (soleInitialMember !== undefined)
-    return [...adviseRejoinFormerRing(soleInitialMember, from), keepBothStep]
-  // The old ring lists this host too, so that would not show a wrong data directory.
-  if (record.generation > 0)
-    return [
-      { do: 'wait', for: 'an agent from before the recovery stops, or joins this ring by itself' },
-      keepBothStep,
-    ]
-  const how = `restart ${self} with its own data directory: it is using one from another cluster`
-  return [createStatusStep(from), { do: 'mend', how, when: 'listed there' }, keepBothStep]
-}
+import { decodeMemberFindings } from '../../../cluster/reports/findings-metadata.js'
+import { findHostsInOtherRings, JOINS_AUTOMATICALLY } from '../../../cluster/reports/no-ring.js'
+import type { RingAssessment } from './ring-assessment.js'
 
 /** A new agent needs a few seconds to learn the ring and to request its join. */
 const JOIN_REQUEST_GRACE_MS = 30_000
 
-/** @param now epoch milliseconds */
-export function checkNonMembers(
-  view: GossipView,
-  record: RingRecord,
-  ring: RingView,
-  outage: Outage,
-  now: number,
-  progress: RingProgress,
-): Finding[] {
+export function checkNonMembers(assessment: RingAssessment): Finding[] {
+  const { view, record, ring, now, progress } = assessment
   const storeByHost = getStoreKinds(view)
-  const hostsInOtherRings = findHostsInOtherRings(ring)
-  const members = new Set(record.members.flatMap(({ hostId }) => storeByHost.get(hostId) ?? []))
-  const reportsNonMembership = (member: MemberView): boolean =>
-    decodeMemberFindings(member).some(({ code }) => code === 'node.outside')
-  const adviseOn = (member: MemberView): readonly AdvisedStep[] => {
-    const { hostId, liveness } = member
-    const forget: AdvisedStep = {
-      do: 'run',
-      argv: ['murmur', 'forget', getCommandLineName(view, member)],
-    }
-    const banned = findBannedNode(record, hostId)
-    if (banned !== undefined && liveness === 'down')
-      return [{ ...forget, why: 'to clear this finding' }]
-    if (banned !== undefined) return listRejoinAsNewNodeSteps(banned.name)
-    if (hostsInOtherRings.has(hostId))
-      return [
-        {
-          do: 'wait',
-          for: 'it belongs to a different ring and cannot join this one. See ring.foreign',
-        },
-        ...(liveness === 'down' ? [{ ...forget, when: 'gone' as const }] : []),
-      ]
-    // A node that lost its disk now runs under another host ID.
-    const hasSuccessor = view.members.some(
-      ({ liveness: other, address }) => other !== 'down' && address === member.address,
-    )
-    if (liveness === 'down' && hasSuccessor)
-      return [{ ...forget, why: `since another agent runs at ${member.address}` }]
-    if (liveness === 'down')
-      return [
-        { do: 'start', nodes: [member.name] },
-        { ...forget, when: 'gone' },
-      ]
-    if (!members.has(storeByHost.get(hostId) ?? ''))
-      return [manualStep('Restart it with the same kind of store as the members')]
-    // No node joins a ring without a quorum.
-    if (outage.quorumLoss === 'voters' && outage.steps.length > 0) return outage.steps
-    return adviseOnBlockedLink(view, [hostId]) ?? [JOINS_AUTOMATICALLY]
+  const context: NonMemberContext = {
+    ...assessment,
+    storeByHost,
+    memberStoreKinds: new Set(
+      record.members.flatMap(({ hostId }) => storeByHost.get(hostId) ?? []),
+    ),
+    hostsInOtherRings: findHostsInOtherRings(ring),
   }
   // A request that is stuck has its own finding.
   const requesting = new Set(
@@ -213,7 +32,7 @@ export function checkNonMembers(
   )
   const isJoiningNormally = (member: MemberView): boolean =>
     (requesting.has(member.hostId) || now - member.since < JOIN_REQUEST_GRACE_MS) &&
-    adviseOn(member)[0] === JOINS_AUTOMATICALLY
+    adviseOnNonMember(member, context)[0] === JOINS_AUTOMATICALLY
   const isAboutToStop = ({ hostId }: MemberView): boolean =>
     findBannedNode(record, hostId)?.as === 'left' &&
     ring.peers.some((peer) => peer.hostId === hostId && peer.present) &&
@@ -222,18 +41,65 @@ export function checkNonMembers(
     .filter(({ gone, hostId }) => gone === null && findRingMember(record, hostId) === undefined)
     .filter((member) => member.liveness === 'down' || !reportsNonMembership(member))
     .filter((member) => !isJoiningNormally(member) && !isAboutToStop(member))
-    .map((member) => {
-      const { hostId, liveness } = member
-      const banned = findBannedNode(record, hostId)
-      const isDown = liveness === 'down'
-      const steps = adviseOn(member)
-      if (banned === undefined)
-        return createFinding(
-          'node.outside',
-          { reason: 'not-joined', node: member.name, isDown },
-          steps,
-        )
-      const { name: node, as, epoch } = banned
-      return createFinding('node.banned', { node, hostId, as, epoch, isDown }, steps)
-    })
+    .map((member) => createNonMemberFinding(member, record, adviseOnNonMember(member, context)))
+}
+
+interface NonMemberContext extends RingAssessment {
+  readonly storeByHost: ReadonlyMap<HostId, string>
+  readonly memberStoreKinds: ReadonlySet<string>
+  readonly hostsInOtherRings: ReadonlySet<HostId>
+}
+
+function reportsNonMembership(member: MemberView): boolean {
+  return decodeMemberFindings(member).some(({ code }) => code === 'node.outside')
+}
+
+function createNonMemberFinding(
+  { hostId, name, liveness }: MemberView,
+  record: RingRecord,
+  steps: readonly AdvisedStep[],
+): Finding {
+  const banned = findBannedNode(record, hostId)
+  const isDown = liveness === 'down'
+  if (banned === undefined)
+    return createFinding('node.outside', { reason: 'not-joined', node: name, isDown }, steps)
+  const { name: node, as, epoch } = banned
+  return createFinding('node.banned', { node, hostId, as, epoch, isDown }, steps)
+}
+
+function adviseOnNonMember(member: MemberView, context: NonMemberContext): readonly AdvisedStep[] {
+  const { view, record, outage, storeByHost, memberStoreKinds, hostsInOtherRings } = context
+  const { hostId, liveness } = member
+  const forget: AdvisedStep = {
+    do: 'run',
+    argv: ['murmur', 'forget', getCommandLineName(view, member)],
+  }
+  const banned = findBannedNode(record, hostId)
+  if (banned !== undefined && liveness === 'down')
+    return [{ ...forget, why: 'to clear this finding' }]
+  if (banned !== undefined) return listRejoinAsNewNodeSteps(banned.name)
+  if (hostsInOtherRings.has(hostId))
+    return [
+      {
+        do: 'wait',
+        for: 'it belongs to a different ring and cannot join this one. See ring.foreign',
+      },
+      ...(liveness === 'down' ? [{ ...forget, when: 'gone' as const }] : []),
+    ]
+  // A node that lost its disk now runs under another host ID.
+  const hasSuccessor = view.members.some(
+    ({ liveness: other, address }) => other !== 'down' && address === member.address,
+  )
+  if (liveness === 'down' && hasSuccessor)
+    return [{ ...forget, why: `since another agent runs at ${member.address}` }]
+  if (liveness === 'down')
+    return [
+      { do: 'start', nodes: [member.name] },
+      { ...forget, when: 'gone' },
+    ]
+  if (!memberStoreKinds.has(storeByHost.get(hostId) ?? ''))
+    return [manualStep('Restart it with the same kind of store as the members')]
+  // No node joins a ring without a quorum.
+  if (outage.quorumLoss === 'voters' && outage.steps.length > 0) return outage.steps
+  return adviseOnBlockedLink(view, [hostId]) ?? [JOINS_AUTOMATICALLY]
 }
