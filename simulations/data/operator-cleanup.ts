@@ -5,7 +5,7 @@
  */
 import type { Millis } from '../../src/base/machine.js'
 import type { HostId } from '../../src/gossip/identity.js'
-import { getJoiningHosts } from '../../src/cluster/plan/stages.js'
+import { getJoiningHosts } from '../../src/cluster/plan/move-effects.js'
 import { getAffectedReplicas } from '../../src/cluster/plan/affected-ranges.js'
 import { listReplications, getTokenRing } from '../../src/cluster/plan/layout.js'
 import { ringKeys } from '../../src/cluster/durable-ring.js'

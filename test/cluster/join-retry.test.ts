@@ -6,7 +6,7 @@ import { createMoveAbort, createVoterRollback } from '../../src/cluster/changes/
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { createVoterPostponement } from '../../src/cluster/plan/join-retry.js'
 import { computePlan, EMPTY_PLANNER_INPUTS } from '../../src/cluster/plan/plan.js'
-import { listsAllBansSince, MAX_BANNED_NODES } from '../../src/cluster/plan/stages.js'
+import { listsAllBansSince, MAX_BANNED_NODES } from '../../src/cluster/plan/move-effects.js'
 import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import {
   applyChanges,

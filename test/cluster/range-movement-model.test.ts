@@ -12,7 +12,7 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
-import { checkBarrier } from '../../src/cluster/plan/stages.js'
+import { checkBarrier } from '../../src/cluster/plan/barriers.js'
 import { NO_ABANDONED_NODES, type AckLookup } from '../../src/cluster/plan/step.js'
 import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import { findRingMember, type Move } from '../../src/cluster/record/record.js'

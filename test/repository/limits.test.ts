@@ -48,7 +48,7 @@ import { MAX_SCENARIO_BYTES } from '../../simulations/laboratory/scenario-file.j
 import { HELD_STREAM_IDLE_TIMEOUT_MS } from '../../src/base/machine.js'
 import { MAX_ROW_KEY_BYTES, MAX_ROW_VALUE_BYTES } from '../../src/features/kv/core/row.js'
 import { MAX_HOSTS_PER_REQUEST } from '../../src/cluster/change-request.js'
-import { MAX_BANNED_NODES } from '../../src/cluster/plan/stages.js'
+import { MAX_BANNED_NODES } from '../../src/cluster/plan/move-effects.js'
 import { MAX_RECORD_LIST_LENGTH } from '../../src/cluster/record/record.js'
 import {
   MAX_SHARED_GROUPS,

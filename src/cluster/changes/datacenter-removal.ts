@@ -11,7 +11,7 @@ import { compareNatural } from '../../base/natural-order.js'
 import type { HostId } from '../../gossip/identity.js'
 import { listReplicationFactors, type Replication } from '../../ring/replication.js'
 import type { RingChange } from '../change-request.js'
-import { sortUnique } from '../plan/stages.js'
+import { sortUnique } from '../../base/sort-unique.js'
 import {
   getRingVoters,
   isTieBreaker,

@@ -7,7 +7,7 @@
  */
 import { getRemovedHosts, type RingChange } from '../change-request.js'
 import { encodeDatacenters, ringKeys } from '../durable-ring.js'
-import { sortUnique } from '../plan/stages.js'
+import { sortUnique } from '../../base/sort-unique.js'
 import type { RingRecord } from '../record/record.js'
 import type { RingOutbox } from '../ring-outbox.js'
 import { listKeyspaceAlterations } from './datacenter-removal.js'

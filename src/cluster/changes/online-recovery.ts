@@ -35,7 +35,7 @@ import { RetryTimer } from '../../base/timers.js'
 import type { HostId } from '../../gossip/identity.js'
 import { encodeRecoveryFence, ringKeys, type RecoveryFence } from '../durable-ring.js'
 import type { Peers } from '../peers.js'
-import { sortUnique } from '../plan/stages.js'
+import { sortUnique } from '../../base/sort-unique.js'
 import { decodeRecord, type EncodedRecord } from '../record/record-codec.js'
 import {
   findNamedNode,

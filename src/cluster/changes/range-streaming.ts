@@ -9,7 +9,7 @@
  * ring until it applies the new record. Barriers therefore count a node only up to the epoch of its
  * store. That epoch is persisted, because the store may keep running while the agent restarts.
  *
- * A barrier is a wait until enough replicas have applied an epoch; see `plan/stages.ts`.
+ * A barrier is a wait until enough replicas have applied an epoch; see `plan/barriers.ts`.
  */
 import { STORE_EPOCH_METADATA_KEY, STREAMED_METADATA_KEY } from '../../base/metadata-keys.js'
 import type { HostId } from '../../gossip/identity.js'
@@ -18,7 +18,7 @@ import type { Peers } from '../peers.js'
 import { getAffectedReplicas } from '../plan/affected-ranges.js'
 import { excuseRemoteReplicas } from '../plan/local-replacement.js'
 import { getLockHandoverId, getStaleLockVoterAckId } from '../plan/lock-voter-reports.js'
-import { filterSurvivors } from '../plan/stages.js'
+import { filterSurvivors } from '../plan/barriers.js'
 import { getLastStreamId, listStreamIds, toMoveId } from '../record/batch.js'
 import { findKeyspaceByLabel, majority, type Move, type RingRecord } from '../record/record.js'
 import { getTaskKey, type PendingStream } from '../ring-event.js'

@@ -21,14 +21,8 @@ import {
   createMove,
 } from './membership.js'
 import { checkListLimits, checkTokensFit } from './record-size.js'
-import {
-  beginMove,
-  checkLastReplica,
-  deferBatch,
-  withMembers,
-  withMemberState,
-  type MoveStart,
-} from './stages.js'
+import { withMembers, withMemberState } from './move-effects.js'
+import { beginMove, checkLastReplica, deferBatch, type MoveStart } from './stages.js'
 import { acceptChange, type RequestDecision } from './step.js'
 
 /**

@@ -10,7 +10,7 @@ import { ANY_EPOCH, createChangeRequest, NO_AUTHOR, type ChangeRequest } from '.
 import { listMoveParts } from '../record/batch.js'
 import { hasFeature } from '../record/features.js'
 import { findRingMember, type Move, type RingRecord } from '../record/record.js'
-import { addBans, getJoiningHosts } from './stages.js'
+import { addBans, getJoiningHosts } from './move-effects.js'
 import { wasCancelledSince } from './supersession.js'
 
 /**

@@ -8,7 +8,8 @@ import {
 } from '../../ring/replication.js'
 import { isTieBreaker, type RingRecord } from '../record/record.js'
 import { findConflictingMoves, losesLastReplica } from './affected-ranges.js'
-import { startMove, sortUnique, findGroupsWithoutQuorum, getMoveValues } from './stages.js'
+import { sortUnique } from '../../base/sort-unique.js'
+import { startMove, findGroupsWithoutQuorum, getMoveValues } from './stages.js'
 import { getRingChanges, getTokenRing } from './layout.js'
 import { createMove } from './membership.js'
 import {

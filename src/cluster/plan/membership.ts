@@ -20,17 +20,10 @@ import {
   weightToTokenCount,
 } from '../record/record.js'
 import { getCommandLineName, listRejoinAsNewNodeSteps } from '../recovery-advice.js'
-import {
-  startMove,
-  deferWhateverRanges,
-  sortUnique,
-  checkLastReplica,
-  isIrrevocable,
-  getJoiningHosts,
-  withMember,
-  withoutMove,
-  withMemberState,
-} from './stages.js'
+import { sortUnique } from '../../base/sort-unique.js'
+import { isIrrevocable } from './barriers.js'
+import { getJoiningHosts, withMember, withoutMove, withMemberState } from './move-effects.js'
+import { startMove, deferWhateverRanges, checkLastReplica } from './stages.js'
 import {
   getAllocationReplication,
   getRingWithJoiners,

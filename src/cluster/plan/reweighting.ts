@@ -22,7 +22,8 @@ import { getAllocationReplication, getTokenRing } from './layout.js'
 import { createMove } from './membership.js'
 import { computeRebalancePass, listChangedMemberTokens } from './rebalancing.js'
 import { checkRebalanceFits } from './record-size.js'
-import { startMove, withMember } from './stages.js'
+import { withMember } from './move-effects.js'
+import { startMove } from './stages.js'
 import {
   createCommandStep,
   deferChange,

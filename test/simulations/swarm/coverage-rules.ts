@@ -58,6 +58,7 @@ const DECIDING_FILES: readonly string[] = [
   ...inFolder('cluster/plan', 'committee lock-voters voter-placement'),
   // Quorums.
   ...inFolder('cluster/plan', 'affected-ranges local-replacement replica-plan stages'),
+  ...inFolder('cluster/plan', 'barriers move-effects'),
   ...inFolder(`${KV}/requests`, 'attempts consistency merged-step'),
   ...inFolder(`${KV}/requests`, 'coordinator datacenter-fencing epoch-fence read-attempt replica'),
   // Timestamps.

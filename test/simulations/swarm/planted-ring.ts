@@ -74,14 +74,14 @@ export const ringBugs: readonly PlantedBug[] = [
   },
   {
     bug: 'the old replicas are dropped without a barrier',
-    file: 'cluster/plan/stages.ts',
+    file: 'cluster/plan/barriers.ts',
     right: `    const missing = sortUnique([...behind(oldSurvivors), ...behind(newGroups)])`,
     wrong: `    const missing = sortUnique([])`,
   },
   {
     bug: 'new replicas are read before streaming has finished',
     seed: 4,
-    file: 'cluster/plan/stages.ts',
+    file: 'cluster/plan/barriers.ts',
     right: `!acks.hasStreamed(streamId, hostId)`,
     wrong: `!acks.hasStreamed(streamId, hostId) && acks.getAppliedEpoch(hostId) < 0`,
   },
@@ -270,7 +270,7 @@ export const ringBugs: readonly PlantedBug[] = [
   },
   {
     bug: 'a removal does not roll back movements that wait for its node',
-    file: 'cluster/plan/stages.ts',
+    file: 'cluster/plan/barriers.ts',
     right: `if (gone.size === 0) return false`,
     wrong: `if (gone.size >= 0) return false`,
   },

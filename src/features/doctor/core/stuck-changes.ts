@@ -4,7 +4,8 @@ import type { GossipView } from '../../../gossip/view.js'
 import { previewChange } from '../../../cluster/changes/preview.js'
 import { formatChangeLabel, type ChangeRequest } from '../../../cluster/change-request.js'
 import { listStreamProgress } from '../../../cluster/changes/streaming-metadata.js'
-import { findRequiredAbsentNodes, formatMoveLabel } from '../../../cluster/plan/stages.js'
+import { findRequiredAbsentNodes } from '../../../cluster/plan/barriers.js'
+import { formatMoveLabel } from '../../../cluster/plan/stages.js'
 import { selectPartsOf, toMoveId } from '../../../cluster/record/batch.js'
 import type { EncodedRecord } from '../../../cluster/record/record-codec.js'
 import type { Move, RingRecord } from '../../../cluster/record/record.js'
@@ -14,7 +15,10 @@ import type { HostId } from '../../../gossip/identity.js'
 import { NO_ABANDONED_NODES } from '../../../cluster/plan/step.js'
 import type { BlockedChange } from '../../../cluster/plan/plan.js'
 import { adviseOnBlockedLink } from '../../../cluster/reports/blocked-links.js'
-import { listBlockedChanges, type ExplainedChange } from '../../../cluster/reports/blocked-changes.js'
+import {
+  listBlockedChanges,
+  type ExplainedChange,
+} from '../../../cluster/reports/blocked-changes.js'
 import { adviseStoreStart } from '../../../cluster/reports/findings/store-findings.js'
 import type { RingAssessment } from './ring-assessment.js'
 
@@ -136,7 +140,11 @@ function adviseResumption(
  * False for a movement that is already rolling back or that a recovery started, and for a request
  * that is merely queued behind another.
  */
-function mayCancel({ blocked, move, request }: StuckChange, current: EncodedRecord, self: HostId): boolean {
+function mayCancel(
+  { blocked, move, request }: StuckChange,
+  current: EncodedRecord,
+  self: HostId,
+): boolean {
   if (move === undefined) return blocked.behind === undefined && request?.change.kind !== 'cancel'
   return previewChange(current, { kind: 'cancel', move: blocked.id }, self).kind === 'done'
 }

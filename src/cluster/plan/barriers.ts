@@ -1,0 +1,232 @@
+/**
+ * The barriers between the stages of a range movement, and the nodes without which it cannot pass
+ * them.
+ *
+ * Nodes in adjacent stages can safely serve side by side; nodes two stages apart cannot. Each step
+ * therefore waits at a barrier until majorities of the old and the new replicas have applied the
+ * current stage. At most two stages can then complete a request at any moment (as in F1's schema
+ * change, VLDB 2013; a model in the test suite shows what breaks without this barrier).
+ */
+import { getLastStreamId } from '../record/batch.js'
+import {
+  listNodeNames,
+  majority,
+  findRingMember,
+  type Move,
+  type RingRecord,
+} from '../record/record.js'
+import { getAffectedReplicas, type ReplicaGroup } from './affected-ranges.js'
+import { getLockHandoverId } from './lock-voter-reports.js'
+import { isNeededForLocks } from './lock-voters.js'
+import { excuseRemoteReplicas } from './local-replacement.js'
+import { NO_ABANDONED_NODES, type AckLookup, type AbandonedNodes } from './step.js'
+import type { HostId } from '../../gossip/identity.js'
+import type { WaitReason } from './wait-reasons.js'
+import { sortUnique } from '../../base/sort-unique.js'
+
+/**
+ * Returns the replicas of a group that still have their data. Removed and replaced nodes count as
+ * lost.
+ */
+export function filterSurvivors(group: readonly string[], move: Move): readonly string[] {
+  const lost = move.kind === 'remove' || move.kind === 'replace'
+  return lost ? group.filter((hostId) => !move.nodes.includes(hostId)) : group
+}
+
+/** What a movement waits for. */
+export interface BarrierWait {
+  readonly reason: WaitReason
+  readonly missing: readonly HostId[]
+}
+
+/**
+ * Whether cancelling cannot unblock the movement, because it is already rolling back or follows a
+ * recovery. Only removing a dead node then ends the wait for that node.
+ */
+export function isIrrevocable(record: RingRecord, { stage, nodes }: Move): boolean {
+  const isLost = (hostId: HostId): boolean => findRingMember(record, hostId)?.state === 'lost'
+  return stage === 'back' || nodes.some(isLost)
+}
+
+/** Returns what keeps the movement in its current stage, or undefined if it may advance. */
+export function checkBarrier(
+  record: RingRecord,
+  move: Move,
+  acks: AckLookup,
+): BarrierWait | undefined {
+  const { targets, participants, ...groups } = getAffectedReplicas(record, move)
+  // Nodes that are being removed no longer count among the replicas that lose the range in this
+  // stage. If the movement cannot be cancelled, nodes removed with data loss do not count among
+  // those that keep it either.
+  const isFinal = move.stage !== 'prepare' && isIrrevocable(record, move)
+  const excludedFromOwners = isFinal
+    ? { ...NO_ABANDONED_NODES, withDataLoss: acks.abandoned.withDataLoss }
+    : NO_ABANDONED_NODES
+  const oldGroups = excludeAbandoned(
+    groups.oldGroups,
+    move.stage === 'read-new' ? acks.abandoned : excludedFromOwners,
+  )
+  const newGroups = excludeAbandoned(
+    groups.newGroups,
+    move.stage === 'back' ? acks.abandoned : excludedFromOwners,
+  )
+  const lagging = excuseRemoteReplicas(
+    record,
+    move,
+    new Set(participants.filter((hostId) => acks.getAppliedEpoch(hostId) < move.since)),
+  )
+  const oldSurvivors = oldGroups.map((group) =>
+    move.loseData ? filterSurvivors(group, move) : group,
+  )
+  const behind = (groups: readonly ReplicaGroup[]): HostId[] =>
+    findBlockingReplicas(groups, lagging)
+  if (move.stage !== 'prepare') {
+    const missing = sortUnique([...behind(oldSurvivors), ...behind(newGroups)])
+    return missing.length === 0 ? undefined : createEpochWait(record, move, missing)
+  }
+  const laggingReplicas = sortUnique([
+    ...behind(oldSurvivors),
+    ...targets.filter((id) => lagging.has(id)),
+  ])
+  if (laggingReplicas.length > 0) return createEpochWait(record, move, laggingReplicas)
+  const streamId = getLastStreamId(move)
+  const streaming = targets.filter((hostId) => !acks.hasStreamed(streamId, hostId))
+  if (streaming.length === 0) return undefined
+  return {
+    reason: { code: 'wait.streaming', nodes: listNodeNames(record, streaming) },
+    missing: streaming,
+  }
+}
+
+function excludeAbandoned(
+  groups: readonly ReplicaGroup[],
+  { withDataLoss, joining: joiningHosts }: AbandonedNodes,
+): readonly ReplicaGroup[] {
+  if (withDataLoss.size + joiningHosts.size === 0) return groups
+  return groups.map((group) => {
+    const left = group.filter((id) => !withDataLoss.has(id))
+    // A majority of the rest overlaps every quorum only if a single joining node is left out.
+    const joiner = left.find((id) => joiningHosts.has(id))
+    const others = left.filter((id) => id !== joiner)
+    return others.length === 0 ? left : others
+  })
+}
+
+/** A leaving lock voter stays until a majority of the new lock voters has copied the registers. */
+export function checkLockBarrier(
+  record: RingRecord,
+  move: Move,
+  acks: AckLookup,
+): BarrierWait | undefined {
+  if (move.kind !== 'leave') return undefined
+  if (!move.nodes.some((hostId) => isNeededForLocks(record, hostId))) return undefined
+  const handover = getLockHandoverId(record) ?? ''
+  const missing = (record.locks?.voters ?? []).filter(
+    (hostId) => !acks.hasStreamed(handover, hostId),
+  )
+  return { reason: { code: 'wait.lock-state', nodes: listNodeNames(record, missing) }, missing }
+}
+
+/**
+ * Returns the lagging members of each group in which no majority has applied the stage.
+ *
+ * @param lagging members that are still at an earlier epoch
+ */
+function findBlockingReplicas(
+  groups: readonly ReplicaGroup[],
+  lagging: ReadonlySet<HostId>,
+): HostId[] {
+  if (lagging.size === 0) return []
+  return groups.flatMap((group) => {
+    const laggingReplicas = group.filter((hostId) => lagging.has(hostId))
+    return group.length - laggingReplicas.length >= majority(group.length) ? [] : laggingReplicas
+  })
+}
+
+function createEpochWait(record: RingRecord, move: Move, missing: readonly HostId[]): BarrierWait {
+  return {
+    reason: { code: 'wait.epoch', nodes: listNodeNames(record, missing), epoch: move.since },
+    missing,
+  }
+}
+
+/** The epoch assumed for a present member, which will eventually apply any epoch. */
+const UNLIMITED_EPOCH = Infinity
+
+/**
+ * Returns the absent members without which a movement cannot complete, ordered by host ID. A
+ * movement in its first stage must be able to pass the second barrier too, or it would get stuck
+ * halfway.
+ *
+ * @param acks what the absent members acknowledged while they were still up
+ * @param hasUnusableDisk whether a present member has a failing or stale disk, and so applies
+ *   records but cannot stream
+ */
+export function findRequiredAbsentNodes(
+  record: RingRecord,
+  move: Move,
+  isAbsent: (hostId: HostId) => boolean,
+  acks: AckLookup,
+  hasUnusableDisk: (hostId: HostId) => boolean = () => false,
+): HostId[] {
+  const assumedAcks: AckLookup = {
+    getAppliedEpoch: (hostId) =>
+      isAbsent(hostId) ? acks.getAppliedEpoch(hostId) : UNLIMITED_EPOCH,
+    hasStreamed: (id, hostId) =>
+      (!isAbsent(hostId) && !hasUnusableDisk(hostId)) || acks.hasStreamed(id, hostId),
+    abandoned: acks.abandoned,
+  }
+  const next = { ...move, stage: 'read-new', since: record.epoch + 1 } as const
+  const stages = move.stage === 'prepare' ? [move, next] : [move]
+  const missing = stages.flatMap((stage) => checkBarrier(record, stage, assumedAcks)?.missing ?? [])
+  return sortUnique([...missing, ...findRequiredAbsentLockVoters(record, move, isAbsent, acks)])
+}
+
+/**
+ * Whether a movement can never complete without the nodes in `gone`: one of them would have to
+ * stream, or the new replicas of a range have lost their majority. Such a movement is rolled back,
+ * since the old replicas still serve.
+ */
+export function cannotCompleteWithout(
+  record: RingRecord,
+  move: Move,
+  gone: ReadonlySet<HostId>,
+  acks: AckLookup,
+): boolean {
+  if (gone.size === 0) return false
+  const isGone = (hostId: HostId): boolean => gone.has(hostId)
+  if (move.stage === 'prepare')
+    return findRequiredAbsentNodes(record, move, isGone, acks).length > 0
+  const laggingReplicas = new Set(
+    [...gone].filter((hostId) => acks.getAppliedEpoch(hostId) < move.since),
+  )
+  const { newGroups } = getAffectedReplicas(record, move)
+  return (
+    findBlockingReplicas(newGroups, laggingReplicas).length > 0 ||
+    findRequiredAbsentLockVoters(record, move, isGone, acks).length > 0
+  )
+}
+
+/**
+ * Returns the absent lock voters that the leave of a lock voter waits for. A majority of the new
+ * voters must first copy the registers from a majority of the previous ones.
+ */
+function findRequiredAbsentLockVoters(
+  record: RingRecord,
+  { kind, nodes }: Move,
+  isAbsent: (hostId: HostId) => boolean,
+  acks: AckLookup,
+): HostId[] {
+  const handover = getLockHandoverId(record)
+  if (kind !== 'leave' || handover === undefined || record.locks === null) return []
+  if (!nodes.some((hostId) => isNeededForLocks(record, hostId))) return []
+  const { voters, before } = record.locks
+  const pending = voters.filter((hostId) => !acks.hasStreamed(handover, hostId))
+  if (voters.length - pending.length >= majority(voters.length)) return []
+  const ifNoMajority = (group: readonly HostId[], absent: HostId[]): HostId[] =>
+    group.length - absent.length < majority(group.length) ? absent : []
+  return [
+    ...ifNoMajority(voters, pending.filter(isAbsent)),
+    ...ifNoMajority(before, before.filter(isAbsent)),
+  ]
+}
