@@ -17,7 +17,7 @@ import {
   type JoiningNode,
   type RingChange,
 } from '../src/cluster/change-request.js'
-import { createChangePreview } from '../src/cluster/changes/preview.js'
+import { createChangePreview } from '../src/cluster/changes/dry-run.js'
 import { createFirstRecord } from '../src/cluster/plan/first-record.js'
 import { EMPTY_PLANNER_INPUTS, getPlan, type PlannerResult } from '../src/cluster/plan/plan.js'
 import { findObsoleteRanges } from '../src/cluster/changes/range-cleanup.js'

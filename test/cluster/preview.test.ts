@@ -4,11 +4,8 @@
  */
 import { expect, test } from '@jest/globals'
 import type { RingChange } from '../../src/cluster/change-request.js'
-import {
-  createChangePreview,
-  previewChange,
-  type ChangePreview,
-} from '../../src/cluster/changes/preview.js'
+import { createChangePreview, type ChangePreview } from '../../src/cluster/changes/dry-run.js'
+import { previewChange } from '../../src/cluster/changes/preview.js'
 import { networkTopologyStrategy } from '../../src/ring/replication.js'
 import {
   applyChanges,

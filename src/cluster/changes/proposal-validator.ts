@@ -24,7 +24,7 @@ import { encodeRecord, type EncodedRecord } from '../record/record-codec.js'
 import { getNodeName, type RingRecord } from '../record/record.js'
 import type { RingSettings } from '../ring-settings.js'
 import { findObjectionToCancel } from './join-cancellation.js'
-import { findChangesBlockedByAbsence } from './preview.js'
+import { findChangesBlockedByAbsence } from './absence-checks.js'
 import type { ChangeRequests } from './requests.js'
 import { findPolicyObjection } from './policy-objections.js'
 

@@ -13,6 +13,7 @@ const UNREACHED_FILES: Readonly<Record<string, readonly string[]>> = {
     'cluster/released-labels.ts',
   ],
   'They report to operators through the API, and decide nothing': [
+    'cluster/changes/dry-run.ts',
     'cluster/reports/findings/lock-findings.ts',
     'cluster/reports/findings/network-findings.ts',
     'cluster/reports/findings/security-findings.ts',

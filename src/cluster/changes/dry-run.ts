@@ -1,0 +1,230 @@
+/** Computes the figures of a dry run: the resulting ownership, and the data to be streamed. */
+import { groupBy } from '../../base/group-by.js'
+import type { HostId } from '../../gossip/identity.js'
+import { getOwnership } from '../../ring/ownership.js'
+import { getPlacement, type Placement } from '../../ring/placement.js'
+import { aggregateFlows, buildNodePlans, type Flow } from '../../ring/plan.js'
+import { listImportedRanges } from '../../ring/prefill.js'
+import { rangeFraction } from '../../ring/range.js'
+import { simpleStrategy } from '../../ring/replication.js'
+import type { Ring } from '../../ring/ring.js'
+import { computeTransfers, type Transfer } from '../../ring/transfer.js'
+import { computeMoveRefills } from '../plan/affected-ranges.js'
+import {
+  getRingChanges,
+  replicationAfter,
+  applyRingChanges,
+  ringAfterMove,
+  getTokenRing,
+} from '../plan/layout.js'
+import { getNodeName, type Move, type RecordKeyspace, type RingRecord } from '../record/record.js'
+import { hashKeyspace, type MemberLoad } from './load-metadata.js'
+
+/** The result of a dry run. The API returns it as JSON, so the field names are frozen. */
+export interface ChangePreview {
+  readonly epoch: number
+  /** How many records the change takes: one, or three if data moves. */
+  readonly commits: number
+  readonly nodes: readonly {
+    readonly name: string
+    readonly hostId: string
+    /** Primary ownership of the ring, 0..1; null if the node is not in the ring. */
+    readonly before: number | null
+    readonly after: number | null
+  }[]
+  /** The data to be streamed, for each keyspace. */
+  readonly copies: readonly {
+    readonly keyspace: string
+    /** Data streamed, as a fraction of the keyspace: 1 is one full replica. */
+    readonly moved: number
+    readonly flows: readonly StreamFlow[]
+  }[]
+  /** Total bytes streamed, estimated from the nodes' loads; null if a node publishes no load. */
+  readonly bytes: number | null
+  /** The part of `bytes` that crosses between datacenters. */
+  readonly interDcBytes: number | null
+}
+
+export interface StreamFlow {
+  /**
+   * The source node's name; `nobody` if no replica is left; `replicas` for a refill, which is
+   * compared with several. A refill fetches only the rows that differ, and counts as 0 bytes.
+   */
+  readonly from: string
+  readonly to: string
+  readonly share: number
+  readonly bytes: number | null
+}
+
+type UnsizedFlow = Omit<StreamFlow, 'bytes'>
+
+interface KeyspacePlan {
+  readonly keyspace: RecordKeyspace
+  /** The placement before the change. */
+  readonly old: Placement
+  readonly flows: readonly Flow[]
+}
+
+/** The bytes in one full replica of each keyspace. */
+type KeyspaceSizes = ReadonlyMap<RecordKeyspace, number>
+
+/**
+ * Computes the ownership and streaming figures for a dry run.
+ * @param loads the data sizes that the nodes publish
+ */
+export function createChangePreview(
+  before: RingRecord,
+  after: RingRecord,
+  loads: ReadonlyMap<HostId, MemberLoad>,
+): ChangePreview {
+  const newMoves = after.moves.filter(({ id }) => before.moves.every((move) => move.id !== id))
+  const ring = applyMovesToRing(after, newMoves)
+  const nodes = buildNodePlans(
+    getPlacement(getTokenRing(before), simpleStrategy(1)),
+    getPlacement(ring, simpleStrategy(1)),
+  )
+  const plans = after.keyspaces.map((keyspace): KeyspacePlan => {
+    const replication = newMoves.reduce(
+      (accumulated, move) => replicationAfter(move, { ...keyspace, replication: accumulated }),
+      keyspace.replication,
+    )
+    const old = getPlacement(getTokenRing(before), keyspace.replication)
+    return { keyspace, old, flows: predictFlows(old, getPlacement(ring, replication)) }
+  })
+  const sizes = estimateKeyspaceBytes(plans, loads)
+  const copies = plans.map((plan) => {
+    const flows = listStreamFlows(plan, after, newMoves, sizes)
+    return { keyspace: plan.keyspace.name, moved: sumShares(flows), flows }
+  })
+  return {
+    epoch: after.epoch,
+    commits: newMoves.length > 0 ? 3 : 1,
+    nodes: nodes.map(({ member, before: old, after: next }) => ({
+      name: getNodeName(after, member.id),
+      hostId: member.id,
+      before: old?.primary ?? null,
+      after: next?.primary ?? null,
+    })),
+    copies,
+    bytes: sizes && sumBytes(plans, sizes, () => true),
+    interDcBytes: sizes && sumBytes(plans, sizes, crossesDatacenters),
+  }
+}
+
+/** Lists the transfers of a keyspace, and then its refills. */
+function listStreamFlows(
+  { keyspace, flows }: KeyspacePlan,
+  after: RingRecord,
+  newMoves: readonly Move[],
+  sizes: KeyspaceSizes | null,
+): StreamFlow[] {
+  const getName = (hostId: HostId): string => getNodeName(after, hostId)
+  const transfers = flows.map((flow) => ({
+    ...toNamedFlow(flow, getName),
+    bytes: sizes && Math.round(flow.share * (sizes.get(keyspace) ?? 0)),
+  }))
+  const refills = computeRefillFlows(after, newMoves, keyspace, getName)
+  return [...transfers, ...refills.map((flow) => ({ ...flow, bytes: sizes && 0 }))]
+}
+
+function sumBytes(
+  plans: readonly KeyspacePlan[],
+  sizes: KeyspaceSizes,
+  isCounted: (flow: Flow) => boolean,
+): number {
+  let bytes = 0
+  for (const { keyspace, flows } of plans)
+    bytes += sumShares(flows.filter(isCounted)) * (sizes.get(keyspace) ?? 0)
+  return Math.round(bytes)
+}
+
+function crossesDatacenters({ from, to }: Flow): boolean {
+  return from !== undefined && from.dc !== to.dc
+}
+
+function sumShares(flows: readonly { readonly share: number }[]): number {
+  return flows.reduce((sum, { share }) => sum + share, 0)
+}
+
+/** Returns the flows from the nodes that the new replicas copy their rows from, if all are up. */
+function predictFlows(before: Placement, after: Placement): Flow[] {
+  const transfers = computeTransfers(before, after)
+  const hasLocalSource = ({ source, others, target }: Transfer): boolean =>
+    source?.dc === target.dc || others.some(({ dc }) => dc === target.dc)
+  const imports = listImportedRanges(before, after).flatMap(({ range, oldReplicas, targets }) =>
+    targets.map((target, i) => {
+      const source = i === 0 ? undefined : targets[0]
+      return { source, others: oldReplicas, target, share: rangeFraction(range) }
+    }),
+  )
+  const isImport = (transfer: Transfer): boolean => before.width > 0 && !hasLocalSource(transfer)
+  return aggregateFlows([...transfers.filter((transfer) => !isImport(transfer)), ...imports])
+}
+
+function applyMovesToRing(record: RingRecord, moves: readonly Move[]): Ring {
+  const [first, ...others] = moves
+  if (first === undefined) return getTokenRing(record)
+  const ring = ringAfterMove(record, first)
+  return others.reduce(
+    (accumulated, move) => applyRingChanges(accumulated, getRingChanges(record, move)),
+    ring,
+  )
+}
+
+function toNamedFlow({ from, to, share }: Flow, getName: (hostId: HostId) => string): UnsizedFlow {
+  return { from: from === undefined ? 'nobody' : getName(from.id), to: getName(to.id), share }
+}
+
+/**
+ * Returns one flow per replica that keeps its range but streams the writes that it may have missed.
+ */
+function computeRefillFlows(
+  after: RingRecord,
+  newMoves: readonly Move[],
+  keyspace: RecordKeyspace,
+  getName: (hostId: HostId) => string,
+): UnsizedFlow[] {
+  const shares = new Map<HostId, number>()
+  for (const move of newMoves)
+    for (const { target, share } of computeMoveRefills(after, move, keyspace))
+      shares.set(target.id, (shares.get(target.id) ?? 0) + share)
+  return [...shares].map(([to, share]) => ({ from: 'replicas', to: getName(to), share }))
+}
+
+/**
+ * Estimates the bytes in one full replica of each keyspace. Where a node publishes no size for some
+ * keyspaces, they are assumed to be equally large. Null if no node owns data, or an owner publishes
+ * no load.
+ */
+function estimateKeyspaceBytes(
+  plans: readonly KeyspacePlan[],
+  loads: ReadonlyMap<HostId, MemberLoad>,
+): KeyspaceSizes | null {
+  const holdings = plans.flatMap(({ keyspace, old }) => {
+    const { effective } = getOwnership(old)
+    const hash = hashKeyspace(keyspace)
+    return old.ring.members
+      .map(({ id }, i) => ({
+        hostId: id,
+        keyspace,
+        hash,
+        replicas: old.width,
+        share: effective[i] ?? 0,
+      }))
+      .filter(({ share }) => share > 0)
+  })
+  if (holdings.length === 0) return null
+  const estimates = new Map<RecordKeyspace, number>()
+  for (const [hostId, held] of groupBy(holdings, (holding) => holding.hostId)) {
+    const load = loads.get(hostId)
+    if (load === undefined) return null
+    const listedBytes = [...(load.keyspaces?.values() ?? [])].reduce((sum, size) => sum + size, 0)
+    const unlistedShare = sumShares(held.filter(({ hash }) => load.keyspaces?.has(hash) !== true))
+    for (const { keyspace, hash, replicas, share } of held) {
+      const bytes =
+        load.keyspaces?.get(hash) ?? ((load.bytes - listedBytes) * share) / unlistedShare
+      estimates.set(keyspace, (estimates.get(keyspace) ?? 0) + bytes / replicas)
+    }
+  }
+  return estimates
+}
