@@ -34,7 +34,7 @@ export type {
 export type {
   /** @deprecated Use `ShardLease`. */
   ShardLease as Tenure,
-} from './features/sharding/agent/shared-group.js'
+} from './features/sharding/agent/local-shard.js'
 
 export {
   /** @deprecated Use `allocateTokens` from `murmuration-cluster/ring`. */

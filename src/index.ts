@@ -44,12 +44,9 @@ export { LockError } from './features/locks/agent/lock-error.js'
 export type { LockErrorCode, LockHolder } from './features/locks/agent/lock-error.js'
 
 // Sharding.
-export type {
-  AskOptions,
-  ShardLease,
-  Share,
-  ShareOptions,
-} from './features/sharding/agent/shared-group.js'
+export type { AskOptions } from './features/sharding/agent/forwarding.js'
+export type { ShardLease } from './features/sharding/agent/local-shard.js'
+export type { Share, ShareOptions } from './features/sharding/agent/shared-group.js'
 export { ShareError } from './features/sharding/agent/share-error.js'
 export type { ShareErrorCode } from './features/sharding/agent/share-error.js'
 
