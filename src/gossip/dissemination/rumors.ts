@@ -12,12 +12,8 @@ import type { Writer } from '../../base/bytes.js'
 import { NEVER, type Address, type Millis } from '../../base/machine.js'
 import { log10 } from '../../base/math.js'
 import type { Random } from '../../base/random.js'
-import {
-  pickRandomMembers,
-  type MemberTable,
-  NO_MEMBER,
-  type MemberIndex,
-} from '../table/members.js'
+import { type MemberTable, NO_MEMBER, type MemberIndex } from '../table/members.js'
+import { pickRandomMembers } from '../table/random-members.js'
 import type { Accusation } from '../accusation.js'
 
 /** Bit flags for the parts of a member's data that a rumor carries. */

@@ -8,13 +8,8 @@
  */
 import { NEVER, type Address, type Millis } from '../../base/machine.js'
 import type { Random } from '../../base/random.js'
-import {
-  pickRandomMembers,
-  type MemberTable,
-  NO_MEMBER,
-  type MemberIndex,
-  SELF,
-} from '../table/members.js'
+import { type MemberTable, NO_MEMBER, type MemberIndex, SELF } from '../table/members.js'
+import { pickRandomMembers } from '../table/random-members.js'
 import type { MissingMembers } from '../table/missing-members.js'
 import type { SeedList } from './seeds.js'
 import type { UnverifiedMember } from '../table/unverified-members.js'

@@ -13,13 +13,8 @@ import type { Random } from '../../base/random.js'
 import type { MessageSender } from '../dissemination/message-sender.js'
 import { NO_INSTANCE, type Incarnation, type InstanceId } from '../identity.js'
 import { isGone } from '../precedence.js'
-import {
-  pickRandomMembers,
-  type MemberTable,
-  NO_MEMBER,
-  type MemberIndex,
-  SELF,
-} from '../table/members.js'
+import { type MemberTable, NO_MEMBER, type MemberIndex, SELF } from '../table/members.js'
+import { pickRandomMembers } from '../table/random-members.js'
 import type { MessageBody } from '../wire/message.js'
 import type { BrokenLinks } from './broken-links.js'
 import type { PendingPings, PingPurpose, RelayedPingPurpose } from './pending-pings.js'
