@@ -23,11 +23,11 @@ import { compressResponse } from './compression.js'
 import { parseWatchPosition, RecordStream } from './record-stream.js'
 import { errorResponse, noRingResponse } from './error-response.js'
 import { serveEndpoints, serveRanges, serveRing, serveStatus } from './ring-responses.js'
+import { createMovesReport } from './moves-report.js'
 import {
   createClusterReport,
   createConfigReport,
   createCriticalCounter,
-  createMovesReport,
   createRepairReport,
   createStopSafetyReport,
 } from './ring-reports.js'

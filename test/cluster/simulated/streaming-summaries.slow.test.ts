@@ -10,7 +10,7 @@ import {
 } from '../../../simulations/preloaded-ring.js'
 import { runTimedStreams } from '../../../simulations/timed-streams.js'
 import type { World } from '../../../simulations/world.js'
-import { createMovesReport } from '../../../src/agent/api/ring-reports.js'
+import { createMovesReport } from '../../../src/agent/api/moves-report.js'
 import type { ApiSources } from '../../../src/agent/api/sources.js'
 import { assertDefined } from '../../../src/base/assert.js'
 import { STORE_KIND_METADATA_KEY, STREAMING_METADATA_KEY } from '../../../src/base/metadata-keys.js'

@@ -1,0 +1,197 @@
+/**
+ * Builds the API's report on range movements and pending change requests.
+ *
+ * The JSON field names are public and never change. In them, a `move` is a range movement, `copies`
+ * are streaming tasks, `drop` is a cleanup, `intents` are pending change requests, and `frozen`
+ * means that the ring has no quorum.
+ */
+import { formatSteps, toApiStep, type Advice } from '../../base/advice.js'
+import type { Millis } from '../../base/machine.js'
+import {
+  getStoreKinds,
+  listStreamProgress,
+  type NodeStreamProgress,
+} from '../../cluster/changes/streaming-metadata.js'
+import { getStreamingGossipInterval } from '../../cluster/changes/streaming-throttle.js'
+import { REQUEST_STATE_TEXTS, type RequestState } from '../../cluster/changes/request-texts.js'
+import { adviseOnBlockedChange } from '../../cluster/reports/outage.js'
+import type { RingView } from '../../cluster/reports/ring-view.js'
+import { formatMoveLabel } from '../../cluster/plan/stages.js'
+import type { BlockedChange } from '../../cluster/plan/plan.js'
+import { getAffectedReplicas } from '../../cluster/plan/affected-ranges.js'
+import { listMoveParts, toMoveId, type MovePart } from '../../cluster/record/batch.js'
+import { getNodeName, type RingRecord } from '../../cluster/record/record.js'
+import { formatChangeLabel } from '../../cluster/change-request.js'
+import { isLiveMember } from '../../gossip/member-status.js'
+import type { GossipView } from '../../gossip/view.js'
+import { toStreamingResponse, toCleanupResponse } from './streaming-responses.js'
+import { monotonic, wallTime } from '../system/clock.js'
+import type { ApiSources } from './sources.js'
+import { listBlockedChanges } from '../../cluster/reports/blocked-changes.js'
+
+/** How long a change request that ended without a decision stays in the report. */
+const ENDED_REQUEST_RETENTION_MS: Millis = 3_600_000
+
+const NO_PROGRESS = {
+  ranges: 0,
+  rangesDone: 0,
+  fraction: 0,
+  bytes: 0,
+  bytesLeft: null,
+  secondsLeft: null,
+  waitsFor: [],
+}
+
+/** A joining node's stream is listed under its own part of a batch, any other under the first. */
+function isListedUnder({ move, hostId }: NodeStreamProgress, { whole, nodes }: MovePart): boolean {
+  if (toMoveId(move) !== whole.id) return false
+  if (whole.batch === undefined) return true
+  return nodes[0] === (whole.nodes.includes(hostId) ? hostId : whole.nodes[0])
+}
+
+/**
+ * In a large ring, a node may stream for a while before it gossips its progress. Until then it is
+ * listed with no ranges and no progress.
+ */
+function listUnreportedStreams(
+  view: GossipView,
+  { current, blockedChanges }: RingView,
+  reported: readonly NodeStreamProgress[],
+): NodeStreamProgress[] {
+  if (getStreamingGossipInterval(current?.record) === 0) return []
+  const storeKinds = getStoreKinds(view)
+  return blockedChanges.flatMap(({ id, reason, missing }) => {
+    const unreported = new Set(reason?.code === 'wait.streaming' ? missing : [])
+    for (const { move, hostId } of reported) if (toMoveId(move) === id) unreported.delete(hostId)
+    return view.members
+      .filter(({ hostId }) => unreported.has(hostId) && storeKinds.get(hostId) === 'kv')
+      .filter(isLiveMember)
+      .map(({ name, hostId }) => ({ name, hostId, move: id, ...NO_PROGRESS }))
+  })
+}
+
+/** The state from which the entries of one report are built. */
+interface ReportInput {
+  readonly view: GossipView
+  readonly ring: RingView
+  readonly blockedChanges: readonly BlockedChange[]
+  readonly streams: readonly NodeStreamProgress[]
+}
+
+type WaitingRequest = Omit<BlockedChange, 'missing'>
+
+export function createMovesReport(sources: ApiSources) {
+  const ring = sources.ring()
+  const view = sources.view()
+  const record = ring.current?.record
+  const moves = record === undefined ? [] : listMoveParts(record)
+  const reported = listStreamProgress(view)
+  const input: ReportInput = {
+    view,
+    ring,
+    blockedChanges: listBlockedChanges(view, ring),
+    streams: [...reported, ...listUnreportedStreams(view, ring, reported)],
+  }
+  return {
+    epoch: record?.epoch ?? null,
+    frozen: ring.frozen,
+    ...(ring.recovery && {
+      recoveryWaitsFor: ring.recovery.waitingFor.map((hostId) => getNodeName(record, hostId)),
+    }),
+    moves: record === undefined ? [] : moves.map((move) => toMoveEntry(move, record, input)),
+    mine: ring.copies.map((copy) => toStreamingResponse(copy, sources)),
+    drop: ring.drop === null ? null : toCleanupResponse(ring.drop, sources),
+    cleaned: sources.dataPlane()?.cleanedEpoch ?? null,
+    cleanedWaitsFor: describeCleanupBlocker(sources, ring),
+    served: ring.served,
+    intents: listWaitingRequests(input)
+      .filter(({ id }) => moves.every((move) => move.id !== id && move.whole.id !== id))
+      .map((waiting) => toRequestEntry(waiting, input)),
+    ended: ring.ended
+      .filter(({ at }) => monotonic() - at < ENDED_REQUEST_RETENTION_MS)
+      .map(({ id, code, why, at }) => ({ id, code, why, at: formatMonotonicTime(at) })),
+  }
+}
+
+function toMoveEntry(move: MovePart, record: RingRecord, input: ReportInput) {
+  const { id, kind, stage, since, by, nodes, whole } = move
+  const blocked = input.blockedChanges.find((each) => each.id === whole.id)
+  return {
+    id,
+    kind,
+    what: formatMoveLabel(record, move),
+    ...(whole.batch !== undefined && { batch: whole.id }),
+    ...(by !== '' && {
+      replaces: nodes.map((hostId) => getNodeName(record, hostId)),
+      by: getNodeName(record, by),
+    }),
+    stage,
+    since,
+    stageSince: getRequestState(input.ring, id).stateSince,
+    share: getAffectedReplicas(record, whole).streamedFraction / (whole.batch?.parts.length ?? 1),
+    waitsFor: blocked?.why ?? null,
+    ...toAdviceFields(blocked, input),
+    copies: input.streams
+      .filter((stream) => isListedUnder(stream, move))
+      .map(({ name: node, move: _, causes: __, ...stream }) => ({ node, ...stream })),
+  }
+}
+
+/**
+ * Includes the requests that have not been evaluated yet, so that a client waiting for one sees it
+ * immediately.
+ */
+function listWaitingRequests({ ring, blockedChanges }: ReportInput): WaitingRequest[] {
+  const unevaluated = ring.pendingRequests
+    .filter(({ id }) => blockedChanges.every((blocked) => blocked.id !== id))
+    .map(({ id }) => ({ id, why: REQUEST_STATE_TEXTS[getRequestState(ring, id).state] }))
+  return [...blockedChanges, ...unevaluated]
+}
+
+function toRequestEntry(waiting: WaitingRequest, input: ReportInput) {
+  const { id, why, reason } = waiting
+  const { current, pendingRequests } = input.ring
+  const request = pendingRequests.find((each) => each.id === id)
+  return {
+    id,
+    what: request && current ? formatChangeLabel(request.change, current.record) : '',
+    ...getRequestState(input.ring, id),
+    stamp: request?.stamp,
+    ...(reason?.code === 'wait.gathering' && { startsAt: formatMonotonicTime(reason.endsAt) }),
+    why,
+    ...toAdviceFields(waiting, input),
+  }
+}
+
+function toAdviceFields(blocked: Partial<Advice> | undefined, { view, ring }: ReportInput) {
+  const steps = adviseOnBlockedChange(blocked?.steps ?? [], view, ring)
+  return steps.length === 0 ? {} : { next: formatSteps(steps), steps: steps.map(toApiStep) }
+}
+
+function getRequestState(
+  ring: RingView,
+  id: string,
+): { state: RequestState; stateSince: string | null } {
+  const status = ring.requestStatuses.find((each) => each.id === id)
+  return {
+    state: status?.state ?? 'told',
+    stateSince: status?.since === undefined ? null : formatMonotonicTime(status.since),
+  }
+}
+
+/** Converts a time on the monotonic clock to an ISO wall-clock time. */
+function formatMonotonicTime(at: Millis): string {
+  return new Date(wallTime() - monotonic() + at).toISOString()
+}
+
+/** Describes what the cleanup of obsolete ranges is waiting for. Null if no cleanup is pending. */
+function describeCleanupBlocker(sources: ApiSources, ring: RingView): string | null {
+  const dataPlane = sources.dataPlane()
+  const epoch = ring.current?.record.epoch ?? 0
+  if (dataPlane === undefined || dataPlane.cleanedEpoch >= epoch) return null
+  if (ring.drop === null) return ring.cleanupWaitsFor
+  if (dataPlane.isSnapshotRunning) return 'a running snapshot to finish'
+  return !dataPlane.isExternal
+    ? 'their rows to be sent to the new owners'
+    : `the external store to call POST /v1/drops/${ring.drop.epoch}/dropped (check the store's log)`
+}
