@@ -32,6 +32,8 @@ const TOKEN_ADVICE = msg`Send the header \`Authorization: Bearer TOKEN\`. To cre
  */
 const REREAD_DELAY_MS: Millis = 500
 
+type LogFunction = (level: LogLevel, text: string) => void
+
 /** How a request was authorized: its token, and the role that its route requires. */
 interface Authorization {
   readonly grant: TokenGrant
@@ -59,102 +61,120 @@ export async function readValidTokensFile(path: string): Promise<Grants> {
 export async function openAccessControl(
   scope: Scope,
   path: string,
-  log: (level: LogLevel, text: string) => void,
+  log: LogFunction,
 ): Promise<AccessControl> {
-  let { grants } = await readValidTokensFile(path)
-  let findings: FindingReporter | undefined
+  const { grants } = await readValidTokensFile(path)
+  const access = new TokensFileAccess(scope, path, log, grants)
+  new FileWatch(scope, [path], () => access.reload())
+  return access
+}
+
+class TokensFileAccess implements AccessControl {
+  private readonly scope: Scope
+  private readonly path: string
+  private readonly log: LogFunction
+  private readonly local = new LocalAccess()
+  private grants: Grants['grants']
+  private findings: FindingReporter | undefined
   /** The last problem logged, so that repeated reloads do not log it again. */
-  let lastProblem = ''
+  private lastProblem = ''
   /** Responses in flight, bounded by the API's connection limit. */
-  const openResponses = new Map<ServerResponse, Authorization>()
+  private readonly openResponses = new Map<ServerResponse, Authorization>()
 
-  const local = new LocalAccess()
-
-  /** Compares against every token, even after a match, to avoid a timing side channel. */
-  const findGrant = (digest: Uint8Array): TokenGrant | undefined => {
-    const [found] = grants.filter((grant) => timingSafeEqual(grant.digest, digest))
-    return found
+  constructor(scope: Scope, path: string, log: LogFunction, grants: Grants['grants']) {
+    this.scope = scope
+    this.path = path
+    this.log = log
+    this.grants = grants
   }
 
-  const readStableGrants = async (): Promise<Grants> => {
-    const found = await readTokensFile(path)
-    const isStillListed = ({ digest }: TokenGrant): boolean =>
-      found.grants.some((grant) => timingSafeEqual(grant.digest, digest))
-    if (grants.every(isStillListed)) return found
-    await scope.sleep(REREAD_DELAY_MS)
-    return readTokensFile(path)
+  startReporting(findings: FindingReporter): void {
+    this.findings = findings
   }
 
-  const reportProblem = (what: string): void => {
-    if (what !== '' && what !== lastProblem) log('error', `Tokens file ${path}: ${what}`)
-    lastProblem = what
-    if (what === '') findings?.clear('tokens.refused')
-    else findings?.report(createFinding('tokens.refused', { file: path, error: what }))
+  publishLocalToken(dataDir: string, api: string): Promise<void> {
+    return this.local.publish(this.scope, dataDir, api).catch((error: unknown) => {
+      const cause = errorMessage(error)
+      this.log('warn', `Cannot write the local token: ${cause}. Draining needs an API token.`)
+    })
   }
 
-  const reload = async (): Promise<void> => {
+  admit(request: IncomingMessage, response: ServerResponse, role: Role): string | HttpResponse {
+    const route = `${request.method ?? ''} ${(request.url ?? '').replace(/\?.*/s, '')}`
+    const token = getBearerToken(request)
+    const unauthorized = (code: string, message: string): HttpResponse =>
+      createUnauthorized(code, message, this.local.getFile(request))
+    if (token === undefined)
+      return unauthorized('token.missing', `${route} requires an API token with the role ${role}.`)
+    const digest = hashToken(token)
+    const localGrant = this.local.findGrant(request, digest)
+    if (localGrant !== undefined && (role === 'read' || route === LOCAL_REQUEST))
+      return localGrant.name
+    const grant = localGrant ?? this.findGrant(digest)
+    if (grant === undefined)
+      return unauthorized(
+        'token.unknown',
+        `Unknown API token. ${route} requires a token with the role ${role}.`,
+      )
+    if (!hasRole(grant, role)) {
+      const message =
+        `${route} requires the role ${role}, but the API token of ` +
+        `${grant.name} has only: ${grant.roles.join(', ')}.`
+      return errorResponse(403, 'token.role', message, `Use an API token with the role ${role}.`)
+    }
+    this.openResponses.set(response, { grant, role })
+    response.once('close', () => this.openResponses.delete(response))
+    return grant.name
+  }
+
+  getGrant(request: IncomingMessage): TokenGrant | undefined {
+    const token = getBearerToken(request)
+    if (token === undefined) return undefined
+    const digest = hashToken(token)
+    return this.local.findGrant(request, digest) ?? this.findGrant(digest)
+  }
+
+  /** Reads the tokens file again, and closes the responses that are no longer authorized. */
+  async reload(): Promise<void> {
     try {
-      const found = await readStableGrants()
-      grants = found.grants
-      reportProblem(found.problems.map((problem) => `${problem}; this line is ignored`).join('. '))
+      const found = await this.readStableGrants()
+      this.grants = found.grants
+      this.reportProblem(
+        found.problems.map((problem) => `${problem}; this line is ignored`).join('. '),
+      )
     } catch (error) {
       if (!(error instanceof OperatorError)) throw error
-      reportProblem(
+      this.reportProblem(
         `cannot read the file: ${errorMessage(error)}. The previously loaded tokens remain valid.`,
       )
     }
-    for (const [response, { grant, role }] of openResponses) {
-      const current = findGrant(grant.digest)
+    for (const [response, { grant, role }] of this.openResponses) {
+      const current = this.findGrant(grant.digest)
       if (current === undefined || !hasRole(current, role)) response.destroy()
     }
   }
-  new FileWatch(scope, [path], reload)
 
-  return {
-    startReporting: (reporter: FindingReporter): void => void (findings = reporter),
+  /** Compares against every token, even after a match, to avoid a timing side channel. */
+  private findGrant(digest: Uint8Array): TokenGrant | undefined {
+    const [found] = this.grants.filter((grant) => timingSafeEqual(grant.digest, digest))
+    return found
+  }
 
-    publishLocalToken: (dataDir, api) =>
-      local.publish(scope, dataDir, api).catch((error: unknown) => {
-        log(
-          'warn',
-          `Cannot write the local token: ${errorMessage(error)}. Draining needs an API token.`,
-        )
-      }),
+  private async readStableGrants(): Promise<Grants> {
+    const found = await readTokensFile(this.path)
+    const isStillListed = ({ digest }: TokenGrant): boolean =>
+      found.grants.some((grant) => timingSafeEqual(grant.digest, digest))
+    if (this.grants.every(isStillListed)) return found
+    await this.scope.sleep(REREAD_DELAY_MS)
+    return readTokensFile(this.path)
+  }
 
-    admit: (request, response, role) => {
-      const what = `${request.method ?? ''} ${(request.url ?? '').replace(/\?.*/s, '')}`
-      const token = getBearerToken(request)
-      const unauthorized = (code: string, message: string): HttpResponse =>
-        createUnauthorized(code, message, local.getFile(request))
-      if (token === undefined)
-        return unauthorized('token.missing', `${what} requires an API token with the role ${role}.`)
-      const digest = hashToken(token)
-      const localGrant = local.findGrant(request, digest)
-      if (localGrant !== undefined && (role === 'read' || what === LOCAL_REQUEST))
-        return localGrant.name
-      const grant = localGrant ?? findGrant(digest)
-      if (grant === undefined)
-        return unauthorized(
-          'token.unknown',
-          `Unknown API token. ${what} requires a token with the role ${role}.`,
-        )
-      if (!hasRole(grant, role)) {
-        const message =
-          `${what} requires the role ${role}, but the API token of ` +
-          `${grant.name} has only: ${grant.roles.join(', ')}.`
-        return errorResponse(403, 'token.role', message, `Use an API token with the role ${role}.`)
-      }
-      openResponses.set(response, { grant, role })
-      response.once('close', () => openResponses.delete(response))
-      return grant.name
-    },
-
-    getGrant: (request: IncomingMessage): TokenGrant | undefined => {
-      const token = getBearerToken(request)
-      if (token === undefined) return undefined
-      const digest = hashToken(token)
-      return local.findGrant(request, digest) ?? findGrant(digest)
-    },
+  private reportProblem(what: string): void {
+    if (what !== '' && what !== this.lastProblem)
+      this.log('error', `Tokens file ${this.path}: ${what}`)
+    this.lastProblem = what
+    if (what === '') this.findings?.clear('tokens.refused')
+    else this.findings?.report(createFinding('tokens.refused', { file: this.path, error: what }))
   }
 }
 
