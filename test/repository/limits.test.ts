@@ -13,7 +13,7 @@ import {
   MAX_LOCK_STREAMS,
   MAX_LOCKS_PER_SESSION,
   MAX_SESSIONS,
-} from '../../src/features/locks/agent/lock-clients.js'
+} from '../../src/features/locks/agent/lock-routes.js'
 import {
   MAX_LOCK_WATCHERS,
   MAX_WATCHED_LOCKS,

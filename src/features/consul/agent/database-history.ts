@@ -10,7 +10,7 @@ import {
 import { getNodeName } from '../../../cluster/record/record.js'
 import { LockError } from '../../locks/agent/lock-error.js'
 import { HttpResponse } from '../../../agent/api/http-response.js'
-import { toLockErrorResponse } from '../../locks/agent/lock-clients.js'
+import { toLockErrorResponse } from '../../locks/agent/lock-routes.js'
 import { errorResponse } from '../../../agent/api/error-response.js'
 import { collectFindings } from '../../../agent/api/ring-reports.js'
 import type { AgentSources } from '../../../agent/feature.js'

@@ -21,7 +21,7 @@ import {
   NDJSON_FORMAT,
   rejectInvalidLockName,
   toLockErrorResponse,
-} from './lock-clients.js'
+} from './lock-routes.js'
 import { errorResponse } from '../../../agent/api/error-response.js'
 import { NO_WAIT, type Scope } from '../../../agent/system/scope.js'
 
