@@ -9,7 +9,8 @@ import { feature as locksFeature } from '../locks/index.js'
 import { feature as servicesFeature } from '../services/index.js'
 import { readPrimaryTerms } from './agent/consul-store.js'
 import { serveDatabaseHistories, serveDatabaseHistory } from './agent/database-history.js'
-import type { ConsulListener, ConsulSources } from './agent/listener.js'
+import type { ConsulListener } from './agent/listener.js'
+import type { ConsulSources } from './agent/request-handler.js'
 
 /** End of the warning logged if other hosts can reach the API, which does not support HTTPS. */
 const PLAIN_HTTP_WARNING =
