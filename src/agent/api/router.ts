@@ -4,7 +4,6 @@
  */
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import * as v from 'valibot'
-import { groupBy } from '../../base/group-by.js'
 import { tryParseJson } from '../../base/json.js'
 import { msg, setting } from '../../base/message.js'
 import { getRequiredRole, type RouteDeclaration } from '../../client/route-declaration.js'
@@ -20,11 +19,11 @@ import { RouteTable } from './route-table.js'
 import { errorResponse } from './error-response.js'
 import type { AgentSources } from '../feature.js'
 import {
-  decodePathSegment,
   rejectUnsupportedInput,
   parseRequestTarget,
   rejectMisdirectedRequest,
 } from './request-validation.js'
+import { isRoute, matchRoute } from './route-matching.js'
 
 export interface RequestHandler {
   handle(request: IncomingMessage, response: ServerResponse): Promise<void>
@@ -40,76 +39,86 @@ export function createRouter(
   hosts: PermittedHosts | undefined,
   access: AccessControl | undefined,
 ): RequestHandler {
-  const { log } = sources
-  const table = new RouteTable(sources, access)
-  const checkOrigin = hosts && createOriginCheck(hosts)
-  const generateRequestId = createRequestIdGenerator()
+  return new Router(sources, hosts, access)
+}
 
-  const dispatch = async (
+/** A request that may be passed to its handler. */
+interface Admission {
+  /** The name of its token, if its route is one whose use is audited. */
+  readonly auditedToken: string | undefined
+}
+
+class Router implements RequestHandler {
+  private readonly sources: AgentSources
+  private readonly access: AccessControl | undefined
+  private readonly table: RouteTable
+  private readonly checkOrigin: ReturnType<typeof createOriginCheck> | undefined
+  private readonly generateRequestId = createRequestIdGenerator()
+
+  constructor(
+    sources: AgentSources,
+    hosts: PermittedHosts | undefined,
+    access: AccessControl | undefined,
+  ) {
+    this.sources = sources
+    this.access = access
+    this.table = new RouteTable(sources, access)
+    this.checkOrigin = hosts && createOriginCheck(hosts)
+  }
+
+  close(): void {
+    this.table.close()
+  }
+
+  async handle(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    const clientId = request.headers[REQUEST_ID_HEADER]
+    const isUsable = typeof clientId === 'string' && /^[\w.=-]{1,64}$/.test(clientId)
+    const id = isUsable ? clientId : this.generateRequestId()
+    if (this.sources.log.writes('debug')) this.logWhenClosed(request, response, id)
+    const httpResponse = await this.dispatch(request, response, id)
+    const sent =
+      httpResponse === ALREADY_SENT ? undefined : sendResponse(httpResponse, request, response, id)
+    discardRemainingBody(request)
+    // A stopping agent waits for streamed bodies through this promise.
+    if (sent !== undefined) await sent
+  }
+
+  private async dispatch(
     request: IncomingMessage,
     response: ServerResponse,
     requestId: string,
-  ): Promise<HttpResponse> => {
-    const { method = '', headers } = request
-    const target = parseRequestTarget(request.url ?? '')
-    if (target === undefined)
-      return errorResponse(
-        400,
-        'request.unreadable',
-        'The request target is not a valid path.',
-        'Use a path such as /v1/status.',
-      )
-    // Reject cross-site requests from browsers.
-    const { host, origin } = headers
-    const originError = checkOrigin?.({ method, host, origin })
-    if (originError !== undefined) {
-      const next = msg`Use the agent's IP address or host name, or allow this name with
-          ${setting('apiHosts')}.`
-      return errorResponse(403, 'request.suspicious', originError, next)
-    }
+  ): Promise<HttpResponse> {
+    const { method = '', url = '' } = request
+    const target = parseRequestTarget(url)
+    if (target === undefined) return unreadableTargetResponse()
+    const originError = this.rejectCrossSiteRequest(request)
+    if (originError !== undefined) return originError
     const { path } = target
     const match = matchRoute(method === 'HEAD' ? 'GET' : method, path)
-    const handler = match && (table.find(match.route) ?? (await table.load(match.route)))
+    const handler = match && (this.table.find(match.route) ?? (await this.table.load(match.route)))
     // The client may have disconnected meanwhile. A lock or stream opened for it now would leak.
     if (response.destroyed) return ALREADY_SENT
-    if (match === undefined || handler === undefined) {
-      const message = `Unknown route ${method} ${path}.`
-      return errorResponse(
-        404,
-        'route.unknown',
-        message,
-        'GET /v1/openapi.json and docs/api.md list the routes.',
-      )
-    }
+    if (match === undefined || handler === undefined) return unknownRouteResponse(method, path)
     const { route, params } = match
     const declared: RouteDeclaration = routes[route]
-    // Reject parameters that the route does not declare.
-    const parameterError = rejectUnsupportedInput(declared, request, target)
-    if (parameterError !== undefined) return parameterError
-    const requiredRole = getRequiredRole(route, declared)
-    // Check that the token has the role that the route requires.
-    const tokenName =
-      requiredRole === 'anyone' ? undefined : access?.admit(request, response, requiredRole)
-    if (tokenName instanceof HttpResponse) return tokenName
-    const wrongTargetError = rejectMisdirectedRequest(headers, sources)
-    if (wrongTargetError !== undefined) return wrongTargetError
+    const admission =
+      rejectUnsupportedInput(declared, request, target) ?? this.admit(route, request, response)
+    if (admission instanceof HttpResponse) return admission
     // Do not run the handler for HEAD, because an event stream never ends.
     if (method === 'HEAD' && respondsWithMedia(declared, 'text/event-stream'))
       return new HttpResponse(200, null, SSE_HEADERS)
-    let query = parseQuery(target.query)
     // Streaming handlers write their own headers. For other routes, `sendResponse` adds the request
     // ID.
     if (streamingRoutes.has(route)) response.setHeader(REQUEST_ID_HEADER, requestId)
+
     let bodyText = ''
     let httpResponse: HttpResponse
     try {
       const text = isBodyReadByRouter(declared) ? await readText(request, response) : undefined
       if (typeof text === 'string') bodyText = text
-      // `curl -d safe=true` sends a parameter as the body.
-      if (bodyText !== '' && declared.query)
-        query = { ...parseQuery(new URLSearchParams(bodyText)), ...query }
+      const query = collectParameters(declared, target.query, bodyText)
       const body = typeof text === 'string' ? parseBody(declared, text) : text
-      if (isChangeVisible(route) && hasMisplacedToken(request.url ?? '', bodyText))
+      if (isChangeVisible(route) && hasMisplacedToken(url, bodyText))
         httpResponse = misplacedTokenResponse()
       else if (body instanceof HttpResponse) httpResponse = body
       else {
@@ -119,44 +128,83 @@ export function createRouter(
         httpResponse = resolved instanceof HttpResponse ? resolved : new HttpResponse(200, resolved)
       }
     } catch (error) {
-      // A bug in the agent. Log the stack and refer the client to the log.
-      const why = error instanceof Error ? (error.stack ?? '') : errorMessage(error)
-      log.say('error', `Request ${requestId}: ${method} ${path} failed. ${why}`)
-      const next = `Search the agent's log for request ${requestId}.`
-      httpResponse = errorResponse(500, 'internal', errorMessage(error), next)
+      httpResponse = this.reportBug(error, `${method} ${path}`, requestId)
     }
-    // Audit operator actions. Dry runs, which return 200, are not audited.
-    if (tokenName !== undefined && requiredRole === 'operate' && httpResponse.status !== 200) {
-      const audited = { by: tokenName, request: `${method} ${path}`, requestId, wish: bodyText }
-      auditRequest(sources, { ...audited, status: httpResponse.status })
+
+    // Dry runs, which return 200, are not audited.
+    if (admission.auditedToken !== undefined && httpResponse.status !== 200) {
+      const audited = {
+        by: admission.auditedToken,
+        request: `${method} ${path}`,
+        requestId,
+        wish: bodyText,
+      }
+      auditRequest(this.sources, { ...audited, status: httpResponse.status })
     }
     return httpResponse
   }
 
-  return {
-    close: () => table.close(),
-    handle: async (request, response) => {
-      const clientId = request.headers[REQUEST_ID_HEADER]
-      const isUsable = typeof clientId === 'string' && /^[\w.=-]{1,64}$/.test(clientId)
-      const id = isUsable ? clientId : generateRequestId()
-      if (log.writes('debug')) {
-        const startedAt = performance.now()
-        response.once('close', () => {
-          const elapsedMs = Math.round(performance.now() - startedAt)
-          const what = `${request.method ?? ''} ${(request.url ?? '').replace(/\?.*/s, '')}`
-          log.say('debug', `Request ${id}: ${what}, ${response.statusCode} after ${elapsedMs} ms`)
-        })
-      }
-      const httpResponse = await dispatch(request, response, id)
-      const sent =
-        httpResponse === ALREADY_SENT
-          ? undefined
-          : sendResponse(httpResponse, request, response, id)
-      discardRemainingBody(request)
-      // A stopping agent waits for streamed bodies through this promise.
-      if (sent !== undefined) await sent
-    },
+  private rejectCrossSiteRequest({
+    method = '',
+    headers,
+  }: IncomingMessage): HttpResponse | undefined {
+    const problem = this.checkOrigin?.({ method, host: headers.host, origin: headers.origin })
+    if (problem === undefined) return undefined
+    const next = msg`Use the agent's IP address or host name, or allow this name with
+      ${setting('apiHosts')}.`
+    return errorResponse(403, 'request.suspicious', problem, next)
   }
+
+  /** Checks that the token has the route's role, and that the request is meant for this agent. */
+  private admit(
+    route: Route,
+    request: IncomingMessage,
+    response: ServerResponse,
+  ): Admission | HttpResponse {
+    const role = getRequiredRole(route, routes[route])
+    const tokenName = role === 'anyone' ? undefined : this.access?.admit(request, response, role)
+    if (tokenName instanceof HttpResponse) return tokenName
+    const wrongTargetError = rejectMisdirectedRequest(request.headers, this.sources)
+    return wrongTargetError ?? { auditedToken: role === 'operate' ? tokenName : undefined }
+  }
+
+  /** Logs the stack of an unexpected error, and refers the client to the log. */
+  private reportBug(error: unknown, methodAndPath: string, requestId: string): HttpResponse {
+    const why = error instanceof Error ? (error.stack ?? '') : errorMessage(error)
+    this.sources.log.say('error', `Request ${requestId}: ${methodAndPath} failed. ${why}`)
+    const next = `Search the agent's log for request ${requestId}.`
+    return errorResponse(500, 'internal', errorMessage(error), next)
+  }
+
+  private logWhenClosed(request: IncomingMessage, response: ServerResponse, id: string): void {
+    const { log } = this.sources
+    const startedAt = performance.now()
+    response.once('close', () => {
+      const elapsedMs = Math.round(performance.now() - startedAt)
+      const what = `${request.method ?? ''} ${(request.url ?? '').replace(/\?.*/s, '')}`
+      log.say('debug', `Request ${id}: ${what}, ${response.statusCode} after ${elapsedMs} ms`)
+    })
+  }
+}
+
+function unreadableTargetResponse(): HttpResponse {
+  const message = 'The request target is not a valid path.'
+  return errorResponse(400, 'request.unreadable', message, 'Use a path such as /v1/status.')
+}
+
+function unknownRouteResponse(method: string, path: string): HttpResponse {
+  const next = 'GET /v1/openapi.json and docs/api.md list the routes.'
+  return errorResponse(404, 'route.unknown', `Unknown route ${method} ${path}.`, next)
+}
+
+/** `curl -d safe=true` sends a parameter as the body. One in the URL takes precedence. */
+function collectParameters(
+  declared: RouteDeclaration,
+  query: URLSearchParams,
+  bodyText: string,
+): Readonly<Record<string, string>> {
+  if (bodyText === '' || !declared.query) return parseQuery(query)
+  return { ...parseQuery(new URLSearchParams(bodyText)), ...parseQuery(query) }
 }
 
 /** Whether the role `read` can see what the route changes. It cannot see rows. */
@@ -166,43 +214,6 @@ function isChangeVisible(route: Route): boolean {
 
 const SSE_HEADERS = { 'content-type': 'text/event-stream; charset=utf-8' }
 
-interface RouteMatch {
-  readonly route: Route
-  /** Path parameters. */
-  readonly params: Readonly<Record<string, string>>
-}
-
-interface RoutePattern {
-  readonly route: Route
-  /** Has one capture group per path parameter. */
-  readonly pattern: RegExp
-  readonly names: readonly string[]
-}
-
-/** The patterns of routes with path parameters, indexed by route prefix. */
-const patternsByPrefix = groupBy(
-  Object.keys(routes)
-    .filter(isRoute)
-    .filter((route) => route.includes(':'))
-    .map((route): RoutePattern => {
-      const { takesEmptyName }: RouteDeclaration = routes[route]
-      const part = takesEmptyName ? '([^/]*)' : '([^/]+)'
-      const names = [...route.matchAll(/:(\w+)/g)].map(([, name = '']) => name)
-      return { route, pattern: new RegExp(`^${route.replaceAll(/:\w+/g, part)}$`), names }
-    }),
-  ({ route }) => getRoutePrefix(route),
-)
-
-/**
- * Returns the method and the first two path segments, such as `GET /v1/kv`. No route has a
- * parameter in those segments.
- */
-function getRoutePrefix(methodAndPath: string): string {
-  const second = methodAndPath.indexOf('/', methodAndPath.indexOf('/') + 1)
-  const end = methodAndPath.indexOf('/', second + 1)
-  return end < 0 ? methodAndPath : methodAndPath.slice(0, end)
-}
-
 const streamingRoutes = new Set(
   Object.keys(routes)
     .filter(isRoute)
@@ -210,36 +221,6 @@ const streamingRoutes = new Set(
       respondsWithMedia(routes[route], 'text/event-stream', 'application/x-ndjson'),
     ),
 )
-
-function isRoute(name: string): name is Route {
-  return Object.hasOwn(routes, name)
-}
-
-/** A map, because testing a new string as a property name would intern it. */
-const routesWithoutParams = new Map<string, Route>(
-  Object.keys(routes)
-    .filter(isRoute)
-    .filter((route) => !route.includes(':'))
-    .map((route) => [route, route]),
-)
-
-function matchRoute(method: string, path: string): RouteMatch | undefined {
-  const methodAndPath = `${method} ${path}`
-  const params: Record<string, string> = {}
-  const exact = routesWithoutParams.get(methodAndPath)
-  if (exact !== undefined) return { route: exact, params }
-  const candidates = patternsByPrefix.get(getRoutePrefix(methodAndPath)) ?? []
-  for (const { route, pattern, names } of candidates) {
-    const groups = pattern.exec(methodAndPath)
-    if (groups === null) continue
-    names.forEach((name, i) => {
-      const part = groups[i + 1] ?? ''
-      params[name] = decodePathSegment(part) ?? part
-    })
-    return { route, params }
-  }
-  return undefined
-}
 
 /** If a parameter is repeated, its first value wins. */
 function parseQuery(query: URLSearchParams): Readonly<Record<string, string>> {
