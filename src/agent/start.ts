@@ -108,20 +108,45 @@ async function runStartupSteps(
   requested: Configuration,
   options: AgentOptions,
 ): Promise<AgentCore> {
-  const { resolver = systemResolver, misread = {} } = options
-  const baseLog = options.log === undefined ? silentLog : adaptLogger(options.log)
   const logIdentity = await readLogIdentity(requested)
+  const baseLog = options.log === undefined ? silentLog : adaptLogger(options.log)
   const log = withStyle(
     baseLog.child?.(logIdentity) ?? baseLog,
     createMessageStyle(requested.origins),
   )
   if (options.server !== undefined) checkServer(options.server)
-  const warn = (text: MessageText): void => logMessage(log, 'warn', text)
-  let hasStarted = false
-  const scopes = createScopes(log, () => hasStarted)
-  const onFailedStart = (undo: () => unknown): void =>
-    scopes.files.defer(() => (hasStarted ? undefined : undo()))
+  const startup = new AgentStartup(options, log, logIdentity)
   try {
+    return await startup.run(entries, requested)
+  } catch (error) {
+    await startup.scopes.root.close()
+    throw error
+  }
+}
+
+type LogIdentity = Awaited<ReturnType<typeof readLogIdentity>>
+type Bootstrap = Awaited<ReturnType<typeof resolveBootstrapOptions>>
+
+/** One attempt to start an agent. */
+class AgentStartup {
+  readonly scopes: AgentScopes
+  private readonly options: AgentOptions
+  private readonly resolver: NonNullable<AgentOptions['resolver']>
+  private readonly log: Log
+  /** The fields that the log adds to each line. They are completed once the node exists. */
+  private readonly logIdentity: LogIdentity
+  private hasStarted = false
+
+  constructor(options: AgentOptions, log: Log, logIdentity: LogIdentity) {
+    this.options = options
+    this.resolver = options.resolver ?? systemResolver
+    this.log = log
+    this.logIdentity = logIdentity
+    this.scopes = createScopes(log, () => this.hasStarted)
+  }
+
+  async run(entries: readonly FeatureEntry[], requested: Configuration): Promise<AgentCore> {
+    const { options, resolver, log, scopes } = this
     checkBootstrapHasTokens(requested)
     const bootstrap = hasBootstrapOptions(requested)
       ? await resolveBootstrapOptions(requested)
@@ -129,13 +154,7 @@ async function runStartupSteps(
     const initial = bootstrap?.configuration ?? requested
     const features = await LoadedFeatures.load(entries, initial)
     const security = features.enabled.find((feature) => feature.security)?.security
-    const bound = await bindNodeSockets(initial)
-    const transport = new AgentTransport(bound)
-    scopes.node.defer(() => transport.close())
-    const address = await resolveAdvertisedAddress(initial, bound, resolver, (text) =>
-      logMessage(log, 'info', text),
-    )
-    const internalAddress = await resolveInternalAddress(initial, bound, address)
+    const { bound, transport, address, internalAddress } = await this.openNetwork(initial)
     const host = deferred<Host>()
     const { access, api } = await openListeners(features, security, host.promise, {
       configuration: initial,
@@ -143,63 +162,24 @@ async function runStartupSteps(
       scope: scopes.listeners,
     })
 
-    const { opened, configuration: withStoredNames } = await openWithLegacyNames(
-      initial,
-      misread,
-      warn,
-    )
-    onFailedStart(() => opened.database.close())
-    const removeOnFailure = (path: string): void =>
-      onFailedStart(async () => {
-        // Keep the files of a storage engine that this start has initialized.
-        if (opened.restored !== null || !hasEngineIdFile(withStoredNames.dataDir))
-          await rm(path, { recursive: true, force: true })
-      })
-    // Removed while it is still locked, so that no other process can have written to it.
-    if (opened.wasCreated) removeOnFailure(withStoredNames.dataDir)
-    // Register for local discovery only after locking the data directory. Otherwise other agents
-    // could wait for one that never starts to bootstrap the ring.
-    const localPeers =
-      !bootstrap && usesLocalDiscovery(initial)
-        ? await discoverLocalPeers(initial.cluster, address)
-        : undefined
-    scopes.files.defer(() => localPeers?.unregister())
-    const withSeeds = localPeers
-      ? withLocalPeersAsSeeds(localPeers, withStoredNames)
-      : withStoredNames
-    const configuration = bootstrap
-      ? await ensureKeyring({ ...bootstrap, configuration: withSeeds }, opened, {
-          warn,
-          onKeyringCreated: removeOnFailure,
-        })
-      : withSeeds
-    checkKeyringNotLost(configuration, opened, warn)
-    checkPlacementUnchanged(configuration, address, opened)
-    const ignoredReplace = checkReplaceSetting(configuration, opened)
-    if (ignoredReplace !== undefined)
-      logMessage(
-        log,
-        'warn',
-        msg`${ignoredReplace.reason}. ${describeSteps(ignoredReplace.steps)}`,
-        ignoredReplace.steps,
-      )
+    const { opened, configuration } = await this.openState(initial, bootstrap, address)
+    this.checkSettingsAgainstState(configuration, address, opened)
     checkApiExposure(api?.address ?? '', configuration, opened)
 
-    const startup = { configuration, log, scope: scopes.storage }
-    const encryption = await openEncryption(security, startup)
+    const context = { configuration, log, scope: scopes.storage }
+    const encryption = await openEncryption(security, context)
     const bootstrapObstacle =
       opened.restoredRing.record === null && configuration.seeds.length === 0
         ? await findBootstrapObstacle(configuration, address, transport, encryption, log)
         : undefined
     if (encryption !== undefined) transport.setCipher(encryption.cipher)
     await checkNoDuplicateInstance(configuration, opened, address, bound, transport)
+
     const self = createLocalNode(configuration, opened, address)
-    logIdentity.name = self.name
-    // A getter, because an ephemeral node can change its host ID while running.
-    Object.defineProperty(logIdentity, 'hostId', { get: () => self.node.self })
+    this.identifyInLog(self)
     let machine: NodeMachine = self.node
     for (const feature of features.enabled)
-      machine = (await feature.wrapNode?.(self, startup)) ?? machine
+      machine = (await feature.wrapNode?.(self, context)) ?? machine
     checkStorageSettings(configuration, opened, self.hostId, options.storage !== undefined)
     if (api !== undefined && !configuration.ephemeral)
       await access?.publishLocalToken(configuration.dataDir, api.address)
@@ -226,22 +206,104 @@ async function runStartupSteps(
       if (feature.open !== undefined) features.setState(feature, await feature.open(agent))
     for (const { facade = {} } of features.states) addFacade(agent, facade)
     host.resolve(agent)
+    await this.launch(agent, configuration)
+    return agent
+  }
+
+  private async openNetwork(configuration: Configuration) {
+    const bound = await bindNodeSockets(configuration)
+    const transport = new AgentTransport(bound)
+    this.scopes.node.defer(() => transport.close())
+    const address = await resolveAdvertisedAddress(configuration, bound, this.resolver, (text) =>
+      logMessage(this.log, 'info', text),
+    )
+    const internalAddress = await resolveInternalAddress(configuration, bound, address)
+    return { bound, transport, address, internalAddress }
+  }
+
+  /**
+   * Locks the data directory, and completes the configuration with the stored names, the seeds on
+   * this machine and the keyring.
+   */
+  private async openState(
+    initial: Configuration,
+    bootstrap: Bootstrap | undefined,
+    address: Address,
+  ) {
+    const { options, scopes, warn } = this
+    const { misread = {} } = options
+    const { opened, configuration: withStoredNames } = await openWithLegacyNames(
+      initial,
+      misread,
+      warn,
+    )
+    this.onFailedStart(() => opened.database.close())
+    const removeOnFailure = (path: string): void =>
+      this.onFailedStart(async () => {
+        // Keep the files of a storage engine that this start has initialized.
+        if (opened.restored !== null || !hasEngineIdFile(withStoredNames.dataDir))
+          await rm(path, { recursive: true, force: true })
+      })
+    // Removed while it is still locked, so that no other process can have written to it.
+    if (opened.wasCreated) removeOnFailure(withStoredNames.dataDir)
+    // Register for local discovery only after locking the data directory. Otherwise other agents
+    // could wait for one that never starts to bootstrap the ring.
+    const localPeers =
+      !bootstrap && usesLocalDiscovery(initial)
+        ? await discoverLocalPeers(initial.cluster, address)
+        : undefined
+    scopes.files.defer(() => localPeers?.unregister())
+    const withSeeds = localPeers
+      ? withLocalPeersAsSeeds(localPeers, withStoredNames)
+      : withStoredNames
+    const configuration = bootstrap
+      ? await ensureKeyring({ ...bootstrap, configuration: withSeeds }, opened, {
+          warn,
+          onKeyringCreated: removeOnFailure,
+        })
+      : withSeeds
+    return { opened, configuration }
+  }
+
+  private checkSettingsAgainstState(
+    configuration: Configuration,
+    address: Address,
+    opened: OpenedDataDirectory,
+  ): void {
+    checkKeyringNotLost(configuration, opened, this.warn)
+    checkPlacementUnchanged(configuration, address, opened)
+    const ignoredReplace = checkReplaceSetting(configuration, opened)
+    if (ignoredReplace === undefined) return
+    const { reason, steps } = ignoredReplace
+    logMessage(this.log, 'warn', msg`${reason}. ${describeSteps(steps)}`, steps)
+  }
+
+  private identifyInLog({ name, node }: LocalNode): void {
+    this.logIdentity.name = name
+    // A getter, because an ephemeral node can change its host ID while running.
+    Object.defineProperty(this.logIdentity, 'hostId', { get: () => node.self })
+  }
+
+  private async launch(agent: RunningAgent, { healthFile }: Configuration): Promise<void> {
+    const { options, scopes, warn } = this
     try {
       agent.start()
-      hasStarted = true
+      this.hasStarted = true
       if (options.signals !== false)
         stopOnSignals(agent, createServerShutdown(agent, options.server))
     } catch (error) {
       await agent.stop('now')
       throw error
     }
-    if (configuration.healthFile !== '')
-      maintainHealthFile(scopes.files.child(NO_WAIT), configuration.healthFile, agent.sources, warn)
-    return agent
-  } catch (error) {
-    await scopes.root.close()
-    throw error
+    if (healthFile !== '')
+      maintainHealthFile(scopes.files.child(NO_WAIT), healthFile, agent.sources, warn)
   }
+
+  private onFailedStart(undo: () => unknown): void {
+    this.scopes.files.defer(() => (this.hasStarted ? undefined : undo()))
+  }
+
+  private readonly warn = (text: MessageText): void => logMessage(this.log, 'warn', text)
 }
 
 /** Copies property descriptors instead of values, so that accessors keep working. */
