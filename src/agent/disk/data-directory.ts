@@ -80,6 +80,9 @@ export function openEphemeralState(): OpenedDataDirectory {
   }
 }
 
+/** The settings on which the advice for a corrupt directory depends. */
+type AdviceSettings = Parameters<typeof adviseFreshStart>[0] & Pick<Configuration, 'name'>
+
 /** Used by callers that open a directory without the agent's settings. */
 const DEFAULT_AGENT_SETTINGS = { name: '', seeds: [], join: '', new: false }
 
@@ -97,7 +100,7 @@ export async function openDataDirectory(
   directory: string,
   cluster: string,
   warn: (text: MessageText) => void = () => undefined,
-  agentSettings?: Parameters<typeof adviseFreshStart>[0] & Pick<Configuration, 'name'>,
+  agentSettings?: AdviceSettings,
 ): Promise<OpenedDataDirectory> {
   const stateDirectory = join(directory, 'state')
   const pidFile = join(directory, 'agent.pid')
@@ -106,48 +109,20 @@ export async function openDataDirectory(
   checkOwner(manifest, directory, cluster)
   await restrictDataDirPermissions(directory, warn)
   try {
-    const { database, stored, hadZerosInLog: hasZeroedTail } = await openState(directory, warn)
+    const state = await openState(directory, warn)
+    const { database, hadZerosInLog: hasZeroedTail } = state
     try {
-      const hasLostWrites = hasStateLossMarker(directory)
-      const storedState = restoreNodeState(stored, directory, cluster)
-      const restored = hasLostWrites ? recoverGeneration(storedState, manifest) : storedState
-      checkStateAgainstManifest(manifest, restored)
-      const ringResult = restoreRing(stored)
-      if (ringResult.kind === 'damaged')
-        throw new CorruptionError(`the entry ${ringResult.key} is malformed`)
-      checkFeatureLevel(ringResult.ring, directory)
-      if (restored !== null && restored !== storedState)
-        await database.write([
-          { key: GOSSIP_STORAGE_KEYS.generation, bytes: encodeStoredNumber(restored.generation) },
-        ])
-      const ring = hasLostWrites
-        ? await stopVotingAfterLoss(
-            directory,
-            database,
-            ringResult.ring,
-            restored?.hostId,
-            manifest,
-          )
-        : ringResult.ring
-      const votingNotice =
-        hasLostWrites && ring.hasStaleDisk
-          ? ' This node no longer votes on the ring or on locks.'
-          : ''
-      const finding = hasLostWrites ? STATE_LOST : STATE_LOG_ZEROED
+      const loaded = await loadState(state, directory, cluster, manifest)
+      const { restoredRing, hasLostWrites } = loaded
       if (hasLostWrites || hasZeroedTail)
-        warn(msg`Data directory ${directory}: ${describeFinding(finding)}${votingNotice}`)
+        warn(describeStateLoss(directory, hasLostWrites, restoredRing))
       await writeFile(pidFile, `${process.pid}\n`, { mode: PRIVATE_FILE_MODE })
       return {
+        ...loaded,
         database: withPidFileCleanup(database, pidFile),
         wasCreated,
-        restored,
-        restoredRing: ring,
         manifest,
-        isStale:
-          ring.hasStaleDisk ||
-          ring.locks.status.hasStaleDisk ||
-          (await readStaleDiskMarker(directory)) !== undefined,
-        hasLostWrites,
+        isStale: await isDiskStale(directory, restoredRing),
         hasZeroedTail,
       }
     } catch (error) {
@@ -155,23 +130,67 @@ export async function openDataDirectory(
       throw error
     }
   } catch (error) {
-    if (error instanceof CorruptionError || hasStorageErrorCode(error, 'damaged')) {
-      const keyring = manifest?.ownKeys === true ? getManagedKeyringPath(directory) : ''
-      const settings = agentSettings ?? { ...DEFAULT_AGENT_SETTINGS, dataDir: directory, keyring }
-      const previousMembership = {
-        replaces: getNodeName(settings),
-        ...(manifest?.others && { peerAddresses: manifest.others }),
-      }
-      const what = `is corrupt: ${errorMessage(error)}. No entry in it was modified.`
-      const rebuildSteps = adviseFreshStart(settings, previousMembership)
-      throw new OperatorError(
-        'data.damaged',
-        `The data directory ${directory} ${what}`,
-        rebuildSteps,
-      )
-    }
+    if (error instanceof CorruptionError || hasStorageErrorCode(error, 'damaged'))
+      throw createCorruptDirectoryError(error, directory, manifest, agentSettings)
     throw await toOperatorError(error, directory, pidFile)
   }
+}
+
+/** Decodes and verifies the stored state. Only then does it persist the consequences of lost writes. */
+async function loadState(
+  { database, stored }: OpenedState,
+  directory: string,
+  cluster: string,
+  manifest: NodeManifest | undefined,
+): Promise<Pick<OpenedDataDirectory, 'restored' | 'restoredRing' | 'hasLostWrites'>> {
+  const hasLostWrites = hasStateLossMarker(directory)
+  const storedState = restoreNodeState(stored, directory, cluster)
+  const restored = hasLostWrites ? recoverGeneration(storedState, manifest) : storedState
+  checkStateAgainstManifest(manifest, restored)
+  const ringResult = restoreRing(stored)
+  if (ringResult.kind === 'damaged')
+    throw new CorruptionError(`the entry ${ringResult.key} is malformed`)
+  checkFeatureLevel(ringResult.ring, directory)
+  if (restored !== null && restored !== storedState)
+    await database.write([
+      { key: GOSSIP_STORAGE_KEYS.generation, bytes: encodeStoredNumber(restored.generation) },
+    ])
+  const restoredRing = hasLostWrites
+    ? await stopVotingAfterLoss(directory, database, ringResult.ring, restored?.hostId, manifest)
+    : ringResult.ring
+  return { restored, restoredRing, hasLostWrites }
+}
+
+/** @param isProven false if the state log merely ended in zeros */
+function describeStateLoss(directory: string, isProven: boolean, ring: RestoredRing): MessageText {
+  const finding = isProven ? STATE_LOST : STATE_LOG_ZEROED
+  const votingNotice =
+    isProven && ring.hasStaleDisk ? ' This node no longer votes on the ring or on locks.' : ''
+  return msg`Data directory ${directory}: ${describeFinding(finding)}${votingNotice}`
+}
+
+async function isDiskStale(directory: string, ring: RestoredRing): Promise<boolean> {
+  if (ring.hasStaleDisk || ring.locks.status.hasStaleDisk) return true
+  return (await readStaleDiskMarker(directory)) !== undefined
+}
+
+function createCorruptDirectoryError(
+  error: unknown,
+  directory: string,
+  manifest: NodeManifest | undefined,
+  agentSettings: AdviceSettings | undefined,
+): OperatorError {
+  const keyring = manifest?.ownKeys === true ? getManagedKeyringPath(directory) : ''
+  const settings = agentSettings ?? { ...DEFAULT_AGENT_SETTINGS, dataDir: directory, keyring }
+  const previousMembership = {
+    replaces: getNodeName(settings),
+    ...(manifest?.others && { peerAddresses: manifest.others }),
+  }
+  return new OperatorError(
+    'data.damaged',
+    `The data directory ${directory} is corrupt: ${errorMessage(error)}. No entry in it was modified.`,
+    adviseFreshStart(settings, previousMembership),
+  )
 }
 
 function hasStorageErrorCode(error: unknown, code: StorageErrorCode): boolean {
