@@ -127,6 +127,8 @@ const UNREACHED_FUNCTIONS: Readonly<Record<string, Readonly<Record<string, reado
     'cluster/locks/value-reads.ts': ['handleWriteFailed'],
     'cluster/changes/ring-acceptor.ts': ['discardAcceptedValue', 'discardAccepted'],
     [`${KV}/requests/consistency.ts`]: ['addGlobalQuorum'],
+    // The first token that a store sees must be for a row that is corrupt there.
+    [`${KV}/store/versioned-store.ts`]: ['addMarker'],
   },
   'No scenario suspends a machine': { 'gossip/table/cluster-clock.ts': ['adjustSample'] },
   'No simulated disk reports that it has lost rows': {

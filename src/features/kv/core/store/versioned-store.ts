@@ -400,11 +400,9 @@ export class VersionedStore {
 
   private async writeFencedRowsMarker(): Promise<void> {
     if (this.writer.hasFencedRows) return
-    await this.queue.enqueue({
-      lane: 'rows',
-      bytes: countEntryBytes([HAS_FENCED_ROWS_MARKER]),
-      changes: () => [HAS_FENCED_ROWS_MARKER],
-    })
+    const addMarker = (): Entry[] => [HAS_FENCED_ROWS_MARKER]
+    const bytes = countEntryBytes([HAS_FENCED_ROWS_MARKER])
+    await this.queue.enqueue({ lane: 'rows', bytes, changes: addMarker })
     this.writer.hasFencedRows = true
   }
 
