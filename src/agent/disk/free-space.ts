@@ -54,9 +54,10 @@ const CHECK_INTERVAL_BYTES = 4 * 1024 * 1024
 
 /**
  * Deletions may use the reserve as long as this much is free. With less, LevelDB may fail to
- * compact or to reopen.
+ * compact or to reopen: one compaction of the row store writes up to 25 tables of 4 MiB before it
+ * deletes any, and a write buffer of 16 MiB may be flushed meanwhile.
  */
-const MIN_FREE_BYTES_FOR_DELETES = 64 * 1024 * 1024
+const MIN_FREE_BYTES_FOR_DELETES = 128 * 1024 * 1024
 
 /** Keeps a minimum of space free on a disk, checking periodically as data is written. */
 export class DiskReserve {

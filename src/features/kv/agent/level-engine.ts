@@ -29,6 +29,9 @@ export const MAX_READ_AHEAD_ENTRIES = 4096
  */
 const KEYS_PER_MULTI_GET = 16
 
+/** Compacting the range that consists of this key only flushes the write buffer. No row has it. */
+const UNUSED_KEY = Uint8Array.of(0xff)
+
 type Value = Uint8Array | undefined
 
 /** A read deferred until the end of the current event-loop tick. */
@@ -128,10 +131,25 @@ export class LevelEngine implements Engine {
    */
   async compact(from: Uint8Array, to: Uint8Array): Promise<void> {
     this.lastCompaction = Promise.all([this.lastCompaction, ...this.scans])
-      .then(() => this.file.read((level) => level.compactRange(from, to)))
+      .then(() => this.compactNow(from, to))
       // The store has been closed or cannot be opened. Writes report that error.
       .catch(() => undefined)
     if (this.scans.size === 0) await this.lastCompaction
+  }
+
+  /**
+   * LevelDB compacts a range by merging each level into the next, so it rewrites a table of the
+   * deepest level only if a higher one overlaps it. A write buffer that holds both rows and their
+   * deletions can become such a table, with all versions in it. The buffer is therefore flushed
+   * first, and the bounds of the range are written again to create a table above it.
+   */
+  private async compactNow(from: Uint8Array, to: Uint8Array): Promise<void> {
+    await this.file.read((level) => level.compactRange(UNUSED_KEY, UNUSED_KEY))
+    // A disk that is too full for this write needs the compaction all the more.
+    await this.file
+      .write(0, (commit, level) => rewriteKeys(commit, level, [from, to]), true)
+      .catch(() => undefined)
+    await this.file.read((level) => level.compactRange(from, to))
   }
 
   drop(span: Span): Promise<void> {
@@ -168,6 +186,16 @@ export async function deleteSpan(commit: Commit, level: LevelDatabase, span: Spa
   } finally {
     await iterator.close()
   }
+}
+
+/** Writes the keys without changing them. Does nothing if they cannot be read. */
+async function rewriteKeys(
+  commit: Commit,
+  level: LevelDatabase,
+  keys: Uint8Array[],
+): Promise<void> {
+  const values = await level.getMany(keys).catch(() => undefined)
+  if (values !== undefined) await commit(keys.map((key, i) => ({ key, value: values[i] ?? null })))
 }
 
 function toScanOptions(span: Span) {

@@ -103,7 +103,7 @@ test.each(['LevelDB', 'an engine'])(
       [ALL_ROWS],
       raiseWatermarksTo({ writeBarrier: 1, purgeWatermark: 1 }),
     )
-    freeBytes = 64 * MIB
+    freeBytes = 128 * MIB
     const probing = createTestScope()
     health.start(probing, findings, () => storage.probe())
     void probing.close()
@@ -131,6 +131,25 @@ test('cleanup returns the space of deleted rows to the disk', async () => {
   await cluster.close()
   await storage.close()
 })
+
+test.each([0, 4, 8])(
+  'a compaction frees deleted rows, of which %i have left the write buffer, and keeps its bounds',
+  async (flushedCount) => {
+    const storage = await LevelStorage.open(directory, { reserve: 0 })
+    const keys = Array.from({ length: 8 }, (_, i) => Uint8Array.of(0x31, i))
+    const rows = keys.map((key) => ({ key, value: randomBytes(100_000) }))
+    const [from, to] = [Uint8Array.of(0x30), Uint8Array.of(0x32)]
+    await storage.write(rows.slice(0, flushedCount))
+    await storage.compact(Uint8Array.of(255), Uint8Array.of(255))
+    await storage.write([...rows.slice(flushedCount), { key: to, value: Uint8Array.of(7) }])
+    await storage.write(keys.map((key) => ({ key, value: null })))
+    await storage.compact(from, to)
+    expect(await storage.size()).toBeLessThan(100_000)
+    expect(await storage.get(from)).toBeUndefined()
+    expect([...((await storage.get(to)) ?? [])]).toEqual([7])
+    await storage.close()
+  },
+)
 
 test('space held by an open scan is reclaimed after the scan ends', async () => {
   const storage = await LevelStorage.open(directory, { reserve: 0 })
