@@ -3,8 +3,11 @@
  * were checks that demanded too much.
  */
 import { expect, test } from '@jest/globals'
+import { checkDatacenterRemoval } from '../../../simulations/data/final-removal-check.js'
+import { RingCluster } from '../../../simulations/data/ring-cluster.js'
 import { RingRun, runRing } from '../../../simulations/data/ring-run.js'
-import type { RingScenario } from '../../../simulations/data/ring-scenario.js'
+import { performAction, type RingScenario } from '../../../simulations/data/ring-scenario.js'
+import { setUpRing } from '../../../simulations/data/ring-setup.js'
 import { injectFault } from '../../../simulations/fault.js'
 import { seeds } from '../../harness/soak.js'
 import { toBareScenario } from './bare-scenario.js'
@@ -374,36 +377,26 @@ test('a node whose decommission completes just before a recovery is not a surviv
     maxRowLatency: 4,
     nodes: listNodeNames(4).map((name, i) => ({ ...createNodeSpec(name), dc: `dc${1 + (i % 2)}` })),
     maxWriteLatency: 20,
-    faultPhase: 6510,
-    load: { clients: 6, keys: 40, pause: 40, fencing: false },
+    faultPhase: 0,
+    load: { clients: 2, keys: 12, pause: 250, fencing: false },
     links: [{ link: { delay: { kind: 'uniform', from: 20, to: 120 }, loss: 0 } }],
-    steps: [
-      {
-        at: 2656,
-        action: {
-          kind: 'request',
-          by: 'n2',
-          request: { kind: 'decommission', node: 'n4', force: true },
-        },
-      },
-      {
-        at: 3736,
-        action: {
-          kind: 'trap',
-          on: 'proposed',
-          wait: 5,
-          what: 'stall',
-          span: 5000,
-          to: ['n2', 'n4'],
-        },
-      },
-    ],
+    steps: [],
     removesDatacenter: true,
     followsAdvice: true,
   }
-  const { violations, counts } = await runRing(toBareScenario(scenario), 6107)
-  expect(violations).toEqual([])
-  expect(counts['rings recovered online']).toBe(1)
+  // With this seed, the removal loses dc1. It starts while n4 of dc2 is still leaving.
+  const cluster = new RingCluster(toBareScenario(scenario), 1)
+  const { world, checks } = cluster
+  await setUpRing(cluster)
+  const request = { kind: 'decommission', node: 'n4', force: true } as const
+  performAction(world, { kind: 'request', by: 'n2', request })
+  const isInLastStage = (): boolean =>
+    world.live.every(({ node }) => node?.record?.record.moves[0]?.stage === 'read-new')
+  expect(await cluster.waitFor(isInLastStage, 30_000)).toBe(true)
+  await checkDatacenterRemoval(cluster)
+  expect(checks.violations).toEqual([])
+  expect(checks.counts['rings recovered online']).toBe(1)
+  expect(checks.newest?.banned.find(({ name }) => name === 'n4')?.as).toBe('left')
 })
 
 test('an external store that lags behind its removal with data loss may lose writes', async () => {
@@ -464,8 +457,8 @@ test('an external store that lags behind its removal with data loss may lose wri
 })
 
 test('another replica may acknowledge a write at ONE that the fence on the coordinator rejects', async () => {
-  // After the partition, n3 lacks the fences. With slow disks, it may accept a write before the
-  // coordinator's own replica has rejected it.
+  // While its disk is full, n3 misses the first tokens of some rows. It then accepts a write before
+  // the slow disk of the coordinator, which has only the token so far, has rejected it.
   const scenario: RingScenario = {
     name: 'one replica misses the fences',
     nodes: listNodeNames(3).map(createNodeSpec),
@@ -473,11 +466,14 @@ test('another replica may acknowledge a write at ONE that the fence on the coord
     links: [{ link: { delay: { kind: 'uniform', from: 0.2, to: 0.8 }, loss: 0 } }],
     tokens: 4,
     replicationFactor: 3,
-    load: { clients: 100, keys: 100, pause: 100, fencing: true, atOne: true },
-    maxRowLatency: 100,
+    load: { clients: 400, keys: 200, pause: 200, fencing: true, atOne: true },
+    maxRowLatency: 4,
     maxWriteLatency: 0,
-    steps: [{ at: 0, action: { kind: 'partition', sides: [['n1', 'n2'], ['n3']], span: 1500 } }],
-    faultPhase: 3500,
+    steps: [
+      { at: 0, action: { kind: 'slow disk', nodes: ['n1', 'n2'], maxLatency: 600, span: 1500 } },
+      { at: 0, action: { kind: 'disk full', nodes: ['n3'], span: 300 } },
+    ],
+    faultPhase: 1500,
   }
   const { violations, excused } = await runRing(toBareScenario(scenario), 1)
   expect(violations).toEqual([])
@@ -513,53 +509,23 @@ test('the operator forgets a node whose host has only the data directory of a re
   const scenario: RingScenario = {
     name: 'two host IDs, one removed',
     features: 5,
-    initialSize: 2,
-    nodes: [
-      { name: 'n1', dc: 'dc1', rack: 'rack3', startAt: 0 },
-      { name: 'n2', dc: 'dc1', rack: 'rack2', startAt: 0 },
-      { name: 'n3', dc: 'dc1', rack: 'rack1', startAt: null },
-      { name: 'n4', dc: 'dc1', rack: 'rack3', startAt: null },
-      { name: 'n5', dc: 'dc1', rack: 'rack1', startAt: null },
-      { name: 'n6', dc: 'dc1', rack: 'rack3', startAt: null },
-      { name: 'n7', dc: 'dc1', rack: 'rack2', startAt: null },
-      { name: 'n8', dc: 'dc1', rack: 'rack1', startAt: null },
-      { name: 'n9', dc: 'dc1', rack: 'rack2', startAt: null },
-    ],
-    links: [{ link: { delay: { kind: 'lognormal', median: 2, sigma: 1.5 }, loss: 0 } }],
+    initialSize: 3,
+    nodes: [...listNodeNames(3).map(createNodeSpec), { ...createNodeSpec('n7'), startAt: null }],
+    links: [{ link: { delay: { kind: 'uniform', from: 0.2, to: 0.8 }, loss: 0 } }],
     tokens: 2,
     replicationFactor: 1,
-    load: { clients: 6, keys: 4, pause: 100, fencing: false, batches: true },
-    maxRowLatency: 400,
+    load: { clients: 2, keys: 40, pause: 100, fencing: false },
+    maxRowLatency: 4,
     maxWriteLatency: 0,
     steps: [
-      {
-        at: 4092,
-        action: {
-          kind: 'request',
-          by: 'n2',
-          request: { kind: 'decommission', node: 'n1', force: false },
-        },
-      },
-      { at: 5378, action: { kind: 'start', nodes: ['n4'] } },
-      { at: 6854, action: { kind: 'lossy', nodes: ['n1'], way: 'in', share: 0.2, span: 300 } },
-      {
-        at: 6906,
-        action: { kind: 'lossy', nodes: ['n3', 'n4', 'n2'], way: 'both', share: 0.6, span: 1500 },
-      },
-      { at: 7568, action: { kind: 'start', nodes: ['n5'] } },
-      { at: 14377, action: { kind: 'stall', nodes: ['n4'], span: 10000 } },
-      { at: 16403, action: { kind: 'start', nodes: ['n7'] } },
-      { at: 18719, action: { kind: 'start', nodes: ['n8'] } },
-      { at: 20580, action: { kind: 'request', by: 'n8', request: { kind: 'cancel' } } },
-      {
-        at: 20743,
-        action: { kind: 'lossy', nodes: ['n4', 'n3', 'n5'], way: 'both', share: 0.6, span: 6144 },
-      },
-      { at: 21546, action: { kind: 'restart', nodes: ['n7'], disk: 'lost' } },
-      { at: 21823, action: { kind: 'restart', nodes: ['n7'], disk: 'found' } },
-      { at: 22467, action: { kind: 'request', by: 'n2', request: { kind: 'cancel' } } },
+      // The hung disk keeps the join from completing before it is cancelled.
+      { at: 1000, action: { kind: 'disk hang', nodes: ['n7'], span: 10_000 } },
+      { at: 1000, action: { kind: 'start', nodes: ['n7'] } },
+      { at: 8000, action: { kind: 'restart', nodes: ['n7'], disk: 'lost' } },
+      { at: 8300, action: { kind: 'restart', nodes: ['n7'], disk: 'found' } },
+      { at: 8400, action: { kind: 'request', by: 'n2', request: { kind: 'cancel' } } },
     ],
-    faultPhase: 23467,
+    faultPhase: 12_000,
     followsAdvice: true,
   }
   const run = new RingRun(toBareScenario(scenario), 2588)
@@ -619,10 +585,10 @@ test('a snapshot finishes although a backlog of hints takes most of the rate lim
       startAt: i < 4 ? 0 : null,
     })),
     maxWriteLatency: 0,
-    faultPhase: 22_560,
+    faultPhase: 26_000,
     load: {
       clients: 4,
-      keys: 120,
+      keys: 300,
       pause: 100,
       fencing: false,
       deletions: 8,
