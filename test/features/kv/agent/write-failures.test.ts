@@ -138,7 +138,8 @@ test.each([0, 4, 8])(
     const storage = await LevelStorage.open(directory, { reserve: 0 })
     const keys = Array.from({ length: 8 }, (_, i) => Uint8Array.of(0x31, i))
     const rows = keys.map((key) => ({ key, value: randomBytes(100_000) }))
-    const [from, to] = [Uint8Array.of(0x30), Uint8Array.of(0x32)]
+    const from = Uint8Array.of(0x30)
+    const to = Uint8Array.of(0x32)
     await storage.write(rows.slice(0, flushedCount))
     await storage.compact(Uint8Array.of(255), Uint8Array.of(255))
     await storage.write([...rows.slice(flushedCount), { key: to, value: Uint8Array.of(7) }])
