@@ -69,7 +69,7 @@ const DECIDING_FILES: readonly string[] = [
   // Deletions.
   ...inFolder(`${KV}/store`, 'repair-watermarks stored-row-reader versioned-store write-rules'),
   ...inFolder(`${KV}/store`, 'batch-writer commit-queue stored-watermarks'),
-  ...inFolder(`${KV}/repair`, 'repair-replica round round-admission'),
+  ...inFolder(`${KV}/repair`, 'differences repair-replica round round-admission'),
   `${KV}/streaming/range-cleaner.ts`,
   'gossip/table/tombstones.ts',
 ]
