@@ -13,7 +13,7 @@ import {
 import { createCommandStep } from '../../cluster/plan/step.js'
 import { findNonVotingMembers } from '../../cluster/reports/quorum-loss.js'
 import { isLiveMember } from '../../gossip/member-status.js'
-import { resolveRingMember } from './changes.js'
+import { resolveRingMember } from './change-input.js'
 import { errorResponse, noRingResponse } from './error-response.js'
 import { HttpResponse } from './http-response.js'
 import type { ApiSources } from './sources.js'

@@ -1,0 +1,202 @@
+/** Turns the body of `POST /v1/changes` into a ring change, resolving names to host IDs. */
+import type * as v from 'valibot'
+import { normalizeReplication } from '../../cluster/keyspace.js'
+import { findMatchingNodes, findNodesByIdOrName, isLiveMember } from '../../gossip/member-status.js'
+import { manualStep, type AdvisedStep } from '../../base/advice.js'
+import type { requestSchemas } from '../../client/request-schemas.js'
+import {
+  adviseStoreChange,
+  describeStoreKind,
+  getStoreKinds,
+} from '../../cluster/changes/streaming-metadata.js'
+import { createReplaceStep } from '../../cluster/recovery-advice.js'
+import type { JoiningNode, RingChange } from '../../cluster/change-request.js'
+import { MAX_FEATURE_LEVEL } from '../../cluster/record/features.js'
+import { addClusterFlags } from '../../cluster/reports/start-flags.js'
+import { findRingMember, type RingRecord } from '../../cluster/record/record.js'
+import { withoutGossipOnly } from '../../gossip/gossip-only.js'
+import type { HostId } from '../../gossip/identity.js'
+import type { GossipView, MemberView } from '../../gossip/view.js'
+import { parseReplication, type Replication } from '../../ring/replication.js'
+import { rejectUnknownNode } from './resolve-node.js'
+import { errorResponse } from './error-response.js'
+import type { ApiSources } from './sources.js'
+import { HttpResponse } from './http-response.js'
+
+export type ParsedChangeBody = v.InferOutput<typeof requestSchemas.change>
+
+export function rejectChange(message: string, next: string | readonly AdvisedStep[]): HttpResponse {
+  return errorResponse(409, 'change.refused', message, next)
+}
+
+export function toRingChange(
+  change: Exclude<ParsedChangeBody, { kind: 'found' | 'forget' }>,
+  sources: ApiSources,
+  record: RingRecord,
+): RingChange | HttpResponse {
+  switch (change.kind) {
+    case 'leave': {
+      const hostId = resolveRingMember(change.node ?? sources.view().self, sources, record)
+      if (hostId instanceof HttpResponse) return hostId
+      return { kind: 'leave', hostId, force: change.force }
+    }
+    case 'remove': {
+      const hostIds = resolveRingMembers(change.nodes, sources, record)
+      if (hostIds instanceof HttpResponse) return hostIds
+      return { kind: 'remove', hostIds, loseData: change.acceptDataLoss }
+    }
+    case 'replace': {
+      const hostId = resolveRingMember(change.node, sources, record)
+      if (hostId instanceof HttpResponse) return hostId
+      const by = resolveReplacementNode(change.by, hostId, sources, record)
+      if (by instanceof HttpResponse) return by
+      return { kind: 'replace', hostId, by, loseData: change.acceptDataLoss }
+    }
+    case 'rebalance':
+      return { kind: 'rebalance', bar: Math.round(change.bar * 1000) }
+    case 'reweight': {
+      const hostId = resolveRingMember(change.node, sources, record)
+      if (hostId instanceof HttpResponse) return hostId
+      return { kind: 'reweight', hostId, weight: Math.round(change.weight * 1000) }
+    }
+    case 'cancel':
+      return { kind: 'cancel', move: change.id }
+    case 'create':
+    case 'alter':
+      return toKeyspaceChange(change.kind, change.keyspace, change.replication, record)
+    case 'drop':
+      return { kind: 'drop', name: change.keyspace }
+    case 'configure':
+      return { kind: 'configure', name: change.name, value: change.value }
+    case 'upgrade':
+      return { kind: 'upgrade', features: change.features ?? MAX_FEATURE_LEVEL }
+  }
+}
+
+function toKeyspaceChange(
+  kind: 'create' | 'alter',
+  name: string,
+  options: Readonly<Record<string, unknown>>,
+  record: RingRecord,
+): RingChange | HttpResponse {
+  const isSimple = Object.hasOwn(options, 'replication_factor')
+  const parsed = parseReplication(isSimple ? 'SimpleStrategy' : 'NetworkTopologyStrategy', options)
+  if (parsed.kind === 'replication' && !hasTransient(parsed.replication))
+    return { kind, name, replication: normalizeReplication(record, name, parsed.replication) }
+  const problem =
+    parsed.kind === 'replication'
+      ? 'Transient replication (such as 3/1) is not supported'
+      : parsed.problems.map(({ option, says }) => `${option} ${says}`.trim()).join('; ')
+  return errorResponse(
+    400,
+    'change.malformed',
+    `${problem}.`,
+    'Specify the replication factor per datacenter, such as dc1=3.',
+  )
+}
+
+/**
+ * Whether the replication includes transient replicas. Existing ring records may have some, which
+ * are treated as full replicas.
+ */
+function hasTransient(replication: Replication): boolean {
+  const factors =
+    replication.kind === 'simple' ? [replication.factor] : [...replication.factors.values()]
+  return factors.some(({ transient }) => transient > 0)
+}
+
+/** Finds the node that is to replace a dead member. It must be live and not yet in the ring. */
+function resolveReplacementNode(
+  reference: string,
+  replacedHostId: HostId,
+  sources: ApiSources,
+  record: RingRecord,
+): JoiningNode | HttpResponse {
+  const liveMatches = findMatchingNodes(
+    withoutGossipOnly(sources.view()).members,
+    reference,
+  ).filter(isLiveMember)
+  // Prefer non-members: a replacement on the same host has the name and address of the member that
+  // it replaces.
+  const nonMembers = liveMatches.filter(
+    ({ hostId }) => findRingMember(record, hostId) === undefined,
+  )
+  const [replacement, ...others] = nonMembers.length > 0 ? nonMembers : liveMatches
+  if (replacement === undefined || others.length > 0) {
+    const message = `The name ${reference} does not match exactly one live node.`
+    const replaced = findRingMember(record, replacedHostId)
+    const steps = replaced
+      ? addClusterFlags([createReplaceStep(record, replaced)], sources.view())
+      : []
+    return errorResponse(404, 'node.unknown', message, steps)
+  }
+  if (findRingMember(record, replacement.hostId) !== undefined) {
+    const message = `${replacement.name} cannot replace another node: it is already a member of the ring.`
+    return rejectChange(message, 'Choose a node that has not joined the ring.')
+  }
+  const mismatch = rejectStorageMismatch(replacement, sources.view(), record)
+  if (mismatch !== undefined) return mismatch
+  const { hostId, name, address, dc, rack, tokenCount } = replacement
+  // Start from the ring's feature level. Once it is a member, the node announces any higher level
+  // itself.
+  const { features } = record
+  return { hostId, name, address, dc, rack, tokens: tokenCount, features }
+}
+
+/**
+ * Rejects a node whose storage mode differs from the members'. Such a node would be
+ * a replica without rows.
+ */
+function rejectStorageMismatch(
+  { hostId, name }: MemberView,
+  view: GossipView,
+  { members }: RingRecord,
+): HttpResponse | undefined {
+  const storageModes = getStoreKinds(view)
+  const nodeMode = storageModes.get(hostId) ?? ''
+  const otherMember = members.find(
+    (member) => (storageModes.get(member.hostId) ?? nodeMode) !== nodeMode,
+  )
+  if (otherMember === undefined) return undefined
+  const otherMode = storageModes.get(otherMember.hostId) ?? ''
+  return rejectChange(
+    `${name} and ${otherMember.name} have different storage modes: ${describeStoreKind(nodeMode)} and ${describeStoreKind(otherMode)}.`,
+    [manualStep(adviseStoreChange(nodeMode, otherMode))],
+  )
+}
+
+/** Returns the sorted host IDs, without duplicates. */
+export function resolveRingMembers(
+  references: readonly string[],
+  sources: ApiSources,
+  record: RingRecord,
+): HostId[] | HttpResponse {
+  const resolved = references.map((node) => resolveRingMember(node, sources, record))
+  const failure = resolved.find((each) => each instanceof HttpResponse)
+  return failure ?? [...new Set(resolved.filter((each) => typeof each === 'string'))].sort()
+}
+
+/**
+ * Resolves a name to a ring member's host ID. Also searches the ring record, because gossip forgets
+ * nodes that died long ago.
+ */
+export function resolveRingMember(
+  reference: string,
+  sources: ApiSources,
+  record: RingRecord,
+): string | HttpResponse {
+  const gossipMatches = findMatchingNodes(sources.view().members, reference).filter(
+    ({ hostId }) => findRingMember(record, hostId) !== undefined,
+  )
+  const currentMatches = [...gossipMatches, ...findNodesByIdOrName(record.members, reference)]
+  // If no member has the name now, fall back to the node that joined under that name.
+  const membersAsJoined = sources.ring().history.at(-1)?.record.members ?? []
+  const matches =
+    currentMatches.length > 0 ? currentMatches : findNodesByIdOrName(membersAsJoined, reference)
+  const ids = [...new Set(matches.map(({ hostId }) => hostId))]
+  const [first] = ids
+  if (first !== undefined && ids.length === 1) return first
+  if (first === undefined) return rejectUnknownNode(`The ring has no member named ${reference}.`)
+  const message = `${ids.length} members are named ${reference}: ${ids.join(', ')}.`
+  return errorResponse(404, 'node.ambiguous', message, 'Use the host ID instead of the name.')
+}
