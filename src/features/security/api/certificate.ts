@@ -25,6 +25,8 @@ export interface CertificateFiles {
   readonly apiKey: string
 }
 
+type LogFunction = (level: LogLevel, text: string) => void
+
 interface PemPair {
   readonly cert: Buffer
   readonly key: Buffer
@@ -48,90 +50,111 @@ const HANDSHAKE_TIMEOUT_MS: Millis = 5000
 export async function openCertificate(
   scope: Scope,
   files: CertificateFiles,
-  log: (level: LogLevel, text: string) => void,
+  log: LogFunction,
   now = wallTime,
 ): Promise<Certificate> {
-  let pair = await readPemPair(files)
+  return new WatchedCertificate(scope, files, await readPemPair(files), log, now)
+}
+
+class WatchedCertificate implements Certificate {
+  private readonly files: CertificateFiles
+  private readonly log: LogFunction
+  private readonly now: () => number
+  private readonly watch: FileWatch
+  private pair: PemPair
   /** The API's servers: at most two, because `localhost` has two addresses. */
-  const servers = new Set<Server>()
-  let findings: FindingReporter | undefined
+  private readonly servers = new Set<Server>()
+  private findings: FindingReporter | undefined
   /** The last problem and expiry warning logged, so that repeated reloads do not log them again. */
-  let lastProblem = ''
-  let lastExpiryWarning = ''
+  private lastProblem = ''
+  private lastExpiryWarning = ''
 
-  const getExpiryTime = (): number => Date.parse(new X509Certificate(pair.cert).validTo)
+  constructor(
+    scope: Scope,
+    files: CertificateFiles,
+    pair: PemPair,
+    log: LogFunction,
+    now: () => number,
+  ) {
+    this.files = files
+    this.pair = pair
+    this.log = log
+    this.now = now
+    this.watch = new FileWatch(scope, [files.apiCert, files.apiKey], () => this.reload())
+  }
 
-  const checkExpiry = (): void => {
-    if (findings === undefined) return
-    const expiresAt = getExpiryTime()
-    const lifetime = expiresAt - Date.parse(new X509Certificate(pair.cert).validFrom)
-    const remaining = expiresAt - now()
+  get expiresAt(): number {
+    return Date.parse(new X509Certificate(this.pair.cert).validTo)
+  }
+
+  startReporting(findings: FindingReporter): void {
+    this.findings = findings
+    // A mismatch is only reported, not fatal at startup, because released versions start with such
+    // a pair.
+    if (!keyMatchesCertificate(this.pair))
+      this.reportProblem(createCertificateError(this.files, KEY_TYPE_MISMATCH))
+    this.checkExpiry()
+  }
+
+  createServer(): Server {
+    const server = createServer({
+      ...this.pair,
+      minVersion: 'TLSv1.2',
+      handshakeTimeout: HANDSHAKE_TIMEOUT_MS,
+    })
+    this.servers.add(server)
+    return server
+  }
+
+  close(): void {
+    this.watch.close()
+  }
+
+  private checkExpiry(): void {
+    if (this.findings === undefined) return
+    const { expiresAt } = this
+    const lifetime = expiresAt - Date.parse(new X509Certificate(this.pair.cert).validFrom)
+    const remaining = expiresAt - this.now()
     if (remaining > Math.min(EXPIRY_WARNING_MS, lifetime * EXPIRY_WARNING_LIFETIME_FRACTION)) {
-      findings.clear('certificate.ends')
+      this.findings.clear('certificate.ends')
       return
     }
     const finding = createFinding('certificate.ends', {
-      file: files.apiCert,
+      file: this.files.apiCert,
       expiresOn: new Date(expiresAt).toISOString().slice(0, 10),
       daysLeft: Math.floor(remaining / DAY_MS),
     })
-    findings.report(finding)
-    if (finding.what !== lastExpiryWarning)
-      log(finding.grave ? 'error' : 'warn', describeFinding(finding).text)
-    lastExpiryWarning = finding.what
+    this.findings.report(finding)
+    if (finding.what !== this.lastExpiryWarning)
+      this.log(finding.grave ? 'error' : 'warn', describeFinding(finding).text)
+    this.lastExpiryWarning = finding.what
   }
 
-  const reportProblem = ({ message, next }: OperatorError): void => {
-    const evidence = { error: message, hasPrevious: keyMatchesCertificate(pair) }
+  private reportProblem({ message, next }: OperatorError): void {
+    const evidence = { error: message, hasPrevious: keyMatchesCertificate(this.pair) }
     const finding = createFinding('certificate.refused', evidence, [next])
-    if (finding.what !== lastProblem) log('error', `${finding.what}.`)
-    lastProblem = finding.what
-    findings?.report(finding)
+    if (finding.what !== this.lastProblem) this.log('error', `${finding.what}.`)
+    this.lastProblem = finding.what
+    this.findings?.report(finding)
   }
 
-  const reload = async (): Promise<void> => {
+  private async reload(): Promise<void> {
     try {
-      const next = await readPemPair(files)
-      if (!keyMatchesCertificate(next)) throw createCertificateError(files, KEY_TYPE_MISMATCH)
-      const isSame = next.cert.equals(pair.cert) && next.key.equals(pair.key)
-      pair = next
+      const next = await readPemPair(this.files)
+      if (!keyMatchesCertificate(next)) throw createCertificateError(this.files, KEY_TYPE_MISMATCH)
+      const isSame = next.cert.equals(this.pair.cert) && next.key.equals(this.pair.key)
+      this.pair = next
       if (!isSame) {
-        for (const server of servers) server.setSecureContext(pair)
-        log('info', `Reloaded the API's TLS certificate from ${files.apiCert}.`)
+        for (const server of this.servers) server.setSecureContext(this.pair)
+        this.log('info', `Reloaded the API's TLS certificate from ${this.files.apiCert}.`)
       }
-      lastProblem = ''
-      findings?.clear('certificate.refused')
+      this.lastProblem = ''
+      this.findings?.clear('certificate.refused')
     } catch (error) {
       if (!(error instanceof OperatorError)) throw error
-      reportProblem(error)
+      this.reportProblem(error)
     }
-    checkExpiry()
-  }
-  const watch = new FileWatch(scope, [files.apiCert, files.apiKey], reload)
-
-  return {
-    startReporting: (reporter: FindingReporter): void => {
-      findings = reporter
-      // A mismatch is only reported, not fatal at startup, because released versions start with
-      // such a pair.
-      if (!keyMatchesCertificate(pair))
-        reportProblem(createCertificateError(files, KEY_TYPE_MISMATCH))
-      checkExpiry()
-    },
-    get expiresAt() {
-      return getExpiryTime()
-    },
-    createServer: (): Server => {
-      const options = {
-        ...pair,
-        minVersion: 'TLSv1.2',
-        handshakeTimeout: HANDSHAKE_TIMEOUT_MS,
-      } as const
-      const server = createServer(options)
-      servers.add(server)
-      return server
-    },
-    close: () => watch.close(),
+    this.checkExpiry()
   }
 }
 
