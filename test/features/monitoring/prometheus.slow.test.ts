@@ -166,6 +166,7 @@ describeWithPrometheus(`Prometheus${isInstalled ? '' : ' is missing'}`, () => {
               {
                 exp_labels: {
                   severity: 'critical',
+                  grave: 'true',
                   cluster: 'blue',
                   ...expectedSubjectLabels(code),
                 },
