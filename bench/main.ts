@@ -29,7 +29,8 @@ const RESULTS_PATH = 'bench/results.json'
 delete process.env['NODE_EXTRA_CA_CERTS']
 
 const args = process.argv.slice(2)
-const maxRunsIndex = args.indexOf('--max-runs')
+// `--most` is the deprecated name of the flag.
+const maxRunsIndex = args.findIndex((arg) => arg === '--max-runs' || arg === '--most')
 const maxRuns = maxRunsIndex < 0 ? Infinity : Number(args.splice(maxRunsIndex, 2)[1])
 const results = readResults()
 const isSelected = (part: string): boolean => args.length === 0 || args.includes(part)

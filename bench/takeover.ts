@@ -39,10 +39,13 @@ const { values, positionals } = parseArgs({
     kills: { type: 'string', default: '12' },
     'lock-ttl': { type: 'string' },
     margin: { type: 'string' },
+    // The deprecated name of `--margin`.
+    calm: { type: 'string' },
     busy: { type: 'string', default: '0' },
     json: { type: 'boolean' },
   },
 })
+const marginSeconds = values.margin ?? values.calm
 
 /**
  * Seconds until there was a new leader, and until all shards had owners. For the figures that end
@@ -59,8 +62,8 @@ type InstanceMessage = 'ready' | 'leads' | number
 const LEASE_POLL_MS = 20
 
 const [folder, base, index] = positionals
-if (folder === undefined && values.margin !== undefined)
-  await measureLeaseMargin(Number(values.margin))
+if (folder === undefined && marginSeconds !== undefined)
+  await measureLeaseMargin(Number(marginSeconds))
 else if (folder === undefined) await measureTakeover()
 else await runInstance(folder, Number(base), Number(index))
 
@@ -81,9 +84,9 @@ async function runInstance(dataDir: string, first: number, instanceIndex: number
       ...(ttl === undefined ? {} : { lockTtl: Number(ttl) }),
     }),
   )
-  if (values.margin !== undefined) {
+  if (marginSeconds !== undefined) {
     const lock: Partial<GrantedLock> = await agent.lock('timer', { wait: 300_000 })
-    process.send?.(await sampleLeaseMargin(lock, Number(values.margin)))
+    process.send?.(await sampleLeaseMargin(lock, Number(marginSeconds)))
     return
   }
   void agent.ready.then(() => sleep(VOTER_GRACE_MS)).then(() => report('ready'))
