@@ -327,8 +327,8 @@ export class EmulatedCluster {
       ? [{ key: SERVICES_METADATA_KEY, value: encodeServices([WEB_SERVICE]) }]
       : []
     const entries = [...services, { key: TOKENS_METADATA_KEY, value: tokens }, ring]
-    const facts = entries.map((fact, i) => ({ ...fact, version: i + 1 }))
-    this.members.setMetadata(index, facts, facts.length)
+    const metadata = entries.map((entry, i) => ({ ...entry, version: i + 1 }))
+    this.members.setMetadata(index, metadata, metadata.length)
   }
 
   private createRingHeader(index: MemberIndex) {

@@ -148,6 +148,6 @@ function hasSameMetadata(
   const expected = ownerTable.metadata(SELF)
   return (
     actual.length === expected.length &&
-    actual.every((fact, i) => fact.version === expected[i]?.version)
+    actual.every((entry, i) => entry.version === expected[i]?.version)
   )
 }

@@ -91,7 +91,7 @@ const ApplicationState = struct({ key: shortText, value: blob(MAX_VALUE_BYTES), 
 const State = struct({
   ...digest,
   address: shortText,
-  facts: list(ApplicationState, MAX_LIST_ITEMS),
+  metadata: list(ApplicationState, MAX_LIST_ITEMS),
 })
 const Message = union({
   syn: { digests: list(Digest, MAX_LIST_ITEMS) },
@@ -110,7 +110,7 @@ interface Endpoint {
   readonly started: Millis
   version: number
   /** The latest value of each key. */
-  facts: State['facts']
+  metadata: State['metadata']
   /**
    * `new`: known from gossip, but has not responded yet. Such an endpoint is never picked as a
    * gossip target.
@@ -186,8 +186,8 @@ class Gossiper implements SimulatedMachine {
   publish(key: string, value: Uint8Array): SimulatedEffect[] {
     if (value.length > MAX_VALUE_BYTES) return []
     const { self } = this
-    const others = self.facts.filter((fact) => fact.key !== key)
-    self.facts = [...others, { key, value, version: ++self.version }]
+    const others = self.metadata.filter((entry) => entry.key !== key)
+    self.metadata = [...others, { key, value, version: ++self.version }]
     return []
   }
 
@@ -248,9 +248,9 @@ class Gossiper implements SimulatedMachine {
       if (local === undefined || local.started < started) return []
       const since = local.started > started ? 0 : version
       if (local.version <= since) return []
-      const facts = local.facts.filter((fact) => fact.version > since)
+      const metadata = local.metadata.filter((entry) => entry.version > since)
       return [
-        { name, started: local.started, version: local.version, address: local.address, facts },
+        { name, started: local.started, version: local.version, address: local.address, metadata },
       ]
     })
   }
@@ -263,10 +263,12 @@ class Gossiper implements SimulatedMachine {
     else if (endpoint.started > state.started) return
     else if (endpoint.version < state.version) this.recordHeartbeat(endpoint, now)
     const knownVersion = endpoint.version
-    const facts = state.facts.filter(({ version }) => version > knownVersion)
-    if (facts.length > 0) {
-      const unchanged = endpoint.facts.filter(({ key }) => !facts.some((fact) => fact.key === key))
-      endpoint.facts = [...unchanged, ...facts]
+    const metadata = state.metadata.filter(({ version }) => version > knownVersion)
+    if (metadata.length > 0) {
+      const unchanged = endpoint.metadata.filter(
+        ({ key }) => !metadata.some((entry) => entry.key === key),
+      )
+      endpoint.metadata = [...unchanged, ...metadata]
       this.effects.emit('fact', endpoint)
     }
     endpoint.version = Math.max(knownVersion, state.version)
@@ -300,7 +302,7 @@ class Gossiper implements SimulatedMachine {
       address,
       started,
       version: 0,
-      facts: [],
+      metadata: [],
       status,
       window,
       lastHeartbeatAt: now,

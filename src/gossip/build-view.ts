@@ -99,7 +99,7 @@ function buildMemberView(
   const extraTolerance = silences.extraTolerance(index, now)
   const identity = members.identity(index)
   const { hostId, name, address, dc, rack, generation, tokenCount } = identity
-  const { liveness, gone, facts: metadata } = buildHostView(members, index)
+  const { liveness, gone, metadata } = buildHostView(members, index)
   return {
     hostId,
     name,
@@ -117,6 +117,7 @@ function buildMemberView(
     rtt: rtt.getMean(index),
     since: wallTime.at(deps.pastInstances.getChangeTime(index, now)),
     version: members.metadataVersion(index),
+    metadata,
     facts: metadata,
     observers: observers.map((other) => members.identity(other).hostId),
     self: index === SELF,
@@ -131,7 +132,7 @@ export function buildHostView(table: ReadonlyMemberTable, index: MemberIndex) {
   const metadata = table
     .metadata(index)
     .flatMap(({ key, version, value }) => (value === null ? [] : [{ key, version, value }]))
-  return { hostId, name, address, dc, rack, liveness: toLiveness(state), gone, facts: metadata }
+  return { hostId, name, address, dc, rack, liveness: toLiveness(state), gone, metadata }
 }
 
 function toLiveness(state: MemberState): Liveness {

@@ -18,7 +18,7 @@ export function readInternalAddress(
 /** Returns the member's internal address if it has one and the sender is in its datacenter. */
 export function findInternalAddressUsedBy(
   sender: Pick<MemberView, 'dc'> | undefined,
-  { dc, facts: metadata }: MemberView,
+  { dc, metadata }: MemberView,
 ): Address | undefined {
   const value = findMetadataValue(metadata, INTERNAL_ADDRESS_METADATA_KEY)
   return value && dc === sender?.dc ? readUtf8(value) : undefined

@@ -33,7 +33,9 @@ export interface MemberView {
   readonly since: number
   /** The highest version of the member's metadata known to this node. */
   readonly version: number
-  /** The member's metadata. The name is public, and so frozen. */
+  /** The key-value pairs that the member has published about itself. */
+  readonly metadata: readonly MetadataEntryView[]
+  /** @deprecated Use `metadata`. */
   readonly facts: readonly MetadataEntryView[]
   /** The members that monitor this member, as computed by this node. */
   readonly observers: readonly HostId[]

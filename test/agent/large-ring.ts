@@ -40,10 +40,10 @@ export function createLargeRingSources(count: number, down: readonly string[]): 
   const members = current.record.members.map(
     ({ hostId, name, address, dc, rack, tokens }, i): MemberView => ({
       ...{ hostId, name, address, dc, rack, tokenCount: tokens.length, self: i === 0 },
-      ...{ liveness: down.includes(name) ? 'down' : 'up', gone: null, observers: [] },
+      ...{ liveness: down.includes(name) ? 'down' : 'up', gone: null, facts: [], observers: [] },
       ...{ generation: 1, incarnation: 0, phi: null, rtt: null, version: 1 },
       since: now - (down.includes(name) ? HOUR / 2 : 700 * HOUR),
-      facts: [{ key: LOAD_METADATA_KEY, version: 1, value: encodeLoad((40 + (i % 9)) * GIB) }],
+      metadata: [{ key: LOAD_METADATA_KEY, version: 1, value: encodeLoad((40 + (i % 9)) * GIB) }],
     }),
   )
   const [first] = members

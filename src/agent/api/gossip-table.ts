@@ -32,13 +32,14 @@ export function createGossipTable(
 }
 
 function toMemberJson(member: MemberView, peer: PeerView | undefined) {
-  const { facts, since, ...rest } = member
-  const ring = peer ?? decodeRingState(findMetadataValue(facts, RING_METADATA_KEY) ?? null)
+  // oxlint-disable-next-line typescript/no-deprecated -- the JSON field of this name is set below
+  const { metadata, facts: _, since, ...rest } = member
+  const ring = peer ?? decodeRingState(findMetadataValue(metadata, RING_METADATA_KEY) ?? null)
   return {
     ...rest,
     ring: ring === undefined ? null : { epoch: ring.epoch, digest: ring.digest },
     since: new Date(since).toISOString(),
-    facts: facts.map(toMetadataJson),
+    facts: metadata.map(toMetadataJson),
   }
 }
 

@@ -2,8 +2,7 @@
  * The findings that a node reports about itself. No other node can see its disk, its certificate or
  * its rows, so it gossips them for the doctor of every agent.
  *
- * In a finding, `grave` means critical, `what` is the cause, and `next` is the advice as text. A
- * member's `facts` are its gossiped metadata entries.
+ * In a finding, `grave` means critical, `what` is the cause, and `next` is the advice as text.
  */
 import { isLiveMember } from '../../gossip/member-status.js'
 import { FINDINGS_METADATA_KEY, findMetadataValue } from '../../base/metadata-keys.js'
@@ -131,14 +130,14 @@ export function getSelfReportedFindings(member: MemberView): Finding<string>[] {
 }
 
 export function decodeMemberFindings({
-  facts,
-}: Pick<MemberView, 'facts'>): readonly Finding<string>[] {
-  const value = findMetadataValue(facts, FINDINGS_METADATA_KEY)
+  metadata,
+}: Pick<MemberView, 'metadata'>): readonly Finding<string>[] {
+  const value = findMetadataValue(metadata, FINDINGS_METADATA_KEY)
   return value === undefined ? [] : decodeFindings(value)
 }
 
 /** Whether the findings that a member has last gossiped include one of these codes. */
-export function hasReported(member: Pick<MemberView, 'facts'>, ...codes: string[]): boolean {
+export function hasReported(member: Pick<MemberView, 'metadata'>, ...codes: string[]): boolean {
   return decodeMemberFindings(member).some(({ code }) => codes.includes(code))
 }
 

@@ -57,9 +57,9 @@ function decodePublishedTokens({
   dc,
   rack,
   tokenCount,
-  facts,
+  metadata,
 }: MemberView): TokenAssignment | undefined {
-  const entry = facts.find(({ key }) => key === TOKENS_METADATA_KEY)
+  const entry = metadata.find(({ key }) => key === TOKENS_METADATA_KEY)
   const tokens = decodeInitialTokens(entry?.value)
   return tokens?.length === tokenCount ? { id: hostId, dc, rack, tokens } : undefined
 }

@@ -19,7 +19,7 @@ function parseMember(spec: string): MemberView {
     incarnation: 0,
   }
   const health = { gone: null, phi: null, rtt: null, since: 0, version: 1, tokenCount: 1 }
-  const facts = [
+  const entries = [
     {
       key: metadata === '' ? 'load' : ENCRYPTION_METADATA_KEY,
       version: 1,
@@ -28,7 +28,8 @@ function parseMember(spec: string): MemberView {
   ]
   const isDown = name.startsWith('!')
   return {
-    ...{ hostId: name, name: name.replace('!', ''), ...location, ...health, facts, observers: [] },
+    ...{ hostId: name, name: name.replace('!', ''), ...location, ...health, observers: [] },
+    ...{ metadata: entries, facts: [] },
     ...{ liveness: isDown ? 'down' : 'up', self: false },
   }
 }

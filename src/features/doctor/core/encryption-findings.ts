@@ -69,7 +69,7 @@ export function checkEncryptionRollout(
       .map(describeNode),
     ...ring
       .filter(({ hostId }) => !seenHosts.has(hostId))
-      .map(({ hostId, name }) => describeNode({ hostId, name, liveness: 'down', facts: [] })),
+      .map(({ hostId, name }) => describeNode({ hostId, name, liveness: 'down', metadata: [] })),
   ]
   const live = all.filter(({ isDown }) => !isDown)
   if (live.every(({ mode }) => mode === 'off')) return []
@@ -77,11 +77,11 @@ export function checkEncryptionRollout(
 }
 
 function describeNode(
-  member: Pick<MemberView, 'hostId' | 'name' | 'liveness' | 'facts'>,
+  member: Pick<MemberView, 'hostId' | 'name' | 'liveness' | 'metadata'>,
 ): NodeEncryption {
-  const { hostId, name, liveness, facts } = member
-  const status = { isDown: liveness === 'down', isUnknown: facts.length === 0 }
-  return { hostId, name, ...status, ...findEncryptionState(facts) }
+  const { hostId, name, liveness, metadata } = member
+  const status = { isDown: liveness === 'down', isUnknown: metadata.length === 0 }
+  return { hostId, name, ...status, ...findEncryptionState(metadata) }
 }
 
 function checkPartialEncryption(

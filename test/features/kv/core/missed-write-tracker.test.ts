@@ -54,7 +54,7 @@ function createGossipView(...reports: (readonly MissedWrites[])[]): GossipView {
   const members = reports.map((each) => {
     const value = encodeMissedWrites(each)
     const metadata = value === null ? [] : [{ key: MISSED_WRITES_METADATA_KEY, version: 1, value }]
-    return { gone: null, liveness: 'up', facts: metadata } as unknown as MemberView
+    return { gone: null, liveness: 'up', metadata } as unknown as MemberView
   })
   return { members } as unknown as GossipView
 }
@@ -130,7 +130,7 @@ test('a report from a gracefully stopped coordinator counts while it is a ring m
 
 test('malformed metadata about missed writes is ignored', () => {
   const metadata = [{ key: MISSED_WRITES_METADATA_KEY, version: 1, value: Uint8Array.of(9, 1, 2) }]
-  const view = { members: [{ gone: null, facts: metadata }] } as unknown as GossipView
+  const view = { members: [{ gone: null, metadata }] } as unknown as GossipView
   expect(collectMissedWrites(view, NOW)).toEqual([])
 })
 

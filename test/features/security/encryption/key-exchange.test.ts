@@ -17,7 +17,7 @@ import { assertDefined } from '../../../../src/base/assert.js'
 import { formatEncryptionState } from '../../../../src/cluster/reports/encryption-metadata.js'
 import type { MetadataEntryView, GossipView, MemberView } from '../../../../src/gossip/view.js'
 
-type PeerState = Pick<MemberView, 'facts' | 'gone'>
+type PeerState = Pick<MemberView, 'metadata' | 'gone'>
 
 interface ModelAgent {
   /** The persisted keyring. The first key encrypts. */
@@ -40,15 +40,23 @@ const canDecrypt = ({ keys }: ModelAgent, key: Key): boolean =>
 function createMetadata({ keys, offer }: ModelAgent): readonly MetadataEntryView[] {
   const labels = keys.map(({ id, mark }) => `${id}:${mark}`)
   const state = Buffer.from(formatEncryptionState({ mode: 'require', keys: labels }))
-  const facts = [{ key: ENCRYPTION_METADATA_KEY, version: 1, value: state }]
-  return offer ? [...facts, { key: KEY_OFFER_METADATA_KEY, version: 1, value: offer }] : facts
+  const metadata = [{ key: ENCRYPTION_METADATA_KEY, version: 1, value: state }]
+  return offer ? [...metadata, { key: KEY_OFFER_METADATA_KEY, version: 1, value: offer }] : metadata
 }
 
 function createView(
   self: number,
   peers: ReadonlyMap<number, PeerState>,
 ): Pick<GossipView, 'members' | 'self'> {
-  const identity = { address: '', dc: '', rack: '', generation: 1, incarnation: 0, observers: [] }
+  const identity = {
+    address: '',
+    dc: '',
+    rack: '',
+    generation: 1,
+    incarnation: 0,
+    facts: [],
+    observers: [],
+  }
   const status = { liveness: 'up', tokenCount: 1, phi: 0, rtt: 1, since: 0, version: 1 } as const
   const members = [...peers].map(([i, state]) => {
     return { hostId: `${i}`, name: `${i}`, ...identity, ...status, ...state, self: false }
@@ -79,7 +87,7 @@ function broadcastState(
   if (agent.peers === null) return
   for (const [k, other] of agents.entries())
     if (k !== i && canDecrypt(other, agent.keys[0]))
-      other.peers?.set(i, { facts: createMetadata(agent), gone })
+      other.peers?.set(i, { metadata: createMetadata(agent), gone })
 }
 
 const RING_MEMBERS = ['0', '1', '2']
@@ -103,7 +111,7 @@ test('key rotation converges on one new key in any order, and all agents can alw
         for (const [i, k] of knownPairs)
           if (i !== k)
             assertDefined(agents[i], 'an agent').peers?.set(k, {
-              facts: createMetadata(assertDefined(agents[k], 'another')),
+              metadata: createMetadata(assertDefined(agents[k], 'another')),
               gone: null,
             })
         // Several operators may start a rotation at once.
