@@ -19,7 +19,7 @@ import { fileURLToPath } from 'node:url'
 import * as v from 'valibot'
 import { assertDefined } from '../src/base/assert.js'
 import { Random } from '../src/base/random.js'
-import type { GossipSettings } from '../src/gossip/settings.js'
+import type { ProtocolSettings } from '../src/gossip/protocol-settings.js'
 import { renderPlot, palette } from '../simulations/laboratory/report/drawing.js'
 import { createSvgFile } from '../simulations/laboratory/report/figure.js'
 import { protocolVariants } from '../simulations/configurations.js'
@@ -28,7 +28,7 @@ import { namedScenarios } from '../simulations/scenarios/catalogue.js'
 import { median } from './statistics.js'
 import { writeReport } from './report-file.js'
 
-type Settings = Partial<GossipSettings>
+type Settings = Partial<ProtocolSettings>
 type Options = Readonly<Record<string, unknown>>
 
 const all = process.argv.includes('--all')

@@ -5,7 +5,7 @@
  * code.
  */
 import type { SimulatedProtocol } from '../src/base/simulated-protocol.js'
-import type { GossipSettings } from '../src/gossip/settings.js'
+import type { ProtocolSettings } from '../src/gossip/protocol-settings.js'
 import { lifeguardParts, plainSwim } from './variants.js'
 
 export interface ProtocolVariant {
@@ -13,7 +13,7 @@ export interface ProtocolVariant {
   readonly description: string
   /** Whether the variant is SWIM or builds on it, so that memberlist's setting names apply. */
   readonly isSwim?: boolean
-  readonly settings: Partial<GossipSettings>
+  readonly settings: Partial<ProtocolSettings>
   /** Set for a protocol with a separate implementation, to which `settings` does not apply. */
   readonly implementation?: CustomProtocolSource
   /** The path of a custom protocol's module, as it was given on the command line. */
@@ -82,21 +82,21 @@ export const protocolVariants: readonly ProtocolVariant[] = [
   {
     name: 'no-lines',
     description: 'murmur without TCP connections that reveal a crash',
-    settings: { crashWait: 0 },
+    settings: { crashTimeout: 0 },
   },
   {
     name: 'no-phi-timeout',
     description: 'murmur with a fixed probe timeout of 0.5 s',
-    settings: { ackFloor: 500, ackPrior: 500, ackCap: 500 },
+    settings: { minProbeTimeout: 500, initialProbeTimeout: 500, maxProbeTimeout: 500 },
   },
   {
     name: 'no-phi-accusation',
     description: 'murmur, but a late heartbeat raises no suspicion',
-    settings: { phiAccuses: false },
+    settings: { phiSuspicion: false },
   },
   {
     name: 'no-edges',
     description: 'murmur without monitored peers, and so without heartbeats',
-    settings: { edges: 0 },
+    settings: { monitoredPeers: 0 },
   },
 ]

@@ -3,9 +3,10 @@
  * and Consul), and the symbols of the papers. They are translated to murmur's gossip settings,
  * whose own names are accepted too.
  */
-import { findKey, resolveSettings, resolveOverrides, suggestName } from '../src/base/settings.js'
+import { findKey, resolveSettings, suggestName } from '../src/base/settings.js'
 import type { SettingDeclarations, SettingProblem, SettingValues } from '../src/base/settings.js'
-import { gossipSettings, type GossipSettings } from '../src/gossip/settings.js'
+import type { ProtocolSettings } from '../src/gossip/protocol-settings.js'
+import { gossipSettings, resolveProtocolOverrides } from '../src/gossip/settings.js'
 import {
   protocolVariants,
   type CustomProtocolCode,
@@ -15,7 +16,7 @@ import type { BuiltInProtocol } from './protocols/built-in.js'
 import { findBuiltInProtocol } from './protocols/catalogue.js'
 
 type RawSettings = Readonly<Record<string, string>>
-type GossipOverrides = Partial<GossipSettings>
+type GossipOverrides = Partial<ProtocolSettings>
 
 /** The defaults are those of the SWIM and Lifeguard variants used in comparisons. */
 export const memberlistSettings = {
@@ -110,31 +111,33 @@ const TO_GOSSIP_SETTINGS: Readonly<
 > = {
   probeInterval: (memberlist) => ({
     probePeriod: memberlist.probeInterval,
-    relayWait: indirectProbeWait(memberlist),
+    indirectProbeTimeout: indirectProbeWait(memberlist),
     suspicionFactor: suspicionSeconds(memberlist),
   }),
   probeTimeout: (memberlist) => {
     const { probeTimeout: wait } = memberlist
     return {
-      ackFloor: wait,
-      ackPrior: wait,
-      ackCap: wait,
-      relayWait: indirectProbeWait(memberlist),
+      minProbeTimeout: wait,
+      initialProbeTimeout: wait,
+      maxProbeTimeout: wait,
+      indirectProbeTimeout: indirectProbeWait(memberlist),
     }
   },
-  indirectChecks: (memberlist) => ({ relays: memberlist.indirectChecks }),
+  indirectChecks: (memberlist) => ({ indirectProbes: memberlist.indirectChecks }),
   suspicionMult: (memberlist) => ({ suspicionFactor: suspicionSeconds(memberlist) }),
-  suspicionMaxTimeoutMult: (memberlist) => ({ suspicionRange: memberlist.suspicionMaxTimeoutMult }),
-  awarenessMaxMultiplier: (memberlist) => ({ healthMax: memberlist.awarenessMaxMultiplier }),
+  suspicionMaxTimeoutMult: (memberlist) => ({
+    suspicionMaxFactor: memberlist.suspicionMaxTimeoutMult,
+  }),
+  awarenessMaxMultiplier: (memberlist) => ({ maxHealthScore: memberlist.awarenessMaxMultiplier }),
   gossipInterval: (memberlist) => ({ gossipPeriod: memberlist.gossipInterval }),
   gossipNodes: (memberlist) => ({ gossipFanout: memberlist.gossipNodes }),
-  retransmitMult: (memberlist) => ({ retransmits: memberlist.retransmitMult }),
+  retransmitMult: (memberlist) => ({ retransmitFactor: memberlist.retransmitMult }),
 }
 
 /** The Lifeguard feature without which a setting has no effect. */
-const REQUIRED_FEATURE: Partial<Record<MemberlistName, keyof GossipSettings>> = {
+const REQUIRED_FEATURE: Partial<Record<MemberlistName, keyof ProtocolSettings>> = {
   suspicionMaxTimeoutMult: 'confirmations',
-  awarenessMaxMultiplier: 'healthMax',
+  awarenessMaxMultiplier: 'maxHealthScore',
 }
 
 export type VariantOrProblems =
@@ -162,7 +165,7 @@ function applyVariantSettings(protocol: ProtocolVariant, given: RawSettings): Va
     else problems.push(createProblem(name, `unknown setting, ${suggestSetting(name, protocol)}`))
   }
   const resolved = resolveSettings(memberlistSettings, memberlist)
-  const overrides = resolveOverrides(gossipSettings, native)
+  const overrides = resolveProtocolOverrides(native)
   problems.push(...resolved.problems, ...overrides.problems)
   if (problems.length > 0) return { kind: 'refused', problems }
 

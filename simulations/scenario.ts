@@ -3,7 +3,8 @@
  * drawn from a seed, read from a file or built in code.
  */
 import type { Millis } from '../src/base/machine.js'
-import type { GossipSettings, Profile } from '../src/gossip/settings.js'
+import type { ProtocolSettings } from '../src/gossip/protocol-settings.js'
+import type { Profile } from '../src/gossip/settings.js'
 import type { Fault, FaultStep } from './fault.js'
 import type { LinkOverride } from './links.js'
 
@@ -31,7 +32,7 @@ export interface Scenario {
   readonly settled?: boolean
   /** Later overrides take precedence. */
   readonly links: readonly LinkOverride[]
-  readonly settings: { readonly profile: Profile } & Partial<GossipSettings>
+  readonly settings: { readonly profile: Profile } & Partial<ProtocolSettings>
   /** In any order. */
   readonly steps: readonly FaultStep[]
   /** The duration of the fault phase. A fault that lasts longer extends it. */

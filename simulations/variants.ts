@@ -2,9 +2,9 @@
  * Settings that turn murmur's protocol into others for comparison: SWIM as published, and SWIM with
  * parts of Lifeguard (Dadgar, Phillips and Currey, DSN 2018, section V, with their parameters).
  */
-import type { GossipSettings } from '../src/gossip/settings.js'
+import type { ProtocolSettings } from '../src/gossip/protocol-settings.js'
 
-type Variant = Partial<GossipSettings>
+type Variant = Partial<ProtocolSettings>
 
 /**
  * Plain SWIM: a protocol period of 1 s with a timeout of 0.5 s, then ping-req to three members for
@@ -13,37 +13,37 @@ type Variant = Partial<GossipSettings>
  */
 export const plainSwim: Variant = {
   probePeriod: 1000,
-  ackFloor: 500,
-  ackPrior: 500,
-  ackCap: 500,
-  relayWait: 500,
-  relays: 3,
+  minProbeTimeout: 500,
+  initialProbeTimeout: 500,
+  maxProbeTimeout: 500,
+  indirectProbeTimeout: 500,
+  indirectProbes: 3,
   suspicionFactor: 5,
   confirmations: 0,
-  healthMax: 0,
-  suspicionStretch: 0,
-  edges: 0,
-  checkGap: 0,
-  isolationCap: 0,
-  lagCap: 0,
-  stall: 60_000,
-  phiAccuses: false,
+  maxHealthScore: 0,
+  suspicionHealthFactor: 0,
+  monitoredPeers: 0,
+  verifyTimeout: 0,
+  isolationTimeout: 0,
+  slowMemberTimeout: 0,
+  pauseThreshold: 60_000,
+  phiSuspicion: false,
   nacks: false,
   buddy: false,
   // murmur skips suspects when gossiping and pings them instead. Without that ping, skipping would
   // let many suspicions reach every node except the one that could refute them.
   skipSuspects: false,
-  lifeProof: false,
+  implicitRefutation: false,
   secondChance: false,
-  streamPing: false,
+  tcpPing: false,
 }
 
 /** The settings that add one part of Lifeguard to plain SWIM. */
 export const lifeguardParts = {
   /** Probe timeouts grow as local health degrades, to which missed nacks contribute. */
-  probe: { healthMax: 8, nacks: true },
+  probe: { maxHealthScore: 8, nacks: true },
   /** The suspicion timeout starts six times as long, and shrinks with up to three confirmations. */
-  suspicion: { confirmations: 3, suspicionRange: 6 },
+  suspicion: { confirmations: 3, suspicionMaxFactor: 6 },
   /** A ping to a suspected member carries the suspicion, so that it can refute at once. */
   buddy: { buddy: true },
 } as const satisfies Record<string, Variant>

@@ -7,6 +7,7 @@ import { Node } from '../src/cluster/node.js'
 import type { NodeCommand, NodeEvent } from '../src/cluster/node.js'
 import type { NodeOptions } from '../src/cluster/node-components.js'
 import { restoreGossipState } from '../src/gossip/table/persisted-state.js'
+import type { ProtocolSettings } from '../src/gossip/protocol-settings.js'
 import { createGossipSettings, type GossipSettings, type Profile } from '../src/gossip/settings.js'
 import type { PresetMember } from '../src/gossip/membership/preset-members.js'
 import type { VirtualHost } from './host.js'
@@ -19,7 +20,7 @@ export interface WorldOptions {
   readonly link?: Partial<Link>
   readonly links?: readonly LinkOverride[]
   readonly profile?: Profile
-  readonly settings?: Partial<GossipSettings>
+  readonly settings?: Partial<ProtocolSettings>
   readonly cluster?: string
   /** The number of tokens per node. */
   readonly tokens?: number

@@ -18,7 +18,7 @@ links:
     link: { delay: { kind: lognormal, median: 35 ms, sigma: 0.2 }, loss: 0.005 }
 
 # The profile, and any setting of docs/settings.md.
-settings: { profile: lan, suspicionFactor: 2, ackFloor: 300 }
+settings: { profile: lan, suspicionFactor: 2, minProbeTimeout: 300 }
 
 steps:
   - { at: 10 s, fault: { kind: start, nodes: [b3] } }

@@ -2,7 +2,7 @@
  * The context passed to every check: the scenario, the ground truth, and a callback to report
  * violations.
  */
-import type { GossipSettings } from '../../src/gossip/settings.js'
+import type { ProtocolSettings } from '../../src/gossip/protocol-settings.js'
 import type { VirtualHost } from '../host.js'
 import type { Scenario } from '../scenario.js'
 import type { Exemptions } from './exemptions.js'
@@ -10,7 +10,7 @@ import type { GroundTruth } from './ground-truth.js'
 
 export interface CheckContext {
   readonly scenario: Scenario
-  readonly settings: GossipSettings
+  readonly settings: ProtocolSettings
   readonly cluster: string
   readonly truth: GroundTruth
   readonly exemptions: Exemptions

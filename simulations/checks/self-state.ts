@@ -25,7 +25,7 @@ export class SelfStateCheck implements Check {
   constructor(context: CheckContext) {
     this.context = context
     this.maxLeaveMs =
-      context.settings.leaveWait + LEAVE_SLACK_MS + computeLongestPause(context.scenario)
+      context.settings.leaveTimeout + LEAVE_SLACK_MS + computeLongestPause(context.scenario)
   }
 
   onChange({ host, change: { row, after } }: MemberChange): void {

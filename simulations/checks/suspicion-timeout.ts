@@ -39,7 +39,7 @@ export class SuspicionTimeoutCheck implements Check {
     const breaksConnections = context.scenario.steps.some(
       ({ fault }) => fault.kind === 'refuse' && fault.breaks,
     )
-    this.minCrashWaitMs = breaksConnections ? 0 : context.settings.crashWait / fastest
+    this.minCrashWaitMs = breaksConnections ? 0 : context.settings.crashTimeout / fastest
     const jumps = context.scenario.steps.flatMap(({ fault }) =>
       fault.kind === 'clock jump' && fault.jump > 0 ? fault.nodes : [],
     )

@@ -31,7 +31,7 @@ export class WireCheck implements Check {
     const limit =
       via === 'stream'
         ? MAX_SENT_FRAME_BYTES
-        : this.context.settings.datagram - ENCRYPTION_OVERHEAD_BYTES
+        : this.context.settings.maxDatagramBytes - ENCRYPTION_OVERHEAD_BYTES
     if (bytes.length > limit) this.context.report(from, `a ${via} of ${bytes.length} bytes`)
     if (this.sentCount++ % DECODE_SAMPLE_INTERVAL === 0) this.checkDecoded(sent, limit)
   }

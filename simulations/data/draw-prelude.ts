@@ -8,7 +8,7 @@ import type { RingPrelude, RingScenario } from './ring-scenario.js'
 
 const MINUTE: Millis = 60_000
 const HOUR: Millis = 3_600_000
-/** The longest exceeds `tombstoneFloor`, after which gossip discards its stored members. */
+/** The longest exceeds `minTombstoneAge`, after which gossip discards its stored members. */
 const DOWNTIMES: readonly Millis[] = [MINUTE, 10 * HOUR, 80 * HOUR]
 /** One ordinary scenario in this many has a prelude. */
 const SCENARIOS_PER_PRELUDE = 12

@@ -5,8 +5,7 @@
 import * as v from 'valibot'
 import { findClosestName } from '../../src/base/closest-name.js'
 import { Random } from '../../src/base/random.js'
-import { resolveOverrides } from '../../src/base/settings.js'
-import { gossipSettings, type Profile } from '../../src/gossip/settings.js'
+import { resolveProtocolOverrides, type Profile } from '../../src/gossip/settings.js'
 import type { FaultStep } from '../fault.js'
 import type { PlannedNode, Scenario } from '../scenario.js'
 import { createNodes } from '../scenarios/cluster.js'
@@ -127,7 +126,7 @@ function expandNodes(nodes: GossipScenarioFile['nodes']): readonly PlannedNode[]
 /** Separates the profile from the other settings, which share one field, and validates them. */
 function resolveFileSettings({ settings }: GossipScenarioFile) {
   const { profile = 'lan', ...given } = settings
-  const { values: overrides, problems } = resolveOverrides(gossipSettings, given)
+  const { values: overrides, problems } = resolveProtocolOverrides(given)
   return { profile: PROFILES.find((each) => each === profile), chosen: overrides, problems }
 }
 

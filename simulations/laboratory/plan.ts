@@ -1,8 +1,13 @@
 /** What to simulate: a scenario with its settings, and the protocol variants to run it with. */
 import { formatList } from '../../src/base/format-list.js'
 import { findClosestName } from '../../src/base/closest-name.js'
-import { findKey, resolveOverrides, type SettingProblem } from '../../src/base/settings.js'
-import { gossipSettings, createGossipSettings, type Profile } from '../../src/gossip/settings.js'
+import type { SettingProblem } from '../../src/base/settings.js'
+import {
+  createProtocolSettings,
+  getDocumentedName,
+  resolveProtocolOverrides,
+  type Profile,
+} from '../../src/gossip/settings.js'
 import { protocolVariants, DEFAULT_VARIANT } from '../configurations.js'
 import type { ProtocolVariant } from '../configurations.js'
 import { resolveProtocol, type VariantOrProblems } from '../protocol-names.js'
@@ -56,7 +61,7 @@ export function applySettingOptions(scenario: Scenario, options: SimulateOptions
   const settings = { ...scenario.settings, ...changed, ...overrides }
   const { profile, ...rest } = settings
   try {
-    createGossipSettings(profile, rest)
+    createProtocolSettings(profile, rest)
   } catch (thrown) {
     if (thrown instanceof RangeError) throw usageError(`${thrown.message}.`)
     throw thrown
@@ -78,7 +83,7 @@ function parseSetOptions(texts: readonly string[]): Record<string, unknown> {
       throw usageError(`--set ${text}: expected KEY=VALUE, such as indirectProbes=2.`)
     raw[key] = value
   }
-  const { values, problems } = resolveOverrides(gossipSettings, raw)
+  const { values, problems } = resolveProtocolOverrides(raw)
   if (problems.length > 0) throw usageError(formatProblems(problems))
   return values
 }
@@ -150,7 +155,7 @@ export function listIgnoredSettingWarnings(
 ): string[] {
   return set.flatMap((text) => {
     const [rawKey = '', value] = text.split('=')
-    const key = findKey(gossipSettings, rawKey) ?? rawKey
+    const key = getDocumentedName(rawKey)
     const isOther = ({ settings, implementation }: ProtocolVariant): boolean =>
       implementation !== undefined ||
       (key in settings && String(Reflect.get(settings, key)) !== value)

@@ -1,10 +1,10 @@
 /** Tells the user of a scenario's command which settings and measures matter for it. */
 import { Option, type Command } from 'commander'
-import { documentedName, flagName } from '../../src/base/settings.js'
+import { flagName } from '../../src/base/settings.js'
 import { usageError } from '../../src/cli/failure.js'
 import { formatTable } from '../../src/cli/layout/table.js'
 import { wrapParagraph } from '../../src/cli/terminal/clip.js'
-import { gossipSettings, type GossipSettings } from '../../src/gossip/settings.js'
+import { protocolSettings, type ProtocolSettings } from '../../src/gossip/protocol-settings.js'
 import type { NamedScenario } from '../scenarios/named.js'
 import { describeMeasures } from './measure-option.js'
 
@@ -16,8 +16,7 @@ export function addScenarioHelp(command: Command, scenario: NamedScenario): void
 }
 
 /** `murmur settings` lists settings as the agent's flags, so users will try those here. */
-function rejectSettingFlag(command: Command, key: keyof GossipSettings): void {
-  const name = documentedName(key, gossipSettings[key])
+function rejectSettingFlag(command: Command, name: keyof ProtocolSettings): void {
   const option = new Option(`${flagName(name)} [VALUE]`).hideHelp()
   command.addOption(option).on(`option:${option.name()}`, (value: string | null) => {
     throw usageError(
@@ -29,9 +28,9 @@ function rejectSettingFlag(command: Command, key: keyof GossipSettings): void {
 /** Lists the settings and measures that matter for a scenario. */
 function formatScenarioHelp({ name, settings, measures }: NamedScenario): string {
   const settingLines = settings.flatMap((key) => {
-    const setting = gossipSettings[key]
+    const setting = protocolSettings[key]
     const value = `${String(setting.default)} ${'unit' in setting ? setting.unit : ''}`.trim()
-    const prefix = `  ${documentedName(key, setting)}  `.padEnd(24)
+    const prefix = `  ${key}  `.padEnd(24)
     return wrapParagraph(`${setting.why} (default ${value})`, HELP_COLUMNS, prefix)
   })
   const example = measures.includes('factRounds')

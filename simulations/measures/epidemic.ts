@@ -4,7 +4,7 @@
 import { assert } from '../../src/base/assert.js'
 import type { Millis } from '../../src/base/machine.js'
 import { exp, log10 } from '../../src/base/math.js'
-import { createGossipSettings } from '../../src/gossip/settings.js'
+import { createProtocolSettings } from '../../src/gossip/settings.js'
 import type { Scenario } from '../scenario.js'
 
 export interface EpidemicModel {
@@ -62,12 +62,12 @@ export function computeEpidemicCurve({
 /** Derives the parameters of the model from a scenario's size and settings. */
 export function createEpidemicModel({ nodes, settings }: Scenario, delay: Millis): EpidemicModel {
   const { profile, ...changed } = settings
-  const { gossipFanout, gossipPeriod, retransmits } = createGossipSettings(profile, changed)
+  const { gossipFanout, gossipPeriod, retransmitFactor } = createProtocolSettings(profile, changed)
   return {
     nodes: nodes.length,
     fanout: gossipFanout,
     period: gossipPeriod,
-    sends: retransmits * Math.ceil(log10(nodes.length + 1)),
+    sends: retransmitFactor * Math.ceil(log10(nodes.length + 1)),
     delay,
   }
 }

@@ -2,7 +2,7 @@
  * Runs and measures a scenario incrementally, so that the caller can show progress and stop early.
  */
 import type { Millis } from '../../src/base/machine.js'
-import { createGossipSettings } from '../../src/gossip/settings.js'
+import { createProtocolSettings } from '../../src/gossip/settings.js'
 import { GossipRun, type RunOptions, type RunOutcome } from '../run.js'
 import type { Scenario } from '../scenario.js'
 import { registerExpectedUpdates } from './announce.js'
@@ -76,7 +76,7 @@ export class MeasuredRun implements MeasurableRun {
     const { recorded } = this.recorder
     const outcome = this.run.outcome()
     const { profile, ...settings } = this.scenario.settings
-    const { gossipPeriod } = createGossipSettings(profile, settings)
+    const { gossipPeriod } = createProtocolSettings(profile, settings)
     return {
       traceHash: outcome.traceHash,
       outcome,

@@ -15,7 +15,7 @@ const NODE_COUNT = 50
 const ROWS = [
   [
     'swim, without debouncing',
-    requireProtocol('swim', { viewQuiet: '0', cutQuiet: '0' }),
+    requireProtocol('swim', { viewDebounce: '0', failureDebounce: '0' }),
     '901 (Memberlist)',
   ],
   ['murmur', requireProtocol('murmur'), '-'],

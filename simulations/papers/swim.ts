@@ -4,7 +4,7 @@
  */
 import { Random } from '../../src/base/random.js'
 import { suspicionTimeout } from '../../src/gossip/detector/suspicions.js'
-import { gossipSettings } from '../../src/gossip/settings.js'
+import { protocolSettings } from '../../src/gossip/protocol-settings.js'
 import { mean } from '../measures/statistics.js'
 import type { Summary } from '../measures/summary.js'
 import { detectionScenario } from '../scenarios/detection.js'
@@ -26,7 +26,7 @@ const PROTOCOL_PERIOD_MS = 2000
 const SUSPICION_FACTOR = 0.1
 /** Plain SWIM has a fixed suspicion timeout, which confirmations do not shorten. */
 const PLAIN_SUSPICION = {
-  phiThreshold: gossipSettings.phiThreshold.default,
+  phiThreshold: protocolSettings.phiThreshold.default,
   suspicionFactor: SUSPICION_FACTOR,
   suspicionMaxFactor: 1,
   confirmations: 0,

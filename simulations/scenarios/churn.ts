@@ -15,7 +15,7 @@ export const churnScenario = defineScenario({
   question: 'does membership stay consistent while nodes come and go?',
   figure: 'tables',
   measures: ['agreedMs', 'detectionLastMs', 'arrivalLastMs', 'falseAlarms'],
-  settings: ['gossipFanout', 'gossipPeriod', 'phiThreshold', 'syncWait'],
+  settings: ['gossipFanout', 'gossipPeriod', 'phiThreshold', 'syncDelay'],
   options: {
     nodes: nodesOption(50, STABLE_SEED_COUNT + 2),
     every: {

@@ -10,7 +10,7 @@ export const detectionScenario = defineScenario({
   question: 'how fast does every survivor detect a crash?',
   figure: 'detection',
   measures: ['detectionLastMs', 'detectionMedianMs', 'falseAlarms', 'steadyBytesPerSecond'],
-  settings: ['crashWait', 'probePeriod', 'edges', 'phiThreshold', 'confirmations'],
+  settings: ['crashTimeout', 'probePeriod', 'monitoredPeers', 'phiThreshold', 'confirmations'],
   options: {
     nodes: nodesOption(100),
     crash: {

@@ -16,7 +16,7 @@ export const flipflopScenario = defineScenario({
   question: 'do one-way network faults cause healthy nodes to be marked down?',
   figure: 'alarms',
   measures: ['falseAlarms', 'falseAlarmsAtHealthy', 'troubledCalledDown'],
-  settings: ['phiThreshold', 'relays', 'healthMax', 'confirmations'],
+  settings: ['phiThreshold', 'indirectProbes', 'maxHealthScore', 'confirmations'],
   options: {
     nodes: nodesOption(100),
     fault: {

@@ -10,7 +10,7 @@ import {
 } from '../../src/base/settings.js'
 import type { NumberSetting } from '../../src/base/settings.js'
 import type { Random } from '../../src/base/random.js'
-import type { GossipSettings } from '../../src/gossip/settings.js'
+import type { ProtocolSettings } from '../../src/gossip/protocol-settings.js'
 import type { MeasureName } from '../measures/labels.js'
 import type { Scenario } from '../scenario.js'
 
@@ -25,7 +25,7 @@ interface ScenarioInfo {
   /** The few measures that answer the question, the most important first. */
   readonly measures: readonly MeasureName[]
   /** The gossip settings that affect those measures most. */
-  readonly settings: readonly (keyof GossipSettings)[]
+  readonly settings: readonly (keyof ProtocolSettings)[]
 }
 
 interface ScenarioDefinition<D extends SettingDeclarations> extends ScenarioInfo {

@@ -20,7 +20,7 @@ export const noiseScenario = defineScenario({
   question: 'are irregular nodes tolerated, and dead hosts detected?',
   figure: 'alarms',
   measures: ['troubledCalledDown', 'detectionMedianMs', 'falseAlarms'],
-  settings: ['phiThreshold', 'phiWindow', 'lagCap'],
+  settings: ['phiThreshold', 'phiWindow', 'slowMemberTimeout'],
   options: {
     nodes: nodesOption(12, 3),
     noise: {

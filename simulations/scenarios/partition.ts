@@ -10,7 +10,7 @@ export const partitionScenario = defineScenario({
   question: 'how fast does membership converge after a partition heals?',
   figure: 'tables',
   measures: ['agreedMs', 'mostTables', 'troubledCalledDown', 'falseAlarms'],
-  settings: ['reconnectPace', 'syncWait', 'gossipFanout'],
+  settings: ['reconnectRate', 'syncDelay', 'gossipFanout'],
   options: {
     nodes: nodesOption(50),
     span: {

@@ -8,7 +8,7 @@ export const rollingRestartScenario = defineScenario({
   question: 'does a rolling restart cause false alarms?',
   figure: 'tables',
   measures: ['falseAlarms', 'arrivalLastMs', 'agreedMs'],
-  settings: ['crashWait', 'leaveWait', 'phiThreshold'],
+  settings: ['crashTimeout', 'leaveTimeout', 'phiThreshold'],
   options: {
     nodes: nodesOption(20),
     down: {

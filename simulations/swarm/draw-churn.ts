@@ -40,7 +40,7 @@ export function addChurn(
     ...drawCrashLoops(random, gossipOnly, end),
     ...drawAddressSwaps(random, swappable, end),
   ]
-  const settings = { ...scenario.settings, factQuota: METADATA_QUOTA_BYTES }
+  const settings = { ...scenario.settings, maxMetadataBytes: METADATA_QUOTA_BYTES }
   return { ...scenario, nodes, steps, settings }
 }
 

@@ -26,7 +26,7 @@ const REFUSAL_KINDS = [
 
 type RefusalKind = (typeof REFUSAL_KINDS)[number]
 
-/** Some of these are shorter than the `crashWait` setting. */
+/** Some of these are shorter than the `crashTimeout` setting. */
 const REFUSAL_DURATIONS_MS = [50, 300, 700, 1500, 4000]
 
 /**

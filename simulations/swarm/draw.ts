@@ -5,7 +5,8 @@
  */
 import type { Millis } from '../../src/base/machine.js'
 import { Random } from '../../src/base/random.js'
-import type { GossipSettings, Profile } from '../../src/gossip/settings.js'
+import type { ProtocolSettings } from '../../src/gossip/protocol-settings.js'
+import type { Profile } from '../../src/gossip/settings.js'
 import type { Delay } from '../delay.js'
 import type { FaultStep } from '../fault.js'
 import type { LinkOverride } from '../links.js'
@@ -108,15 +109,15 @@ function drawLinks(random: Random, nodes: readonly PlannedNode[]): LinkOverride[
   return [{ link: base }, ...interDatacenterLinks]
 }
 
-function drawSettings(random: Random): Partial<GossipSettings> {
+function drawSettings(random: Random): Partial<ProtocolSettings> {
   return {
-    tombstoneFloor: Math.round(random.between(6000, 25_000)),
-    factInline: random.pick([256, 256, 16]),
+    minTombstoneAge: Math.round(random.between(6000, 25_000)),
+    inlineMetadataBytes: random.pick([256, 256, 16]),
     gossipFanout: random.pick([3, 3, 1]),
-    retransmits: random.pick([4, 4, 1]),
-    syncWait: random.pick([1000, 1000, 200]),
+    retransmitFactor: random.pick([4, 4, 1]),
+    syncDelay: random.pick([1000, 1000, 200]),
     bandwidth: random.pick([65536, 65536, 8192]),
-    relays: random.pick([3, 3, 1]),
+    indirectProbes: random.pick([3, 3, 1]),
   }
 }
 

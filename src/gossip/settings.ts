@@ -4,7 +4,12 @@
  * keys and the documented names, which the protocol uses (`protocol-settings.ts`).
  */
 import { indexByKey, resolveOverrides, withDefaults } from '../base/settings.js'
-import type { SettingDeclarations, SettingOverrides, SettingValues } from '../base/settings.js'
+import type {
+  SettingDeclarations,
+  SettingOverrides,
+  SettingProblem,
+  SettingValues,
+} from '../base/settings.js'
 import { profiles, protocolSettings } from './protocol-settings.js'
 import type { Profile, ProtocolSettings } from './protocol-settings.js'
 
@@ -97,4 +102,30 @@ export function toProtocolSettings(settings: Readonly<Record<string, unknown>>):
   return Object.fromEntries(
     Object.keys(protocolSettings).map((name) => [name, settings[getReleasedKey(name)]]),
   )
+}
+
+/** Like `createGossipSettings`, but returns the values by their documented names. */
+export function createProtocolSettings(
+  profile: Profile,
+  overrides: Partial<ProtocolSettings> = {},
+): ProtocolSettings {
+  return toProtocolSettings(createGossipSettings(profile, overrides))
+}
+
+/** Returns the documented name for a released key, and any other name unchanged. */
+export function getDocumentedName(name: string): string {
+  return Object.entries(RELEASED_KEYS).find(([, key]) => key === name)?.[0] ?? name
+}
+
+/** Validates overrides that are given under either name, and returns them by documented name. */
+export function resolveProtocolOverrides(input: Readonly<Record<string, unknown>>): {
+  readonly values: Readonly<Record<string, unknown>>
+  readonly problems: readonly SettingProblem[]
+} {
+  const { values, problems } = resolveOverrides(gossipSettings, input)
+  const entries = Object.entries(values).map(([key, value]): [string, unknown] => [
+    getDocumentedName(key),
+    value,
+  ])
+  return { values: Object.fromEntries(entries), problems }
 }

@@ -182,7 +182,7 @@ test('drain releases the ports and the data directory', async () => {
 })
 
 test('an immediate stop does not wait for a graceful leave in progress', async () => {
-  const a = await startAgent('a', { settings: { leaveWait: 60_000 } })
+  const a = await startAgent('a', { settings: { leaveTimeout: 60_000 } })
   const received = recordEvents(a)
   const leaving = a.stop('leave')
   await a.stop('now')

@@ -4,6 +4,7 @@
 import { describe, expect, test } from '@jest/globals'
 import type { Command } from 'commander'
 import { selectVariants, applySettingOptions } from '../../simulations/laboratory/plan.js'
+import type { Scenario } from '../../simulations/scenario.js'
 import { parseGossipScenario } from '../../simulations/laboratory/gossip-file.js'
 import { configurationOf, loadConfiguration } from '../../src/agent/configuration/configuration.js'
 import { LiveSettings } from '../../src/agent/configuration/live-settings.js'
@@ -75,6 +76,11 @@ function readSettingsOfScenario(settings: SettingValues) {
   return read.buildScenario(1)
 }
 
+/** The settings that the nodes of a scenario get. */
+function toGossipSettings({ profile, ...overrides }: Scenario['settings']) {
+  return createGossipSettings(profile, overrides)
+}
+
 /** Each way to give settings, as a function from the input to the resulting values by key. */
 const SOURCES: [string, object, (values: SettingValues) => object | Promise<object>][] = [
   ['flags', agentSettings, async (values) => load(await parseAgentFlags(values))],
@@ -82,18 +88,28 @@ const SOURCES: [string, object, (values: SettingValues) => object | Promise<obje
   ['the settings file', agentSettings, (values) => load({}, {}, values)],
   ['configurationOf', agentSettings, (values) => configurationOf(values)],
   ['settingsFor', gossipSettings, (values) => createGossipSettings('wan', values)],
-  ['a scenario file', gossipSettings, (values) => readSettingsOfScenario(values).settings],
+  [
+    'a scenario file',
+    gossipSettings,
+    (values) => toGossipSettings(readSettingsOfScenario(values).settings),
+  ],
   [
     'simulate --set',
     gossipSettings,
     (values) =>
-      applySettingOptions(readSettingsOfScenario({}), { seed: 1, set: toAssignments(values) })
-        .settings,
+      toGossipSettings(
+        applySettingOptions(readSettingsOfScenario({}), { seed: 1, set: toAssignments(values) })
+          .settings,
+      ),
   ],
   [
     'simulate --compare',
     gossipSettings,
-    (values) => selectVariants(`murmur:${toAssignments(values).join()}`, 3)[1]?.settings ?? {},
+    (values) =>
+      createGossipSettings(
+        'lan',
+        selectVariants(`murmur:${toAssignments(values).join()}`, 3)[1]?.settings,
+      ),
   ],
 ]
 

@@ -59,7 +59,7 @@ describe('past instances of a gossip-only member', () => {
   test.each(['crash', 'leave'] as const)(
     'do not count towards maxMembers, and are forgotten within six minutes of a %s',
     (kind) => {
-      const { world, hosts } = formCluster(2, { seed: 1, settings: { membersMax: 4 } })
+      const { world, hosts } = formCluster(2, { seed: 1, settings: { maxMembers: 4 } })
       const agent = nth(hosts, 0)
       const app = addMember(world, 'app', agent)
       for (let start = 0; start < 10; start++) {
@@ -82,7 +82,7 @@ describe('past instances of a gossip-only member', () => {
   )
 
   test('are forgotten although an agent is down', () => {
-    const { world, hosts } = formCluster(2, { seed: 2, settings: { tombstoneFloor: 20_000 } })
+    const { world, hosts } = formCluster(2, { seed: 2, settings: { minTombstoneAge: 20_000 } })
     const app = addMember(world, 'app', nth(hosts, 0))
     world.run(2000)
     world.crash(nth(hosts, 1))
@@ -111,7 +111,10 @@ describe('past instances of a gossip-only member', () => {
   })
 
   test('that were only partitioned rejoin through a seed, and their peers see no leave', () => {
-    const { world, seed, hosts } = formMembers(4, { seed: 3, settings: { tombstoneFloor: 20_000 } })
+    const { world, seed, hosts } = formMembers(4, {
+      seed: 3,
+      settings: { minTombstoneAge: 20_000 },
+    })
     injectFault(world, { kind: 'partition', sides: [['m2', 'm3']], span: MINUTE_MS })
     world.run(MINUTE_MS)
     expect(seed.node?.table.size).toBe(2)
@@ -215,7 +218,7 @@ test('a restarted agent without seeds is found by a member that it has never met
 })
 
 test('a rejected member is told that the table is full, and joins once there is space', () => {
-  const { world, seed, hosts } = formMembers(2, { seed: 10, settings: { membersMax: 2 } })
+  const { world, seed, hosts } = formMembers(2, { seed: 10, settings: { maxMembers: 2 } })
   const late = addMember(world, 'late', seed)
   world.run(10_000)
   expect(findEvents(world, 'members.full').filter(({ by }) => by === 'late')).toContainEqual(
@@ -251,7 +254,7 @@ describe('when joined resolves', () => {
   )
 
   test('a member that the seed lists but that is unreachable has been given up', () => {
-    const { world, seed } = formMembers(3, { seed: 12, settings: { relays: 0 } })
+    const { world, seed } = formMembers(3, { seed: 12, settings: { indirectProbes: 0 } })
     const late = addMember(world, 'late', seed)
     injectFault(world, { kind: 'cut', from: ['m2'], to: ['late'], span: MINUTE_MS })
     world.run(6000)
@@ -264,7 +267,7 @@ describe('when joined resolves', () => {
 })
 
 test('metadata with ever new keys can be set indefinitely, and peers keep the unchanged keys', () => {
-  const { world, seed, hosts } = formMembers(3, { seed: 13, settings: { factQuota: 2048 } })
+  const { world, seed, hosts } = formMembers(3, { seed: 13, settings: { maxMetadataBytes: 2048 } })
   const member = nth(hosts, 1)
   const createMetadata = (round: number): MemberMetadata => ({
     fixed: 'x'.repeat(300),
@@ -287,7 +290,7 @@ test('metadata with ever new keys can be set indefinitely, and peers keep the un
 })
 
 test('a leave is announced if it directly follows a change that discards deleted keys', () => {
-  const { world, seed, hosts } = formMembers(2, { seed: 15, settings: { factQuota: 1024 } })
+  const { world, seed, hosts } = formMembers(2, { seed: 15, settings: { maxMetadataBytes: 1024 } })
   const member = nth(hosts, 1)
   setMetadata(world, member, { ['a'.repeat(60)]: '' })
   world.run(1000)
@@ -300,7 +303,7 @@ test('a leave is announced if it directly follows a change that discards deleted
 })
 
 test('a node that left does not bring back a member whose tombstone expired while it was isolated', () => {
-  const { world, hosts } = formCluster(3, { seed: 14, settings: { tombstoneFloor: 30_000 } })
+  const { world, hosts } = formCluster(3, { seed: 14, settings: { minTombstoneAge: 30_000 } })
   const first = nth(hosts, 0)
   const second = nth(hosts, 1)
   const third = nth(hosts, 2)

@@ -58,7 +58,7 @@ import { MAX_RECORD_BYTES } from '../../src/cluster/record/fields.js'
 import { MAX_HINT_BYTES_PER_REPLICA } from '../../src/features/kv/core/repair/hints.js'
 import { MAX_NAME_BYTES } from '../../src/gossip/identity.js'
 import { MAX_METADATA_VALUE_BYTES } from '../../src/gossip/wire/member-update.js'
-import { gossipSettings } from '../../src/gossip/settings.js'
+import { protocolSettings } from '../../src/gossip/protocol-settings.js'
 
 const formatCount = (count: number): string => count.toLocaleString('en-US')
 const formatSeconds = (millis: number): string => `${millis / 1000} s`
@@ -109,7 +109,7 @@ const limits: Readonly<Record<string, string>> = {
   'Node state per disk write': formatBytes(MAX_STATE_BATCH_BYTES),
   'Metadata key': formatBytes(MAX_NAME_BYTES),
   'Metadata value': formatBytes(MAX_METADATA_VALUE_BYTES),
-  'Metadata per node (`maxMetadataBytes`)': formatBytes(gossipSettings.factQuota.default),
+  'Metadata per node (`maxMetadataBytes`)': formatBytes(protocolSettings.maxMetadataBytes.default),
   'Gossip connections': formatCount(MAX_CONNECTIONS),
   'Liveness connection idle timeout': formatSeconds(HELD_STREAM_IDLE_TIMEOUT_MS),
   'Gossip frame': formatBytes(MAX_FRAME_BYTES),

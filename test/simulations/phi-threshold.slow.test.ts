@@ -2,7 +2,7 @@
 import { describe, expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
 import { Random } from '../../src/base/random.js'
-import type { GossipSettings } from '../../src/gossip/settings.js'
+import type { ProtocolSettings } from '../../src/gossip/protocol-settings.js'
 import { MeasuredRun } from '../../simulations/measures/measured.js'
 import { detectionScenario } from '../../simulations/scenarios/detection.js'
 import type { NamedScenario } from '../../simulations/scenarios/named.js'
@@ -15,7 +15,7 @@ const THRESHOLDS = [4, 8, 12, 16]
 function measure(
   named: NamedScenario,
   options: Record<string, unknown>,
-  settings: Partial<GossipSettings>,
+  settings: Partial<ProtocolSettings>,
 ) {
   const means = { detectionMs: 0, falseAlarms: 0 }
   for (const seed of SEEDS) {
@@ -33,7 +33,7 @@ function measure(
 }
 
 /** The detection time is that of a randomly chosen host, which is irregular one time in six. */
-function measureAnyHost(noise: string, settings: Partial<GossipSettings>) {
+function measureAnyHost(noise: string, settings: Partial<ProtocolSettings>) {
   const regular = measure(noiseScenario, { noise, victim: 'regular' }, settings)
   const noisy = measure(noiseScenario, { noise, victim: 'noisy' }, settings)
   return { ...regular, detectionMs: (5 * regular.detectionMs + noisy.detectionMs) / 6 }
@@ -44,7 +44,7 @@ test.each([3, 12, 30])(
   (nodes) => {
     const times = THRESHOLDS.map(
       (phiThreshold) =>
-        measure(detectionScenario, { nodes }, { phiThreshold, crashWait: 0 }).detectionMs,
+        measure(detectionScenario, { nodes }, { phiThreshold, crashTimeout: 0 }).detectionMs,
     )
     expect(times).toEqual([...new Set(times)].sort((a, b) => a - b))
     expect(Math.max(...times)).toBeGreaterThan(1.5 * Math.min(...times))
@@ -64,7 +64,7 @@ describe.each([
 
   test('phi raises fewer false alarms than a fixed timeout that detects later', () => {
     const learning = measureAnyHost(noise, {})
-    const fixed = measureAnyHost(noise, { lagCap: 0, suspicionFactor })
+    const fixed = measureAnyHost(noise, { slowMemberTimeout: 0, suspicionFactor })
     expect(learning.detectionMs).toBeLessThan(fixed.detectionMs)
     expect(learning.falseAlarms).toBeLessThan(fixed.falseAlarms)
   })

@@ -11,7 +11,7 @@ const scenario: Scenario = {
   name: 'a bad day',
   nodes,
   links: [{ link: { loss: 0.01 } }],
-  settings: { profile: 'lan', tombstoneFloor: 10_000 },
+  settings: { profile: 'lan', minTombstoneAge: 10_000 },
   steps: [
     { at: 6000, fault: { kind: 'crash', nodes: ['n2'] } },
     { at: 14_000, fault: { kind: 'restart', nodes: ['n2'], disk: 'kept' } },

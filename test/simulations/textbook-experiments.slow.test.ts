@@ -66,7 +66,7 @@ test('under heavy loss, the detectors trade detection time against false alarms'
     expect(fast.alarms).toBeGreaterThan(accurate.alarms)
   }
   const ours = await measure('no-lines', { suspicionFactor: 0.2 })
-  const withoutTcp = await measure('no-lines', { suspicionFactor: 0.2, streamPing: false })
+  const withoutTcp = await measure('no-lines', { suspicionFactor: 0.2, tcpPing: false })
   expect(ours.alarms).toBeLessThan(swim.alarms / 5)
   expect(withoutTcp.alarms).toBeGreaterThan(ours.alarms)
 })

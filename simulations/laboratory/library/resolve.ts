@@ -4,11 +4,14 @@ import { Random } from '../../../src/base/random.js'
 import {
   findKey,
   indexByKey,
-  resolveOverrides,
   suggestName,
   type SettingProblem,
 } from '../../../src/base/settings.js'
-import { createGossipSettings, gossipSettings } from '../../../src/gossip/settings.js'
+import {
+  createProtocolSettings,
+  gossipSettings,
+  resolveProtocolOverrides,
+} from '../../../src/gossip/settings.js'
 import { protocolVariants, type ProtocolVariant } from '../../configurations.js'
 import { importProtocol } from '../../custom/import-protocol.js'
 import {
@@ -46,7 +49,7 @@ export function resolveScenario(
   const options = Object.fromEntries(entries.filter(([name]) => !isSetting(name)))
   const scenario = buildScenario(experiment.scenario, { ...experiment.options, ...options }, seed)
 
-  const { values, problems } = resolveOverrides(gossipSettings, {
+  const { values, problems } = resolveProtocolOverrides({
     ...indexByKey(gossipSettings, experiment.settings ?? {}),
     ...indexByKey(gossipSettings, Object.fromEntries(entries.filter(([name]) => isSetting(name)))),
   })
@@ -56,7 +59,7 @@ export function resolveScenario(
   if (!PROFILES.includes(profile)) throw createUnknownNameError('profile', profile, PROFILES)
   const settings = { ...ownSettings, ...values }
   // Throws here, instead of in a worker thread, if the settings contradict each other.
-  createGossipSettings(profile, settings)
+  createProtocolSettings(profile, settings)
   return { ...scenario, settings: { ...settings, profile } }
 }
 

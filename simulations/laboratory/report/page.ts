@@ -2,8 +2,7 @@
  * `--report`: a self-contained HTML page with the scenario's question, the verdict, measurements,
  * plots, settings, and the command that reproduces it.
  */
-import type { SettingDeclarations } from '../../../src/base/settings.js'
-import { gossipSettings } from '../../../src/gossip/settings.js'
+import type { Profile } from '../../../src/gossip/settings.js'
 import { renderCard } from '../../../src/features/common/core/markup/html.js'
 import { escapeXml } from '../../../src/features/common/core/markup/svg.js'
 import {
@@ -110,10 +109,7 @@ function renderComparison(results: readonly VariantResult[]): string {
 
 function renderSettings({ scenario }: SimulationPlan): string {
   const { profile, ...changed } = scenario.settings
-  const declarations: SettingDeclarations = gossipSettings
-  const others = Object.entries(changed).map(
-    ([key, value]) => `${declarations[key]?.name ?? key} ${String(value)}`,
-  )
+  const others = Object.entries(changed).map(([key, value]) => `${key} ${String(value)}`)
   const overrides =
     others.length === 0 ? 'all other settings have their defaults' : others.join(', ')
   const { steps } = scenario

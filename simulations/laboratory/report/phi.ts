@@ -3,7 +3,7 @@
  * node.
  */
 import * as Plot from '@observablehq/plot'
-import { createGossipSettings } from '../../../src/gossip/settings.js'
+import { createProtocolSettings } from '../../../src/gossip/settings.js'
 import { SAMPLE_INTERVAL_MS, type Sample } from '../../measures/recorder.js'
 import type { SimulationPlan } from '../plan.js'
 import type { VariantResult } from '../run-plan.js'
@@ -21,7 +21,7 @@ export function plotPhi(
   // A flat line is uninformative: the observer learned of the crash by other means.
   if (!recorded.phi.some(({ value }) => value >= 1)) return undefined
   const { profile, ...changed } = plan.scenario.settings
-  const { phiThreshold } = createGossipSettings(profile, changed)
+  const { phiThreshold } = createProtocolSettings(profile, changed)
   const points = withGaps(recorded.phi)
   const highest = recorded.phi.reduce((most, { value }) => Math.max(most, value), phiThreshold)
   const svg = renderPlot(

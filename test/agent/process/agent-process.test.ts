@@ -106,7 +106,7 @@ test('a corrupt row store exits with code 5, so supervisors do not restart', asy
 })
 
 test('a second signal exits at once', async () => {
-  const { host, code } = startProcess({ leaveWait: 800 })
+  const { host, code } = startProcess({ leaveTimeout: 800 })
   await until(() => host.out.includes('agent.ready'))
   host.emit('SIGINT')
   host.emit('SIGINT')

@@ -249,7 +249,7 @@ test('new nodes bootstrap a new ring even long after a majority left', () => {
   const { world, hosts } = bootstrapCluster(3, {
     seed: 2,
     make: createNode,
-    settings: { tombstoneFloor: 10_000 },
+    settings: { minTombstoneAge: 10_000 },
   })
   const first = nth(hosts, 0)
   const formerClusterId = first.node?.ringView().clusterId
@@ -446,7 +446,7 @@ test('the ring drops its state about peers that gossip has forgotten', () => {
   const { world, hosts } = bootstrapCluster(3, {
     seed: 7,
     make: createNode,
-    settings: { tombstoneFloor: 1000 },
+    settings: { minTombstoneAge: 1000 },
   })
   for (let i = 4; i < 14; i++) {
     const startEarlyNodes = startJoiningHost(world, `n${i}`)

@@ -177,7 +177,7 @@ test('a stopping agent marks its services as draining first', async () => {
 })
 
 test('with a small metadata quota, every accepted service can still report failure', async () => {
-  const small = await startAgent('n8', { factQuota: 1024 })
+  const small = await startAgent('n8', { maxMetadataBytes: 1024 })
   const server = createServer()
   await once(server.listen(0, '127.0.0.1'), 'listening')
   const serve = (name: string) => small.serve({ name, port: getPort(server), tags: [name] })

@@ -129,8 +129,8 @@ describe.each(seeds(7, 8))('a dead member that is forgotten (seed %i)', (seed) =
   })
 })
 
-test('removed hosts do not count toward membersMax, and new nodes still converge (seed 9)', () => {
-  const { world, hosts } = formCluster(3, { seed: 9, settings: { membersMax: 4 } })
+test('removed hosts do not count toward maxMembers, and new nodes still converge (seed 9)', () => {
+  const { world, hosts } = formCluster(3, { seed: 9, settings: { maxMembers: 4 } })
   for (const name of ['a', 'b', 'c', 'd', 'e', 'f']) {
     const host = world.add(name)
     world.start(host, [nth(hosts, 0).address])

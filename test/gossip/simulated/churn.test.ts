@@ -105,7 +105,7 @@ test.each(cases)(
     const { world, hosts } = bootstrapCluster(3, {
       seed,
       tokens: 1,
-      settings: { tombstoneFloor: 1000 },
+      settings: { minTombstoneAge: 1000 },
       make: (options, now) => new Node({ ...options, ringSettings: shortHistory }, now),
     })
     const locks = new LockClients(world)

@@ -144,10 +144,10 @@ test('a crash is reported as a cut even while other nodes keep leaving (seed 1)'
   expect(findEvents(world, 'cut.detected').filter(({ by }) => by === 'n1')).toHaveLength(1)
 })
 
-test('a crash is still detected with the maximum crashWait (seed 1)', () => {
+test('a crash is still detected with the maximum crashTimeout (seed 1)', () => {
   const { world, hosts } = formCluster(5, {
     seed: 1,
-    settings: { crashWait: 10_000, suspicionFactor: 30 },
+    settings: { crashTimeout: 10_000, suspicionFactor: 30 },
   })
   world.crash(nth(hosts, 1))
   world.run(12_000)

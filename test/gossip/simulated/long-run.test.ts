@@ -26,7 +26,7 @@ const HOUR = 60 * MINUTE
 const YEAR = 365 * 24 * HOUR
 
 /** Infrequent probes, so that hours can be simulated quickly. */
-const SLOW_PROBING = { probePeriod: 20_000, edgePeriod: 60_000, reconnectPace: 0.1 }
+const SLOW_PROBING = { probePeriod: 20_000, monitorPeriod: 60_000, reconnectRate: 0.1 }
 
 function getClusterTime(world: World, host: VirtualHost): number {
   return assertDefined(host.node, 'it runs').time(world.now)
@@ -71,8 +71,8 @@ describe('with a thousand tombstones in the member table', () => {
     expect(liveHosts.map(({ observers }) => observers.length)).toEqual([2, 2, 2])
   })
 
-  test('nodes reconnect without seeds after an outage longer than tombstoneFloor', () => {
-    const { world, hosts } = createWithTombstones(3, 3, { tombstoneFloor: HOUR })
+  test('nodes reconnect without seeds after an outage longer than minTombstoneAge', () => {
+    const { world, hosts } = createWithTombstones(3, 3, { minTombstoneAge: HOUR })
     for (const host of hosts) {
       world.crash(host)
       // Keys may be loaded in any order.

@@ -3,6 +3,7 @@
  * updates apply in order, and quotas are enforced.
  */
 import { describe, expect, test } from '@jest/globals'
+import { createGossipSettings } from '../../../src/gossip/settings.js'
 import { decodeGossipMessage } from '../../../src/gossip/wire/codec.js'
 import type { VirtualHost } from '../../../simulations/host.js'
 import { World, type WorldOptions } from '../../../simulations/world.js'
@@ -145,7 +146,7 @@ describe.each(seeds(4, 5))('rapid metadata updates with loss and reordering (see
 })
 
 test('publishing rejects entries over the quota or with an invalid key length (seed 6)', () => {
-  const { world, hosts } = formCluster(2, { seed: 6, settings: { factQuota: 1024 } })
+  const { world, hosts } = formCluster(2, { seed: 6, settings: { maxMetadataBytes: 1024 } })
   const owner = nth(hosts, 0)
   for (const [key, size] of [
     ['big', 2000],
@@ -167,8 +168,8 @@ test('publishing rejects entries over the quota or with an invalid key length (s
 
 test('peers accept metadata from a node with a larger quota than their own (seed 7)', () => {
   const make: WorldOptions['make'] = (options, now, host) => {
-    const factQuota = host.name === 'n1' ? 500_000 : 1024
-    return new Node({ ...options, settings: { ...options.settings, factQuota } }, now)
+    const maxMetadataBytes = host.name === 'n1' ? 500_000 : 1024
+    return new Node({ ...options, settings: createGossipSettings('lan', { maxMetadataBytes }) }, now)
   }
   const { world, hosts } = formCluster(3, { seed: 7, make })
   const value = new Uint8Array(30_000)
@@ -246,7 +247,7 @@ test('a node can join the ring even if its application has exhausted the metadat
 })
 
 test('deleting a nonexistent entry succeeds with a full quota', () => {
-  const { world, hosts } = formCluster(1, { seed: 1, settings: { factQuota: 1024 } })
+  const { world, hosts } = formCluster(1, { seed: 1, settings: { maxMetadataBytes: 1024 } })
   world.sendCommand(nth(hosts, 0), { kind: 'publish', key: 'k', value: new Uint8Array(1000) })
   world.sendCommand(nth(hosts, 0), { kind: 'publish', key: 'other', value: null })
   expect(findEvents(world, 'command.refused')).toEqual([])
@@ -266,7 +267,7 @@ test('an application may reuse its buffer for the next published value (seed 1)'
 })
 
 test("the ring's reserved metadata is accepted even with the smallest quota", () => {
-  const world = new World({ seed: 1, settings: { factQuota: 1024 } })
+  const world = new World({ seed: 1, settings: { maxMetadataBytes: 1024 } })
   const host = world.add('n1')
   world.start(host)
   world.sendCommand(host, { kind: 'publish', key: 'intents', value: new Uint8Array(8 * 1024) })

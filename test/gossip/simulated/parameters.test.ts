@@ -4,11 +4,11 @@ import { Writer } from '../../../src/base/bytes.js'
 import { decodeGossipMessage } from '../../../src/gossip/wire/codec.js'
 import { countHashRings } from '../../../src/gossip/probes/monitored-peers.js'
 import { RUMOR_CONTENT, RumorQueue } from '../../../src/gossip/dissemination/rumors.js'
-import { createGossipSettings, toProtocolSettings } from '../../../src/gossip/settings.js'
+import { createProtocolSettings } from '../../../src/gossip/settings.js'
 import { expectedConfirmations, suspicionTimeout } from '../../../src/gossip/detector/suspicions.js'
 import { formCluster, getGossipView } from './cluster-helpers.js'
 
-const settings = toProtocolSettings(createGossipSettings('lan'))
+const settings = createProtocolSettings('lan')
 
 /**
  * Suspicion timeouts in milliseconds: `shortest` with all confirmations, `confirmed` with one,

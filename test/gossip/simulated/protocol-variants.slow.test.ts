@@ -2,7 +2,7 @@
 import { describe, expect, test } from '@jest/globals'
 import { decodeGossipMessage } from '../../../src/gossip/wire/codec.js'
 import { MAX_RECEIVED_FRAME_BYTES } from '../../../src/gossip/dissemination/message-sender.js'
-import type { GossipSettings } from '../../../src/gossip/settings.js'
+import type { ProtocolSettings } from '../../../src/gossip/protocol-settings.js'
 import { lifeguardParts, plainSwim } from '../../../simulations/variants.js'
 import type { VirtualHost } from '../../../simulations/host.js'
 import { injectFault } from '../../../simulations/fault.js'
@@ -20,7 +20,7 @@ import {
   type FormedCluster,
 } from './cluster-helpers.js'
 
-type Variant = Partial<GossipSettings>
+type Variant = Partial<ProtocolSettings>
 
 interface OutageResult extends FormedCluster {
   /**
@@ -112,7 +112,7 @@ function listRefutationDetails(observer: VirtualHost, subject: VirtualHost): str
   return evidence.filter(({ kind }) => kind === 'refuted').map(({ detail }) => detail)
 }
 
-test('without phiAccuses, failure detection on the wan profile is slower', () => {
+test('without phiSuspicion, failure detection on the wan profile is slower', () => {
   const sumDetectionTimes = (settings: Variant): number => {
     let sum = 0
     for (let seed = 1; seed <= sample(8, 4); seed++) {
@@ -128,13 +128,13 @@ test('without phiAccuses, failure detection on the wan profile is slower', () =>
     }
     return sum
   }
-  expect(sumDetectionTimes({ phiAccuses: false })).toBeGreaterThan(1.04 * sumDetectionTimes({}))
+  expect(sumDetectionTimes({ phiSuspicion: false })).toBeGreaterThan(1.04 * sumDetectionTimes({}))
 })
 
-test("without lifeProof, only rumors clear a suspicion, not the suspect's own messages", () => {
+test("without implicitRefutation, only rumors clear a suspicion, not the suspect's own messages", () => {
   const isDirectEvidence = (detail: string): boolean => detail.startsWith('responded directly')
   expect(collectRefutations({}, 3).some(isDirectEvidence)).toBe(true)
-  expect(collectRefutations({ lifeProof: false }, 3).some(isDirectEvidence)).toBe(false)
+  expect(collectRefutations({ implicitRefutation: false }, 3).some(isDirectEvidence)).toBe(false)
 })
 
 test('without secondChance, fewer failed probes are needed per suspicion', () => {

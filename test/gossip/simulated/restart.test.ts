@@ -87,7 +87,7 @@ test('rumors about an earlier generation do not affect the current one (seed 5)'
 describe.each(seeds(6, 7))(
   'a restart with an empty disk, with liveness connections disabled (seed %i)',
   (seed) => {
-    const { world, hosts } = formCluster(6, { seed, settings: { crashWait: 0 } })
+    const { world, hosts } = formCluster(6, { seed, settings: { crashTimeout: 0 } })
     const host = nth(hosts, 3)
     const oldHostId = host.hostId
     world.crash(host)

@@ -96,7 +96,7 @@ describe.each(seeds(5, 6))('two independently formed groups (seed %i)', (seed) =
 })
 
 test('a split in which each side forgot the other heals by seeds (seed 7)', () => {
-  const { world, hosts } = formCluster(4, { seed: 7, settings: { tombstoneFloor: 10_000 } })
+  const { world, hosts } = formCluster(4, { seed: 7, settings: { minTombstoneAge: 10_000 } })
   const left = hosts.slice(0, 2)
   const right = hosts.slice(2)
   world.network.passes = (from, to) => left.includes(from) === left.includes(to)
@@ -111,7 +111,7 @@ test('a split in which each side forgot the other heals by seeds (seed 7)', () =
   expect(world.until(() => hasGossipConverged(world), 5000)).toBeDefined()
 })
 
-test('a seed whose round trip exceeds ackCap is still joined (seed 1)', () => {
+test('a seed whose round trip exceeds maxProbeTimeout is still joined (seed 1)', () => {
   const world = new World({ seed: 1, link: { delay: { kind: 'constant', of: 300 } } })
   const hosts = world.boot(2)
   world.run(20_000)
@@ -119,7 +119,7 @@ test('a seed whose round trip exceeds ackCap is still joined (seed 1)', () => {
 })
 
 test('with a full member table, a responding seed is shown as refused, and members.full is emitted once for each side (seed 1)', () => {
-  const world = new World({ seed: 1, settings: { membersMax: 1 } })
+  const world = new World({ seed: 1, settings: { maxMembers: 1 } })
   const full = world.add('full')
   const seed = world.add('seed')
   world.start(full, [seed.address])

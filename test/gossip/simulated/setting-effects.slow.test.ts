@@ -4,7 +4,7 @@
  */
 import { expect, test } from '@jest/globals'
 import type { Fault } from '../../../simulations/fault.js'
-import { gossipSettings, type GossipSettings } from '../../../src/gossip/settings.js'
+import { protocolSettings, type ProtocolSettings } from '../../../src/gossip/protocol-settings.js'
 import {
   countEvents,
   countMembers,
@@ -58,52 +58,52 @@ const timeUntilMutedNodeBlamesOthers = experiment([muteLastNode()], timeUntil('m
 const indirectProbes = (span: number) => sumMessages(span, (sent) => isKind('ping-req', sent))
 const gossipMessages = (span: number) => sumMessages(span, (sent) => isKind('gossip', sent))
 
-const ONLY_PROBES: Settings = { phiAccuses: false }
-const ONLY_HEARTBEATS: Settings = { relayWait: 60_000 }
-const RARE_CONFIRMATIONS: Settings = { edges: 0, probePeriod: 10_000 }
+const ONLY_PROBES: Settings = { phiSuspicion: false }
+const ONLY_HEARTBEATS: Settings = { indirectProbeTimeout: 60_000 }
+const RARE_CONFIRMATIONS: Settings = { monitoredPeers: 0, probePeriod: 10_000 }
 
-const effects: { readonly [Key in keyof GossipSettings]: Effect<GossipSettings[Key]> } = {
+const effects: { readonly [Key in keyof ProtocolSettings]: Effect<ProtocolSettings[Key]> } = {
   probePeriod: { value: 200, raises: idlePackets },
-  edgePeriod: { value: 500, raises: idlePackets },
-  edges: { value: 0, lowers: idlePackets },
-  edgesThin: { value: 2, lowers: idlePackets, given: { edges: 2, edgePeriod: 200 } },
-  relays: { value: 0, raises: experiment([BROKEN_LINK], countEvents('member.suspect')) },
-  ackFloor: { value: 3000, raises: timeToSuspect, given: { ...ONLY_PROBES, ackCap: 3000 } },
-  ackPrior: { value: 500, lowers: experiment([delayLinks(150)], indirectProbes(2000), 0) },
-  ackCap: { value: 2000, lowers: experiment([delayLinks(400)], indirectProbes(30_000)) },
-  lagCap: { value: 0, raises: falseAlarmsUnderPauses },
-  relayWait: { value: 3000, raises: timeToSuspect, given: ONLY_PROBES },
+  monitorPeriod: { value: 500, raises: idlePackets },
+  monitoredPeers: { value: 0, lowers: idlePackets },
+  largeClusterSize: { value: 2, lowers: idlePackets, given: { monitoredPeers: 2, monitorPeriod: 200 } },
+  indirectProbes: { value: 0, raises: experiment([BROKEN_LINK], countEvents('member.suspect')) },
+  minProbeTimeout: { value: 3000, raises: timeToSuspect, given: { ...ONLY_PROBES, maxProbeTimeout: 3000 } },
+  initialProbeTimeout: { value: 500, lowers: experiment([delayLinks(150)], indirectProbes(2000), 0) },
+  maxProbeTimeout: { value: 2000, lowers: experiment([delayLinks(400)], indirectProbes(30_000)) },
+  slowMemberTimeout: { value: 0, raises: falseAlarmsUnderPauses },
+  indirectProbeTimeout: { value: 3000, raises: timeToSuspect, given: ONLY_PROBES },
   phiThreshold: { value: 16, raises: experiment([OUTAGE], timeUntil('member.down')) },
   phiWindow: { value: 1024, raises: falseAlarmsUnderPauses },
-  phiFloor: { value: 2000, raises: timeToSuspect, given: ONLY_HEARTBEATS },
-  phiPause: { value: 5000, raises: timeToSuspect, given: ONLY_HEARTBEATS },
+  phiMinStdDev: { value: 2000, raises: timeToSuspect, given: ONLY_HEARTBEATS },
+  phiAcceptablePause: { value: 5000, raises: timeToSuspect, given: ONLY_HEARTBEATS },
   suspicionFactor: { value: 4, raises: timeSuspected },
-  suspicionRange: { value: 1, lowers: timeSuspected, given: RARE_CONFIRMATIONS },
+  suspicionMaxFactor: { value: 1, lowers: timeSuspected, given: RARE_CONFIRMATIONS },
   confirmations: { value: 0, lowers: timeSuspected, given: RARE_CONFIRMATIONS },
-  healthMax: { value: 0, lowers: timeUntilMutedNodeBlamesOthers },
-  suspicionStretch: { value: 2, raises: timeUntilMutedNodeBlamesOthers },
-  isolationCap: {
+  maxHealthScore: { value: 0, lowers: timeUntilMutedNodeBlamesOthers },
+  suspicionHealthFactor: { value: 2, raises: timeUntilMutedNodeBlamesOthers },
+  isolationTimeout: {
     value: 60_000,
     raises: experiment([muteLastNode()], timeUntil('member.suspect', 'n8')),
   },
-  checkGap: { value: 3000, raises: timeSuspected },
-  crashWait: {
+  verifyTimeout: { value: 3000, raises: timeSuspected },
+  crashTimeout: {
     value: 0,
     raises: experiment([{ kind: 'crash', nodes: ['n8'] }], timeUntil('member.down')),
   },
-  stall: { value: 60_000, lowers: experiment([RECURRING_PAUSES], countEvents('node.stalled')) },
+  pauseThreshold: { value: 60_000, lowers: experiment([RECURRING_PAUSES], countEvents('node.stalled')) },
   gossipPeriod: {
     value: 2000,
     lowers: experiment(publish(1, 10), gossipMessages(2000)),
-    given: { retransmits: 32 },
+    given: { retransmitFactor: 32 },
   },
   gossipFanout: {
     value: 1,
     lowers: experiment(publish(1, 10), gossipMessages(500)),
-    given: { retransmits: 32 },
+    given: { retransmitFactor: 32 },
   },
-  retransmits: { value: 16, raises: experiment(publish(1, 10), gossipMessages(10_000)) },
-  datagram: {
+  retransmitFactor: { value: 16, raises: experiment(publish(1, 10), gossipMessages(10_000)) },
+  maxDatagramBytes: {
     value: 512,
     lowers: experiment(
       publish(8, 100),
@@ -113,42 +113,42 @@ const effects: { readonly [Key in keyof GossipSettings]: Effect<GossipSettings[K
   bandwidth: {
     value: 4096,
     lowers: experiment(publish(8, 100), gossipMessages(2000)),
-    given: { retransmits: 32 },
+    given: { retransmitFactor: 32 },
   },
-  syncWait: {
+  syncDelay: {
     value: 30_000,
     raises: experiment(
       [{ kind: 'partition', sides: [['n8']], span: 3000 }, ...publish(1, 10)],
       timeToConverge(3000),
     ),
-    given: { edges: 0, relayWait: 60_000 },
+    given: { monitoredPeers: 0, indirectProbeTimeout: 60_000 },
   },
-  reconnectPace: { value: 0.02, raises: experiment([PARTITION], timeToConverge(30_000)) },
-  viewQuiet: { value: 10_000, raises: experiment([OUTAGE], timeUntil('view.changed')) },
-  cutQuiet: { value: 10_000, raises: experiment([OUTAGE], timeUntil('cut.detected')) },
-  leaveWait: { value: 3000, raises: experiment([LEAVE], timeUntil('self.left')) },
-  tombstoneFloor: {
+  reconnectRate: { value: 0.02, raises: experiment([PARTITION], timeToConverge(30_000)) },
+  viewDebounce: { value: 10_000, raises: experiment([OUTAGE], timeUntil('view.changed')) },
+  failureDebounce: { value: 10_000, raises: experiment([OUTAGE], timeUntil('cut.detected')) },
+  leaveTimeout: { value: 3000, raises: experiment([LEAVE], timeUntil('self.left')) },
+  minTombstoneAge: {
     value: 1000,
     lowers: experiment([{ kind: 'leave', nodes: ['n6', 'n7', 'n8'] }], countMembers),
   },
-  membersMax: { value: 8, lowers: experiment([], (world) => countMembers(doubleCluster(world))) },
-  factQuota: {
+  maxMembers: { value: 8, lowers: experiment([], (world) => countMembers(doubleCluster(world))) },
+  maxMetadataBytes: {
     value: 1024,
     lowers: experiment(publish(1, 2000), countEvents('member.facts', 5000)),
   },
-  factInline: {
+  inlineMetadataBytes: {
     value: 16,
     raises: experiment(
       publish(1, 200),
       sumMessages(3000, ({ via }) => via === 'stream'),
     ),
   },
-  phiAccuses: { value: false, raises: timeToSuspect, given: ONLY_HEARTBEATS },
+  phiSuspicion: { value: false, raises: timeToSuspect, given: ONLY_HEARTBEATS },
   nacks: { value: false, raises: experiment([OUTAGE], countEvents('health.changed', 10_000)) },
   buddy: {
     value: false,
     raises: experiment([dropDatagrams(0.4)], countEvents('member.down')),
-    given: { streamPing: false },
+    given: { tcpPing: false },
   },
   skipSuspects: {
     value: false,
@@ -159,17 +159,17 @@ const effects: { readonly [Key in keyof GossipSettings]: Effect<GossipSettings[K
       )(world),
     ),
   },
-  lifeProof: {
+  implicitRefutation: {
     value: false,
     raises: experiment([dropDatagrams(0.55)], countEvents('member.down')),
-    given: { streamPing: false },
+    given: { tcpPing: false },
   },
   secondChance: { value: false, raises: suspicionsUnderLoss },
-  streamPing: { value: false, raises: suspicionsUnderLoss },
+  tcpPing: { value: false, raises: suspicionsUnderLoss },
 }
 
 test('every gossip setting has an experiment', () => {
-  expect(Object.keys(effects).sort()).toEqual(Object.keys(gossipSettings).sort())
+  expect(Object.keys(effects).sort()).toEqual(Object.keys(protocolSettings).sort())
 })
 
 test.each(Object.entries(effects))('%s changes the outcome of its experiment', (key, effect) => {

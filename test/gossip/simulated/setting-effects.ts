@@ -6,7 +6,7 @@ import { injectFault, type Fault } from '../../../simulations/fault.js'
 import type { SentMessage } from '../../../simulations/network.js'
 import { World } from '../../../simulations/world.js'
 import { MAX_RECEIVED_FRAME_BYTES } from '../../../src/gossip/dissemination/message-sender.js'
-import type { GossipSettings } from '../../../src/gossip/settings.js'
+import type { ProtocolSettings } from '../../../src/gossip/protocol-settings.js'
 import { decodeGossipMessage } from '../../../src/gossip/wire/codec.js'
 import {
   findEvents,
@@ -16,7 +16,7 @@ import {
   type NodeEventKind,
 } from './cluster-helpers.js'
 
-export type Settings = Partial<GossipSettings>
+export type Settings = Partial<ProtocolSettings>
 export type Experiment = (settings: Settings, seed: number) => number
 
 /** Returns an outcome from a cluster that has just been given its faults. */

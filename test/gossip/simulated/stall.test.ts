@@ -145,7 +145,7 @@ test.each(seeds(12, 13))(
 )
 
 test('a node that paused just before a suspicion expired waits another second (seed 1)', () => {
-  const { world, hosts } = formCluster(2, { seed: 1, settings: { crashWait: 0 } })
+  const { world, hosts } = formCluster(2, { seed: 1, settings: { crashTimeout: 0 } })
   world.crash(nth(hosts, 1))
   world.until(() => findEvents(world, 'member.suspect').length > 0, 10_000, 10)
   world.run(1100)

@@ -62,7 +62,7 @@ test('a node whose outgoing packets are lost learns of its suspicion from incomi
 })
 
 /** Effectively disables probing, so that only injected messages cause suspicions. */
-const NO_PROBING = { probePeriod: 60_000, edges: 0, healthMax: 0 }
+const NO_PROBING = { probePeriod: 60_000, monitoredPeers: 0, maxHealthScore: 0 }
 
 /**
  * Forms six nodes and crashes the third. The returned function delivers a suspicion of it,

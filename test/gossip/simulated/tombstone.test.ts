@@ -1,5 +1,5 @@
 /**
- * Tests tombstones of departed members. A tombstone is kept until it is older than `tombstoneFloor`
+ * Tests tombstones of departed members. A tombstone is kept until it is older than `minTombstoneAge`
  * and every member has it, and dropping it never resurrects the member.
  */
 import { describe, expect, test } from '@jest/globals'
@@ -23,7 +23,7 @@ import {
 } from './cluster-helpers.js'
 
 const MIN_AGE_MS = 20_000
-const settings = { tombstoneFloor: MIN_AGE_MS }
+const settings = { minTombstoneAge: MIN_AGE_MS }
 
 describe.each(seeds(1, 2))(
   'the tombstone of a node that left a cluster of five (seed %i)',
@@ -35,11 +35,11 @@ describe.each(seeds(1, 2))(
     const before = listObservedStates(world, world.live, leavingNode)
     world.run(3000)
 
-    test('is kept by all nodes until tombstoneFloor', () => {
+    test('is kept by all nodes until minTombstoneAge', () => {
       expect(before).toEqual(['left', 'left', 'left', 'left'])
     })
 
-    test('is dropped by all nodes after tombstoneFloor', () => {
+    test('is dropped by all nodes after minTombstoneAge', () => {
       expect(listObservedStates(world, world.live, leavingNode)).toEqual(
         world.live.map(() => 'unknown'),
       )
@@ -84,7 +84,7 @@ test('a ban is never forgotten (seed 4)', () => {
 })
 
 describe.each(seeds(5, 6))(
-  'a node that was down for longer than tombstoneFloor (seed %i)',
+  'a node that was down for longer than minTombstoneAge (seed %i)',
   (seed) => {
     const { world, hosts } = formCluster(5, { seed, settings })
     const staleNode = nth(hosts, 1)
@@ -119,7 +119,7 @@ describe.each(seeds(5, 6))(
   },
 )
 
-test('after an outage longer than tombstoneFloor, nodes that start before the network reconnect (seed 13)', () => {
+test('after an outage longer than minTombstoneAge, nodes that start before the network reconnect (seed 13)', () => {
   const { world, hosts } = formCluster(8, { seed: 13, settings })
   for (const host of hosts) world.crash(host)
   world.run(MIN_AGE_MS + 10_000)
@@ -130,7 +130,7 @@ test('after an outage longer than tombstoneFloor, nodes that start before the ne
   expect(world.until(() => hasGossipConverged(world), 30_000, 250)).toBeDefined()
 })
 
-test('after an outage longer than tombstoneFloor, nodes reconnect even if restarted twice without a network (seed 14)', () => {
+test('after an outage longer than minTombstoneAge, nodes reconnect even if restarted twice without a network (seed 14)', () => {
   const { world, hosts } = formCluster(4, { seed: 14, settings })
   for (const host of hosts) world.crash(host)
   world.run(MIN_AGE_MS + 10_000)
@@ -206,7 +206,10 @@ describe('digests agree while an expired tombstone is kept for a down member', (
    * returned as `leaver`.
    */
   function createWithDownMember(seed: number) {
-    const { world, hosts } = formCluster(6, { seed, settings: { tombstoneFloor: LONG_MIN_AGE_MS } })
+    const { world, hosts } = formCluster(6, {
+      seed,
+      settings: { minTombstoneAge: LONG_MIN_AGE_MS },
+    })
     const [victim, leavingNode, ...others] = hosts
     for (const host of others) {
       world.crash(host)
@@ -277,7 +280,7 @@ describe('digests agree while an expired tombstone is kept for a down member', (
   })
 })
 
-test('a restart deletes persisted members that are older than tombstoneFloor (seed 10)', () => {
+test('a restart deletes persisted members that are older than minTombstoneAge (seed 10)', () => {
   const { world, hosts } = formCluster(4, { seed: 10, settings })
   const staleNode = nth(hosts, 1)
   world.crash(staleNode)
@@ -311,7 +314,7 @@ test("a dropped tombstone's table slot is reused for a new node (seed 8)", () =>
 })
 
 test('tombstones are dropped even if two new nodes took the last slot on different members (seed 1)', () => {
-  const { world, hosts } = formCluster(5, { seed: 1, settings: { ...settings, membersMax: 6 } })
+  const { world, hosts } = formCluster(5, { seed: 1, settings: { ...settings, maxMembers: 6 } })
   for (const leavingNode of hosts.slice(3)) world.sendCommand(leavingNode, { kind: 'leave' })
   world.run(2000)
   const first = nth(hosts, 0)
@@ -329,7 +332,7 @@ test('tombstones are dropped even if two new nodes took the last slot on differe
 })
 
 test('member.left is not repeated if one node keeps the tombstone longer than the others (seed 1)', () => {
-  const { world, hosts } = formCluster(4, { seed: 1, settings: { tombstoneFloor: 30_000 } })
+  const { world, hosts } = formCluster(4, { seed: 1, settings: { minTombstoneAge: 30_000 } })
   world.stall(nth(hosts, 1), 5000)
   world.sendCommand(nth(hosts, 3), { kind: 'leave' })
   world.run(45_000)

@@ -40,7 +40,7 @@ describe('the scenario schema', () => {
 
   test.each([
     ['an unknown setting', { nodes: 3, settings: { relais: 3 } }],
-    ['a value out of its bounds', { nodes: 3, settings: { relays: 99 } }],
+    ['a value out of its bounds', { nodes: 3, settings: { indirectProbes: 99 } }],
     ['an unknown fault', { nodes: 3, steps: [{ at: 1, fault: { kind: 'krash' } }] }],
     ['a time without a unit', { nodes: 3, recoveryPhase: 'long' }],
     ['a node without a name', { nodes: [{ dc: 'dc1' }] }],

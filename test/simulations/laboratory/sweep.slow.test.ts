@@ -69,12 +69,16 @@ describe('--compare with per-protocol settings', () => {
   test('accepts setting names from memberlist, the papers and murmur', () => {
     const spec = 'swim:suspicionMult=4,probeInterval=500,lifeguard:k=1,murmur:relays=2'
     const [, swim, lifeguard, murmur] = selectVariants(spec, 10)
-    expect(swim?.settings).toMatchObject({ probePeriod: 500, suspicionFactor: 2, ackCap: 500 })
+    expect(swim?.settings).toMatchObject({
+      probePeriod: 500,
+      suspicionFactor: 2,
+      maxProbeTimeout: 500,
+    })
     expect(lifeguard).toMatchObject({
       name: 'lifeguard:k=1',
-      settings: { relays: 1, healthMax: 8 },
+      settings: { indirectProbes: 1, maxHealthScore: 8 },
     })
-    expect(murmur?.settings).toEqual({ relays: 2 })
+    expect(murmur?.settings).toEqual({ indirectProbes: 2 })
   })
 
   test('runs third-party protocols such as rapid only if they are named', () => {

@@ -21,7 +21,7 @@ const manyNodeNames = Array.from({ length: 24 }, (_, index) => `n${index + 1}`)
 const regressions: readonly Regression[] = [
   {
     // n10 restarted and left while n8 was partitioned from it. When n8 learned of the leave, the
-    // tombstone was older than `tombstoneFloor` and was ignored, so n8 kept the earlier generation
+    // tombstone was older than `minTombstoneAge` and was ignored, so n8 kept the earlier generation
     // as down forever.
     title: 'a node that knows an earlier generation accepts a leave of any age',
     seed: 101314,
@@ -29,7 +29,7 @@ const regressions: readonly Regression[] = [
       name: 'swarm-101314',
       nodes: [createNodeSpec('n8'), createNodeSpec('n10'), createNodeSpec('n11')],
       links: [],
-      settings: { profile: 'lan', tombstoneFloor: 21_311 },
+      settings: { profile: 'lan', minTombstoneAge: 21_311 },
       steps: [
         {
           at: 28_971,
@@ -53,7 +53,7 @@ const regressions: readonly Regression[] = [
       name: 'swarm-73135',
       nodes: [createNodeSpec('n1', 1108), createNodeSpec('n2', 219)],
       links: [],
-      settings: { profile: 'lan', tombstoneFloor: 7668 },
+      settings: { profile: 'lan', minTombstoneAge: 7668 },
       steps: [
         {
           at: 20_604,
@@ -67,7 +67,7 @@ const regressions: readonly Regression[] = [
     },
   },
   {
-    // n2 was partitioned when n3 left, and returned after `tombstoneFloor`. n1 treated n2 as newly
+    // n2 was partitioned when n3 left, and returned after `minTombstoneAge`. n1 treated n2 as newly
     // started and dropped the tombstone, which n2 had never received.
     title: 'a tombstone is kept for a member that returns after its minimum age',
     seed: 836,
@@ -85,7 +85,12 @@ const regressions: readonly Regression[] = [
           },
         },
       ],
-      settings: { profile: 'wan', tombstoneFloor: 18_167, factInline: 16, syncWait: 200 },
+      settings: {
+        profile: 'wan',
+        minTombstoneAge: 18_167,
+        inlineMetadataBytes: 16,
+        syncDelay: 200,
+      },
       steps: [
         { at: 4886, fault: { kind: 'slow', nodes: ['n1'], perInput: 10, span: 625 } },
         { at: 7528, fault: { kind: 'partition', sides: [['n1'], ['n2', 'n3']], span: 1250 } },
@@ -146,7 +151,7 @@ const regressions: readonly Regression[] = [
         createNodeSpec('n6'),
         createNodeSpec('n7', 340),
       ],
-      settings: { profile: 'lan', tombstoneFloor: 16_967 },
+      settings: { profile: 'lan', minTombstoneAge: 16_967 },
       steps: [
         {
           at: 5112,
@@ -172,7 +177,7 @@ const regressions: readonly Regression[] = [
     seed: 15_101,
     scenario: createLosslessScenario(15_101, {
       nodes: [createNodeSpec('n1', 3919), createNodeSpec('n2', 4671), createNodeSpec('n3', 7596)],
-      settings: { profile: 'lan', tombstoneFloor: 15_369 },
+      settings: { profile: 'lan', minTombstoneAge: 15_369 },
       steps: [
         { at: 19_316, fault: { kind: 'disk', nodes: ['n2'], storing: 'fails', span: 2500 } },
         { at: 21_784, fault: { kind: 'leave', nodes: ['n1'] } },
@@ -188,7 +193,7 @@ const regressions: readonly Regression[] = [
     seed: 14_527,
     scenario: createLosslessScenario(14_527, {
       nodes: [createNodeSpec('n6'), createNodeSpec('n7'), createNodeSpec('n8')],
-      settings: { profile: 'lan', tombstoneFloor: 21_440 },
+      settings: { profile: 'lan', minTombstoneAge: 21_440 },
       steps: [
         { at: 13_332, fault: { kind: 'disk', nodes: ['n8'], storing: 'hangs', span: 3000 } },
         { at: 16_284, fault: { kind: 'leave', nodes: ['n7'] } },
@@ -203,7 +208,7 @@ const regressions: readonly Regression[] = [
     seed: 11_324,
     scenario: createLosslessScenario(11_324, {
       nodes: [createNodeSpec('n2', 275), createNodeSpec('n7', 36), createNodeSpec('n8', 157)],
-      settings: { profile: 'calm', tombstoneFloor: 21_297 },
+      settings: { profile: 'calm', minTombstoneAge: 21_297 },
       steps: [
         { at: 23_489, fault: { kind: 'disk', nodes: ['n8'], storing: 'fails', span: 12_000 } },
         { at: 29_901, fault: { kind: 'leave', nodes: ['n2'] } },
@@ -214,7 +219,7 @@ const regressions: readonly Regression[] = [
     }),
   },
   {
-    // n8 had forgotten n4 after being out of contact for longer than `tombstoneFloor`. Once n7 was
+    // n8 had forgotten n4 after being out of contact for longer than `minTombstoneAge`. Once n7 was
     // removed, n8 knew of no member whose acknowledgement it had to wait for.
     title: 'a tombstone is kept for a member known only from gossip',
     seed: 42_319,
@@ -225,7 +230,7 @@ const regressions: readonly Regression[] = [
         createNodeSpec('n7', 5658),
         createNodeSpec('n8', 4617),
       ],
-      settings: { profile: 'wan', tombstoneFloor: 7856 },
+      settings: { profile: 'wan', minTombstoneAge: 7856 },
       steps: [
         {
           at: 13_666,
