@@ -118,6 +118,7 @@ function buildMemberView(
     since: wallTime.at(deps.pastInstances.getChangeTime(index, now)),
     version: members.metadataVersion(index),
     metadata,
+    // oxlint-disable-next-line typescript/no-deprecated -- the released name of `metadata`
     facts: metadata,
     observers: observers.map((other) => members.identity(other).hostId),
     self: index === SELF,

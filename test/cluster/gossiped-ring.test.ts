@@ -46,6 +46,7 @@ function createMember(
     since: 0,
     version: 1,
     metadata: [createTokensMetadata(...tokens)],
+    // oxlint-disable-next-line typescript/no-deprecated -- the type requires the released name
     facts: [],
     observers: [],
     self: number === 1,

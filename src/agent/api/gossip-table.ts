@@ -32,8 +32,8 @@ export function createGossipTable(
 }
 
 function toMemberJson(member: MemberView, peer: PeerView | undefined) {
-  // oxlint-disable-next-line typescript/no-deprecated -- the JSON field of this name is set below
-  const { metadata, facts: _, since, ...rest } = member
+  // oxlint-disable-next-line typescript/no-deprecated, no-unused-vars -- replaced by its JSON form
+  const { metadata, facts, since, ...rest } = member
   const ring = peer ?? decodeRingState(findMetadataValue(metadata, RING_METADATA_KEY) ?? null)
   return {
     ...rest,

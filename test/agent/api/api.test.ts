@@ -65,6 +65,7 @@ function createMember(
       { key: 'text', version: 1, value: Buffer.from('grüße') },
       { key: 'bytes', version: 2, value: Uint8Array.of(0, 255) },
     ],
+    // oxlint-disable-next-line typescript/no-deprecated -- the type requires the released name
     facts: [],
     observers: [],
     self: number === 1,

@@ -29,6 +29,7 @@ function parseMember(spec: string): MemberView {
   const isDown = name.startsWith('!')
   return {
     ...{ hostId: name, name: name.replace('!', ''), ...location, ...health, observers: [] },
+    // oxlint-disable-next-line typescript/no-deprecated -- the type requires the released name
     ...{ metadata: entries, facts: [] },
     ...{ liveness: isDown ? 'down' : 'up', self: false },
   }
