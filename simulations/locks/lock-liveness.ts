@@ -68,8 +68,8 @@ function endFaults(harness: LockHarness): void {
  */
 function stabilizeVoters(harness: LockHarness): boolean {
   const { world, scenario } = harness
-  const { voters, before } = world.configurations.newest
-  if (harness.lacksMajority(voters) || harness.lacksMajority(before)) {
+  const { voters, previousVoters } = world.configurations.newest
+  if (harness.lacksMajority(voters) || harness.lacksMajority(previousVoters)) {
     harness.resetLockState(scenario.agents)
     world.deliverRecordToAll()
     return false

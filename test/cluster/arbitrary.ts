@@ -101,10 +101,10 @@ const move: fc.Arbitrary<Move> = fc.record({
 })
 
 const locks: fc.Arbitrary<LockVoters> = fc.record({
-  since: count,
+  epoch: count,
   voters: hostIds,
-  before: hostIds,
-  began: count,
+  previousVoters: hostIds,
+  originEpoch: count,
   resets: fc.nat(9),
 })
 

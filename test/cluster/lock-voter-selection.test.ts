@@ -51,7 +51,7 @@ function addNodes(encoded: EncodedRecord, ...specs: string[]): EncodedRecord {
 
 /** Commits records until no movement or lock handover is in progress. */
 function finishHandovers(encoded: EncodedRecord): EncodedRecord {
-  const isInProgress = encoded.record.moves.length > 0 || getLockVoters(encoded).before.length > 0
+  const isInProgress = encoded.record.moves.length > 0 || getLockVoters(encoded).previousVoters.length > 0
   return isInProgress ? finishHandovers(applyChanges(encoded, [], createAllAcks(encoded))) : encoded
 }
 
@@ -71,7 +71,7 @@ test('raising the feature level to 2 selects lock voters with empty state', () =
   ])
   expect(reported.record.locks).toBeNull()
   const raised = applyChanges(reported, [{ kind: 'upgrade', features: 2 }])
-  expect(getLockVoters(raised)).toMatchObject({ since: 3, began: 3, before: [], resets: 0 })
+  expect(getLockVoters(raised)).toMatchObject({ epoch: 3, originEpoch: 3, previousVoters: [], resets: 0 })
   expect(getVoterNames(raised)).toEqual(['n1', 'n2', 'n3'])
   expect(readReasons(raised.record)).toMatchObject([
     { reason: { code: 'level.raised', from: 1, to: 2 } },
@@ -107,9 +107,9 @@ describe('a lock voter handover', () => {
   const fiveNodeRing = applyChanges(fourNodeRing, [join('n5')])
 
   test('lists the previous voters until a majority of the new ones has copied the registers', () => {
-    const { since, voters, before, began } = getLockVoters(fiveNodeRing)
-    expect([since, began]).toEqual([2, 1])
-    expect([voters, before]).toEqual([
+    const { epoch, voters, previousVoters, originEpoch } = getLockVoters(fiveNodeRing)
+    expect([epoch, originEpoch]).toEqual([2, 1])
+    expect([voters, previousVoters]).toEqual([
       fiveNodeRing.record.members.map(({ hostId }) => hostId),
       getLockVoters(fourNodeRing).voters,
     ])
@@ -123,7 +123,7 @@ describe('a lock voter handover', () => {
     expect(done.kind).toBe('next')
     expect(done.kind === 'next' && done.record.locks).toEqual({
       ...getLockVoters(fiveNodeRing),
-      before: [],
+      previousVoters: [],
     })
   })
 
@@ -136,9 +136,9 @@ describe('a lock voter handover', () => {
     const next = applyChanges(twoNodeRing, [], createAllAcks(twoNodeRing))
     expect(getVoterNames(next)).not.toContain(second)
     expect(getLockVoters(next)).toMatchObject({
-      since: 6,
-      before: getLockVoters(twoNodeRing).voters,
-      began: 1,
+      epoch: 6,
+      previousVoters: getLockVoters(twoNodeRing).voters,
+      originEpoch: 1,
     })
   })
 
@@ -173,7 +173,7 @@ describe('a leaving node', () => {
     expect(planOutcome(leaving, remove(other))).toMatchObject({ kind: 'refused' })
     const gone = applyChanges(leaving, [], createAllAcks(leaving))
     expect(listMemberStates(gone.record)).toEqual([other])
-    expect(getLockVoters(gone)).toMatchObject({ began: 1, before: [], resets: 0 })
+    expect(getLockVoters(gone)).toMatchObject({ originEpoch: 1, previousVoters: [], resets: 0 })
   })
 
   test('is removed immediately if it has no rows and is not a lock voter', () => {
@@ -189,17 +189,17 @@ describe('a lock voter with a stale disk', () => {
       Array.from({ length: count }, (_, i) => createNode(`n${i + 1}`, level)),
       0,
     )
-  const staleDiskAcks = (since: number, ...names: string[]) => ({
-    streamed: names.map((name) => [`old-locks@${since}`, hostIdFor(name)] as const),
+  const staleDiskAcks = (epoch: number, ...names: string[]) => ({
+    streamed: names.map((name) => [`old-locks@${epoch}`, hostIdFor(name)] as const),
   })
 
   test('is dropped from the voters, and selected again after the handover', () => {
     const next = applyChanges(ring(3), [], staleDiskAcks(1, 'n1'))
     expect(getVoterNames(next)).not.toContain('n1')
     expect(getLockVoters(next)).toMatchObject({
-      since: 2,
-      began: 1,
-      before: ['n1', 'n2', 'n3'].map(hostIdFor),
+      epoch: 2,
+      originEpoch: 1,
+      previousVoters: ['n1', 'n2', 'n3'].map(hostIdFor),
     })
     const all = createAllAcks(next)
     const again = applyChanges(next, [], {
@@ -208,8 +208,8 @@ describe('a lock voter with a stale disk', () => {
     })
     expect(getVoterNames(again)).toEqual(['n1', 'n2', 'n3'])
     expect(getLockVoters(again)).toMatchObject({
-      since: 3,
-      before: getLockVoters(next).voters,
+      epoch: 3,
+      previousVoters: getLockVoters(next).voters,
       resets: 0,
     })
   })
@@ -219,14 +219,14 @@ describe('a lock voter with a stale disk', () => {
     const [only = ''] = getVoterNames(twoNodeRing)
     const reset = applyChanges(twoNodeRing, [], staleDiskAcks(1, only))
     expect(getVoterNames(reset)).not.toContain(only)
-    expect(getLockVoters(reset)).toMatchObject({ began: 2, before: [], resets: 1 })
+    expect(getLockVoters(reset)).toMatchObject({ originEpoch: 2, previousVoters: [], resets: 1 })
     expect(readReasons(reset.record).at(-1)?.reason).toMatchObject({
       code: 'lock-voters.reset',
       cause: 'stale-disks',
     })
     const moving = applyChanges(ring(3), [], staleDiskAcks(1, 'n1'))
     const left = applyChanges(moving, [remove('n3')], staleDiskAcks(2, 'n1'))
-    expect(getLockVoters(left)).toMatchObject({ before: [], resets: 1 })
+    expect(getLockVoters(left)).toMatchObject({ previousVoters: [], resets: 1 })
     expect(
       getLockVoters(applyChanges(ring(3), [], staleDiskAcks(1, 'n1', 'n2', 'n3'))).resets,
     ).toBe(1)
@@ -241,11 +241,11 @@ describe('lock state is reset, with a new start epoch,', () => {
   test('if a majority of the lock voters is removed', () => {
     const fiveNodeRing = bootstrapWithLocks('n1', 'n2', 'n3', 'n4', 'n5')
     expect(getLockVoters(applyChanges(fiveNodeRing, [remove('n1', 'n2')]))).toMatchObject({
-      began: 1,
+      originEpoch: 1,
       resets: 0,
     })
     const left = applyChanges(fiveNodeRing, [remove('n1', 'n2', 'n3')])
-    expect(getLockVoters(left)).toMatchObject({ since: 2, began: 2, before: [], resets: 1 })
+    expect(getLockVoters(left)).toMatchObject({ epoch: 2, originEpoch: 2, previousVoters: [], resets: 1 })
     expect(readReasons(left.record).at(-1)?.reason).toMatchObject({
       code: 'lock-voters.reset',
       cause: 'removed',
@@ -255,10 +255,10 @@ describe('lock state is reset, with a new start epoch,', () => {
   test('if the previous voters are removed during a handover', () => {
     const one = bootstrapWithLocks('n1')
     const threeNodeRing = applyChanges(one, [join('n2'), join('n3')])
-    expect(getLockVoters(threeNodeRing)).toMatchObject({ since: 2, before: [hostIdFor('n1')] })
+    expect(getLockVoters(threeNodeRing)).toMatchObject({ epoch: 2, previousVoters: [hostIdFor('n1')] })
     expect(getLockVoters(applyChanges(threeNodeRing, [remove('n1')]))).toMatchObject({
-      since: 3,
-      began: 3,
+      epoch: 3,
+      originEpoch: 3,
       resets: 1,
     })
   })
@@ -268,7 +268,7 @@ describe('lock state is reset, with a new start epoch,', () => {
     const recovery = recoverRing(fiveNodeRing, ['n1', 'n2'].map(hostIdFor))
     if (recovery.kind === 'refused') throw new Error(recovery.why)
     const { epoch } = recovery.encoded.record
-    expect(getLockVoters(recovery.encoded)).toMatchObject({ since: epoch, began: epoch, resets: 1 })
+    expect(getLockVoters(recovery.encoded)).toMatchObject({ epoch, originEpoch: epoch, resets: 1 })
     expect(['n1', 'n2']).toContain(getVoterNames(recovery.encoded).join())
   })
 })

@@ -121,13 +121,13 @@ class Recording {
   addRecord(configuration: LockVoters, isEphemeral = false): void {
     const members = this.toBitSet(configuration.voters)
     if (this.records.size === 0) this.add('start', members)
-    else if (configuration.began === configuration.since) {
+    else if (configuration.originEpoch === configuration.epoch) {
       this.ring = 2 * (Math.ceil(this.ring / 2) + 1)
       this.add('recover', members, Number(isEphemeral))
     } else {
       this.ring++
       this.add(
-        configuration.before.length > 0 ? 'startReconfiguration' : 'endReconfiguration',
+        configuration.previousVoters.length > 0 ? 'startReconfiguration' : 'endReconfiguration',
         members,
       )
     }
@@ -351,7 +351,7 @@ acceptor['handlePrepare'] = wrap(
         self['self'],
         from.host,
         from.generation,
-        self['configuration']?.since,
+        self['configuration']?.epoch,
         ballot,
         promised,
         acceptedBallot,
@@ -372,7 +372,7 @@ acceptor['handleAccept'] = wrap(
       if (request.name !== LOCK || immediate[count]?.kind === 'nack') return
       const key = [
         from,
-        self['configuration']?.since,
+        self['configuration']?.epoch,
         request.ballot,
         recording.toValue(request.value),
       ]
@@ -445,13 +445,13 @@ proposer['propose'] = wrap(
   (self: LockProposer, { name, ballot, prepareReplies }, value) => {
     if (name !== LOCK) return
     const agent = recording.getAgent(self['self'])
-    const since = self['configuration']?.since
+    const epoch = self['configuration']?.epoch
     for (const [voter, { promised, acceptedBallot }] of prepareReplies) {
       const key = [
         voter,
         self['self'],
         self.generation,
-        since,
+        epoch,
         ballot,
         promised,
         acceptedBallot,
@@ -465,7 +465,7 @@ proposer['propose'] = wrap(
     agent.proposal = proposal
     recording.allProposals.push(proposal)
     recording.proposals.set(
-      [self['self'], since, ballot, recording.toValue(value)].join(),
+      [self['self'], epoch, ballot, recording.toValue(value)].join(),
       proposal,
     )
   },

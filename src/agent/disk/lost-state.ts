@@ -62,10 +62,9 @@ export async function stopVotingAfterLoss(
 }
 
 function markNonVoting(ring: RestoredRing): RestoredRing {
-  const since = ring.record?.record.locks?.since ?? 0
   const status = {
     ...ring.locks.status,
-    configurationEpoch: since,
+    configurationEpoch: ring.record?.record.locks?.epoch ?? 0,
     hasCompleteState: true,
     hasStaleDisk: true,
   }

@@ -47,8 +47,8 @@ export function collectAcks(
       (hostId !== localAcks.hostId && peers.isStreamSummarized(hostId, move))
     for (const hostId of targets) if (hasStreamed(hostId)) streamed.push([id, hostId])
   }
-  const { voters, before } = record.locks ?? { voters: [], before: [] }
-  for (const hostId of new Set([...voters, ...before]))
+  const { voters, previousVoters } = record.locks ?? { voters: [], previousVoters: [] }
+  for (const hostId of new Set([...voters, ...previousVoters]))
     for (const id of getStreamedMoveIds(hostId, peers, localAcks))
       if (id === getLockHandoverId(record) || id === getStaleLockVoterAckId(record))
         streamed.push([id, hostId])

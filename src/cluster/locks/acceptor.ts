@@ -11,9 +11,9 @@
  * - The acceptors of a new configuration fetch the registers from a majority of the previous ones,
  *   which have stopped voting by then (`state-transfer.ts`).
  *
- * A configuration is a set of lock voters (`LockVoters`). Its `since` is the epoch that installed
- * it, and `before` lists the previous voters while a state transfer is in progress. An acceptor
- * whose disk was rolled back takes no part in its configuration (`stale-disk.ts`).
+ * A configuration is a set of lock voters (`LockVoters`), identified by the epoch that installed
+ * it. It also lists the previous voters while a state transfer is in progress. An acceptor whose
+ * disk was rolled back takes no part in its configuration (`stale-disk.ts`).
  */
 import { assert, assertDefined } from '../../base/assert.js'
 import { NEVER, type Millis, type Ticket } from '../../base/machine.js'
@@ -183,7 +183,7 @@ export class LockAcceptor {
   get transferredEpoch(): number {
     const { configuration, isVoting } = this
     return isVoting && configuration !== undefined && inheritsRegisters(configuration)
-      ? configuration.since
+      ? configuration.epoch
       : 0
   }
 
@@ -288,9 +288,9 @@ export class LockAcceptor {
    * older releases keep sending such requests even if this node votes too.
    */
   private isRecipientOf({ kind }: LockBody): boolean {
-    const { voters = [], before = [] } = this.configuration ?? {}
+    const { voters = [], previousVoters = [] } = this.configuration ?? {}
     if (voters.includes(this.self)) return true
-    return (kind === 'fetchRegisters' || kind === 'renew') && before.includes(this.self)
+    return (kind === 'fetchRegisters' || kind === 'renew') && previousVoters.includes(this.self)
   }
 
   // ---- Paxos: prepare, accept and wait ----
@@ -495,8 +495,8 @@ export class LockAcceptor {
   reconfigure(configuration: LockVoters, now: Millis): void {
     const previous = this.configuration
     const statusBefore = this.storage.status
-    const isSameConfiguration = previous?.since === configuration.since
-    if (isSameConfiguration && previous.before.length === configuration.before.length) return
+    const isSameConfiguration = previous?.epoch === configuration.epoch
+    if (isSameConfiguration && previous.previousVoters.length === configuration.previousVoters.length) return
     this.configuration = configuration
     // Do this before applying a reset: it persists the status, which must not record a recovery
     // before the grace period is over.
@@ -505,7 +505,7 @@ export class LockAcceptor {
     const isVoter = configuration.voters.includes(this.self)
     if (this.hasStaleDisk) this.staleDisk.startProbe(configuration, now)
     // An acceptor that leaves keeps its registers until the new configuration has them.
-    else if (!isVoter && configuration.before.length === 0) this.dropAllRegisters()
+    else if (!isVoter && configuration.previousVoters.length === 0) this.dropAllRegisters()
     if (isSameConfiguration) {
       // A majority of the new voters has the state, so a transfer from any one of them is now
       // sufficient.
@@ -517,11 +517,11 @@ export class LockAcceptor {
     // period.
     const hasMissedStart =
       previous === undefined &&
-      configuration.before.includes(this.self) &&
+      configuration.previousVoters.includes(this.self) &&
       !statusBefore.hasCompleteState
     if (hasMissedStart && this.members.isForgetful()) this.guardAgainstLostRing(now)
     const hasVotedBefore =
-      statusBefore.configurationEpoch === configuration.since && statusBefore.hasCompleteState
+      statusBefore.configurationEpoch === configuration.epoch && statusBefore.hasCompleteState
     if (!isVoter) this.phase = 'non-voter'
     else if (hasVotedBefore) this.startVoting(now)
     else this.acquireInitialState(configuration, now)
@@ -621,10 +621,10 @@ export class LockAcceptor {
 
   /** Persists that this acceptor has the complete state. It starts voting once that is durable. */
   private persistVotingStatus(): void {
-    const { since, voters } = assertDefined(this.configuration, 'the configuration of an acceptor')
+    const { epoch, voters } = assertDefined(this.configuration, 'the configuration of an acceptor')
     assert(voters.includes(this.self), 'only an acceptor prepares to vote')
     this.phase = 'persisting'
-    this.storage.updateStatus({ configurationEpoch: since, hasCompleteState: true })
+    this.storage.updateStatus({ configurationEpoch: epoch, hasCompleteState: true })
     this.storage.raiseCeiling(this.registers.highest)
     this.persist([])
   }
@@ -649,14 +649,14 @@ export class LockAcceptor {
     this.transfer.start(configuration, Math.max(now, this.startupGraceEnd))
     // The only voter has reported a completed transfer to the ring, but its disk has no record of
     // that, so the disk is stale.
-    if (!this.transfer.hasSources && this.storage.status.configurationEpoch < configuration.since)
+    if (!this.transfer.hasSources && this.storage.status.configurationEpoch < configuration.epoch)
       this.markDiskStale(now)
   }
 
   /** Sends the page of registers that follows the name `after`. */
   private sendPage(to: HostId, after: string, now: Millis): void {
     assert(!this.hasStaleDisk, 'the state of a stale disk is never transferred')
-    const isPreviousVoter = this.configuration?.before.includes(this.self) === true
+    const isPreviousVoter = this.configuration?.previousVoters.includes(this.self) === true
     if (now < this.leaseGraceEnd || !(this.isVoting || isPreviousVoter)) return
     if (this.leaseGraceEnd > 0) this.raiseFloorToClock(now)
     this.outbox.sendMessage(to, createRegisterPage(this.registers, after, this.isVoting))
@@ -697,8 +697,8 @@ export class LockAcceptor {
   // ---- Disk writes ----
 
   private persist(writes: readonly DiskWrite[], afterPersist?: AfterPersist): void {
-    const { since } = assertDefined(this.configuration, 'the configuration of an acceptor')
-    this.storage.persist(since, writes, afterPersist)
+    const { epoch } = assertDefined(this.configuration, 'the configuration of an acceptor')
+    this.storage.persist(epoch, writes, afterPersist)
   }
 
   /** Handles the success or failure of writing one key. */
@@ -707,7 +707,7 @@ export class LockAcceptor {
     if (write === undefined) return
     const { status, configurationEpoch, followUp } = write
     if (write.hasFailed) return this.handleWriteFailed(followUp, now)
-    if (configurationEpoch !== this.configuration?.since) {
+    if (configurationEpoch !== this.configuration?.epoch) {
       // Requests of the previous configuration get no reply, but reads may be waiting for the
       // values that they wrote.
       if (followUp?.kind === 'reply') this.resumeReads(followUp.replies, undefined)
@@ -759,6 +759,6 @@ export class LockAcceptor {
 }
 
 /** Whether a configuration continues the registers of its predecessor, instead of empty ones. */
-function inheritsRegisters({ began, since }: LockVoters): boolean {
-  return began < since
+function inheritsRegisters({ originEpoch, epoch }: LockVoters): boolean {
+  return originEpoch < epoch
 }

@@ -90,10 +90,10 @@ export class StateTransfer {
    * Starts fetching state from the previous acceptors, and from the new ones, which reply once they
    * are voting.
    */
-  start({ before, voters }: LockVoters, requestAt: Millis): void {
-    this.previousVoters = before
+  start({ previousVoters, voters }: LockVoters, requestAt: Millis): void {
+    this.previousVoters = previousVoters
     this.sources.clear()
-    for (const host of [...before, ...voters])
+    for (const host of [...previousVoters, ...voters])
       if (host !== this.self) this.sources.set(host, createSource(requestAt))
     this.nextRequestAt = requestAt
   }

@@ -2,8 +2,8 @@
  * Chooses the lock voters, of which there are one, three or five. They change in one of two ways:
  *
  * - A handover takes two records. The first names the new voters and keeps the previous ones in
- *   `before`. The second clears that list, once a majority of the new voters has fetched the
- *   registers. The voters do not change meanwhile.
+ *   `previousVoters`. The second clears that list, once a majority of the new voters has fetched
+ *   the registers. The voters do not change meanwhile.
  * - A reset names new voters that start with empty registers. It is needed if a majority of the
  *   voters that had the registers is gone, or reports stale disks.
  */
@@ -69,11 +69,11 @@ export function planLockVoters(
 
 /** Returns the current and previous voters that have reported a stale disk. */
 function listStaleVoters(
-  { voters, before, since }: LockVoters,
+  { voters, previousVoters, epoch }: LockVoters,
   acks: LockVoterAcks,
 ): readonly HostId[] {
-  const report = { kind: 'stale-disk', epoch: since } as const
-  return [...voters, ...before].filter((hostId) => hasReported(acks, hostId, report))
+  const report = { kind: 'stale-disk', epoch } as const
+  return [...voters, ...previousVoters].filter((hostId) => hasReported(acks, hostId, report))
 }
 
 /** Starts a handover to lock voters that exclude these members. */
@@ -103,7 +103,7 @@ function startLockHandover(
   epoch: number,
 ): PlanStep {
   assert(!isHandoverInProgress(locks), 'one handover of the lock voters runs at a time')
-  const next = { ...locks, since: epoch, voters, before: locks.voters }
+  const next = { ...locks, epoch, voters, previousVoters: locks.voters }
   const reason = { code: 'lock-voters.changing', voters: listNodeNames(record, voters) } as const
   return { record: { ...record, locks: next }, reason }
 }
@@ -115,18 +115,18 @@ export function completeLockHandover(
 ): PlanStep | undefined {
   const { locks } = record
   if (locks === null || !isHandoverInProgress(locks)) return undefined
-  const report = { kind: 'state-transferred', epoch: locks.since } as const
+  const report = { kind: 'state-transferred', epoch: locks.epoch } as const
   const ready = locks.voters.filter((hostId) => hasReported(acks, hostId, report))
   if (ready.length < majority(locks.voters.length)) return undefined
   const reason = {
     code: 'lock-voters.changed',
     voters: listNodeNames(record, locks.voters),
   } as const
-  return { record: { ...record, locks: { ...locks, before: [] } }, reason }
+  return { record: { ...record, locks: { ...locks, previousVoters: [] } }, reason }
 }
 
-function isHandoverInProgress({ before }: LockVoters): boolean {
-  return before.length > 0
+function isHandoverInProgress({ previousVoters }: LockVoters): boolean {
+  return previousVoters.length > 0
 }
 
 /**
@@ -142,7 +142,7 @@ export function resetLockVoters(
   const { locks } = record
   const voters = selectLockVoters(record, candidates, locks?.voters ?? [], context)
   const resets = locks === null ? 0 : locks.resets + 1
-  const next = { since: epoch, voters, before: [], began: epoch, resets }
+  const next = { epoch, voters, previousVoters: [], originEpoch: epoch, resets }
   const names = listNodeNames(record, voters)
   const reason: PlanReason =
     locks === null
@@ -153,7 +153,7 @@ export function resetLockVoters(
 
 /** Whether a member is a lock voter, or a previous one that the handover still copies from. */
 export function isNeededForLocks({ locks }: RingRecord, hostId: HostId): boolean {
-  return locks !== null && [...locks.voters, ...locks.before].includes(hostId)
+  return locks !== null && [...locks.voters, ...locks.previousVoters].includes(hostId)
 }
 
 /** Whether the current or the previous lock voters lack a usable majority. */
@@ -165,10 +165,10 @@ function hasLostLockQuorum(locks: LockVoters, isUnusable: (hostId: HostId) => bo
  * Returns the lock voters, or else the previous ones, if too few of them are usable for a quorum.
  */
 export function findLostLockQuorum(
-  { voters, before }: LockVoters,
+  { voters, previousVoters }: LockVoters,
   isUnusable: (hostId: HostId) => boolean,
 ): readonly HostId[] | undefined {
-  return [voters, before].find((voterSet) => {
+  return [voters, previousVoters].find((voterSet) => {
     const usable = voterSet.filter((hostId) => !isUnusable(hostId))
     return voterSet.length > 0 && usable.length < majority(voterSet.length)
   })

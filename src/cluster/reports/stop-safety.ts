@@ -130,7 +130,7 @@ export function computeFailureTolerance(
       ),
       assessRingVoters(record, view, reachable(voting)),
       assessLockVoters(record, record.locks?.voters, reachable(granting)),
-      assessLockVoters(record, record.locks?.before, reachable(granting)),
+      assessLockVoters(record, record.locks?.previousVoters, reachable(granting)),
     ])
   }
   const quorums = assessQuorums(new Set())

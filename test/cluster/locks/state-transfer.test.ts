@@ -79,7 +79,7 @@ test.each([20, 100, 700])(
         })
       }
     }
-    const configuration = { since: 2, voters: [D], before: [A, B, C], began: 1, resets: 0 }
+    const configuration = { epoch: 2, voters: [D], previousVoters: [A, B, C], originEpoch: 1, resets: 0 }
     for (const [self, { voter }] of voters) {
       voter.reconfigure(configuration, 0)
       step(self)

@@ -48,7 +48,7 @@ function hasExactMembers(hosts: readonly VirtualHost[]): (record: RingRecord) =>
   return ({ members, locks }) =>
     members.length === hosts.length &&
     members.every((member) => hosts.some(({ hostId }) => hostId === member.hostId)) &&
-    locks?.before.length === 0
+    locks?.previousVoters.length === 0
 }
 
 /**

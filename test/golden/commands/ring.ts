@@ -103,7 +103,7 @@ function getRecord(scene: Scene, label: string | undefined): RingRecord {
 
 function describeRing(record: RingRecord): string {
   const { epoch, members, keyspaces, moves } = record
-  const { voters, before } = assertDefined(record.locks, 'the lock voters')
+  const { voters, previousVoters } = assertDefined(record.locks, 'the lock voters')
   const listNames = (hostIds: readonly string[]): string =>
     hostIds
       .map((hostId) => getNodeName(record, hostId))
@@ -117,6 +117,6 @@ function describeRing(record: RingRecord): string {
     `members ${states.sort().join(', ')}`,
     ...keyspaces.map(({ name }) => `keyspace ${name}`),
     ...moves.map(({ kind, stage }) => `${kind} in stage ${stage}`),
-    `lock voters ${listNames(voters)}${before.length > 0 ? ` (before: ${listNames(before)})` : ''}`,
+    `lock voters ${listNames(voters)}${previousVoters.length > 0 ? ` (before: ${listNames(previousVoters)})` : ''}`,
   ].join('; ')
 }
