@@ -138,7 +138,7 @@ export function adviseOnUnresponsiveSeed({ address, leadsTo }: UnresponsiveSeed)
   if (leadsTo === 'self') return 'Use the addresses of other agents as seeds, or no seeds.'
   const seeds = msg`${setting('seeds')} or ${setting('join')}`
   if (leadsTo === undefined) return msg`Start the agent at ${address}, or correct ${seeds}.`
-  return msg`Check the log. After \`members.full\`, raise ${setting('membersMax')}. After
+  return msg`Check the log. After \`members.full\`, raise ${setting('maxMembers')}. After
     \`member.refused\`, check the clocks of both hosts. If the seed was removed from the cluster,
     correct ${seeds}.`
 }

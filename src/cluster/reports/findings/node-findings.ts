@@ -230,7 +230,7 @@ export const NODE_FINDINGS = {
     critical: false,
     cause: ({ node, maxMembers }) => `${node} has reached its limit of ${maxMembers} members`,
     impact: 'No further agent or gossip-only member can join.',
-    steps: () => [msg`Raise ${setting('membersMax')} on every agent and gossip-only member`],
+    steps: () => [msg`Raise ${setting('maxMembers')} on every agent and gossip-only member`],
   }),
 
   'program.too-old': defineFinding<{
