@@ -127,7 +127,9 @@ function loseRing(harness: LockHarness, survivor: VirtualLockHost, joinDelay: Mi
   const { voters, previousVoters } = world.configurations.newest
   // A survivor that is the only voter would be a majority and keep its ring alive, so it must
   // crash too.
-  const isSoleVoter = [voters, previousVoters].some((ids) => ids.length === 1 && ids[0] === survivor.hostId)
+  const isSoleVoter = [voters, previousVoters].some(
+    (ids) => ids.length === 1 && ids[0] === survivor.hostId,
+  )
   const victims = world.hosts.filter(
     (host) => !removedHosts.has(host) && (isSoleVoter || host !== survivor),
   )

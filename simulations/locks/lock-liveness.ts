@@ -75,7 +75,7 @@ function stabilizeVoters(harness: LockHarness): boolean {
     return false
   }
   const isVoting = ({ node }: VirtualLockHost): boolean => node?.locks.voterStatus.votes === true
-  return before.length === 0 && harness.findActiveVoters(voters).every(isVoting)
+  return previousVoters.length === 0 && harness.findActiveVoters(voters).every(isVoting)
 }
 
 /**

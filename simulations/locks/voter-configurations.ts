@@ -18,7 +18,9 @@ export class VoterConfigurations {
   private epoch = 1
 
   constructor(voters: readonly HostId[]) {
-    this.history = [{ epoch: 1, voters: [...voters].sort(), previousVoters: [], originEpoch: 1, resets: 0 }]
+    this.history = [
+      { epoch: 1, voters: [...voters].sort(), previousVoters: [], originEpoch: 1, resets: 0 },
+    ]
   }
 
   get newest(): LockVoters {
@@ -33,7 +35,11 @@ export class VoterConfigurations {
   reconfigure(voters: readonly HostId[]): boolean {
     const { newest } = this
     const next = [...voters].sort()
-    if (newest.previousVoters.length > 0 || next.length === 0 || next.join() === newest.voters.join())
+    if (
+      newest.previousVoters.length > 0 ||
+      next.length === 0 ||
+      next.join() === newest.voters.join()
+    )
       return false
     this.append({ ...newest, epoch: ++this.epoch, voters: next, previousVoters: newest.voters })
     return true

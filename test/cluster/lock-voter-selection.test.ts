@@ -51,7 +51,8 @@ function addNodes(encoded: EncodedRecord, ...specs: string[]): EncodedRecord {
 
 /** Commits records until no movement or lock handover is in progress. */
 function finishHandovers(encoded: EncodedRecord): EncodedRecord {
-  const isInProgress = encoded.record.moves.length > 0 || getLockVoters(encoded).previousVoters.length > 0
+  const isInProgress =
+    encoded.record.moves.length > 0 || getLockVoters(encoded).previousVoters.length > 0
   return isInProgress ? finishHandovers(applyChanges(encoded, [], createAllAcks(encoded))) : encoded
 }
 
@@ -71,7 +72,12 @@ test('raising the feature level to 2 selects lock voters with empty state', () =
   ])
   expect(reported.record.locks).toBeNull()
   const raised = applyChanges(reported, [{ kind: 'upgrade', features: 2 }])
-  expect(getLockVoters(raised)).toMatchObject({ epoch: 3, originEpoch: 3, previousVoters: [], resets: 0 })
+  expect(getLockVoters(raised)).toMatchObject({
+    epoch: 3,
+    originEpoch: 3,
+    previousVoters: [],
+    resets: 0,
+  })
   expect(getVoterNames(raised)).toEqual(['n1', 'n2', 'n3'])
   expect(readReasons(raised.record)).toMatchObject([
     { reason: { code: 'level.raised', from: 1, to: 2 } },
@@ -245,7 +251,12 @@ describe('lock state is reset, with a new start epoch,', () => {
       resets: 0,
     })
     const left = applyChanges(fiveNodeRing, [remove('n1', 'n2', 'n3')])
-    expect(getLockVoters(left)).toMatchObject({ epoch: 2, originEpoch: 2, previousVoters: [], resets: 1 })
+    expect(getLockVoters(left)).toMatchObject({
+      epoch: 2,
+      originEpoch: 2,
+      previousVoters: [],
+      resets: 1,
+    })
     expect(readReasons(left.record).at(-1)?.reason).toMatchObject({
       code: 'lock-voters.reset',
       cause: 'removed',
@@ -255,7 +266,10 @@ describe('lock state is reset, with a new start epoch,', () => {
   test('if the previous voters are removed during a handover', () => {
     const one = bootstrapWithLocks('n1')
     const threeNodeRing = applyChanges(one, [join('n2'), join('n3')])
-    expect(getLockVoters(threeNodeRing)).toMatchObject({ epoch: 2, previousVoters: [hostIdFor('n1')] })
+    expect(getLockVoters(threeNodeRing)).toMatchObject({
+      epoch: 2,
+      previousVoters: [hostIdFor('n1')],
+    })
     expect(getLockVoters(applyChanges(threeNodeRing, [remove('n1')]))).toMatchObject({
       epoch: 3,
       originEpoch: 3,

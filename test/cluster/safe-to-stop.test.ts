@@ -184,7 +184,7 @@ test('stopping is unsafe while another lock voter is in its startup grace period
 test('stopping is unsafe while new lock voters need to copy state from the node', () => {
   const bootstrapped = bootstrapRing(...names)
   const voters = ['n1', 'n2', 'n3'].map(hostIdFor)
-  const getCodes = (before: readonly string[]): string[] => {
+  const getCodes = (previousVoters: readonly string[]): string[] => {
     const locks = { epoch: 2, voters, previousVoters, originEpoch: 1, resets: 0 }
     return getObjectionCodes({ ...bootstrapped, record: { ...bootstrapped.record, locks } })
   }

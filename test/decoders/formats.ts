@@ -93,7 +93,7 @@ function withReleasedRequestNames(original: Format): Format {
 function withReleasedLockVoterNames(original: Format): Format {
   const decode = (bytes: Uint8Array): unknown => {
     const record = decodeRecord(bytes)?.record
-    if (record === undefined || record.locks === null) return record
+    if (!record?.locks) return record
     const { epoch, voters, previousVoters, originEpoch, resets } = record.locks
     const locks = { since: epoch, voters, before: previousVoters, began: originEpoch, resets }
     return { ...record, locks }
@@ -119,10 +119,12 @@ const ballot = fc.record({ round: count, proposer: hostId })
 const accepted = fc.record({ ballot, value: shortBytes })
 
 const ring: readonly Format[] = [
-  withReleasedLockVoterNames(format('a record', ringArbitrary.record, {
-    write: (record) => encodeRecord(record)?.bytes,
-    read: (bytes) => decodeRecord(bytes)?.record,
-  })),
+  withReleasedLockVoterNames(
+    format('a record', ringArbitrary.record, {
+      write: (record) => encodeRecord(record)?.bytes,
+      read: (bytes) => decodeRecord(bytes)?.record,
+    }),
+  ),
   withReleasedRequestNames(
     format('a message of the chain', ringArbitrary.message, {
       write: encodeRingMessage,

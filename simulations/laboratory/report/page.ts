@@ -2,7 +2,6 @@
  * `--report`: a self-contained HTML page with the scenario's question, the verdict, measurements,
  * plots, settings, and the command that reproduces it.
  */
-import type { Profile } from '../../../src/gossip/settings.js'
 import { renderCard } from '../../../src/features/common/core/markup/html.js'
 import { escapeXml } from '../../../src/features/common/core/markup/svg.js'
 import {

@@ -496,7 +496,11 @@ export class LockAcceptor {
     const previous = this.configuration
     const statusBefore = this.storage.status
     const isSameConfiguration = previous?.epoch === configuration.epoch
-    if (isSameConfiguration && previous.previousVoters.length === configuration.previousVoters.length) return
+    if (
+      isSameConfiguration &&
+      previous.previousVoters.length === configuration.previousVoters.length
+    )
+      return
     this.configuration = configuration
     // Do this before applying a reset: it persists the status, which must not record a recovery
     // before the grace period is over.

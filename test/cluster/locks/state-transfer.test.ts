@@ -79,7 +79,13 @@ test.each([20, 100, 700])(
         })
       }
     }
-    const configuration = { epoch: 2, voters: [D], previousVoters: [A, B, C], originEpoch: 1, resets: 0 }
+    const configuration = {
+      epoch: 2,
+      voters: [D],
+      previousVoters: [A, B, C],
+      originEpoch: 1,
+      resets: 0,
+    }
     for (const [self, { voter }] of voters) {
       voter.reconfigure(configuration, 0)
       step(self)

@@ -26,7 +26,8 @@ function growCluster(added: readonly string[]): World {
       world,
       world.hosts,
       (record) =>
-        listRingMembers(record).length === world.hosts.length && record.locks?.previousVoters.length === 0,
+        listRingMembers(record).length === world.hosts.length &&
+        record.locks?.previousVoters.length === 0,
     )
   }
   return world

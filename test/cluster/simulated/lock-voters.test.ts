@@ -143,11 +143,10 @@ test.each([
     const countVoters = (): number => hosts.filter(({ node }) => node?.lockStanding?.votes).length
     expect(world.until(() => countVoters() === (count === 2 ? 1 : 3), 10_000)).toBeDefined()
     const hasStaleDisk = hosts.some(({ node }) => node?.lockStanding?.muted === true)
-    const {
-      voters,
-      previousVoters,
-      resets,
-    } = assertDefined(voter.node?.record?.record.locks, 'the voters')
+    const { voters, previousVoters, resets } = assertDefined(
+      voter.node?.record?.record.locks,
+      'the voters',
+    )
     expect([hasStaleDisk, voters.length, previousVoters, resets]).toEqual([
       false,
       count === 2 ? 1 : 3,

@@ -169,7 +169,10 @@ test('publishing rejects entries over the quota or with an invalid key length (s
 test('peers accept metadata from a node with a larger quota than their own (seed 7)', () => {
   const make: WorldOptions['make'] = (options, now, host) => {
     const maxMetadataBytes = host.name === 'n1' ? 500_000 : 1024
-    return new Node({ ...options, settings: createGossipSettings('lan', { maxMetadataBytes }) }, now)
+    return new Node(
+      { ...options, settings: createGossipSettings('lan', { maxMetadataBytes }) },
+      now,
+    )
   }
   const { world, hosts } = formCluster(3, { seed: 7, make })
   const value = new Uint8Array(30_000)

@@ -66,10 +66,21 @@ const effects: { readonly [Key in keyof ProtocolSettings]: Effect<ProtocolSettin
   probePeriod: { value: 200, raises: idlePackets },
   monitorPeriod: { value: 500, raises: idlePackets },
   monitoredPeers: { value: 0, lowers: idlePackets },
-  largeClusterSize: { value: 2, lowers: idlePackets, given: { monitoredPeers: 2, monitorPeriod: 200 } },
+  largeClusterSize: {
+    value: 2,
+    lowers: idlePackets,
+    given: { monitoredPeers: 2, monitorPeriod: 200 },
+  },
   indirectProbes: { value: 0, raises: experiment([BROKEN_LINK], countEvents('member.suspect')) },
-  minProbeTimeout: { value: 3000, raises: timeToSuspect, given: { ...ONLY_PROBES, maxProbeTimeout: 3000 } },
-  initialProbeTimeout: { value: 500, lowers: experiment([delayLinks(150)], indirectProbes(2000), 0) },
+  minProbeTimeout: {
+    value: 3000,
+    raises: timeToSuspect,
+    given: { ...ONLY_PROBES, maxProbeTimeout: 3000 },
+  },
+  initialProbeTimeout: {
+    value: 500,
+    lowers: experiment([delayLinks(150)], indirectProbes(2000), 0),
+  },
   maxProbeTimeout: { value: 2000, lowers: experiment([delayLinks(400)], indirectProbes(30_000)) },
   slowMemberTimeout: { value: 0, raises: falseAlarmsUnderPauses },
   indirectProbeTimeout: { value: 3000, raises: timeToSuspect, given: ONLY_PROBES },
@@ -91,7 +102,10 @@ const effects: { readonly [Key in keyof ProtocolSettings]: Effect<ProtocolSettin
     value: 0,
     raises: experiment([{ kind: 'crash', nodes: ['n8'] }], timeUntil('member.down')),
   },
-  pauseThreshold: { value: 60_000, lowers: experiment([RECURRING_PAUSES], countEvents('node.stalled')) },
+  pauseThreshold: {
+    value: 60_000,
+    lowers: experiment([RECURRING_PAUSES], countEvents('node.stalled')),
+  },
   gossipPeriod: {
     value: 2000,
     lowers: experiment(publish(1, 10), gossipMessages(2000)),
