@@ -43,7 +43,7 @@ import { RumorQueue } from '../../src/gossip/dissemination/rumors.js'
 import { AntiEntropy } from '../../src/gossip/dissemination/anti-entropy.js'
 import { hostIdFromWords, createIdentity, type Identity } from '../../src/gossip/identity.js'
 import { Outbox } from '../../src/gossip/outbox.js'
-import { createGossipSettings, toProtocolSettings } from '../../src/gossip/settings.js'
+import { createProtocolSettings } from '../../src/gossip/settings.js'
 import { MemberTable, NO_MEMBER, SELF } from '../../src/gossip/table/members.js'
 import { pickRandomMembers } from '../../src/gossip/table/random-members.js'
 import type { MemberIndex } from '../../src/gossip/table/members.js'
@@ -123,7 +123,7 @@ export class EmulatedCluster {
    */
   constructor(emulatedCount: number, hasRing: boolean) {
     const { members, outbox, clocks, random } = this
-    const settings = toProtocolSettings(createGossipSettings('lan'))
+    const settings = createProtocolSettings('lan')
     const noSuspicions = { accusers: () => [], getUnverifiedReport: () => undefined }
     const rumorWriter = new ImpersonatingRumorWriter(
       members,

@@ -220,13 +220,13 @@ function findRequiredAbsentLockVoters(
   const handover = getLockHandoverId(record)
   if (kind !== 'leave' || handover === undefined || record.locks === null) return []
   if (!nodes.some((hostId) => isNeededForLocks(record, hostId))) return []
-  const { voters, before } = record.locks
+  const { voters, previousVoters } = record.locks
   const pending = voters.filter((hostId) => !acks.hasStreamed(handover, hostId))
   if (voters.length - pending.length >= majority(voters.length)) return []
   const ifNoMajority = (group: readonly HostId[], absent: HostId[]): HostId[] =>
     group.length - absent.length < majority(group.length) ? absent : []
   return [
     ...ifNoMajority(voters, pending.filter(isAbsent)),
-    ...ifNoMajority(before, before.filter(isAbsent)),
+    ...ifNoMajority(previousVoters, previousVoters.filter(isAbsent)),
   ]
 }
