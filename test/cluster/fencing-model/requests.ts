@@ -9,11 +9,8 @@ import type {
   ReplicaOperation,
   RowOperationOutcome,
 } from '../../../src/features/kv/core/requests/coordinator.js'
-import {
-  createTarget,
-  readRowSteps,
-  writeRowSteps,
-} from '../../../src/features/kv/core/requests/steps.js'
+import { createTarget, readRowSteps } from '../../../src/features/kv/core/requests/steps.js'
+import { writeRowSteps } from '../../../src/features/kv/core/requests/write-steps.js'
 import { encodeRowVersion } from '../../../src/features/kv/core/version.js'
 import { hostIdFor } from '../fixture.js'
 

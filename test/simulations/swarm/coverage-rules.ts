@@ -63,7 +63,7 @@ const DECIDING_FILES: readonly string[] = [
   ...inFolder(`${KV}/requests`, 'attempts consistency merged-step'),
   ...inFolder(`${KV}/requests`, 'coordinator datacenter-fencing epoch-fence read-attempt replica'),
   // Timestamps.
-  ...inFolder(`${KV}/requests`, 'data-plane steps'),
+  ...inFolder(`${KV}/requests`, 'data-plane steps write-steps'),
   ...inFolder(KV, 'hybrid-clock store/latest-timestamp store/row-fence'),
   ...inFolder('gossip', 'precedence table/cluster-clock table/generation'),
   // Deletions.

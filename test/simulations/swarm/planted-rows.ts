@@ -22,7 +22,7 @@ export const rowRequestBugs: readonly PlantedBug[] = [
   {
     bug: 'a batch is timestamped without a timestamp query',
     seed: 98,
-    file: 'features/kv/core/requests/steps.ts',
+    file: 'features/kv/core/requests/write-steps.ts',
     right: `const timestampResult = yield createOperation(target, { kind: 'moment', key })`,
     wrong: `const timestampResult = { kind: 'moment', latest: MIN_HLC_TIME }`,
   },

@@ -8,11 +8,11 @@ import type {
   ReplicaOperation,
   RowOperationOutcome,
 } from '../../../../src/features/kv/core/requests/coordinator.js'
-import {
-  writeRowSteps,
-  type TimestampSource,
-  type RequestSteps,
+import type {
+  TimestampSource,
+  RequestSteps,
 } from '../../../../src/features/kv/core/requests/steps.js'
+import { writeRowSteps } from '../../../../src/features/kv/core/requests/write-steps.js'
 import { encodeRowEntry } from '../../../../src/features/kv/core/row.js'
 import type { RowTimestamp } from '../../../../src/features/kv/core/version.js'
 import type { Entry } from '../../../../src/base/storage.js'
