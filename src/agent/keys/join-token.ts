@@ -90,6 +90,8 @@ export function formatJoinInstructions(token: string, flags: readonly string[] =
     `  murmur agent --join ${[token, ...flags].join(' ')}`,
     '',
     'Keep the join token secret: anyone who has it can join the cluster.',
+    msg`If the cluster uses API tokens, copy their file too, and set ${setting('tokensFile')}.`
+      .text,
     ...(isLoopbackSeed
       ? [
           msg`Other hosts cannot reach ${seed}. To let them join, restart that agent
