@@ -277,7 +277,7 @@ export const ringBugs: readonly PlantedBug[] = [
   {
     bug: 'a change starts although it needs a dead node',
     seed: 76,
-    file: 'cluster/changes/preview.ts',
+    file: 'cluster/changes/absence-checks.ts',
     right: 'if (missing.length === 0) return []',
     wrong: 'if (missing.length >= 0) return []',
   },
