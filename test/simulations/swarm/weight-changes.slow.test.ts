@@ -42,12 +42,10 @@ test.each<[string, number, readonly RingStep[]]>([
     'a cancellation',
     0.5,
     [
-      {
-        at: 1900,
-        action: { kind: 'slow disk', nodes: ['n3', 'n4'], span: 8000, maxLatency: 3000 },
-      },
+      // The hung disk keeps the movement from completing before it is cancelled.
+      { at: 1900, action: { kind: 'disk hang', nodes: ['n3'], span: 8000 } },
       reweight(2000, 'n1', 0.25),
-      // A cancel does nothing before its agent has seen the movement, which the slow disks delay.
+      // A cancel does nothing before its agent has seen the movement.
       ...Array.from({ length: 40 }, (_, i) => requestAt(2200 + 200 * i, 'n5', { kind: 'cancel' })),
     ],
   ],
