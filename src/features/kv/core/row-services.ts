@@ -77,6 +77,12 @@ export interface RowServicesDeps {
   readonly staleRepairTarget?: Millis | undefined
 }
 
+/** The dependencies that all services have in common. */
+interface CommonDeps extends Pick<RowServicesDeps, 'store' | 'rpc' | 'cluster' | 'time' | 'hash'> {
+  readonly storage: Storage
+  readonly rateLimiter: AdaptiveRateLimiter
+}
+
 export class RowServices {
   /** Repairs corrupt rows from other replicas as it reads them. */
   readonly storage: Storage
@@ -89,7 +95,7 @@ export class RowServices {
   readonly repairNow: RepairNow
   readonly snapshots: Snapshots
   private readonly deps: RowServicesDeps
-  private readonly services = new ServiceRouter()
+  private readonly router = new ServiceRouter()
   private readonly catchUp: CatchUp
   /** Limits the rate at which this node sends rows to other nodes. */
   private readonly outboundLimiter: AdaptiveRateLimiter
@@ -97,106 +103,42 @@ export class RowServices {
   private recoveryStop = new StopSignal()
 
   constructor(deps: RowServicesDeps) {
-    const { cluster, rawStorage, store, hints, missedLog, rpc, settings, time } = deps
-    const { sendCommand, log, reportFinding } = deps
+    const { cluster, rawStorage, store, hints, missedLog, rpc, settings, time, hash } = deps
     this.deps = deps
-    const isBusy = (): boolean => this.keyValue.isBusy
-    const storage = new SelfRepairingStorage(
+    this.storage = new SelfRepairingStorage(
       rawStorage,
       (key) => this.keyValue.corruptRows.restore(key),
-      deps.hash,
+      hash,
     )
-    const rateLimiter = new AdaptiveRateLimiter(settings.rate, time, isBusy)
-    const hash = deps.hash && { hash: deps.hash }
-    const common = {
-      storage,
+    this.outboundLimiter = new AdaptiveRateLimiter(settings.rate, time, () => this.keyValue.isBusy)
+    const common: CommonDeps = {
+      storage: this.storage,
       store,
       rpc,
       cluster,
-      rateLimiter,
+      rateLimiter: this.outboundLimiter,
       time,
-      ...hash,
+      ...(hash && { hash }),
     }
-    this.storage = storage
-    this.outboundLimiter = rateLimiter
-    this.keyValue = new KeyValue({
-      ...common,
-      ...(deps.plane && { plane: deps.plane }),
-      storage: rawStorage,
-      sendCommand,
-      missedLog,
-      hints,
-      warn: (text) => log('warn', text),
-      onDeletionDisputed: (key) => this.repairer.onDeletionDisputed(key),
-    })
-    this.streamer = new RangeStreamer({
-      ...common,
-      journal: deps.journal,
-      settings,
-      isBusy,
-      hasLostRows: () => cluster.hasLostRows,
-      getDiskFullError: () => deps.getDiskFullError?.(),
-      onMoveStreamed: (move) => {
-        log('info', `Streaming for range movement ${move} is complete on this node.`)
-        sendCommand({ kind: 'copied', move })
-      },
-    })
-    this.cleaner = new RangeCleaner({
-      ...common,
-      store: deps.cleanupStore ?? store,
-      isSnapshotActive: () => this.snapshots.isBeingRead,
-      onCleaned: (epoch) =>
-        sendCommand({
-          kind: 'publish',
-          key: CLEANED_METADATA_KEY,
-          value: encodeNumberMetadata(epoch),
-        }),
-    })
-    const responder = (this.repairReplica = new RepairReplica({
-      ...common,
-      sessionId: deps.sessionId,
-      reportFinding,
-      onStaleDisk: () => {
-        const repairTarget = this.catchUp.markStale()
-        if (repairTarget !== undefined) deps.onStaleDisk(repairTarget)
-      },
-    }))
-    this.repairer = new Repairer({
-      ...common,
-      ...(deps.repairTimes && { times: deps.repairTimes }),
-      responder,
-      getStoredBytes: deps.getStoredBytes,
-      isBusy,
-    })
+    this.keyValue = this.createKeyValue(common)
+    this.streamer = this.createStreamer(common)
+    this.cleaner = this.createCleaner(common)
+    this.repairReplica = this.createRepairReplica(common)
+    this.repairer = this.createRepairer(common)
     const hintBatches = new HintBatches({ ...common, storage: rawStorage })
-    this.hintReplayer = new HintReplayer({
-      ...common,
-      hints,
-      deliverBatch: (hostId, keys) => hintBatches.deliver(hostId, keys),
-      deliverRow: (hostId, key) => this.keyValue.deliverHintedRow(hostId, key),
-      onCaughtUp: (hostId) => missedLog.onCaughtUp(hostId),
-      onHintsChecked: () => this.catchUp.pollIfMissingOwnWrites(),
-    })
-    this.catchUp = new CatchUp({
-      ...common,
-      staleRepairTarget: deps.staleRepairTarget,
-      hints,
-      repairer: this.repairer,
-      sendCommand,
-      startHintReplay: () => this.hintReplayer.startPendingReplays(),
-      onCaughtUp: (hostId) => missedLog.onCaughtUp(hostId),
-    })
+    this.hintReplayer = this.createHintReplayer(common, hintBatches)
+    this.catchUp = this.createCatchUp(common)
     this.repairNow = new RepairNow({ rpc, cluster, repairer: this.repairer })
     this.snapshots = new Snapshots(common)
     this.serve('copy', new StreamingSource(common))
     this.serve('prefill', this.streamer)
-    this.serve('repair', new RepairService(responder))
+    this.serve('repair', new RepairService(this.repairReplica))
     this.serve('hints', this.catchUp)
     this.serve('hinted', hintBatches)
     this.serve('hasten', this.repairNow)
     this.serve('snapshot', this.snapshots)
     this.serve('kv', this.keyValue)
-    rpc.serve(this.services)
+    rpc.serve(this.router)
     hints.markHintsLost(missedLog.replicasWithLostHints)
   }
 
@@ -204,7 +146,7 @@ export class RowServices {
    * Registers a service that handles all RPC methods whose names start with `prefix` and a slash.
    */
   serve(prefix: string, service: Partial<Service>): void {
-    this.services.add(prefix, service)
+    this.router.add(prefix, service)
   }
 
   handleEvent(event: NodeEvent): void {
@@ -273,5 +215,99 @@ export class RowServices {
     await this.deps.hints.close()
     await this.deps.rpc.close()
     await this.cleaner.close()
+  }
+
+  private createKeyValue(common: CommonDeps): KeyValue {
+    const { plane, rawStorage, sendCommand, missedLog, hints, log } = this.deps
+    return new KeyValue({
+      ...common,
+      ...(plane && { plane }),
+      storage: rawStorage,
+      sendCommand,
+      missedLog,
+      hints,
+      warn: (text) => log('warn', text),
+      onDeletionDisputed: (key) => this.repairer.onDeletionDisputed(key),
+    })
+  }
+
+  private createStreamer(common: CommonDeps): RangeStreamer {
+    const { cluster, journal, settings, getDiskFullError, log, sendCommand } = this.deps
+    return new RangeStreamer({
+      ...common,
+      journal,
+      settings,
+      isBusy: () => this.keyValue.isBusy,
+      hasLostRows: () => cluster.hasLostRows,
+      getDiskFullError: () => getDiskFullError?.(),
+      onMoveStreamed: (move) => {
+        log('info', `Streaming for range movement ${move} is complete on this node.`)
+        sendCommand({ kind: 'copied', move })
+      },
+    })
+  }
+
+  private createCleaner(common: CommonDeps): RangeCleaner {
+    const { cleanupStore, store, sendCommand } = this.deps
+    return new RangeCleaner({
+      ...common,
+      store: cleanupStore ?? store,
+      isSnapshotActive: () => this.snapshots.isBeingRead,
+      onCleaned: (epoch) =>
+        sendCommand({
+          kind: 'publish',
+          key: CLEANED_METADATA_KEY,
+          value: encodeNumberMetadata(epoch),
+        }),
+    })
+  }
+
+  private createRepairReplica(common: CommonDeps): RepairReplica {
+    const { sessionId, reportFinding, onStaleDisk } = this.deps
+    return new RepairReplica({
+      ...common,
+      sessionId,
+      reportFinding,
+      onStaleDisk: () => {
+        const repairTarget = this.catchUp.markStale()
+        if (repairTarget !== undefined) onStaleDisk(repairTarget)
+      },
+    })
+  }
+
+  private createRepairer(common: CommonDeps): Repairer {
+    const { repairTimes, getStoredBytes } = this.deps
+    return new Repairer({
+      ...common,
+      ...(repairTimes && { times: repairTimes }),
+      responder: this.repairReplica,
+      getStoredBytes,
+      isBusy: () => this.keyValue.isBusy,
+    })
+  }
+
+  private createHintReplayer(common: CommonDeps, hintBatches: HintBatches): HintReplayer {
+    const { hints, missedLog } = this.deps
+    return new HintReplayer({
+      ...common,
+      hints,
+      deliverBatch: (hostId, keys) => hintBatches.deliver(hostId, keys),
+      deliverRow: (hostId, key) => this.keyValue.deliverHintedRow(hostId, key),
+      onCaughtUp: (hostId) => missedLog.onCaughtUp(hostId),
+      onHintsChecked: () => this.catchUp.pollIfMissingOwnWrites(),
+    })
+  }
+
+  private createCatchUp(common: CommonDeps): CatchUp {
+    const { staleRepairTarget, hints, missedLog, sendCommand } = this.deps
+    return new CatchUp({
+      ...common,
+      staleRepairTarget,
+      hints,
+      repairer: this.repairer,
+      sendCommand,
+      startHintReplay: () => this.hintReplayer.startPendingReplays(),
+      onCaughtUp: (hostId) => missedLog.onCaughtUp(hostId),
+    })
   }
 }
