@@ -22,7 +22,7 @@ import {
 import { loadEngine } from './load-engine.js'
 import { createNodeRpc } from '../../common/agent/rpc/node-rpc.js'
 import type { Counter } from '../../../agent/system/counter.js'
-import type { KvState } from './kv-sources.js'
+import type { KvState, RowStores } from './kv-sources.js'
 import { machineClock, monotonic, wallTime } from '../../../agent/system/clock.js'
 import { OperatorError } from '../../../agent/failure.js'
 import type { Log } from '../../../agent/events/log.js'
@@ -49,7 +49,10 @@ import { openStorage } from './open-storage.js'
 import { HINT_FLUSH_DELAY_MS, RowServices } from '../core/row-services.js'
 import { StorageHealth } from './storage-health.js'
 import type { Traffic } from '../../common/agent/rpc/rpc-socket.js'
-import type { Host } from '../../../agent/feature.js'
+import type { DataPlaneHooks, Host } from '../../../agent/feature.js'
+import type { Millis } from '../../../base/machine.js'
+import type { Service } from '../../../base/rpc.js'
+import type { NodeEvent } from '../../../cluster/node.js'
 
 const MIB = 1024 * 1024
 
@@ -59,72 +62,165 @@ const MIB = 1024 * 1024
  *   rows.other-engine
  */
 export async function openEmbeddedDataPlane(host: Host): Promise<KvState> {
-  const { configuration, node, transport, address, log, storageScope: scope } = host
-  const hostId = node.self
-  const { cluster, dc, dataDir, copyRate, copyLinkRate, copyParallel } = configuration
+  const { configuration, node, log } = host
   const say: Log['say'] = (level, text, steps) => log.say(level, text, steps)
-  const diskReplacementSteps = (): AdvisedStep[] =>
-    adviseStopAndFreshStart(configuration, node.record?.record, hostId)
-  const health = new StorageHealth(say, diskReplacementSteps)
-  const clusterView = new ClusterView(node, hostId, dc)
+  const clusterView = new ClusterView(node, node.self, configuration.dc)
+  const health = new StorageHealth(say, () => adviseDiskReplacement(host, clusterView))
   const time = (): number => clusterView.time(monotonic())
-  const lostRows = new LostRowsTracker(dataDir, say, () => mustAwaitRepair(clusterView.record))
+  const lostRows = new LostRowsTracker(configuration.dataDir, say, () =>
+    mustAwaitRepair(clusterView.record),
+  )
   const onDisk = await openPersistentState(host, health, lostRows, time)
-  const { rawStorage, wal, missedLog, hints, staleRepairTarget } = onDisk
-  const rpc = createNodeRpc(node, transport, cluster, address)
-  transport.streams.setInterceptor((socket, first) => rpc.claim(socket, first))
-  /** Set by `connect`. Until then the node is not running, and takes no commands or findings. */
-  let runningHost: Host | undefined
-  let load: LoadReporter | undefined
+  const dataPlane = new EmbeddedDataPlane({ host, clusterView, health, lostRows, onDisk })
+  return { stores: dataPlane.stores, onEvent: (event) => dataPlane.handleEvent(event), dataPlane }
+}
 
-  const reportStaleDisk = (): Advice => {
-    const finding = createFinding('rows.old-disk', {}, diskReplacementSteps())
-    runningHost?.findings.report(finding)
+interface EmbeddedDataPlaneDeps {
+  readonly host: Host
+  readonly clusterView: ClusterView
+  readonly health: StorageHealth
+  readonly lostRows: LostRowsTracker
+  readonly onDisk: Awaited<ReturnType<typeof openPersistentState>>
+}
+
+/** Connects `RowServices` to the agent. It closes with the agent's storage scope. */
+class EmbeddedDataPlane implements DataPlaneHooks {
+  readonly isExternal = false
+  private readonly deps: EmbeddedDataPlaneDeps
+  private readonly rpc: ReturnType<typeof createNodeRpc>
+  private readonly services: RowServices
+  /** Until `connect`, the node is not running, and takes no commands or findings. */
+  private isConnected = false
+  private loadReporter: LoadReporter | undefined
+
+  constructor(deps: EmbeddedDataPlaneDeps) {
+    const { configuration, node, transport, address, storageScope } = deps.host
+    this.deps = deps
+    this.rpc = createNodeRpc(node, transport, configuration.cluster, address)
+    transport.streams.setInterceptor((socket, first) => this.rpc.claim(socket, first))
+    this.services = this.createServices()
+    // Adds checksums to legacy rows in the background. If the disk is full or corrupt, the next
+    // start resumes the migration.
+    const checksumMigration = deps.onDisk.rawStorage
+      .addChecksums(storageScope.signal)
+      .catch(() => undefined)
+    storageScope.deferTask(() => this.close(checksumMigration))
+  }
+
+  get stores(): RowStores {
+    const { keyValue, snapshots, repairNow } = this.services
+    return { kv: keyValue, snapshots, triggerRepair: (name) => repairNow.triggerRepair(name) }
+  }
+
+  get isSnapshotRunning(): boolean {
+    return this.services.snapshots.isBeingRead
+  }
+
+  get cleanedEpoch(): number {
+    return this.services.cleaner.cleanedEpoch
+  }
+
+  get counters(): readonly Counter[] {
+    return collectCounters(this.services, this.deps.health, this.rpc.traffic)
+  }
+
+  setStreamingRate(mibPerSecond: number): void {
+    this.services.setStreamingRate(mibPerSecond * MIB)
+  }
+
+  serve(prefix: string, service: Partial<Service>): void {
+    this.services.serve(prefix, service)
+  }
+
+  connect(): void {
+    const { host, health, lostRows, onDisk } = this.deps
+    const { keyValue, streamer, repairer } = this.services
+    this.isConnected = true
+    if (onDisk.staleRepairTarget !== undefined) this.reportStaleDisk()
+    lostRows.start(host.findings, () => this.services.recoverLostRows())
+    health.start(host.storageScope, host.findings, () => onDisk.rawStorage.probe())
+    onDisk.missedLog.connect((command) => host.sources.command(command))
+    keyValue.corruptRows.reportFinding = (finding) => host.findings.report(finding)
+    this.loadReporter = this.startLoadReports()
+    startStreamingReports(host, () => streamer.progress())
+    startRepairReports(host, () => ({ keyspaces: repairer.progress, hints: onDisk.hints.all }))
+    repairer.start()
+    publishStoreKind(host, 'kv')
+  }
+
+  handleEvent(event: NodeEvent): void {
+    if (!isLockEvent(event)) this.services.handleEvent(event)
+    if (event.kind === 'ring.changed') this.deps.lostRows.updateFinding()
+  }
+
+  private createServices(): RowServices {
+    const { host, clusterView, health, lostRows, onDisk } = this.deps
+    const { copyRate, copyLinkRate, streamInterDcThroughput, copyParallel } = host.configuration
+    return new RowServices({
+      ...onDisk,
+      cluster: clusterView,
+      rpc: this.rpc,
+      log: (level, text) => host.log.say(level, text),
+      settings: {
+        rate: copyRate * MIB,
+        linkRate: copyLinkRate * MIB,
+        interDcRate: streamInterDcThroughput * MIB,
+        parallel: copyParallel,
+      },
+      // Yield for one event-loop tick, so that writes from many clients and nodes share a batch.
+      store: new VersionedStore(onDisk.rawStorage, () => machineClock.sleep(0)),
+      time: machineClock,
+      hash: () => new BufferedHash(),
+      sessionId: wallTime(),
+      getStoredBytes: () => this.loadReporter?.publishedBytes ?? 0,
+      getDiskFullError: () => health.diskFullError,
+      sendCommand: (command) => {
+        if (this.isConnected) host.sources.command(command)
+      },
+      reportFinding: (finding) => {
+        if (!lostRows.supersedes(finding) && this.isConnected) host.findings.report(finding)
+      },
+      onStaleDisk: (repairTarget) => this.handleStaleDisk(repairTarget),
+    })
+  }
+
+  private startLoadReports(): LoadReporter {
+    const { host, clusterView, onDisk } = this.deps
+    const sources = {
+      measureSize: (span?: Span) => onDisk.rawStorage.size(span),
+      listKeyspaces: () => clusterView.record?.keyspaces ?? [],
+      getGossipInterval: () => getStreamingGossipInterval(clusterView.record),
+    }
+    return new LoadReporter(host.storageScope, sources, (key, value) => host.publish(key, value))
+  }
+
+  /** Tells the operator, and leaves a marker for the next start. */
+  private handleStaleDisk(repairTarget: Millis): void {
+    const { log, configuration } = this.deps.host
+    const { next, steps } = this.reportStaleDisk()
+    log.say(
+      'error',
+      `The disk of this node is stale: it is missing writes that it had acknowledged. ${next}`,
+      steps,
+    )
+    void writeStaleDiskMarker(configuration.dataDir, repairTarget).catch((error: unknown) =>
+      log.say(
+        'warn',
+        `Cannot record that the disk is stale, so a restart will forget it: ${errorMessage(error)}`,
+      ),
+    )
+  }
+
+  private reportStaleDisk(): Advice {
+    const { host, clusterView } = this.deps
+    const finding = createFinding('rows.old-disk', {}, adviseDiskReplacement(host, clusterView))
+    if (this.isConnected) host.findings.report(finding)
     return finding
   }
-  const services = new RowServices({
-    ...onDisk,
-    cluster: clusterView,
-    rpc,
-    log: say,
-    settings: {
-      rate: copyRate * MIB,
-      linkRate: copyLinkRate * MIB,
-      interDcRate: configuration.streamInterDcThroughput * MIB,
-      parallel: copyParallel,
-    },
-    // Yield for one event-loop tick, so that writes from many clients and nodes share a batch.
-    store: new VersionedStore(rawStorage, () => machineClock.sleep(0)),
-    time: machineClock,
-    hash: () => new BufferedHash(),
-    sessionId: wallTime(),
-    getStoredBytes: () => load?.publishedBytes ?? 0,
-    getDiskFullError: () => health.diskFullError,
-    sendCommand: (command) => runningHost?.sources.command(command),
-    reportFinding: (finding) => {
-      if (!lostRows.supersedes(finding)) runningHost?.findings.report(finding)
-    },
-    onStaleDisk: (repairTarget) => {
-      const { next, steps } = reportStaleDisk()
-      say(
-        'error',
-        `The disk of this node is stale: it is missing writes that it had acknowledged. ${next}`,
-        steps,
-      )
-      void writeStaleDiskMarker(dataDir, repairTarget).catch((error: unknown) =>
-        say(
-          'warn',
-          `Cannot record that the disk is stale, so a restart will forget it: ${errorMessage(error)}`,
-        ),
-      )
-    },
-  })
-  const { keyValue, snapshots, repairNow, cleaner, streamer, repairer } = services
-  // Adds checksums to legacy rows in the background. If the disk is full or corrupt, the next start
-  // resumes the migration.
-  const checksumMigration = rawStorage.addChecksums(scope.signal).catch(() => undefined)
-  scope.deferTask(async () => {
-    await services.close()
+
+  private async close(checksumMigration: Promise<unknown>): Promise<void> {
+    const { rawStorage, wal, missedLog, hints } = this.deps.onDisk
+    await this.services.close()
     await checksumMigration
     try {
       await rawStorage.close()
@@ -132,48 +228,14 @@ export async function openEmbeddedDataPlane(host: Host): Promise<KvState> {
       await wal.close()
       await missedLog.close(hints.isFlushed)
     }
-  })
+  }
+}
 
-  const connect = (): void => {
-    runningHost = host
-    if (staleRepairTarget !== undefined) reportStaleDisk()
-    lostRows.start(host.findings, () => services.recoverLostRows())
-    health.start(scope, host.findings, () => rawStorage.probe())
-    missedLog.connect((command) => host.sources.command(command))
-    keyValue.corruptRows.reportFinding = (finding) => host.findings.report(finding)
-    const loadSources = {
-      measureSize: (span?: Span) => rawStorage.size(span),
-      listKeyspaces: () => clusterView.record?.keyspaces ?? [],
-      getGossipInterval: () => getStreamingGossipInterval(clusterView.record),
-    }
-    load = new LoadReporter(scope, loadSources, (key, value) => host.publish(key, value))
-    startStreamingReports(host, () => streamer.progress())
-    startRepairReports(host, () => ({ keyspaces: repairer.progress, hints: hints.all }))
-    repairer.start()
-    publishStoreKind(host, 'kv')
-  }
-  return {
-    stores: { kv: keyValue, snapshots, triggerRepair: (name) => repairNow.triggerRepair(name) },
-    onEvent: (event) => {
-      if (!isLockEvent(event)) services.handleEvent(event)
-      if (event.kind === 'ring.changed') lostRows.updateFinding()
-    },
-    dataPlane: {
-      isExternal: false,
-      get isSnapshotRunning() {
-        return snapshots.isBeingRead
-      },
-      get cleanedEpoch() {
-        return cleaner.cleanedEpoch
-      },
-      get counters() {
-        return collectCounters(services, health, rpc.traffic)
-      },
-      setStreamingRate: (mibPerSecond) => services.setStreamingRate(mibPerSecond * MIB),
-      serve: (prefix, service) => services.serve(prefix, service),
-      connect,
-    },
-  }
+function adviseDiskReplacement(
+  { configuration, node }: Host,
+  { self }: ClusterView,
+): AdvisedStep[] {
+  return adviseStopAndFreshStart(configuration, node.record?.record, self)
 }
 
 /**
