@@ -8,7 +8,7 @@ import { HttpResponse } from '../../../agent/api/http-response.js'
 import type { RouteRequest, Handlers } from '../../../agent/api/route-handler.js'
 import type { Throughput } from '../../../agent/api/throughput.js'
 import { startTimer } from '../../../agent/system/clock.js'
-import { ByteSemaphore } from '../core/byte-semaphore.js'
+import { ByteSemaphore, type RowSemaphores } from '../core/byte-semaphore.js'
 import type { Route } from '../../../client/routes.js'
 import type { KeyValue } from '../core/requests/key-value.js'
 import { READ_AHEAD_BYTES } from './batch-reads.js'
@@ -28,102 +28,125 @@ export const MAX_IN_FLIGHT_ROW_BYTES = 32 * 1024 * 1024
 export const MAX_UNSENT_BATCH_BYTES = 128 * 1024 * 1024
 
 type SingleRowRoute = Extract<Route, `${string} /v1/kv/:keyspace/:key`>
+type BatchRequest = Pick<
+  RouteRequest<'POST /v1/kv/:keyspace'>,
+  'request' | 'response' | 'params' | 'query'
+>
 
 export function createKvHandlers(sources: KvSources, throughput: Throughput) {
-  // Separate budgets, so that clients that stop reading cannot block other requests.
-  const semaphores = {
+  const api = new RowApi(sources, throughput)
+  return {
+    'GET /v1/kv/:keyspace/:key': (request) => api.handleSingleRow(request),
+    'PUT /v1/kv/:keyspace/:key': (request) => api.handleSingleRow(request),
+    'DELETE /v1/kv/:keyspace/:key': (request) => api.handleSingleRow(request),
+    'POST /v1/kv/:keyspace': (request) => api.handleBatch(request),
+    'POST /v1/kv/:keyspace/writes': (request) => api.handleIndependentWrites(request),
+    'GET /v1/kv/:keyspace/:key/replicas': (request) => api.handleReplicas(request),
+  } satisfies Partial<Handlers>
+}
+
+/** Admits row requests within the memory limits, and records their latency. */
+class RowApi {
+  private readonly sources: KvSources
+  private readonly throughput: Throughput
+  /** Separate budgets, so that clients that stop reading cannot block other requests. */
+  private readonly semaphores: RowSemaphores = {
     inProgress: new ByteSemaphore(MAX_IN_FLIGHT_ROW_BYTES, startTimer),
     unconsumed: new ByteSemaphore(MAX_UNSENT_BATCH_BYTES, startTimer),
   }
+  private hasWarnedOfSurrogates = false
 
-  let hasWarned = false
-  const onLoneSurrogate = (): void => {
-    if (hasWarned) return
-    hasWarned = true
-    sources.log.say(
-      'warn',
-      'A client is writing keys that contain lone surrogates. Keys that differ only ' +
-        'in those overwrite each other. Use well-formed Unicode keys.',
+  constructor(sources: KvSources, throughput: Throughput) {
+    this.sources = sources
+    this.throughput = throughput
+  }
+
+  async handleSingleRow(routeRequest: RouteRequest<SingleRowRoute>): Promise<HttpResponse> {
+    const startedAt = performance.now()
+    const { params, request, response } = routeRequest
+    const isRead = request.method === 'GET' || request.method === 'HEAD'
+    const body = request.method === 'PUT' ? await readBody(request, response, ROW_TOO_LONG) : null
+    const result = await this.withRowQuery(routeRequest, (kv, rowQuery) => {
+      if (body instanceof HttpResponse) return body
+      return this.semaphores.inProgress.runWithPermit(
+        isRead ? ESTIMATED_ROW_BYTES : getWriteCost(body?.length ?? 0, 1),
+        () => (isRead ? getRow(kv, rowQuery, params.key) : putRow(kv, rowQuery, params.key, body)),
+      )
+    })
+    this.throughput.recordRequest(isRead ? 'read' : 'write', startedAt)
+    return result ?? BUSY
+  }
+
+  async handleBatch(routeRequest: BatchRequest): Promise<HttpResponse> {
+    const startedAt = performance.now()
+    const body = await this.readBatchBody(routeRequest)
+    return this.withRowQuery(routeRequest, async (kv, rowQuery) => {
+      if (body instanceof HttpResponse) return body
+      return serveBatch(
+        kv,
+        rowQuery,
+        body,
+        this.semaphores,
+        (kind) => this.throughput.recordRequest(kind, startedAt),
+        this.warnOfLoneSurrogates,
+      )
+    })
+  }
+
+  async handleIndependentWrites(routeRequest: BatchRequest): Promise<HttpResponse> {
+    const startedAt = performance.now()
+    const body = await this.readBatchBody(routeRequest)
+    const result = await this.withRowQuery(routeRequest, (kv, rowQuery) => {
+      if (body instanceof HttpResponse) return body
+      return serveIndependentWrites(body, this.semaphores.inProgress, async (key, value) => {
+        const response = await putRow(kv, rowQuery, key, value)
+        this.throughput.recordRequest('write', startedAt)
+        return response
+      })
+    })
+    return result ?? BUSY
+  }
+
+  async handleReplicas(
+    routeRequest: RouteRequest<'GET /v1/kv/:keyspace/:key/replicas'>,
+  ): Promise<HttpResponse> {
+    const result = await this.withRowQuery(routeRequest, (kv, rowQuery) =>
+      // Reserve the maximum for one read, because each replica may return a large row.
+      this.semaphores.inProgress.runWithPermit(READ_AHEAD_BYTES, () =>
+        getReplicas(kv, rowQuery, routeRequest.params.key),
+      ),
     )
+    return result ?? BUSY
   }
 
   /** Calls `handle`, unless the store is off or the query is invalid. */
-  const withRowQuery = <T>(
-    { params, query }: Pick<RouteRequest<'POST /v1/kv/:keyspace'>, 'params' | 'query'>,
+  private withRowQuery<T>(
+    { params, query }: Pick<BatchRequest, 'params' | 'query'>,
     handle: (kv: KeyValue, rowQuery: RowQuery) => T,
-  ): T | HttpResponse => {
-    if (sources.kv === undefined) return rejectKvDisabled()
+  ): T | HttpResponse {
+    const { kv } = this.sources
+    if (kv === undefined) return rejectKvDisabled()
     const rowQuery = parseRowQuery(params.keyspace, query)
-    return rowQuery instanceof HttpResponse ? rowQuery : handle(sources.kv, rowQuery)
+    return rowQuery instanceof HttpResponse ? rowQuery : handle(kv, rowQuery)
   }
 
   /**
    * Returns the body of a batch. While the queue is full, it is rejected unparsed, because parsing
    * alone would take the CPU time of the admitted requests.
    */
-  const readBatchBody = async (
-    routeRequest: Pick<RouteRequest<SingleRowRoute>, 'request' | 'response'>,
-  ): Promise<string | HttpResponse> => {
-    const body = await readText(routeRequest.request, routeRequest.response, BATCH_TOO_LONG)
+  private async readBatchBody({ request, response }: BatchRequest): Promise<string | HttpResponse> {
+    const body = await readText(request, response, BATCH_TOO_LONG)
     if (body instanceof HttpResponse) return body
-    return semaphores.inProgress.canQueue(MAX_BATCH_COST) ? body : BUSY
+    return this.semaphores.inProgress.canQueue(MAX_BATCH_COST) ? body : BUSY
   }
 
-  const handleSingleRow = async (
-    routeRequest: RouteRequest<SingleRowRoute>,
-  ): Promise<HttpResponse> => {
-    const startedAt = performance.now()
-    const { params, request, response } = routeRequest
-    const isRead = request.method === 'GET' || request.method === 'HEAD'
-    const body = request.method === 'PUT' ? await readBody(request, response, ROW_TOO_LONG) : null
-    const result = await withRowQuery(routeRequest, (kv, rowQuery) => {
-      if (body instanceof HttpResponse) return body
-      return semaphores.inProgress.runWithPermit(
-        isRead ? ESTIMATED_ROW_BYTES : getWriteCost(body?.length ?? 0, 1),
-        () => (isRead ? getRow(kv, rowQuery, params.key) : putRow(kv, rowQuery, params.key, body)),
-      )
-    })
-    throughput.recordRequest(isRead ? 'read' : 'write', startedAt)
-    return result ?? BUSY
+  private readonly warnOfLoneSurrogates = (): void => {
+    if (this.hasWarnedOfSurrogates) return
+    this.hasWarnedOfSurrogates = true
+    this.sources.log.say(
+      'warn',
+      'A client is writing keys that contain lone surrogates. Keys that differ only ' +
+        'in those overwrite each other. Use well-formed Unicode keys.',
+    )
   }
-  return {
-    'GET /v1/kv/:keyspace/:key': handleSingleRow,
-    'PUT /v1/kv/:keyspace/:key': handleSingleRow,
-    'DELETE /v1/kv/:keyspace/:key': handleSingleRow,
-    'POST /v1/kv/:keyspace': async (routeRequest) => {
-      const startedAt = performance.now()
-      const body = await readBatchBody(routeRequest)
-      return withRowQuery(routeRequest, async (kv, rowQuery) => {
-        if (body instanceof HttpResponse) return body
-        return serveBatch(
-          kv,
-          rowQuery,
-          body,
-          semaphores,
-          (kind) => throughput.recordRequest(kind, startedAt),
-          onLoneSurrogate,
-        )
-      })
-    },
-    'POST /v1/kv/:keyspace/writes': async (routeRequest) => {
-      const startedAt = performance.now()
-      const body = await readBatchBody(routeRequest)
-      const result = await withRowQuery(routeRequest, (kv, rowQuery) => {
-        if (body instanceof HttpResponse) return body
-        return serveIndependentWrites(body, semaphores.inProgress, async (key, value) => {
-          const response = await putRow(kv, rowQuery, key, value)
-          throughput.recordRequest('write', startedAt)
-          return response
-        })
-      })
-      return result ?? BUSY
-    },
-    // Reserve the maximum for one read, because each replica may return a large row.
-    'GET /v1/kv/:keyspace/:key/replicas': async (routeRequest) =>
-      (await withRowQuery(routeRequest, (kv, rowQuery) =>
-        semaphores.inProgress.runWithPermit(READ_AHEAD_BYTES, () =>
-          getReplicas(kv, rowQuery, routeRequest.params.key),
-        ),
-      )) ?? BUSY,
-  } satisfies Partial<Handlers>
 }
