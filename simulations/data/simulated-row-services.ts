@@ -11,7 +11,11 @@ import {
 import { StreamingRequest } from '../../src/features/kv/core/streaming/streaming-codec.js'
 import { StreamingJournal } from '../../src/features/kv/core/streaming/streaming-journal.js'
 import type { KeyValue } from '../../src/features/kv/core/requests/key-value.js'
-import { HINT_FLUSH_DELAY_MS, RowServices } from '../../src/features/kv/core/row-services.js'
+import {
+  HINT_FLUSH_DELAY_MS,
+  RowServices,
+  type RowServicesDeps,
+} from '../../src/features/kv/core/row-services.js'
 import type { WriteOrigin, WriteResult } from '../../src/features/kv/core/store/write-rules.js'
 import { VersionedStore, type Removal } from '../../src/features/kv/core/store/versioned-store.js'
 import type { ClusterView } from '../../src/features/kv/core/cluster-view.js'
@@ -35,6 +39,7 @@ import {
   VirtualStorage,
   VirtualWal,
   type EngineLimits,
+  type StorageDelays,
 } from './virtual-storage.js'
 import type { ObservedDataPlane } from './observed-data-plane.js'
 
@@ -72,7 +77,7 @@ export interface SimulatedRowServicesDeps {
   /** Returns the current mean interval between repair rounds; undefined if repair is disabled. */
   readonly repairInterval: (() => Millis) | undefined
   readonly sendCommand: (command: NodeCommand) => void
-  readonly count: (args: RingCount, amount?: number) => void
+  readonly count: (name: RingCount, amount?: number) => void
   /** Called when the node detects that its rows were restored from a stale disk. */
   readonly onStaleDisk: () => void
   /** Called when repair raises a purge watermark. */
@@ -97,7 +102,7 @@ export interface SimulatedRowServicesDeps {
 
 export class SimulatedRowServices {
   private readonly deps: SimulatedRowServicesDeps
-  private readonly versions: ObservedStore
+  private readonly store: ObservedStore
   /**
    * Resolves once the disk has been read. All calls wait for it, as an agent does before it starts
    * its node.
@@ -120,78 +125,25 @@ export class SimulatedRowServices {
 
   constructor(deps: SimulatedRowServicesDeps) {
     this.deps = deps
-    const { cluster, rows, random, process } = deps
-    const { time } = process
-    const write = async (): Promise<void> => {
-      const maxDelay =
-        random.int(SLOW_WRITE_ONE_IN) === 0 ? deps.latency() : deps.latency() / FAST_WRITE_SPEEDUP
-      await time.sleep(random.between(0, maxDelay))
-      while (process.now < rows.hangsUntil) await time.sleep(rows.hangsUntil - process.now)
-    }
-    const read = (): Promise<void> =>
-      random.int(CACHE_MISS_ONE_IN) === 0 ? write() : Promise.resolve()
-    const { keyBytes, perRow } = deps.engine
-    const scan = perRow && ((count: number) => time.sleep(count * perRow))
-    const delays = { read, write, ...(scan && { scan }) }
-    const disk = new VirtualStorage(rows, delays, deps, keyBytes)
+    const { cluster, rows, process } = deps
+    const delays = createDiskDelays(deps)
+    const disk = new VirtualStorage(rows, delays, deps, deps.engine.keyBytes)
     const rawStorage = deps.engine.bare === true ? disk : createAgentStorage(disk, deps)
-    this.versions = new ObservedStore(rawStorage, rows.missedWrites, cluster.self)
-    process.rpc.onChunk = (method, body, { position, bytes }) => {
-      const request =
-        method === STREAM_ROWS_METHOD && bytes.length > 0
-          ? StreamingRequest.decode(body)
-          : undefined
-      if (request !== undefined)
-        deps.onChunkStreamed(`${request.move} ${request.source} ${position.join()}`)
-    }
+    this.store = new ObservedStore(rawStorage, rows.missedWrites, cluster.self)
+    observeStreamedChunks(deps)
     const missedLog = rows.missedWrites.openLog(deps, async () => {
-      await write()
+      await delays.write()
       if (rows.diskFullFaults > 0) throw new Error('the disk is full')
     })
-    const journal = StreamingJournal.open(new VirtualWal(rows.streamingLog, write))
-    const wall = (): Millis => cluster.time(process.now)
-    const hints = Hints.open(rawStorage, {
-      pause: () => time.sleep(HINT_FLUSH_DELAY_MS),
-      time: wall,
-    })
-    this.opening = Promise.all([journal, hints]).then((opened) => {
-      rows.missedWrites.hints = opened[1]
-      this.services = new RowServices({
-        cluster,
-        rawStorage,
-        store: this.versions,
-        cleanupStore: {
-          updateWatermarks: (...args) => this.versions.updateWatermarks(...args),
-          readWatermarks: () => this.versions.readWatermarks(),
-          flush: () => this.versions.flush(),
-          remove: (...args) => this.remove(...args),
-        },
-        journal: opened[0],
-        hints: opened[1],
-        missedLog,
-        rpc: this.createObservedRpc(),
-        settings: {
-          rate: random.fork('pace').pick(STREAMING_RATES),
-          linkRate: 0,
-          interDcRate: random.fork('link pace').pick(STREAMING_RATES),
-          parallel: PARALLEL_STREAMS,
-        },
-        time,
-        plane: deps.plane,
-        // Must be positive: in a repair request, 0 denotes a replica that has not responded yet.
-        sessionId: deps.startCount + 1,
-        ...(deps.repairInterval && {
-          repairTimes: createRepairTimes(random.fork('times'), deps.repairInterval),
-        }),
-        getStoredBytes: () => 0,
-        getDiskFullError: () => (rows.diskFullFaults > 0 ? createDiskFullError() : undefined),
-        sendCommand: (command) => this.command(command),
-        log: () => undefined,
-        reportFinding: ({ code }) => {
-          if (code === 'rows.lost') deps.count('replicas with lost rows')
-        },
-        onStaleDisk: () => deps.onStaleDisk(),
-      })
+    this.opening = Promise.all([
+      StreamingJournal.open(new VirtualWal(rows.streamingLog, delays.write)),
+      Hints.open(rawStorage, {
+        pause: () => process.time.sleep(HINT_FLUSH_DELAY_MS),
+        time: () => cluster.time(process.now),
+      }),
+    ]).then(([journal, hints]) => {
+      rows.missedWrites.hints = hints
+      this.services = this.createServices({ rawStorage, journal, hints, missedLog })
       this.startRepair(this.services)
     })
   }
@@ -216,7 +168,7 @@ export class SimulatedRowServices {
    * flight.
    */
   reportStreamed(entry: Entry): void {
-    this.versions.put(entry).catch(() => undefined)
+    this.store.put(entry).catch(() => undefined)
   }
 
   /** Reports the tombstones purged since the last call. */
@@ -225,6 +177,46 @@ export class SimulatedRowServices {
     if (purgedTombstones > this.purgedTombstones)
       this.deps.count('tombstones purged', purgedTombstones - this.purgedTombstones)
     this.purgedTombstones = purgedTombstones
+  }
+
+  private createServices(
+    onDisk: Pick<RowServicesDeps, 'rawStorage' | 'journal' | 'hints' | 'missedLog'>,
+  ): RowServices {
+    const { deps, store } = this
+    const { cluster, rows, random, process, repairInterval } = deps
+    return new RowServices({
+      ...onDisk,
+      cluster,
+      store,
+      cleanupStore: {
+        updateWatermarks: (...args) => store.updateWatermarks(...args),
+        readWatermarks: () => store.readWatermarks(),
+        flush: () => store.flush(),
+        remove: (...args) => this.remove(...args),
+      },
+      rpc: this.createObservedRpc(),
+      settings: {
+        rate: random.fork('pace').pick(STREAMING_RATES),
+        linkRate: 0,
+        interDcRate: random.fork('link pace').pick(STREAMING_RATES),
+        parallel: PARALLEL_STREAMS,
+      },
+      time: process.time,
+      plane: deps.plane,
+      // Must be positive: in a repair request, 0 denotes a replica that has not responded yet.
+      sessionId: deps.startCount + 1,
+      ...(repairInterval && {
+        repairTimes: createRepairTimes(random.fork('times'), repairInterval),
+      }),
+      getStoredBytes: () => 0,
+      getDiskFullError: () => (rows.diskFullFaults > 0 ? createDiskFullError() : undefined),
+      sendCommand: (command) => this.sendCommand(command),
+      log: () => undefined,
+      reportFinding: ({ code }) => {
+        if (code === 'rows.lost') deps.count('replicas with lost rows')
+      },
+      onStaleDisk: () => deps.onStaleDisk(),
+    })
   }
 
   private whenOpen(action: (services: RowServices) => void): void {
@@ -247,10 +239,19 @@ export class SimulatedRowServices {
     )
   }
 
-  private command(command: NodeCommand): void {
+  private sendCommand(command: NodeCommand): void {
     const { deps } = this
     if (command.kind === 'copied') this.recordStreamingDone(command.move)
     deps.sendCommand(command)
+  }
+
+  private recordStreamingSource({ move, to, source }: StreamingRequest): void {
+    const subranges = this.sources.get(move) ?? new Map<string, Set<string>>()
+    const upperBound = to?.join() ?? ''
+    const replicas = subranges.get(upperBound) ?? new Set<string>()
+    replicas.add(source)
+    subranges.set(upperBound, replicas)
+    this.sources.set(move, subranges)
   }
 
   private recordStreamingDone(move: string): void {
@@ -265,7 +266,7 @@ export class SimulatedRowServices {
   private async remove(entries: readonly Removal[], mayRemove: () => boolean): Promise<boolean> {
     const { cluster, rows, onRangeCleaned } = this.deps
     let record: RingRecord | undefined
-    const isAllowed = await this.versions.remove(entries, () => {
+    const isAllowed = await this.store.remove(entries, () => {
       record = cluster.record
       return mayRemove()
     })
@@ -279,7 +280,6 @@ export class SimulatedRowServices {
 
   /** Wraps the RPC layer to record streaming sources and writes in flight. */
   private createObservedRpc(): Rpc {
-    const { sources } = this
     const { process, rows } = this.deps
     const { rpc } = process
     return {
@@ -288,17 +288,36 @@ export class SimulatedRowServices {
       close: () => rpc.close(),
       open: (to, method, body, options) => {
         const request = method === STREAM_DIGESTS_METHOD ? StreamingRequest.decode(body) : undefined
-        if (request !== undefined) {
-          const subranges = sources.get(request.move) ?? new Map<string, Set<string>>()
-          const subrange = request.to?.join() ?? ''
-          sources.set(
-            request.move,
-            subranges.set(subrange, (subranges.get(subrange) ?? new Set()).add(request.source)),
-          )
-        }
+        if (request !== undefined) this.recordStreamingSource(request)
         return rpc.open(to, method, body, options)
       },
     }
+  }
+}
+
+function createDiskDelays(deps: SimulatedRowServicesDeps): StorageDelays {
+  const { rows, random, process } = deps
+  const { time } = process
+  const write = async (): Promise<void> => {
+    const isSlow = random.int(SLOW_WRITE_ONE_IN) === 0
+    const maxDelay = isSlow ? deps.latency() : deps.latency() / FAST_WRITE_SPEEDUP
+    await time.sleep(random.between(0, maxDelay))
+    while (process.now < rows.hangsUntil) await time.sleep(rows.hangsUntil - process.now)
+  }
+  const read = (): Promise<void> =>
+    random.int(CACHE_MISS_ONE_IN) === 0 ? write() : Promise.resolve()
+  const { perRow } = deps.engine
+  const scan = perRow && ((count: number) => time.sleep(count * perRow))
+  return { read, write, ...(scan && { scan }) }
+}
+
+/** Reports each streamed chunk that has rows to the checks. */
+function observeStreamedChunks(deps: SimulatedRowServicesDeps): void {
+  deps.process.rpc.onChunk = (method, body, { position, bytes }) => {
+    if (method !== STREAM_ROWS_METHOD || bytes.length === 0) return
+    const request = StreamingRequest.decode(body)
+    if (request !== undefined)
+      deps.onChunkStreamed(`${request.move} ${request.source} ${position.join()}`)
   }
 }
 
