@@ -38,6 +38,23 @@ interface RingWaitOptions {
   readonly pollIntervalMs?: number
 }
 
+interface AgentReport {
+  readonly kind: 'report'
+  readonly moves: MovesResponse
+  readonly cluster: ClusterResponse
+}
+
+interface AgentUnavailable {
+  readonly kind: 'unavailable'
+  readonly error: unknown
+}
+
+type RingState =
+  | { readonly kind: 'not-bootstrapped' }
+  /** `progress` describes the pending work, if the agent reports any. */
+  | { readonly kind: 'changing'; readonly progress: string | undefined }
+  | { readonly kind: 'stable'; readonly ring: StableRing }
+
 /**
  * Waits for changes to complete, and prints each new progress message to stderr.
  *
@@ -54,45 +71,22 @@ export async function waitForRing(
   const stop = new AbortController()
   const removeStopHandler = context.onStop(() => stop.abort())
   if (changes !== undefined) void followRingRecords(url, changes, stop.signal, pollIntervalMs)
-  let lastProgress = ''
+  const printProgress = createProgressPrinter(context)
   let failedPolls = 0
-  let polls = 0
+  let pollsWithoutRing = 0
   try {
     while (!stop.signal.aborted) {
-      let moves: MovesResponse
-      let cluster: ClusterResponse
-      try {
-        moves = await callAgent(url, 'GET /v1/moves', {})
-        cluster = await callAgent(url, 'GET /v1/cluster', {})
-      } catch (error) {
-        if (!isAgentUnavailable(error)) throw error
-        if (++failedPolls === MAX_FAILED_POLLS) {
-          // The agent of a decommissioned node exits after the ring record that completes the
-          // change.
-          const result = changes?.success
-          if (result === undefined) throw error
-          return result
-        }
-        await abortableSleep(pollIntervalMs, stop.signal)
-        continue
+      const poll = await pollAgent(url)
+      if (poll.kind === 'unavailable') {
+        if (++failedPolls === MAX_FAILED_POLLS) return getResultAfterExit(changes, poll.error)
+      } else {
+        failedPolls = 0
+        changes?.handlePoll(poll.moves)
+        const state = assessRing(poll, changes, until)
+        if (state.kind === 'stable') return state.ring
+        if (state.kind === 'changing') printProgress(state.progress)
+        else if (++pollsWithoutRing >= MAX_BOOTSTRAP_POLLS) throw notBootstrappedError()
       }
-      failedPolls = 0
-      changes?.handlePoll(moves)
-      const failure = changes?.failure
-      if (failure !== undefined) throw changeFailedError(failure, changes?.initialEpoch ?? 0)
-      const { epoch, why, agreed } = cluster
-      const result = changes === undefined ? { epoch: epoch ?? 0, why } : changes.success
-      const isDone = until === 'done' && result !== undefined && result.epoch <= (epoch ?? 0)
-      const progress =
-        epoch === null ? undefined : describePendingWork(isDone ? NO_PENDING_WORK : moves, agreed)
-      // If the two responses have different epochs, the newer ring record may have started a range
-      // movement.
-      const isStable = progress === undefined && epoch !== null && epoch === moves.epoch
-      if (isStable && result !== undefined) return result
-      if (epoch === null && ++polls >= MAX_BOOTSTRAP_POLLS) throw notBootstrappedError()
-      if (progress !== undefined && progress !== lastProgress)
-        context.err.write(`${escapeText(progress)}\n`)
-      lastProgress = progress ?? lastProgress
       await abortableSleep(pollIntervalMs, stop.signal)
     }
     throw new CommandFailure(
@@ -101,6 +95,55 @@ export async function waitForRing(
   } finally {
     removeStopHandler()
     stop.abort()
+  }
+}
+
+async function pollAgent(url: string): Promise<AgentReport | AgentUnavailable> {
+  try {
+    const moves = await callAgent(url, 'GET /v1/moves', {})
+    const cluster = await callAgent(url, 'GET /v1/cluster', {})
+    return { kind: 'report', moves, cluster }
+  } catch (error) {
+    if (!isAgentUnavailable(error)) throw error
+    return { kind: 'unavailable', error }
+  }
+}
+
+/**
+ * The agent of a decommissioned node exits after the ring record that completes the change.
+ * @throws `error` unless the changes are known to have succeeded
+ */
+function getResultAfterExit(changes: ChangeTracker | undefined, error: unknown): StableRing {
+  const result = changes?.success
+  if (result === undefined) throw error
+  return result
+}
+
+/** @throws {CommandFailure} if a change has an unexpected outcome */
+function assessRing(
+  { moves, cluster: { epoch, why, agreed } }: AgentReport,
+  changes: ChangeTracker | undefined,
+  until: RingWaitOptions['until'],
+): RingState {
+  if (changes?.failure !== undefined) throw changeFailedError(changes.failure, changes.initialEpoch)
+  if (epoch === null) return { kind: 'not-bootstrapped' }
+  const result = changes === undefined ? { epoch, why } : changes.success
+  const ignoresOtherChanges = until === 'done' && result !== undefined && result.epoch <= epoch
+  const progress = describePendingWork(ignoresOtherChanges ? NO_PENDING_WORK : moves, agreed)
+  // If the two responses have different epochs, the newer ring record may have started a range
+  // movement.
+  const isStable = progress === undefined && epoch === moves.epoch
+  if (isStable && result !== undefined) return { kind: 'stable', ring: result }
+  return { kind: 'changing', progress }
+}
+
+/** Returns a function that prints a progress message, unless it repeats the previous one. */
+function createProgressPrinter({ err }: CommandContext): (progress: string | undefined) => void {
+  let lastProgress = ''
+  return (progress) => {
+    if (progress === undefined || progress === lastProgress) return
+    err.write(`${escapeText(progress)}\n`)
+    lastProgress = progress
   }
 }
 
@@ -174,13 +217,14 @@ function changeFailedError(
       msg`Nothing changed: the ring is still at epoch ${epoch}. It may already be in the requested
  state; otherwise ${command('doctor')} and --dry-run show what prevents the change.`,
     )
-  const summary =
-    outcome === 'done'
-      ? 'The change completed before it could be cancelled'
-      : outcome === 'unknown'
-        ? 'The outcome of the change is unknown'
-        : 'The change was not applied'
+  const summary = summarizeFailure(outcome)
   return new CommandFailure(
     msg`${summary}: ${escapeText(why.join('; '))} (epoch ${epoch}). Run ${command('status')} to see the current ring.`,
   )
+}
+
+function summarizeFailure(outcome: ChangeResult['outcome']): string {
+  if (outcome === 'done') return 'The change completed before it could be cancelled'
+  if (outcome === 'unknown') return 'The outcome of the change is unknown'
+  return 'The change was not applied'
 }
