@@ -7,77 +7,109 @@ import {
   createLegendMark,
   LABEL_OFFSET_PX,
   createValueAxis,
+  type ValueAxis,
 } from './value-axis.js'
+
+interface Point {
+  readonly label: string
+  readonly value: number
+}
+
+/** The two columns that are compared. Each row of the table has a label. */
+interface Comparison {
+  readonly title: string
+  readonly unit: string
+  readonly labelHeading: string
+  readonly labels: readonly string[]
+  readonly measured: readonly Point[]
+  readonly published: readonly Point[]
+}
+
+const MARGINS = { marginTop: 28, marginBottom: LEGEND_OFFSET_PX }
 
 export function plotPaperComparison({ plot }: Paper, { head, rows }: PaperComparison): Drawing {
   const { title, unit, measuredColumn, publishedColumn } = plot
-  const column = (index: number) =>
-    rows
-      .map((row) => ({ label: row[0] ?? '', value: Number.parseFloat(row[index] ?? '') }))
-      .filter(({ value }) => !Number.isNaN(value))
-  const measuredPoints = column(measuredColumn)
-  const publishedPoints = column(publishedColumn)
-  const all = [...measuredPoints, ...publishedPoints].map(({ value }) => value)
-  const labels = rows.map(([label = '']) => label)
-  const legend = createLegendMark('Dots: measured here. Rings: published.')
-  const dot = { fill: palette.ours, r: 3.5 }
-  const ring = { stroke: palette.text, r: 6.5, strokeWidth: 1 }
-  const frame = { marginTop: 28, marginBottom: LEGEND_OFFSET_PX }
-  const labelAxis = { label: head[0] ?? '', labelArrow: 'none' } as const
-  const renderCurves = (): string => {
-    const { scale, marks } = createValueAxis('y', unit, all, all)
-    const channels = { x: ({ label }: { label: string }) => Number(label), y: 'value' }
-    return renderPlot(
-      { label: title, height: 360 },
-      {
-        ...frame,
-        x: {
-          ...labelAxis,
-          labelOffset: LABEL_OFFSET_PX,
-          ticks: labels.map(Number),
-          tickFormat: String,
-          inset: 12,
-        },
-        y: scale,
-        marks: [
-          ...marks,
-          Plot.line(publishedPoints, {
-            ...channels,
-            stroke: palette.text,
-            strokeWidth: 1,
-            strokeDasharray: '4 3',
-          }),
-          Plot.line(measuredPoints, { ...channels, stroke: palette.ours }),
-          ...[
-            Plot.dot(publishedPoints, { ...channels, ...ring }),
-            Plot.dot(measuredPoints, { ...channels, ...dot }),
-            legend,
-          ],
-        ],
-      },
-    )
+  const comparison: Comparison = {
+    title,
+    unit,
+    labelHeading: head[0] ?? '',
+    labels: rows.map(([label = '']) => label),
+    measured: readColumn(rows, measuredColumn),
+    published: readColumn(rows, publishedColumn),
   }
-  const renderCategories = (): string => {
-    const { scale, marks } = createValueAxis('x', unit, all, all)
-    const channels = { x: 'value', y: 'label' }
-    return renderPlot(
-      { label: title, height: 104 + 24 * labels.length },
-      {
-        ...frame,
-        marginLeft: 44 + LETTER_WIDTH_PX * Math.max(...labels.map(({ length }) => length)),
-        x: { ...scale, insetLeft: 8 },
-        y: { ...labelAxis, domain: labels, tickSize: 0, grid: true },
-        marks: [
-          ...marks,
-          Plot.dot(publishedPoints, { ...channels, ...ring }),
-          Plot.dot(measuredPoints, { ...channels, ...dot }),
-          legend,
-        ],
-      },
-    )
-  }
-  const svg = labels.every((label) => !Number.isNaN(Number(label)))
-    ? renderCurves()
-    : renderCategories()
+  const hasNumericLabels = comparison.labels.every((label) => !Number.isNaN(Number(label)))
+  const svg = hasNumericLabels ? renderCurves(comparison) : renderCategories(comparison)
   return { title, caption: '', svg, data: [] }
+}
+
+/** Skips the cells that hold no number. */
+function readColumn(rows: PaperComparison['rows'], column: number): Point[] {
+  return rows
+    .map((row) => ({ label: row[0] ?? '', value: Number.parseFloat(row[column] ?? '') }))
+    .filter(({ value }) => !Number.isNaN(value))
+}
+
+/** Draws a curve for each column, with the labels as numbers on the x axis. */
+function renderCurves(comparison: Comparison): string {
+  const { title, labelHeading, labels, measured, published } = comparison
+  const { scale, marks } = createAxis('y', comparison)
+  const channels = { x: ({ label }: Point) => Number(label), y: 'value' }
+  return renderPlot(
+    { label: title, height: 360 },
+    {
+      ...MARGINS,
+      x: {
+        label: labelHeading,
+        labelArrow: 'none',
+        labelOffset: LABEL_OFFSET_PX,
+        ticks: labels.map(Number),
+        tickFormat: String,
+        inset: 12,
+      },
+      y: scale,
+      marks: [
+        ...marks,
+        Plot.line(published, {
+          ...channels,
+          stroke: palette.text,
+          strokeWidth: 1,
+          strokeDasharray: '4 3',
+        }),
+        Plot.line(measured, { ...channels, stroke: palette.ours }),
+        ...drawPoints(comparison, channels),
+      ],
+    },
+  )
+}
+
+/** Draws one line of the plot for each label. */
+function renderCategories(comparison: Comparison): string {
+  const { title, labelHeading, labels } = comparison
+  const { scale, marks } = createAxis('x', comparison)
+  return renderPlot(
+    { label: title, height: 104 + 24 * labels.length },
+    {
+      ...MARGINS,
+      marginLeft: 44 + LETTER_WIDTH_PX * Math.max(...labels.map(({ length }) => length)),
+      x: { ...scale, insetLeft: 8 },
+      y: { label: labelHeading, labelArrow: 'none', domain: labels, tickSize: 0, grid: true },
+      marks: [...marks, ...drawPoints(comparison, { x: 'value', y: 'label' })],
+    },
+  )
+}
+
+function createAxis(axis: 'x' | 'y', { unit, measured, published }: Comparison): ValueAxis {
+  const values = [...measured, ...published].map(({ value }) => value)
+  return createValueAxis(axis, unit, values, values)
+}
+
+function drawPoints(
+  { measured, published }: Comparison,
+  channels: Pick<Plot.DotOptions, 'x' | 'y'>,
+): Plot.Markish[] {
+  return [
+    Plot.dot(published, { ...channels, stroke: palette.text, r: 6.5, strokeWidth: 1 }),
+    Plot.dot(measured, { ...channels, fill: palette.ours, r: 3.5 }),
+    createLegendMark('Dots: measured here. Rings: published.'),
+  ]
 }
