@@ -9,7 +9,16 @@ import { createLegendMark, LABEL_OFFSET_PX, LEGEND_OFFSET_PX } from './value-axi
 
 const HEIGHT_PX = 400
 const MARGIN_TOP_PX = 28
+const PLOT_HEIGHT_PX = HEIGHT_PX - MARGIN_TOP_PX - LEGEND_OFFSET_PX
 const TICKS_MS = [0.1, 1, 10, 100, 1000, 10_000, 100_000]
+
+type TheoryLookup = (group: RunGroup) => Theory | undefined
+
+/** The extent of the x axis, in ms since the update. */
+interface TimeRange {
+  readonly start: number
+  readonly end: number
+}
 
 /**
  * Draws one curve per group of runs. Time takes the x axis, so if several parameters vary, the
@@ -20,7 +29,7 @@ const TICKS_MS = [0.1, 1, 10, 100, 1000, 10_000, 100_000]
 export function plotInformed(
   allGroups: readonly RunGroup[],
   parameters: readonly string[],
-  getTheory: (group: RunGroup) => Theory | undefined,
+  getTheory: TheoryLookup,
 ): Drawing | undefined {
   const measured = allGroups.filter(({ informed }) => informed.length > 0)
   const last = measured.at(-1)
@@ -30,66 +39,77 @@ export function plotInformed(
     fixed.every((name) => varied[name] === last.varied[name]),
   )
   const curves = groupIntoCurves(groups, parameters.slice(fixed.length))
-  const times = groups.flatMap(({ informed }) => informed.map(({ ms }) => ms))
-  const start = Math.min(...times) * 0.8
-  const end = Math.max(...times) * 1.25
-
-  const drawCurve = ({ groups: [group], colour: stroke }: Curve): Plot.Markish[] => {
-    if (group === undefined) return []
-    const theory = getTheory(group)
-    const predicted = (theory?.coverage ?? []).filter(({ after }) => after >= start && after <= end)
-    // Synchronous gossip advances in steps.
-    const curve = theory?.rounds === undefined ? 'linear' : 'step-after'
-    const samples = [{ ms: start, fraction: 0 }, ...group.informed]
-    return [
-      Plot.line(predicted, {
-        x: 'after',
-        y: 'share',
-        curve,
-        stroke,
-        strokeWidth: 1,
-        strokeDasharray: '5 4',
-      }),
-      Plot.line(samples, { x: 'ms', y: 'fraction', stroke, strokeWidth: 2, curve: 'step-after' }),
-    ]
-  }
-  const plotHeight = HEIGHT_PX - MARGIN_TOP_PX - LEGEND_OFFSET_PX
+  const range = computeTimeRange(groups)
   const title = [
     'Nodes that have the update',
     ...fixed.map((name) => formatParameter(name, last.varied[name] ?? '')),
   ].join(', ')
-  const runs = last.runs === 1 ? 'One run each' : `Mean of ${last.runs} runs`
+  const runsLegend = last.runs === 1 ? 'One run each' : `Mean of ${last.runs} runs`
   const models = [...new Set(groups.flatMap((group) => getTheory(group)?.name ?? []))]
-  const dashed = models.length === 0 ? '' : `; dashed: ${models.join(', or ')}`
+  const modelLegend = models.length === 0 ? '' : `; dashed: ${models.join(', or ')}`
   const svg = renderPlot(
     { label: title, height: HEIGHT_PX },
     {
       marginRight: computeLabelMargin(curves),
       marginTop: MARGIN_TOP_PX,
       marginBottom: LEGEND_OFFSET_PX,
-      x: {
-        type: 'log',
-        domain: [start, end],
-        label: 'ms since the update (logarithmic)',
-        labelArrow: 'none',
-        labelOffset: LABEL_OFFSET_PX,
-        ticks: TICKS_MS.filter((ms) => ms >= start && ms <= end),
-        tickFormat: String,
-      },
+      x: createTimeScale(range),
       y: { label: '% of nodes', labelArrow: 'none', percent: true, grid: true, domain: [0, 100] },
       marks: [
-        ...curves.flatMap(drawCurve),
-        ...labelCurves(curves, () => plotHeight, plotHeight),
-        createLegendMark(`${runs}${dashed}.`),
+        ...curves.flatMap((curve) => drawCurve(curve, range, getTheory)),
+        ...labelCurves(curves, () => PLOT_HEIGHT_PX, PLOT_HEIGHT_PX),
+        createLegendMark(`${runsLegend}${modelLegend}.`),
       ],
     },
   )
   return {
     title,
-    caption: `Solid: measured${dashed}.`,
+    caption: `Solid: measured${modelLegend}.`,
     svg,
     data: groups.flatMap(({ varied, protocol, informed }) =>
       informed.map((sample) => ({ ...varied, protocol, ...sample })),
     ),
   }
+}
+
+/** Covers all samples, with a margin on each side. */
+function computeTimeRange(groups: readonly RunGroup[]): TimeRange {
+  const times = groups.flatMap(({ informed }) => informed.map(({ ms }) => ms))
+  return { start: Math.min(...times) * 0.8, end: Math.max(...times) * 1.25 }
+}
+
+function createTimeScale({ start, end }: TimeRange): Plot.ScaleOptions {
+  return {
+    type: 'log',
+    domain: [start, end],
+    label: 'ms since the update (logarithmic)',
+    labelArrow: 'none',
+    labelOffset: LABEL_OFFSET_PX,
+    ticks: TICKS_MS.filter((ms) => ms >= start && ms <= end),
+    tickFormat: String,
+  }
+}
+
+/** Draws the model's prediction as a dashed line, and the measurement as a solid one. */
+function drawCurve(
+  { groups: [group], colour: stroke }: Curve,
+  { start, end }: TimeRange,
+  getTheory: TheoryLookup,
+): Plot.Markish[] {
+  if (group === undefined) return []
+  const theory = getTheory(group)
+  const predicted = (theory?.coverage ?? []).filter(({ after }) => after >= start && after <= end)
+  const samples = [{ ms: start, fraction: 0 }, ...group.informed]
+  return [
+    Plot.line(predicted, {
+      x: 'after',
+      y: 'share',
+      // Synchronous gossip advances in steps.
+      curve: theory?.rounds === undefined ? 'linear' : 'step-after',
+      stroke,
+      strokeWidth: 1,
+      strokeDasharray: '5 4',
+    }),
+    Plot.line(samples, { x: 'ms', y: 'fraction', stroke, strokeWidth: 2, curve: 'step-after' }),
+  ]
 }
