@@ -25,7 +25,25 @@ import { LEGEND_OFFSET_PX, type ValueAxis } from './value-axis.js'
 
 const HEIGHT_PX = 460
 const MARGIN_TOP_PX = 28
+const PLOT_HEIGHT_PX = HEIGHT_PX - MARGIN_TOP_PX - LEGEND_OFFSET_PX
 const INSET_PX = 14
+
+const CAPTION =
+  'Each point has the means of both measures, with their 95 % confidence intervals. Its ' +
+  'label is the value of the setting in brackets.'
+
+/** One of the two measures. */
+interface Dimension {
+  readonly axis: ValueAxis
+  readonly points: ReadonlyMap<RunGroup, SweepPoint>
+}
+
+/** What all curves of a plot share. */
+interface TradeOff {
+  readonly x: Dimension
+  readonly y: Dimension
+  readonly sweep: Sweep
+}
 
 /** @throws {CommandFailure} if no group has both measures */
 export function plotTradeOff(
@@ -33,33 +51,13 @@ export function plotTradeOff(
   vertical: MeasurePlotInput,
   sweep: Sweep,
 ): Drawing {
-  const xPoints = new Map(horizontal.points.map((point) => [point.group, point]))
+  const xPoints = indexByGroup(horizontal.points)
   const points = vertical.points.filter(({ group }) => xPoints.has(group))
   if (points.length === 0)
     throw new CommandFailure(`no run measured both ${vertical.measure} and ${horizontal.measure}.`)
-  const xAxis = createAxisOfMeans('x', horizontal)
-  const yAxis = createAxisOfMeans('y', vertical)
-  const yPoints = new Map(points.map((point) => [point.group, point]))
-  const x = ({ group }: SweepPoint) => xPoints.get(group)?.mean
-  const y = ({ group }: SweepPoint) => yPoints.get(group)?.mean
-  const curves = formCurves([...yPoints.keys()], (group) => describeGroup(group, sweep).curve)
-
-  const drawCurve = ({ groups, colour, shape }: Curve): Plot.Markish[] => {
-    const own = groups.flatMap((group) => yPoints.get(group) ?? [])
-    const ownX = groups.flatMap((group) => xPoints.get(group) ?? [])
-    const bar = { stroke: colour, strokeOpacity: 0.5 }
-    const text = ({ group }: SweepPoint): string => describeGroup(group, sweep).value
-    return [
-      Plot.ruleX(clampIntervals(own, yAxis), { ...bar, x, y1: 'meanLow', y2: 'meanHigh' }),
-      Plot.ruleY(clampIntervals(ownX, xAxis), { ...bar, y, x1: 'meanLow', x2: 'meanHigh' }),
-      Plot.line(own, { x, y, stroke: colour, strokeWidth: 2 }),
-      Plot.dot(own, { x, y, fill: colour, symbol: shape, r: 3.5 }),
-      Plot.text(own, { x, y, text, fill: colour, textAnchor: 'start', dx: 6, dy: -8 }),
-    ]
-  }
-  const plotHeight = HEIGHT_PX - MARGIN_TOP_PX - LEGEND_OFFSET_PX
-  const getLabelHeight = ({ groups }: Curve): number =>
-    yAxis.positionOf(yPoints.get(at(groups, groups.length - 1))?.mean ?? 0) * plotHeight
+  const x = { axis: createAxisOfMeans('x', horizontal), points: xPoints }
+  const y = { axis: createAxisOfMeans('y', vertical), points: indexByGroup(points) }
+  const curves = formCurves([...y.points.keys()], (group) => describeGroup(group, sweep).curve)
   const svg = renderPlot(
     { label: `${vertical.title}, against ${horizontal.title}`, height: HEIGHT_PX },
     {
@@ -67,30 +65,67 @@ export function plotTradeOff(
       marginTop: MARGIN_TOP_PX,
       marginBottom: LEGEND_OFFSET_PX,
       x: {
-        ...xAxis.scale,
-        label: `${horizontal.title}, ${xAxis.scale.label}`,
+        ...x.axis.scale,
+        label: `${horizontal.title}, ${x.axis.scale.label}`,
         inset: INSET_PX,
       },
-      y: { ...yAxis.scale, inset: INSET_PX },
+      y: { ...y.axis.scale, inset: INSET_PX },
       marks: [
-        ...xAxis.marks,
-        ...yAxis.marks,
-        ...curves.flatMap(drawCurve),
-        ...labelCurves(curves, getLabelHeight, plotHeight),
+        ...x.axis.marks,
+        ...y.axis.marks,
+        ...curves.flatMap((curve) => drawCurve({ x, y, sweep }, curve)),
+        ...labelCurves(curves, (curve) => computeEndHeight(y, curve), PLOT_HEIGHT_PX),
         createMeanLegend(points, []),
       ],
     },
   )
   return {
     title: vertical.title,
-    caption:
-      'Each point has the means of both measures, with their 95 % confidence intervals. Its ' +
-      'label is the value of the setting in brackets.',
+    caption: CAPTION,
     svg,
     data: [horizontal, vertical].flatMap((input) =>
       toDataRows(input).map((row) => ({ measure: input.measure, ...row })),
     ),
   }
+}
+
+function indexByGroup(points: readonly SweepPoint[]): Map<RunGroup, SweepPoint> {
+  return new Map(points.map((point) => [point.group, point]))
+}
+
+/** Draws a curve's means, with their error bars in both directions and their labels. */
+function drawCurve({ x, y, sweep }: TradeOff, { groups, colour, shape }: Curve): Plot.Markish[] {
+  const xPoints = groups.flatMap((group) => x.points.get(group) ?? [])
+  const yPoints = groups.flatMap((group) => y.points.get(group) ?? [])
+  const means = {
+    x: ({ group }: SweepPoint) => x.points.get(group)?.mean,
+    y: ({ group }: SweepPoint) => y.points.get(group)?.mean,
+  }
+  const bar = { stroke: colour, strokeOpacity: 0.5 }
+  const text = ({ group }: SweepPoint): string => describeGroup(group, sweep).value
+  return [
+    Plot.ruleX(clampIntervals(yPoints, y.axis), {
+      ...bar,
+      x: means.x,
+      y1: 'meanLow',
+      y2: 'meanHigh',
+    }),
+    Plot.ruleY(clampIntervals(xPoints, x.axis), {
+      ...bar,
+      y: means.y,
+      x1: 'meanLow',
+      x2: 'meanHigh',
+    }),
+    Plot.line(yPoints, { ...means, stroke: colour, strokeWidth: 2 }),
+    Plot.dot(yPoints, { ...means, fill: colour, symbol: shape, r: 3.5 }),
+    Plot.text(yPoints, { ...means, text, fill: colour, textAnchor: 'start', dx: 6, dy: -8 }),
+  ]
+}
+
+/** The height of a curve's last point above the x axis, in pixels. */
+function computeEndHeight({ axis, points }: Dimension, { groups }: Curve): number {
+  const lastMean = points.get(at(groups, groups.length - 1))?.mean ?? 0
+  return axis.positionOf(lastMean) * PLOT_HEIGHT_PX
 }
 
 /** Single runs are not drawn, so the smallest of them need not fit on the axis. */
