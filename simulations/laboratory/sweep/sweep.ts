@@ -25,6 +25,8 @@ interface SweepOptions extends SimulateOptions {
   readonly plotCommand: string
 }
 
+type FolderOpener = (path: string, onRow: (row: RunRow) => void) => Promise<DataFolder>
+
 /**
  * Hashes the release, the scenarios, and the custom protocol files, but not what those files
  * import.
@@ -61,33 +63,11 @@ export async function runSweep(
   const columns = listColumns(first)
   const collector = new SweepCollector(sweep, createRowPrinter(columns, options, context))
   const digest = await computeInputDigest(sweep, plans)
-  const openFolder = (path: string, onRow: (row: RunRow) => void): Promise<DataFolder> =>
+  const openFolder: FolderOpener = (path, onRow) =>
     DataFolder.open(path, sweep.command, digest, columns, onRow)
-  if (options.data !== undefined) {
-    const path = resolve(context.cwd, options.data)
-    const folder = await collector.resume((onRow) => openFolder(path, onRow))
-    if (folder.isOutdated)
-      context.err.write(
-        `${options.data} holds runs from another version of the protocol, the scenario or ` +
-          'murmur. They are reused; use another folder to measure again.\n',
-      )
-  }
+  if (options.data !== undefined) await resumeFrom(options.data, collector, openFolder, context)
 
-  const workByCombination = plans.map(estimateWork)
-  let totalWork = 0
-  for (const run of collector.listMissing())
-    totalWork += at(workByCombination, Math.floor(run / (seeds.count * variants.length)))
-  const batch: RunBatch = {
-    tasks: generateTasks(sweep, collector.listMissing()),
-    totalWork,
-    maxThreads,
-    onResult: async (run, result) => {
-      if (!result.complete) return
-      const { plan, configuration } = resolveRun(sweep, run)
-      const row = toRunRow(run + 1, plan, configuration, result)
-      await collector.add(run, { row, series: toSeriesLines(result.recorded) })
-    },
-  }
+  const batch = { ...planMissingRuns(sweep, plans, collector), maxThreads }
   const backupPath =
     options.data === undefined ? await startBackup(collector, openFolder) : undefined
   let keptBackup: string | undefined
@@ -95,8 +75,8 @@ export async function runSweep(
   try {
     await runBatch(batch, () => `${collector.finished} of ${collector.planned} runs`, context)
     outcome = await collector.finish()
-    if (collector.isSaving && outcome.runs > 0 && outcome.runs < outcome.planned)
-      keptBackup = backupPath
+    const isPartlyDone = outcome.runs > 0 && outcome.runs < outcome.planned
+    if (collector.isSaving && isPartlyDone) keptBackup = backupPath
   } finally {
     if (backupPath !== undefined && keptBackup === undefined) await removeFolder(backupPath)
   }
@@ -108,13 +88,55 @@ export async function runSweep(
     throw new CommandFailure('some runs failed: see the commands that reproduce them.')
 }
 
+/** Gives the collector the runs of a data folder, and warns if their inputs have changed since. */
+async function resumeFrom(
+  dataPath: string,
+  collector: SweepCollector,
+  openFolder: FolderOpener,
+  context: CommandContext,
+): Promise<void> {
+  const path = resolve(context.cwd, dataPath)
+  const folder = await collector.resume((onRow) => openFolder(path, onRow))
+  if (folder.isOutdated)
+    context.err.write(
+      `${dataPath} holds runs from another version of the protocol, the scenario or ` +
+        'murmur. They are reused; use another folder to measure again.\n',
+    )
+}
+
+/**
+ * Returns the runs that the collector lacks, as a batch that adds each result to it.
+ * @param plans one for each combination
+ */
+function planMissingRuns(
+  sweep: Sweep,
+  plans: readonly SimulationPlan[],
+  collector: SweepCollector,
+): Omit<RunBatch, 'maxThreads'> {
+  const runsPerCombination = sweep.seeds.count * sweep.variants.length
+  const workByCombination = plans.map(estimateWork)
+  let totalWork = 0
+  for (const run of collector.listMissing())
+    totalWork += at(workByCombination, Math.floor(run / runsPerCombination))
+  return {
+    tasks: generateTasks(sweep, collector.listMissing()),
+    totalWork,
+    onResult: async (run, result) => {
+      if (!result.complete) return
+      const { plan, variant } = resolveRun(sweep, run)
+      const row = toRunRow(run + 1, plan, variant, result)
+      await collector.add(run, { row, series: toSeriesLines(result.recorded) })
+    },
+  }
+}
+
 /**
  * Makes the collector store its runs in a new temporary folder, in case of an interruption.
  * @returns the folder's path, or undefined if it cannot be created
  */
 async function startBackup(
   collector: SweepCollector,
-  openFolder: (path: string, onRow: () => void) => Promise<DataFolder>,
+  openFolder: FolderOpener,
 ): Promise<string | undefined> {
   let path: string | undefined
   try {
@@ -187,8 +209,8 @@ async function writeOutcome(
 
 function* generateTasks(sweep: Sweep, runs: Iterable<number>): Generator<[number, RunTask]> {
   for (const run of runs) {
-    const { plan, configuration } = resolveRun(sweep, run)
-    yield [run, createRunTask(plan.scenario, plan.seed, configuration)]
+    const { plan, variant } = resolveRun(sweep, run)
+    yield [run, createRunTask(plan.scenario, plan.seed, variant)]
   }
 }
 
@@ -199,13 +221,13 @@ function* generateTasks(sweep: Sweep, runs: Iterable<number>): Generator<[number
 function resolveRun(
   { combinations, variants, seeds, buildPlan }: Sweep,
   run: number,
-): { plan: SimulationPlan; configuration: ProtocolVariant } {
+): { plan: SimulationPlan; variant: ProtocolVariant } {
   const group = Math.floor(run / seeds.count)
   const combination = at(combinations, Math.floor(group / variants.length))
   const variant = at(variants, group % variants.length)
   return {
     plan: buildPlan(combination, seeds.at(run % seeds.count), variant),
-    configuration: variant,
+    variant,
   }
 }
 
