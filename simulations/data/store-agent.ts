@@ -124,55 +124,25 @@ export class StoreAgent implements StoreAgentApi {
    */
   constructor(deps: StoreAgentDeps, firstRequestId: number) {
     const { cluster, random, process, rows, repairInterval } = deps
-    const { time, rpc } = process
+    const { time } = process
     this.deps = deps
     this.lastExchangeId = firstRequestId
     this.external = new ExternalStore({
       cluster,
-      sendCommand: (command) => this.publish(command),
+      sendCommand: (command) => this.sendCommand(command),
       segments: () => this.segments,
       onReconnected: (hostId) => repairer.onReplicaReturned(hostId),
       wallTime: () => Math.floor(cluster.time(process.now)),
       after: time.after,
     })
-    const { replica } = this.external
     const responder: RepairResponder = {
       tombstones: { getTotal: () => 0 },
       handleRequest: (request) => this.handleRepairRequest(request),
     }
-    const repairer = new Repairer({
-      cluster,
-      rpc,
-      time,
-      responder,
-      store: { readWatermarks: () => Promise.resolve(replica.watermarks) },
-      times: createRepairTimes(random.fork('times'), repairInterval),
-      getStoredBytes: () => 0,
-      isBusy: () => false,
-    })
-    const diskDelay = async (): Promise<void> => {
-      await time.sleep(random.between(0, deps.latency()))
-    }
-    this.missedLog = rows.missedWrites.openLog(deps, diskDelay)
-    this.keyValue = new KeyValue({
-      ...createStoreAdapters(rows, cluster.self, diskDelay, () =>
-        deps.count('writes on a full disk'),
-      ),
-      cluster: deps.agentView,
-      plane: deps.plane,
-      rpc: { ask: (...request) => this.failIfStoreDown(rows.missedWrites.call(rpc, ...request)) },
-      time,
-      sendCommand: (command) => {
-        if (command.kind === 'behind') this.store.refreshRing()
-      },
-      missedLog: this.missedLog,
-    })
-    const services = new ServiceRouter()
-    services.add('repair', new RepairService(responder))
-    services.add('kv', {
-      answer: (method, body) => this.failIfStoreDown(this.keyValue.answer(method, body)),
-    })
-    rpc.serve(services)
+    const repairer = this.createRepairer(responder)
+    this.missedLog = rows.missedWrites.openLog(deps, () => this.waitForDisk())
+    this.keyValue = this.createKeyValue()
+    this.serveRpc(responder)
     this.store = new StoreProcess({
       ...deps,
       agent: this,
@@ -187,7 +157,7 @@ export class StoreAgent implements StoreAgentApi {
       time,
       random.fork('repair'),
       repairInterval,
-      () => replica.watermarks,
+      () => this.external.replica.watermarks,
     )
   }
 
@@ -205,8 +175,12 @@ export class StoreAgent implements StoreAgentApi {
   handleEvent(event: NodeEvent): void {
     this.external.handleEvent(event)
     this.missedLog.handleEvent(event, this.deps.cluster.record)
-    if (event.kind === 'ring.served') this.resolvePendingEpochs(event.epoch ?? 0)
-    if (event.kind === 'command.refused' && event.command === 'served') this.resolvePendingEpochs(0)
+    if (event.kind === 'ring.served') {
+      const servedEpoch = event.epoch ?? 0
+      if (servedEpoch > 0) this.acceptPendingEpochs(servedEpoch)
+      else this.rejectPendingEpochs()
+    }
+    if (event.kind === 'command.refused' && event.command === 'served') this.rejectPendingEpochs()
     if (event.kind.startsWith('ring.')) this.notifyStore?.()
     if (event.kind === 'member.down') this.keyValue.tick()
     this.deps.process.markRunnable()
@@ -278,15 +252,15 @@ export class StoreAgent implements StoreAgentApi {
 
   confirmEpoch(epoch: number, onResult: (isAccepted: boolean) => void): void {
     this.pendingEpochs.push({ epoch, onResult })
-    this.publish({ kind: 'served', epoch })
+    this.sendCommand({ kind: 'served', epoch })
   }
 
   subscribe(listener: (notification: AgentNotification) => void): () => void {
     const moves = new MoveNotifier()
-    let known = 0
+    let notifiedEpoch = 0
     this.notifyStore = () => {
-      if (this.epoch !== known) listener({ kind: 'record' })
-      known = this.epoch
+      if (this.epoch !== notifiedEpoch) listener({ kind: 'record' })
+      notifiedEpoch = this.epoch
       moves
         .takeNotifications(
           this.deps.node.ringView(),
@@ -305,7 +279,7 @@ export class StoreAgent implements StoreAgentApi {
 
   reportStreamed(move: string): void {
     const { copies } = this.deps.node.ringView()
-    if (copies.some((copy) => copy.move === move)) this.publish({ kind: 'copied', move })
+    if (copies.some((copy) => copy.move === move)) this.sendCommand({ kind: 'copied', move })
   }
 
   reportCleaned(epoch: number): void {
@@ -316,14 +290,63 @@ export class StoreAgent implements StoreAgentApi {
     this.external.replica.reportCompared(round, reached)
   }
 
-  /**
-   * Confirms the epochs that are now persisted.
-   * @param upTo 0 if the command was rejected
-   */
-  private resolvePendingEpochs(upTo: number): void {
-    const resolved = this.pendingEpochs.filter(({ epoch }) => upTo === 0 || epoch <= upTo)
-    this.pendingEpochs = this.pendingEpochs.filter((pending) => !resolved.includes(pending))
-    for (const { onResult } of resolved) onResult(upTo > 0)
+  private createRepairer(responder: RepairResponder): Repairer {
+    const { cluster, random, process, repairInterval } = this.deps
+    return new Repairer({
+      cluster,
+      rpc: process.rpc,
+      time: process.time,
+      responder,
+      store: { readWatermarks: () => Promise.resolve(this.external.replica.watermarks) },
+      times: createRepairTimes(random.fork('times'), repairInterval),
+      getStoredBytes: () => 0,
+      isBusy: () => false,
+    })
+  }
+
+  /** Creates the coordinator and replica that run in the store's process. */
+  private createKeyValue(): KeyValue {
+    const { cluster, agentView, plane, process, rows } = this.deps
+    const { time, rpc } = process
+    const onDiskFull = (): void => this.deps.count('writes on a full disk')
+    return new KeyValue({
+      ...createStoreAdapters(rows, cluster.self, () => this.waitForDisk(), onDiskFull),
+      cluster: agentView,
+      plane,
+      rpc: { ask: (...request) => this.failIfStoreDown(rows.missedWrites.call(rpc, ...request)) },
+      time,
+      sendCommand: (command) => {
+        if (command.kind === 'behind') this.store.refreshRing()
+      },
+      missedLog: this.missedLog,
+    })
+  }
+
+  private serveRpc(responder: RepairResponder): void {
+    const router = new ServiceRouter()
+    router.add('repair', new RepairService(responder))
+    router.add('kv', {
+      answer: (method, body) => this.failIfStoreDown(this.keyValue.answer(method, body)),
+    })
+    this.deps.process.rpc.serve(router)
+  }
+
+  private async waitForDisk(): Promise<void> {
+    const { process, random } = this.deps
+    await process.time.sleep(random.between(0, this.deps.latency()))
+  }
+
+  /** Tells the store which of its epochs are now persisted. */
+  private acceptPendingEpochs(persistedEpoch: number): void {
+    const accepted = this.pendingEpochs.filter(({ epoch }) => epoch <= persistedEpoch)
+    this.pendingEpochs = this.pendingEpochs.filter(({ epoch }) => epoch > persistedEpoch)
+    for (const { onResult } of accepted) onResult(true)
+  }
+
+  private rejectPendingEpochs(): void {
+    const rejected = this.pendingEpochs
+    this.pendingEpochs = []
+    for (const { onResult } of rejected) onResult(false)
   }
 
   private exchange(
@@ -340,7 +363,7 @@ export class StoreAgent implements StoreAgentApi {
     })
   }
 
-  private publish(command: NodeCommand): void {
+  private sendCommand(command: NodeCommand): void {
     const isPublished = command.kind === 'publish' && command.value !== null
     if (isPublished && command.key === EXTERNAL_STORE_METADATA_KEY)
       this.deps.claimChecks.onConnected(this.deps.cluster.self)
