@@ -4,7 +4,7 @@
  * store. This module is loaded only with `--external-data`.
  */
 import { ExternalStore, ExternalStoreView } from '../core/repair/external-store.js'
-import type { KvState } from './kv-sources.js'
+import type { KvState, RowStores } from './kv-sources.js'
 import { machineClock } from '../../../agent/system/clock.js'
 import { RepairNow } from '../core/repair/repair-now.js'
 import { RepairService, type RepairResponder } from '../core/repair/repair-service.js'
@@ -12,91 +12,140 @@ import { LoadReporter, publishStoreKind, startRepairReports } from './metadata-r
 import { Repairer } from '../core/repair/repairer.js'
 import { createNodeRpc } from '../../common/agent/rpc/node-rpc.js'
 import { ServiceRouter } from '../../common/core/rpc/service-router.js'
-import type { Host } from '../../../agent/feature.js'
+import type { DataPlaneHooks, Host } from '../../../agent/feature.js'
+import type { Counter } from '../../../agent/system/counter.js'
+import type { Service } from '../../../base/rpc.js'
+import type { NodeEvent } from '../../../cluster/node.js'
 import { StoreConnection } from './store-connection.js'
 import { encodeStoreStatus } from '../../../cluster/reports/store-metadata.js'
 import { STORE_STATUS_METADATA_KEY } from '../../../base/metadata-keys.js'
 import { getStreamingGossipInterval } from '../../../cluster/changes/streaming-throttle.js'
 
 export async function openExternalDataPlane(host: Host): Promise<KvState> {
-  const { node, transport, address, storageScope: scope } = host
-  const { cluster, dc, dataDir } = host.configuration
-  /** Both are set by `connect`. Until then the node is not running, and takes no commands. */
-  let runningHost: Host | undefined
-  let load: LoadReporter | undefined
-  const publishStore = (): void => {
-    runningHost?.publish(STORE_STATUS_METADATA_KEY, encodeStoreStatus(storeConnection.status))
-    if (storeConnection.bytes !== undefined) load?.publishIfChanged(storeConnection.bytes)
+  // The connection reports changes only once it has been opened and is in use.
+  const connection = await StoreConnection.open(host.configuration.dataDir, (): void =>
+    dataPlane.publishStoreStatus(),
+  )
+  const dataPlane = new ExternalDataPlane(host, connection)
+  return { stores: dataPlane.stores, onEvent: (event) => dataPlane.handleEvent(event), dataPlane }
+}
+
+/** Connects an external store and its repair to the agent. It closes with the storage scope. */
+class ExternalDataPlane implements DataPlaneHooks {
+  readonly isExternal = true
+  readonly isSnapshotRunning = false
+  private readonly host: Host
+  private readonly connection: StoreConnection
+  private readonly clusterView: ExternalStoreView
+  private readonly store: ExternalStore
+  private readonly repairer: Repairer
+  private readonly repairNow: RepairNow
+  private readonly router = new ServiceRouter()
+  /** Until `connect`, the node is not running, and takes no commands. */
+  private isConnected = false
+  private loadReporter: LoadReporter | undefined
+
+  constructor(host: Host, connection: StoreConnection) {
+    const { configuration, node, transport, address, storageScope } = host
+    this.host = host
+    this.connection = connection
+    const rpc = createNodeRpc(node, transport, configuration.cluster, address)
+    transport.streams.setInterceptor((socket, first) => rpc.claim(socket, first))
+    this.clusterView = new ExternalStoreView(node, node.self, configuration.dc)
+    this.store = this.createStore()
+    const { replica } = this.store
+    const responder: RepairResponder = {
+      // The agent does not know how many tombstones the external store has.
+      tombstones: { getTotal: () => 0 },
+      handleRequest: (request) => new Promise((resolve) => replica.handleRequest(request, resolve)),
+    }
+    this.repairer = new Repairer({
+      cluster: this.clusterView,
+      rpc,
+      store: { readWatermarks: () => Promise.resolve(replica.watermarks) },
+      responder,
+      // How fast the external store compares its data is unknown. Repair adapts by halving any
+      // segment that takes too long.
+      getStoredBytes: () => 0,
+      isBusy: () => false,
+      time: machineClock,
+    })
+    this.repairNow = new RepairNow({ rpc, cluster: this.clusterView, repairer: this.repairer })
+    this.serve('repair', new RepairService(responder))
+    this.serve('hasten', this.repairNow)
+    rpc.serve(this.router)
+    storageScope.deferTask(() => {
+      this.repairer.stop()
+      return rpc.close()
+    })
   }
-  const storeConnection = await StoreConnection.open(dataDir, publishStore)
-  const rpc = createNodeRpc(node, transport, cluster, address)
-  transport.streams.setInterceptor((socket, first) => rpc.claim(socket, first))
-  const clusterView = new ExternalStoreView(node, node.self, dc)
-  const store: ExternalStore = new ExternalStore({
-    cluster: clusterView,
-    sendCommand: (command) => runningHost?.sources.command(command),
-    segments: () => repairer.segments,
-    onReconnected: (peer) => repairer.onReplicaReturned(peer),
-    wallTime: Date.now,
-    after: (delayMs, callback) => scope.after(delayMs, callback),
-  })
-  const { replica } = store
-  const responder: RepairResponder = {
-    // The agent does not know how many tombstones the external store has.
-    tombstones: { getTotal: () => 0 },
-    handleRequest: (request) => new Promise((resolve) => replica.handleRequest(request, resolve)),
+
+  get stores(): RowStores {
+    return {
+      externalStore: this.store.replica,
+      storeConnection: this.connection,
+      triggerRepair: (name) => this.repairNow.triggerRepair(name),
+    }
   }
-  const repairer = new Repairer({
-    cluster: clusterView,
-    rpc,
-    store: { readWatermarks: () => Promise.resolve(replica.watermarks) },
-    responder,
-    // How fast the external store compares its data is unknown. Repair adapts by halving any
-    // segment that takes too long.
-    getStoredBytes: () => 0,
-    isBusy: () => false,
-    time: machineClock,
-  })
-  const repairNow = new RepairNow({ rpc, cluster: clusterView, repairer })
-  const services = new ServiceRouter()
-  services.add('repair', new RepairService(responder))
-  services.add('hasten', repairNow)
-  rpc.serve(services)
-  scope.deferTask(() => {
-    repairer.stop()
-    return rpc.close()
-  })
-  return {
-    stores: {
-      externalStore: replica,
-      storeConnection,
-      triggerRepair: (name) => repairNow.triggerRepair(name),
-    },
-    onEvent: (event) => store.handleEvent(event),
-    dataPlane: {
-      isExternal: true,
-      isSnapshotRunning: false,
-      get cleanedEpoch() {
-        return replica.cleanedEpoch
+
+  get cleanedEpoch(): number {
+    return this.store.replica.cleanedEpoch
+  }
+
+  get counters(): readonly Counter[] {
+    return [{ name: 'repair_segments', value: this.repairer.counts.rounds }]
+  }
+
+  setStreamingRate(): void {
+    // An external store streams its rows itself.
+  }
+
+  serve(prefix: string, service: Partial<Service>): void {
+    this.router.add(prefix, service)
+  }
+
+  connect(): void {
+    const { host, repairer } = this
+    this.isConnected = true
+    startRepairReports(host, () => ({ keyspaces: repairer.progress, hints: [] }))
+    repairer.start()
+    this.loadReporter = this.startLoadReports()
+    this.publishStoreStatus()
+    publishStoreKind(host, 'own')
+  }
+
+  handleEvent(event: NodeEvent): void {
+    this.store.handleEvent(event)
+  }
+
+  publishStoreStatus(): void {
+    if (!this.isConnected) return
+    const { connection } = this
+    this.host.publish(STORE_STATUS_METADATA_KEY, encodeStoreStatus(connection.status))
+    if (connection.bytes !== undefined) this.loadReporter?.publishIfChanged(connection.bytes)
+  }
+
+  private createStore(): ExternalStore {
+    const { host } = this
+    return new ExternalStore({
+      cluster: this.clusterView,
+      sendCommand: (command) => {
+        if (this.isConnected) host.sources.command(command)
       },
-      get counters() {
-        return [{ name: 'repair_segments' as const, value: repairer.counts.rounds }]
-      },
-      setStreamingRate: () => undefined,
-      serve: (prefix, service) => services.add(prefix, service),
-      connect: () => {
-        runningHost = host
-        startRepairReports(host, () => ({ keyspaces: repairer.progress, hints: [] }))
-        repairer.start()
-        const loadSources = {
-          measureSize: () => Promise.resolve(storeConnection.bytes),
-          listKeyspaces: () => [],
-          getGossipInterval: () => getStreamingGossipInterval(clusterView.record),
-        }
-        load = new LoadReporter(scope, loadSources, (key, value) => host.publish(key, value))
-        publishStore()
-        publishStoreKind(host, 'own')
-      },
-    },
+      segments: () => this.repairer.segments,
+      onReconnected: (peer) => this.repairer.onReplicaReturned(peer),
+      wallTime: Date.now,
+      after: (delayMs, callback) => host.storageScope.after(delayMs, callback),
+    })
+  }
+
+  private startLoadReports(): LoadReporter {
+    const { host } = this
+    const sources = {
+      measureSize: () => Promise.resolve(this.connection.bytes),
+      listKeyspaces: () => [],
+      getGossipInterval: () => getStreamingGossipInterval(this.clusterView.record),
+    }
+    return new LoadReporter(host.storageScope, sources, (key, value) => host.publish(key, value))
   }
 }
