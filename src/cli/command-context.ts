@@ -108,42 +108,48 @@ export function createProcessContext(): CommandContext {
       }
     },
     wallTime: () => Date.now(),
-    onStop(listener) {
-      for (const signal of STOP_SIGNALS) process.on(signal, listener)
-      return () => {
-        for (const signal of STOP_SIGNALS) process.off(signal, listener)
-      }
-    },
-    onSuspend(listener) {
-      const onSuspendSignal = (): void => {
-        listener(true)
-        // SIGTSTP does not suspend a process that has a handler for it.
-        process.kill(process.pid, 'SIGSTOP')
-      }
-      const onResume = (): void => listener(false)
-      process.on('SIGTSTP', onSuspendSignal).on('SIGCONT', onResume)
-      return () => void process.off('SIGTSTP', onSuspendSignal).off('SIGCONT', onResume)
-    },
-    onKey(listener) {
-      const { stdin } = process
-      if (!isatty(0)) return () => undefined
-      const onData = (text: Buffer): void => {
-        for (const key of splitKeys(text.toString()))
-          if (key === CTRL_Z) {
-            stdin.setRawMode(false)
-            process.kill(CURRENT_PROCESS_GROUP, 'SIGTSTP')
-          } else listener(key)
-      }
-      // The shell reset the terminal during the suspension. Node caches the mode, so toggle it to
-      // make raw mode take effect again.
-      const onResume = (): void => void stdin.setRawMode(false).setRawMode(true)
-      process.on('SIGCONT', onResume)
-      stdin.setRawMode(true).on('data', onData)
-      return () => {
-        process.off('SIGCONT', onResume)
-        stdin.off('data', onData).setRawMode(false).pause()
-      }
-    },
+    onStop: subscribeToStop,
+    onSuspend: subscribeToSuspension,
+    onKey: subscribeToKeys,
+  }
+}
+
+function subscribeToStop(listener: (signal: NodeJS.Signals) => void): () => void {
+  for (const signal of STOP_SIGNALS) process.on(signal, listener)
+  return () => {
+    for (const signal of STOP_SIGNALS) process.off(signal, listener)
+  }
+}
+
+function subscribeToSuspension(listener: (isSuspended: boolean) => void): () => void {
+  const onSuspendSignal = (): void => {
+    listener(true)
+    // SIGTSTP does not suspend a process that has a handler for it.
+    process.kill(process.pid, 'SIGSTOP')
+  }
+  const onResume = (): void => listener(false)
+  process.on('SIGTSTP', onSuspendSignal).on('SIGCONT', onResume)
+  return () => void process.off('SIGTSTP', onSuspendSignal).off('SIGCONT', onResume)
+}
+
+function subscribeToKeys(listener: (key: string) => void): () => void {
+  const { stdin } = process
+  if (!isatty(0)) return () => undefined
+  const onData = (text: Buffer): void => {
+    for (const key of splitKeys(text.toString()))
+      if (key === CTRL_Z) {
+        stdin.setRawMode(false)
+        process.kill(CURRENT_PROCESS_GROUP, 'SIGTSTP')
+      } else listener(key)
+  }
+  // The shell reset the terminal during the suspension. Node caches the mode, so toggle it to
+  // make raw mode take effect again.
+  const onResume = (): void => void stdin.setRawMode(false).setRawMode(true)
+  process.on('SIGCONT', onResume)
+  stdin.setRawMode(true).on('data', onData)
+  return () => {
+    process.off('SIGCONT', onResume)
+    stdin.off('data', onData).setRawMode(false).pause()
   }
 }
 
