@@ -40,51 +40,65 @@ export function findWatermarkViolations(
   { getRowStore }: Pick<RunningDisks, 'getRowStore'>,
   includeFormerReplicas: boolean,
 ): readonly string[] {
-  const ids = record.members.map(({ hostId }) => hostId)
-  const all = ids.map(getRowStore)
-  return [...collectRows(record, all)].flatMap(([row, { key, location }]) => {
+  const stores = record.members.map(({ hostId }) => getRowStore(hostId))
+  return [...collectRows(record, stores)].flatMap(([row, { key, location }]) => {
     const replicaPlan = getCachedReplicaPlan(record, row, location)
     // While a range moves, some replicas have not streamed its rows yet.
     if (replicaPlan === undefined || replicaPlan.writes.length > 1) return []
     const owners = replicaPlan.reads.members.map(({ id }) => getRowStore(id))
     // A stale disk has rows that all other replicas have deleted.
-    const holders = (includeFormerReplicas ? all : owners).filter(({ isStale }) => !isStale)
+    const holders = (includeFormerReplicas ? stores : owners).filter(({ isStale }) => !isStale)
     // Fenced rows are ordered by fencing token, not by timestamp.
     const versions = holders
       .flatMap((rows) => rows.getByKeyString(row) ?? [])
       .filter((version) => !hasGuardOrToken(version))
     const [first = null] = versions
-    const isFirst = (value: Uint8Array | null): boolean =>
+    const equalsFirst = (value: Uint8Array | null): boolean =>
       value !== null && isSameValue(value, first)
     // Fast path: all replicas are equal.
-    if (versions.every(isFirst) && owners.every((rows) => isFirst(rows.getByKeyString(row))))
+    if (
+      versions.every(equalsFirst) &&
+      owners.every((rows) => equalsFirst(rows.getByKeyString(row)))
+    )
       return []
-    const latest = [...versions].sort(compareBytes).at(-1)
-    const required = versions.filter((version) => {
-      const identical = versions.filter((other) => compareBytes(other, version) === 0)
-      return (
-        compareVersions(version, latest ?? null) === 0 ||
-        identical.length >= majority(owners.length)
-      )
-    })
+    const required = selectRequiredVersions(versions, owners.length)
     const isViolated = owners.some((rows) => {
       const stored = rows.getByKeyString(row)
       const { purgeWatermark } = rows.watermarks.at(key)
-      return required.some((version) => {
-        // A replica without the tombstone may have purged it, and a write that replaces an older
-        // row may still be in flight.
-        const isExplained = (stored === null) === isUnguardedTombstone(version)
-        return (
-          getWatermarkTime(version) <= purgeWatermark &&
-          !isExplained &&
-          compareVersions(version, stored) > 0
-        )
-      })
+      return required.some((version) => isMissingBelowWatermark(version, stored, purgeWatermark))
     })
     return isViolated
       ? [`${decodeClientKey(key)} is unknown to a replica whose floor lies above it`]
       : []
   })
+}
+
+/** Selects the latest version of a row, and those that a majority of its replicas holds. */
+function selectRequiredVersions(
+  versions: readonly Uint8Array[],
+  replicaCount: number,
+): Uint8Array[] {
+  const latest = [...versions].sort(compareBytes).at(-1) ?? null
+  return versions.filter((version) => {
+    const copies = versions.filter((other) => compareBytes(other, version) === 0)
+    return compareVersions(version, latest) === 0 || copies.length >= majority(replicaCount)
+  })
+}
+
+/** Whether a replica that has `stored` lacks a version that its purge watermark covers. */
+function isMissingBelowWatermark(
+  version: Uint8Array,
+  stored: Uint8Array | null,
+  purgeWatermark: number,
+): boolean {
+  // A replica without the tombstone may have purged it, and a write that replaces an older row may
+  // still be in flight.
+  const isExplained = (stored === null) === isUnguardedTombstone(version)
+  return (
+    getWatermarkTime(version) <= purgeWatermark &&
+    !isExplained &&
+    compareVersions(version, stored) > 0
+  )
 }
 
 /**
