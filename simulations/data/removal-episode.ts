@@ -16,6 +16,7 @@ import { Exemptions } from '../checks/exemptions.js'
 import { injectFault } from '../fault.js'
 import type { VirtualHost } from '../host.js'
 import type { World } from '../world.js'
+import { CLAIMS, EpisodeLock } from './episode-lock.js'
 import { LostSide, RUNNING_NOTICE_MS } from './lost-side.js'
 import { findDeviations, findLostReplicas, type DryRun } from './removal-outcome.js'
 
@@ -36,16 +37,12 @@ export interface EpisodeClients {
 const OPERATOR_INTERVAL_MS: Millis = 3000
 /** Clients write for this long before the loss, so that some writes have not reached all replicas. */
 const CLIENT_LEAD_MS: Millis = 2000
+const POLL_INTERVAL_MS: Millis = 250
 const RETURN_RETRY_MS: Millis = 50
 const RESTART_TIMEOUT_MS: Millis = 30_000
 /** Covers the discovery of new nodes, and the window in which joins are collected into a batch. */
 const JOIN_START_TIMEOUT_MS: Millis = 10_000
 const REMOVAL_TIMEOUT_MS: Millis = 180_000
-/** Covers the lease grace period after a reset of the lock state. */
-const LOCK_TIMEOUT_MS: Millis = 90_000
-const LOCK_NAME = 'episode'
-/** Above the request IDs of other lock clients. */
-const FIRST_CLAIM = 1_000_000
 
 /**
  * Runs the operator's dry run and then the command on a host.
@@ -73,6 +70,16 @@ export function removeDatacenter(
   for (const command of plan.commands) world.sendCommand(host, command)
   const isRejected = plan.isRecovery && node.ringView().recovery === undefined
   return isRejected ? undefined : { record, preview }
+}
+
+/** Cancels the removals that a host has requested, or whose movements it knows of. */
+function cancelRemovals(world: World, host: VirtualHost): void {
+  const moves = host.node?.record?.record.moves ?? []
+  const requests = host.node?.ringView().localRequests ?? []
+  const changes = [...moves, ...requests.map(({ id, change: { kind } }) => ({ id, kind }))]
+  for (const { id, kind } of changes)
+    if (kind === 'remove')
+      world.sendCommand(host, { kind: 'intend', change: { kind: 'cancel', move: id } })
 }
 
 /** Whether a host is running, has had its disk confirmed as current, and may vote on locks. */
@@ -125,9 +132,7 @@ class RemovalEpisode {
   /** The joiners that have had a record of the initial ring in which they are members. */
   private readonly admittedByOldRing = new Set<VirtualHost>()
   private readonly violations = new Set<string>()
-  /** The fencing tokens granted to survivors, in order. */
-  private readonly tokens: number[] = []
-  private holder: string | undefined
+  private readonly lock: EpisodeLock
   private recoveredId: string | undefined
   /** The dry run of the command that took effect. */
   private dryRun: DryRun | undefined
@@ -145,6 +150,7 @@ class RemovalEpisode {
     this.dc = random.pick(members).dc
     const lost = members.filter(({ dc }) => dc === this.dc)
     this.lost = new LostSide(world, lost, exemptions, (what) => this.violations.add(what))
+    this.lock = new EpisodeLock(world, this.lost, (what) => this.violations.add(what))
     this.survivors = members.filter(({ dc }) => dc !== this.dc)
   }
 
@@ -152,7 +158,7 @@ class RemovalEpisode {
     const { random, lost } = this
     this.observe()
     if (random.int(4) === 0) await this.changeAddresses()
-    await this.acquireLock(random.pick(this.survivors), FIRST_CLAIM)
+    await this.lock.acquire(random.pick(this.survivors), CLAIMS.beforeLoss)
     clients?.start((host) => this.mayCoordinate(host))
     await this.prepareLoss(clients !== undefined)
     lost.cutOff()
@@ -160,43 +166,47 @@ class RemovalEpisode {
     // Once a datacenter is lost, its clients move to the survivors.
     this.mayCoordinate = (host) => !lost.hosts.includes(host)
     clients?.onLoss(this.dc)
-    const isKept = await this.operate()
+    const datacenter = await this.operate()
     clients?.stop()
+    if (datacenter === 'kept') return { outcome: 'kept', violations: [...this.violations] }
     const isRecovery = this.recoveredId !== undefined
-    if (!isKept && this.violations.size === 0) await this.checkRemoval(isRecovery)
-    const outcome = isKept ? 'kept' : isRecovery ? 'recovered' : 'removed'
-    return { outcome, violations: [...this.violations] }
+    if (this.violations.size === 0) await this.checkRemoval(isRecovery)
+    return { outcome: isRecovery ? 'recovered' : 'removed', violations: [...this.violations] }
   }
 
   /**
    * Runs the command until it takes effect. Some operators go on repeating it.
-   * @returns whether the removal was abandoned in time, so that the datacenter stays
+   * @returns `kept` if the removal was abandoned in time
    */
-  private async operate(): Promise<boolean> {
+  private async operate(): Promise<'kept' | 'given up'> {
     const { world, random } = this
     const keepsRepeating = random.int(3) === 0
     const deadline = world.now + REMOVAL_TIMEOUT_MS
     while (!this.isRemoved && world.now < deadline && this.violations.size === 0) {
       const { survivors, hasTakenEffect } = this
-      const count = hasTakenEffect && !keepsRepeating ? 0 : random.pick([1, 2])
-      const operators = random.sample(survivors, Math.min(survivors.length, count))
+      const operatorCount = hasTakenEffect && !keepsRepeating ? 0 : random.pick([1, 2])
+      const operators = random.sample(survivors, Math.min(survivors.length, operatorCount))
       const [dryRun] = operators.flatMap((host) => removeDatacenter(world, host, this.dc) ?? [])
-      const isFirst = dryRun !== undefined && this.dryRun === undefined
+      const isFirstAccepted = dryRun !== undefined && this.dryRun === undefined
       if (!hasTakenEffect) this.dryRun = dryRun ?? this.dryRun
-      if (isFirst && !dryRun.preview.recovery && random.int(3) === 0) {
-        if (await this.abandonRemoval(dryRun, operators)) return true
-      } else if (isFirst) this.disturbRemoval(dryRun.preview.recovery)
+      if (isFirstAccepted) {
+        const isRecovery = dryRun.preview.recovery
+        const isAbandoned = !isRecovery && random.int(3) === 0
+        if (!isAbandoned) this.disturbRemoval(isRecovery)
+        else if (await this.abandonRemoval(dryRun, operators)) return 'kept'
+      }
       await world.runAsync(OPERATOR_INTERVAL_MS)
     }
     if (!this.isRemoved) this.violations.add(`datacenter ${this.dc} was not removed`)
-    return false
+    return 'given up'
   }
 
   /** Whether a survivor is fenced, or has a record that removes the lost nodes. */
   private get hasTakenEffect(): boolean {
     return this.survivors.some(({ disk, node }) => {
       const record = node?.record?.record
-      if (record === undefined || disk.has(ringKeys.recoveryFence)) return record !== undefined
+      if (record === undefined) return false
+      if (disk.has(ringKeys.recoveryFence)) return true
       const isRemoving = record.moves.some(({ kind }) => kind === 'remove')
       return isRemoving || record.members.every(({ dc }) => dc !== this.dc)
     })
@@ -212,18 +222,16 @@ class RemovalEpisode {
   ): Promise<boolean> {
     const { world, random, lost } = this
     await world.runAsync(random.pick([0, 300, 1000]))
-    for (const host of random.int(4) > 0 ? operators : []) {
-      const moves = host.node?.record?.record.moves ?? []
-      const requests = host.node?.ringView().localRequests ?? []
-      const removals = [...moves, ...requests.map(({ id, change: { kind } }) => ({ id, kind }))]
-      for (const { id, kind } of removals)
-        if (kind === 'remove')
-          world.sendCommand(host, { kind: 'intend', change: { kind: 'cancel', move: id } })
-    }
+    const isCancelled = random.int(4) > 0
+    if (isCancelled) for (const host of operators) cancelRemovals(world, host)
     await world.runAsync(random.pick([0, OPERATOR_INTERVAL_MS]))
     lost.reconnect()
     await world.runAsync(RUNNING_NOTICE_MS)
-    await world.runAsyncUntil(() => this.stableRecord !== undefined, REMOVAL_TIMEOUT_MS, 250)
+    await world.runAsyncUntil(
+      () => this.stableRecord !== undefined,
+      REMOVAL_TIMEOUT_MS,
+      POLL_INTERVAL_MS,
+    )
     const outcome = this.stableRecord
     if (outcome === undefined) return false
     if (lost.hosts.some(({ hostId }) => findBannedNode(outcome, hostId)?.as === 'removed'))
@@ -237,13 +245,17 @@ class RemovalEpisode {
     const { world, random, dryRun, stableRecord, violations } = this
     if (dryRun !== undefined && stableRecord !== undefined)
       for (const what of findDeviations(dryRun, stableRecord)) violations.add(what)
-    if (isRecovery) await this.acquireLock(random.pick(this.survivors), FIRST_CLAIM + 1)
-    await this.lost.returnAfterRemoval((host) => this.requestLock(host, FIRST_CLAIM + 2))
+    if (isRecovery) await this.lock.acquire(random.pick(this.survivors), CLAIMS.afterRecovery)
+    await this.lost.returnAfterRemoval((host) => this.lock.request(host, CLAIMS.ofLostSide))
     const isOutside = ({ node, hostId }: VirtualHost): boolean => {
       const record = this.stableRecord
       return node !== undefined && !(record && findRingMember(record, hostId))
     }
-    await world.runAsyncUntil(() => !this.joiners.some(isOutside), REMOVAL_TIMEOUT_MS, 250)
+    await world.runAsyncUntil(
+      () => !this.joiners.some(isOutside),
+      REMOVAL_TIMEOUT_MS,
+      POLL_INTERVAL_MS,
+    )
     for (const host of this.joiners) {
       if (isOutside(host)) violations.add(`${host.name} runs, but does not join the newest ring`)
       if (host.node !== undefined || dryRun?.preview.cancelledJoins.includes(host.name)) continue
@@ -267,34 +279,8 @@ class RemovalEpisode {
     }
     this.world.onEvent = (emitted) => {
       onEvent(emitted)
-      const { by, event } = emitted
-      if (!('claim' in event) || event.claim < FIRST_CLAIM) return
-      if (event.kind === 'lock.lost' && by === this.holder) this.holder = undefined
-      if (event.kind !== 'lock.granted') return
-      const host = this.world.host(by)
-      if (this.lost.hosts.includes(host)) return this.lost.handleSuccess(host, 'is granted a lock')
-      if (this.holder !== undefined) this.violations.add(`${by} and ${this.holder} hold one lock`)
-      if (event.token <= (this.tokens.at(-1) ?? 0)) this.violations.add('a fencing token fell')
-      this.holder = by
-      this.tokens.push(event.token)
+      this.lock.handleEvent(emitted)
     }
-  }
-
-  private requestLock(host: VirtualHost, claim: number): void {
-    this.world.sendCommand(host, {
-      kind: 'lock.acquire',
-      claims: [{ claim, name: LOCK_NAME, note: '' }],
-    })
-  }
-
-  private async acquireLock(host: VirtualHost, claim: number): Promise<void> {
-    const { world, tokens } = this
-    const before = tokens.length
-    this.requestLock(host, claim)
-    if (
-      (await world.runAsyncUntil(() => tokens.length > before, LOCK_TIMEOUT_MS, 250)) === undefined
-    )
-      this.violations.add(`${host.name} was granted no lock`)
   }
 
   /** Restarts one member after another at a new address, so that the record has only old ones. */
@@ -306,7 +292,11 @@ class RemovalEpisode {
       members.every(({ hostId, address }) => host.node?.addressOf(hostId) === address)
     for (const { name } of members) {
       injectFault(world, { kind: 'readdress', nodes: [name] })
-      await world.runAsyncUntil(() => members.every(isSettled), RESTART_TIMEOUT_MS, 250)
+      await world.runAsyncUntil(
+        () => members.every(isSettled),
+        RESTART_TIMEOUT_MS,
+        POLL_INTERVAL_MS,
+      )
     }
   }
 
@@ -368,7 +358,7 @@ class RemovalEpisode {
     if (random.int(4) > 0)
       world.after(crashAfter, () => {
         world.crash(victim)
-        if (this.holder === victim.name) this.holder = undefined
+        this.lock.handleCrash(victim)
         world.after(downtime, () => void world.start(victim, world.seedsOf(victim)))
       })
     if (isRecovery && random.int(3) > 0)
