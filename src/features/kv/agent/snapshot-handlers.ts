@@ -48,46 +48,70 @@ export function serveSnapshot(
       ${command('status')} lists them.`,
     )
   // An agent that cannot join because it lacks --kv still knows the ring record.
-  if (snapshots === undefined && usesKvStore(record, sources)) {
-    const message =
-      'This agent cannot take a snapshot of the data, because its key-value store is not enabled.'
-    return errorResponse(409, 'kv.off', message, msg`Use an agent started with ${setting('kv')}.`)
-  }
+  if (snapshots === undefined && usesKvStore(record, sources)) return rejectSnapshotWithoutKv()
   const noCoverage = { readable: [], unreadable: [], incompleteKeyspaces: [] }
   const { readable, unreadable, incompleteKeyspaces } =
     snapshots?.checkCoverage(record, partial) ?? noCoverage
   const unavailableNames = unreadable.map((hostId) => getNodeName(record, hostId)).sort()
-  if (incompleteKeyspaces.length > 0 && !partial) {
-    const message =
-      `The snapshot could miss rows of ${incompleteKeyspaces.join(', ')} that exist ` +
-      `only on unavailable nodes: ${unavailableNames.join(', ')}.`
-    const next = 'Start those nodes, or pass --partial to accept an incomplete snapshot.'
-    return errorResponse(503, 'snapshot.partial', message, next)
-  }
+  if (incompleteKeyspaces.length > 0 && !partial)
+    return rejectIncompleteSnapshot(incompleteKeyspaces, unavailableNames)
   /** Labels of keyspaces in which some row is readable on too few nodes. */
   const corruptKeyspaces = new Set<string>()
   const rows =
     snapshots?.mergeRows(readable, partial ? (label) => corruptKeyspaces.add(label) : undefined) ??
     []
-  const header = {
+  // Evaluated in strict mode, which also reports keyspaces that this node covers only because the
+  // snapshot may be partial.
+  const strictCoverage = partial ? snapshots?.checkCoverage(record, false) : undefined
+  const header = createHeader(
+    sources,
+    record,
+    unavailableNames,
+    strictCoverage?.incompleteKeyspaces ?? [],
+  )
+  const chunks = withKeepaliveSpaces(
+    streamSnapshot(header, rows, record, allowsTrailer ? corruptKeyspaces : []),
+  )
+  return new HttpResponse(200, chunks, { 'content-type': 'application/x-ndjson' })
+}
+
+function rejectSnapshotWithoutKv(): HttpResponse {
+  const message =
+    'This agent cannot take a snapshot of the data, because its key-value store is not enabled.'
+  return errorResponse(409, 'kv.off', message, msg`Use an agent started with ${setting('kv')}.`)
+}
+
+function rejectIncompleteSnapshot(
+  keyspaces: readonly string[],
+  unavailableNames: readonly string[],
+): HttpResponse {
+  const message =
+    `The snapshot could miss rows of ${keyspaces.join(', ')} that exist ` +
+    `only on unavailable nodes: ${unavailableNames.join(', ')}.`
+  const next = 'Start those nodes, or pass --partial to accept an incomplete snapshot.'
+  return errorResponse(503, 'snapshot.partial', message, next)
+}
+
+/** Returns the first line of a snapshot. */
+function createHeader(
+  sources: KvSources,
+  record: RingRecord,
+  unavailableNames: readonly string[],
+  incompleteKeyspaces: readonly string[],
+): object {
+  return {
     snapshot: 1,
     cluster: sources.view().cluster,
     at: new Date(wallTime()).toISOString(),
     epoch: record.epoch,
     members: record.members.length,
     away: unavailableNames,
-    // Evaluated in strict mode, which also reports keyspaces that this node covers only because the
-    // snapshot may be partial.
-    short: partial ? (snapshots?.checkCoverage(record, false).incompleteKeyspaces ?? []) : [],
+    short: incompleteKeyspaces,
     keyspaces: record.keyspaces.map(({ name, replication }) => {
       return { name, replication: toReplicationOptions(replication) }
     }),
     config: Object.fromEntries(record.config.map(({ name, value }) => [name, value])),
   }
-  const chunks = withKeepaliveSpaces(
-    streamSnapshot(header, rows, record, allowsTrailer ? corruptKeyspaces : []),
-  )
-  return new HttpResponse(200, chunks, { 'content-type': 'application/x-ndjson' })
 }
 
 function usesKvStore({ members }: RingRecord, sources: KvSources): boolean {
