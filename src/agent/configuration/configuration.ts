@@ -8,18 +8,17 @@ import { existsSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { msg, setting } from '../../base/message.js'
-import { findClosestName } from '../../base/closest-name.js'
-import { acceptedNames, environmentName, flagName, indexByKey } from '../../base/settings.js'
-import { resolveSettings, resolveOverrides, getEnvironmentVariable } from '../../base/settings.js'
+import { acceptedNames, flagName, indexByKey } from '../../base/settings.js'
+import { resolveSettings, resolveOverrides } from '../../base/settings.js'
 import type { SettingProblem, Setting, SettingValues } from '../../base/settings.js'
 import { ringSettings, type RingSettings } from '../../cluster/ring-settings.js'
 import { findSettingConflicts } from '../../gossip/setting-conflicts.js'
 import { gossipSettings, createGossipSettings, type GossipSettings } from '../../gossip/settings.js'
 import type { AgentSettings, RuntimeKeys, RuntimeText, UsualSettings } from './agent-settings.js'
-import { readConfigurationFile, type ReadFile } from './configuration-file.js'
-import { TOKEN_VARIABLE } from '../../client/user-token.js'
+import { readConfigurationFile, type FileContent, type ReadFile } from './configuration-file.js'
 import { assignOrigin, type Origins } from './origins.js'
 import { agentSettings, coreAgentSettings } from './settings.js'
+import { CLI_API_VARIABLE, findMisspelledVariables, getVariableName, readCliApiVariable, readEnvironment, type EnvironmentSettings } from './environment.js'
 
 /**
  * The validated settings of an agent. Protocol parameters that are not set come from the profile.
@@ -63,64 +62,102 @@ export interface ConfigurationSources {
 
 type RawSettings = Readonly<Record<string, unknown>>
 
+/** The settings that each source gives, before they are validated and merged. */
+interface SettingLayers {
+  readonly flags: RawSettings
+  readonly environment: EnvironmentSettings
+  readonly file: FileContent
+  readonly filePath: string
+  /** MURMUR_API, unless a flag or another variable sets `api`. */
+  readonly cliApi: string | undefined
+}
+
 /** Reads settings as `murmur agent` does: a file, then variables, then flags. */
 export async function loadConfiguration(
   sources: ConfigurationSources,
 ): Promise<ConfigurationResult> {
-  const flags = omitUndefined(sources.flags)
-  const { env, quoted } = readEnvironment(sources.env)
-  const cliApi = 'api' in flags || 'api' in env ? undefined : readCliApiVariable(sources.env)
-  const path = expandHome(flags['config'] ?? env['config'])
-  const file = typeof path === 'string' ? await readConfigurationFile(path, sources.readFile) : {}
+  const layers = await readLayers(sources)
+  const { flags, environment, file, filePath } = layers
   const misspelled = findMisspelledVariables(sources.env)
   const problems = [
     ...(file.problem === undefined ? [] : [file.problem]),
-    ...validateSettings(file.values ?? {}, (key) => `${String(path)}: ${key}`),
+    ...validateSettings(file.values ?? {}, (key) => `${filePath}: ${key}`),
     ...misspelled.refused,
-    ...validateSettings(env, getVariableName),
+    ...validateSettings(environment.values, getVariableName),
     ...validateSettings(flags, flagName),
   ]
   if (problems.length > 0) return { kind: 'refused', problems }
-  const settings: Record<string, unknown> = {
-    ...indexByKey(agentSettings, file.values ?? {}),
-    ...indexByKey(agentSettings, env),
-    ...indexByKey(agentSettings, flags),
-  }
-  if (cliApi !== undefined) settings['api'] = cliApi
+
+  const settings = mergeLayers(layers)
   const warnings = [...(file.warning === undefined ? [] : [file.warning]), ...misspelled.warned]
   for (const key of PATH_SETTINGS)
     settings[key] = expandHome(settings[key], (text) => warnings.push(text))
-  const misread = [
-    ...Object.entries(file.misread ?? {}).filter(([key]) => !(key in env || key in flags)),
-    ...Object.entries(quoted).filter(([key]) => !(key in flags)),
-  ]
-  const apiFromFile = file.values?.['api']
-  const fallbackApi = typeof apiFromFile === 'string' ? apiFromFile : coreAgentSettings.api.default
-  const of = {
-    ...expandOriginAliases(assignOrigin(file.values ?? {}, { file: String(path) })),
-    ...expandOriginAliases(
-      Object.fromEntries(
-        Object.keys(env).map((name) => [name, { variable: getVariableName(name) }]),
-      ),
-    ),
-    ...expandOriginAliases(assignOrigin(flags, 'flag')),
-    ...(cliApi && { api: { variable: CLI_API_VARIABLE } }),
-  }
-  const configuration = buildConfiguration(
-    settings,
-    { usual: 'flag', of },
-    cliApi ? fallbackApi : '',
+  const configuration = buildConfiguration(settings, findOrigins(layers), getFallbackApi(layers))
+  warnings.push(
+    ...warnOfWildcardAddress(configuration),
+    ...findSettingConflicts(configuration.gossip).map(({ description }) => `${description}.`),
+    ...warnOfMisplacedTokens(settings),
   )
-  // Only a warning: released versions accept this, and it works between agents on one machine.
-  if (/^(0\.0\.0\.0|\[::\]):/.test(configuration.advertise))
-    warnings.push(
-      msg`Other hosts cannot reach the advertised address ${configuration.advertise}. Set
-        ${setting('advertise')} to an address of this host.`.text,
-    )
-  for (const { description } of findSettingConflicts(configuration.gossip))
-    warnings.push(`${description}.`)
-  warnings.push(...warnOfMisplacedTokens(settings))
-  return { kind: 'settled', configuration, warnings, misread: Object.fromEntries(misread) }
+  return { kind: 'settled', configuration, warnings, misread: findMisreadValues(layers) }
+}
+
+async function readLayers(sources: ConfigurationSources): Promise<SettingLayers> {
+  const flags = omitUndefined(sources.flags)
+  const environment = readEnvironment(sources.env)
+  const isApiSet = 'api' in flags || 'api' in environment.values
+  const cliApi = isApiSet ? undefined : readCliApiVariable(sources.env)
+  const path = expandHome(flags['config'] ?? environment.values['config'])
+  const file = typeof path === 'string' ? await readConfigurationFile(path, sources.readFile) : {}
+  return { flags, environment, file, filePath: String(path), cliApi }
+}
+
+function mergeLayers({ flags, environment, file, cliApi }: SettingLayers): Record<string, unknown> {
+  return {
+    ...indexByKey(agentSettings, file.values ?? {}),
+    ...indexByKey(agentSettings, environment.values),
+    ...indexByKey(agentSettings, flags),
+    ...(cliApi !== undefined && { api: cliApi }),
+  }
+}
+
+function findOrigins({ flags, environment, file, filePath, cliApi }: SettingLayers): Origins {
+  const variableOrigins = Object.fromEntries(
+    Object.keys(environment.values).map((name) => [name, { variable: getVariableName(name) }]),
+  )
+  return {
+    usual: 'flag',
+    of: {
+      ...expandOriginAliases(assignOrigin(file.values ?? {}, { file: filePath })),
+      ...expandOriginAliases(variableOrigins),
+      ...expandOriginAliases(assignOrigin(flags, 'flag')),
+      ...(cliApi !== undefined && { api: { variable: CLI_API_VARIABLE } }),
+    },
+  }
+}
+
+/** Returns the value of `Configuration.apiElse`. */
+function getFallbackApi({ file, cliApi }: SettingLayers): string {
+  if (cliApi === undefined) return ''
+  const apiFromFile = file.values?.['api']
+  return typeof apiFromFile === 'string' ? apiFromFile : coreAgentSettings.api.default
+}
+
+/** Returns the values that older versions read differently, except those that are overridden. */
+function findMisreadValues({ flags, environment, file }: SettingLayers): Record<string, string> {
+  const { values, quoted } = environment
+  return Object.fromEntries([
+    ...Object.entries(file.misread ?? {}).filter(([key]) => !(key in values || key in flags)),
+    ...Object.entries(quoted).filter(([key]) => !(key in flags)),
+  ])
+}
+
+/** Only a warning: released versions accept this, and it works between agents on one machine. */
+function warnOfWildcardAddress({ advertise }: Configuration): string[] {
+  if (!/^(0\.0\.0\.0|\[::\]):/.test(advertise)) return []
+  return [
+    msg`Other hosts cannot reach the advertised address ${advertise}. Set
+      ${setting('advertise')} to an address of this host.`.text,
+  ]
 }
 
 /** Only a warning, because released versions start with these settings. */
@@ -216,53 +253,6 @@ function formatProblem(problem: SettingProblem, formatSource: (key: string) => s
   return `${formatSource(problem.setting)}: ${problem.says.slice(problem.setting.length + 2)}`
 }
 
-interface EnvironmentSettings {
-  readonly env: RawSettings
-  /**
-   * The values that were quoted, with their quotes. Older versions treated the quotes as part of
-   * the value.
-   */
-  readonly quoted: Readonly<Record<string, string>>
-}
-
-/** Matches a quoted value. A shell strips the quotes, but `docker --env-file` does not. */
-const QUOTED_PATTERN = /^(["'])(.*)\1$/
-
-/** Empty variables are treated as unset. */
-function readEnvironment(variables: ConfigurationSources['env']): EnvironmentSettings {
-  const env: Record<string, string> = {}
-  const quoted: Record<string, string> = {}
-  for (const [key, variable] of VARIABLE_BY_SETTING) {
-    const value = variables[variable] ?? ''
-    const inner = QUOTED_PATTERN.exec(value)?.[2]
-    if (inner !== undefined) quoted[key] = value
-    if ((inner ?? value) !== '') env[key] = inner ?? value
-  }
-  return { env, quoted }
-}
-
-/** The variable that selects the agent for CLI commands. */
-const CLI_API_VARIABLE = 'MURMUR_API'
-
-/** Returns MURMUR_API if it is a valid listen address. See `apiElse`. */
-function readCliApiVariable(variables: ConfigurationSources['env']): string | undefined {
-  const value = (variables[CLI_API_VARIABLE] ?? '').replace(QUOTED_PATTERN, '$2')
-  return value === '' || coreAgentSettings.api.problem(value) !== undefined ? undefined : value
-}
-
-/** The variable for each accepted name of a setting. */
-const VARIABLE_BY_SETTING = new Map(
-  Object.entries<Setting>(agentSettings).flatMap(([key, setting]) =>
-    acceptedNames(key, setting).map(
-      (name) => [name, getEnvironmentVariable(name, setting)] as const,
-    ),
-  ),
-)
-
-function getVariableName(key: string): string {
-  return VARIABLE_BY_SETTING.get(key) ?? environmentName(key)
-}
-
 const PATH_SETTINGS = Object.entries<Setting>(agentSettings).flatMap(([key, setting]) =>
   setting.kind === 'text' && setting.path === true ? [key] : [],
 )
@@ -280,51 +270,6 @@ function expandHome(path: unknown, warn: (text: string) => void = () => undefine
       `not expanded. To use ${expanded}, move the directory there.`,
   )
   return path
-}
-
-/**
- * Matches the variables that Kubernetes and Docker set for a service whose name begins with
- * `murmur`: MURMUR_PORT, MURMUR_API_SERVICE_HOST, MURMUR_DATA_PORT_7946_TCP_ADDR.
- */
-const SERVICE_LINK_PATTERN =
-  /_(SERVICE_HOST|SERVICE_PORT(_\w+)?|PORT(_\d+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?)?)$/
-
-/**
- * Variables that are not agent settings: the fencing token that `murmur lock` passes to its command
- * (which may be an agent), and the CLI's API token and address.
- */
-const CLI_VARIABLES: readonly string[] = ['MURMUR_TOKEN', TOKEN_VARIABLE, CLI_API_VARIABLE]
-
-/**
- * Variables that older versions do not know. Those versions start despite near misses of these
- * names, so a near miss is only a warning.
- */
-const WARN_ONLY_VARIABLES: readonly string[] = [
-  ...['service', 'dns', 'dnsZone', 'ephemeral', 'keepLocks', 'skipSuspects'],
-  ...['logFile', 'logSize', 'logAge', 'logKeep', 'checkNetworks', 'advertiseInternal'],
-  'streamInterDcThroughput',
-  ...Object.values<Setting>(agentSettings).flatMap(({ name }) => name ?? []),
-].map(getVariableName)
-
-/** Reports variables whose name is close to a setting's. Other unknown variables are ignored. */
-function findMisspelledVariables(
-  env: ConfigurationSources['env'],
-): Readonly<Record<'refused' | 'warned', string[]>> {
-  const names = [...VARIABLE_BY_SETTING.values()]
-  const refused: string[] = []
-  const warned: string[] = []
-  for (const name of Object.keys(env)) {
-    if (!name.startsWith('MURMUR_') || names.includes(name)) continue
-    if (CLI_VARIABLES.includes(name) || SERVICE_LINK_PATTERN.test(name)) continue
-    const closest = findClosestName(
-      name.slice(7),
-      names.map((known) => known.slice(7)),
-    )
-    if (closest === undefined) continue
-    const messages = WARN_ONLY_VARIABLES.includes(`MURMUR_${closest}`) ? warned : refused
-    messages.push(`${name}: unknown variable, did you mean MURMUR_${closest}?`)
-  }
-  return { refused, warned }
 }
 
 function omitUndefined(settings: RawSettings): RawSettings {

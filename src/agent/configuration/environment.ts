@@ -1,0 +1,102 @@
+/** Reads an agent's settings from environment variables, and detects misspelled variables. */
+import { findClosestName } from '../../base/closest-name.js'
+import { acceptedNames, environmentName, getEnvironmentVariable, type Setting } from '../../base/settings.js'
+import { TOKEN_VARIABLE } from '../../client/user-token.js'
+import { agentSettings, coreAgentSettings } from './settings.js'
+
+type Variables = Readonly<Record<string, string | undefined>>
+
+export interface EnvironmentSettings {
+  /** By setting name. */
+  readonly values: Readonly<Record<string, string>>
+  /**
+   * The values that were quoted, with their quotes. Older versions treated the quotes as part of
+   * the value.
+   */
+  readonly quoted: Readonly<Record<string, string>>
+}
+
+const PREFIX = 'MURMUR_'
+
+/** Matches a quoted value. A shell strips the quotes, but `docker --env-file` does not. */
+const QUOTED_PATTERN = /^(["'])(.*)\1$/
+
+/** Empty variables are treated as unset. */
+export function readEnvironment(variables: Variables): EnvironmentSettings {
+  const values: Record<string, string> = {}
+  const quoted: Record<string, string> = {}
+  for (const [key, variable] of VARIABLE_BY_SETTING) {
+    const value = variables[variable] ?? ''
+    const inner = QUOTED_PATTERN.exec(value)?.[2]
+    if (inner !== undefined) quoted[key] = value
+    if ((inner ?? value) !== '') values[key] = inner ?? value
+  }
+  return { values, quoted }
+}
+
+/** The variable that selects the agent for CLI commands. */
+export const CLI_API_VARIABLE = 'MURMUR_API'
+
+/** Returns MURMUR_API if it is a valid listen address. See `Configuration.apiElse`. */
+export function readCliApiVariable(variables: Variables): string | undefined {
+  const value = (variables[CLI_API_VARIABLE] ?? '').replace(QUOTED_PATTERN, '$2')
+  return value === '' || coreAgentSettings.api.problem(value) !== undefined ? undefined : value
+}
+
+/** The variable for each accepted name of a setting. */
+const VARIABLE_BY_SETTING = new Map(
+  Object.entries<Setting>(agentSettings).flatMap(([key, setting]) =>
+    acceptedNames(key, setting).map(
+      (name) => [name, getEnvironmentVariable(name, setting)] as const,
+    ),
+  ),
+)
+
+export function getVariableName(key: string): string {
+  return VARIABLE_BY_SETTING.get(key) ?? environmentName(key)
+}
+
+/**
+ * Matches the variables that Kubernetes and Docker set for a service whose name begins with
+ * `murmur`: MURMUR_PORT, MURMUR_API_SERVICE_HOST, MURMUR_DATA_PORT_7946_TCP_ADDR.
+ */
+const SERVICE_LINK_PATTERN =
+  /_(SERVICE_HOST|SERVICE_PORT(_\w+)?|PORT(_\d+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?)?)$/
+
+/**
+ * Variables that are not agent settings: the fencing token that `murmur lock` passes to its command
+ * (which may be an agent), and the CLI's API token and address.
+ */
+const CLI_VARIABLES: readonly string[] = ['MURMUR_TOKEN', TOKEN_VARIABLE, CLI_API_VARIABLE]
+
+/**
+ * Variables that older versions do not know. Those versions start despite near misses of these
+ * names, so a near miss is only a warning.
+ */
+const WARN_ONLY_VARIABLES: readonly string[] = [
+  ...['service', 'dns', 'dnsZone', 'ephemeral', 'keepLocks', 'skipSuspects'],
+  ...['logFile', 'logSize', 'logAge', 'logKeep', 'checkNetworks', 'advertiseInternal'],
+  'streamInterDcThroughput',
+  ...Object.values<Setting>(agentSettings).flatMap(({ name }) => name ?? []),
+].map(getVariableName)
+
+/** Reports variables whose name is close to a setting's. Other unknown variables are ignored. */
+export function findMisspelledVariables(
+  variables: Variables,
+): Readonly<Record<'refused' | 'warned', string[]>> {
+  const names = [...VARIABLE_BY_SETTING.values()]
+  const refused: string[] = []
+  const warned: string[] = []
+  for (const name of Object.keys(variables)) {
+    if (!name.startsWith(PREFIX) || names.includes(name)) continue
+    if (CLI_VARIABLES.includes(name) || SERVICE_LINK_PATTERN.test(name)) continue
+    const closest = findClosestName(
+      name.slice(PREFIX.length),
+      names.map((known) => known.slice(PREFIX.length)),
+    )
+    if (closest === undefined) continue
+    const messages = WARN_ONLY_VARIABLES.includes(PREFIX + closest) ? warned : refused
+    messages.push(`${name}: unknown variable, did you mean ${PREFIX}${closest}?`)
+  }
+  return { refused, warned }
+}
