@@ -12,7 +12,8 @@ import { Ring } from './ring.js'
 import { collectOtherRackTokens } from './other-rack-tokens.js'
 import { createGapWindow, TokenPlacer } from './token-placer.js'
 import { compareTokens } from './token.js'
-import { createZone, findBalancingDomains, type BalancingDomain } from './zone.js'
+import { findBalancingDomains, type BalancingDomain } from './balancing-domain.js'
+import { createZone } from './zone.js'
 
 /**
  * A batch of this many nodes, or a ring that ends with this many tokens, is cheap enough that each

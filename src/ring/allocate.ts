@@ -28,7 +28,8 @@ import {
 } from './token.js'
 import { TokenPlacer, createGapWindow } from './token-placer.js'
 import { collectOtherRackTokens, type OtherRackTokens } from './other-rack-tokens.js'
-import { getBalancingFactor, findBalancingDomains, createZone } from './zone.js'
+import { getBalancingFactor, findBalancingDomains } from './balancing-domain.js'
+import { createZone } from './zone.js'
 
 /** The token count for a node of weight 1, as in Cassandra 4.0. */
 export const DEFAULT_TOKENS = 16

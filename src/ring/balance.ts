@@ -13,7 +13,8 @@ import { relocateBestToken } from './relocate.js'
 import { Ring } from './ring.js'
 import { TokenSlider } from './token-slider.js'
 import { nextToken, sameToken, offsetToken, tokenMapKey, type Token } from './token.js'
-import { type Zone, createZone, type BalancingDomain } from './zone.js'
+import type { BalancingDomain } from './balancing-domain.js'
+import { type Zone, createZone } from './zone.js'
 
 export interface TokenMove {
   readonly id: string

@@ -2,7 +2,7 @@
 import { at } from '../base/assert.js'
 import type { Ring } from './ring.js'
 import { MIN_TOKEN, fractionBetween } from './token.js'
-import type { BalancingDomain } from './zone.js'
+import type { BalancingDomain } from './balancing-domain.js'
 
 /**
  * The tokens of the other racks in a datacenter. Each rack is balanced independently, but a token

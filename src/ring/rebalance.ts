@@ -16,7 +16,7 @@ import type { Replication } from './replication.js'
 import type { Ring } from './ring.js'
 import { tokenMapKey } from './token.js'
 import { totalTransferFraction, computeTransfers } from './transfer.js'
-import { findBalancingDomains } from './zone.js'
+import { findBalancingDomains } from './balancing-domain.js'
 
 /** A ring is not rebalanced if no node owns more than this multiple of its rack's mean. */
 export const DEFAULT_MAX_IMBALANCE = 1.05

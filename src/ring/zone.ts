@@ -8,7 +8,6 @@
  * data. A token's gap is the range that ends at it.
  */
 import { at, assertDefined } from '../base/assert.js'
-import { groupBy } from '../base/group-by.js'
 import { getWeight, type Member } from './member.js'
 import {
   type SortedTokens,
@@ -17,9 +16,8 @@ import {
   allocateSortedTokens,
 } from './sorted-tokens.js'
 import { fractionBetweenHalves, type Token } from './token.js'
-import { getEffectiveLocation } from './placement.js'
-import type { Replication } from './replication.js'
 import type { Ring } from './ring.js'
+import type { BalancingDomain } from './balancing-domain.js'
 
 /**
  * How inserting a token into a gap would change ownership. Covers only the part that does not
@@ -203,9 +201,11 @@ export class Zone {
       if (rackLastWalk[rack] !== walk) racks++
       nodeLastWalk[owner] = walk
       rackLastWalk[rack] = walk
+      // How many replicas these ranges supply if one node is removed, or a rack's only node.
       const withoutNode = racks + Math.min(repeats, nodes - 1 - racks)
       const withoutRack = racks - 1 + Math.min(repeats, nodes - racks)
-      if ((racks === 1 ? withoutNode : Math.min(withoutNode, withoutRack)) >= replicas) break
+      const fewestReplicas = racks === 1 ? withoutNode : Math.min(withoutNode, withoutRack)
+      if (fewestReplicas >= replicas) break
       span += widths[range] ?? 0
       range = previous[range] ?? 0
     }
@@ -389,68 +389,9 @@ function findFirstNotIn(
 }
 
 export function createGapEffect(): GapEffect {
-  const loser = new Uint16Array(MAX_LOSERS)
-  const loss = new Float64Array(MAX_LOSERS)
-  return { gain: 0, loserCount: 0, loserNodes: loser, losses: loss, displacedNode: VACANT_REPLICA }
-}
-
-// ---- Balancing domains: datacenters or racks that can be balanced independently ----
-
-export interface BalancingDomain {
-  readonly dc: string
-  /** Set if the domain is a single rack. */
-  readonly rack: string | undefined
-  /** The members. Their rack is '' if the replication strategy ignores racks. */
-  readonly nodes: readonly Member[]
-  /** The number of replicas of each range within this domain. */
-  readonly replicationFactor: number
-}
-
-/**
- * Splits the ring into domains that can be balanced independently. Each datacenter is one, unless
- * its rack count equals its replication factor. Then each rack stores one replica of all data and
- * is a domain of its own.
- *
- * @param joining the IDs of members to include although they have no tokens yet
- */
-export function findBalancingDomains(
-  ring: Ring,
-  replication: Replication,
-  ...joining: readonly string[]
-): BalancingDomain[] {
-  const present = new Set(ring.tokens.owners)
-  const all = ring.members
-    .filter(({ id }, i) => present.has(i) || joining.includes(id))
-    .map((member) => ({ ...member, ...getEffectiveLocation(member, replication) }))
-  const byDc = groupBy(all, ({ dc }) => dc)
-  return [...byDc].flatMap(([dc, nodes]) =>
-    splitDatacenter(dc, nodes, getBalancingFactor(dc, replication)),
-  )
-}
-
-/**
- * A datacenter's replication factor, but at least 1, because a datacenter without replicas may get
- * some later.
- */
-export function getBalancingFactor(dc: string, replication: Replication): number {
-  const factor = replication.kind === 'simple' ? replication.factor : replication.factors.get(dc)
-  return Math.max(factor?.all ?? 1, 1)
-}
-
-function splitDatacenter(
-  dc: string,
-  nodes: readonly Member[],
-  replicationFactor: number,
-): BalancingDomain[] {
-  const racks = groupBy(nodes, ({ rack }) => rack)
-  if (racks.size !== replicationFactor || replicationFactor === 1)
-    return [{ dc, rack: undefined, nodes, replicationFactor }]
-  return [...racks].map(([rack, rackNodes]) => ({
-    dc,
-    rack,
-    nodes: rackNodes,
-    replicationFactor: 1,
-  }))
+  const loserNodes = new Uint16Array(MAX_LOSERS)
+  const losses = new Float64Array(MAX_LOSERS)
+  return { gain: 0, loserCount: 0, loserNodes, losses, displacedNode: VACANT_REPLICA }
 }
 
 /**
