@@ -4,7 +4,6 @@
  * With `--once` only one host runs it. Every `murmur on` that receives the event requests the same
  * lock. The winner runs the command, then holds the lock for longer than the others wait.
  */
-import { createHash } from 'node:crypto'
 import { renderMessage } from '../../../base/message.js'
 import { errorMessage } from '../../../base/error-details.js'
 import { escapeText } from '../../../base/escape-text.js'
@@ -23,6 +22,7 @@ import { resolveTargetUrl } from '../../../cli/client/target.js'
 import { checkExecutable, JobProcess, type Job } from './child.js'
 import { matchesKnownEvent, suggestEventName } from '../../../agent/events/event-names.js'
 import { acquireAgentLock, createDefaultNote, runWhileHeld, type AgentLock } from './lock.js'
+import { buildLockName } from './event-lock-name.js'
 
 export interface OnOptions {
   readonly api?: string
@@ -111,6 +111,11 @@ interface LockDeps {
   readonly runGuarded: typeof runWhileHeld
 }
 
+type LockOutcome =
+  | { readonly kind: 'acquired'; readonly lock: AgentLock }
+  | { readonly kind: 'held-elsewhere' }
+  | { readonly kind: 'failed' }
+
 /** Runs the command only for the events whose lock this process acquires. */
 export class OncePerClusterRunner implements EventRunner {
   private readonly locking: LockDeps
@@ -169,18 +174,19 @@ export class OncePerClusterRunner implements EventRunner {
    */
   private async processEvent(task: EventTask): Promise<void> {
     const requestedAt = performance.now()
-    const lock = await this.acquireEventLock(task)
-    if (lock === undefined) return
+    const outcome = await this.acquireEventLock(task)
+    if (outcome.kind === 'failed') return
     // Occupy an in-flight slot for as long as the winning host does. Otherwise this host would run
     // ahead after `MAX_EVENTS_IN_FLIGHT` events, and release the locks of later events while the
     // other host still waits for them.
-    if (lock === 'held')
+    if (outcome.kind === 'held-elsewhere')
       return abortableSleep(LOCK_HOLD_MS - (performance.now() - requestedAt), this.stopping.signal)
+    const { lock } = outcome
     const start = performance.now()
     try {
-      const run = this.previousRun.then(() => this.run(task, lock))
-      this.previousRun = run
-      if (!(await run)) return
+      const wasHandled = this.previousRun.then(() => this.run(task, lock))
+      this.previousRun = wasHandled
+      if (!(await wasHandled)) return
       await abortableSleep(LOCK_HOLD_MS - (performance.now() - start), this.stopping.signal)
       await abortableSleep(LOCK_WAIT_MS - (performance.now() - start), this.forceRelease.signal)
     } finally {
@@ -188,32 +194,30 @@ export class OncePerClusterRunner implements EventRunner {
     }
   }
 
-  /**
-   * Returns the event's lock, 'held' if another host has it, or undefined if the request failed.
-   */
-  private async acquireEventLock(task: EventTask): Promise<AgentLock | 'held' | undefined> {
+  private async acquireEventLock(task: EventTask): Promise<LockOutcome> {
     const summary = formatEventSummary(task.event)
     try {
-      return await this.locking.acquire({
+      const lock = await this.locking.acquire({
         url: this.url,
-        name: buildLockName(task),
+        name: buildLockName(task.event, task.job.command),
         note: createDefaultNote(task.job.command),
         wait: LOCK_WAIT_MS,
         stop: this.stopping.signal,
         onWaiting: () => undefined,
       })
+      return { kind: 'acquired', lock }
     } catch (error) {
       if (!(error instanceof CommandFailure)) throw error
       if (error.code === 'lock.held') {
         printLine(this.context.err, `${summary}: handled by another agent.`)
-        return 'held'
+        return { kind: 'held-elsewhere' }
       }
       if (!this.stopping.signal.aborted)
         printLine(
           this.context.err,
           `${summary}: not run here. ${renderMessage(error.unrendered, this.context.err.style)}`,
         )
-      return undefined
+      return { kind: 'failed' }
     }
   }
 
@@ -244,62 +248,6 @@ function createEventTask(
     MURMUR_HOST_ID: event.hostId ?? '',
   }
   return { event, job: { command, env, input: `${data}\n` } }
-}
-
-/**
- * Builds a lock name that is the same on all hosts that receive the same event and run the same
- * command. If a node goes down, recovers without a restart and goes down again, both count as one
- * event.
- */
-function buildLockName({ event, job }: EventTask): string {
-  return ['on', event.event, ...getEventIdentity(event), shortHash(job.command)].join('/')
-}
-
-/**
- * Events that several agents emit, each with its own ID and wording, mapped to the fields that are
- * identical on all agents.
- */
-const SHARED_EVENT_FIELDS: Readonly<Record<string, readonly string[]>> = {
-  'view.changed': ['joined', 'gone'],
-  'name.conflict': ['name', 'hostIds'],
-  'address.conflict': ['address', 'hostIds'],
-  'cluster.foreign': ['address', 'clusterId'],
-  'ring.founded': ['clusterId'],
-  'ring.foreign': ['clusterId'],
-  'clock.differs': ['hostId'],
-  'clock.agrees': ['hostId'],
-  'service.up': ['hostId', 'serviceId'],
-  'service.down': ['hostId', 'serviceId'],
-  // Includes `since`, because failing over and back can repeat the same change within a minute.
-  'database.primary': ['namespace', 'database', 'primary', 'before', 'since'],
-}
-
-/**
- * Events that have an epoch but concern only the emitting agent. Other agents emit their own at the
- * same epoch.
- */
-const PER_AGENT_EVENTS = ['ring.copy', 'ring.drop', 'ring.served', 'ring.decommissioned']
-
-/**
- * Returns values that distinguish an event from others of its kind and are the same on all agents.
- */
-function getEventIdentity(event: DisplayEvent): readonly string[] {
-  const { hostId, generation, epoch, cut, id } = event
-  if (event.event.startsWith('member.')) return [String(hostId).slice(0, 8), String(generation)]
-  const shared = SHARED_EVENT_FIELDS[event.event]?.map((field) => event[field])
-  if (shared !== undefined) return [shortHash(shared.map(sortIfArray))]
-  if (PER_AGENT_EVENTS.includes(event.event)) return [String(id)]
-  // The remaining events concern either the ring, or a single agent that alone emits them.
-  return [String(cut ?? epoch ?? id)]
-}
-
-/** Agents may list the same nodes in different orders. */
-function sortIfArray(value: unknown): unknown {
-  return Array.isArray(value) ? value.map((each) => JSON.stringify(each)).sort() : value
-}
-
-function shortHash(value: unknown): string {
-  return createHash('sha256').update(JSON.stringify(value)).digest('hex').slice(0, 12)
 }
 
 /**
