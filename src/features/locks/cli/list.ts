@@ -11,7 +11,7 @@ import { createColours, type CommandContext, runAbortable } from '../../../cli/c
 import { CommandFailure } from '../../../cli/failure.js'
 import { formatLockChange, formatLockTable, formatLockReport } from './locks-layout.js'
 import { resolveTargetUrl } from '../../../cli/client/target.js'
-import { validateLockName } from './lock.js'
+import { validateLockName } from './acquire-lock.js'
 import type { QueryOptions } from '../../../cli/query-options.js'
 import { fetchAndPrint } from '../../../cli/queries/print-response.js'
 

@@ -21,7 +21,8 @@ import { formatElapsed } from '../../../cli/layout/time.js'
 import { resolveTargetUrl } from '../../../cli/client/target.js'
 import { checkExecutable, JobProcess, type Job } from './child.js'
 import { matchesKnownEvent, suggestEventName } from '../../../agent/events/event-names.js'
-import { acquireAgentLock, createDefaultNote, runWhileHeld, type AgentLock } from './lock.js'
+import { acquireAgentLock, type AgentLock } from './acquire-lock.js'
+import { createDefaultNote, runWhileHeld } from './lock.js'
 import { buildLockName } from './event-lock-name.js'
 
 export interface OnOptions {
