@@ -11,7 +11,7 @@ import { createFinding, describeFinding } from '../../cluster/reports/finding.js
 import type { LogFileProblem } from '../../cluster/reports/findings/node-findings.js'
 import { getModuleUrl } from '../system/module-url.js'
 import { LineSink, createLogOutput } from './line-sink.js'
-import { createLog, logMessage, type Log, type LoggedLine, type LogIdentity } from './log.js'
+import { createLog, logMessage, silentLog, type Log, type LoggedLine, type LogIdentity } from './log.js'
 import { createFileOutput, type LogFile } from './log-file.js'
 import type { LogLevel } from './event-types.js'
 
@@ -37,80 +37,125 @@ const LEVELS = { error: 0, warn: 1, info: 2, debug: 3 } as const satisfies Recor
  *   it
  * @throws {OperatorError} log.unwritable
  */
-export function openLog(
-  { format: formatName, level, out, err, file }: LogOptions,
-  winston = loadWinston(),
-): Log {
-  const { createLogger, format, transports } = winston
-  const lineOutput =
-    formatName === 'json' ? format.json({ deterministic: false }) : format.printf(formatTextLine)
-  const onlyIf = (predicate: (entry: Entry) => boolean): Format =>
-    format.combine(format((entry) => predicate(entry) && entry)(), lineOutput)
-  let reportGap = (count: number): void => latestLog.say('warn', describeDroppedLines(count))
-  let fileProblem: LogFileProblem | undefined
-  let fileProblemListener: ((problem: LogFileProblem | undefined) => void) | undefined
-  const handleFileProblem = (problem: LogFileProblem | undefined): void => {
-    fileProblem = problem
-    fileProblemListener?.(problem)
+export function openLog(options: LogOptions, winston = loadWinston()): Log {
+  return createLogFor(new LogWriter(options, winston))
+}
+
+/** @param identity the fields to add to each line; none for the root log */
+function createLogFor(writer: LogWriter, identity?: LogIdentity): Log {
+  const isEnabled = (level: LogLevel): boolean => writer.logger.isLevelEnabled(level)
+  writer.latestLog = {
+    ...createLog(isEnabled, (line) => writer.write(line), identity),
+    child: (childIdentity) => createLogFor(writer, childIdentity),
+    get level() {
+      return writer.level
+    },
+    set level(level) {
+      writer.level = level
+      writer.logger.level = level
+    },
+    get dropped() {
+      return writer.droppedLines
+    },
+    onGap: (listener) => (writer.gapListener = listener),
+    onFileProblem: (listener) => writer.watchFileProblems(listener),
+    close: () => writer.close(),
+  }
+  return writer.latestLog
+}
+
+type FileProblemListener = (problem: LogFileProblem | undefined) => void
+
+/** The logger, destinations and listeners that a log shares with its children. */
+class LogWriter {
+  readonly logger: Winston.Logger
+  level: LogLevel
+  /** The most recently created log, used for messages about logging itself. */
+  latestLog: Log = silentLog
+  /** Receives the number of lines that the main destination has dropped. */
+  gapListener = (count: number): void => this.warnOfDroppedLines(count)
+  private readonly mainSink: LineSink
+  private readonly errorSink: LineSink
+  private fileProblem: LogFileProblem | undefined
+  private fileProblemListener: FileProblemListener | undefined
+
+  constructor(options: LogOptions, winston: typeof Winston) {
+    const { level, out, err, file } = options
+    const mainOutput = file
+      ? createFileOutput(file, (problem) => this.handleFileProblem(problem))
+      : createLogOutput(out)
+    this.mainSink = new LineSink(mainOutput, (count) => this.gapListener(count))
+    this.errorSink = new LineSink(createLogOutput(err), (count) => {
+      // With a log file, lines dropped from standard error are still in the file.
+      if (!file) this.warnOfDroppedLines(count)
+    })
+    const formats = createFormats(winston, options)
+    const transports = [
+      createTransport(winston, this.mainSink, formats.main),
+      createTransport(winston, this.errorSink, formats.error),
+    ]
+    this.logger = winston.createLogger({ level, levels: LEVELS, transports })
+    this.level = level
+  }
+
+  get droppedLines(): number {
+    return this.mainSink.dropped + this.errorSink.dropped
+  }
+
+  write({ time, level, message, fields }: LoggedLine): void {
+    // Keep the field order of released versions.
+    this.logger.log(
+      'event' in fields ? { time, level, ...fields, message } : { time, level, message, ...fields },
+    )
+  }
+
+  /** Calls the listener at once if the file already has a problem. */
+  watchFileProblems(listener: FileProblemListener): void {
+    this.fileProblemListener = listener
+    if (this.fileProblem !== undefined) listener(this.fileProblem)
+  }
+
+  async close(): Promise<void> {
+    await this.mainSink.close()
+    await this.errorSink.close()
+  }
+
+  private handleFileProblem(problem: LogFileProblem | undefined): void {
+    this.fileProblem = problem
+    this.fileProblemListener?.(problem)
     if (problem === undefined) return
     // Deferred, because the sink is in the middle of a write. Errors also go to standard error.
     const finding = createFinding('log.unwritable', problem)
-    queueMicrotask(() => logMessage(latestLog, 'error', describeFinding(finding)))
+    queueMicrotask(() => logMessage(this.latestLog, 'error', describeFinding(finding)))
   }
-  const mainOutput = file ? createFileOutput(file, handleFileProblem) : createLogOutput(out)
-  const mainSink = new LineSink(mainOutput, (count) => reportGap(count))
-  const errorSink = new LineSink(createLogOutput(err), (count) => {
-    // With a log file, lines dropped from standard error are still in the file.
-    if (!file) latestLog.say('warn', describeDroppedLines(count))
-  })
-  const createTransport = (sink: LineSink, lineFormat: Format): Winston.transport =>
-    // Winston types its transports as interfaces.
-    // oxlint-disable-next-line typescript/no-unsafe-class-instance-assignment
-    new transports.Stream({ stream: toWritable(sink), format: lineFormat, eol: '\n' })
-  const logger = createLogger({
-    level,
-    levels: LEVELS,
-    transports: [
-      createTransport(mainSink, file ? lineOutput : onlyIf(isEvent)),
-      createTransport(
-        errorSink,
-        onlyIf((entry) => (file ? entry.level === 'error' : !isEvent(entry))),
-      ),
-    ],
-  })
-  const write = ({ time, level: severity, message, fields }: LoggedLine): void =>
-    // Keep the field order of released versions.
-    void logger.log(
-      'event' in fields
-        ? { time, level: severity, ...fields, message }
-        : { time, level: severity, message, ...fields },
-    )
-  let minLevel = level
-  const createLogFor = (identity?: LogIdentity): Log => ({
-    ...createLog((each) => logger.isLevelEnabled(each), write, identity),
-    child: (childIdentity) => (latestLog = createLogFor(childIdentity)),
-    get level() {
-      return minLevel
-    },
-    set level(next) {
-      logger.level = minLevel = next
-    },
-    get dropped() {
-      return mainSink.dropped + errorSink.dropped
-    },
-    onGap: (listener) => (reportGap = listener),
-    onFileProblem: (listener) => {
-      fileProblemListener = listener
-      if (fileProblem !== undefined) listener(fileProblem)
-    },
-    close: async () => {
-      await mainSink.close()
-      await errorSink.close()
-    },
-  })
-  /** The most recently created log, used for messages about logging itself. */
-  let latestLog = createLogFor()
-  return latestLog
+
+  private warnOfDroppedLines(count: number): void {
+    this.latestLog.say('warn', describeDroppedLines(count))
+  }
+}
+
+/** Returns the format of each destination, which also selects the entries that go there. */
+function createFormats(
+  { format }: typeof Winston,
+  options: LogOptions,
+): { readonly main: Format; readonly error: Format } {
+  const line =
+    options.format === 'json' ? format.json({ deterministic: false }) : format.printf(formatTextLine)
+  const onlyIf = (predicate: (entry: Entry) => boolean): Format =>
+    format.combine(format((entry) => predicate(entry) && entry)(), line)
+  return options.file
+    ? { main: line, error: onlyIf((entry) => entry.level === 'error') }
+    : { main: onlyIf(isEvent), error: onlyIf((entry) => !isEvent(entry)) }
+}
+
+function createTransport(
+  { transports }: typeof Winston,
+  sink: LineSink,
+  format: Format,
+): Winston.transport {
+  // Winston types its transports as interfaces.
+  // oxlint-disable-next-line typescript/no-unsafe-class-instance-assignment
+  return new transports.Stream({ stream: toWritable(sink), format, eol: '\n' })
 }
 
 const loadWinston = (): typeof Winston => {
