@@ -93,54 +93,96 @@ export function computeFailureTolerance(
   ring: RingView,
   recent?: RecentObservations,
 ): FailureTolerance {
+  const availability = findAvailability(record, view, ring, recent)
+  const assessWithout = (unreachable: ReadonlySet<HostId>): FailureTolerance =>
+    assessQuorums(record, view, availability, unreachable)
+  const quorums = assessWithout(new Set())
+  const partition = findPartialPartition(view)
+  return combine([
+    quorums,
+    assessOnlyRelays(partition),
+    assessViewpoints(partition, assessWithout, quorums),
+    assessMovements(record, availability.serving),
+    assessServices(record, view, availability.up),
+  ])
+}
+
+/** The members that count for each kind of majority. */
+interface Availability {
+  /** Up, and not recently suspected. The other sets are subsets of this one. */
+  readonly up: ReadonlySet<HostId>
+  /** Count as replicas. */
+  readonly serving: ReadonlySet<HostId>
+  /** Can vote on ring changes. */
+  readonly voting: ReadonlySet<HostId>
+  /** Can vote on locks. */
+  readonly granting: ReadonlySet<HostId>
+  /** Explains why some nodes that are up do not serve; '' if their stores are healthy. */
+  readonly unhealthySummary: string
+}
+
+function findAvailability(
+  record: RingRecord,
+  view: GossipView,
+  ring: RingView,
+  recent: RecentObservations | undefined,
+): Availability {
   const up = view.members.filter(
     (member) =>
       getMemberStatus(member) === 'up' &&
       (member.self || hasNoRecentSuspicion(member.hostId, recent)),
   )
-  const available = new Set(up.map(({ hostId }) => hostId))
   const nonVoting = findNonVotingMembers(ring)
   const unhealthy = findUnhealthyStoreServices(view)
-  const notServing = new Set([
-    ...findWriteRejectingNodes(view),
-    ...nonVoting,
-    ...unhealthy.map(({ hostId }) => hostId),
-  ])
+  const notServing = new Set([...findWriteRejectingNodes(view), ...toHostIds(unhealthy)])
+  const voting = up.filter(({ hostId }) => !nonVoting.has(hostId))
+  const serving = voting.filter(({ hostId }) => !notServing.has(hostId))
+  const granting = voting.filter(
+    ({ since }) => !recent || recent.now - since >= computeStartupGrace(recent.lockTtl),
+  )
+  return {
+    up: toHostIds(up),
+    serving: toHostIds(serving),
+    voting: toHostIds(voting),
+    granting: toHostIds(granting),
+    unhealthySummary: describeUnhealthyStores(record, view, unhealthy),
+  }
+}
+
+function toHostIds(nodes: readonly { readonly hostId: HostId }[]): Set<HostId> {
+  return new Set(nodes.map(({ hostId }) => hostId))
+}
+
+function describeUnhealthyStores(
+  record: RingRecord,
+  view: GossipView,
+  unhealthy: readonly ServiceInstance[],
+): string {
   const storesDown = [...findDownStores(view)].flatMap(
     (hostId) => findRingMember(record, hostId)?.name ?? [],
   )
-  const unhealthySummary = formatList([
+  return formatList([
     ...unhealthy.map(({ name, node, state }) => `${name} on ${node} is ${state}`),
     ...(storesDown.length === 0 ? [] : [describeDownStores(storesDown)]),
   ])
-  const serving = new Set([...available].filter((hostId) => !notServing.has(hostId)))
-  const voting = new Set([...available].filter((hostId) => !nonVoting.has(hostId)))
-  const pastStartupGrace = up.filter(
-    ({ since }) => !recent || recent.now - since >= computeStartupGrace(recent.lockTtl),
-  )
-  const granting = new Set(
-    pastStartupGrace.map(({ hostId }) => hostId).filter((id) => voting.has(id)),
-  )
-  const assessQuorums = (unreachable: ReadonlySet<HostId>): FailureTolerance => {
-    const reachable = (hostIds: ReadonlySet<HostId>): Set<HostId> =>
-      new Set([...hostIds].filter((hostId) => !unreachable.has(hostId)))
-    return combine([
-      ...record.keyspaces.map((keyspace) =>
-        assessKeyspace(record, keyspace, reachable(serving), unhealthySummary),
-      ),
-      assessRingVoters(record, view, reachable(voting)),
-      assessLockVoters(record, record.locks?.voters, reachable(granting)),
-      assessLockVoters(record, record.locks?.previousVoters, reachable(granting)),
-    ])
-  }
-  const quorums = assessQuorums(new Set())
-  const partition = findPartialPartition(view)
+}
+
+/** Assesses the majorities of ranges, ring voters and lock voters, as one node sees them. */
+function assessQuorums(
+  record: RingRecord,
+  view: GossipView,
+  { serving, voting, granting, unhealthySummary }: Availability,
+  unreachable: ReadonlySet<HostId>,
+): FailureTolerance {
+  const reachable = (hostIds: ReadonlySet<HostId>): Set<HostId> =>
+    new Set([...hostIds].filter((hostId) => !unreachable.has(hostId)))
   return combine([
-    quorums,
-    assessOnlyRelays(partition),
-    assessViewpoints(partition, assessQuorums, quorums),
-    assessMovements(record, serving),
-    assessServices(record, view, available),
+    ...record.keyspaces.map((keyspace) =>
+      assessKeyspace(record, keyspace, reachable(serving), unhealthySummary),
+    ),
+    assessRingVoters(record, view, reachable(voting)),
+    assessLockVoters(record, record.locks?.voters, reachable(granting)),
+    assessLockVoters(record, record.locks?.previousVoters, reachable(granting)),
   ])
 }
 
@@ -148,12 +190,20 @@ function combine(assessments: readonly FailureTolerance[]): FailureTolerance {
   const needed = new Map<HostId, StopObjection[]>()
   for (const assessment of assessments)
     for (const [hostId, reasons] of assessment.needed)
-      needed.set(hostId, [...(needed.get(hostId) ?? []), ...reasons])
+      addObjections(needed, hostId, reasons)
   const mayFail = assessments.reduce(
     (least, assessment) => Math.min(least, assessment.mayFail),
     Infinity,
   )
   return { mayFail: Math.max(0, mayFail), needed }
+}
+
+function addObjections(
+  needed: Map<HostId, StopObjection[]>,
+  hostId: HostId,
+  objections: readonly StopObjection[],
+): void {
+  needed.set(hostId, [...(needed.get(hostId) ?? []), ...objections])
 }
 
 /** Finds the nodes that are the only path between two members. */
@@ -176,35 +226,36 @@ function assessOnlyRelays({ links }: PartialPartition): FailureTolerance {
  */
 function assessViewpoints(
   { unreachable }: PartialPartition,
-  assessQuorums: (unreachable: ReadonlySet<HostId>) => FailureTolerance,
+  assessWithout: (unreachable: ReadonlySet<HostId>) => FailureTolerance,
   baseline: FailureTolerance,
 ): FailureTolerance {
   const needed = new Map<HostId, StopObjection[]>()
   let mayFail = Infinity
   // Nodes that miss the same members see the same quorums.
-  const viewpoints = groupBy([...unreachable], ([, members]) =>
-    [...members]
+  const observers = [...unreachable].map(([observer, missed]) => ({ observer, missed }))
+  const viewpoints = groupBy(observers, ({ missed }) =>
+    [...missed]
       .map(({ hostId }) => hostId)
       .sort()
       .join(),
   )
-  const worstFirst = [...viewpoints.values()].sort((a, b) => at(b, 0)[1].size - at(a, 0)[1].size)
+  const worstFirst = [...viewpoints.values()].sort((a, b) => at(b, 0).missed.size - at(a, 0).missed.size)
   for (const group of worstFirst.slice(0, MAX_ASSESSED_VIEWPOINTS)) {
-    const missed = [...at(group, 0)[1]]
-    const missedIds = new Set(missed.map(({ hostId }) => hostId))
+    const missed = [...at(group, 0).missed]
+    const missedIds = toHostIds(missed)
     const missedNames = formatList(missed.map(({ name }) => name))
-    const assessment = assessQuorums(missedIds)
+    const assessment = assessWithout(missedIds)
     mayFail = Math.min(mayFail, assessment.mayFail)
     for (const [hostId, objections] of assessment.needed) {
       // A node that stops needs no quorum itself, and is no loss to nodes that do not reach it.
-      const observer = group.find(([member]) => member.hostId !== hostId)?.[0]
+      const observer = group.find((each) => each.observer.hostId !== hostId)?.observer
       if (observer === undefined || missedIds.has(hostId)) continue
       const known = [...(baseline.needed.get(hostId) ?? []), ...(needed.get(hostId) ?? [])]
       const prefix = `at ${observer.name}, which cannot reach ${missedNames}`
       const added = objections
         .filter(({ code }) => known.every((other) => other.code !== code))
         .map(({ code, what }) => ({ code, what: `${prefix}, ${what}` }))
-      if (added.length > 0) needed.set(hostId, [...(needed.get(hostId) ?? []), ...added])
+      if (added.length > 0) addObjections(needed, hostId, added)
     }
   }
   return { mayFail, needed }
@@ -270,7 +321,7 @@ function assessKeyspace(
         ranges +
         (dc === '' ? '' : ` in ${dc}`) +
         (unhealthySummary && `, while ${unhealthySummary}`)
-      needed.set(id, [...(needed.get(id) ?? []), { code: 'rows.unavailable', what }])
+      addObjections(needed, id, [{ code: 'rows.unavailable', what }])
     })
   })
   return { mayFail, needed }
@@ -283,10 +334,10 @@ function assessRingVoters(
   available: ReadonlySet<HostId>,
 ): FailureTolerance {
   const voters = getRingVoters(record).map(({ hostId }) => hostId)
-  const needed = majority(voters.length)
+  const quorum = majority(voters.length)
   const createObjection = (left: number): StopObjection => ({
     code: 'ring.frozen',
-    what: `the ring would have no quorum: ${left} of ${voters.length} voters left, ${needed} needed`,
+    what: `the ring would have no quorum: ${left} of ${voters.length} voters left, ${quorum} needed`,
   })
   const tolerance = assessVoterSet(record, voters, available, createObjection)
   if (tolerance.mayFail >= 0 || record.members.length < 2) return tolerance
@@ -337,10 +388,10 @@ function assessVoterSet(
 ): FailureTolerance {
   const count = voters.filter((hostId) => available.has(hostId)).length
   const without = (hostId: HostId): number => count - (available.has(hostId) ? 1 : 0)
-  const needed = majority(voters.length)
-  const essential = voters.filter((hostId) => members.length > 1 && without(hostId) < needed)
+  const quorum = majority(voters.length)
+  const essential = voters.filter((hostId) => members.length > 1 && without(hostId) < quorum)
   return {
-    mayFail: count - needed,
+    mayFail: count - quorum,
     needed: new Map(essential.map((hostId) => [hostId, [createObjection(without(hostId))]])),
   }
 }
@@ -370,7 +421,7 @@ function assessServices(
     )
     if (hostId === undefined || more.length > 0 || others.size === 0) continue
     const what = `it runs the only healthy instance of ${name} (check ${formatList([...others])})`
-    needed.set(hostId, [...(needed.get(hostId) ?? []), { code: 'service.last', what }])
+    addObjections(needed, hostId, [{ code: 'service.last', what }])
   }
   return { mayFail: Infinity, needed }
 }
@@ -390,7 +441,7 @@ function assessMovements(record: RingRecord, available: ReadonlySet<HostId>): Fa
     }
     const what = `the ${toNounPhrase(formatMoveLabel(record, move))} would have to wait for it`
     for (const hostId of new Set([...targets, ...oldGroups.flat()]))
-      needed.set(hostId, [...(needed.get(hostId) ?? []), { code: 'movement.waits', what }])
+      addObjections(needed, hostId, [{ code: 'movement.waits', what }])
   }
   return { mayFail, needed }
 }
