@@ -12,11 +12,8 @@ import { Peers, type MemberEntry, type GossipMembers } from '../../src/cluster/p
 import { RingOutbox } from '../../src/cluster/ring-outbox.js'
 import { VoterHighWaterMarks } from '../../src/cluster/changes/ring-acceptor.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
-import {
-  EMPTY_PLANNER_INPUTS,
-  computePlan,
-  type BlockedChange,
-} from '../../src/cluster/plan/plan.js'
+import { EMPTY_PLANNER_INPUTS, computePlan } from '../../src/cluster/plan/plan.js'
+import type { BlockedChange } from '../../src/cluster/plan/planner-result.js'
 import { encodeRecord } from '../../src/cluster/record/record-codec.js'
 import {
   applyChanges,

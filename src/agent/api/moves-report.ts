@@ -17,7 +17,7 @@ import { REQUEST_STATE_TEXTS, type RequestState } from '../../cluster/changes/re
 import { adviseOnBlockedChange } from '../../cluster/reports/outage.js'
 import type { RingView } from '../../cluster/reports/ring-view.js'
 import { formatMoveLabel } from '../../cluster/plan/stages.js'
-import type { BlockedChange } from '../../cluster/plan/plan.js'
+import type { BlockedChange } from '../../cluster/plan/planner-result.js'
 import { getAffectedReplicas } from '../../cluster/plan/affected-ranges.js'
 import { listMoveParts, toMoveId, type MovePart } from '../../cluster/record/batch.js'
 import { getNodeName, type RingRecord } from '../../cluster/record/record.js'

@@ -2,12 +2,8 @@
 import { createAdvice, type Advice, type AdvisedStep } from '../../base/advice.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { RingChange } from '../change-request.js'
-import {
-  indexAcks,
-  EMPTY_PLANNER_INPUTS,
-  type BlockedChange,
-  type PlannerResult,
-} from '../plan/plan.js'
+import { indexAcks, EMPTY_PLANNER_INPUTS } from '../plan/plan.js'
+import type { BlockedChange, PlannerResult } from '../plan/planner-result.js'
 import { findRequiredAbsentNodes, isIrrevocable } from '../plan/barriers.js'
 import { createCommandStep } from '../plan/step.js'
 import { selectPartsOf } from '../record/batch.js'

@@ -11,7 +11,7 @@ import type { HostId } from '../../gossip/identity.js'
 import type { ChangeRequest } from '../change-request.js'
 import { parseClusterSettings } from '../cluster-settings.js'
 import { isBatchable } from '../plan/batches.js'
-import type { BlockedChange } from '../plan/plan.js'
+import type { BlockedChange } from '../plan/planner-result.js'
 import { describeWait, type WaitReason } from '../plan/wait-reasons.js'
 import type { RingRecord } from '../record/record.js'
 

@@ -12,12 +12,8 @@ import {
   type JoiningNode,
 } from '../change-request.js'
 import type { Peers } from '../peers.js'
-import {
-  getPlan,
-  type BlockedChange,
-  type PlannerInputs,
-  type PlannerResult,
-} from '../plan/plan.js'
+import { getPlan, type PlannerInputs } from '../plan/plan.js'
+import type { BlockedChange, PlannerResult } from '../plan/planner-result.js'
 import { withCurrentNames } from '../record/current-names.js'
 import { digestHex } from '../record/digest.js'
 import { encodeRecord, type EncodedRecord } from '../record/record-codec.js'

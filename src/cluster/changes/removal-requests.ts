@@ -14,7 +14,7 @@ import {
   NO_AUTHOR,
   type ChangeRequest,
 } from '../change-request.js'
-import type { BlockedChange } from '../plan/plan.js'
+import type { BlockedChange } from '../plan/planner-result.js'
 import { findRingMember, type RingRecord } from '../record/record.js'
 import type { RequestContext } from './request-context.js'
 

@@ -8,13 +8,8 @@ import type { Millis } from '../../base/machine.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { ChangeRequest } from '../change-request.js'
 import type { Peers } from '../peers.js'
-import {
-  getPlan,
-  type BlockedChange,
-  type PlannerInputs,
-  type PlannerResult,
-  type DecidedRequest,
-} from '../plan/plan.js'
+import { getPlan, type PlannerInputs } from '../plan/plan.js'
+import type { BlockedChange, PlannerResult, DecidedRequest } from '../plan/planner-result.js'
 import { withCurrentNames } from '../record/current-names.js'
 import type { EncodedRecord } from '../record/record-codec.js'
 import type { RingRecord } from '../record/record.js'

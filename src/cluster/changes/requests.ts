@@ -33,7 +33,7 @@ import {
   type RingChange,
 } from '../change-request.js'
 import type { Peers } from '../peers.js'
-import type { BlockedChange } from '../plan/plan.js'
+import type { BlockedChange } from '../plan/planner-result.js'
 import { listMoveParts } from '../record/batch.js'
 import type { EncodedRecord } from '../record/record-codec.js'
 import { type Move, type RingRecord } from '../record/record.js'

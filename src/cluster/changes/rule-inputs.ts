@@ -1,7 +1,7 @@
 /** Types shared by the automatic rules in `rules.ts` and `join-rule.ts`. */
 import type { RingDeps } from './ring-deps.js'
 import type { Millis } from '../../base/machine.js'
-import type { BlockedChange } from '../plan/plan.js'
+import type { BlockedChange } from '../plan/planner-result.js'
 import type { EncodedRecord } from '../record/record-codec.js'
 import type { RingRecord } from '../record/record.js'
 import type { LocalAcks } from './acks.js'

@@ -256,7 +256,7 @@ export const ringBugs: readonly PlantedBug[] = [
     bug: 'the planner applies a delayed request after a later one',
     seed: 177,
     scenarioFilter: revises('a drop of a recreated keyspace'),
-    file: 'cluster/plan/plan.ts',
+    file: 'cluster/plan/record-draft.ts',
     right: `this.rejectIfSuperseded(request) ?? this.evaluateChange(request)`,
     wrong: `this.evaluateChange(request)`,
   },

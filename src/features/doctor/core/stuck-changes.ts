@@ -13,7 +13,7 @@ import { createFinding, type Finding } from '../../../cluster/reports/finding.js
 import { getCommandLineName } from '../../../cluster/recovery-advice.js'
 import type { HostId } from '../../../gossip/identity.js'
 import { NO_ABANDONED_NODES } from '../../../cluster/plan/step.js'
-import type { BlockedChange } from '../../../cluster/plan/plan.js'
+import type { BlockedChange } from '../../../cluster/plan/planner-result.js'
 import { adviseOnBlockedLink } from '../../../cluster/reports/blocked-links.js'
 import {
   listBlockedChanges,
