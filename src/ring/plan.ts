@@ -6,16 +6,12 @@
  * ring.
  */
 import { at } from '../base/assert.js'
-import { findClosestName } from '../base/closest-name.js'
-import { allocateTokens } from './allocate.js'
 import type { Member } from './member.js'
 import { getImbalance, getOwnership } from './ownership.js'
 import { Placement } from './placement.js'
-import { rebalance } from './rebalance.js'
 import { rangeFraction, type Range } from './range.js'
 import { needsRefill, getRemainingReplicas } from './refill.js'
-import type { ReplicationFactor, Replication } from './replication.js'
-import { MAX_RING_MEMBERS, Ring } from './ring.js'
+import { Ring } from './ring.js'
 import type { Topology } from './topology.js'
 import {
   diffPlacements,
@@ -24,17 +20,7 @@ import {
   type Transfer,
 } from './transfer.js'
 import { reusedNameWarning, findPlacementWarnings, type PlacementWarning } from './warnings.js'
-
-/** A hypothetical change. Nodes are identified by name. */
-export type WhatIf =
-  | { readonly kind: 'add'; readonly member: Member; readonly tokens?: number }
-  | { readonly kind: 'remove'; readonly name: string }
-  /** Gives the tokens of node `name` to a new node, `by`. */
-  | { readonly kind: 'replace'; readonly name: string; readonly by: string }
-  /** Sets a datacenter's replication factor. `dc` is '' for SimpleStrategy. */
-  | { readonly kind: 'copies'; readonly dc: string; readonly factor: ReplicationFactor }
-  | { readonly kind: 'rack'; readonly name: string; readonly rack: string }
-  | { readonly kind: 'rebalance' }
+import { applyChange, type TopologyState, type WhatIf } from './what-if.js'
 
 export interface NodePlan {
   readonly member: Member
@@ -123,9 +109,9 @@ export function planChange(topology: Topology, changes: readonly WhatIf[], seed 
   /** Original nodes that were removed or replaced; at most one per change. */
   const removed = new Set<string>()
   for (const change of changes) {
-    const next = applyChange(state, change, seed)
-    if (typeof next === 'string') return { kind: 'refused', says: next }
-    state = next
+    const result = applyChange(state, change, seed)
+    if (result.kind === 'refused') return { kind: 'refused', says: result.reason }
+    state = result.state
     const removesNode = change.kind === 'remove' || change.kind === 'replace'
     if (removesNode && before.ring.has(change.name)) removed.add(change.name)
   }
@@ -186,78 +172,6 @@ function* listStreamTasks(
       const others = olds.filter(({ id }) => id !== target.id)
       yield { source: others.find(({ dc }) => dc === target.dc), others, target, share }
     }
-}
-
-interface TopologyState {
-  readonly ring: Ring
-  readonly replication: Replication
-}
-
-/** Returns the state after the change, or an error message. */
-function applyChange(state: TopologyState, change: WhatIf, seed: string): TopologyState | string {
-  const { ring, replication } = state
-  switch (change.kind) {
-    case 'add': {
-      const { member, tokens } = change
-      if (ring.has(member.id)) return `${member.id} is already in the ring`
-      if (ring.members.length === MAX_RING_MEMBERS)
-        return `a plan can have at most ${MAX_RING_MEMBERS} nodes`
-      const request = { joiner: member, ...(tokens === undefined ? {} : { count: tokens }) }
-      return {
-        ...state,
-        ring: ring.with({ ...member, tokens: allocateTokens(ring, replication, request, seed) }),
-      }
-    }
-    case 'remove':
-      if (!ring.has(change.name)) return unknownNodeMessage(change.name, ring)
-      if (ring.members.length === 1) return `cannot remove ${change.name}: it is the last node`
-      return { ...state, ring: ring.without(change.name) }
-    case 'replace':
-      if (ring.has(change.name) && ring.has(change.by)) return `${change.by} is already in the ring`
-      return withMemberChanged(state, change.name, { id: change.by })
-    case 'rack':
-      return withMemberChanged(state, change.name, { rack: change.rack })
-    case 'copies':
-      return withReplicationFactor(state, change.dc, change.factor)
-    case 'rebalance':
-      return { ...state, ring: rebalance(ring, replication).ring }
-  }
-}
-
-/** Changes a node's name or rack and keeps its tokens. */
-function withMemberChanged(
-  state: TopologyState,
-  name: string,
-  overrides: Partial<Member>,
-): TopologyState | string {
-  const { ring } = state
-  const old = ring.members[ring.indexOf(name) ?? -1]
-  if (old === undefined) return unknownNodeMessage(name, ring)
-  const tokens = ring.tokensOf(name)
-  return { ...state, ring: ring.without(name).with({ ...old, ...overrides, tokens }) }
-}
-
-function withReplicationFactor(
-  state: TopologyState,
-  dc: string,
-  factor: ReplicationFactor,
-): TopologyState | string {
-  const { ring, replication } = state
-  if (replication.kind === 'simple')
-    return dc === ''
-      ? { ring, replication: { kind: 'simple', factor } }
-      : 'SimpleStrategy has no datacenters: pass only the replication factor'
-  if (dc === '') return 'NetworkTopologyStrategy needs a factor per datacenter: pass DC=FACTOR'
-  const dcs = [...new Set(ring.members.map((member) => member.dc))]
-  if (!dcs.includes(dc)) return `no node is in ${dc}; the datacenters are ${dcs.join(', ')}`
-  const factors = new Map([...replication.factors, [dc, factor]])
-  return { ring, replication: { kind: 'network', factors } }
-}
-
-function unknownNodeMessage(name: string, ring: Ring): string {
-  const names = ring.members.map(({ id }) => id)
-  const suggestion = findClosestName(name, names)
-  return `there is no node ${name}${suggestion === undefined ? '' : `, did you mean ${suggestion}?`}`
 }
 
 /**

@@ -4,7 +4,7 @@
  */
 import { InvalidArgumentError, Option, type Command } from 'commander'
 import { DEFAULT_RACK } from '../../../ring/member.js'
-import type { WhatIf } from '../../../ring/plan.js'
+import type { WhatIf } from '../../../ring/what-if.js'
 import { parseFactor } from '../../../ring/replication.js'
 import type { PlanChangeOptions, PlanOptions } from './plan-options.js'
 import { replicationOption } from '../../../cli/queries/ring-commands.js'

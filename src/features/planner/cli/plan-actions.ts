@@ -11,13 +11,8 @@ import { renderPlanPage, type DataSizes } from '../core/plan-report.js'
 import { predictHarmfulFailures } from '../core/topology-failures.js'
 import { describeFailures } from '../../common/core/diagnosis/single-failures.js'
 import { drawPlan } from '../core/plan-diagram.js'
-import {
-  comparePlacements,
-  createPlacement,
-  planChange,
-  type Plan,
-  type WhatIf,
-} from '../../../ring/plan.js'
+import { comparePlacements, createPlacement, planChange, type Plan } from '../../../ring/plan.js'
+import type { WhatIf } from '../../../ring/what-if.js'
 import { parseTopology, type Topology } from '../../../ring/topology.js'
 import { findPlacementWarnings } from '../../../ring/warnings.js'
 import { CommandFailure, usageError } from '../../../cli/failure.js'
