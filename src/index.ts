@@ -38,7 +38,8 @@ export type { LogFile } from './agent/events/log-file.js'
 export type { Log, LogEntry, PinoLogger, WinstonLogger } from './agent/events/log.js'
 
 // Locks and leader election.
-export type { Lock, LockOptions } from './features/locks/agent/locks.js'
+export type { LockOptions } from './features/locks/agent/locks.js'
+export type { Lock } from './features/locks/agent/lock-handle.js'
 export type { Leadership, LeadOptions, LeaderRun } from './features/locks/agent/lead.js'
 export { LockError } from './features/locks/agent/lock-error.js'
 export type { LockErrorCode, LockHolder } from './features/locks/agent/lock-error.js'

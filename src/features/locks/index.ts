@@ -8,7 +8,8 @@ import { collectSelfReportedFindings } from '../../cluster/reports/findings-meta
 import { lead, type LeadOptions, type LeaderRun } from './agent/lead.js'
 import { createLockHandlers } from './agent/lock-routes.js'
 import { createLockReportHandlers } from './agent/lock-reports.js'
-import { AgentLocks, type Lock, type LockOptions } from './agent/locks.js'
+import { AgentLocks, type LockOptions } from './agent/locks.js'
+import type { Lock } from './agent/lock-handle.js'
 import { ReleaseOnExit } from './agent/release-on-exit.js'
 
 /** The members of `Agent` for locks and leader election. */

@@ -3,7 +3,8 @@ import type { Millis } from '../../../base/machine.js'
 import { anySignal } from '../../../client/any-signal.js'
 import { abortableSleep } from '../../../client/when-aborted.js'
 import { LockError } from './lock-error.js'
-import type { Lock, LockOptions, AgentLocks } from './locks.js'
+import type { LockOptions, AgentLocks } from './locks.js'
+import type { Lock } from './lock-handle.js'
 
 /** One term of a leader: its fencing token, and the signal that ends it. */
 export type Leadership = Pick<Lock, 'token' | 'signal'>

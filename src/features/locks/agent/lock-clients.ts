@@ -9,7 +9,8 @@ import type { Millis } from '../../../base/machine.js'
 import { CLIENT_STOP_MS, CLIENT_HEARTBEAT_TIMEOUT_MS } from '../../../cluster/locks/timing.js'
 import { monotonic } from '../../../agent/system/clock.js'
 import { LockError } from './lock-error.js'
-import type { Lock, LockOptions, AgentLocks } from './locks.js'
+import type { LockOptions, AgentLocks } from './locks.js'
+import type { Lock } from './lock-handle.js'
 
 /** How often to check whether a nearly expired lease has been renewed. */
 const LEASE_POLL_INTERVAL_MS: Millis = 5

@@ -11,7 +11,6 @@ import { MAX_LOCK_NOTE_BYTES, findLockNameProblem } from '../../../cluster/locks
 import { WORK_STOP_MS } from '../../../cluster/locks/timing.js'
 import { onAbort } from '../../../client/when-aborted.js'
 import { callListenerSafely } from '../../../agent/events/journal.js'
-import { monotonic } from '../../../agent/system/clock.js'
 import { deferred, within, type Deferred } from '../../../agent/system/deferred.js'
 import {
   LockError,
@@ -21,6 +20,7 @@ import {
   type LockEventByKind,
 } from './lock-error.js'
 import type { Scope, Timer } from '../../../agent/system/scope.js'
+import { LockHandle, RELEASE_TIMEOUT_MS, type GrantedLock, type LeaseView } from './lock-handle.js'
 
 /**
  * With the longest names and notes, this many requests fill half of the size limit for one step of
@@ -49,48 +49,8 @@ export interface LockOptions {
   readonly onWaiting?: ((why: LockError) => void) | undefined
 }
 
-/**
- * A lock that this application holds until it releases the lock or `signal` aborts.
- *
- * @example
- *   await using lock = await agent.lock('doc:17')
- *   await fetch('http://10.0.0.9/docs/17', {
- *     method: 'PUT',
- *     body: text,
- *     headers: { 'x-token': String(lock.token) },
- *     signal: lock.signal,
- *   })
- */
-export interface Lock extends AsyncDisposable {
-  readonly name: string
-  /**
-   * The fencing token, which increases with every grant of this name. The protected resource is
-   * safe from a paused holder only if it rejects tokens lower than the highest it has seen.
-   */
-  readonly token: number
-  /**
-   * Aborts with a `LockError` when the lock is no longer held. Unless this process was paused, that
-   * happens before another holder can acquire the lock.
-   */
-  readonly signal: AbortSignal
-  /**
-   * Aborts `signal` and releases the lock. Resolves once others can acquire it, or after 2 s if too
-   * few voters respond. In that case the release takes effect as soon as they do.
-   */
-  release(): Promise<void>
-}
-
-/** A lock that also reports how long it remains exclusive. */
-export interface GrantedLock extends Lock {
-  /**
-   * Milliseconds until another holder may acquire the lock. Unless this process was paused, this is
-   * more than `WORK_STOP_MS` while the lock is held, and `WORK_STOP_MS` at the moment it is lost.
-   */
-  remainingMs(): Millis
-}
-
 /** What `AgentLocks` needs from the agent. */
-export interface LockHost extends LockRingView {
+export interface LockHost extends LockRingView, LeaseView {
   /** Closes just before the node stops emitting events. */
   readonly scope: Scope
   /**
@@ -98,17 +58,12 @@ export interface LockHost extends LockRingView {
    * @returns the reason if the command was rejected, otherwise undefined
    */
   command(command: LockCommand): string | undefined
-  /** When this agent's lease expires unless it is renewed, or when it expired. */
-  heldUntil(): Millis
   /** Logs a warning. */
   warn(text: string): void
 }
 
 /** How long a newly started agent may take to join a ring before lock requests fail. */
 const RING_TIMEOUT_MS: Millis = 10_000
-
-/** Maximum time to wait for the voters to acknowledge a release. */
-const RELEASE_TIMEOUT_MS: Millis = 2000
 
 type RequestEvent = Extract<LockEvent, { readonly claim: number }>
 type QueryEvent = Extract<LockEvent, { readonly query: number }>
@@ -205,9 +160,10 @@ export class AgentLocks {
     if (wait !== undefined && !(wait >= 0))
       throw new RangeError(`wait must be 0 or more milliseconds, not ${wait}`)
     signal?.throwIfAborted()
-    const claim = { claim: ++this.lastRequestId, name, note: sanitizeNote(note) }
+    const id = ++this.lastRequestId
+    const request = { claim: id, name, note: sanitizeNote(note) }
     const call = {
-      ...claim,
+      ...request,
       options,
       outcome: deferred<GrantedLock>(),
       isWaiting: true,
@@ -218,21 +174,22 @@ export class AgentLocks {
     waitState.count++
     const onTimeout = (): void => {
       const { reason = createTimeoutError(name) } = waitState
-      if (Number.isFinite(wait) || !reason.waiting) rejectCall(call, reason)
+      const keepsWaiting = !Number.isFinite(wait) && reason.waiting
+      if (!keepsWaiting) rejectCall(call, reason)
     }
     // With `wait: 0`, wait for the voters' first response, but no longer than `RING_TIMEOUT_MS`.
     const timeout = wait === 0 ? RING_TIMEOUT_MS : (wait ?? RING_TIMEOUT_MS)
     const cancelTimeout = this.host.scope.after(timeout, onTimeout)
     const abort = (): void => rejectCall(call, signal?.reason)
     const removeAbortListener = signal && onAbort(signal, abort)
-    this.calls.set(claim.claim, call)
-    this.pendingAcquires.set(claim.claim, claim)
+    this.calls.set(id, call)
+    this.pendingAcquires.set(id, request)
     this.flushTimer.start(0)
     try {
       return await call.outcome.promise
     } catch (error) {
-      this.calls.delete(claim.claim)
-      if (!this.pendingAcquires.delete(claim.claim)) this.queueRelease(claim.claim)
+      this.calls.delete(id)
+      if (!this.pendingAcquires.delete(id)) this.queueRelease(id)
       throw error
     } finally {
       cancelTimeout()
@@ -406,65 +363,6 @@ export class AgentLocks {
     for (const call of this.calls.values()) if (call.isWaiting) rejectCall(call, error)
     for (const lock of this.held) lock.abort(() => error)
     for (const query of this.pendingQueries.keys()) this.handleEvent(createQueryFailure(query))
-  }
-}
-
-/** The application's handle to a granted lock. */
-class LockHandle implements GrantedLock {
-  readonly name: string
-  readonly token: number
-  /** Resolved when others can acquire the lock. */
-  readonly released = deferred<undefined>()
-  /** When the lease ended, if the lock was lost; -Infinity once it is released. */
-  lostAt: Millis | undefined
-  private readonly host: LockHost
-  private readonly onRelease: () => void
-  private abortController: AbortController | undefined
-  /**
-   * Creates the abort reason lazily, only if the application reads the signal: constructing an
-   * error costs as much as sending a message.
-   */
-  private createAbortReason: (() => LockError) | undefined
-  private releasing: Promise<undefined> | undefined
-
-  constructor(name: string, token: number, host: LockHost, onRelease: () => void) {
-    this.name = name
-    this.token = token
-    this.host = host
-    this.onRelease = onRelease
-  }
-
-  get signal(): AbortSignal {
-    if (this.abortController === undefined) {
-      // oxlint-disable-next-line murmur/scoped -- public interface: `Lock.signal`
-      this.abortController = new AbortController()
-      if (this.createAbortReason !== undefined) this.abortController.abort(this.createAbortReason())
-    }
-    return this.abortController.signal
-  }
-
-  remainingMs(): Millis {
-    return (this.lostAt ?? this.host.heldUntil()) + WORK_STOP_MS - monotonic()
-  }
-
-  async release(): Promise<void> {
-    if (this.releasing === undefined) {
-      this.abort(() => new LockError('lock.closed', `The lock ${this.name} was released.`))
-      this.lostAt = -Infinity
-      this.releasing = within(this.released.promise, RELEASE_TIMEOUT_MS)
-      this.onRelease()
-    }
-    await this.releasing
-  }
-
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.release()
-  }
-
-  /** Signals that the work protected by the lock must stop now. */
-  abort(reason: () => LockError): void {
-    this.createAbortReason ??= reason
-    this.abortController?.abort(this.createAbortReason())
   }
 }
 

@@ -13,7 +13,7 @@ import { abortableSleep } from '../../../client/when-aborted.js'
 import { errorMessage } from '../../../base/error-details.js'
 import { WORK_STOP_MS } from '../../../cluster/locks/timing.js'
 import { LockError } from '../../locks/agent/lock-error.js'
-import type { GrantedLock } from '../../locks/agent/locks.js'
+import type { GrantedLock } from '../../locks/agent/lock-handle.js'
 import type { ShareReply } from './share-messages.js'
 
 /** One period during which this instance owns a shard. */
