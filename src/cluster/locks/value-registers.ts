@@ -315,7 +315,7 @@ export class ValueRegisters {
     this.propose(write, promised, now)
   }
 
-  private prepare(write: PendingWrite, now: Millis, force = false): void {
+  private prepare(write: PendingWrite, now: Millis, { force } = { force: false }): void {
     write.phase = 'prepare'
     write.ballot = ++this.highestBallot
     write.force = force
@@ -405,13 +405,16 @@ export class ValueRegisters {
       return
     }
     const promises = [...prepareReplies.values()].filter(({ promised }) => promised)
+    const isBallotTooLow = promises.length < prepareReplies.size
     if (promises.length >= this.quorumSize) {
       const latest = promises.reduce((best, each) =>
         each.acceptedBallot > best.acceptedBallot ? each : best,
       )
       this.propose(write, latest, now)
-    } else if (promises.length < prepareReplies.size) this.prepare(write, now, true)
-    else {
+    } else if (isBallotTooLow) {
+      this.prepare(write, now, { force: true })
+    } else {
+      // The arbiter has given this agent the turn, so it also takes it at the voters that queued it.
       write.force = true
       for (const voter of nacked) this.sendPhase(voter, write)
       nacked.clear()
@@ -447,15 +450,10 @@ export class ValueRegisters {
     if (outcome === 'unknown') return this.abandon(write, now)
     const changes = value.kept?.changes ?? []
     const isAlreadyApplied = outcome === 'applied'
-    const replaces = !isAlreadyApplied && value.token === after
-    const hasValue = value.token > 0
-    if (
-      !isAlreadyApplied &&
-      !replaces &&
-      after !== null &&
-      hasValue &&
-      write.priorChanges === undefined
-    ) {
+    const isMatch = !isAlreadyApplied && value.token === after
+    const hasLostRace = !isAlreadyApplied && !isMatch && after !== null && value.token > 0
+    const wasProposed = write.priorChanges !== undefined
+    if (hasLostRace && !wasProposed) {
       // Another agent wrote first, so return its value to the caller once a majority is known to
       // have it. This shortcut is unsafe if the write was proposed before: a voter may still have
       // it and another agent may complete it. In that case this ballot first commits the other
@@ -464,15 +462,15 @@ export class ValueRegisters {
       this.startRead({ query, name, knownToken: 0, minBallot: acceptedBallot, longPollEnd: 0 }, now)
       return this.finishWrite(write, now)
     }
-    write.isApplied = isAlreadyApplied || replaces
-    if (replaces) {
+    write.isApplied = isAlreadyApplied || isMatch
+    if (isMatch) {
       write.priorChanges = changes
       write.lastProposedBallot = ballot
     }
     const others = changes
       .filter(({ host }) => host !== this.self)
       .slice(0, MAX_TRACKED_WRITERS - 1)
-    write.proposed = replaces
+    write.proposed = isMatch
       ? { token: ballot, holder: null, kept: { text, changes: [change, ...others] } }
       : value
     write.proposedAt = now

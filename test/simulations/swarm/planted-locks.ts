@@ -258,10 +258,8 @@ export const lockBugs: readonly PlantedBug[] = [
   {
     bug: 'a register write reports a conflict although it may still be applied',
     file: 'cluster/locks/value-registers.ts',
-    right: `after !== null &&
-      hasValue &&
-      write.priorChanges === undefined`,
-    wrong: `after !== null && hasValue`,
+    right: `if (hasLostRace && !wasProposed)`,
+    wrong: `if (hasLostRace)`,
   },
   {
     bug: 'a blocking read returns a write that was proposed before the read began',
