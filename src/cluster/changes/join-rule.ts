@@ -133,21 +133,20 @@ export class JoinRule {
     if (this.deferForEphemeralRemoval(context)) return []
     this.joinAt = now + JOIN_RETRY_MS
     if (this.replaces !== '') this.takeOverUnfinishedJoin(context)
-    const change = this.chooseJoinChange(
-      createJoiningNode(identity, this.settings.features),
-      context,
-    )
+    const node = createJoiningNode(identity, this.settings.features)
+    const change = this.chooseJoinChange(node, context)
     this.wakeAt = this.joinAt
-    const problem =
-      change && (this.checkStoreKind(record) ?? this.predictRejection(context, change))
-    if (change !== undefined && problem !== undefined) this.reportRejection(change.kind, problem)
-    const shouldRequest = change !== undefined && problem === undefined
-    return [
-      ...this.buildTakeoverCancellation(context),
-      ...(shouldRequest
-        ? [this.deps.requests.findOrCreate(change, context, this.self, identity.generation)]
-        : []),
-    ]
+    const shouldRequest = change !== undefined && this.checkAdmissible(change, context)
+    const cancellation = this.buildTakeoverCancellation(context)
+    if (!shouldRequest) return cancellation
+    return [...cancellation, requests.findOrCreate(change, context, this.self, identity.generation)]
+  }
+
+  /** Returns whether the ring is expected to accept the change. If not, reports the reason. */
+  private checkAdmissible(change: RingChange, context: RuleContext): boolean {
+    const problem = this.checkStoreKind(context.record) ?? this.predictRejection(context, change)
+    if (problem !== undefined) this.reportRejection(change.kind, problem)
+    return problem === undefined
   }
 
   /** Makes this node choose again at once how to join, if gossip has disproved its last choice. */
@@ -186,11 +185,12 @@ export class JoinRule {
       .refreshPending(record, now)
       .flatMap(({ change }) => getRemovedHosts(change))
     const hostIds = record.members.map(({ hostId }) => hostId)
+    const isRemovalExpected = hostIds.some(
+      (id) => (peers.getEphemeralDeadline(id) ?? now) > now && !beingRemoved.includes(id),
+    )
+    const isUndiscovered = (id: HostId): boolean => peers.identity(id) === undefined
     const mustWait =
-      hostIds.some(
-        (id) => (peers.getEphemeralDeadline(id) ?? now) > now && !beingRemoved.includes(id),
-      ) ||
-      (hostIds.some((id) => peers.identity(id) === undefined) && this.deferForDiscovery(now))
+      isRemovalExpected || (hostIds.some(isUndiscovered) && this.deferForDiscovery(now))
     if (mustWait) this.wakeAt = now + REMOVAL_POLL_MS
     return mustWait
   }
@@ -221,15 +221,12 @@ export class JoinRule {
     if (replaced === undefined) {
       const cancelled = record.banned.filter(({ as }) => as === 'cancelled')
       if (this.matchReplaceTarget(cancelled).length > 0) this.replaces = ''
-    } else if (
-      move !== undefined &&
-      otherMatches.length === 0 &&
-      !peers.isPresent(replaced.hostId)
-    ) {
-      if (peers.identity(replaced.hostId) === undefined && this.deferForDiscovery(now)) return
-      this.takeover = { move: move.id, joiner: replaced.hostId, replaces: this.replaces }
-      this.replaces = move.by === '' ? '' : (move.nodes[0] ?? '')
+      return
     }
+    if (move === undefined || otherMatches.length > 0 || peers.isPresent(replaced.hostId)) return
+    if (peers.identity(replaced.hostId) === undefined && this.deferForDiscovery(now)) return
+    this.takeover = { move: move.id, joiner: replaced.hostId, replaces: this.replaces }
+    this.replaces = move.by === '' ? '' : (move.nodes[0] ?? '')
   }
 
   private buildTakeoverCancellation(context: RuleContext): readonly ChangeRequest[] {
@@ -276,7 +273,13 @@ export class JoinRule {
       return { kind: 'replace', hostId: replaced.hostId, by: node, loseData: false }
     const areAllKnown = matches.every(({ hostId }) => peers.identity(hostId) !== undefined)
     if (!areAllKnown && this.deferForDiscovery(context.now)) return undefined
-    const dead = matches.filter(({ hostId }) => !peers.isPresent(hostId))
+    this.reportNoUniqueTarget(matches)
+    return undefined
+  }
+
+  /** Reports that no member, or several, match `replaces`. */
+  private reportNoUniqueTarget(matches: readonly RecordMember[]): void {
+    const dead = matches.filter(({ hostId }) => !this.deps.peers.isPresent(hostId))
     const ids = joinMessages(
       dead.map(({ hostId }) => setting('replace', hostId)),
       ' or ',
@@ -289,7 +292,6 @@ export class JoinRule {
       node`
     const reason = `${matches.length} ring members are named ${this.replaces}`
     this.reportRejection('replace', { reason, steps: [manualStep(how)] })
-    return undefined
   }
 
   /**
