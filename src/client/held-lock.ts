@@ -162,11 +162,8 @@ export async function requestLock(
   options: ClientLockOptions,
   hooks: LockRequestHooks,
 ): Promise<HeldLock> {
-  const { wait, signal } = options
-  const note =
-    typeof options.note === 'string' ? options.note.slice(0, MAX_NOTE_BYTES) : options.note
-  const waitMs =
-    wait === undefined || wait >= UNLIMITED_WAIT_MS ? undefined : Math.max(0, Math.round(wait))
+  const { signal } = options
+  const { note, waitMs } = clampOptions(options)
   validatePathParams('POST /v1/locks/:name', { name })
   const { path, method } = buildHttpRequest('POST /v1/locks/:name', { name, wait: waitMs, note })
   const stream = new AbortController()
@@ -186,15 +183,8 @@ export async function requestLock(
     const token = await waitForGrant(response, name, lost, released.signal, hooks)
     const doRelease = async (): Promise<void> => {
       released.abort()
-      const releaseRequest = buildHttpRequest('DELETE /v1/locks/:name', { name, token })
       // If the lock is already lost, there is nothing to release.
-      if (!lost.signal.aborted)
-        await agents
-          .requestFrom(url, releaseRequest.path, {
-            method: releaseRequest.method,
-            timeoutMs: RELEASE_TIMEOUT_MS,
-          })
-          .catch(() => undefined)
+      if (!lost.signal.aborted) await sendRelease(agents, url, name, token)
       stream.abort()
     }
     return new HeldLock(name, token, lost.signal, doRelease)
@@ -205,6 +195,21 @@ export async function requestLock(
   } finally {
     unsubscribe?.()
   }
+}
+
+/** Fits the note and the wait into what agents accept. An undefined wait is unlimited. */
+function clampOptions({ note, wait }: ClientLockOptions) {
+  const isUnlimited = wait === undefined || wait >= UNLIMITED_WAIT_MS
+  return {
+    note: typeof note === 'string' ? note.slice(0, MAX_NOTE_BYTES) : note,
+    waitMs: isUnlimited ? undefined : Math.max(0, Math.round(wait)),
+  }
+}
+
+/** Ignores a failure, because closing the stream also releases the lock. */
+async function sendRelease(agents: AgentPool, url: string, name: string, token: number): Promise<void> {
+  const { path, method } = buildHttpRequest('DELETE /v1/locks/:name', { name, token })
+  await agents.requestFrom(url, path, { method, timeoutMs: RELEASE_TIMEOUT_MS }).catch(() => undefined)
 }
 
 /**
