@@ -207,9 +207,16 @@ function clampOptions({ note, wait }: ClientLockOptions) {
 }
 
 /** Ignores a failure, because closing the stream also releases the lock. */
-async function sendRelease(agents: AgentPool, url: string, name: string, token: number): Promise<void> {
+async function sendRelease(
+  agents: AgentPool,
+  url: string,
+  name: string,
+  token: number,
+): Promise<void> {
   const { path, method } = buildHttpRequest('DELETE /v1/locks/:name', { name, token })
-  await agents.requestFrom(url, path, { method, timeoutMs: RELEASE_TIMEOUT_MS }).catch(() => undefined)
+  await agents
+    .requestFrom(url, path, { method, timeoutMs: RELEASE_TIMEOUT_MS })
+    .catch(() => undefined)
 }
 
 /**

@@ -44,10 +44,12 @@ export function applyChange(state: TopologyState, change: WhatIf, seed: string):
     }
     case 'remove':
       if (!ring.has(change.name)) return refused(unknownNodeMessage(change.name, ring))
-      if (ring.members.length === 1) return refused(`cannot remove ${change.name}: it is the last node`)
+      if (ring.members.length === 1)
+        return refused(`cannot remove ${change.name}: it is the last node`)
       return applied({ ...state, ring: ring.without(change.name) })
     case 'replace':
-      if (ring.has(change.name) && ring.has(change.by)) return refused(`${change.by} is already in the ring`)
+      if (ring.has(change.name) && ring.has(change.by))
+        return refused(`${change.by} is already in the ring`)
       return withMemberChanged(state, change.name, { id: change.by })
     case 'rack':
       return withMemberChanged(state, change.name, { rack: change.rack })
@@ -81,9 +83,11 @@ function withReplicationFactor(
     return dc === ''
       ? applied({ ring, replication: { kind: 'simple', factor } })
       : refused('SimpleStrategy has no datacenters: pass only the replication factor')
-  if (dc === '') return refused('NetworkTopologyStrategy needs a factor per datacenter: pass DC=FACTOR')
+  if (dc === '')
+    return refused('NetworkTopologyStrategy needs a factor per datacenter: pass DC=FACTOR')
   const dcs = [...new Set(ring.members.map((member) => member.dc))]
-  if (!dcs.includes(dc)) return refused(`no node is in ${dc}; the datacenters are ${dcs.join(', ')}`)
+  if (!dcs.includes(dc))
+    return refused(`no node is in ${dc}; the datacenters are ${dcs.join(', ')}`)
   const factors = new Map([...replication.factors, [dc, factor]])
   return applied({ ring, replication: { kind: 'network', factors } })
 }

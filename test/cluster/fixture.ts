@@ -12,8 +12,16 @@ import {
 import { Peers } from '../../src/cluster/peers.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { getLockHandoverId } from '../../src/cluster/plan/lock-voter-reports.js'
-import { EMPTY_PLANNER_INPUTS, computePlan, type PlannerInputs } from '../../src/cluster/plan/plan.js'
-import type { BlockedChange, DecidedRequest, PlannerResult } from '../../src/cluster/plan/planner-result.js'
+import {
+  EMPTY_PLANNER_INPUTS,
+  computePlan,
+  type PlannerInputs,
+} from '../../src/cluster/plan/plan.js'
+import type {
+  BlockedChange,
+  DecidedRequest,
+  PlannerResult,
+} from '../../src/cluster/plan/planner-result.js'
 import { getLastStreamId } from '../../src/cluster/record/batch.js'
 import { PREVIOUS_RELEASE_LEVEL } from '../../src/cluster/record/features.js'
 import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'

@@ -18,7 +18,14 @@ import type { AgentSettings, RuntimeKeys, RuntimeText, UsualSettings } from './a
 import { readConfigurationFile, type FileContent, type ReadFile } from './configuration-file.js'
 import { assignOrigin, type Origins } from './origins.js'
 import { agentSettings, coreAgentSettings } from './settings.js'
-import { CLI_API_VARIABLE, findMisspelledVariables, getVariableName, readCliApiVariable, readEnvironment, type EnvironmentSettings } from './environment.js'
+import {
+  CLI_API_VARIABLE,
+  findMisspelledVariables,
+  getVariableName,
+  readCliApiVariable,
+  readEnvironment,
+  type EnvironmentSettings,
+} from './environment.js'
 
 /**
  * The validated settings of an agent. Protocol parameters that are not set come from the profile.

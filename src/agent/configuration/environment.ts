@@ -1,6 +1,11 @@
 /** Reads an agent's settings from environment variables, and detects misspelled variables. */
 import { findClosestName } from '../../base/closest-name.js'
-import { acceptedNames, environmentName, getEnvironmentVariable, type Setting } from '../../base/settings.js'
+import {
+  acceptedNames,
+  environmentName,
+  getEnvironmentVariable,
+  type Setting,
+} from '../../base/settings.js'
 import { TOKEN_VARIABLE } from '../../client/user-token.js'
 import { agentSettings, coreAgentSettings } from './settings.js'
 

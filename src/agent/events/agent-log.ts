@@ -11,7 +11,14 @@ import { createFinding, describeFinding } from '../../cluster/reports/finding.js
 import type { LogFileProblem } from '../../cluster/reports/findings/node-findings.js'
 import { getModuleUrl } from '../system/module-url.js'
 import { LineSink, createLogOutput } from './line-sink.js'
-import { createLog, logMessage, silentLog, type Log, type LoggedLine, type LogIdentity } from './log.js'
+import {
+  createLog,
+  logMessage,
+  silentLog,
+  type Log,
+  type LoggedLine,
+  type LogIdentity,
+} from './log.js'
 import { createFileOutput, type LogFile } from './log-file.js'
 import type { LogLevel } from './event-types.js'
 
@@ -140,7 +147,9 @@ function createFormats(
   options: LogOptions,
 ): { readonly main: Format; readonly error: Format } {
   const line =
-    options.format === 'json' ? format.json({ deterministic: false }) : format.printf(formatTextLine)
+    options.format === 'json'
+      ? format.json({ deterministic: false })
+      : format.printf(formatTextLine)
   const onlyIf = (predicate: (entry: Entry) => boolean): Format =>
     format.combine(format((entry) => predicate(entry) && entry)(), line)
   return options.file

@@ -5,7 +5,12 @@
 import { getOrCompute } from '../../base/cache.js'
 import { exceedsLimits } from '../../base/codec.js'
 import { MAX_NAME_BYTES, type HostId } from '../../gossip/identity.js'
-import { MAX_HOSTS_PER_REQUEST, RingChange, formatChangeLabel, type ChangeRequest } from '../change-request.js'
+import {
+  MAX_HOSTS_PER_REQUEST,
+  RingChange,
+  formatChangeLabel,
+  type ChangeRequest,
+} from '../change-request.js'
 import type { EncodedRecord } from '../record/record-codec.js'
 import {
   getClusterId,
@@ -42,7 +47,15 @@ import { checkListLimits } from './record-size.js'
 import { advanceMove, rollBackMove } from './stages.js'
 import { findMoveParts } from '../record/batch.js'
 import { hasFeature } from '../record/features.js'
-import { type AckLookup, createCommandStep, acceptChange, SHOW_PROGRESS_STEP, rejectWithReason, noEffect, type RequestDecision } from './step.js'
+import {
+  type AckLookup,
+  createCommandStep,
+  acceptChange,
+  SHOW_PROGRESS_STEP,
+  rejectWithReason,
+  noEffect,
+  type RequestDecision,
+} from './step.js'
 import type { RecordedReason } from '../record/reason.js'
 import { withReasons } from '../record/record-reasons.js'
 import { describeWait } from './wait-reasons.js'

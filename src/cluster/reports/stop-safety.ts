@@ -189,8 +189,7 @@ function assessQuorums(
 function combine(assessments: readonly FailureTolerance[]): FailureTolerance {
   const needed = new Map<HostId, StopObjection[]>()
   for (const assessment of assessments)
-    for (const [hostId, reasons] of assessment.needed)
-      addObjections(needed, hostId, reasons)
+    for (const [hostId, reasons] of assessment.needed) addObjections(needed, hostId, reasons)
   const mayFail = assessments.reduce(
     (least, assessment) => Math.min(least, assessment.mayFail),
     Infinity,
@@ -239,7 +238,9 @@ function assessViewpoints(
       .sort()
       .join(),
   )
-  const worstFirst = [...viewpoints.values()].sort((a, b) => at(b, 0).missed.size - at(a, 0).missed.size)
+  const worstFirst = [...viewpoints.values()].sort(
+    (a, b) => at(b, 0).missed.size - at(a, 0).missed.size,
+  )
   for (const group of worstFirst.slice(0, MAX_ASSESSED_VIEWPOINTS)) {
     const missed = [...at(group, 0).missed]
     const missedIds = toHostIds(missed)

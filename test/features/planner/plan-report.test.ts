@@ -7,7 +7,12 @@ import { describe, expect, test } from '@jest/globals'
 import { formatBytes, formatSeconds } from '../../../src/base/quantity.js'
 import { renderPlanPage } from '../../../src/features/planner/core/plan-report.js'
 import { drawPlan } from '../../../src/features/planner/core/plan-diagram.js'
-import { comparePlacements, createPlacement, planChange, type Plan } from '../../../src/ring/plan.js'
+import {
+  comparePlacements,
+  createPlacement,
+  planChange,
+  type Plan,
+} from '../../../src/ring/plan.js'
 import type { WhatIf } from '../../../src/ring/what-if.js'
 import { Ring } from '../../../src/ring/ring.js'
 import { renderOwnershipChart } from '../../../src/ring/terminal-chart.js'

@@ -4,7 +4,10 @@
  */
 import { afterEach, expect, jest, test } from '@jest/globals'
 import { CommandFailure } from '../../../../src/cli/failure.js'
-import type { AgentLock, LockCommandRequest } from '../../../../src/features/locks/cli/acquire-lock.js'
+import type {
+  AgentLock,
+  LockCommandRequest,
+} from '../../../../src/features/locks/cli/acquire-lock.js'
 import { OncePerClusterRunner } from '../../../../src/features/locks/cli/on.js'
 import { parseDisplayEvent } from '../../../../src/cli/layout/event-text.js'
 import { assertDefined } from '../../../../src/base/assert.js'
