@@ -40,14 +40,8 @@ function buildArtifacts(TZ: string): ReadonlyMap<string, Buffer> {
   execFileSync('python3', ['scripts/wheel.py', content, outputDir, '1.2.3'], { env })
   const args = [content, join(folder, 'node'), outputDir, '1.2.3', 'x64']
   execFileSync('python3', ['scripts/linux.py', ...args], { env })
-  execFileSync('python3', [
-    'scripts/wheel.py',
-    content,
-    outputDir,
-    '1.2.3',
-    join(folder, 'node'),
-    'x64',
-  ])
+  const wheelArgs = [content, outputDir, '1.2.3', join(folder, 'node'), 'x64']
+  execFileSync('python3', ['scripts/wheel.py', ...wheelArgs], { env })
   return new Map(readdirSync(outputDir).map((name) => [name, readFileSync(join(outputDir, name))]))
 }
 
