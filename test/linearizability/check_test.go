@@ -105,6 +105,12 @@ func TestRowsDetectsNonLinearizableHistories(t *testing.T) {
 	unknown := RowOp{Kind: "put", Value: "3", Call: 5, Ret: never, Done: "open"}
 	expect(t, check(unknown, read("2", 12, 6), read("3", 13, 8)))
 	expect(t, check(unknown, read("3", 13, 6), read("2", 14, 8)), earlier)
+	// A row may vanish without a timestamp only if a delete may have been applied.
+	purged := RowOp{Kind: "read", Call: 6, Ret: 7, Done: "yes"}
+	expect(t, check(RowOp{Kind: "delete", Call: 5, Ret: never, Done: "open"}, purged))
+	expect(t, check(RowOp{Kind: "delete", Call: 8, Ret: never, Done: "open"}, purged), older, earlier)
+	expect(t, check(RowOp{Kind: "delete", Call: 5, Ret: never, Done: "nothing"}, purged), older, earlier)
+	expect(t, check(unknown, purged), older, earlier)
 	nothing := RowOp{Kind: "put", Value: "3", Call: 5, Ret: never, Done: "nothing"}
 	expect(t, check(nothing, read("2", 12, 6)))
 	expect(t, check(nothing, read("3", 13, 6)), "a write reported as not applied is never read")

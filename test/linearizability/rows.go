@@ -325,7 +325,7 @@ func (r *Rows) checkTimestamps(key string, ops []RowOp) []Violation {
 			continue
 		}
 		// After a tombstone is purged, a read returns no timestamp at all.
-		if op.Kind == "read" && op.Stamp == (Timestamp{}) && newest.Value == "" {
+		if op.Kind == "read" && op.Stamp == (Timestamp{}) && (newest.Value == "" || hasOpenDelete(ops, op.Ret)) {
 			r.c.exempt("a deleted row has no timestamp once its tombstone is purged")
 			continue
 		}
@@ -339,6 +339,14 @@ func (r *Rows) checkTimestamps(key string, ops []RowOp) []Violation {
 		found = append(found, Violation{guarantee, toJSON(op) + " after " + toJSON(newest), op.Call})
 	}
 	return found
+}
+
+// hasOpenDelete reports whether a delete with an unknown outcome was called before the given time.
+// Repair may spread its tombstone and purge it before any read has returned its timestamp.
+func hasOpenDelete(ops []RowOp, before int64) bool {
+	return slices.ContainsFunc(ops, func(op RowOp) bool {
+		return op.Kind == "delete" && op.Done == "open" && op.Call < before
+	})
 }
 
 func (r *Rows) counts() map[string]int {
