@@ -54,7 +54,7 @@ function findUnreplacedVoters({ live }: World, record: RingRecord): string[] {
   const canHandOver =
     locks !== null &&
     hasFeature(features, 'lockVoterReplacement') &&
-    [locks.voters, locks.previousVoters].every(
+    [locks.voters, locks.before].every(
       (group) => group.length === 0 || group.filter(isRunning).length >= majority(group.length),
     )
   return [...findIn(committee, 'ring'), ...(canHandOver ? findIn(locks.voters, 'lock') : [])]

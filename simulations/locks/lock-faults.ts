@@ -60,7 +60,7 @@ function rollBackRecords({ world, checks }: LockHarness, names: readonly string[
   for (const host of names.map((name) => world.host(name))) {
     const restored = restoreLocks(host.backupDisk)
     const epoch = restored.kind === 'corrupt' ? 0 : restored.locks.status.configurationEpoch
-    const index = world.configurations.history.findIndex((each) => each.epoch >= epoch)
+    const index = world.configurations.history.findIndex((each) => each.since >= epoch)
     world.rollBackRecord(host, Math.max(0, index))
   }
 }
@@ -124,7 +124,7 @@ function removeMajority(harness: LockHarness): void {
 /** Restarts all agents but one as a new ring, which the survivor joins after `joinDelay`. */
 function loseRing(harness: LockHarness, survivor: VirtualLockHost, joinDelay: Millis): void {
   const { world, checks, valueChecks, scenario, removedHosts } = harness
-  const { voters, previousVoters } = world.configurations.newest
+  const { voters, before: previousVoters } = world.configurations.newest
   // A survivor that is the only voter would be a majority and keep its ring alive, so it must
   // crash too.
   const isSoleVoter = [voters, previousVoters].some(

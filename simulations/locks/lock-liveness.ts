@@ -68,7 +68,7 @@ function endFaults(harness: LockHarness): void {
  */
 function stabilizeVoters(harness: LockHarness): boolean {
   const { world, scenario } = harness
-  const { voters, previousVoters } = world.configurations.newest
+  const { voters, before: previousVoters } = world.configurations.newest
   if (harness.lacksMajority(voters) || harness.lacksMajority(previousVoters)) {
     harness.resetLockState(scenario.agents)
     world.deliverRecordToAll()

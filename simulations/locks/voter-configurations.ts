@@ -18,9 +18,7 @@ export class VoterConfigurations {
   private epoch = 1
 
   constructor(voters: readonly HostId[]) {
-    this.history = [
-      { epoch: 1, voters: [...voters].sort(), previousVoters: [], originEpoch: 1, resets: 0 },
-    ]
+    this.history = [{ since: 1, voters: [...voters].sort(), before: [], began: 1, resets: 0 }]
   }
 
   get newest(): LockVoters {
@@ -35,13 +33,9 @@ export class VoterConfigurations {
   reconfigure(voters: readonly HostId[]): boolean {
     const { newest } = this
     const next = [...voters].sort()
-    if (
-      newest.previousVoters.length > 0 ||
-      next.length === 0 ||
-      next.join() === newest.voters.join()
-    )
+    if (newest.before.length > 0 || next.length === 0 || next.join() === newest.voters.join())
       return false
-    this.append({ ...newest, epoch: ++this.epoch, voters: next, previousVoters: newest.voters })
+    this.append({ ...newest, since: ++this.epoch, voters: next, before: newest.voters })
     return true
   }
 
@@ -49,7 +43,7 @@ export class VoterConfigurations {
   reset(voters: readonly HostId[]): void {
     const epoch = ++this.epoch
     const resets = this.newest.resets + 1
-    this.append({ epoch, voters, previousVoters: [], originEpoch: epoch, resets })
+    this.append({ since: epoch, voters, before: [], began: epoch, resets })
   }
 
   /**
@@ -58,11 +52,11 @@ export class VoterConfigurations {
    */
   recordTransfer(hostId: HostId, epoch: number): boolean {
     const { newest } = this
-    if (epoch !== newest.epoch || newest.previousVoters.length === 0) return false
+    if (epoch !== newest.since || newest.before.length === 0) return false
     this.transferredVoters.add(hostId)
     if (this.transferredVoters.size < majority(newest.voters.length)) return false
     this.epoch++
-    this.append({ ...newest, previousVoters: [] })
+    this.append({ ...newest, before: [] })
     return true
   }
 

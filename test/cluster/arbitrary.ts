@@ -101,10 +101,10 @@ const move: fc.Arbitrary<Move> = fc.record({
 })
 
 const locks: fc.Arbitrary<LockVoters> = fc.record({
-  epoch: count,
+  since: count,
   voters: hostIds,
-  previousVoters: hostIds,
-  originEpoch: count,
+  before: hostIds,
+  began: count,
   resets: fc.nat(9),
 })
 

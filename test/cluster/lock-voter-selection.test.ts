@@ -51,8 +51,7 @@ function addNodes(encoded: EncodedRecord, ...specs: string[]): EncodedRecord {
 
 /** Commits records until no movement or lock handover is in progress. */
 function finishHandovers(encoded: EncodedRecord): EncodedRecord {
-  const isInProgress =
-    encoded.record.moves.length > 0 || getLockVoters(encoded).previousVoters.length > 0
+  const isInProgress = encoded.record.moves.length > 0 || getLockVoters(encoded).before.length > 0
   return isInProgress ? finishHandovers(applyChanges(encoded, [], createAllAcks(encoded))) : encoded
 }
 
@@ -73,9 +72,9 @@ test('raising the feature level to 2 selects lock voters with empty state', () =
   expect(reported.record.locks).toBeNull()
   const raised = applyChanges(reported, [{ kind: 'upgrade', features: 2 }])
   expect(getLockVoters(raised)).toMatchObject({
-    epoch: 3,
-    originEpoch: 3,
-    previousVoters: [],
+    since: 3,
+    began: 3,
+    before: [],
     resets: 0,
   })
   expect(getVoterNames(raised)).toEqual(['n1', 'n2', 'n3'])
@@ -113,9 +112,9 @@ describe('a lock voter handover', () => {
   const fiveNodeRing = applyChanges(fourNodeRing, [join('n5')])
 
   test('lists the previous voters until a majority of the new ones has copied the registers', () => {
-    const { epoch, voters, previousVoters, originEpoch } = getLockVoters(fiveNodeRing)
-    expect([epoch, originEpoch]).toEqual([2, 1])
-    expect([voters, previousVoters]).toEqual([
+    const { since, voters, before, began } = getLockVoters(fiveNodeRing)
+    expect([since, began]).toEqual([2, 1])
+    expect([voters, before]).toEqual([
       fiveNodeRing.record.members.map(({ hostId }) => hostId),
       getLockVoters(fourNodeRing).voters,
     ])
@@ -129,7 +128,7 @@ describe('a lock voter handover', () => {
     expect(done.kind).toBe('next')
     expect(done.kind === 'next' && done.record.locks).toEqual({
       ...getLockVoters(fiveNodeRing),
-      previousVoters: [],
+      before: [],
     })
   })
 
@@ -142,9 +141,9 @@ describe('a lock voter handover', () => {
     const next = applyChanges(twoNodeRing, [], createAllAcks(twoNodeRing))
     expect(getVoterNames(next)).not.toContain(second)
     expect(getLockVoters(next)).toMatchObject({
-      epoch: 6,
-      previousVoters: getLockVoters(twoNodeRing).voters,
-      originEpoch: 1,
+      since: 6,
+      before: getLockVoters(twoNodeRing).voters,
+      began: 1,
     })
   })
 
@@ -179,7 +178,7 @@ describe('a leaving node', () => {
     expect(planOutcome(leaving, remove(other))).toMatchObject({ kind: 'refused' })
     const gone = applyChanges(leaving, [], createAllAcks(leaving))
     expect(listMemberStates(gone.record)).toEqual([other])
-    expect(getLockVoters(gone)).toMatchObject({ originEpoch: 1, previousVoters: [], resets: 0 })
+    expect(getLockVoters(gone)).toMatchObject({ began: 1, before: [], resets: 0 })
   })
 
   test('is removed immediately if it has no rows and is not a lock voter', () => {
@@ -203,9 +202,9 @@ describe('a lock voter with a stale disk', () => {
     const next = applyChanges(ring(3), [], staleDiskAcks(1, 'n1'))
     expect(getVoterNames(next)).not.toContain('n1')
     expect(getLockVoters(next)).toMatchObject({
-      epoch: 2,
-      originEpoch: 1,
-      previousVoters: ['n1', 'n2', 'n3'].map(hostIdFor),
+      since: 2,
+      began: 1,
+      before: ['n1', 'n2', 'n3'].map(hostIdFor),
     })
     const all = createAllAcks(next)
     const again = applyChanges(next, [], {
@@ -214,8 +213,8 @@ describe('a lock voter with a stale disk', () => {
     })
     expect(getVoterNames(again)).toEqual(['n1', 'n2', 'n3'])
     expect(getLockVoters(again)).toMatchObject({
-      epoch: 3,
-      previousVoters: getLockVoters(next).voters,
+      since: 3,
+      before: getLockVoters(next).voters,
       resets: 0,
     })
   })
@@ -225,14 +224,14 @@ describe('a lock voter with a stale disk', () => {
     const [only = ''] = getVoterNames(twoNodeRing)
     const reset = applyChanges(twoNodeRing, [], staleDiskAcks(1, only))
     expect(getVoterNames(reset)).not.toContain(only)
-    expect(getLockVoters(reset)).toMatchObject({ originEpoch: 2, previousVoters: [], resets: 1 })
+    expect(getLockVoters(reset)).toMatchObject({ began: 2, before: [], resets: 1 })
     expect(readReasons(reset.record).at(-1)?.reason).toMatchObject({
       code: 'lock-voters.reset',
       cause: 'stale-disks',
     })
     const moving = applyChanges(ring(3), [], staleDiskAcks(1, 'n1'))
     const left = applyChanges(moving, [remove('n3')], staleDiskAcks(2, 'n1'))
-    expect(getLockVoters(left)).toMatchObject({ previousVoters: [], resets: 1 })
+    expect(getLockVoters(left)).toMatchObject({ before: [], resets: 1 })
     expect(
       getLockVoters(applyChanges(ring(3), [], staleDiskAcks(1, 'n1', 'n2', 'n3'))).resets,
     ).toBe(1)
@@ -247,14 +246,14 @@ describe('lock state is reset, with a new start epoch,', () => {
   test('if a majority of the lock voters is removed', () => {
     const fiveNodeRing = bootstrapWithLocks('n1', 'n2', 'n3', 'n4', 'n5')
     expect(getLockVoters(applyChanges(fiveNodeRing, [remove('n1', 'n2')]))).toMatchObject({
-      originEpoch: 1,
+      began: 1,
       resets: 0,
     })
     const left = applyChanges(fiveNodeRing, [remove('n1', 'n2', 'n3')])
     expect(getLockVoters(left)).toMatchObject({
-      epoch: 2,
-      originEpoch: 2,
-      previousVoters: [],
+      since: 2,
+      began: 2,
+      before: [],
       resets: 1,
     })
     expect(readReasons(left.record).at(-1)?.reason).toMatchObject({
@@ -267,12 +266,12 @@ describe('lock state is reset, with a new start epoch,', () => {
     const one = bootstrapWithLocks('n1')
     const threeNodeRing = applyChanges(one, [join('n2'), join('n3')])
     expect(getLockVoters(threeNodeRing)).toMatchObject({
-      epoch: 2,
-      previousVoters: [hostIdFor('n1')],
+      since: 2,
+      before: [hostIdFor('n1')],
     })
     expect(getLockVoters(applyChanges(threeNodeRing, [remove('n1')]))).toMatchObject({
-      epoch: 3,
-      originEpoch: 3,
+      since: 3,
+      began: 3,
       resets: 1,
     })
   })
@@ -282,7 +281,7 @@ describe('lock state is reset, with a new start epoch,', () => {
     const recovery = recoverRing(fiveNodeRing, ['n1', 'n2'].map(hostIdFor))
     if (recovery.kind === 'refused') throw new Error(recovery.why)
     const { epoch } = recovery.encoded.record
-    expect(getLockVoters(recovery.encoded)).toMatchObject({ epoch, originEpoch: epoch, resets: 1 })
+    expect(getLockVoters(recovery.encoded)).toMatchObject({ since: epoch, began: epoch, resets: 1 })
     expect(['n1', 'n2']).toContain(getVoterNames(recovery.encoded).join())
   })
 })

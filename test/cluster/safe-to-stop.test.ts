@@ -164,7 +164,7 @@ test('stopping is unsafe while another lock voter is in its startup grace period
   const bootstrapped = bootstrapRing(...names)
   const { record } = bootstrapped
   const voters = record.members.slice(0, 3).map(({ hostId }) => hostId)
-  const locks = { epoch: 1, voters, previousVoters: [], originEpoch: 1, resets: 0 }
+  const locks = { since: 1, voters, before: [], began: 1, resets: 0 }
   const encoded = { ...bootstrapped, record: { ...record, locks } }
   const getCodes = (uptimeMs: number, lockTtl = 5000): string[] => {
     const [view, ring] = createViews(encoded)
@@ -185,7 +185,7 @@ test('stopping is unsafe while new lock voters need to copy state from the node'
   const bootstrapped = bootstrapRing(...names)
   const voters = ['n1', 'n2', 'n3'].map(hostIdFor)
   const getCodes = (previousVoters: readonly string[]): string[] => {
-    const locks = { epoch: 2, voters, previousVoters, originEpoch: 1, resets: 0 }
+    const locks = { since: 2, voters, before: previousVoters, began: 1, resets: 0 }
     return getObjectionCodes({ ...bootstrapped, record: { ...bootstrapped.record, locks } })
   }
   expect([getCodes([hostIdFor('n1')]), getCodes([hostIdFor('n2')]), getCodes([])]).toEqual([

@@ -103,7 +103,7 @@ export const KV_STORE_METADATA = {
 /** Returns the same ring with its first three members as lock voters. */
 export function withLockVoters({ record }: EncodedRecord): EncodedRecord {
   const voters = record.members.slice(0, 3).map(({ hostId }) => hostId)
-  const locks = { epoch: 1, voters, previousVoters: [], originEpoch: 1, resets: 0 }
+  const locks = { since: 1, voters, before: [], began: 1, resets: 0 }
   return assertDefined(
     encodeRecord({ ...record, features: FEATURE_LEVELS.locks, locks }),
     'a record that fits',

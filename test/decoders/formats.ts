@@ -89,18 +89,6 @@ function withReleasedRequestNames(original: Format): Format {
   return { ...original, decode: (bytes) => rename(original.decode(bytes)) }
 }
 
-/** The released fixtures freeze the earlier names of the fields of a record's lock voters. */
-function withReleasedLockVoterNames(original: Format): Format {
-  const decode = (bytes: Uint8Array): unknown => {
-    const record = decodeRecord(bytes)?.record
-    if (!record?.locks) return record
-    const { epoch, voters, previousVoters, originEpoch, resets } = record.locks
-    const locks = { since: epoch, voters, before: previousVoters, began: originEpoch, resets }
-    return { ...record, locks }
-  }
-  return { ...original, decode }
-}
-
 const count = fc.nat(1_000_000)
 const shortBytes = fc.uint8Array({ minLength: 1, maxLength: 9 })
 const word = fc.string({ minLength: 1, maxLength: 8 })
@@ -119,12 +107,10 @@ const ballot = fc.record({ round: count, proposer: hostId })
 const accepted = fc.record({ ballot, value: shortBytes })
 
 const ring: readonly Format[] = [
-  withReleasedLockVoterNames(
-    format('a record', ringArbitrary.record, {
-      write: (record) => encodeRecord(record)?.bytes,
-      read: (bytes) => decodeRecord(bytes)?.record,
-    }),
-  ),
+  format('a record', ringArbitrary.record, {
+    write: (record) => encodeRecord(record)?.bytes,
+    read: (bytes) => decodeRecord(bytes)?.record,
+  }),
   withReleasedRequestNames(
     format('a message of the chain', ringArbitrary.message, {
       write: encodeRingMessage,

@@ -121,13 +121,13 @@ class Recording {
   addRecord(configuration: LockVoters, isEphemeral = false): void {
     const members = this.toBitSet(configuration.voters)
     if (this.records.size === 0) this.add('start', members)
-    else if (configuration.originEpoch === configuration.epoch) {
+    else if (configuration.began === configuration.since) {
       this.ring = 2 * (Math.ceil(this.ring / 2) + 1)
       this.add('recover', members, Number(isEphemeral))
     } else {
       this.ring++
       this.add(
-        configuration.previousVoters.length > 0 ? 'startReconfiguration' : 'endReconfiguration',
+        configuration.before.length > 0 ? 'startReconfiguration' : 'endReconfiguration',
         members,
       )
     }
@@ -351,7 +351,7 @@ acceptor['handlePrepare'] = wrap(
         self['self'],
         from.host,
         from.generation,
-        self['configuration']?.epoch,
+        self['configuration']?.since,
         ballot,
         promised,
         acceptedBallot,
@@ -372,7 +372,7 @@ acceptor['handleAccept'] = wrap(
       if (request.name !== LOCK || immediate[count]?.kind === 'nack') return
       const key = [
         from,
-        self['configuration']?.epoch,
+        self['configuration']?.since,
         request.ballot,
         recording.toValue(request.value),
       ]
@@ -445,7 +445,7 @@ proposer['propose'] = wrap(
   (self: LockProposer, { name, ballot, prepareReplies }, value) => {
     if (name !== LOCK) return
     const agent = recording.getAgent(self['self'])
-    const epoch = self['configuration']?.epoch
+    const epoch = self['configuration']?.since
     for (const [voter, { promised, acceptedBallot }] of prepareReplies) {
       const key = [
         voter,

@@ -11,7 +11,7 @@ import type { ServerResponse } from 'node:http'
 import { formatMoveLabel } from '../../cluster/plan/stages.js'
 import { listMoveParts } from '../../cluster/record/batch.js'
 import type { EncodedRecord } from '../../cluster/record/record-codec.js'
-import { getClusterId, type LockVoters, type RingRecord } from '../../cluster/record/record.js'
+import { getClusterId, type RingRecord } from '../../cluster/record/record.js'
 import type { RingView } from '../../cluster/reports/ring-view.js'
 import { describeReplication } from '../../ring/replication.js'
 import type { Journal } from '../events/journal.js'
@@ -153,11 +153,6 @@ function listDecisions(record: RingRecord) {
     })
 }
 
-/** The JSON fields keep their released names. */
-function toLockVotersJson({ epoch, voters, previousVoters, originEpoch, resets }: LockVoters) {
-  return { since: epoch, voters, before: previousVoters, began: originEpoch, resets }
-}
-
 /** Tokens are only counted. `/v1/ring` lists them. */
 function toRecordJson({ record, digest }: EncodedRecord) {
   const { epoch, parent, generation, features, committee, locks } = record
@@ -172,7 +167,7 @@ function toRecordJson({ record, digest }: EncodedRecord) {
     reasons: toReasonsJson(record),
     decided: listDecisions(record),
     committee,
-    locks: locks && toLockVotersJson(locks),
+    locks,
     members: record.members.map(({ tokens, weight, ...rest }) => ({
       ...rest,
       weight: weight / 1000,

@@ -64,7 +64,7 @@ export async function stopVotingAfterLoss(
 function markNonVoting(ring: RestoredRing): RestoredRing {
   const status = {
     ...ring.locks.status,
-    configurationEpoch: ring.record?.record.locks?.epoch ?? 0,
+    configurationEpoch: ring.record?.record.locks?.since ?? 0,
     hasCompleteState: true,
     hasStaleDisk: true,
   }

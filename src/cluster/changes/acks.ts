@@ -47,7 +47,7 @@ export function collectAcks(
       (hostId !== localAcks.hostId && peers.isStreamSummarized(hostId, move))
     for (const hostId of targets) if (hasStreamed(hostId)) streamed.push([id, hostId])
   }
-  const { voters, previousVoters } = record.locks ?? { voters: [], previousVoters: [] }
+  const { voters, before: previousVoters } = record.locks ?? { voters: [], before: [] }
   for (const hostId of new Set([...voters, ...previousVoters]))
     for (const id of getStreamedMoveIds(hostId, peers, localAcks))
       if (id === getLockHandoverId(record) || id === getStaleLockVoterAckId(record))

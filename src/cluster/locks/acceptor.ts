@@ -183,7 +183,7 @@ export class LockAcceptor {
   get transferredEpoch(): number {
     const { configuration, isVoting } = this
     return isVoting && configuration !== undefined && inheritsRegisters(configuration)
-      ? configuration.epoch
+      ? configuration.since
       : 0
   }
 
@@ -288,7 +288,7 @@ export class LockAcceptor {
    * older releases keep sending such requests even if this node votes too.
    */
   private isRecipientOf({ kind }: LockBody): boolean {
-    const { voters = [], previousVoters = [] } = this.configuration ?? {}
+    const { voters = [], before: previousVoters = [] } = this.configuration ?? {}
     if (voters.includes(this.self)) return true
     return (kind === 'fetchRegisters' || kind === 'renew') && previousVoters.includes(this.self)
   }
@@ -495,12 +495,8 @@ export class LockAcceptor {
   reconfigure(configuration: LockVoters, now: Millis): void {
     const previous = this.configuration
     const statusBefore = this.storage.status
-    const isSameConfiguration = previous?.epoch === configuration.epoch
-    if (
-      isSameConfiguration &&
-      previous.previousVoters.length === configuration.previousVoters.length
-    )
-      return
+    const isSameConfiguration = previous?.since === configuration.since
+    if (isSameConfiguration && previous.before.length === configuration.before.length) return
     this.configuration = configuration
     // Do this before applying a reset: it persists the status, which must not record a recovery
     // before the grace period is over.
@@ -509,7 +505,7 @@ export class LockAcceptor {
     const isVoter = configuration.voters.includes(this.self)
     if (this.hasStaleDisk) this.staleDisk.startProbe(configuration, now)
     // An acceptor that leaves keeps its registers until the new configuration has them.
-    else if (!isVoter && configuration.previousVoters.length === 0) this.dropAllRegisters()
+    else if (!isVoter && configuration.before.length === 0) this.dropAllRegisters()
     if (isSameConfiguration) {
       // A majority of the new voters has the state, so a transfer from any one of them is now
       // sufficient.
@@ -521,11 +517,11 @@ export class LockAcceptor {
     // period.
     const hasMissedStart =
       previous === undefined &&
-      configuration.previousVoters.includes(this.self) &&
+      configuration.before.includes(this.self) &&
       !statusBefore.hasCompleteState
     if (hasMissedStart && this.members.isForgetful()) this.guardAgainstLostRing(now)
     const hasVotedBefore =
-      statusBefore.configurationEpoch === configuration.epoch && statusBefore.hasCompleteState
+      statusBefore.configurationEpoch === configuration.since && statusBefore.hasCompleteState
     if (!isVoter) this.phase = 'non-voter'
     else if (hasVotedBefore) this.startVoting(now)
     else this.acquireInitialState(configuration, now)
@@ -625,7 +621,10 @@ export class LockAcceptor {
 
   /** Persists that this acceptor has the complete state. It starts voting once that is durable. */
   private persistVotingStatus(): void {
-    const { epoch, voters } = assertDefined(this.configuration, 'the configuration of an acceptor')
+    const { since: epoch, voters } = assertDefined(
+      this.configuration,
+      'the configuration of an acceptor',
+    )
     assert(voters.includes(this.self), 'only an acceptor prepares to vote')
     this.phase = 'persisting'
     this.storage.updateStatus({ configurationEpoch: epoch, hasCompleteState: true })
@@ -653,14 +652,14 @@ export class LockAcceptor {
     this.transfer.start(configuration, Math.max(now, this.startupGraceEnd))
     // The only voter has reported a completed transfer to the ring, but its disk has no record of
     // that, so the disk is stale.
-    if (!this.transfer.hasSources && this.storage.status.configurationEpoch < configuration.epoch)
+    if (!this.transfer.hasSources && this.storage.status.configurationEpoch < configuration.since)
       this.markDiskStale(now)
   }
 
   /** Sends the page of registers that follows the name `after`. */
   private sendPage(to: HostId, after: string, now: Millis): void {
     assert(!this.hasStaleDisk, 'the state of a stale disk is never transferred')
-    const isPreviousVoter = this.configuration?.previousVoters.includes(this.self) === true
+    const isPreviousVoter = this.configuration?.before.includes(this.self) === true
     if (now < this.leaseGraceEnd || !(this.isVoting || isPreviousVoter)) return
     if (this.leaseGraceEnd > 0) this.raiseFloorToClock(now)
     this.outbox.sendMessage(to, createRegisterPage(this.registers, after, this.isVoting))
@@ -701,7 +700,7 @@ export class LockAcceptor {
   // ---- Disk writes ----
 
   private persist(writes: readonly DiskWrite[], afterPersist?: AfterPersist): void {
-    const { epoch } = assertDefined(this.configuration, 'the configuration of an acceptor')
+    const { since: epoch } = assertDefined(this.configuration, 'the configuration of an acceptor')
     this.storage.persist(epoch, writes, afterPersist)
   }
 
@@ -711,7 +710,7 @@ export class LockAcceptor {
     if (write === undefined) return
     const { status, configurationEpoch, followUp } = write
     if (write.hasFailed) return this.handleWriteFailed(followUp, now)
-    if (configurationEpoch !== this.configuration?.epoch) {
+    if (configurationEpoch !== this.configuration?.since) {
       // Requests of the previous configuration get no reply, but reads may be waiting for the
       // values that they wrote.
       if (followUp?.kind === 'reply') this.resumeReads(followUp.replies, undefined)
@@ -763,6 +762,6 @@ export class LockAcceptor {
 }
 
 /** Whether a configuration continues the registers of its predecessor, instead of empty ones. */
-function inheritsRegisters({ originEpoch, epoch }: LockVoters): boolean {
-  return originEpoch < epoch
+function inheritsRegisters({ began, since }: LockVoters): boolean {
+  return began < since
 }

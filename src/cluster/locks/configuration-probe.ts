@@ -41,7 +41,7 @@ export class ConfigurationProbe {
    * Whether the acceptor cannot have voted, before its restart, in `configuration` or any later
    * one.
    */
-  cannotHaveVotedIn({ epoch, voters }: LockVoters): boolean {
+  cannotHaveVotedIn({ since: epoch, voters }: LockVoters): boolean {
     const { confirmedEpoch } = this
     return confirmedEpoch !== undefined && (epoch > confirmedEpoch || !voters.includes(this.self))
   }
@@ -51,7 +51,7 @@ export class ConfigurationProbe {
    */
   start(configuration: LockVoters, now: Millis): void {
     if (this.confirmedEpoch !== undefined) return
-    if (configuration.epoch !== this.probed?.epoch) {
+    if (configuration.since !== this.probed?.since) {
       this.replies.clear()
       this.rounds = 0
     }
@@ -81,6 +81,6 @@ export class ConfigurationProbe {
     const unconfirmedCount = probed.voters.length - replies.size
     if (unconfirmedCount >= majority(probed.voters.length)) return
     this.reset()
-    this.confirmedEpoch = probed.epoch
+    this.confirmedEpoch = probed.since
   }
 }

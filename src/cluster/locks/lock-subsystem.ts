@@ -159,7 +159,7 @@ export class Locks {
     const { transferredEpoch, needsReplacement } = this.acceptor
     if (transferredEpoch > 0) return { kind: 'state-transferred', epoch: transferredEpoch }
     if (!needsReplacement || this.configuration === undefined) return undefined
-    return { kind: 'stale-disk', epoch: this.configuration.epoch }
+    return { kind: 'stale-disk', epoch: this.configuration.since }
   }
 
   /** Whether this node is a lock voter that has just restarted and does not respond yet. */
@@ -168,7 +168,7 @@ export class Locks {
   }
 
   get voterStatus(): LockVoterStatus {
-    const { voters = [], previousVoters = [] } = this.configuration ?? {}
+    const { voters = [], before: previousVoters = [] } = this.configuration ?? {}
     const isAcceptor = voters.includes(this.self) || previousVoters.includes(this.self)
     return { votes: this.acceptor.isVoting, muted: isAcceptor && this.acceptor.hasStaleDisk }
   }
@@ -206,9 +206,9 @@ export class Locks {
     this.clusterIdPrefix = parseInt(clusterId.slice(0, CLUSTER_ID_HEX_DIGITS), 16)
     // A node that becomes a voter again receives a full state transfer, so its earlier write count
     // no longer matters.
-    if (configuration.epoch !== this.configuration?.epoch)
+    if (configuration.since !== this.configuration?.since)
       for (const host of this.peerWriteCounts.keys())
-        if (!configuration.previousVoters.includes(host)) this.peerWriteCounts.delete(host)
+        if (!configuration.before.includes(host)) this.peerWriteCounts.delete(host)
     this.configuration = configuration
     this.acceptor.reconfigure(configuration, now)
     this.proposer.reconfigure(configuration, now)
@@ -236,19 +236,19 @@ export class Locks {
     const { configuration } = this
     if (this.isSuspended) return HANDLED
     if (configuration === undefined || head.cluster !== this.clusterIdPrefix) return HANDLED
-    if (head.configurationEpoch > configuration.epoch)
+    if (head.configurationEpoch > configuration.since)
       return { kind: 'newer-configuration', epoch: head.configurationEpoch, sender: head.sender }
     const isFromVoter = VOTER_MESSAGE_KINDS.includes(body.kind)
     if (
       isFromVoter &&
-      (head.configurationEpoch === configuration.epoch ||
-        configuration.previousVoters.includes(head.sender))
+      (head.configurationEpoch === configuration.since ||
+        configuration.before.includes(head.sender))
     )
       this.peerWriteCounts.set(
         head.sender,
         Math.max(this.peerWriteCounts.get(head.sender) ?? 0, head.writeCount),
       )
-    if (head.configurationEpoch < configuration.epoch) {
+    if (head.configurationEpoch < configuration.since) {
       if (!isFromVoter) this.outbox.sendMessage(head.sender, { kind: 'newerConfiguration' })
       return HANDLED
     }
@@ -301,7 +301,7 @@ export class Locks {
     const head = {
       sender,
       cluster: clusterIdPrefix,
-      configurationEpoch: configuration.epoch,
+      configurationEpoch: configuration.since,
       writeCount: 0,
     }
     const bytes = encodeLockMessage({
@@ -354,12 +354,12 @@ export class Locks {
     const isTaken = (by: HostId): boolean =>
       members.isPresent(by) && members.addressOf(by) === address
     if (members.isPresent(to)) return address
-    const { voters = [], previousVoters = [] } = this.configuration ?? {}
+    const { voters = [], before: previousVoters = [] } = this.configuration ?? {}
     return voters.some(isTaken) || previousVoters.some(isTaken) ? undefined : address
   }
 
   private sendEnvelope(envelope: LockEnvelope, effects: Effect<LockEvent>[], now: Millis): void {
-    const { to, body, via, configurationEpoch = this.configuration?.epoch ?? 0 } = envelope
+    const { to, body, via, configurationEpoch = this.configuration?.since ?? 0 } = envelope
     const writeCount = VOTER_MESSAGE_KINDS.includes(body.kind)
       ? this.acceptor.writeCount
       : (this.peerWriteCounts.get(to) ?? 0)

@@ -658,10 +658,10 @@ export class LockProposer {
   reconfigure(configuration: LockVoters, now: Millis): void {
     const { configuration: previous } = this
     this.configuration = configuration
-    this.lease.departing = configuration.previousVoters.filter(
+    this.lease.departing = configuration.before.filter(
       (host) => !configuration.voters.includes(host),
     )
-    if (previous?.epoch === configuration.epoch) return
+    if (previous?.since === configuration.since) return
     this.cachedPromises.clear()
     // After a recovery the registers are empty, so all locks are lost.
     if (previous !== undefined && configuration.resets > previous.resets)

@@ -47,7 +47,7 @@ export class StaleDiskGuard {
   }
 
   markStale(configuration: LockVoters, now: Millis): void {
-    const { epoch } = configuration
+    const { since: epoch } = configuration
     this.storage.updateStatus({
       configurationEpoch: epoch,
       hasCompleteState: true,
@@ -73,11 +73,11 @@ export class StaleDiskGuard {
    * and all later ones.
    */
   canClear(configuration: LockVoters): boolean {
-    const { epoch, originEpoch, resets, voters, previousVoters } = configuration
-    if (!this.isStale || previousVoters.includes(this.self)) return false
+    const { since, began, resets, voters, before } = configuration
+    if (!this.isStale || before.includes(this.self)) return false
     // The sole acceptor after a recovery has no peers to probe. It waits until all leases have
     // expired.
-    const isAlone = originEpoch === epoch && voters.every((host) => host === this.self)
+    const isAlone = began === since && voters.every((host) => host === this.self)
     const isAfterReset = resets > this.storage.status.resets
     return (isAlone && isAfterReset) || this.probe.cannotHaveVotedIn(configuration)
   }
@@ -87,6 +87,6 @@ export class StaleDiskGuard {
     assert(this.canClear(configuration), 'a stale disk votes again only in a later configuration')
     this.probe.reset()
     this.storage.updateStatus({ hasStaleDisk: false })
-    this.storage.persist(configuration.epoch, [])
+    this.storage.persist(configuration.since, [])
   }
 }

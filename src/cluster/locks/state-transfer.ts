@@ -90,7 +90,7 @@ export class StateTransfer {
    * Starts fetching state from the previous acceptors, and from the new ones, which reply once they
    * are voting.
    */
-  start({ previousVoters, voters }: LockVoters, requestAt: Millis): void {
+  start({ before: previousVoters, voters }: LockVoters, requestAt: Millis): void {
     this.previousVoters = previousVoters
     this.sources.clear()
     for (const host of [...previousVoters, ...voters])

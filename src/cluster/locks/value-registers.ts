@@ -111,7 +111,7 @@ export class ValueRegisters {
 
   /** Switches to a new voter configuration and resends all requests. */
   reconfigure(configuration: LockVoters, now: Millis): void {
-    const isUnchanged = this.configuration?.epoch === configuration.epoch
+    const isUnchanged = this.configuration?.since === configuration.since
     this.configuration = configuration
     if (isUnchanged) return
     this.cachedPromises.clear()

@@ -220,7 +220,7 @@ function findRequiredAbsentLockVoters(
   const handover = getLockHandoverId(record)
   if (kind !== 'leave' || handover === undefined || record.locks === null) return []
   if (!nodes.some((hostId) => isNeededForLocks(record, hostId))) return []
-  const { voters, previousVoters } = record.locks
+  const { voters, before: previousVoters } = record.locks
   const pending = voters.filter((hostId) => !acks.hasStreamed(handover, hostId))
   if (voters.length - pending.length >= majority(voters.length)) return []
   const ifNoMajority = (group: readonly HostId[], absent: HostId[]): HostId[] =>

@@ -32,13 +32,13 @@ export function hasReported(
 
 /** Returns the ID of a `state-transferred` report, or undefined if no handover is in progress. */
 export function getLockHandoverId({ locks }: RingRecord): string | undefined {
-  if (locks === null || locks.previousVoters.length === 0) return undefined
-  return formatLockVoterAckId({ kind: 'state-transferred', epoch: locks.epoch })
+  if (locks === null || locks.before.length === 0) return undefined
+  return formatLockVoterAckId({ kind: 'state-transferred', epoch: locks.since })
 }
 
 /** Returns the ID of a `stale-disk` report, or undefined if there are no lock voters. */
 export function getStaleLockVoterAckId({ locks }: RingRecord): string | undefined {
   return locks === null
     ? undefined
-    : formatLockVoterAckId({ kind: 'stale-disk', epoch: locks.epoch })
+    : formatLockVoterAckId({ kind: 'stale-disk', epoch: locks.since })
 }

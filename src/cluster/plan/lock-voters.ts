@@ -2,7 +2,7 @@
  * Chooses the lock voters, of which there are one, three or five. They change in one of two ways:
  *
  * - A handover takes two records. The first names the new voters and keeps the previous ones in
- *   `previousVoters`. The second clears that list, once a majority of the new voters has fetched
+ *   `before`. The second clears that list, once a majority of the new voters has fetched
  *   the registers. The voters do not change meanwhile.
  * - A reset names new voters that start with empty registers. It is needed if a majority of the
  *   voters that had the registers is gone, or reports stale disks.
@@ -69,7 +69,7 @@ export function planLockVoters(
 
 /** Returns the current and previous voters that have reported a stale disk. */
 function listStaleVoters(
-  { voters, previousVoters, epoch }: LockVoters,
+  { voters, before: previousVoters, since: epoch }: LockVoters,
   acks: LockVoterAcks,
 ): readonly HostId[] {
   const report = { kind: 'stale-disk', epoch } as const
@@ -103,7 +103,7 @@ function startLockHandover(
   epoch: number,
 ): PlanStep {
   assert(!isHandoverInProgress(locks), 'one handover of the lock voters runs at a time')
-  const next = { ...locks, epoch, voters, previousVoters: locks.voters }
+  const next = { ...locks, since: epoch, voters, before: locks.voters }
   const reason = { code: 'lock-voters.changing', voters: listNodeNames(record, voters) } as const
   return { record: { ...record, locks: next }, reason }
 }
@@ -115,17 +115,17 @@ export function completeLockHandover(
 ): PlanStep | undefined {
   const { locks } = record
   if (locks === null || !isHandoverInProgress(locks)) return undefined
-  const report = { kind: 'state-transferred', epoch: locks.epoch } as const
+  const report = { kind: 'state-transferred', epoch: locks.since } as const
   const ready = locks.voters.filter((hostId) => hasReported(acks, hostId, report))
   if (ready.length < majority(locks.voters.length)) return undefined
   const reason = {
     code: 'lock-voters.changed',
     voters: listNodeNames(record, locks.voters),
   } as const
-  return { record: { ...record, locks: { ...locks, previousVoters: [] } }, reason }
+  return { record: { ...record, locks: { ...locks, before: [] } }, reason }
 }
 
-function isHandoverInProgress({ previousVoters }: LockVoters): boolean {
+function isHandoverInProgress({ before: previousVoters }: LockVoters): boolean {
   return previousVoters.length > 0
 }
 
@@ -142,7 +142,7 @@ export function resetLockVoters(
   const { locks } = record
   const voters = selectLockVoters(record, candidates, locks?.voters ?? [], context)
   const resets = locks === null ? 0 : locks.resets + 1
-  const next = { epoch, voters, previousVoters: [], originEpoch: epoch, resets }
+  const next = { since: epoch, voters, before: [], began: epoch, resets }
   const names = listNodeNames(record, voters)
   const reason: PlanReason =
     locks === null
@@ -153,7 +153,7 @@ export function resetLockVoters(
 
 /** Whether a member is a lock voter, or a previous one that the handover still copies from. */
 export function isNeededForLocks({ locks }: RingRecord, hostId: HostId): boolean {
-  return locks !== null && [...locks.voters, ...locks.previousVoters].includes(hostId)
+  return locks !== null && [...locks.voters, ...locks.before].includes(hostId)
 }
 
 /** Whether the current or the previous lock voters lack a usable majority. */
@@ -165,7 +165,7 @@ function hasLostLockQuorum(locks: LockVoters, isUnusable: (hostId: HostId) => bo
  * Returns the lock voters, or else the previous ones, if too few of them are usable for a quorum.
  */
 export function findLostLockQuorum(
-  { voters, previousVoters }: LockVoters,
+  { voters, before: previousVoters }: LockVoters,
   isUnusable: (hostId: HostId) => boolean,
 ): readonly HostId[] | undefined {
   return [voters, previousVoters].find((voterSet) => {

@@ -126,7 +126,7 @@ function isCanonical(record: RingRecord): boolean {
     isStrictlyAscending(config, ({ name }) => name) &&
     isStrictlyAscending(committee, (hostId) => hostId) &&
     isStrictlyAscending(locks?.voters ?? [], (hostId) => hostId) &&
-    isStrictlyAscending(locks?.previousVoters ?? [], (hostId) => hostId) &&
+    isStrictlyAscending(locks?.before ?? [], (hostId) => hostId) &&
     members.every(({ tokens, address }) => areTokensSorted(tokens) && address !== '') &&
     moves.every(
       ({ nodes, tokens }) =>

@@ -182,7 +182,7 @@ function assessQuorums(
     ),
     assessRingVoters(record, view, reachable(voting)),
     assessLockVoters(record, record.locks?.voters, reachable(granting)),
-    assessLockVoters(record, record.locks?.previousVoters, reachable(granting)),
+    assessLockVoters(record, record.locks?.before, reachable(granting)),
   ])
 }
 

@@ -18,7 +18,7 @@ function makePlausible(message: LockMessage, cluster: LockCluster, random: Rando
   const replace = (key: string, value: unknown): unknown => {
     if (key === 'cluster' || key === 'writeCount') return 0
     if (key === 'configurationEpoch' || key === 'since')
-      return cluster.world.configurations.newest.epoch
+      return cluster.world.configurations.newest.since
     if (key === 'generation') return 1000
     if (key === 'name') return random.pick(['doc', VALUE_REGISTER])
     if (key === 'sender' || key === 'host') return cluster.host(random.pick(AGENTS)).hostId

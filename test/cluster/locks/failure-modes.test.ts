@@ -131,7 +131,7 @@ test('tokens keep increasing and a held lock stays exclusive while the voter set
         if (world.configurations.recordTransfer(hostId, node?.locks.transferredEpoch ?? 0))
           world.broadcastRecord()
     }
-    expect(world.configurations.newest.previousVoters).toEqual([])
+    expect(world.configurations.newest.before).toEqual([])
   }
   world.run(3 * LEASE_TTL_MS)
   expect(cluster.eventsFor('lock.lost', held)).toEqual([])

@@ -80,10 +80,10 @@ test.each([20, 100, 700])(
       }
     }
     const configuration = {
-      epoch: 2,
+      since: 2,
       voters: [D],
-      previousVoters: [A, B, C],
-      originEpoch: 1,
+      before: [A, B, C],
+      began: 1,
       resets: 0,
     }
     for (const [self, { voter }] of voters) {

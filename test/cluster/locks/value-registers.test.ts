@@ -93,7 +93,7 @@ test('a register survives a restart of all voters and voter changes, and is not 
     for (const { hostId, node } of world.hosts)
       if (world.configurations.recordTransfer(hostId, node?.locks.transferredEpoch ?? 0))
         world.broadcastRecord()
-    expect(world.configurations.newest.previousVoters).toEqual([])
+    expect(world.configurations.newest.before).toEqual([])
   }
   expect(cluster.read('n1')).toMatchObject({ token, text: long })
   const lock = cluster.acquire('n1', 'a lock')

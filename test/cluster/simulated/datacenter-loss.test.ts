@@ -26,8 +26,7 @@ function growCluster(added: readonly string[]): World {
       world,
       world.hosts,
       (record) =>
-        listRingMembers(record).length === world.hosts.length &&
-        record.locks?.previousVoters.length === 0,
+        listRingMembers(record).length === world.hosts.length && record.locks?.before.length === 0,
     )
   }
   return world

@@ -45,7 +45,7 @@ function hasExactMembers(hosts: readonly VirtualHost[]): (record: RingRecord) =>
   return ({ members, locks }) =>
     members.length === hosts.length &&
     members.every((member) => hosts.some(({ hostId }) => hostId === member.hostId)) &&
-    locks?.previousVoters.length === 0
+    locks?.before.length === 0
 }
 
 /** Returns whether the host acquires an uncontended lock within a second. */

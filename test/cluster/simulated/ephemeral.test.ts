@@ -48,7 +48,7 @@ function hasExactMembers(hosts: readonly VirtualHost[]): (record: RingRecord) =>
   return ({ members, locks }) =>
     members.length === hosts.length &&
     members.every((member) => hosts.some(({ hostId }) => hostId === member.hostId)) &&
-    locks?.previousVoters.length === 0
+    locks?.before.length === 0
 }
 
 /**

@@ -18,14 +18,14 @@ const SEED = 3
 
 /** Returns whether no state transfer from previous lock voters is pending. */
 function isReconfigurationDone({ locks }: RingRecord): boolean {
-  return locks?.previousVoters.length === 0
+  return locks?.before.length === 0
 }
 
 test('a ring bootstraps with locks enabled, unless one node is at feature level 1', () => {
   const { hosts } = bootstrapCluster(3, { seed: SEED })
   expect(getRingRecord(nth(hosts, 0))).toMatchObject({
     features: MAX_FEATURE_LEVEL,
-    locks: { epoch: 1, originEpoch: 1 },
+    locks: { since: 1, began: 1 },
   })
   const mixed = bootstrapCluster(3, {
     seed: SEED,
@@ -51,7 +51,7 @@ test('lock voters are reconfigured automatically through joins and leaves, witho
     [...hosts, third],
     (record) => isReconfigurationDone(record) && record.locks?.voters.length === 3,
   )
-  expect(getRingRecord(third).locks).toMatchObject({ originEpoch: 1, resets: 0 })
+  expect(getRingRecord(third).locks).toMatchObject({ began: 1, resets: 0 })
   for (const host of [third, nth(hosts, 0)]) {
     submitChange(world, host, { kind: 'leave', hostId: host.hostId, force: false })
     world.until(() => !listRingMembers(getRingRecord(nth(hosts, 1))).includes(host.name), 20_000)
@@ -59,5 +59,5 @@ test('lock voters are reconfigured automatically through joins and leaves, witho
   waitForRingRecord(world, [nth(hosts, 1)], isReconfigurationDone)
   const { locks, members } = getRingRecord(nth(hosts, 1))
   expect(members.map(({ name }) => name)).toEqual(['n2'])
-  expect(locks).toMatchObject({ voters: [nth(hosts, 1).hostId], originEpoch: 1, resets: 0 })
+  expect(locks).toMatchObject({ voters: [nth(hosts, 1).hostId], began: 1, resets: 0 })
 })

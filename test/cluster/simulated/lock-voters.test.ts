@@ -67,12 +67,12 @@ test('locks stay safe and available while the lock voters are reconfigured', () 
   waitForRingRecord(
     world,
     all,
-    ({ locks }) => locks?.voters.length === 5 && locks.previousVoters.length === 0,
+    ({ locks }) => locks?.voters.length === 5 && locks.before.length === 0,
     60_000,
   )
   submitChange(world, nth(all, 1), { kind: 'leave', hostId: nth(all, 4).hostId, force: false })
   const isVoterRemoved = ({ locks }: RingRecord): boolean =>
-    locks?.voters.includes(nth(all, 4).hostId) === false && locks.previousVoters.length === 0
+    locks?.voters.includes(nth(all, 4).hostId) === false && locks.before.length === 0
   waitForRingRecord(world, all.slice(0, 4), isVoterRemoved, 60_000)
   expect(findEvents(world, 'lock.lost')).toEqual([])
   const waitingRequest = requestLock(world, nth(all, 1), 'kept')
@@ -114,7 +114,7 @@ test.each([
     const hosts = [...founders]
     while (hosts.length < count) hosts.push(startJoiningHost(world, `n${hosts.length + 1}`))
     const isReconfigured = ({ locks }: RingRecord): boolean =>
-      locks?.voters.length === (count === 2 ? 1 : 3) && locks.previousVoters.length === 0
+      locks?.voters.length === (count === 2 ? 1 : 3) && locks.before.length === 0
     waitForRingRecord(world, hosts, isReconfigured, 60_000)
     const voter = assertDefined(
       hosts.find(({ node }) => node?.lockStanding?.votes),
@@ -143,10 +143,11 @@ test.each([
     const countVoters = (): number => hosts.filter(({ node }) => node?.lockStanding?.votes).length
     expect(world.until(() => countVoters() === (count === 2 ? 1 : 3), 10_000)).toBeDefined()
     const hasStaleDisk = hosts.some(({ node }) => node?.lockStanding?.muted === true)
-    const { voters, previousVoters, resets } = assertDefined(
-      voter.node?.record?.record.locks,
-      'the voters',
-    )
+    const {
+      voters,
+      before: previousVoters,
+      resets,
+    } = assertDefined(voter.node?.record?.record.locks, 'the voters')
     expect([hasStaleDisk, voters.length, previousVoters, resets]).toEqual([
       false,
       count === 2 ? 1 : 3,
@@ -175,7 +176,7 @@ test("a replacement at a lock voter's address is not mistaken for that voter wit
   world.start(replacement, [requester.address])
   const isReconfigured = (): boolean => {
     const locks = replacement.node?.record?.record.locks
-    return locks?.voters.includes(replacement.hostId) === true && locks.previousVoters.length === 0
+    return locks?.voters.includes(replacement.hostId) === true && locks.before.length === 0
   }
   for (const until = world.now + 60_000; world.now < until && !isReconfigured(); world.run(200))
     acquireAndRelease()
@@ -189,7 +190,7 @@ test("a replacement at a lock voter's address is not mistaken for that voter wit
   const head = {
     sender: requester.hostId,
     cluster,
-    configurationEpoch: record.locks?.epoch ?? 0,
+    configurationEpoch: record.locks?.since ?? 0,
     writeCount: 1e6,
   }
   const request = assertDefined(

@@ -46,7 +46,7 @@ function redeploy(
       'its return',
     )
   }
-  waitForRingRecord(world, hosts, ({ locks }) => locks?.previousVoters.length === 0, 60_000)
+  waitForRingRecord(world, hosts, ({ locks }) => locks?.before.length === 0, 60_000)
   const record = getRingRecord(assertDefined(hosts[0], 'a host'))
   expect(record.banned.map(({ as }) => as)).toEqual(['replaced', 'replaced', 'replaced'])
   return { resets: record.locks?.resets, members: listRingMembers(record) }

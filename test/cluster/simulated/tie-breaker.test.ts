@@ -32,7 +32,7 @@ function waitForMembers(world: World, hosts: readonly VirtualHost[]): void {
     world,
     hosts,
     (record) =>
-      listRingMembers(record).join() === names.join() && record.locks?.previousVoters.length === 0,
+      listRingMembers(record).join() === names.join() && record.locks?.before.length === 0,
     60_000,
   )
 }

@@ -722,7 +722,7 @@ test('locks.frozen is reported during a handover if most previous lock voters ar
   const encoded = withLockVoters(fourNodeRing)
   const locks = {
     ...assertDefined(encoded.record.locks, 'voters'),
-    previousVoters: [hostIdFor('n2')],
+    before: [hostIdFor('n2')],
   }
   const duringHandover = createRingView({ ...encoded, record: { ...encoded.record, locks } })
   const findFrozenEvidence = (name: string): object[] =>
@@ -737,7 +737,7 @@ test('a removed previous lock voter counts as unavailable during a handover', ()
   const encoded = withLockVoters(fourNodeRing)
   const locks = {
     ...assertDefined(encoded.record.locks, 'voters'),
-    previousVoters: ['n1', 'n4', 'n9'].map(hostIdFor),
+    before: ['n1', 'n4', 'n9'].map(hostIdFor),
   }
   const duringHandover = createRingView({ ...encoded, record: { ...encoded.record, locks } })
   const steps = (...downNames: string[]): string[] =>

@@ -103,7 +103,7 @@ function getRecord(scene: Scene, label: string | undefined): RingRecord {
 
 function describeRing(record: RingRecord): string {
   const { epoch, members, keyspaces, moves } = record
-  const { voters, previousVoters } = assertDefined(record.locks, 'the lock voters')
+  const { voters, before: previousVoters } = assertDefined(record.locks, 'the lock voters')
   const listNames = (hostIds: readonly string[]): string =>
     hostIds
       .map((hostId) => getNodeName(record, hostId))
