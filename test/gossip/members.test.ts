@@ -316,6 +316,24 @@ test('a copied table has the same content, with its local node at index 0', () =
   )
 })
 
+test.each([0, 1, 2])('a table that member %d copies knows the gossip-only members', (local) => {
+  const identities = [0, 1, 2, 3].map((each) =>
+    createTestIdentity(each, { tokenCount: 0, tokenDigest: 0 }),
+  )
+  const original = new MemberTable()
+  for (const identity of identities) original.add({ identity, state: 'alive', incarnation: 0 }, 0)
+  original.set(3, 'down', 0, 0)
+  const copy = new MemberTable()
+  copy.add(original.member(local), 0)
+  copy.copyFrom(original)
+  expect(identities.map(({ address }) => copy.indexOfGossipOnlyAt(address))).toEqual(
+    identities.map(({ hostId }, each) =>
+      each === local || each === 3 ? NO_MEMBER : copy.indexOfHost(hostId),
+    ),
+  )
+  expect(copy.pastInstanceCount).toBe(1)
+})
+
 test('a copied table and its original can be modified independently', () => {
   const steps = fc.array(step, { maxLength: 20 })
   fc.assert(

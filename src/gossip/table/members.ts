@@ -105,7 +105,7 @@ export class MemberTable {
   private readonly byInstance = new TagIndex(this.columns, 'tag')
   private readonly byHost = new TagIndex(this.columns, 'hostTag')
   /** The first present gossip-only member at each address; bounded by the table. */
-  private readonly gossipOnlyByAddress = new Map<Address, MemberIndex>()
+  private gossipOnlyByAddress = new Map<Address, MemberIndex>()
   /**
    * For each member, 1 + the last revision at which its table hash matched this node's, or 0 if
    * never. Only needed while there are `left` tombstones to acknowledge.
@@ -312,11 +312,13 @@ export class MemberTable {
     this.columns.shareFrom(from.columns)
     this.byInstance.shareFrom(from.byInstance)
     this.byHost.shareFrom(from.byHost)
+    this.gossipOnlyByAddress = new Map(from.gossipOnlyByAddress)
     this.freeIndexes = [...from.freeIndexes]
     this.counts.set(from.counts)
     this.buckets.set(from.buckets)
     this.digest = from.digest
     this.size = from.size
+    this.pastInstanceCount = from.pastInstanceCount
     this.endIndex = from.endIndex
     this.revision++
     // The agreements refer to the old indexes.
@@ -326,9 +328,11 @@ export class MemberTable {
   }
 
   private swap(one: MemberIndex, other: MemberIndex): void {
+    for (const index of [one, other]) this.countEntry(index, -1)
     this.byInstance.swap(one, other)
     this.byHost.swap(one, other)
     this.columns.swap(one, other)
+    for (const index of [one, other]) this.countEntry(index, 1)
   }
 
   /** Replaces an entry with a new generation of the same host. */
