@@ -14,7 +14,7 @@ export const DOWNGRADE_BLOCKER_FILE = 'written-by-a-later-murmur.log'
 export const LOG_BLOCK_BYTES = 32768
 export const LOG_HEADER_BYTES = 7
 
-/** The row store extends a log in advance to a multiple of this. A shorter log was not preallocated. */
+/** The row store extends a log in advance to a multiple of this. */
 export const PREALLOCATED_LOG_BYTES = 8 * 1024 * 1024
 
 /** The smallest unit that a disk writes atomically. */
@@ -53,6 +53,8 @@ export function readLog(log: Buffer): LogContents {
   const found = { isCorrupt: false, hasZeros: false, hasZeroedRecord: false, hasHole: false }
   /** The fragments of the current record; undefined between records, or if one is missing. */
   let payloads: Buffer[] | undefined
+  /** Decided at the first damage. */
+  let isPreallocated: boolean | undefined
   for (let offset = 0; offset + LOG_HEADER_BYTES <= log.length;) {
     const type = log.readUInt8(offset + 6)
     const end = offset + LOG_HEADER_BYTES + log.readUInt16LE(offset + 4)
@@ -68,7 +70,9 @@ export function readLog(log: Buffer): LogContents {
       if (endsBatch && payloads !== undefined) records.push(Buffer.concat(payloads))
       if (endsBatch) payloads = undefined
     } else {
-      const damage = end > blockEnd ? 'corrupt' : classifyDamage(log, offset, end)
+      isPreallocated ??=
+        log.length % PREALLOCATED_LOG_BYTES === 0 || isInLastPreallocatedBatch(log, offset)
+      const damage = end > blockEnd ? 'corrupt' : classifyDamage(log, offset, end, isPreallocated)
       // Zeros may have changed a length, so that what follows them is not a header.
       if (damage === 'cut off' || (damage === 'corrupt' && !found.hasZeros))
         return { ...found, records, isCorrupt: damage === 'corrupt' }
@@ -87,14 +91,14 @@ function classifyDamage(
   log: Buffer,
   offset: number,
   end: number,
+  isPreallocated: boolean,
 ): 'cut off' | 'unwritten' | 'zeroed record' | 'corrupt' {
   if (log.readUIntLE(offset + 4, 3) === 0) return 'unwritten'
   const upToEnd = log.subarray(0, end)
   if (hasCorruptLength(upToEnd, offset)) return 'corrupt'
   if (end > log.length) return 'cut off'
   // A crash does not cut a preallocated log short. It may leave any sector of a batch unwritten.
-  if (log.length >= PREALLOCATED_LOG_BYTES)
-    return hasUnwrittenPart(upToEnd, offset) ? 'unwritten' : 'corrupt'
+  if (isPreallocated) return hasUnwrittenPart(upToEnd, offset) ? 'unwritten' : 'corrupt'
   return log.subarray(end - 1).every((byte) => byte === 0) ? 'zeroed record' : 'corrupt'
 }
 
@@ -110,9 +114,17 @@ export function findZeroedRecord(log: Buffer): 'tail' | 'middle' | undefined {
   while (offset !== undefined && log.readUIntLE(offset + 4, 3) === 0)
     offset = findDamage(log, offset - (offset % LOG_BLOCK_BYTES) + LOG_BLOCK_BYTES)
   if (damaged === undefined || offset === undefined) return undefined
-  if (log.length >= PREALLOCATED_LOG_BYTES && !hasBatchFrom(log, damaged)) return undefined
+  if (isInLastPreallocatedBatch(log, damaged)) return undefined
   const end = damaged + LOG_HEADER_BYTES + log.readUInt16LE(damaged + 4)
   return log.subarray(end - 1).every((byte) => byte === 0) ? 'tail' : 'middle'
+}
+
+/**
+ * Whether an offset lies in the last batch, and in space that may have been preallocated. That space
+ * ends at a multiple of `PREALLOCATED_LOG_BYTES`. So does the log, unless this batch outgrew it.
+ */
+function isInLastPreallocatedBatch(log: Buffer, offset: number): boolean {
+  return offset < log.length - (log.length % PREALLOCATED_LOG_BYTES) && !hasBatchFrom(log, offset)
 }
 
 /** Returns the offset of the next record that is neither intact nor cut off by the end of the log. */

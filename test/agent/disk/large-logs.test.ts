@@ -1,0 +1,55 @@
+/** Tests the check of logs that are longer than one preallocation, but not a multiple of it. */
+import { expect, test } from '@jest/globals'
+import { ClassicLevel } from 'classic-level'
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import {
+  findZeroedRecord,
+  PREALLOCATED_LOG_BYTES,
+  readLog,
+  SECTOR_BYTES,
+} from '../../../src/agent/disk/log-check.js'
+import { assertDefined } from '../../../src/base/assert.js'
+
+const BATCH_BYTES = 20_000
+
+/** Returns a log with one batch for each value size. */
+async function createLog(...sizes: number[]): Promise<Buffer> {
+  const directory = mkdtempSync(join(tmpdir(), 'murmur-large-log-'))
+  try {
+    const level = new ClassicLevel(directory, { writeBufferSize: 2 * PREALLOCATED_LOG_BYTES })
+    for (const size of sizes) await level.put('key', 'x'.repeat(size))
+    await level.close()
+    const name = readdirSync(directory).find((each) => /^\d+\.log$/.test(each))
+    return readFileSync(join(directory, assertDefined(name, 'a log')))
+  } finally {
+    rmSync(directory, { recursive: true })
+  }
+}
+
+function zeroSectorAt(log: Buffer, offset: number): Buffer {
+  const from = offset - (offset % SECTOR_BYTES)
+  return Buffer.from(log).fill(0, from, from + SECTOR_BYTES)
+}
+
+test.each([100, PREALLOCATED_LOG_BYTES])(
+  'zeros are damage in a plain log with %d bytes between its first and last batch',
+  async (size) => {
+    const log = await createLog(BATCH_BYTES, size, BATCH_BYTES)
+    for (const offset of [BATCH_BYTES / 2, log.length - BATCH_BYTES / 2]) {
+      const damaged = zeroSectorAt(log, offset)
+      expect([readLog(damaged).isCorrupt, findZeroedRecord(damaged)]).toEqual([true, 'middle'])
+    }
+    log.fill(0, log.length - 100)
+    expect([readLog(log).hasZeroedRecord, findZeroedRecord(log)]).toEqual([true, 'tail'])
+  },
+)
+
+test('a crash may tear the batch with which a log outgrows its preallocation', async () => {
+  const log = await createLog(PREALLOCATED_LOG_BYTES - BATCH_BYTES, 2 * BATCH_BYTES)
+  const torn = zeroSectorAt(log, PREALLOCATED_LOG_BYTES - BATCH_BYTES / 2)
+  const { records, isCorrupt, hasHole } = readLog(torn)
+  expect([records.length, isCorrupt, hasHole]).toEqual([1, false, false])
+  expect(findZeroedRecord(torn)).toBeUndefined()
+})
