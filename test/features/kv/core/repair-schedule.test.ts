@@ -162,3 +162,27 @@ test('splitting a range between adjacent tokens does not wrap around the ring', 
     for (const now of [0, MINUTE_MS]) schedule.onRoundFailed(segment, now)
   expect(schedule.segments.reduce((sum, { range }) => sum + rangeFraction(range), 0)).toBeCloseTo(1)
 })
+
+test('a dispute that arrives during a round gets the next round, after the minimum gap', () => {
+  const self = hostIdFor('n2')
+  const schedule = new RepairSchedule({
+    untilLeavesRing,
+    self,
+    isPresent: () => true,
+    getPurgeWatermark: () => 0,
+  })
+  schedule.updateRing(record, 1, 0)
+  for (const segment of schedule.segments) schedule.onRoundEnded(segment, CLEAN_RESULT, 0)
+  const other = assertDefined(
+    schedule.segments.find(({ replicas: [first] }) => first !== self),
+    'a segment led by another node',
+  )
+  schedule.markDisputed(other.keyspace, other.range.right)
+  expect(schedule.takeNext(MINUTE_MS)).toBe(other)
+  schedule.markDisputed(other.keyspace, other.range.right)
+  schedule.onRoundEnded(other, CLEAN_RESULT, MINUTE_MS)
+  expect(schedule.takeNext(2 * MINUTE_MS - 1)).toBeUndefined()
+  expect(schedule.takeNext(2 * MINUTE_MS)).toBe(other)
+  schedule.onRoundEnded(other, CLEAN_RESULT, 2 * MINUTE_MS)
+  expect(schedule.takeNext(3 * MINUTE_MS)).toBeUndefined()
+})

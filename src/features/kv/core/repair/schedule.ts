@@ -57,6 +57,8 @@ interface SegmentState {
   awaitsCleanup: boolean
   /** The segment became urgent again after its last round began, so that round does not count. */
   needsRerun: boolean
+  /** A dispute arrived after the last round began, so that round may not have resolved it. */
+  hasNewDispute: boolean
 }
 
 export interface RoundOutcome {
@@ -145,7 +147,7 @@ export class RepairSchedule {
     for (const state of this.states) {
       const { segment } = state
       if (segment.keyspace === keyspace && rangeContains(segment.range, token))
-        state.urgent = state.disputed = true
+        state.urgent = state.disputed = state.hasNewDispute = true
     }
   }
 
@@ -174,7 +176,7 @@ export class RepairSchedule {
 
   // ANCHOR: next
   /**
-   * Returns the segment to repair next and clears its rerun flag, or undefined if none is due.
+   * Returns the segment to repair next and clears its rerun flags, or undefined if none is due.
    * @param now epoch milliseconds
    */
   takeNext(now: Millis): RepairSegment | undefined {
@@ -185,7 +187,7 @@ export class RepairSchedule {
       if (best !== undefined && !hasHigherPriority(state, watermark, best)) continue
       best = { state, watermark }
     }
-    if (best !== undefined) best.state.needsRerun = false
+    if (best !== undefined) best.state.needsRerun = best.state.hasNewDispute = false
     return best?.state.segment
   }
   // ANCHOR_END: next
@@ -202,7 +204,7 @@ export class RepairSchedule {
     state.since = now
     // The segment became urgent again during the round, for example because a replica returned.
     if (state.needsRerun) return
-    state.urgent = state.disputed = !isEqual
+    state.urgent = state.disputed = !isEqual || state.hasNewDispute
     state.notBefore = now + (allParticipated ? MIN_ROUND_GAP_MS : REPLICA_DOWN_GAP_MS)
   }
 
@@ -265,6 +267,7 @@ const INITIAL_STATE = {
   disputed: false,
   awaitsCleanup: false,
   needsRerun: false,
+  hasNewDispute: false,
   notBefore: 0,
   halvings: 0,
   failures: 0,
