@@ -4,10 +4,8 @@ import { readFileSync } from 'node:fs'
 import { maxHeaderSize } from 'node:http'
 import { MAX_BODY_BYTES } from '../../src/agent/api/body.js'
 import { READ_AHEAD_BYTES, READ_AHEAD_ROWS } from '../../src/features/kv/agent/batch-reads.js'
-import {
-  MAX_IN_FLIGHT_ROW_BYTES,
-  MAX_UNSENT_BATCH_BYTES,
-} from '../../src/features/kv/agent/kv-handlers.js'
+import { MAX_UNSENT_BATCH_BYTES } from '../../src/features/kv/agent/kv-handlers.js'
+import { MAX_IN_FLIGHT_ROW_BYTES } from '../../src/features/kv/core/byte-semaphore.js'
 import { MAX_API_BATCH_ROWS } from '../../src/client/request-schemas.js'
 import {
   MAX_LOCK_STREAMS,

@@ -8,7 +8,11 @@ import { HttpResponse } from '../../../agent/api/http-response.js'
 import type { RouteRequest, Handlers } from '../../../agent/api/route-handler.js'
 import type { Throughput } from '../../../agent/api/throughput.js'
 import { startTimer } from '../../../agent/system/clock.js'
-import { ByteSemaphore, type RowSemaphores } from '../core/byte-semaphore.js'
+import {
+  ByteSemaphore,
+  MAX_IN_FLIGHT_ROW_BYTES,
+  type RowSemaphores,
+} from '../core/byte-semaphore.js'
 import type { Route } from '../../../client/routes.js'
 import type { KeyValue } from '../core/requests/key-value.js'
 import { READ_AHEAD_BYTES } from './batch-reads.js'
@@ -22,8 +26,6 @@ import { getWriteCost, MAX_BATCH_COST } from './write-admission.js'
 
 /** Memory reserved for a row before it is read and its size is known. Most rows are smaller. */
 const ESTIMATED_ROW_BYTES: number = 64 * 1024
-/** Limit on the total size of the rows being read or written for clients. */
-export const MAX_IN_FLIGHT_ROW_BYTES = 32 * 1024 * 1024
 /** Limit on the total size of batch results that clients have not consumed yet. */
 export const MAX_UNSENT_BATCH_BYTES = 128 * 1024 * 1024
 

@@ -7,8 +7,19 @@ import type { ScheduleTimer } from '../../../base/timers.js'
 
 /** Matches the default timeout of a client operation. */
 const DEFAULT_ACQUIRE_TIMEOUT_MS: Millis = 2000
-/** Maximum queued bytes, as a multiple of the capacity. */
-const MAX_QUEUE_FACTOR = 4
+/** The default limit on queued bytes, as a multiple of the capacity. */
+const DEFAULT_QUEUE_FACTOR = 4
+
+/**
+ * Limit on the total size of the rows being read or written for clients. The API admits this much,
+ * so every queue behind it must hold as much.
+ */
+export const MAX_IN_FLIGHT_ROW_BYTES = 32 * 1024 * 1024
+
+interface QueueLimits {
+  readonly acquireTimeout?: Millis
+  readonly maxQueuedBytes?: number
+}
 
 interface Waiter {
   readonly bytes: number
@@ -18,20 +29,25 @@ interface Waiter {
 export class ByteSemaphore {
   private readonly capacity: number
   private readonly acquireTimeout: Millis
+  private readonly maxQueuedBytes: number
   private readonly scheduleTimer: ScheduleTimer
   /** Bytes currently acquired. */
   private usedBytes = 0
-  /** In arrival order; bounded by `MAX_QUEUE_FACTOR`. */
+  /** In arrival order; bounded by `maxQueuedBytes`. */
   private readonly waiters = new Set<Waiter>()
   private waitingBytes = 0
 
   constructor(
     capacity: number,
     scheduleTimer: ScheduleTimer,
-    acquireTimeout = DEFAULT_ACQUIRE_TIMEOUT_MS,
+    {
+      acquireTimeout = DEFAULT_ACQUIRE_TIMEOUT_MS,
+      maxQueuedBytes = capacity * DEFAULT_QUEUE_FACTOR,
+    }: QueueLimits = {},
   ) {
     this.capacity = capacity
     this.acquireTimeout = acquireTimeout
+    this.maxQueuedBytes = maxQueuedBytes
     this.scheduleTimer = scheduleTimer
   }
 
@@ -66,7 +82,7 @@ export class ByteSemaphore {
 
   /** Whether the queue has space for a caller that needs this many bytes. */
   canQueue(bytes: number): boolean {
-    return this.waitingBytes + bytes <= this.capacity * MAX_QUEUE_FACTOR
+    return this.waitingBytes + bytes <= this.maxQueuedBytes
   }
 
   /**

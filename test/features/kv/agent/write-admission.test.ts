@@ -1,9 +1,11 @@
 /** Tests that the limit on client data in flight also bounds the number of rows being written. */
 import { expect, test } from '@jest/globals'
-import { ByteSemaphore } from '../../../../src/features/kv/core/byte-semaphore.js'
+import {
+  ByteSemaphore,
+  MAX_IN_FLIGHT_ROW_BYTES,
+} from '../../../../src/features/kv/core/byte-semaphore.js'
 import { MAX_API_BATCH_ROWS } from '../../../../src/client/request-schemas.js'
 import { serveIndependentWrites } from '../../../../src/features/kv/agent/independent-writes.js'
-import { MAX_IN_FLIGHT_ROW_BYTES } from '../../../../src/features/kv/agent/kv-handlers.js'
 import { serveBatch } from '../../../../src/features/kv/agent/row-batches.js'
 import { MIN_HLC_TIME } from '../../../../src/features/kv/core/hybrid-clock.js'
 import type { KeyValue } from '../../../../src/features/kv/core/requests/key-value.js'

@@ -1,6 +1,8 @@
 /** Tests that a fault affects only the rows of a batch that it concerns. */
 import { expect, test } from '@jest/globals'
 import { encodeUtf8 } from '../../../../src/base/utf8.js'
+import { getWriteCost } from '../../../../src/features/kv/agent/write-admission.js'
+import { MAX_IN_FLIGHT_ROW_BYTES } from '../../../../src/features/kv/core/byte-semaphore.js'
 import { MIN_HLC_TIME } from '../../../../src/features/kv/core/hybrid-clock.js'
 import type { PutResult } from '../../../../src/features/kv/core/requests/key-value.js'
 import { encodeRowVersion, type Version } from '../../../../src/features/kv/core/version.js'
@@ -37,10 +39,12 @@ async function writeAll(cluster: DatacenterCluster, method: 'putAll' | 'putMerge
       : Promise.all(puts.map((put) => kv.putMerged(put, TIMEOUT_MS)))
   // Long enough to count the requests that follow the responses, too.
   await cluster.advance(60_000)
-  return (await writing).map((result) => {
-    if (result.kind !== 'ended') return result.kind
-    return result.outcome.kind === 'failed' ? result.outcome.trouble : result.outcome.kind
-  })
+  return (await writing).map(describeWrite)
+}
+
+function describeWrite(result: PutResult): string {
+  if (result.kind !== 'ended') return result.kind
+  return result.outcome.kind === 'failed' ? result.outcome.trouble : result.outcome.kind
 }
 
 interface Situation {
@@ -123,6 +127,22 @@ test.each(SITUATIONS.filter(({ name }) => name.startsWith('a replica')))(
     const faulty = await DatacenterCluster.start([3])
     await prepare(faulty)
     expect(healthyMs / (await measureImport(faulty))).toBeGreaterThanOrEqual(0.8)
+  },
+)
+
+test.each(['QUORUM', 'ALL'] as const)(
+  'healthy replicas take all the large rows that the API admits at once, at %s',
+  async (level) => {
+    const cluster = await DatacenterCluster.start([3])
+    const value = new Uint8Array(500_000)
+    const keys = KEYS.slice(0, Math.floor(MAX_IN_FLIGHT_ROW_BYTES / getWriteCost(value.length, 1)))
+    const row = { keyspace: 'shop', value, level, seen: MIN_HLC_TIME }
+    const puts = keys.map((key) => ({ ...row, key: encodeUtf8(key) }))
+    cluster.getExtraDelay = () => 100
+    const writing = cluster.getNode('n11').kv.putAll(puts, TIMEOUT_MS)
+    await cluster.advance(TIMEOUT_MS)
+    expect((await writing).map(describeWrite)).toEqual(keys.map(() => 'written'))
+    expect(cluster.hints.size).toBe(0)
   },
 )
 

@@ -39,7 +39,7 @@ test('a task that fails releases its bytes', async () => {
 })
 
 test('a task is dropped if it times out or the queue is full', async () => {
-  const semaphore = new ByteSemaphore(10, startTimer, SHORT_TIMEOUT_MS)
+  const semaphore = new ByteSemaphore(10, startTimer, { acquireTimeout: SHORT_TIMEOUT_MS })
   const first = createPendingTask()
   const running = semaphore.runWithPermit(10, () => first.done)
   const timedOut = semaphore.runWithPermit(10, () => Promise.resolve('late'))

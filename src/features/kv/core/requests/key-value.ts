@@ -50,7 +50,7 @@ import type { NodeCommand } from '../../../../cluster/node.js'
 import type { WriteResult } from '../store/write-rules.js'
 import { getKeyspaceLabel, type RingRecord } from '../../../../cluster/record/record.js'
 import type { HostId } from '../../../../gossip/identity.js'
-import { ByteSemaphore } from '../byte-semaphore.js'
+import { ByteSemaphore, MAX_IN_FLIGHT_ROW_BYTES } from '../byte-semaphore.js'
 import { Batcher, type BatchLimits, type WaitingRow } from './batcher.js'
 import { shouldBatchReads } from './merged-step.js'
 import { RequestCoalescer } from './request-coalescer.js'
@@ -93,9 +93,9 @@ const REQUEST_OVERHEAD_BYTES = 768
 const ROW_OVERHEAD_BYTES = 256
 /**
  * Limits this coordinator's batches in the local store, which a hanging disk keeps after their
- * clients have gone. It is twice what the API admits. The node stores hints for further rows.
+ * clients have gone. The node stores hints for further rows.
  */
-const MAX_LOCAL_BATCH_BYTES = 64 * 1024 * 1024
+const MAX_LOCAL_BATCH_BYTES = 2 * MAX_IN_FLIGHT_ROW_BYTES
 /** A row of such a batch also keeps the state of its request in memory. */
 const LOCAL_ROW_OVERHEAD_BYTES = 4096
 /**
@@ -569,7 +569,9 @@ export class KeyValue implements Pick<Service, 'answer'> {
   private getWriteSemaphore(to: HostId): ByteSemaphore {
     const existing = this.writeSemaphores.get(to)
     if (existing !== undefined) return existing
-    const semaphore = new ByteSemaphore(MAX_IN_FLIGHT_BYTES_PER_REPLICA, this.time.after)
+    const semaphore = new ByteSemaphore(MAX_IN_FLIGHT_BYTES_PER_REPLICA, this.time.after, {
+      maxQueuedBytes: MAX_IN_FLIGHT_ROW_BYTES,
+    })
     this.writeSemaphores.set(to, semaphore)
     return semaphore
   }
