@@ -37,7 +37,8 @@ export async function serveIndependentWrites(
     return errorResponse(400, 'kv.malformed', `Invalid request: ${field} ${problem}.`, next)
   }
   const { writes } = parsed.output
-  return semaphore.runWithPermit(getWriteCost(body.length, writes.length), async () => {
+  const cost = getWriteCost(Buffer.byteLength(body), writes.length)
+  return semaphore.runWithPermit(cost, async () => {
     const writing = writes.map((write) => {
       if (/\p{Cs}/u.test(write.key)) return Promise.resolve(LONE_SURROGATE)
       return writeRow(

@@ -52,7 +52,7 @@ export async function serveBatch(
     )
   const rows = listBatchWrites(read.output)
   if (rows.some(([key]) => hasLoneSurrogate(key))) onLoneSurrogate()
-  const bytes = getWriteCost(text.length, rows.length)
+  const bytes = getWriteCost(Buffer.byteLength(text), rows.length)
   const responses = await semaphores.inProgress.runWithPermit(bytes, () =>
     putRows(kv, rowQuery, rows),
   )

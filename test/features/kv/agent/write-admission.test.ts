@@ -40,3 +40,16 @@ test.each([
   expect(rowsInFlight).toBeGreaterThan(3000)
   expect(rowsInFlight).toBeLessThanOrEqual(4096)
 })
+
+test('a request counts its size in bytes, not in characters', () => {
+  const value = '語'.repeat(100_000)
+  const semaphore = new ByteSemaphore(Buffer.byteLength(value), () => () => undefined)
+  let admittedCount = 0
+  const write = (): Promise<never> => new Promise(() => admittedCount++)
+  const kv: Pick<KeyValue, 'putAll'> = { putAll: write }
+  const other = new ByteSemaphore(Buffer.byteLength(value), () => () => undefined)
+  const batch = JSON.stringify({ put: [['key', value]] })
+  void serveBatch(kv as KeyValue, QUERY, batch, { inProgress: other, unconsumed: other })
+  void serveIndependentWrites(JSON.stringify({ writes: [{ key: 'key', value }] }), semaphore, write)
+  expect(admittedCount).toBe(0)
+})
