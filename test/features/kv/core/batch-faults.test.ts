@@ -1,5 +1,6 @@
 /** Tests that a fault affects only the rows of a batch that it concerns. */
 import { expect, test } from '@jest/globals'
+import { StorageError } from '../../../../src/base/storage.js'
 import { encodeUtf8 } from '../../../../src/base/utf8.js'
 import { getWriteCost } from '../../../../src/features/kv/agent/write-admission.js'
 import { MAX_IN_FLIGHT_ROW_BYTES } from '../../../../src/features/kv/core/byte-semaphore.js'
@@ -26,6 +27,11 @@ async function storeEverywhere(
 function storeFromFuture(cluster: DatacenterCluster, key: string): Promise<void> {
   const stamp = { ...cluster.timestamp, millis: cluster.timestamp.millis + DAY_MS }
   return storeEverywhere(cluster, key, { stamp })
+}
+
+function fillDisk(cluster: DatacenterCluster, name: string): void {
+  cluster.getNode(name).storage.write = () =>
+    Promise.reject(new StorageError('full', 'The disk is full.', 'Free disk space.'))
 }
 
 /** Writes all keys through n11, and returns each row's outcome or error code. */
@@ -74,6 +80,11 @@ const SITUATIONS: readonly Situation[] = [
   {
     name: "a replica's disk is unconfirmed",
     prepare: (cluster) => (cluster.getNode('n12').ring.trusted = false),
+    hinted: ['n12'],
+  },
+  {
+    name: "a replica's disk is full",
+    prepare: (cluster) => fillDisk(cluster, 'n12'),
     hinted: ['n12'],
   },
   {
@@ -129,6 +140,29 @@ test.each(SITUATIONS.filter(({ name }) => name.startsWith('a replica')))(
     expect(healthyMs / (await measureImport(faulty))).toBeGreaterThanOrEqual(0.8)
   },
 )
+
+test.each([
+  { full: ['n12', 'n13'], down: [] },
+  { full: ['n11', 'n12'], down: [] },
+  { full: ['n12'], down: ['n13'] },
+])(
+  `500 rows are refused with at most ${MAX_REQUESTS} requests if $full are full and $down down`,
+  async ({ full, down }) => {
+    const cluster = await DatacenterCluster.start([3])
+    for (const name of full) fillDisk(cluster, name)
+    cluster.markDown(...down)
+    expect(await writeAll(cluster, 'putAll')).toEqual(KEYS.map(() => 'refused'))
+    expect(cluster.listHinted('row 7')).toEqual(full)
+    expect(cluster.calls.length).toBeLessThanOrEqual(MAX_REQUESTS)
+  },
+)
+
+test('a replica that refuses a batch for another reason than a full disk gets each row alone', async () => {
+  const cluster = await DatacenterCluster.start([3])
+  fillDisk(cluster, 'n12')
+  cluster.getNode('n13').store.putAll = () => Promise.reject(new Error('one row is unreadable'))
+  expect(await writeAll(cluster, 'putAll')).toEqual(KEYS.map(() => 'written'))
+})
 
 test.each(['QUORUM', 'ALL'] as const)(
   'healthy replicas take all the large rows that the API admits at once, at %s',

@@ -4,6 +4,7 @@
  */
 import { assertDefined } from '../../../../src/base/assert.js'
 import type { ConsistencyLevel } from '../../../../src/base/consistency-level.js'
+import { errorMessage } from '../../../../src/base/error-details.js'
 import { RpcError, type Rpc } from '../../../../src/base/rpc.js'
 import { withTimeout } from '../../../../src/base/timers.js'
 import { encodeUtf8, readUtf8 } from '../../../../src/base/utf8.js'
@@ -234,7 +235,7 @@ export class DatacenterCluster {
 
 /** Reports a handler's error as the RPC layer does. */
 function throwRefusal(error: unknown): never {
-  throw new RpcError('refused', String(error))
+  throw new RpcError('refused', errorMessage(error))
 }
 
 function describeResult(result: GetResult | PutResult): string | null {

@@ -27,7 +27,7 @@ import {
   MAX_KEYS_PER_READ_BATCH,
   MAX_ROWS_PER_BATCH,
 } from './request-codec.js'
-import { getCommandKey, listEntries, REPLICA_TIMEOUT_MS } from './request.js'
+import { getCommandKey, isDiskFullRejection, listEntries, REPLICA_TIMEOUT_MS } from './request.js'
 import type { StoreReadResult } from './replica.js'
 import type {
   BatchReply,
@@ -623,10 +623,10 @@ export class KeyValue implements Pick<Service, 'answer'> {
         ? plane.handleCallFailure(call, now)
         : plane.handleReply(call, reply, now),
     )
-    // A batch is refused without a reason, which may be an outdated epoch. The data plane reports
-    // the rows that it acknowledges nevertheless.
+    // A batch may be refused because of an outdated epoch, which is no missed write. The data plane
+    // reports the rows that it acknowledges nevertheless.
     const isRefusedBatch = batch !== undefined && reply?.answer.kind === 'refused'
-    if (ask.kind === 'write' && !isRefusedBatch)
+    if (ask.kind === 'write' && (!isRefusedBatch || isDiskFullRejection(reply.answer)))
       this.recordWriteResult(to, batch ?? [ask], reply?.answer)
   }
 

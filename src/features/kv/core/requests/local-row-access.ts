@@ -9,7 +9,7 @@ import type { WriteResult } from '../store/write-rules.js'
 import { decodeVersionMillis, type FenceToken } from '../version.js'
 import type { CorruptRowRepairer } from './corrupt-row-repair.js'
 import type { StoreReadResult, StoreWrite } from './replica.js'
-import { REPLICA_TIMEOUT_MS, type BatchResults } from './request.js'
+import { DISK_FULL_REASON, REPLICA_TIMEOUT_MS, type BatchResults } from './request.js'
 
 export interface LocalRowAccessDeps {
   readonly storage: Pick<Storage, 'get' | 'recent'>
@@ -104,7 +104,7 @@ function isDiskFull(error: unknown): boolean {
 
 /** Returns the reason to show for a failed write, if more is known than a generic storage error. */
 export function describeStoreError(error: unknown): string | undefined {
-  return isDiskFull(error) ? 'disk is full' : undefined
+  return isDiskFull(error) ? DISK_FULL_REASON : undefined
 }
 
 /** Maps a store error to the failure value that the replica state machine expects. */

@@ -4,7 +4,8 @@
  *
  * A row shares the outcome if every replica that responded stored it, or returned the same version
  * of it. Any other row repeats the step alone, because the reply to a batch gives no reasons. That
- * is safe for every step: a repeated write keeps its timestamp.
+ * is safe for every step: a repeated write keeps its timestamp. Rows also share a failure that only
+ * full disks have caused.
  */
 import { at } from '../../../../base/assert.js'
 import type { ConsistencyLevel } from '../../../../base/consistency-level.js'
@@ -15,7 +16,13 @@ import { AckTally, getAckRequirements } from './consistency.js'
 import { findReplicaPlan } from './coordinator.js'
 import type { ReplicaOperation, RingReader, RowOperationOutcome } from './coordinator.js'
 import { MAX_KEYS_PER_READ_BATCH } from './request-codec.js'
-import { getCommandKey, type BatchResults, type ReplicaCommand } from './request.js'
+import {
+  getCommandKey,
+  isDiskFullRejection,
+  type BatchResults,
+  type ReplicaCommand,
+  type ReplicaResponse,
+} from './request.js'
 
 /** A row with the step that it takes next. */
 interface RowStep {
@@ -122,12 +129,19 @@ export class MergedStep {
   readonly commands: readonly ReplicaCommand[]
   /** The results on which all responses so far agree; undefined before the first response. */
   private agreed: BatchResults | undefined
+  /** Whether a replica may have refused the whole batch because of some of its rows. */
+  private mayHaveRefusedRows = false
 
   constructor(rows: readonly RowStep[]) {
     this.commands = rows.map(({ step }) => step.command)
   }
 
-  recordResults(results: BatchResults): void {
+  /** @param response undefined if none arrived, or if a forwarding node dropped a refusal */
+  recordResponse(response: ReplicaResponse | undefined, results: BatchResults | undefined): void {
+    if (results === undefined) {
+      this.mayHaveRefusedRows ||= !isDiskFullRejection(response)
+      return
+    }
     this.agreed =
       this.agreed?.map((result, index) => {
         const other = results[index]
@@ -138,10 +152,13 @@ export class MergedStep {
 
   /** Returns a row's share of the step's outcome; undefined if it must repeat the step alone. */
   getOutcome(index: number, outcome: RowOperationOutcome): RowOperationOutcome | undefined {
-    // The replicas may have refused the batch because of some of its rows.
-    if (outcome.kind === 'failed') return outcome.trouble === 'refused' ? undefined : outcome
-    const command = at(this.commands, index)
     const value = this.agreed?.[index]
+    if (outcome.kind === 'failed') {
+      const isRowRejected = this.agreed !== undefined && value === undefined
+      const mayDifferAlone = this.mayHaveRefusedRows || isRowRejected
+      return outcome.trouble === 'refused' && mayDifferAlone ? undefined : outcome
+    }
+    const command = at(this.commands, index)
     if (value === undefined) return undefined
     const { epoch, attempts } = outcome
     return outcome.kind === 'written' && command.kind === 'write'

@@ -128,6 +128,14 @@ export type ReplicaResponse =
  */
 export const ROW_CORRUPT_REASON = 'its copy of this row is damaged'
 
+/** The reason with which a replica rejects requests on a full disk. Coordinators compare this text. */
+export const DISK_FULL_REASON = 'disk is full'
+
+/** Whether a replica has no disk space. Unlike other rejections, this holds for each row of a batch. */
+export function isDiskFullRejection(response: ReplicaResponse | undefined): boolean {
+  return response?.kind === 'refused' && response.why === DISK_FULL_REASON
+}
+
 /** The reason for a replica's rejection, as users read it. */
 export function describeRejection(reason: string): string {
   return reason === ROW_CORRUPT_REASON ? 'the row is corrupt on its disk' : reason
