@@ -181,8 +181,7 @@ function createGossipView(members: readonly JoiningNode[]): GossipView {
   const views = members.map(({ hostId, name, address, dc, rack, tokens }): MemberView => ({
     ...{ hostId, name, address, dc, rack, tokenCount: tokens, liveness: 'up', gone: null },
     ...{ generation: 1, incarnation: 0, phi: null, rtt: null, since: 0, version: 1 },
-    // oxlint-disable-next-line typescript/no-deprecated -- the type requires the released name
-    ...{ metadata: [], facts: [], observers: [], self: hostId === createHostId(0) },
+    ...{ facts: [], observers: [], self: hostId === createHostId(0) },
   }))
   return {
     ...{

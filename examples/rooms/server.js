@@ -121,8 +121,8 @@ async function handleRequest(agent, share, request, response) {
  * @param {Agent} agent
  */
 function listPageServers(agent) {
-  const nodes = agent.node.view(agent.now()).members.flatMap(({ name, liveness, metadata }) => {
-    const page = metadata.find(({ key }) => key === PAGE_METADATA_KEY)?.value
+  const nodes = agent.node.view(agent.now()).members.flatMap(({ name, liveness, facts }) => {
+    const page = facts.find(({ key }) => key === PAGE_METADATA_KEY)?.value
     return page === undefined ? [] : [{ name, liveness, page: Buffer.from(page).toString() }]
   })
   return nodes.sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }))

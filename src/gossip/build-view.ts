@@ -99,7 +99,7 @@ function buildMemberView(
   const extraTolerance = silences.extraTolerance(index, now)
   const identity = members.identity(index)
   const { hostId, name, address, dc, rack, generation, tokenCount } = identity
-  const { liveness, gone, metadata } = buildHostView(members, index)
+  const { liveness, gone, facts } = buildHostView(members, index)
   return {
     hostId,
     name,
@@ -117,9 +117,7 @@ function buildMemberView(
     rtt: rtt.getMean(index),
     since: wallTime.at(deps.pastInstances.getChangeTime(index, now)),
     version: members.metadataVersion(index),
-    metadata,
-    // oxlint-disable-next-line typescript/no-deprecated -- the released name of `metadata`
-    facts: metadata,
+    facts,
     observers: observers.map((other) => members.identity(other).hostId),
     self: index === SELF,
   }
@@ -130,10 +128,10 @@ export function buildHostView(table: ReadonlyMemberTable, index: MemberIndex) {
   const { hostId, name, address, dc, rack } = table.identity(index)
   const state = table.state(index)
   const gone = isGone(state) ? state : null
-  const metadata = table
+  const facts = table
     .metadata(index)
     .flatMap(({ key, version, value }) => (value === null ? [] : [{ key, version, value }]))
-  return { hostId, name, address, dc, rack, liveness: toLiveness(state), gone, metadata }
+  return { hostId, name, address, dc, rack, liveness: toLiveness(state), gone, facts }
 }
 
 function toLiveness(state: MemberState): Liveness {

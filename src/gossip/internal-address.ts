@@ -18,8 +18,8 @@ export function readInternalAddress(
 /** Returns the member's internal address if it has one and the sender is in its datacenter. */
 export function findInternalAddressUsedBy(
   sender: Pick<MemberView, 'dc'> | undefined,
-  { dc, metadata }: MemberView,
+  { dc, facts }: MemberView,
 ): Address | undefined {
-  const value = findMetadataValue(metadata, INTERNAL_ADDRESS_METADATA_KEY)
+  const value = findMetadataValue(facts, INTERNAL_ADDRESS_METADATA_KEY)
   return value && dc === sender?.dc ? readUtf8(value) : undefined
 }

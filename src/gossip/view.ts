@@ -33,9 +33,7 @@ export interface MemberView {
   readonly since: number
   /** The highest version of the member's metadata known to this node. */
   readonly version: number
-  /** The key-value pairs that the member has published about itself. */
-  readonly metadata: readonly MetadataEntryView[]
-  /** @deprecated Use `metadata`. */
+  /** The metadata: key-value pairs that the member has published about itself. */
   readonly facts: readonly MetadataEntryView[]
   /** The members that monitor this member, as computed by this node. */
   readonly observers: readonly HostId[]

@@ -103,8 +103,8 @@ test('three agents discover each other through one seed and serve the HTTP API',
   expect(await fetchReadiness(c)).toEqual({ ready: true, reasons: [] })
   // Each agent gossips its API address, so that the CLI can reach the node that a command names.
   const advertised = (): string[] =>
-    a.node.view(a.now()).members.map(({ metadata }) => {
-      const entry = metadata.find(({ key }) => key === API_METADATA_KEY)
+    a.node.view(a.now()).members.map(({ facts }) => {
+      const entry = facts.find(({ key }) => key === API_METADATA_KEY)
       return Buffer.from(entry?.value ?? []).toString()
     })
   await until(() => [a, b, c].every(({ api }) => advertised().includes(api)))

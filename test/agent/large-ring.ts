@@ -40,11 +40,10 @@ export function createLargeRingSources(count: number, down: readonly string[]): 
   const members = current.record.members.map(
     ({ hostId, name, address, dc, rack, tokens }, i): MemberView => ({
       ...{ hostId, name, address, dc, rack, tokenCount: tokens.length, self: i === 0 },
-      // oxlint-disable-next-line typescript/no-deprecated -- the type requires the released name
-      ...{ liveness: down.includes(name) ? 'down' : 'up', gone: null, facts: [], observers: [] },
+      ...{ liveness: down.includes(name) ? 'down' : 'up', gone: null, observers: [] },
       ...{ generation: 1, incarnation: 0, phi: null, rtt: null, version: 1 },
       since: now - (down.includes(name) ? HOUR / 2 : 700 * HOUR),
-      metadata: [{ key: LOAD_METADATA_KEY, version: 1, value: encodeLoad((40 + (i % 9)) * GIB) }],
+      facts: [{ key: LOAD_METADATA_KEY, version: 1, value: encodeLoad((40 + (i % 9)) * GIB) }],
     }),
   )
   const [first] = members

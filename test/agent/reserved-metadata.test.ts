@@ -10,7 +10,7 @@ const { start } = setUpAgentFixture({ api: '127.0.0.1:0' })
 test('every key that an agent publishes is reserved, and neither the library nor the API can overwrite one', async () => {
   const port = (await freeAddress()).split(':').at(-1)
   const agent = await start('n1', { kv: true, new: true, service: [`store:${port}`] })
-  const listEntries = () => agent.node.view(agent.now()).members[0]?.metadata ?? []
+  const listEntries = () => agent.node.view(agent.now()).members[0]?.facts ?? []
   const listKeys = (): string[] => listEntries().map(({ key }) => key)
   await until(() => ['load', 'services', 'current'].every((key) => listKeys().includes(key)))
   expect(listKeys().filter((key) => !RESERVED_METADATA_KEYS.has(key))).toEqual([])

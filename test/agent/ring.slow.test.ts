@@ -274,9 +274,7 @@ test('bootstrap is rejected next to an existing ring that has no quorum', async 
   await until(() =>
     late.node
       .view(late.now())
-      .members.some(
-        ({ name, metadata }) => name === 'n1' && metadata.some(({ key }) => key === 'ring'),
-      ),
+      .members.some(({ name, facts }) => name === 'n1' && facts.some(({ key }) => key === 'ring')),
   )
   expect(await postChange(late, { kind: 'found' })).toMatchObject({
     status: 409,

@@ -7,8 +7,8 @@ import { encodeBuild, findBuild, groupByBuild } from '../../src/cluster/reports/
 const build = { version: '0.2.0', commit: '1a2b3c4d', featureLevel: 5 }
 
 function createMember(name: string, value?: Uint8Array) {
-  const metadata = value === undefined ? [] : [{ key: BUILD_METADATA_KEY, value, version: 1 }]
-  return { name, metadata, gone: null }
+  const facts = value === undefined ? [] : [{ key: BUILD_METADATA_KEY, value, version: 1 }]
+  return { name, facts, gone: null }
 }
 
 test.each([build, { ...build, commit: null }])('a gossiped build decodes to itself: %j', (sent) => {

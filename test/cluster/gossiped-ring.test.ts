@@ -45,9 +45,7 @@ function createMember(
     rtt: null,
     since: 0,
     version: 1,
-    metadata: [createTokensMetadata(...tokens)],
-    // oxlint-disable-next-line typescript/no-deprecated -- the type requires the released name
-    facts: [],
+    facts: [createTokensMetadata(...tokens)],
     observers: [],
     self: number === 1,
     ...overrides,
@@ -133,8 +131,8 @@ describe('the ring derived from gossip', () => {
     ['no bytes', [{ key: TOKENS_METADATA_KEY, version: 1, value: new Uint8Array(0) }]],
     ['fewer tokens than it has', [createTokensMetadata(1n)]],
     ['more tokens than it has', [createTokensMetadata(1n, 2n, 3n)]],
-  ])('waits for a node that published %s', (_, metadata) => {
-    const view = createView(createMember(1, [0n]), createMember(2, [1n, 2n], { metadata }))
+  ])('waits for a node that published %s', (_, facts) => {
+    const view = createView(createMember(1, [0n]), createMember(2, [1n, 2n], { facts }))
     const { nodes, waitingFor } = createRingStatus(view)
     expect(nodes[1]).toMatchObject({ tokens: [], owns: null })
     expect(waitingFor).toEqual([{ name: 'n2', hostId: hostId(2), for: 'its tokens' }])
@@ -145,10 +143,10 @@ describe('the ring derived from gossip', () => {
 
   test('does not exceed the token limit, and waits for the nodes beyond it', () => {
     const value = new Uint8Array(MAX_RING_TOKENS * 8)
-    const metadata = [{ key: TOKENS_METADATA_KEY, version: 1, value }]
+    const facts = [{ key: TOKENS_METADATA_KEY, version: 1, value }]
     const view = createView(
       createMember(1, [1n]),
-      createMember(2, [], { tokenCount: MAX_RING_TOKENS, metadata }),
+      createMember(2, [], { tokenCount: MAX_RING_TOKENS, facts }),
     )
     expect(resolveKnownRing(view).missingTokens).toEqual([hostId(2)])
   })

@@ -22,7 +22,7 @@ test('the load is published initially, and again after it changes by more than 1
 test('the load round-trips, and is null if the metadata is missing or malformed', () => {
   const decodeLoad = (value?: Uint8Array): number | null =>
     getMemberLoad({
-      metadata: value === undefined ? [] : [{ key: LOAD_METADATA_KEY, version: 1, value }],
+      facts: value === undefined ? [] : [{ key: LOAD_METADATA_KEY, version: 1, value }],
     })
   expect([0, 127, 5 * 1024 ** 3].map((bytes) => decodeLoad(encodeLoad(bytes)))).toEqual([
     ...[0, 127, 5 * 1024 ** 3],

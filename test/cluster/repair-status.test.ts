@@ -36,7 +36,7 @@ interface RepairReport extends Partial<RepairMetadata> {
 
 function createView(...all: readonly RepairReport[]): GossipView {
   const members = all.map(({ name, caughtUpGeneration = 5, keyspaces = [], hints = [] }) => {
-    const metadata = [
+    const facts = [
       {
         key: CAUGHT_UP_METADATA_KEY,
         version: 1,
@@ -49,7 +49,7 @@ function createView(...all: readonly RepairReport[]): GossipView {
       hostId: hostIdFor(name),
       generation: 5,
       liveness: 'up',
-      metadata,
+      facts,
     } as unknown as MemberView
   })
   return { members } as unknown as GossipView

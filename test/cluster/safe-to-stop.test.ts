@@ -53,8 +53,8 @@ function createViews(
 ): readonly [GossipView, RingView] {
   const members = (encoded?.record.members ?? []).map(({ hostId, name }) => {
     const value = rejectingWrites.includes(name) ? encodeFindings([ROWS_REJECTED_FINDING]) : null
-    const metadata = value === null ? [] : [{ key: FINDINGS_METADATA_KEY, value, version: 1 }]
-    const member: Partial<MemberView> = { hostId, name, gone: null, metadata }
+    const facts = value === null ? [] : [{ key: FINDINGS_METADATA_KEY, value, version: 1 }]
+    const member: Partial<MemberView> = { hostId, name, gone: null, facts }
     return { ...member, liveness: liveness[name] ?? 'up' } as MemberView
   })
   const view = { self: hostIdFor('n1'), members } as unknown as GossipView
@@ -133,8 +133,8 @@ test('without a ring quorum, a node may stop if a majority of its datacenter wou
       { ...ring, record: { ...ring.record, locks: null } },
       { liveness: { n4: 'down', n5: 'down', n6: 'down', ...liveness } },
     )
-    const metadata = [{ key: STORE_KIND_METADATA_KEY, value: encodeUtf8(store), version: 1 }]
-    const members = view.members.map((member) => ({ ...member, metadata }))
+    const facts = [{ key: STORE_KIND_METADATA_KEY, value: encodeUtf8(store), version: 1 }]
+    const members = view.members.map((member) => ({ ...member, facts }))
     return findStopObjections({ ...view, members }, ringView).map(({ code }) => code)
   }
   expect(getCodes('kv', {})).toEqual([])
@@ -204,7 +204,7 @@ test('stopping is unsafe if the node has the last healthy one of several service
     const members = view.members.map((member, i) => {
       const state = states[i] ?? ''
       const unhealthy = state === 'failing' ? [{ id: 'web', state, words: '' }] : []
-      const metadata = [
+      const facts = [
         {
           key: SERVICES_METADATA_KEY,
           version: 1,
@@ -217,7 +217,7 @@ test('stopping is unsafe if the node has the last healthy one of several service
         },
       ].flatMap(({ value, ...entry }) => (value === null ? [] : [{ ...entry, value }]))
       const stopped = state === 'drained' && ({ liveness: 'down', gone: 'left' } as const)
-      return { ...member, address: '10.0.0.1:7946', metadata, ...stopped }
+      return { ...member, address: '10.0.0.1:7946', facts, ...stopped }
     })
     return findStopObjections({ ...view, members }, ring).map(({ what }) => what)
   }
@@ -235,7 +235,7 @@ test('a replica whose database service is not up counts as unavailable, unless i
     const members = view.members.map((member) => {
       const unhealthy =
         member.name === drainingNode ? [{ id: 'db', state: 'draining', words: '' } as const] : []
-      const metadata = [
+      const facts = [
         { key: SERVICES_METADATA_KEY, version: 1, value: encodeServices([db]) },
         {
           key: UNHEALTHY_SERVICES_METADATA_KEY,
@@ -244,7 +244,7 @@ test('a replica whose database service is not up counts as unavailable, unless i
         },
         { key: STORE_KIND_METADATA_KEY, version: 1, value: Buffer.from(storeKind) },
       ].flatMap(({ value, ...entry }) => (value === null ? [] : [{ ...entry, value }]))
-      return { ...member, address: '10.0.0.1:7946', metadata }
+      return { ...member, address: '10.0.0.1:7946', facts }
     })
     return findStopObjections({ ...view, members }, ring).map(({ what }) => what)
   }

@@ -9,8 +9,8 @@ import { createJoiningNode, hostIdFor } from './fixture.js'
 /** @param featureLevel undefined for an agent of version 0.1.0, which gossips no build */
 function createMember(name: string, featureLevel: number | undefined) {
   const build = featureLevel && encodeBuild({ version: '0.0.0', commit: null, featureLevel })
-  const metadata = build ? [{ key: BUILD_METADATA_KEY, value: build, version: 1 }] : []
-  return { hostId: hostIdFor(name), metadata }
+  const facts = build ? [{ key: BUILD_METADATA_KEY, value: build, version: 1 }] : []
+  return { hostId: hostIdFor(name), facts }
 }
 
 test.each([

@@ -18,7 +18,7 @@ export function createMember(name: string, overrides: Partial<MemberView> = {}):
   const { hostId, address, dc, rack } = createJoiningNode(name)
   const numbers = { generation: 1, incarnation: 0, tokenCount: 8, since: NOW - 60_000, version: 1 }
   const view = { liveness: 'up', gone: null, phi: null, rtt: null } as const
-  const lists = { metadata: [], facts: [], observers: [], self: name === 'n1' }
+  const lists = { facts: [], observers: [], self: name === 'n1' }
   return { hostId, name, address, dc, rack, ...numbers, ...view, ...lists, ...overrides }
 }
 
@@ -92,7 +92,7 @@ export function createMemberWithFinding(
 ): MemberView {
   const finding = { code, grave: true, what, next: '' } as const
   const value = assertDefined(encodeFindings([finding]), 'a metadata value')
-  return createMember(name, { metadata: [{ key: FINDINGS_METADATA_KEY, value, version: 1 }] })
+  return createMember(name, { facts: [{ key: FINDINGS_METADATA_KEY, value, version: 1 }] })
 }
 
 export const KV_STORE_METADATA = {

@@ -103,9 +103,7 @@ test('the compose file starts five agents in two racks that form an encrypted ri
   await until(() => agents.every((agent) => agent.ring().members.length === 5))
   const encryptionModes = (): string[] =>
     agents.flatMap((agent) =>
-      agent.node
-        .view(agent.now())
-        .members.map(({ metadata }) => findEncryptionState(metadata).mode),
+      agent.node.view(agent.now()).members.map(({ facts }) => findEncryptionState(facts).mode),
     )
   await until(() => encryptionModes().join() === Array(25).fill('require').join())
   const racks = Object.values(nodes).map(({ environment }) => environment['MURMUR_RACK'])

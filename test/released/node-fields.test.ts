@@ -4,9 +4,22 @@ import * as core from '../../src/entry/core.js'
 import { readFixture } from './fixtures.js'
 import { listNodeFields } from './node-fields.js'
 
+const RELEASED_PATHS = readFixture('node-fields-b1117093.txt').trim().split('\n')
+
 test('a running Node has every field that it had in b1117093', () => {
-  const released = readFixture('node-fields-b1117093.txt').trim().split('\n')
-  expect(released).toContain('record.record.locks.since')
+  expect(RELEASED_PATHS).toContain('record.record.locks.since')
   const current = new Set(listNodeFields(core))
-  expect(released.filter((path) => !current.has(path))).toEqual([])
+  expect(RELEASED_PATHS.filter((path) => !current.has(path))).toEqual([])
+})
+
+test('a MemberView needs no field that it lacked in b1117093', () => {
+  // The type check fails here if the interface gains a required field.
+  const member: core.MemberView = {
+    ...{ hostId: 'a', name: 'n1', address: '10.0.0.1:7946', dc: 'dc1', rack: 'rack1' },
+    ...{ liveness: 'up', gone: null, generation: 1, incarnation: 0, tokenCount: 0, phi: null },
+    ...{ rtt: null, since: 0, version: 0, facts: [], observers: [], self: true },
+  }
+  expect(RELEASED_PATHS).toEqual(
+    expect.arrayContaining(Object.keys(member).map((name) => `view().members[].${name}`)),
+  )
 })

@@ -114,10 +114,10 @@ test('publish, leave and ban faults apply to the named nodes (seed 6)', () => {
   const other = nth(hosts, 5)
   expect(getObservedState(world, other, left)).toBe('left')
   expect(getObservedState(world, other, banned)).toBe('removed')
-  const metadata = getGossipView(world, other).members.find(
+  const facts = getGossipView(world, other).members.find(
     ({ hostId }) => hostId === publisher.hostId,
-  )?.metadata
-  expect(metadata?.find(({ key }) => key === 'role')?.value).toEqual(new Uint8Array([0xc3, 0xa9]))
+  )?.facts
+  expect(facts?.find(({ key }) => key === 'role')?.value).toEqual(new Uint8Array([0xc3, 0xa9]))
 })
 
 test('a blink fault pauses a node repeatedly (seed 7)', () => {

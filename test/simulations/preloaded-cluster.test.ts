@@ -20,7 +20,7 @@ function createPreloadedCluster() {
 test('a preloaded cluster starts converged, with all tokens known', () => {
   const { world, hosts } = createPreloadedCluster()
   expect(hasGossipConverged(world)).toBe(true)
-  const tokens = getGossipView(world, nth(hosts, 7)).members.flatMap(({ metadata }) => metadata)
+  const tokens = getGossipView(world, nth(hosts, 7)).members.flatMap(({ facts }) => facts)
   expect(tokens.filter(({ key }) => key === 'tokens')).toHaveLength(40)
 })
 

@@ -36,9 +36,7 @@ export function getReachableAddress(listenAddress: Address, address: Address): A
 /**
  * Returns a member's API address, or undefined if its API is disabled or the address is unknown.
  */
-export function getMemberApiAddress({
-  metadata,
-}: Pick<MemberView, 'metadata'>): string | undefined {
-  const encoded = findMetadataValue(metadata, API_METADATA_KEY)
+export function getMemberApiAddress({ facts }: Pick<MemberView, 'facts'>): string | undefined {
+  const encoded = findMetadataValue(facts, API_METADATA_KEY)
   return encoded && readUtf8(encoded)
 }

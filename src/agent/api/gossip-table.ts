@@ -32,14 +32,13 @@ export function createGossipTable(
 }
 
 function toMemberJson(member: MemberView, peer: PeerView | undefined) {
-  // oxlint-disable-next-line typescript/no-deprecated, no-unused-vars -- replaced by its JSON form
-  const { metadata, facts, since, ...rest } = member
-  const ring = peer ?? decodeRingState(findMetadataValue(metadata, RING_METADATA_KEY) ?? null)
+  const { facts, since, ...rest } = member
+  const ring = peer ?? decodeRingState(findMetadataValue(facts, RING_METADATA_KEY) ?? null)
   return {
     ...rest,
     ring: ring === undefined ? null : { epoch: ring.epoch, digest: ring.digest },
     since: new Date(since).toISOString(),
-    facts: metadata.map(toMetadataJson),
+    facts: facts.map(toMetadataJson),
   }
 }
 

@@ -67,12 +67,12 @@ export function encodeLoad(bytes: number, keyspaces?: KeyspaceSizes): Uint8Array
 export function getMemberLoads({
   members,
 }: {
-  readonly members: readonly Pick<MemberView, 'hostId' | 'metadata'>[]
+  readonly members: readonly Pick<MemberView, 'hostId' | 'facts'>[]
 }): Map<HostId, MemberLoad> {
   return new Map(
     members.flatMap((member) => {
       const bytes = getMemberLoad(member)
-      const value = findMetadataValue(member.metadata, LOAD_METADATA_KEY)
+      const value = findMetadataValue(member.facts, LOAD_METADATA_KEY)
       const keyspaces = new Map(value && decodePrefix(LoadWithKeyspaces, value)?.[1])
       return bytes === null ? [] : [[member.hostId, { bytes, keyspaces }] as const]
     }),
@@ -80,7 +80,7 @@ export function getMemberLoads({
 }
 
 /** Returns the data size in bytes that a member publishes, or null if it publishes none. */
-export function getMemberLoad({ metadata }: Pick<MemberView, 'metadata'>): number | null {
-  const value = findMetadataValue(metadata, LOAD_METADATA_KEY)
+export function getMemberLoad({ facts }: Pick<MemberView, 'facts'>): number | null {
+  const value = findMetadataValue(facts, LOAD_METADATA_KEY)
   return (value && decodePrefix(varint, value)) ?? null
 }

@@ -138,8 +138,8 @@ export interface NodeStreamProgress extends StreamProgress {
 export function getStoreKinds({ members }: GossipView): Map<HostId, string> {
   const current = members.filter(({ gone }) => gone === null)
   return new Map(
-    current.map(({ hostId, metadata }) => {
-      const value = findMetadataValue(metadata, STORE_KIND_METADATA_KEY)
+    current.map(({ hostId, facts }) => {
+      const value = findMetadataValue(facts, STORE_KIND_METADATA_KEY)
       return [hostId, (value && readUtf8(value)) ?? '']
     }),
   )
@@ -150,8 +150,8 @@ export function getStoreKinds({ members }: GossipView): Map<HostId, string> {
  * down.
  */
 export function listStreamProgress({ members }: GossipView): NodeStreamProgress[] {
-  return members.flatMap(({ name, hostId, gone, liveness, metadata }) => {
-    const entry = metadata.find(({ key }) => key === STREAMING_METADATA_KEY)
+  return members.flatMap(({ name, hostId, gone, liveness, facts }) => {
+    const entry = facts.find(({ key }) => key === STREAMING_METADATA_KEY)
     if (entry === undefined || !isLiveMember({ liveness, gone })) return []
     return decodeStreamProgress(entry.value).map((each) => ({ name, hostId, ...each }))
   })

@@ -24,8 +24,8 @@ export function encodeBuild({ version, commit, featureLevel }: BuildInfo): Uint8
 }
 
 /** Returns null if the member has not gossiped its build. Version 0.1.0 never does. */
-export function findBuild({ metadata }: Pick<MemberView, 'metadata'>): BuildInfo | null {
-  const value = findMetadataValue(metadata, BUILD_METADATA_KEY)
+export function findBuild({ facts }: Pick<MemberView, 'facts'>): BuildInfo | null {
+  const value = findMetadataValue(facts, BUILD_METADATA_KEY)
   const [, version, commit, level] = ENCODED_BUILD.exec((value && readUtf8(value)) ?? '') ?? []
   if (version === undefined || commit === undefined) return null
   return { version, commit: commit === NO_COMMIT ? null : commit, featureLevel: Number(level) }
@@ -44,7 +44,7 @@ export interface BuildGroup {
 
 /** Groups the members by build, without those that have left the cluster. */
 export function groupByBuild(
-  members: readonly Pick<MemberView, 'name' | 'metadata' | 'gone'>[],
+  members: readonly Pick<MemberView, 'name' | 'facts' | 'gone'>[],
 ): BuildGroup[] {
   const groups = new Map<string, BuildGroup>()
   for (const member of members.filter(({ gone }) => gone === null)) {

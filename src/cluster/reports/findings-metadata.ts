@@ -130,14 +130,14 @@ export function getSelfReportedFindings(member: MemberView): Finding<string>[] {
 }
 
 export function decodeMemberFindings({
-  metadata,
-}: Pick<MemberView, 'metadata'>): readonly Finding<string>[] {
-  const value = findMetadataValue(metadata, FINDINGS_METADATA_KEY)
+  facts,
+}: Pick<MemberView, 'facts'>): readonly Finding<string>[] {
+  const value = findMetadataValue(facts, FINDINGS_METADATA_KEY)
   return value === undefined ? [] : decodeFindings(value)
 }
 
 /** Whether the findings that a member has last gossiped include one of these codes. */
-export function hasReported(member: Pick<MemberView, 'metadata'>, ...codes: string[]): boolean {
+export function hasReported(member: Pick<MemberView, 'facts'>, ...codes: string[]): boolean {
   return decodeMemberFindings(member).some(({ code }) => codes.includes(code))
 }
 

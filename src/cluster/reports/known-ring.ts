@@ -57,9 +57,9 @@ function decodePublishedTokens({
   dc,
   rack,
   tokenCount,
-  metadata,
+  facts,
 }: MemberView): TokenAssignment | undefined {
-  const entry = metadata.find(({ key }) => key === TOKENS_METADATA_KEY)
+  const entry = facts.find(({ key }) => key === TOKENS_METADATA_KEY)
   const tokens = decodeInitialTokens(entry?.value)
   return tokens?.length === tokenCount ? { id: hostId, dc, rack, tokens } : undefined
 }

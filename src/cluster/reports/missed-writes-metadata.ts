@@ -71,8 +71,8 @@ export function collectMissedWrites(
   now: number,
   record?: RingRecord,
 ): { readonly hostId: HostId; readonly from: number; readonly away: number }[] {
-  const absences = members.flatMap(({ hostId, gone, liveness, metadata }) => {
-    const value = findMetadataValue(metadata, MISSED_WRITES_METADATA_KEY)
+  const absences = members.flatMap(({ hostId, gone, liveness, facts }) => {
+    const value = findMetadataValue(facts, MISSED_WRITES_METADATA_KEY)
     const hasLeft = gone !== null && (record && findRingMember(record, hostId)) === undefined
     if (hasLeft || value === undefined) return []
     return decodeMissedWrites(value).map(({ since, away, ...each }) => {

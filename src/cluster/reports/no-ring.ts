@@ -233,8 +233,8 @@ export function checkNotJoined(
     const steps = adviseOnBlockedLink({ members }, self) ?? [JOINS_AUTOMATICALLY]
     return createFinding('node.outside', { reason: 'joining', members: names }, steps)
   }
-  const areAllEphemeral = ringMembers.every(({ metadata }) =>
-    metadata?.some(({ key }) => key === EPHEMERAL_METADATA_KEY),
+  const areAllEphemeral = ringMembers.every(({ facts }) =>
+    facts?.some(({ key }) => key === EPHEMERAL_METADATA_KEY),
   )
   const start = areAllEphemeral
     ? 'Start the other voters. If they were ephemeral, the new agents bootstrap a new ring once the old ones have been gone for 10 s'

@@ -189,7 +189,7 @@ function adviseOnKeyMismatch(
   const [from, to] = hasMajorityHere ? [ours, mismatched] : [theirs, live]
   const isFirst = to.every(({ hostId }) => {
     const known = members.find((each) => each.hostId === hostId)
-    return known !== undefined && findEncryptionState(known.metadata).keys.length === 0
+    return known !== undefined && findEncryptionState(known.facts).keys.length === 0
   })
   const names = to.map(({ name }) => name)
   // A member that lost its data directory may have bootstrapped a ring with its own key.
@@ -237,19 +237,18 @@ function adviseOnOutdatedKeyrings(
   const live = known.filter(isLiveMember)
   const [from] = live
   if (from === undefined) return []
-  const mismatched = known.filter(({ hostId, metadata }) => {
-    const own = findEncryptionState(metadata)
+  const mismatched = known.filter(({ hostId, facts }) => {
+    const own = findEncryptionState(facts)
     // No metadata is known of a member that went down before this agent started, which does not
     // mean that it has no keys.
-    const isKnown = down.has(hostId) && metadata.length > 0
+    const isKnown = down.has(hostId) && facts.length > 0
     return (
-      isKnown &&
-      live.every((each) => areKeyringsIncompatible(own, findEncryptionState(each.metadata)))
+      isKnown && live.every((each) => areKeyringsIncompatible(own, findEncryptionState(each.facts)))
     )
   })
   return [true, false].flatMap((isFirst) => {
     const group = mismatched.filter(
-      ({ metadata }) => (findEncryptionState(metadata).keys.length === 0) === isFirst,
+      ({ facts }) => (findEncryptionState(facts).keys.length === 0) === isFirst,
     )
     const to = group.map(({ name }) => name)
     if (to.length === 0) return []

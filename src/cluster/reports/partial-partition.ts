@@ -71,8 +71,8 @@ function collectUnreachable(live: readonly MemberView[]): Map<MemberView, Set<Me
   return unreachable
 }
 
-function getPublishedLinks({ metadata }: MemberView): readonly number[] {
-  return decodeBrokenLinks(findMetadataValue(metadata, BROKEN_LINKS_METADATA_KEY))
+function getPublishedLinks({ facts }: MemberView): readonly number[] {
+  return decodeBrokenLinks(findMetadataValue(facts, BROKEN_LINKS_METADATA_KEY))
 }
 
 /** Within a datacenter, members use each other's internal addresses. */

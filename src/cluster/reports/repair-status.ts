@@ -56,7 +56,7 @@ export function createRepairStatus({ members }: GossipView, record: RingRecord):
   const reports = members
     .filter(({ hostId }) => findRingMember(record, hostId) !== undefined)
     .map((member) => {
-      const entry = findMetadataValue(member.metadata, REPAIR_METADATA_KEY)
+      const entry = findMetadataValue(member.facts, REPAIR_METADATA_KEY)
       return entry === undefined ? { keyspaces: [], hints: [] } : decodeRepairMetadata(entry)
     })
   const hints = reports.flatMap((each) => each.hints)
@@ -103,9 +103,9 @@ function findKeyspaceProgress(
 /**
  * Whether a node stores rows and has not yet announced that they are up to date since it started.
  */
-function isCatchingUp({ metadata, generation }: MemberView, { features }: RingRecord): boolean {
-  const storesRows = findMetadataValue(metadata, REPAIR_METADATA_KEY) !== undefined
+function isCatchingUp({ facts, generation }: MemberView, { features }: RingRecord): boolean {
+  const storesRows = findMetadataValue(facts, REPAIR_METADATA_KEY) !== undefined
   if (!storesRows || !hasFeature(features, 'replicaFreshness')) return false
-  const caughtUp = findMetadataValue(metadata, CAUGHT_UP_METADATA_KEY) ?? null
+  const caughtUp = findMetadataValue(facts, CAUGHT_UP_METADATA_KEY) ?? null
   return decodeCaughtUpGeneration(caughtUp) !== generation
 }

@@ -316,12 +316,12 @@ export function listClusterServices({
 /** The member fields that are needed to list its services. */
 type ServiceHost = Pick<
   MemberView,
-  'hostId' | 'name' | 'address' | 'dc' | 'rack' | 'liveness' | 'gone' | 'metadata'
+  'hostId' | 'name' | 'address' | 'dc' | 'rack' | 'liveness' | 'gone' | 'facts'
 >
 
 /** Returns the services of one member. Empty for a member that left or was removed. */
 export function listMemberServices(member: ServiceHost): readonly DetailedServiceInstance[] {
-  const servicesEntry = findMetadataValue(member.metadata, SERVICES_METADATA_KEY)
+  const servicesEntry = findMetadataValue(member.facts, SERVICES_METADATA_KEY)
   if (servicesEntry === undefined || member.gone !== null) return []
   const health = getMemberHealth(member)
   const unhealthy = new Map(health.unhealthy.map((service) => [service.id, service]))
@@ -349,6 +349,6 @@ export function listMemberServices(member: ServiceHost): readonly DetailedServic
   })
 }
 
-export function getMemberHealth(member: Pick<MemberView, 'metadata'>): Required<AgentHealth> {
-  return decodeServiceHealth(findMetadataValue(member.metadata, UNHEALTHY_SERVICES_METADATA_KEY))
+export function getMemberHealth(member: Pick<MemberView, 'facts'>): Required<AgentHealth> {
+  return decodeServiceHealth(findMetadataValue(member.facts, UNHEALTHY_SERVICES_METADATA_KEY))
 }

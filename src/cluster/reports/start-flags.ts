@@ -52,7 +52,7 @@ export function addClusterFlags(
   const live = withoutGossipOnly(view).members.filter((member) => getMemberStatus(member) === 'up')
   const self = live.find((member) => member.self)
   const known = [...(self ? [self] : []), ...live.filter((member) => !member.self)]
-  const hasKeys = self !== undefined && findEncryptionState(self.metadata).keys.length > 0
+  const hasKeys = self !== undefined && findEncryptionState(self.facts).keys.length > 0
   // This agent may have been rejected for its kind of store.
   const accepted = known.find((member) => !hasReported(member, 'node.outside'))
   const storeFlag = FLAG_BY_STORE_KIND[getStoreKinds(view).get(accepted?.hostId ?? view.self) ?? '']
@@ -70,7 +70,7 @@ export function addClusterFlags(
     staying.length === 0
       ? advisedSeeds
       : staying.slice(0, MAX_ADVISED_SEEDS).map(({ address }) => address)
-  const modes = live.map(({ metadata }) => findEncryptionState(metadata).mode)
+  const modes = live.map(({ facts }) => findEncryptionState(facts).mode)
   const more = [
     ...(hasKeys ? getEncryptionRolloutFlags(modes) : getTokenlessJoinFlags(view.cluster, seeds)),
     ...(storeFlag === undefined ? [] : [storeFlag]),

@@ -206,7 +206,7 @@ function createNodeStatus(
     load: member.gone === null ? getMemberLoad(member) : null,
     tokens: record === undefined ? member.tokenCount : (ringMember?.tokens.length ?? 0),
     owns: owns.get(member.hostId) ?? (record === undefined ? null : 0),
-    tags: decodeTags(member.metadata),
+    tags: decodeTags(member.facts),
     build: findBuild(member),
     ...summarizeServices(member),
     ...(store && { store }),
@@ -252,7 +252,7 @@ const UNSEEN_MEMBER_DEFAULTS = {
   incarnation: 0,
   phi: null,
   tokenCount: 0,
-  metadata: [],
+  facts: [],
 } as const
 type StatusMember = Pick<
   MemberView,

@@ -23,9 +23,9 @@ export function encodeStoreStatus({ state, address }: StoreStatus): Uint8Array {
  * earlier, which does not publish the entry.
  */
 export function findMemberStore(
-  member: Pick<MemberView, 'metadata' | 'liveness' | 'gone'>,
+  member: Pick<MemberView, 'facts' | 'liveness' | 'gone'>,
 ): StoreStatus | undefined {
-  const value = findMetadataValue(member.metadata, STORE_STATUS_METADATA_KEY)
+  const value = findMetadataValue(member.facts, STORE_STATUS_METADATA_KEY)
   const published = value && decodePrefix(StoreStatusCodec, value)
   if (published === undefined) return undefined
   const state = isLiveMember(member) ? published.state : 'down'

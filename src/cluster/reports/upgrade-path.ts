@@ -10,7 +10,7 @@ import { createFinding, type Finding } from './finding.js'
  * Gossip counts as well as the record, because such a ring may be unable to agree on a new record.
  */
 export function checkUpgradePath(
-  view: { readonly members: readonly Pick<MemberView, 'hostId' | 'metadata'>[] },
+  view: { readonly members: readonly Pick<MemberView, 'hostId' | 'facts'>[] },
   { features, members }: RingRecord,
 ): Finding[] {
   if (features >= PREVIOUS_RELEASE_LEVEL) return []

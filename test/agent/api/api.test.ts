@@ -61,12 +61,10 @@ function createMember(
     rtt: null,
     since: START_TIME_MS,
     version: 2,
-    metadata: [
+    facts: [
       { key: 'text', version: 1, value: Buffer.from('grüße') },
       { key: 'bytes', version: 2, value: Uint8Array.of(0, 255) },
     ],
-    // oxlint-disable-next-line typescript/no-deprecated -- the type requires the released name
-    facts: [],
     observers: [],
     self: number === 1,
     ...overrides,
@@ -465,8 +463,8 @@ test.each(['prototype', 'constructor'])(
 
 test('loopback agents are scrape targets only for a local requester', () => {
   const members = [1, 2].map((i) => {
-    const metadata = [{ key: 'apiAddress', version: 1, value: Buffer.from(`127.0.0.${i}:7980`) }]
-    return createMember(i, `n${i}`, { address: `127.0.0.${i}:7946`, metadata })
+    const facts = [{ key: 'apiAddress', version: 1, value: Buffer.from(`127.0.0.${i}:7980`) }]
+    return createMember(i, `n${i}`, { address: `127.0.0.${i}:7946`, facts })
   })
   const listTargets = (isLocal: boolean) =>
     listScrapeTargets({ ...view, members }, { isLocal, isSecure: false })
@@ -474,11 +472,11 @@ test('loopback agents are scrape targets only for a local requester', () => {
 })
 
 test('an HTTPS agent is listed as an HTTPS scrape target, even over plain HTTP', () => {
-  const metadata = [
+  const facts = [
     { key: 'apiScheme', version: 1, value: Buffer.from('https') },
     { key: 'apiAddress', version: 2, value: Buffer.from('10.0.0.1:7980') },
   ]
-  const members = [createMember(1, 'n1', { metadata })]
+  const members = [createMember(1, 'n1', { facts })]
   expect(listScrapeTargets({ ...view, members }, { isLocal: true, isSecure: false })).toMatchObject(
     [{ labels: { __scheme__: 'https' } }],
   )
@@ -488,11 +486,11 @@ test.each([
   { agent: 'a plain HTTP agent', build: '0.2.0 - 5', scheme: 'http' },
   { agent: 'an agent too old to gossip its scheme', build: '', scheme: 'https' },
 ])('over HTTPS, $agent is listed as an $scheme scrape target', ({ build, scheme }) => {
-  const metadata = [
+  const facts = [
     { key: 'apiAddress', version: 1, value: Buffer.from('10.0.0.1:7980') },
     { key: 'murmur.build', version: 2, value: Buffer.from(build) },
   ]
-  const members = [createMember(1, 'n1', { metadata })]
+  const members = [createMember(1, 'n1', { facts })]
   expect(listScrapeTargets({ ...view, members }, { isLocal: true, isSecure: true })).toMatchObject([
     { labels: { __scheme__: scheme } },
   ])
@@ -630,12 +628,12 @@ test('metadata keys with the prefix "tag." appear as node tags', async () => {
     ...{ key, version: 1 },
     value: Buffer.from(value),
   })
-  const metadata = [
+  const facts = [
     createEntry('tag.zone', 'a=b'),
     createEntry('load', '7'),
     createEntry('tag.role', 'db'),
   ]
-  currentView = { ...view, members: [createMember(1, 'n1', { metadata }), createMember(2, 'n2')] }
+  currentView = { ...view, members: [createMember(1, 'n1', { facts }), createMember(2, 'n2')] }
   const nodes = [{ tags: { role: 'db', zone: 'a=b' } }, { tags: {} }]
   expect((await sendRequest('/v1/status')).body).toMatchObject({ nodes })
   currentView = view
@@ -643,8 +641,8 @@ test('metadata keys with the prefix "tag." appear as node tags', async () => {
 
 test('/v1/info returns the load that the node gossips', async () => {
   expect((await sendRequest('/v1/info')).body).toMatchObject({ load: null })
-  const metadata = [{ key: LOAD_METADATA_KEY, version: 1, value: encodeLoad(4711) }]
-  currentView = { ...view, members: [createMember(1, 'n1', { metadata })] }
+  const facts = [{ key: LOAD_METADATA_KEY, version: 1, value: encodeLoad(4711) }]
+  currentView = { ...view, members: [createMember(1, 'n1', { facts })] }
   expect((await sendRequest('/v1/info')).body).toMatchObject({ load: 4711 })
   currentView = view
 })
@@ -658,8 +656,8 @@ describe('ring and endpoints', () => {
   const viewWithTokens: GossipView = {
     ...view,
     members: [
-      createMember(1, 'n1', { tokenCount: 1, metadata: [tokens(-(2n ** 62n))] }),
-      createMember(2, 'n2', { tokenCount: 1, metadata: [tokens(2n ** 62n)], liveness: 'down' }),
+      createMember(1, 'n1', { tokenCount: 1, facts: [tokens(-(2n ** 62n))] }),
+      createMember(2, 'n2', { tokenCount: 1, facts: [tokens(2n ** 62n)], liveness: 'down' }),
     ],
   }
 
@@ -948,14 +946,14 @@ describe('API for an external data plane', () => {
     }
     const value = assertDefined(encodeStreamProgress([progress]), 'the encoded progress')
     const streamingMember = createMember(6, 'n6', {
-      metadata: [{ key: STREAMING_METADATA_KEY, version: 1, value }],
+      facts: [{ key: STREAMING_METADATA_KEY, version: 1, value }],
     })
     expect(listStreamProgress({ ...view, members: [streamingMember] })).toEqual([
       { name: 'n6', hostId: streamingMember.hostId, ...progress, causes: [] },
     ])
     const malformed = { key: STREAMING_METADATA_KEY, version: 1, value: Uint8Array.of(255, 1) }
     expect(
-      listStreamProgress({ ...view, members: [createMember(6, 'n6', { metadata: [malformed] })] }),
+      listStreamProgress({ ...view, members: [createMember(6, 'n6', { facts: [malformed] })] }),
     ).toEqual([])
   })
 })

@@ -23,8 +23,8 @@ function decodeFindings(
   value: Uint8Array | null,
   overrides: Partial<MemberView> = {},
 ): Finding<string>[] {
-  const metadata = value === null ? [] : [{ key: FINDINGS_METADATA_KEY, version: 1, value }]
-  const member = { name: 'n3', gone: null, liveness: 'up', metadata, ...overrides }
+  const facts = value === null ? [] : [{ key: FINDINGS_METADATA_KEY, version: 1, value }]
+  const member = { name: 'n3', gone: null, liveness: 'up', facts, ...overrides }
   return collectSelfReportedFindings({ members: [member as MemberView] })
 }
 

@@ -17,7 +17,7 @@ import type { Evidence, GossipView, MemberView } from '../../../src/gossip/view.
 const NOW = 1_800_000_000_000
 const member = {
   ...{ hostId: 'h3', name: 'n3', address: '127.0.0.1:1', gone: null, liveness: 'up' },
-  ...{ rtt: 1, metadata: [], self: false },
+  ...{ rtt: 1, facts: [], self: false },
 } as unknown as MemberView
 
 interface FixtureOptions {
@@ -138,7 +138,7 @@ describe('a member that refutes three suspicions in five minutes', () => {
     const finding = { code: 'node.stalled', grave: false, what: 'it stood still', next } as const
     const value = encodeFindings([finding]) ?? new Uint8Array()
     const fixture = await afterThreeRefutations({
-      metadata: [{ key: FINDINGS_METADATA_KEY, version: 1, value }],
+      facts: [{ key: FINDINGS_METADATA_KEY, version: 1, value }],
     })
     expect([listFlappingCodes(fixture), fixture.logLines]).toEqual([[], []])
   })

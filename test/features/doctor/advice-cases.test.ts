@@ -63,7 +63,7 @@ test('a node of another ring with the same cluster name is not reported as a for
 })
 
 test('a node that cannot join the remnant of an ephemeral ring gets advice for ephemeral rings', () => {
-  const metadata = [{ key: EPHEMERAL_METADATA_KEY, value: new Uint8Array(), version: 1 }]
+  const facts = [{ key: EPHEMERAL_METADATA_KEY, value: new Uint8Array(), version: 1 }]
   const unconfirmedRecords = [
     { epoch: 2, digest: fourNodeRing.digest, by: hostIdFor('n2'), confirmed: 1, needed: 3 },
   ]
@@ -72,7 +72,7 @@ test('a node that cannot join the remnant of an ephemeral ring gets advice for e
     unconfirmedRecords,
   })
   const found = checkNotJoined(
-    createGossipView(createMember('n1'), createMember('n2', { metadata })),
+    createGossipView(createMember('n1'), createMember('n2', { facts })),
     view,
   )
   expect(found?.next).toContain('ephemeral')
@@ -115,7 +115,7 @@ test.each([
   'the restart advice for mixed stores %j never makes a node lose its rows',
   (kinds, node, flags) => {
     const members = allMembers.map((each, i) => {
-      return { ...each, metadata: [{ ...KV_STORE_METADATA, value: encodeUtf8(kinds[i] ?? '') }] }
+      return { ...each, facts: [{ ...KV_STORE_METADATA, value: encodeUtf8(kinds[i] ?? '') }] }
     })
     const steps = findAdvisedSteps(
       'data.mixed',

@@ -427,7 +427,7 @@ test.each<DoctorCase>([
     code: 'data.mixed',
     view: createGossipView(
       ...allMembers.map((each) =>
-        each.name === 'n3' ? each : { ...each, metadata: [KV_STORE_METADATA] },
+        each.name === 'n3' ? each : { ...each, facts: [KV_STORE_METADATA] },
       ),
     ),
     ringView: createRingView(fourNodeRing),
@@ -440,7 +440,7 @@ test.each<DoctorCase>([
     code: 'data.mixed',
     view: createGossipView(
       ...membersWithDown('n4').map((each) =>
-        each.name === 'n3' ? each : { ...each, metadata: [KV_STORE_METADATA] },
+        each.name === 'n3' ? each : { ...each, facts: [KV_STORE_METADATA] },
       ),
     ),
     ringView: createRingView(fourNodeRing, {
@@ -455,7 +455,7 @@ test.each<DoctorCase>([
     code: 'encryption.partial',
     view: createGossipView(
       ...membersWithDown('n3', 'n4').map((each) =>
-        each.self ? { ...each, metadata: [ACCEPT_ENCRYPTION_METADATA] } : each,
+        each.self ? { ...each, facts: [ACCEPT_ENCRYPTION_METADATA] } : each,
       ),
     ),
     ringView: createRingView(fourNodeRing),
@@ -758,7 +758,7 @@ test('the downtime of a replica ends when it returns, even if a down coordinator
     away: 0,
     since: 1000,
   }
-  const metadata = [
+  const facts = [
     {
       key: MISSED_WRITES_METADATA_KEY,
       value: assertDefined(encodeMissedWrites([absence]), 'a metadata value'),
@@ -770,7 +770,7 @@ test('the downtime of a replica ends when it returns, even if a down coordinator
       createMember('n1'),
       createMember('n2', replica),
       createMember('n3'),
-      createMember('n4', { liveness, metadata }),
+      createMember('n4', { liveness, facts }),
     ]
     const found = diagnose(createGossipView(...view), createRingView(fourNodeRing), NOW)
     return found.find(({ code }) => code === 'replica.behind')?.evidence
@@ -812,7 +812,7 @@ test('copy.waits is not reported from the last gossiped progress of a down node'
     secondsLeft: 1,
   }
   const copy = { move: 'f00', ...progress, waitsFor: ['no room'], causes: ['full'] } as const
-  const metadata = [
+  const facts = [
     {
       key: STREAMING_METADATA_KEY,
       value: assertDefined(encodeStreamProgress([copy]), 'a metadata value'),
@@ -822,7 +822,7 @@ test('copy.waits is not reported from the last gossiped progress of a down node'
   const found = (liveness: MemberView['liveness']): string[] =>
     findAdvisedSteps(
       'copy.waits',
-      createGossipView(...allMembers.slice(0, 3), createMember('n4', { liveness, metadata })),
+      createGossipView(...allMembers.slice(0, 3), createMember('n4', { liveness, facts })),
       createRingView(fourNodeRing),
     ).map(summarizeStep)
   expect([found('up'), found('down')]).toEqual([['mend', 'run murmur cancel f00'], []])

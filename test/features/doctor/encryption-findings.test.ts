@@ -10,7 +10,7 @@ import type { MemberView } from '../../../src/gossip/view.js'
 
 /** Builds a member from `NAME: MODE KEYS`. A `!` before the name means that the member is down. */
 function parseMember(spec: string): MemberView {
-  const [name = '', metadata = ''] = spec.split(': ')
+  const [name = '', facts = ''] = spec.split(': ')
   const location = {
     address: '10.0.0.1:7946',
     dc: 'dc1',
@@ -21,16 +21,15 @@ function parseMember(spec: string): MemberView {
   const health = { gone: null, phi: null, rtt: null, since: 0, version: 1, tokenCount: 1 }
   const entries = [
     {
-      key: metadata === '' ? 'load' : ENCRYPTION_METADATA_KEY,
+      key: facts === '' ? 'load' : ENCRYPTION_METADATA_KEY,
       version: 1,
-      value: encodeUtf8(metadata),
+      value: encodeUtf8(facts),
     },
   ]
   const isDown = name.startsWith('!')
   return {
     ...{ hostId: name, name: name.replace('!', ''), ...location, ...health, observers: [] },
-    // oxlint-disable-next-line typescript/no-deprecated -- the type requires the released name
-    ...{ metadata: entries, facts: [] },
+    ...{ facts: entries },
     ...{ liveness: isDown ? 'down' : 'up', self: false },
   }
 }

@@ -29,7 +29,7 @@ function readMetadata(
   owner: VirtualHost,
   key: string,
 ): number[] | undefined {
-  const entries = findMemberView(world, observer, owner.hostId)?.metadata ?? []
+  const entries = findMemberView(world, observer, owner.hostId)?.facts ?? []
   const found = entries.find((entry) => entry.key === key)
   return found === undefined ? undefined : [...found.value]
 }
@@ -91,7 +91,7 @@ test('60 KiB of metadata per node reaches all nodes, including one that restarts
   )
   const hasAllEntries = (observer: VirtualHost, except?: VirtualHost): boolean =>
     entries.every(({ host, part, value }) => {
-      const entries = findMemberView(world, observer, host.hostId)?.metadata ?? []
+      const entries = findMemberView(world, observer, host.hostId)?.facts ?? []
       const entry = entries.find(({ key }) => key === `k${part}`)
       return host === except || (entry !== undefined && Buffer.compare(entry.value, value) === 0)
     })

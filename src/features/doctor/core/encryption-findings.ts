@@ -69,7 +69,7 @@ export function checkEncryptionRollout(
       .map(describeNode),
     ...ring
       .filter(({ hostId }) => !seenHosts.has(hostId))
-      .map(({ hostId, name }) => describeNode({ hostId, name, liveness: 'down', metadata: [] })),
+      .map(({ hostId, name }) => describeNode({ hostId, name, liveness: 'down', facts: [] })),
   ]
   const live = all.filter(({ isDown }) => !isDown)
   if (live.every(({ mode }) => mode === 'off')) return []
@@ -77,11 +77,11 @@ export function checkEncryptionRollout(
 }
 
 function describeNode(
-  member: Pick<MemberView, 'hostId' | 'name' | 'liveness' | 'metadata'>,
+  member: Pick<MemberView, 'hostId' | 'name' | 'liveness' | 'facts'>,
 ): NodeEncryption {
-  const { hostId, name, liveness, metadata } = member
-  const status = { isDown: liveness === 'down', isUnknown: metadata.length === 0 }
-  return { hostId, name, ...status, ...findEncryptionState(metadata) }
+  const { hostId, name, liveness, facts } = member
+  const status = { isDown: liveness === 'down', isUnknown: facts.length === 0 }
+  return { hostId, name, ...status, ...findEncryptionState(facts) }
 }
 
 function checkPartialEncryption(

@@ -32,12 +32,12 @@ export function listScrapeTargets(
   )
   return members
     .filter(({ gone }) => gone === null)
-    .flatMap(({ name, address, dc, rack, metadata }) => {
-      const api = getMemberApiAddress({ metadata }) ?? ''
+    .flatMap(({ name, address, dc, rack, facts }) => {
+      const api = getMemberApiAddress({ facts }) ?? ''
       const host = splitAddress(api)?.host
       const isOnScraperHost = isLocal && isSameHost(address, self.address)
       if (host === undefined || (isLoopback(host) && !isOnScraperHost)) return []
-      const scheme = getSchemeLabel({ metadata }, isSecure)
+      const scheme = getSchemeLabel({ facts }, isSecure)
       // The label is `agent`, because `node` is used by metrics that describe another node.
       return [{ targets: [api], labels: { cluster, agent: name, dc, rack, ...scheme } }]
     })
@@ -48,10 +48,10 @@ export function listScrapeTargets(
  * assumed to use the same scheme as the scraper.
  */
 function getSchemeLabel(
-  member: Pick<MemberView, 'metadata'>,
+  member: Pick<MemberView, 'facts'>,
   isScraperSecure: boolean,
 ): ScrapeTarget['labels'] {
-  if (member.metadata.some(({ key }) => key === SCHEME_METADATA_KEY)) return { __scheme__: 'https' }
+  if (member.facts.some(({ key }) => key === SCHEME_METADATA_KEY)) return { __scheme__: 'https' }
   if (!isScraperSecure) return {}
   return { __scheme__: findBuild(member) === null ? 'https' : 'http' }
 }

@@ -215,9 +215,9 @@ export class Encryption implements TransportEncryption {
   private deferKeyring(keyring: Keyring): void {
     const next = formatKeyLabel(keyring.keys[0])
     const state = this.describeKeyring(keyring)
-    const isReady = ({ metadata }: MemberView): boolean =>
-      !areKeyringsIncompatible(state, findEncryptionState(metadata)) ||
-      metadata.some(
+    const isReady = ({ facts }: MemberView): boolean =>
+      !areKeyringsIncompatible(state, findEncryptionState(facts)) ||
+      facts.some(
         ({ key, value }) => key === NEXT_KEY_METADATA_KEY && Buffer.from(value).toString() === next,
       )
     const { members = [] } = this.host?.node.view(monotonic()) ?? {}

@@ -145,8 +145,8 @@ export function computeRotationStep(
 type KeyLabelsPredicate = (keys: readonly string[]) => boolean
 
 /** Empty for a member that this agent has not seen since it started. */
-function getAdvertisedKeys(member: Pick<MemberView, 'metadata'> | undefined): readonly string[] {
-  return findEncryptionState(member?.metadata ?? []).keys
+function getAdvertisedKeys(member: Pick<MemberView, 'facts'> | undefined): readonly string[] {
+  return findEncryptionState(member?.facts ?? []).keys
 }
 
 function isNewer(a: Key, b: Key): boolean {
@@ -163,11 +163,8 @@ export function encodeKeyOffer({ id, bytes }: Key, primary: Key): Buffer {
   return Buffer.concat([Buffer.of(primary.id, id), nonce, ciphertext, cipher.getAuthTag()])
 }
 
-function findKeyOffer(
-  { metadata }: Pick<MemberView, 'metadata'>,
-  localKeys: Keys,
-): Key | undefined {
-  const value = findMetadataValue(metadata, KEY_OFFER_METADATA_KEY)
+function findKeyOffer({ facts }: Pick<MemberView, 'facts'>, localKeys: Keys): Key | undefined {
+  const value = findMetadataValue(facts, KEY_OFFER_METADATA_KEY)
   return value === undefined ? undefined : decodeKeyOffer(value, localKeys)
 }
 

@@ -35,8 +35,8 @@ function createRing(keyspaceCount: number): EncodedRecord {
 
 /** Returns the estimated bytes of a second replica, if both nodes publish this load. */
 function estimateSecondReplica(ring: EncodedRecord, name: string, load: Uint8Array): number {
-  const metadata = [{ key: LOAD_METADATA_KEY, version: 1, value: load }]
-  const members = ['n1', 'n2'].map((node) => ({ hostId: hostIdFor(node), metadata }))
+  const facts = [{ key: LOAD_METADATA_KEY, version: 1, value: load }]
+  const members = ['n1', 'n2'].map((node) => ({ hostId: hostIdFor(node), facts }))
   const altered = applyChanges(ring, [{ kind: 'alter', name, replication: simpleStrategy(2) }])
   return createChangePreview(ring.record, altered.record, getMemberLoads({ members })).bytes ?? NaN
 }

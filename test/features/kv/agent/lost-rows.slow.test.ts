@@ -45,7 +45,7 @@ async function bootstrapAndWriteRows(a: Agent, replicas = agents.length): Promis
 
 function isCurrent(agent: Agent): boolean {
   const self = agent.node.view(agent.now()).members.find((member) => member.self)
-  return assertDefined(self, 'the local member').metadata.some(
+  return assertDefined(self, 'the local member').facts.some(
     ({ key }) => key === CAUGHT_UP_METADATA_KEY,
   )
 }

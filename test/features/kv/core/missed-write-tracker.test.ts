@@ -53,8 +53,8 @@ function createTracker(current: EncodedRecord = fourNodeRing): MissedWriteTracke
 function createGossipView(...reports: (readonly MissedWrites[])[]): GossipView {
   const members = reports.map((each) => {
     const value = encodeMissedWrites(each)
-    const metadata = value === null ? [] : [{ key: MISSED_WRITES_METADATA_KEY, version: 1, value }]
-    return { gone: null, liveness: 'up', metadata } as unknown as MemberView
+    const facts = value === null ? [] : [{ key: MISSED_WRITES_METADATA_KEY, version: 1, value }]
+    return { gone: null, liveness: 'up', facts } as unknown as MemberView
   })
   return { members } as unknown as GossipView
 }
@@ -129,8 +129,8 @@ test('a report from a gracefully stopped coordinator counts while it is a ring m
 })
 
 test('malformed metadata about missed writes is ignored', () => {
-  const metadata = [{ key: MISSED_WRITES_METADATA_KEY, version: 1, value: Uint8Array.of(9, 1, 2) }]
-  const view = { members: [{ gone: null, metadata }] } as unknown as GossipView
+  const facts = [{ key: MISSED_WRITES_METADATA_KEY, version: 1, value: Uint8Array.of(9, 1, 2) }]
+  const view = { members: [{ gone: null, facts }] } as unknown as GossipView
   expect(collectMissedWrites(view, NOW)).toEqual([])
 })
 

@@ -163,7 +163,7 @@ test('a key of the wrong algorithm is logged and does not replace a working pair
 
 test('an agent gossips its HTTPS scheme unless the API is on a Unix socket', async () => {
   const metadataKeys = (target: Agent): string[] =>
-    target.node.view(target.now()).members.flatMap(({ metadata }) => metadata.map(({ key }) => key))
+    target.node.view(target.now()).members.flatMap(({ facts }) => facts.map(({ key }) => key))
   const secure = await startAgent()
   expect(metadataKeys(secure)).toContain('apiScheme')
   await secure.stop('now')

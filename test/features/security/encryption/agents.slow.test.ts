@@ -28,8 +28,8 @@ function writeKeyring(name: string, ...lines: readonly string[]): string {
 /** Returns the encryption mode and keys of each member, as gossiped to this agent. */
 function gossipedKeyStates(agent: Agent): string[] {
   const { members } = agent.node.view(agent.now())
-  return members.map(({ metadata }) => {
-    const value = metadata.find(({ key }) => key === ENCRYPTION_METADATA_KEY)?.value
+  return members.map(({ facts }) => {
+    const value = facts.find(({ key }) => key === ENCRYPTION_METADATA_KEY)?.value
     return value === undefined ? 'off' : Buffer.from(value).toString()
   })
 }
@@ -169,9 +169,9 @@ test('a conflicting key is rejected on some hosts without isolating them, and ac
   const countKeyStates = new Set<string>()
   const getLocalKeyState = (agent: Agent): string => {
     const { members, self } = agent.node.view(agent.now())
-    const metadata = members.find(({ hostId }) => hostId === self)?.metadata ?? []
+    const facts = members.find(({ hostId }) => hostId === self)?.facts ?? []
     return Buffer.from(
-      metadata.find(({ key }) => key === ENCRYPTION_METADATA_KEY)?.value ?? [],
+      facts.find(({ key }) => key === ENCRYPTION_METADATA_KEY)?.value ?? [],
     ).toString()
   }
   for (const agent of agents) countKeyStates.add(getLocalKeyState(agent))

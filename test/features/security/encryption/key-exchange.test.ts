@@ -17,7 +17,7 @@ import { assertDefined } from '../../../../src/base/assert.js'
 import { formatEncryptionState } from '../../../../src/cluster/reports/encryption-metadata.js'
 import type { MetadataEntryView, GossipView, MemberView } from '../../../../src/gossip/view.js'
 
-type PeerState = Pick<MemberView, 'metadata' | 'gone'>
+type PeerState = Pick<MemberView, 'facts' | 'gone'>
 
 interface ModelAgent {
   /** The persisted keyring. The first key encrypts. */
@@ -40,8 +40,8 @@ const canDecrypt = ({ keys }: ModelAgent, key: Key): boolean =>
 function createMetadata({ keys, offer }: ModelAgent): readonly MetadataEntryView[] {
   const labels = keys.map(({ id, mark }) => `${id}:${mark}`)
   const state = Buffer.from(formatEncryptionState({ mode: 'require', keys: labels }))
-  const metadata = [{ key: ENCRYPTION_METADATA_KEY, version: 1, value: state }]
-  return offer ? [...metadata, { key: KEY_OFFER_METADATA_KEY, version: 1, value: offer }] : metadata
+  const facts = [{ key: ENCRYPTION_METADATA_KEY, version: 1, value: state }]
+  return offer ? [...facts, { key: KEY_OFFER_METADATA_KEY, version: 1, value: offer }] : facts
 }
 
 function createView(
@@ -87,7 +87,7 @@ function broadcastState(
   if (agent.peers === null) return
   for (const [k, other] of agents.entries())
     if (k !== i && canDecrypt(other, agent.keys[0]))
-      other.peers?.set(i, { metadata: createMetadata(agent), gone })
+      other.peers?.set(i, { facts: createMetadata(agent), gone })
 }
 
 const RING_MEMBERS = ['0', '1', '2']
@@ -111,7 +111,7 @@ test('key rotation converges on one new key in any order, and all agents can alw
         for (const [i, k] of knownPairs)
           if (i !== k)
             assertDefined(agents[i], 'an agent').peers?.set(k, {
-              metadata: createMetadata(assertDefined(agents[k], 'another')),
+              facts: createMetadata(assertDefined(agents[k], 'another')),
               gone: null,
             })
         // Several operators may start a rotation at once.
