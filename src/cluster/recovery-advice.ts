@@ -276,9 +276,16 @@ export function getDisplayName(record: RingRecord, member: RecordMember): string
 }
 
 /** @param subject the start of the sentence, such as "It" or "This node" */
-export function describeBan(subject: string, { as, epoch }: Omit<BannedNode, 'name'>): string {
+export function describeDeparture(
+  subject: string,
+  { as, epoch }: Omit<BannedNode, 'name'>,
+): string {
   const how = as === 'left' ? 'left the ring' : `was ${as}`
-  return `${subject} ${how} at epoch ${epoch}, and its host ID can never join again`
+  return `${subject} ${how} at epoch ${epoch}`
+}
+
+export function describeBan(subject: string, banned: Omit<BannedNode, 'name'>): string {
+  return `${describeDeparture(subject, banned)}, and its host ID can never join again`
 }
 
 /** Returns the steps for a host whose old identity can never be a member again. */

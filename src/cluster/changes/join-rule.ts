@@ -26,7 +26,7 @@ import {
   type RecordMember,
   type RingRecord,
 } from '../record/record.js'
-import { listRejoinAsNewNodeSteps, describeBan } from '../recovery-advice.js'
+import { listRejoinAsNewNodeSteps, describeBan, describeDeparture } from '../recovery-advice.js'
 import { adviseStoreChange, describeStoreKind } from './streaming-metadata.js'
 import { findJoinMove, previewChange } from './preview.js'
 
@@ -273,8 +273,18 @@ export class JoinRule {
       return { kind: 'replace', hostId: replaced.hostId, by: node, loseData: false }
     const areAllKnown = matches.every(({ hostId }) => peers.identity(hostId) !== undefined)
     if (!areAllKnown && this.deferForDiscovery(context.now)) return undefined
-    this.reportNoUniqueTarget(matches)
+    const departed = matches.length === 0 ? this.matchReplaceTarget(record.banned) : []
+    const [latest] = departed.toSorted((a, b) => b.epoch - a.epoch)
+    if (latest === undefined) this.reportNoUniqueTarget(matches)
+    else this.reportDepartedTarget(latest)
     return undefined
+  }
+
+  /** Reports that `replaces` names a former member. */
+  private reportDepartedTarget(departed: BannedNode): void {
+    const how = msg`Start it without ${setting('replace')} to join as an additional node`
+    const reason = `${describeDeparture(departed.name, departed)}, so there is nothing to replace`
+    this.reportRejection('replace', { reason, steps: [manualStep(how)] })
   }
 
   /** Reports that no member, or several, match `replaces`. */

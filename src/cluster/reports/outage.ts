@@ -30,7 +30,7 @@ import {
 import { findHostsInOtherRings } from './no-ring.js'
 import type { RingView } from './ring-view.js'
 import { addClusterFlags } from './start-flags.js'
-import { adviseRestartOrReplace } from './restart-advice.js'
+import { adviseRestartOrReplace, findQueuedReplacement } from './restart-advice.js'
 
 export interface Outage extends ImpairedMembers {
   /** Members that are down, including those that this agent has not seen since it started. */
@@ -119,6 +119,7 @@ function adviseFullRecovery(
     (each) =>
       !failing.includes(each) &&
       findReplacementName(record, each) === undefined &&
+      findQueuedReplacement(members, ring, each, outage.quorumLoss) === undefined &&
       (outage.nonVoting.has(each.hostId) || staleIds.has(each.hostId)),
   )
   const others = new Set(

@@ -37,7 +37,8 @@ export function adviseRestartOrReplace(
   const successors = new Map<HostId, MemberView>()
   for (const each of lost) {
     if (findReplacementName(record, each) !== undefined) continue
-    const successor = findSuccessor(record, members, each)
+    const successor =
+      findQueuedReplacement(members, ring, each, quorumLoss) ?? findSuccessor(record, members, each)
     if (successor !== undefined) successors.set(each.hostId, successor)
   }
   const others = lost.map(({ hostId }) => hostId).filter((hostId) => !successors.has(hostId))
@@ -94,12 +95,35 @@ function adviseOnSucceededMember(
   return [{ do: 'wait', for: `${successorName} replaces ${former.name} as soon as it can join` }]
 }
 
+/**
+ * Finds the live agent whose request to replace a member only waits for its turn. A request that
+ * needs members that are down does not count, because starting this member may be the way out.
+ */
+export function findQueuedReplacement(
+  members: readonly MemberView[],
+  ring: RingView,
+  former: RecordMember,
+  quorumLoss: QuorumLoss,
+): MemberView | undefined {
+  if (quorumLoss === 'majority' || quorumLoss === 'voters') return undefined
+  const queued = ring.pendingRequests.flatMap(({ id, change }) =>
+    change.kind === 'replace' && change.hostId === former.hostId && !waitsForDownNodes(ring, id)
+      ? change.by.hostId
+      : [],
+  )
+  return members.find((each) => queued.includes(each.hostId) && isLiveMember(each))
+}
+
 /** Whether a requested replacement cannot start without members that are down. */
-function hasBlockedReplacement({ pendingRequests, blockedChanges }: RingView): boolean {
+function hasBlockedReplacement(ring: RingView): boolean {
+  return ring.pendingRequests.some(
+    ({ id, change }) => change.kind === 'replace' && waitsForDownNodes(ring, id),
+  )
+}
+
+function waitsForDownNodes({ blockedChanges }: RingView, requestId: string): boolean {
   return blockedChanges.some(
-    ({ id, reason }) =>
-      reason?.code === 'wait.nodes-down' &&
-      pendingRequests.some((request) => request.id === id && request.change.kind === 'replace'),
+    ({ id, reason }) => id === requestId && reason?.code === 'wait.nodes-down',
   )
 }
 
