@@ -70,6 +70,8 @@ export function buildRecovery(
   const { record } = current
   const problem = validateSurvivors(record, survivors)
   if (problem !== undefined) return problem
+  // Joining nodes are banned, unlike in `plan/join-retry.ts`. A recovery does not fence them, so they
+  // may go on with the lost side, and bring its rows and purge watermarks into the new ring.
   const withoutMoves = record.moves.reduce(revertMove, record)
   const lost = withoutMoves.members
     .map(({ hostId }) => hostId)
