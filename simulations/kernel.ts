@@ -156,6 +156,11 @@ export class Kernel<M extends Machine<C, E>, C, E extends MachineEvent> {
     this.driver.runStep(host, step)
   }
 
+  /** Takes note of a deadline that a host's machine has set outside of a step. */
+  updateTimer(host: VirtualHost<M>): void {
+    this.driver.updateTimer(host)
+  }
+
   /** Delivers arbitrary bytes to a host, such as a malformed message or a late duplicate. */
   inject(to: Address, from: Address, bytes: Uint8Array, via: Channel = 'datagram'): void {
     const host = this.network.at(to)

@@ -196,7 +196,7 @@ export class ProcessDriver<M extends Machine<C, E>, C, E extends MachineEvent> {
   }
 
   /** Makes the timer fire no later than the machine's next deadline. */
-  private updateTimer(host: VirtualHost<M>): void {
+  updateTimer(host: VirtualHost<M>): void {
     const { node } = host
     if (node === undefined) return
     host.dueAt = Math.max(this.scheduler.now, host.clock.when(node.wakeAt))

@@ -224,11 +224,12 @@ export class RingCluster {
     }
   }
 
-  /** Executes the work that a node's async code has queued. */
+  /** Executes the work that a node's async code has queued, and arms the timers that it has set. */
   private flush(host: VirtualHost): void {
     const { node } = host
     if (node instanceof DataNode && node.hasPendingWork)
       this.world.drive(host, (_, now) => node.flush(now))
+    else this.world.updateTimer(host)
   }
 
   /** Like a process supervisor, restarts an agent that has stopped because its disk failed. */

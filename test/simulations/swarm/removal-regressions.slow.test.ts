@@ -14,7 +14,7 @@ import type { KeyValue } from '../../../src/features/kv/core/requests/key-value.
 const DETECTION_MS = 15_000
 
 /** @param datacenters those of the nodes n1, n2 and so on */
-function createRun(datacenters: readonly string[], more: Partial<RingScenario>): RingRun {
+function createRun(datacenters: readonly string[], more: Partial<RingScenario>, seed = 1): RingRun {
   const scenario: RingScenario = {
     name: 'datacenter removal',
     nodes: datacenters.map((dc, i) => ({ name: `n${i + 1}`, dc, rack: 'rack1', startAt: 0 })),
@@ -29,7 +29,7 @@ function createRun(datacenters: readonly string[], more: Partial<RingScenario>):
     faultPhase: 40_000,
     ...more,
   }
-  return new RingRun(scenario, 1)
+  return new RingRun(scenario, seed)
 }
 
 function listHostsIn({ cluster: { world } }: RingRun, datacenter: string): VirtualHost[] {
@@ -146,4 +146,20 @@ test('the external stores of a removed datacenter that boots again are never rep
   await world.runAsync(DETECTION_MS)
   expect(checks.violations).toEqual([])
   expect(world.live.map(({ name }) => name)).toEqual(['n1'])
+})
+
+// This run times out if the simulator fires timers late, because the rate limiters then back off.
+test('a removal episode with rate-limited sources ends in time, seed 4104', async () => {
+  const run = createRun(
+    ['dc1', 'dc1', 'dc2', 'dc2', 'dc3', 'dc3'],
+    {
+      tokens: 1,
+      load: { clients: 4, keys: 100, pause: 250, fencing: false },
+      maxRowLatency: 400,
+      faultPhase: 1000,
+      removesDatacenter: true,
+    },
+    4104,
+  )
+  expect((await run.run(true)).violations).toEqual([])
 })
