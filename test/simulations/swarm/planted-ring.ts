@@ -155,7 +155,6 @@ export const ringBugs: readonly PlantedBug[] = [
   {
     // test/cluster/range-movement-model.test.ts finds this bug by exhaustive search.
     bug: 'neither side of a stream checks that the source has applied the movement',
-    seed: 8687,
     scenarioFilter: streamsFromLaggingSource,
     file: 'cluster/changes/range-streaming.ts',
     right: `return ready.length >= majority(replicas.length)`,

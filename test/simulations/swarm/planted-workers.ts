@@ -101,7 +101,6 @@ export const storageWorkerBugs: readonly PlantedBug[] = [
   },
   {
     bug: 'one row that the engine rejects fails its whole batch',
-    seed: 50,
     scenarioFilter: hasLongKeys,
     file: 'features/kv/core/store/commit-queue.ts',
     right: `if (
