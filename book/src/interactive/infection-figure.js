@@ -1334,6 +1334,10 @@
     drive(host, step) {
       this.driver.runStep(host, step);
     }
+    /** Takes note of a deadline that a host's machine has set outside of a step. */
+    updateTimer(host) {
+      this.driver.updateTimer(host);
+    }
     /** Delivers arbitrary bytes to a host, such as a malformed message or a late duplicate. */
     inject(to, from, bytes, via = "datagram") {
       const host = this.network.at(to);
