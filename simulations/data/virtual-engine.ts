@@ -23,6 +23,7 @@ import type { DiskDelay, VirtualStorage } from './virtual-storage.js'
 const CORRUPT_VALUE = addValueChecksum(new Uint8Array(), new Uint8Array())
 
 export class SimulatedAgentStorage extends ChecksummedStorage {
+  readonly hasNoOtherWriter = true
   private readonly rows: RowStore
   private readonly isEvictionDue: () => boolean
 

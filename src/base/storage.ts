@@ -121,6 +121,11 @@ export interface Storage extends Engine {
    * not be retried in parts.
    */
   readonly takesAnyRow?: true
+  /**
+   * Set if entries appear only through `write` while the store is open. An external store lacks it,
+   * because an operator can restore a backup at any time.
+   */
+  readonly hasNoOtherWriter?: true
 }
 
 /**

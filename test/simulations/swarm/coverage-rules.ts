@@ -64,7 +64,7 @@ const DECIDING_FILES: readonly string[] = [
   ...inFolder(`${KV}/requests`, 'coordinator datacenter-fencing epoch-fence read-attempt replica'),
   // Timestamps.
   ...inFolder(`${KV}/requests`, 'data-plane steps write-steps'),
-  ...inFolder(KV, 'hybrid-clock store/latest-timestamp store/row-fence'),
+  ...inFolder(KV, 'hybrid-clock store/latest-timestamp store/overwrite-filter store/row-fence'),
   ...inFolder('gossip', 'precedence table/cluster-clock table/generation'),
   // Deletions.
   ...inFolder(`${KV}/store`, 'repair-watermarks stored-row-reader versioned-store write-rules'),

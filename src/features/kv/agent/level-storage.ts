@@ -50,6 +50,7 @@ export interface LevelStorageOptions extends LevelOptions {
 /** A `Storage` backed by a LevelDB directory. */
 export class LevelStorage extends ChecksummedStorage {
   readonly takesAnyRow = true
+  readonly hasNoOtherWriter = true
   private readonly file: LevelFile
   private readonly level: LevelEngine
 

@@ -53,6 +53,10 @@ export class CorruptRowRepairer {
     this.deps = deps
   }
 
+  get hasCorruptRows(): boolean {
+    return this.corruptRows.size > 0
+  }
+
   isRestoring(key: Uint8Array): boolean {
     return this.running.has(key.join())
   }

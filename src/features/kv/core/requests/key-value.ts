@@ -129,6 +129,7 @@ export interface KeyValueDeps {
     VersionedStore,
     | 'restoreRow'
     | 'onLostRowOverwritten'
+    | 'hasCorruptRows'
     | 'put'
     | 'putAll'
     | 'replace'
@@ -253,6 +254,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
       plane: this.plane,
     })
     store.restoreRow = (key) => this.corruptRows.restore(key)
+    store.hasCorruptRows = () => this.corruptRows.hasCorruptRows
     store.onLostRowOverwritten = (key) => this.corruptRows.onOverwritten(key)
   }
 

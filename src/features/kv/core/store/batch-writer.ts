@@ -23,6 +23,8 @@ interface BatchWriterDeps {
   readonly storage: Storage
   readonly watermarks: StoredWatermarks
   readonly timestamps: LatestTimestampTracker
+  /** Called before a batch is written. */
+  readonly onWriting: (changes: readonly Change[]) => void
   /** Called when a batch is durable, before its tasks are resolved. */
   readonly onWritten: (changes: readonly Change[]) => void
 }
@@ -41,7 +43,7 @@ export class BatchWriter {
    * @returns the tasks and the error, if the store's write failed
    */
   async commit(group: readonly QueuedTask[]): Promise<BatchFailure | undefined> {
-    const { storage, watermarks, timestamps, onWritten } = this.deps
+    const { storage, watermarks, timestamps, onWriting, onWritten } = this.deps
     try {
       await watermarks.resolveDoubt()
       await watermarks.ensureLoaded()
@@ -60,6 +62,7 @@ export class BatchWriter {
         changes.unshift(HAS_FENCED_ROWS_MARKER)
       if (raisedBound !== undefined) changes.unshift(raisedBound)
 
+      onWriting(changes)
       if (changes.length > 0) await storage.write(changes)
 
       this.hasFencedRows ||= hasFirstFencedRow

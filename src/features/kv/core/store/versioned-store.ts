@@ -24,6 +24,7 @@ import { BatchWriter, HAS_FENCED_ROWS_MARKER } from './batch-writer.js'
 import { CommitQueue, type FinalUpdate, type Task } from './commit-queue.js'
 import { LatestTimestampTracker } from './latest-timestamp.js'
 import { LostRows } from './lost-rows.js'
+import { OverwriteFilter } from './overwrite-filter.js'
 import type { RepairWatermarks, WatermarkMap } from './repair-watermarks.js'
 import { findRejectingFence, withPresentedToken } from './row-fence.js'
 import { StoredRowReader, type EntryVisitor } from './stored-row-reader.js'
@@ -60,6 +61,8 @@ export class VersionedStore {
   restoreRow: RestoreRow | undefined
   /** Called for each unrecoverable row that has been overwritten. */
   onLostRowOverwritten: ((key: Uint8Array) => void) | undefined
+  /** Whether corrupt rows await repair. Writes then read their rows, to report those they replace. */
+  hasCorruptRows?: () => boolean
   private readonly storage: Storage
   private readonly reader: StoredRowReader
   private readonly watermarks: StoredWatermarks
@@ -67,6 +70,7 @@ export class VersionedStore {
   private readonly queue: CommitQueue
   private readonly lostRows = new LostRows()
   private readonly timestamps = new LatestTimestampTracker()
+  private readonly overwrites: OverwriteFilter | undefined
   private isScanningTimestamps = false
 
   /** @param awaitMoreWrites waits briefly for more rows, so that they share a batch */
@@ -74,10 +78,12 @@ export class VersionedStore {
     this.storage = storage
     this.reader = new StoredRowReader(storage, (key) => this.lostRows.has(key))
     this.watermarks = new StoredWatermarks(storage, this.timestamps)
+    this.overwrites = storage.hasNoOtherWriter && new OverwriteFilter(storage)
     this.writer = new BatchWriter({
       storage,
       watermarks: this.watermarks,
       timestamps: this.timestamps,
+      onWriting: (changes) => this.overwrites?.observe(changes),
       onWritten: (changes) => this.forgetOverwrittenRows(changes),
     })
     this.queue = new CommitQueue(storage, (group) => this.writer.commit(group), awaitMoreWrites)
@@ -115,8 +121,8 @@ export class VersionedStore {
       return toChanges(key, decision)
     }
     const changes: Task['changes'] = () => {
-      const cached = this.storage.recent?.(key)
-      return cached === undefined ? this.reader.read(key).then(decide) : decide(cached ?? undefined)
+      const known = this.peekStored({ key, value }, origin)
+      return known === undefined ? this.reader.read(key).then(decide) : decide(known ?? undefined)
     }
     const task: Task = { lane: 'rows', bytes: key.length + value.length, changes }
     return new Promise((resolve, fail) => {
@@ -145,9 +151,9 @@ export class VersionedStore {
       }
       const uncached: number[] = []
       entries.forEach((entry, index) => {
-        const cached = this.storage.recent?.(entry.key)
-        if (cached === undefined) uncached.push(index)
-        else decide(entry, cached ?? undefined, index)
+        const known = this.peekStored(entry, 'client')
+        if (known === undefined) uncached.push(index)
+        else decide(entry, known ?? undefined, index)
       })
       if (uncached.length === 0) return planned
       return this.reader
@@ -159,6 +165,20 @@ export class VersionedStore {
     }
     await this.enqueueWithRestore({ lane: 'rows', bytes: countEntryBytes(entries), changes })
     return results
+  }
+
+  /**
+   * Returns the version that a write must be compared with: null if there is none that matters, and
+   * undefined if it must be read from the disk. For a copy even an older version matters, because it
+   * shows that the row has not been purged.
+   */
+  private peekStored(entry: Entry, origin: WriteOrigin): Uint8Array | null | undefined {
+    const overwrites = origin === 'client' ? this.overwrites : undefined
+    if (overwrites?.isNewerThanStored(entry) === true && this.hasCorruptRows?.() !== true)
+      return null
+    const cached = this.storage.recent?.(entry.key)
+    if (cached === undefined) overwrites?.recordRead()
+    return cached
   }
 
   readWatermarks(): Promise<WatermarkMap> {
