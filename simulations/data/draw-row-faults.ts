@@ -8,6 +8,8 @@ import type { RingAction, RingScenario, RingStep } from './ring-scenario.js'
 import type { RowFault } from './row-faults.js'
 
 const HOUR: Millis = 3_600_000
+/** Longer than an attempt to restore a corrupt row. */
+const REFUSAL_MS: Millis = 3000
 
 /** @param run the scenario without these steps */
 export function drawRowFaults(random: Random, run: RingScenario): RingStep[] {
@@ -18,8 +20,8 @@ export function drawRowFaults(random: Random, run: RingScenario): RingStep[] {
     'disk full',
     'future timestamps',
     'corrupt rows',
-    'none',
-    'none',
+    'corrupt rows',
+    'corrupt rows',
   ] as const)
   const from = random.between(500, faultPhase / 2)
   switch (kind) {
@@ -46,14 +48,28 @@ export function drawRowFaults(random: Random, run: RingScenario): RingStep[] {
     case 'corrupt rows': {
       if (!hasRedundantReplicas(run)) return []
       const node = random.pick(initialMembers)
-      return drawSeveralFaults(random, from, faultPhase, () => ({
+      const corruptions = drawSeveralFaults(random, from, faultPhase, () => ({
         kind,
         node,
         oneIn: random.pick([1, 3]),
       }))
+      const others = run.nodes.map(({ name }) => name).filter((name) => name !== node)
+      // After half of the corruptions the node cannot connect, so its attempts to restore rows fail.
+      const refusals = corruptions
+        .filter(({ at }) => at + REFUSAL_MS < faultPhase && random.int(2) === 0)
+        .map(({ at }): RingStep => ({
+          at,
+          action: {
+            kind: 'refuse',
+            from: [node],
+            to: others,
+            breaks: true,
+            datagrams: false,
+            span: REFUSAL_MS,
+          },
+        }))
+      return [...corruptions, ...refusals]
     }
-    case 'none':
-      return []
   }
 }
 
