@@ -7,6 +7,7 @@ import { MAX_IN_FLIGHT_ROW_BYTES } from '../../../../src/features/kv/core/byte-s
 import { MIN_HLC_TIME } from '../../../../src/features/kv/core/hybrid-clock.js'
 import type { PutResult } from '../../../../src/features/kv/core/requests/key-value.js'
 import { encodeRowVersion, type Version } from '../../../../src/features/kv/core/version.js'
+import { hostIdFor } from '../../../cluster/fixture.js'
 import { DatacenterCluster } from './datacenter-cluster.js'
 
 const KEYS = Array.from({ length: 500 }, (_, i) => `row ${i}`)
@@ -213,3 +214,25 @@ test('a coordinator that stops stores hints for the acknowledged rows that are s
   kv.close()
   expect([cluster.listHinted('apple'), cluster.listHinted('pear')]).toEqual([['n13'], ['n13']])
 })
+
+test.each([1, 3])(
+  'a coordinator whose disk fails after the quorum is reached reports that it missed each of %i rows',
+  async (count) => {
+    const cluster = await DatacenterCluster.start([3])
+    const { kv, storage } = cluster.getNode('n11')
+    const row = { keyspace: 'shop', value: null, level: 'QUORUM', seen: MIN_HLC_TIME } as const
+    await cluster.run(kv.putMerged({ ...row, key: encodeUtf8('first') }, TIMEOUT_MS))
+    let failWrite = (): void => undefined
+    const failure = new Promise<void>((_, reject) => {
+      failWrite = () => reject(new StorageError('full', 'The disk is full.', 'Free disk space.'))
+    })
+    storage.write = () => failure
+    const puts = KEYS.slice(0, count).map((key) => ({ ...row, key: encodeUtf8(key) }))
+    const writing = kv.putAll(puts, TIMEOUT_MS)
+    await cluster.advance(1000)
+    failWrite()
+    await cluster.advance(100)
+    const outcome = { kind: 'written', missed: [hostIdFor('n11')] }
+    expect(await writing).toMatchObject(puts.map(() => ({ outcome })))
+  },
+)

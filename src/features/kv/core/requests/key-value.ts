@@ -641,6 +641,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
       this.performEffects(
         this.plane.handleWriteResult(ticket, result !== undefined, this.time.now(), reason, result),
       )
+      if (result === undefined) clients?.recordFailedWrite(this.deps.cluster.self, [entry])
       clients?.endWrite()
       this.recordWriteResult(this.deps.cluster.self, [{ kind: 'write', entry }], result)
       if (result?.kind === 'gone') this.deps.onDeletionDisputed?.(entry.key)
@@ -670,6 +671,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
     const complete = (effects: Effects, response?: ReplicaResponse): void => {
       this.localBatchBytes -= bytes
       this.performEffects(effects)
+      if (response === undefined) clients?.recordFailedWrite(this.deps.cluster.self, entries)
       clients?.endWrite()
       this.recordWriteResult(this.deps.cluster.self, commands, response)
     }

@@ -4,7 +4,9 @@
  */
 import { at } from '../../../../base/assert.js'
 import type { Millis } from '../../../../base/machine.js'
+import type { Entry } from '../../../../base/storage.js'
 import type { ServiceClock } from '../../../../base/timers.js'
+import type { HostId } from '../../../../gossip/identity.js'
 import type { DoneEffect } from './plane-effects.js'
 
 export interface WaitingClient {
@@ -51,6 +53,17 @@ export class WaitingClients {
   endWrite(): void {
     this.pendingWriteCount--
     if (this.pendingWriteCount === 0) this.resolveDelayed()
+  }
+
+  /** Adds this node to `missed` in the delayed responses for entries that its store has failed. */
+  recordFailedWrite(self: HostId, entries: readonly Entry[]): void {
+    const versions = new Set(entries.map(({ value }) => value))
+    for (const [index, done] of this.delayed.entries()) {
+      const { outcome } = done
+      if (outcome.kind !== 'written' || !versions.has(outcome.version)) continue
+      const missed = [...new Set([...outcome.missed, self])]
+      this.delayed[index] = { ...done, outcome: { ...outcome, missed } }
+    }
   }
 
   respond(done: DoneEffect): void {
