@@ -22,7 +22,7 @@ import { murmur3Into } from '../../../../ring/murmur3.js'
 import { ALL_ROWS } from '../row.js'
 import { decodeVersionMillis, isPlainVersion } from '../version.js'
 
-/** Far more than the rows that are written while one batch is under way. */
+/** Far more than the rows that are written while one batch is in flight. */
 const BUCKETS = 32_768
 /** Scanning this much costs about as much as the read of one row. */
 const SCAN_BYTES_PER_READ = 16 * 1024
