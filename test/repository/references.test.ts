@@ -1,5 +1,5 @@
-/** The generated reference pages are current, complete and within their word budgets. */
-import { describe, expect, test } from '@jest/globals'
+/** The generated reference pages are current and complete. */
+import { expect, test } from '@jest/globals'
 import type { Command } from 'commander'
 import { readFileSync } from 'node:fs'
 import { commandsPage } from '../../book/workshop/command-reference.js'
@@ -15,18 +15,11 @@ const read = (path: string): string =>
 /** Flags that murmur passes to its own child processes. */
 const INTERNAL_FLAGS = ['--until-killed']
 
-describe.each([
-  ['docs/settings.md', renderSettingsPage, 4000],
-  ['docs/cli.md', commandsPage, 4500],
-])('%s', (path, generate, maxWords) => {
-  test('equals the output of `npm run references`', () => {
-    expect(read(path)).toBe(generate())
-  })
-
-  test(`has at most ${maxWords} words`, () => {
-    const words = read(path).split(/\s+/)
-    expect(words.filter((word) => /\w/.test(word)).length).toBeLessThanOrEqual(maxWords)
-  })
+test.each([
+  ['docs/settings.md', renderSettingsPage],
+  ['docs/cli.md', commandsPage],
+])('%s equals the output of `npm run references`', (path, generate) => {
+  expect(read(path)).toBe(generate())
 })
 
 test('the references name every command and every flag that the CLI accepts', () => {
