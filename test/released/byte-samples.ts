@@ -1,13 +1,19 @@
 /**
- * Encoded samples of what levels 4 and 5 send or store, and `../decoders/formats.ts` does not
- * draw. The sample names are the keys of `bytes-b1117093.json`, so they are frozen.
+ * Encoded samples of what levels 4 to 6 send or store, and `../decoders/formats.ts` does not
+ * draw. The sample names are the keys of `bytes-*.json`, so they are frozen.
  */
+import { encodeJoinToken } from '../../src/agent/keys/join-token.js'
+import { createKey } from '../../src/agent/keys/keyring.js'
 import { RESERVED_METADATA_KEYS } from '../../src/base/metadata-keys.js'
-import { encodeRecoveryFence } from '../../src/cluster/durable-ring.js'
+import { createChangeRequest, encodeChangeRequests } from '../../src/cluster/change-request.js'
+import { createVoterRollback } from '../../src/cluster/changes/cancel-requests.js'
+import { encodeDatacenters, encodeRecoveryFence, ringKeys } from '../../src/cluster/durable-ring.js'
+import { createVoterPostponement } from '../../src/cluster/plan/join-retry.js'
 import { MAX_RECORD_BYTES } from '../../src/cluster/record/fields.js'
 import { REASON_VALUES } from '../../src/cluster/record/reason.js'
 import { encodeBuild } from '../../src/cluster/reports/build-info.js'
 import { encodeFindings } from '../../src/cluster/reports/findings-metadata.js'
+import { encodeStoreStatus } from '../../src/cluster/reports/store-metadata.js'
 import * as channels from '../../src/features/channels/agent/channel-codec.js'
 import { CatchUpRequest } from '../../src/features/kv/core/repair/catch-up.js'
 import * as hints from '../../src/features/kv/core/repair/hint-batch-codec.js'
@@ -18,6 +24,9 @@ import * as requests from '../../src/features/kv/core/requests/request-codec.js'
 import { PREFILL_STATUS_METHOD } from '../../src/features/kv/core/streaming/prefill-peers.js'
 import * as streaming from '../../src/features/kv/core/streaming/streaming-codec.js'
 import { STREAM_DIFFERENCES_METHOD } from '../../src/features/kv/core/streaming/streaming-source.js'
+import { decodeGossipMessage } from '../../src/gossip/wire/codec.js'
+import { encodeMessage as encodeStoreMessage } from '../../src/store/peer-messages.js'
+import { encodeMessage as encodeGossipMessage } from '../gossip/arbitrary.js'
 import { toHex } from './fixtures.js'
 
 const hostA = '11111111-2222-4333-8444-555555555555'
@@ -41,6 +50,25 @@ const forwardedMethods = [
   requests.BATCH_WRITE_METHOD,
   requests.DIGEST_READ_METHOD,
 ] as const
+const fullTable = encodeGossipMessage({
+  body: { kind: 'gossip' },
+  clusterFingerprint: 7,
+  sender: 9,
+  incarnation: 2,
+  digest: 300,
+  requestsIntroduction: false,
+  acknowledgesTombstones: false,
+  clusterName: '',
+  clusterId: '',
+  rumors: [],
+  buckets: [],
+  memberDigests: null,
+  fetchRequests: [],
+  wallClock: 0,
+  clusterTime: 0,
+  memberLimit: 1000,
+})
+const decodedFullTable = decodeGossipMessage(fullTable, fullTable.length)
 
 const messages: Readonly<Record<string, Uint8Array | null | undefined>> = {
   'timestamp query': requests.encodeReplicaRequest({ ...head, ask: { kind: 'moment', key } }),
@@ -98,6 +126,40 @@ const messages: Readonly<Record<string, Uint8Array | null | undefined>> = {
   build: encodeBuild({ version: '0.2.0', commit: 'b1117093', featureLevel: 5 }),
   'findings with steps': encodeFindings([finding], 4),
   'findings with evidence': encodeFindings([finding], 5),
+  'weight change': encodeChangeRequests([
+    createChangeRequest(hostA, 300, time, { kind: 'reweight', hostId: hostB, weight: 750 }),
+  ]),
+  'rollback by the voters': encodeChangeRequests([createVoterRollback(move)]),
+  'postponement by the voters': encodeChangeRequests([createVoterPostponement(move)]),
+  'removed datacenters': encodeDatacenters(['dc2', 'dc3']),
+  'store that is down': encodeStoreStatus({ state: 'down', address: null }),
+  'store that is up': encodeStoreStatus({ state: 'up', address: '10.0.0.1:9042' }),
+  'store that is rejected': encodeStoreStatus({ state: 'rejected', address: null }),
+  'full member table': fullTable,
+}
+
+const joinToken = {
+  cluster: 'orders',
+  seeds: ['10.0.0.1:7946'],
+  key: createKey(1, Buffer.alloc(32, 7)),
+}
+const storeHead = { to: hostB, epoch: 300, keyspace: 'shop' }
+const storeRows = [
+  { token: -7n, key: 'a', version: '1', value },
+  { token: 2n ** 62n, key: 'b', version: '2', value: null },
+]
+
+const texts: Readonly<Record<string, string>> = {
+  'join token with the built-in store': encodeJoinToken({ ...joinToken, ring: move, kv: true }),
+  'join token without a ring': encodeJoinToken({ ...joinToken, kv: true }),
+  'limit of the full member table': String(
+    'memberLimit' in decodedFullTable && decodedFullTable.memberLimit,
+  ),
+  'store read': encodeStoreMessage({ ...storeHead, kind: 'read', token: -7n, key: 'a' }),
+  'store write': encodeStoreMessage({ ...storeHead, kind: 'write', rows: storeRows }),
+  'store scan': encodeStoreMessage({ ...storeHead, kind: 'scan', first: -7n, last: 9n }),
+  'store handover': encodeStoreMessage({ ...storeHead, kind: 'handover', rows: storeRows }),
+  'store reply': encodeStoreMessage({ rows: storeRows, next: 9n }),
 }
 
 const methods = [
@@ -114,11 +176,13 @@ export const byteSamples: Readonly<Record<string, string>> = {
   ...Object.fromEntries(
     Object.entries(messages).map(([name, bytes]) => [name, toHex(bytes ?? Uint8Array.of())]),
   ),
+  ...texts,
   'RPC methods': methods.join(' '),
   'record size limit': String(MAX_RECORD_BYTES),
   ...Object.fromEntries(
     [...RESERVED_METADATA_KEYS].map(([name, role]) => [`metadata key ${name}`, role]),
   ),
+  'stored key of the removed datacenters': ringKeys.removedDatacenters,
   // A record stores the values of a reason by position.
   ...Object.fromEntries(
     Object.entries(REASON_VALUES).map(([code, values]) => [

@@ -1,9 +1,12 @@
-/** This build encodes the samples of `byte-samples.ts` as b1117093 did. */
+/** This build encodes the samples of `byte-samples.ts` as the released builds did. */
 import { expect, test } from '@jest/globals'
 import { byteSamples } from './byte-samples.js'
 import { readFixture } from './fixtures.js'
 
-test('messages, metadata keys and reason codes are encoded as in b1117093', () => {
-  const released = JSON.parse(readFixture('bytes-b1117093.json')) as Record<string, string>
-  expect(byteSamples).toMatchObject(released)
-})
+test.each(['b1117093', 'ec7a2f0c'])(
+  'messages, metadata keys and reason codes are encoded as in %s',
+  (build) => {
+    const released = JSON.parse(readFixture(`bytes-${build}.json`)) as Record<string, string>
+    expect(byteSamples).toMatchObject(released)
+  },
+)

@@ -114,11 +114,17 @@ describe.each(RELEASED_BUILDS.map((build, index) => ({ build, level: index + 1 }
       })
 
     if (level >= 5)
-      test('keep the custom setting that was written at level 5', async () => {
+      test('keep the custom setting that names the level', async () => {
         const { settings } = await client.config()
         expect(settings).toContainEqual(
-          expect.objectContaining({ name: 'app.level', value: 'five' }),
+          expect.objectContaining({ name: 'app.level', value: level === 5 ? 'five' : 'six' }),
         )
+      })
+
+    if (level >= 6)
+      test('keep the changed weight', async () => {
+        const { nodes } = await cluster.status('n1')
+        expect(nodes).toContainEqual(expect.objectContaining({ name: 'n4', weight: 0.75 }))
       })
 
     if (level < MAX_FEATURE_LEVEL)
@@ -133,7 +139,7 @@ describe.each(RELEASED_BUILDS.map((build, index) => ({ build, level: index + 1 }
 )
 
 test.each(INTERRUPTED_MOVEMENTS)(
-  'a movement that $build left in the stage $stage completes, and the level can then be raised',
+  'a movement that $build left in the stage $stage completes, and the ring reaches the highest level',
   async ({ build, command, stage }) => {
     const cluster = new LiveCluster()
     try {
@@ -155,11 +161,13 @@ test.each(INTERRUPTED_MOVEMENTS)(
       if (!isJoin)
         expect(keyspaces).toMatchObject([{ replication: 'NetworkTopologyStrategy {dc1=2}' }])
 
-      // The members first have to record that they support the level.
-      await until(async () =>
-        (await client.doctor()).findings.some(({ code }) => code === 'features.unused'),
-      )
-      expect(await cluster.runInProcess('config', 'upgrade')).toMatchObject({ code: 0 })
+      if (stopped.record.record.features < MAX_FEATURE_LEVEL) {
+        // The members first have to record that they support the level.
+        await until(async () =>
+          (await client.doctor()).findings.some(({ code }) => code === 'features.unused'),
+        )
+        expect(await cluster.runInProcess('config', 'upgrade')).toMatchObject({ code: 0 })
+      }
       await until(async () => (await client.cluster()).features === MAX_FEATURE_LEVEL)
 
       // At ONE, the other replicas cannot make up for rows that were not streamed.

@@ -5,6 +5,7 @@ import * as level2 from './exports-62f1bdf.js'
 import * as level5 from './exports-b1117093.js'
 import * as level4 from './exports-c9db32be.js'
 import * as level1 from './exports-da68b56.js'
+import * as level6 from './exports-ec7a2f0c.js'
 
 test.each<[build: string, exports: object]>([
   ['da68b56', level1],
@@ -12,6 +13,7 @@ test.each<[build: string, exports: object]>([
   ['1ad6ef40', level3],
   ['c9db32be', level4],
   ['b1117093', level5],
+  ['ec7a2f0c', level6],
 ])('the package defines every value that %s exported', (_, exports) => {
   const entries = Object.entries(exports)
   expect(entries.length).toBeGreaterThan(40)

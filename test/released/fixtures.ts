@@ -3,7 +3,14 @@ import { readFileSync } from 'node:fs'
 import { gunzipSync } from 'node:zlib'
 import type { JoiningNode } from '../../src/cluster/change-request.js'
 
-export const RELEASED_BUILDS = ['da68b56', '62f1bdf', '1ad6ef40', 'c9db32be', 'b1117093'] as const
+export const RELEASED_BUILDS = [
+  'da68b56',
+  '62f1bdf',
+  '1ad6ef40',
+  'c9db32be',
+  'b1117093',
+  'ec7a2f0c',
+] as const
 
 export function readFixture(name: string): string {
   const bytes = readFileSync(`test/released/${name}`)
@@ -69,4 +76,5 @@ export const INTERRUPTED_MOVEMENTS = [
   },
   { build: 'c9db32be', command: ['local', 'add'], stage: 'prepare' },
   { build: 'b1117093', command: ['local', 'add'], stage: 'read-new' },
+  { build: 'ec7a2f0c', command: ['local', 'add'], stage: 'prepare' },
 ] as const

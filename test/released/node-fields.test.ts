@@ -4,12 +4,20 @@ import * as core from '../../src/entry/core.js'
 import { readFixture } from './fixtures.js'
 import { listNodeFields } from './node-fields.js'
 
-const RELEASED_PATHS = readFixture('node-fields-b1117093.txt').trim().split('\n')
+function readPaths(build: string): string[] {
+  return readFixture(`node-fields-${build}.txt`).trim().split('\n')
+}
 
-test('a running Node has every field that it had in b1117093', () => {
-  expect(RELEASED_PATHS).toContain('record.record.locks.since')
+test('a running Node has every field that it had in b1117093 and ec7a2f0c', () => {
   const current = new Set(listNodeFields(core))
-  expect(RELEASED_PATHS.filter((path) => !current.has(path))).toEqual([])
+  for (const build of ['b1117093', 'ec7a2f0c']) {
+    const released = readPaths(build)
+    expect(released).toContain('record.record.locks.since')
+    expect({ build, missing: released.filter((path) => !current.has(path)) }).toEqual({
+      build,
+      missing: [],
+    })
+  }
 })
 
 test('a MemberView needs no field that it lacked in b1117093', () => {
@@ -19,7 +27,7 @@ test('a MemberView needs no field that it lacked in b1117093', () => {
     ...{ liveness: 'up', gone: null, generation: 1, incarnation: 0, tokenCount: 0, phi: null },
     ...{ rtt: null, since: 0, version: 0, facts: [], observers: [], self: true },
   }
-  expect(RELEASED_PATHS).toEqual(
+  expect(readPaths('b1117093')).toEqual(
     expect.arrayContaining(Object.keys(member).map((name) => `view().members[].${name}`)),
   )
 })

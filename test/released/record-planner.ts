@@ -2,7 +2,9 @@
 import { encodeToBytes } from '../../src/base/codec.js'
 import { Random } from '../../src/base/random.js'
 import { recoverRing } from '../../src/cluster/changes/recovery.js'
+import { createVoterRollback } from '../../src/cluster/changes/cancel-requests.js'
 import {
+  NO_AUTHOR,
   getRemovedHosts,
   createChangeRequest,
   type ChangeRequest,
@@ -10,6 +12,8 @@ import {
   type RingChange,
 } from '../../src/cluster/change-request.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
+import { createVoterPostponement } from '../../src/cluster/plan/join-retry.js'
+import { LOCK_VOTERS_STAMP } from '../../src/cluster/plan/lock-voters.js'
 import { PlannerInputs, computePlan, withDownMembers } from '../../src/cluster/plan/plan.js'
 import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
@@ -18,9 +22,11 @@ import { networkTopologyStrategy, simpleStrategy } from '../../src/ring/replicat
 import { createAllAcks, hostIdFor, createJoiningNode } from '../cluster/fixture.js'
 import { toHex, type PlannerHistory, type PlannerStep } from './fixtures.js'
 
-const HISTORIES = 24
+const HISTORIES = 30
 const STEPS_PER_HISTORY = 70
 const MAX_INPUT_BYTES = 65_536
+/** In thousandths. The first is out of range. */
+const WEIGHTS = [0, 250, 750, 1000, 1500, 4000]
 const SETTINGS = [
   ['autoReplace', 'true'],
   ['autoReplace', 'perhaps'],
@@ -74,6 +80,19 @@ const OPENINGS: Readonly<Record<number, readonly RingChange[]>> = {
 /** Nodes that acknowledge nothing, by seed: a replaced node and most of the other datacenter. */
 const SILENT_NODES: Readonly<Record<number, readonly string[]>> = { 11: ['n1', 'n2', 'n4'] }
 
+/**
+ * The locations of the initial members of some histories, by seed. These rings have a committee,
+ * because their three datacenters differ in size or because they are large.
+ */
+const COMMITTEE_LAYOUTS: Readonly<Record<number, Readonly<Record<string, number>>>> = {
+  25: { 'dc1/a': 5, 'dc2/a': 1, 'dc3/a': 1 },
+  26: { 'dc1/a': 6, 'dc2/a': 2, 'dc3/a': 2 },
+  27: { 'dc1/a': 7, 'dc2/a': 3, 'dc3/a': 1 },
+  28: { 'dc1/a': 4, 'dc2/a': 2, 'dc3/a': 2 },
+  29: { 'dc1/a': 20, 'dc2/a': 32 },
+  30: { 'dc1/a': 18, 'dc1/b': 18, 'dc1/c': 18 },
+}
+
 /** Draws valid and invalid requests, so that rejections and their reasons are recorded too. */
 class HistoryRecorder {
   private readonly random: Random
@@ -91,12 +110,7 @@ class HistoryRecorder {
   }
 
   record(): PlannerHistory {
-    const founders =
-      this.opening.length > 0
-        ? ['dc1', 'dc2', 'dc1', 'dc2', 'dc1', 'dc2'].map((dc) =>
-            createJoiningNode(`n${++this.nodeCount}@${dc}/a`, 4, this.level),
-          )
-        : Array.from({ length: this.pick([1, 3, 4, 6, 9]) }, () => this.drawNode())
+    const founders = this.drawFounders()
     const first = createFirstRecord(founders, 0)
     let current = first
     const steps: PlannerStep[] = []
@@ -106,6 +120,19 @@ class HistoryRecorder {
       current = next ?? current
     }
     return { level: this.level, seed: this.seed, founders, firstDigest: first.digest, steps }
+  }
+
+  private drawFounders(): JoiningNode[] {
+    const create = (location: string) =>
+      createJoiningNode(`n${++this.nodeCount}@${location}`, 4, this.level)
+    const layout = COMMITTEE_LAYOUTS[this.seed]
+    if (layout !== undefined)
+      return Object.entries(layout).flatMap(([location, length]) =>
+        Array.from({ length }, () => create(location)),
+      )
+    if (this.opening.length > 0)
+      return ['dc1/a', 'dc2/a', 'dc1/a', 'dc2/a', 'dc1/a', 'dc2/a'].map(create)
+    return Array.from({ length: this.pick([1, 3, 4, 6, 9]) }, () => this.drawNode())
   }
 
   private recover(parent: EncodedRecord): [PlannerStep, EncodedRecord | undefined] {
@@ -128,7 +155,10 @@ class HistoryRecorder {
       createChangeRequest(hostIdFor('n1'), record.epoch, this.random.int(1000), change),
     )
     const waiting = this.pending.filter(() => this.chance(0.6))
-    const intents = [...waiting, ...added].sort((a, b) => (a.id < b.id ? -1 : 1))
+    const automatic =
+      scripted.length === 0 && this.chance(0.2) ? this.drawVoterRequests(record) : []
+    const byId = new Map([...waiting, ...added, ...automatic].map((each) => [each.id, each]))
+    const intents = [...byId.values()].sort((a, b) => (a.id < b.id ? -1 : 1))
     const { applied, streamed } = createAllAcks(parent)
     const ackRate = scripted.length > 0 ? 0 : this.pick([0, 0.7, 1, 1])
     // A node that is being removed is dead, and acknowledges nothing.
@@ -168,6 +198,21 @@ class HistoryRecorder {
     return this.chance(0.05) ? { ...node, dc: node.dc.toUpperCase() } : node
   }
 
+  /** Draws what the voters request by themselves. An operator may cancel the same movement. */
+  private drawVoterRequests({ epoch, moves, locks, committee }: RingRecord): ChangeRequest[] {
+    const replace = (voters: readonly string[], stamp: number): ChangeRequest[] => {
+      const hostIds = voters.filter(() => this.chance(0.3))
+      if (hostIds.length === 0) return []
+      return [createChangeRequest(NO_AUTHOR, epoch, stamp, { kind: 'replaceVoters', hostIds })]
+    }
+    if (moves.length === 0 || this.chance(0.4))
+      return [...replace(locks?.voters ?? [], LOCK_VOTERS_STAMP), ...replace(committee, 0)]
+    const move = this.pick(moves).id
+    const abort = createChangeRequest(hostIdFor('n1'), epoch, 2, { kind: 'cancel', move })
+    const rollback = this.pick([createVoterRollback, createVoterPostponement])(move)
+    return this.chance(0.3) ? [rollback, abort] : [rollback]
+  }
+
   private drawChange(record: RingRecord): RingChange {
     const known = [...record.members, ...record.banned.slice(-1)].map((each) => each.hostId)
     const hostId = this.pick(known)
@@ -184,6 +229,7 @@ class HistoryRecorder {
     const cancellable = [...record.moves, ...this.pending, { id: 'unknown' }]
     const features = this.pick([this.level, Math.min(this.level + 1, MAX_FEATURE_LEVEL)])
     const join = (): RingChange => ({ kind: 'join', who: this.drawJoiningNode() })
+    const reweight = (): RingChange => ({ kind: 'reweight', hostId, weight: this.pick(WEIGHTS) })
     return this.pick<() => RingChange>([
       join,
       join,
@@ -192,6 +238,8 @@ class HistoryRecorder {
       () => ({ kind: 'remove', hostIds, loseData: this.chance(0.4) }),
       () => ({ kind: 'replace', hostId, by: this.drawNode(), loseData: this.chance(0.4) }),
       () => ({ kind: 'rebalance', bar: this.pick([1010, 1100, 2000]) }),
+      reweight,
+      reweight,
       () => ({ kind: 'cancel', move: this.pick(cancellable).id }),
       () => ({ kind: 'create', name, replication }),
       () => ({ kind: 'create', name, replication }),

@@ -28,6 +28,17 @@ const LEVEL_5_RECORDING = {
   bootstrapStep: 36,
   traceHash: 'c3669528ed4f9615',
 }
+const LEVEL_6_RECORDING = {
+  file: 'test/released/recording-ec7a2f0c.rec',
+  release: '0.3.0',
+  hostId: 'c28b21e9-7ac0-41e2-adb6-4d214bfbf1db',
+  began: '2026-12-29T05:24:36.193Z',
+  steps: 55,
+  receivedMessages: 12,
+  bootstrapStep: 34,
+  traceHash: '5b9e7175092d85b7',
+}
+const RECORDINGS = [LEVEL_4_RECORDING, LEVEL_5_RECORDING, LEVEL_6_RECORDING]
 
 async function replay(
   file: string,
@@ -43,7 +54,7 @@ function findSteps(text: string): string[] {
   return text.split('\n').filter((line) => /^ *\d+ {2}\+/.test(line))
 }
 
-describe.each([LEVEL_4_RECORDING, LEVEL_5_RECORDING])('a recording of $release', (expected) => {
+describe.each(RECORDINGS)('a recording of $release', (expected) => {
   const { file } = expected
 
   test('is listed with its header and all its inputs', async () => {

@@ -77,12 +77,16 @@ function sendRequest(method: string, path: string, body?: unknown): Promise<Resp
 
 /**
  * Sets `additionalProperties: false` on every object schema, so that undocumented fields fail
- * validation.
+ * validation. The evidence of a finding stays open, because its fields depend on the finding's code.
  */
 function forbidExtraProperties(schema: unknown): unknown {
   if (Array.isArray(schema)) return schema.map(forbidExtraProperties)
   if (typeof schema !== 'object' || schema === null) return schema
-  const entries = Object.entries(schema).map(([key, value]) => [key, forbidExtraProperties(value)])
+  const entries = Object.entries(schema).map(([key, value]: [string, unknown]) => {
+    const isFindingEvidence =
+      key === 'evidence' && v.is(v.object({ type: v.literal('object') }), value)
+    return [key, isFindingEvidence ? value : forbidExtraProperties(value)]
+  })
   const isObject = 'type' in schema && schema.type === 'object' && 'properties' in schema
   return Object.fromEntries(isObject ? [['additionalProperties', false], ...entries] : entries)
 }
@@ -166,7 +170,7 @@ function toKeyedEntries(value: unknown): readonly (readonly [string, unknown])[]
   })
 }
 
-test.each(['62f1bdf', '1ad6ef40', 'c9db32be', 'b1117093'])(
+test.each(['62f1bdf', '1ad6ef40', 'c9db32be', 'b1117093', 'ec7a2f0c'])(
   'the API has every route, parameter and field of %s',
   async (build) => {
     const text = await readFile(`test/released/openapi-${build}.json`, 'utf8')
