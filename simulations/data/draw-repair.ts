@@ -98,7 +98,7 @@ function drawDiskFaults(
   return canLoseRows ? [old, lost] : [old]
 }
 
-/** Picks initial members that start at the feature level of the previous release. */
+/** Picks initial members that start without support for the highest feature level. */
 function drawOlderBuilds(
   random: Random,
   { faultPhase }: RingScenario,

@@ -6,7 +6,7 @@ import type { Millis } from '../../src/base/machine.js'
 import { Random } from '../../src/base/random.js'
 import { withDefaults } from '../../src/base/settings.js'
 import type { NodeOptions } from '../../src/cluster/node-components.js'
-import { MAX_FEATURE_LEVEL, PREVIOUS_RELEASE_LEVEL } from '../../src/cluster/record/features.js'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import type { Move, RingRecord } from '../../src/cluster/record/record.js'
 import { ringSettings } from '../../src/cluster/ring-settings.js'
 import type { HostId } from '../../src/gossip/identity.js'
@@ -183,7 +183,7 @@ export class RingCluster {
       ...options,
       expect: this.initialMembers.has(options.hostId) ? initialSize : 0,
       features: this.olderBuilds.has(host.name)
-        ? Math.min(PREVIOUS_RELEASE_LEVEL, this.featureLevel)
+        ? Math.min(MAX_FEATURE_LEVEL - 1, this.featureLevel)
         : this.featureLevel,
       ephemeral: policies?.ephemeral ?? false,
       ringSettings: { ...FAST_CLEANUP_SETTINGS, joinerPatience: joinerTimeout },

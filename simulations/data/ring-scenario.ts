@@ -182,7 +182,7 @@ export interface RingScenario {
    * with the next fault.
    */
   readonly finalRowFaults?: readonly RowFault[]
-  /** Initial members that support only the previous release's feature level until the given time. */
+  /** Initial members that do not support the highest feature level until the given time. */
   readonly olderBuilds?: readonly { readonly name: string; readonly until: Millis }[]
 }
 

@@ -23,7 +23,6 @@ import type {
   PlannerResult,
 } from '../../src/cluster/plan/planner-result.js'
 import { getLastStreamId } from '../../src/cluster/record/batch.js'
-import { PREVIOUS_RELEASE_LEVEL } from '../../src/cluster/record/features.js'
 import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
 import { networkTopologyStrategy } from '../../src/ring/replication.js'
@@ -52,10 +51,13 @@ export function bootstrapRing(...spec: string[]): EncodedRecord {
   )
 }
 
-/** Like `bootstrapRing`, at the feature level at which nodes join and leave in batches. */
+/** The feature level that introduced joining and leaving in batches. */
+export const BATCHING_LEVEL = 5
+
+/** Like `bootstrapRing`, at `BATCHING_LEVEL`. */
 export function bootstrapBatchingRing(...spec: string[]): EncodedRecord {
   return createFirstRecord(
-    spec.map((each) => createJoiningNode(each, 8, PREVIOUS_RELEASE_LEVEL)),
+    spec.map((each) => createJoiningNode(each, 8, BATCHING_LEVEL)),
     0,
   )
 }

@@ -7,10 +7,11 @@ import { previewChange } from '../../src/cluster/changes/preview.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { EMPTY_PLANNER_INPUTS, withDownMembers } from '../../src/cluster/plan/plan.js'
 import { placeVoters } from '../../src/cluster/plan/voter-placement.js'
-import { FEATURE_LEVELS, PREVIOUS_RELEASE_LEVEL } from '../../src/cluster/record/features.js'
+import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
 import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import { getRingVoters, majority, type RecordMember } from '../../src/cluster/record/record.js'
 import {
+  BATCHING_LEVEL,
   applyChanges,
   createAllAcks,
   createJoiningNode,
@@ -19,7 +20,7 @@ import {
   planOutcome,
 } from './fixture.js'
 
-const LEVEL = PREVIOUS_RELEASE_LEVEL
+const LEVEL = BATCHING_LEVEL
 
 /** Returns node specs such as `n4@dc2/rack1`, with `sizes[i]` nodes in datacenter i + 1. */
 function listNodeSpecs(sizes: readonly number[], racks = 1): string[] {

@@ -1,8 +1,9 @@
 /**
  * Rolling upgrade test with real processes. A cluster of a released build is upgraded one agent at
  * a time while clients read and write. While both builds are running, nodes join, leave and are
- * removed, each through an old and a new agent. Exits with 1 if a row is lost or stale, a healthy
- * node is marked down, or a QUORUM request is rejected.
+ * removed, each through an old and a new agent, and a node changes its weight. At the end the feature
+ * level is raised, if this build has a higher one. Exits with 1 if a row is lost or stale, a healthy
+ * node is marked down, a QUORUM request is rejected, or an agent reports an unexpected version or level.
  *
  *   node --import tsx test/end-to-end/rolling-upgrade.ts [--released FILE] [--rows 3000] [--base-port PORT] [--seed 1]
  *
@@ -12,10 +13,11 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { inspect, parseArgs } from 'node:util'
+import { getVersion } from '../../src/agent/system/release.js'
 import { Random } from '../../src/base/random.js'
 import { callAgent } from '../../src/cli/client/api.js'
 import { listLocalAgents } from '../../src/cli/client/local-agents.js'
-import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
+import { MAX_FEATURE_LEVEL, PREVIOUS_RELEASE_LEVEL } from '../../src/cluster/record/features.js'
 import { ensureBuilt, freeBasePort, LiveCluster } from '../harness/live-cluster.js'
 import { WorkloadClient } from '../harness/consistency/client.js'
 import { until } from '../harness/consistency/topology-steps.js'
@@ -53,6 +55,8 @@ const violations = ledger.violations
 const members = new Map<string, Build>()
 /** The agents that clients may send requests to. */
 const availableAgents = new Set<string>()
+/** The feature level that the ring should have. */
+let ringLevel: number = PREVIOUS_RELEASE_LEVEL
 const killed = new Set<string>()
 const random = Random.from(Number(values.seed))
 const clients = Array.from({ length: CLIENTS }, (_, clientIndex) => {
@@ -78,6 +82,20 @@ async function waitForStableRing(): Promise<void> {
       return epoch !== null && settled && normal.length === members.size
     })
   })
+}
+
+/** Checks that each agent runs the build that it should, and that the ring has the expected level. */
+async function verifyVersions(): Promise<void> {
+  for (const [name, build] of members) {
+    const { nodes } = await cluster.status(name)
+    const version = nodes.find((node) => node.name === name)?.build?.version
+    if (version === undefined || (version === getVersion()) !== (build === 'new'))
+      violations.push(`${name} (${build}) reports the version ${version}`)
+    const options = { timeoutMs: COMMAND_TIMEOUT_MS }
+    const { features } = await callAgent(cluster.url(name), 'GET /v1/cluster', {}, options)
+    if (features !== ringLevel)
+      violations.push(`${name} (${build}) reports the feature level ${features}, not ${ringLevel}`)
+  }
 }
 
 function largeValue(key: string): string {
@@ -116,6 +134,7 @@ async function runStep(what: string, work: () => Promise<unknown>): Promise<void
   const before = countRejections()
   await work()
   await waitForStableRing()
+  await verifyVersions()
   await verifyLargeRows()
   const increases = [...countRejections()].map(
     ([code, n]) => [code, n - (before.get(code) ?? 0)] as const,
@@ -174,19 +193,28 @@ function killAndRemoveNode(name: string, coordinator: string): Promise<void> {
   )
 }
 
+/** Voters of both builds have to plan the same token moves, or the change stalls. */
+function reweightNode(name: string, weight: number, coordinator: string): Promise<void> {
+  const build = members.get(coordinator) ?? 'new'
+  return runStep(
+    `${name} (${members.get(name)}) is reweighted at ${coordinator} (${build})`,
+    async () => {
+      const url = cluster.url(coordinator)
+      await runCommand(build, 'reweight', name, String(weight), '--wait', '--api', url)
+      const { nodes } = await cluster.status(coordinator)
+      const actual = nodes.find((node) => node.name === name)?.weight
+      if (actual !== weight) violations.push(`${name} has the weight ${actual}, not ${weight}`)
+    },
+  )
+}
+
 /** Raises the feature level, unless the release already had the highest one. */
 async function raiseFeatureLevel(): Promise<void> {
-  const url = cluster.url('n1')
-  const { features } = await callAgent(
-    url,
-    'GET /v1/cluster',
-    {},
-    { timeoutMs: COMMAND_TIMEOUT_MS },
-  )
-  if (features === MAX_FEATURE_LEVEL) return
-  await runStep('the feature level rises', () =>
-    runCommand('new', 'config', 'upgrade', '--api', url),
-  )
+  if (ringLevel === MAX_FEATURE_LEVEL) return
+  await runStep('the feature level rises', async () => {
+    await runCommand('new', 'config', 'upgrade', '--api', cluster.url('n1'))
+    ringLevel = MAX_FEATURE_LEVEL
+  })
 }
 
 async function bootstrapCluster(): Promise<void> {
@@ -246,6 +274,7 @@ try {
   await upgrade('n2')
   await addNode('new')
   await addNode('old')
+  await reweightNode('n4', 0.75, 'n1')
   await decommissionNode('n3', 'n1')
   await decommissionNode('n6', 'n4')
   await addNode('new')

@@ -11,8 +11,8 @@ import {
   type Entries,
 } from '../../scripts/install.mjs'
 
-/** The last release, 0.2.0. Checks of mixed-version clusters run it beside this build. */
-export const LAST_RELEASE = 'b1117093'
+/** The last release, 0.3.0. Checks of mixed-version clusters run it beside this build. */
+export const LAST_RELEASE = 'ec7a2f0c'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
 const CACHE = join(root, '.murmur/released')

@@ -3,7 +3,7 @@
  * rejects them.
  */
 import { describe, expect, test } from '@jest/globals'
-import { MAX_FEATURE_LEVEL, PREVIOUS_RELEASE_LEVEL } from '../../../src/cluster/record/features.js'
+import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
 import { assertDefined } from '../../../src/base/assert.js'
 import type { RingChange } from '../../../src/cluster/change-request.js'
 import { Node } from '../../../src/cluster/node.js'
@@ -29,7 +29,7 @@ const create = {
 } as const
 const setSchema = (value: string) => ({ kind: 'configure', name: 'app.schema', value }) as const
 
-describe.each([PREVIOUS_RELEASE_LEVEL, MAX_FEATURE_LEVEL])('at feature level %i', (features) => {
+describe.each([MAX_FEATURE_LEVEL - 1, MAX_FEATURE_LEVEL])('at feature level %i', (features) => {
   /** A ring with a keyspace, whose nodes never finish streaming. */
   function start(nodes: number) {
     const { world, hosts } = bootstrapCluster(nodes, {
