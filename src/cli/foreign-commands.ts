@@ -6,6 +6,7 @@ import { Command, type ParseOptions } from 'commander'
 import { command as commandPart, msg, remoteCommand, type MessageText } from '../base/message.js'
 import { joinAddress } from '../base/address.js'
 import { usageError } from './failure.js'
+import { checkMissingGroup } from './missing-group.js'
 
 interface Equivalent {
   /** What to type after `murmur`. Words in capitals are placeholders. */
@@ -194,7 +195,7 @@ function fillNodePlaceholder({ commandLine }: Equivalent, values: readonly strin
 
 /**
  * The root command. It rejects flags placed before the subcommand, such as nodetool's
- * `-h HOST -p PORT`, and shows the correct form.
+ * `-h HOST -p PORT`, and subcommands without their group, and shows the correct form.
  */
 export class MurmurProgram extends Command {
   override createCommand(name?: string): Command {
@@ -206,7 +207,8 @@ export class MurmurProgram extends Command {
     const sentence =
       checkLeadingHostFlags(words, this) ??
       checkLeadingFlags(words, this) ??
-      checkConsulServices(words)
+      checkConsulServices(words) ??
+      checkMissingGroup(words, this)
     if (sentence !== undefined) throw usageError(sentence)
     return super.parseAsync(args, options)
   }

@@ -6,23 +6,24 @@ import { command, msg } from '../base/message.js'
 import type { CommandContext } from './command-context.js'
 import { usageError } from './failure.js'
 import { formatTable } from './layout/table.js'
+import { checkMissingGroup } from './missing-group.js'
 
 /** The commands of the short help, by heading. A command whose feature is absent is left out. */
 const MAIN_COMMANDS: Readonly<Record<string, readonly string[]>> = {
   Start: ['local up', 'agent', 'cluster join-token'],
-  Inspect: ['status', 'doctor', 'moves'],
+  Inspect: ['status', 'ring', 'explain', 'doctor', 'moves'],
   Operate: ['keyspace', 'drain', 'decommission', 'remove', 'snapshot'],
   Experiment: ['simulate'],
 }
 
 const MAIN_USES = `Main uses:
-  Place and move the data of your own database (docs/own-data.md)
-      murmur agent --new --external-data           on the first host
-      murmur agent --join TOKEN --external-data    on every other host
-  Track the members of a Node.js service, without agents (docs/membership.md)
-      import { createMembership } from 'murmuration-cluster/gossip'
-  Simulate gossip and failures in virtual time (docs/simulations.md)
-      murmur simulate detection --nodes 100`
+  Run an agent on each node (docs/install.md)
+      murmur agent --new           on the first host
+      murmur agent --join TOKEN    on every other host
+  Inspect the ring (docs/tour.md)
+      murmur ring --draw
+  Simulate how gossip converges, without agents (docs/simulations.md)
+      murmur simulate convergence`
 
 const FURTHER_HELP = `murmur help COMMAND shows flags and examples. murmur help --all lists every
 command, such as those for locks, services and the key-value store.`
@@ -48,7 +49,10 @@ export function addHelp(program: Command, context: CommandContext): void {
       const found = findSubcommand(program, words)
       if (found === undefined) {
         const name = words.join(' ')
-        throw usageError(msg`Unknown command '${name}'. ${command('help --all')} lists them all.`)
+        throw usageError(
+          checkMissingGroup(words, program, 'help') ??
+            msg`Unknown command '${name}'. ${command('help --all')} lists them all.`,
+        )
       }
       found.outputHelp()
     })

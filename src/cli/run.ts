@@ -1,6 +1,7 @@
 /** Runs one invocation of the CLI, from arguments to exit code. */
 import { runToExitCode } from './command-outcome.js'
 import { withCommandStyle } from './client/command-style.js'
+import { hasSubcommand } from './missing-group.js'
 import { buildProgram } from './program.js'
 import { createProcessContext } from './command-context.js'
 
@@ -16,7 +17,10 @@ export function runCli(
   return runToExitCode(async () => {
     const program = buildProgram(context)
     const completing = args[0] === 'complete' || args[0] === 'completion'
-    if (completing || args.slice(0, 2).includes('simulate')) {
+    // An unknown word may be the name of a simulation, typed without `simulate`.
+    const [word] = args[0] === 'help' ? args.slice(1) : args
+    const isUnknown = word !== undefined && !word.startsWith('-') && !hasSubcommand(program, word)
+    if (completing || isUnknown || args.slice(0, 2).includes('simulate')) {
       const { addSimulations } = await import('../../simulations/laboratory/commands.js')
       addSimulations(program, context)
     }

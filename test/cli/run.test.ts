@@ -365,13 +365,14 @@ describe('commands and flags from nodetool, Serf, Consul and etcdctl', () => {
 })
 
 describe('help and version', () => {
-  test('--help lists twelve commands in 40 lines of 80 columns', async () => {
+  test('--help lists fourteen commands, `ring` among them, in 40 lines of 80 columns', async () => {
     const { code, out } = await runCommand(['--help'])
     const lines = out.trimEnd().split('\n')
     expect(code).toBe(0)
     expect(lines.length).toBeLessThanOrEqual(40)
     expect(lines.filter((line) => line.length > 80)).toEqual([])
-    expect(lines.filter((line) => /^ {2}[a-z]/.test(line))).toHaveLength(12)
+    expect(lines.filter((line) => /^ {2}[a-z]/.test(line))).toHaveLength(14)
+    expect(out).toMatch(/^ {2}ring /m)
     expect(await runCommand(['help'])).toEqual({ code, out, err: '' })
   })
 
