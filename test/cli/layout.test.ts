@@ -7,7 +7,7 @@ import type { Explanation, GossipMember, InfoResponse } from '../../src/client/r
 import { formatClusterSettings, formatMoves } from '../../src/cli/layout/changes.js'
 import type { MovesResponse } from '../../src/client/change-schemas.js'
 import { formatEventLine } from '../../src/cli/layout/event.js'
-import { parseDisplayEvent } from '../../src/cli/layout/event-text.js'
+import { NodeNames, parseDisplayEvent } from '../../src/cli/layout/event-text.js'
 import {
   formatDetectorNotes,
   formatFailureDetector,
@@ -417,4 +417,13 @@ test('moves shows streaming progress, the remainder and what blocks it', () => {
     'Streaming to n5 for m1: 62%, 5 of 9 ranges, 1.5 GiB received',
     '  waiting for room',
   ])
+})
+
+test('view.changed lists members by name once an event or the status has named them', () => {
+  const [first = '', second = '', unknown = ''] = ['1', '2', '3'].map(makeHostId)
+  const names = new NodeNames()
+  names.add(first, 'n10')
+  names.resolve({ time: '', event: 'member.up', node: 'n2', hostId: second })
+  const event = { time: '', event: 'view.changed', joined: [first, second], gone: [unknown] }
+  expect(names.resolve(event)).toEqual({ ...event, joined: ['n2', 'n10'] })
 })

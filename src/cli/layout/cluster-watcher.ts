@@ -9,7 +9,7 @@ import type { ClusterStatus } from '../../cluster/reports/status.js'
 import { callAgent, isAgentUnavailable, shortUrl } from '../client/api.js'
 import { followAgent, type FollowAgentOptions } from '../client/follow.js'
 import { abortableSleep } from '../../client/when-aborted.js'
-import { parseDisplayEvent, type DisplayEvent } from './event-text.js'
+import { NodeNames, parseDisplayEvent, type DisplayEvent } from './event-text.js'
 
 const POLL_INTERVAL_MS = 2000
 /** The delay before choosing an agent again after an event stream has ended. */
@@ -66,6 +66,7 @@ function describeFailure(url: string, error: unknown): string {
 class ClusterWatcher {
   private readonly options: WatchOptions
   private state = UNKNOWN_CLUSTER
+  private readonly names = new NodeNames()
   /** Aborted to cut the current polling delay short. */
   private pollWakeup = new AbortController()
 
@@ -89,8 +90,9 @@ class ClusterWatcher {
     try {
       const lastEventId = await this.findStartEventId(url)
       for await (const streamed of this.followEvents(url, { lastEventId })) {
-        const event = parseDisplayEvent(streamed.data)
-        if (event === undefined || event.level === 'debug') continue
+        const parsed = parseDisplayEvent(streamed.data)
+        if (parsed === undefined || parsed.level === 'debug') continue
+        const event = this.names.resolve(parsed)
         onEvent?.(event)
         this.update({ events: [...this.state.events, event].slice(-MAX_EVENTS) })
         this.pollWakeup.abort()
@@ -140,6 +142,7 @@ class ClusterWatcher {
       const status = escapeDeep(
         await callAgent(url, 'GET /v1/status', {}, { signal: this.options.stop }),
       )
+      for (const { hostId, name } of status.nodes) this.names.add(hostId, name)
       this.update({ status, agentAddress: shortUrl(url) })
       await this.options.fetchDetails?.(url, status)
       // Clear the error only now: if the agent returns the status but no details, the rest of the

@@ -1,7 +1,9 @@
 /** Formats an agent's events as text, for the terminal and the dashboard. */
 import * as v from 'valibot'
+import { BoundedMap } from '../../base/bounded-map.js'
 import { escapeDeep } from '../../base/escape-text.js'
 import { tryParseJson } from '../../base/json.js'
+import { compareNatural } from '../../base/natural-order.js'
 import { isHostId } from '../../gossip/identity.js'
 import { describeSuspicion } from './phi.js'
 
@@ -23,6 +25,32 @@ export function parseDisplayEvent(data: string): DisplayEvent | undefined {
   const parsed = v.safeParse(eventSchema, tryParseJson(data))
   return parsed.success ? escapeDeep(parsed.output) : undefined
 }
+
+/** Remembers the names of nodes, for the events that list only host IDs. */
+export class NodeNames {
+  private readonly names = new BoundedMap<string, string>(MAX_NAMES)
+
+  add(hostId: string, name: string): void {
+    this.names.set(hostId, name)
+  }
+
+  /**
+   * Learns the name of the event's node, and returns the event with names in its lists of members.
+   * Pass every event of a stream in order: a member's own event precedes the list that names it.
+   */
+  resolve(event: DisplayEvent): DisplayEvent {
+    if (event.hostId && event.node) this.add(event.hostId, event.node)
+    if (event.event !== 'view.changed') return event
+    const toNames = (hostIds: unknown): unknown =>
+      v.is(v.array(v.string()), hostIds)
+        ? hostIds.map((hostId) => this.names.get(hostId) ?? hostId).sort(compareNatural)
+        : hostIds
+    return { ...event, joined: toNames(event['joined']), gone: toNames(event['gone']) }
+  }
+}
+
+/** Nodes that are no longer remembered are shown by host ID. */
+const MAX_NAMES = 10_000
 
 /**
  * Formats an event without its time or column padding: `member.down n3 suspected by n1 (phi 8.1)`.

@@ -1,4 +1,5 @@
 /** Implements the commands that query one agent and print its response as text or raw JSON. */
+import type { Command } from 'commander'
 import { escapeDeep } from '../../base/escape-text.js'
 import type { QueryOptions } from '../query-options.js'
 import { callAgent, callAgentWithBody, shortUrl } from '../client/api.js'
@@ -7,7 +8,7 @@ import type { ExplainSubject } from '../feature-commands.js'
 import { followUntilStopped, MISSED_EVENTS_WARNING } from '../client/follow.js'
 import { renderEventAdvice } from '../client/command-style.js'
 import { formatEventLine } from '../layout/event.js'
-import { parseDisplayEvent } from '../layout/event-text.js'
+import { NodeNames, parseDisplayEvent } from '../layout/event-text.js'
 import { formatDetectorNotes, formatFailureDetector, formatGossipInfo } from '../layout/gossip.js'
 import { formatInfo } from '../layout/info.js'
 import {
@@ -21,6 +22,7 @@ import { formatStatusForOutput } from '../layout/fitted-status.js'
 import { formatNodetoolStatus } from '../layout/status.js'
 import { formatExplanation } from '../layout/explanation.js'
 import { createColours, printLine, type CommandContext } from '../command-context.js'
+import { checkKeyspaceArgument } from './keyspace-argument.js'
 import { fetchAndPrint } from './print-response.js'
 import { createNodeFilter, type NodeSelection } from './selection.js'
 import { createTargetChooser, resolveTargetUrl } from '../client/target.js'
@@ -31,19 +33,21 @@ interface ReplicationOptions extends QueryOptions {
 }
 
 export type EventOptions = QueryOptions & { since?: string; all?: true }
-export type StatusCommandOptions = ReplicationOptions &
+type StatusCommandOptions = ReplicationOptions &
   NodeSelection & { resolveIp?: true; watch?: true; versions?: true }
 export type RangeOptions = ReplicationOptions & { resolveIp?: true }
-export type RingOptions = RangeOptions & { draw?: true }
+type RingOptions = RangeOptions & { draw?: true }
 export type EndpointOptions = ReplicationOptions & { hex?: true }
 
 export async function printStatus(
   keyspace: string | undefined,
-  options: StatusCommandOptions,
+  invoked: Command,
   context: CommandContext,
 ): Promise<void> {
-  if (options.watch && keyspace !== undefined)
-    throw usageError('--watch cannot be combined with KEYSPACE.')
+  const options = invoked.opts<StatusCommandOptions>()
+  if (options.watch && (keyspace ?? options.replication) !== undefined)
+    throw usageError('--watch cannot be combined with KEYSPACE or --replication.')
+  await checkKeyspaceArgument(keyspace, invoked, context)
   const { api, replication } = options
   // Text output filters a response with invisible characters escaped, so the filter is escaped the
   // same way.
@@ -89,9 +93,11 @@ export async function printNodetoolStatus(
 
 export async function printRing(
   keyspace: string | undefined,
-  options: RingOptions,
+  invoked: Command,
   context: CommandContext,
 ): Promise<void> {
+  await checkKeyspaceArgument(keyspace, invoked, context)
+  const options = invoked.opts<RingOptions>()
   const input = { keyspace, replication: options.replication }
   await fetchAndPrint('GET /v1/ring', input, options, context, (response, _, { columns }) =>
     options.draw
@@ -191,6 +197,7 @@ export async function printFailureDetector(
 export async function streamEvents(options: EventOptions, context: CommandContext): Promise<void> {
   const url = resolveTargetUrl(options.api, context)
   const stream = { url, path: '/v1/events', lastEventId: options.since }
+  const names = new NodeNames()
   for await (const { data } of followUntilStopped(context, stream)) {
     const event = parseDisplayEvent(data)
     if (options.json) printLine(context.out, data)
@@ -198,7 +205,10 @@ export async function streamEvents(options: EventOptions, context: CommandContex
     else if (event.level !== 'debug' || options.all === true)
       printLine(
         context.out,
-        formatEventLine(renderEventAdvice(event, options.api), createColours(context)),
+        formatEventLine(
+          renderEventAdvice(names.resolve(event), options.api),
+          createColours(context),
+        ),
       )
   }
 }

@@ -3,7 +3,7 @@
  */
 import { Option, type Command } from 'commander'
 import { addNodetoolCommand } from './nodetool-command.js'
-import type { EventOptions, StatusCommandOptions } from './queries.js'
+import type { EventOptions } from './queries.js'
 import {
   KEYSPACE_HELP,
   OWNERSHIP_HELP,
@@ -45,8 +45,8 @@ function defineStatusCommand(program: Command, context: CommandContext): void {
     .addOption(stateOption())
     .option('-w, --watch', 'update the table continuously, until Ctrl-C')
     .addHelpText('after', STATUS_NOTES)
-    .action(async (keyspace: string | undefined, options: StatusCommandOptions) =>
-      (await loadQueries()).printStatus(keyspace, options, context),
+    .action(async (keyspace: string | undefined, _: unknown, invoked: Command) =>
+      (await loadQueries()).printStatus(keyspace, invoked, context),
     )
 }
 

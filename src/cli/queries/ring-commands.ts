@@ -5,7 +5,7 @@
 import { Option, type Command } from 'commander'
 import type { CommandContext } from '../command-context.js'
 import { defineQueryCommand } from '../query-options.js'
-import type { EndpointOptions, RangeOptions, RingOptions } from './queries.js'
+import type { EndpointOptions, RangeOptions } from './queries.js'
 
 const loadQueries = () => import('./queries.js')
 
@@ -33,8 +33,8 @@ export function addRingCommands(program: Command, context: CommandContext): void
     .option('-r, --resolve-ip', 'show node names instead of addresses')
     .option('-d, --draw', 'draw the token ranges, one row per node')
     .addHelpText('after', RING_NOTES)
-    .action(async (keyspace: string | undefined, options: RingOptions) =>
-      (await loadQueries()).printRing(keyspace, options, context),
+    .action(async (keyspace: string | undefined, _: unknown, invoked: Command) =>
+      (await loadQueries()).printRing(keyspace, invoked, context),
     )
   defineQueryCommand(program, 'endpoints', 'list the replicas of a key, primary first')
     .argument('<keyspace>', 'the keyspace of the key')

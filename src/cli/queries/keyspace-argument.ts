@@ -1,0 +1,45 @@
+/**
+ * Checks the optional KEYSPACE of `status` and `ring`. Until the first keyspace exists, an agent
+ * accepts any name and assumes a replication, so a misplaced word would otherwise go unnoticed.
+ */
+import type { Command } from 'commander'
+import { escapeText } from '../../base/escape-text.js'
+import { command, msg } from '../../base/message.js'
+import { callAgent } from '../client/api.js'
+import { resolveTargetUrl } from '../client/target.js'
+import { printLine, type CommandContext } from '../command-context.js'
+import { usageError } from '../failure.js'
+import type { QueryOptions } from '../query-options.js'
+
+/**
+ * Warns on stderr if the replication of the keyspace is only assumed.
+ *
+ * @throws {CommandFailure} if --replication has no keyspace, or the word names no keyspace but a
+ *   flag or a node
+ */
+export async function checkKeyspaceArgument(
+  keyspace: string | undefined,
+  invoked: Command,
+  context: CommandContext,
+): Promise<void> {
+  const { api, replication } = invoked.opts<QueryOptions & { replication?: string }>()
+  if (replication !== undefined && keyspace === undefined)
+    throw usageError(
+      msg`--replication needs the name of a keyspace, which does not have to exist:
+        ${command(invoked.name(), 'KEYSPACE', '--replication', replication)}.`,
+    )
+  if (replication !== undefined || keyspace === undefined) return
+
+  const url = resolveTargetUrl(api, context)
+  const { keyspaces } = await callAgent(url, 'GET /v1/cluster', {})
+  if (keyspaces.some(({ name }) => name === keyspace)) return
+  const problem = `There is no keyspace ${escapeText(keyspace)}`
+  if (invoked.options.some(({ long }) => long === `--${keyspace}`))
+    throw usageError(msg`${problem}. Did you mean ${command(invoked.name(), `--${keyspace}`)}?`)
+  const { nodes } = await callAgent(url, 'GET /v1/status', {})
+  if (nodes.some(({ name, address, hostId }) => [name, address, hostId].includes(keyspace)))
+    throw usageError(msg`${problem}. For that node, use ${command('explain', keyspace)}.`)
+  // Once there are keyspaces, the agent rejects an unknown one and suggests the closest.
+  if (keyspaces.length === 0)
+    printLine(context.err, `${problem}. Assuming the default replication; see --replication.`)
+}
