@@ -48,7 +48,18 @@ test('three agents form a ring, store a row, detect a killed node and still serv
   supervisorExit = waitForExit(supervisor)
   await waitForView(NODES, ['up', 'up', 'up'])
   await murmur('cluster bootstrap --wait')
-  await murmur('keyspace create shop --replication dc1=3 --wait')
+  // With --wait, a ring that already exists is a success.
+  await murmur('cluster bootstrap --wait')
+  for (const mistake of ['status n2', 'ring n2', 'ring draw', 'status --replication 3']) {
+    const result = await cluster.runInProcess(...mistake.split(' '))
+    expect({ mistake, ...result }).toMatchObject({ code: 2, out: '' })
+  }
+  const assumed = await cluster.runInProcess('status', 'shop')
+  expect(assumed).toMatchObject({ code: 0, err: expect.stringContaining('--replication') })
+  await murmur('keyspace create shop --replication 3 --wait')
+  expect(JSON.parse((await cluster.runInProcess('keyspace', 'list', '--json')).out)).toMatchObject([
+    { name: 'shop', replication: 'NetworkTopologyStrategy {dc1=3}' },
+  ])
   await waitForView(NODES, ['up', 'up', 'up'])
   await murmur('kv put shop apple 0.80')
 

@@ -43,7 +43,7 @@ function addChangeCommand(parent: Command, name: string, description: string): C
 export function addChangeCommands(program: Command, context: CommandContext): void {
   const cluster = program.command('cluster').description('bootstrap, extend or recover the cluster')
   addApiCommand(cluster, 'bootstrap', 'create the ring from the agents that are up')
-    .option('--wait', 'wait until the ring exists')
+    .option('--wait', 'wait until the ring exists; succeeds if it already does')
     .addHelpText('after', BOOTSTRAP_NOTES)
     .action(async (options: ChangeOptions) => (await loadChanges()).bootstrapRing(options, context))
   cluster
@@ -203,10 +203,11 @@ function addKeyspaceCommands(program: Command, context: CommandContext): void {
     addChangeCommand(keyspace, kind, description)
       .requiredOption(
         '--replication <FACTORS>',
-        'replication factor per datacenter (dc1=3,dc2=2), or simple:3',
+        'replication factor: 3 (in every datacenter), dc1=3,dc2=2 or simple:3',
       )
       .action(async (name: string, options: ChangeOptions & { replication: string }) => {
-        const replication = (await loadChanges()).parseReplicationFlag(options.replication)
+        const { parseReplicationFlag } = await loadChanges()
+        const replication = await parseReplicationFlag(options.replication, options, context)
         await changeRing({ kind, keyspace: name, replication }, options, context)
       })
   addReplicationCommand('create', 'create a keyspace').argument(

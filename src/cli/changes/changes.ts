@@ -18,6 +18,7 @@ import { formatDryRun, formatWatchLine } from '../layout/changes.js'
 import { ChangeTracker } from '../../client/change-tracker.js'
 import { acceptedSchema, type ConfigResponse } from '../../client/change-schemas.js'
 import {
+  isBareFactor,
   parseReplicationFactors,
   formatReplicationError,
 } from '../../client/replication-factors.js'
@@ -36,7 +37,10 @@ export interface ChangeOptions extends QueryOptions {
   readonly wait?: true
 }
 
-/** Bootstraps the ring from all agents that are up. */
+/**
+ * Bootstraps the ring from all agents that are up. --wait asks only that a ring exists afterwards,
+ * so it also succeeds if the agent already has one.
+ */
 export async function bootstrapRing(
   options: ChangeOptions,
   context: CommandContext,
@@ -53,8 +57,16 @@ export async function bootstrapRing(
     return
   }
   const url = resolveTargetUrl(options.api, context)
-  const { next } = escapeDeep(await callAgent(url, 'POST /v1/changes', input))
-  if (typeof next === 'string') printLine(context.err, getAdviceMessage({ next }))
+  try {
+    const { next } = escapeDeep(await callAgent(url, 'POST /v1/changes', input))
+    if (typeof next === 'string') printLine(context.err, getAdviceMessage({ next }))
+  } catch (error) {
+    if (!(error instanceof CommandFailure) || error.code !== 'change.refused') throw error
+    const { epoch, why } = await callAgent(url, 'GET /v1/cluster', {})
+    if (epoch === null) throw error
+    printResult({ epoch, why }, [`The ring already exists, at epoch ${epoch}.`], options, context)
+    return
+  }
   printCompletion(await waitForRing(url, undefined, context), options, context)
 }
 
@@ -261,10 +273,18 @@ function unknownSettingError(name: string, { settings }: ConfigResponse): Comman
 
 /**
  * Parses `--replication` into the form that the API accepts.
- * @param text `dc1=3,dc2=2`, or `simple:3`
+ * @param text `3` for every datacenter that has tokens, `dc1=3,dc2=2`, or `simple:3`
  */
-export function parseReplicationFlag(text: string): Readonly<Record<string, string>> {
-  const factors = parseReplicationFactors(text)
+export async function parseReplicationFlag(
+  text: string,
+  options: QueryOptions,
+  context: CommandContext,
+): Promise<Readonly<Record<string, string>>> {
+  const { nodes } = isBareFactor(text)
+    ? await callAgent(resolveTargetUrl(options.api, context), 'GET /v1/status', {})
+    : { nodes: [] }
+  const dcs = nodes.filter(({ tokens }) => tokens > 0).map(({ dc }) => dc)
+  const factors = parseReplicationFactors(text, dcs)
   if (factors === undefined) throw usageError(`--replication: ${formatReplicationError(text)}`)
   return factors
 }

@@ -172,8 +172,7 @@ function toReplicationOption(description: string | undefined): string | undefine
 
 /** @param text `3` for every datacenter, `dc1=3,dc2=2` or `simple:3` */
 function parseFactors(text: string, dcs: readonly string[]): Readonly<Record<string, string>> {
-  if (/^[\d/]+$/.test(text)) return Object.fromEntries(dcs.map((dc) => [dc, text]))
-  const factors = parseReplicationFactors(text)
+  const factors = parseReplicationFactors(text, dcs)
   if (factors === undefined) throw usageError(escapeText(formatReplicationError(text)))
   return factors
 }
