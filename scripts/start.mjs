@@ -1,6 +1,6 @@
 /**
- * `npm start`: runs a real cluster on this machine. Installs and builds what is missing, then runs
- * `murmur local up` until it exits or is interrupted.
+ * `npm start`: runs a real cluster with an agreed ring on this machine. Installs and builds what is
+ * missing, then runs `murmur local up` until it exits or is interrupted.
  */
 import './node-version.mjs'
 import { spawn } from 'node:child_process'
@@ -13,7 +13,8 @@ import { root } from './run.mjs'
 const SIGNAL_DEBOUNCE_MS = 1_000
 
 await installRuntimePackages()
-if (await build({ library: false })) runCli(['local', 'up', '--watch', '--dir', '.murmur'])
+if (await build({ library: false }))
+  runCli(['local', 'up', '--watch', '--bootstrap', '--dir', '.murmur'])
 else {
   console.error('The build failed: see above.')
   process.exitCode = 1

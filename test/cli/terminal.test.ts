@@ -157,11 +157,21 @@ describe('the live status view', () => {
   })
 
   test('drops the hints if rows are scarce, and shortens host IDs if columns are', () => {
-    const lines = renderLiveView(view, 68, 16, NO_COLOURS)
-    expect(lines.length).toBeLessThanOrEqual(16)
+    const lines = renderLiveView(view, 68, 10, NO_COLOURS)
+    expect(lines.length).toBeLessThanOrEqual(10)
     expect(lines.at(-1)).toBe('Ctrl-C ends.')
     expect(lines).not.toContain('one')
     expect(lines.find((line) => line.includes('UN'))).toContain('11111111  rack1')
+  })
+
+  test.each([1, 5, 6, 7])('shows %i nodes and the hints of `local up` in 80 by 24', (count) => {
+    const nodes = Array.from({ length: count }, (_, i) => nodeStatus(i + 1))
+    const footer = Array.from({ length: 8 }, (_, i) => `hint ${i}`)
+    const shown = { ...view, footer, cluster: { ...cluster, status: clusterStatus(nodes) } }
+    const lines = renderLiveView(shown, 80, 24, NO_COLOURS)
+    expect(lines.length).toBeLessThanOrEqual(24)
+    expect(lines.filter((line) => line.startsWith('UN'))).toHaveLength(count)
+    expect(lines.slice(-footer.length)).toEqual(footer)
   })
 
   test('shows if it is out of date, and a waiting message before the first response', () => {

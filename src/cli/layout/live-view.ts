@@ -1,6 +1,6 @@
 /**
  * The live view of a cluster, fitted to the terminal: title, status table, recent events and a
- * footer with suggestions. If height is short, events are dropped first.
+ * footer with suggestions. If height is short, the table's legend is dropped first, then the events.
  */
 import type { WatchedCluster } from './cluster-watcher.js'
 import { renderEventAdvice } from '../client/command-style.js'
@@ -18,13 +18,18 @@ export interface LiveView {
   readonly api?: StatusOptions['api']
   /** Shown in place of the table while there is no status. */
   readonly placeholder?: string
+  /** Lines below the table. */
+  readonly notes?: readonly string[]
   readonly footer: readonly string[]
 }
 
-/**
- * The full footer is shown only if this many events fit too. Otherwise only its last line is shown.
- */
-const MIN_EVENT_ROWS = 1
+/** The height of the list of events with its heading and one event. */
+const MIN_EVENTS_HEIGHT = 3
+/** The most lines that a table without its legend needs in addition to one per node. */
+const COMPACT_TABLE_LINES = 5
+
+/** Hashes would push what happened off the line. `murmur events` shows them. */
+const NO_HASHES = { digest: null, clusterId: null, cut: null }
 
 export function renderLiveView(
   view: LiveView,
@@ -33,13 +38,19 @@ export function renderLiveView(
   colours: Colours,
 ): string[] {
   const head = [colours.bold(view.title), '']
-  const warning = renderStaleWarning(view, colours)
-  const space = { columns, rows: rows - head.length - warning.length - 1 }
-  const table = renderStatusTable(view, space, colours)
-  const foot = renderFooter(view, rows - head.length - table.length - warning.length)
-  const left = rows - head.length - table.length - warning.length - foot.length - 2
+  const notes = [...(view.notes ?? []), ...renderStaleWarning(view, colours)]
+  const space = rows - head.length - notes.length
+  const table = renderStatusTable(view, { columns, rows: getTableHeight(view, space) }, colours)
+  const foot = renderFooter(view, space - table.length)
+  const left = space - table.length - foot.length - 2
   const events = left < 1 ? [] : renderRecentEvents(view, left, colours)
-  return [...head, ...table, ...warning, ...events, ...foot]
+  return [...head, ...table, ...notes, ...events, ...foot]
+}
+
+/** The table gives up its legend for the footer and an event, but none of its nodes. */
+function getTableHeight({ cluster, footer }: LiveView, space: number): number {
+  const compact = (cluster.status?.nodes.length ?? 0) + COMPACT_TABLE_LINES
+  return Math.min(space - 1, Math.max(compact, space - footer.length - 1 - MIN_EVENTS_HEIGHT))
 }
 
 function renderStatusTable(
@@ -60,9 +71,9 @@ function renderStaleWarning(view: LiveView, colours: Colours): string[] {
     : ['', colours.yellow(`Out of date: ${error}`)]
 }
 
-/** Returns the full footer, or only its last line if there would be no space for events. */
+/** Returns the full footer, or only its last line if it does not fit. */
 function renderFooter(view: LiveView, space: number): readonly string[] {
-  const fits = view.footer.length + 1 + MIN_EVENT_ROWS + 2 <= space
+  const fits = view.footer.length + 1 <= space
   return fits ? ['', ...view.footer] : view.footer.slice(-1)
 }
 
@@ -70,6 +81,6 @@ function renderRecentEvents({ cluster, api }: LiveView, space: number, colours: 
   if (cluster.events.length === 0) return []
   const lines = cluster.events
     .slice(-space)
-    .map((event) => formatEventLine(renderEventAdvice(event, api), colours))
+    .map((event) => formatEventLine({ ...renderEventAdvice(event, api), ...NO_HASHES }, colours))
   return ['', colours.bold('Recent events'), ...lines]
 }

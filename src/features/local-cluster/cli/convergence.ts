@@ -5,7 +5,7 @@ import type { ClusterStatus } from '../../../cluster/reports/status.js'
 import { parseApiUrl, callAgent } from '../../../cli/client/api.js'
 import { CommandFailure, ReservedPortFailure } from '../../../cli/failure.js'
 import { abortableSleep } from '../../../client/when-aborted.js'
-import { getApiArguments } from './cluster.js'
+import { getApiArguments, listRunningAgents } from './cluster.js'
 import { readStderrTail } from './process.js'
 import { isRunning } from '../../../cli/client/local-agents.js'
 import { readLocalState, type LocalAgent } from '../../../cli/client/local-cluster-state.js'
@@ -142,6 +142,24 @@ export async function waitForStableCluster(
     status = stop.aborted ? undefined : ((await tryFetchStatus(first)) ?? status)
   }
   return status
+}
+
+/**
+ * Asks a converged cluster to bootstrap a ring, unless it has one. If the agent rejects that, the
+ * cluster keeps running without a ring, and `murmur doctor` says why.
+ *
+ * @returns whether a ring exists or is being created
+ */
+export async function bootstrapIfNeeded(dir: string, { epoch }: ClusterStatus): Promise<boolean> {
+  const [first] = listRunningAgents(dir)
+  if (epoch !== null || first === undefined) return epoch !== null
+  try {
+    await callAgent(parseApiUrl(first.api), 'POST /v1/changes', { body: { kind: 'found' } })
+    return true
+  } catch (error) {
+    if (error instanceof CommandFailure) return false
+    throw error
+  }
 }
 
 function notConvergedError(

@@ -3,7 +3,6 @@
  * until Ctrl-C or the time limit. It then prints the final status and stops the agents.
  */
 import { resolve } from 'node:path'
-import { splitAddress } from '../../../base/address.js'
 import type { ClusterStatus } from '../../../cluster/reports/status.js'
 import { withFileLock } from '../../common/cli/file-lock.js'
 import { parseApiUrl } from '../../../cli/client/api.js'
@@ -12,7 +11,6 @@ import { ensureKeyring } from '../../security/cli/keyring-commands.js'
 import { formatEventLine } from '../../../cli/layout/event.js'
 import { renderLiveView } from '../../../cli/layout/live-view.js'
 import { formatStatusForOutput } from '../../../cli/layout/fitted-status.js'
-import { formatTable } from '../../../cli/layout/table.js'
 import {
   createColours,
   type Colours,
@@ -26,11 +24,17 @@ import {
   type WatchOptions,
   UNKNOWN_CLUSTER,
 } from '../../../cli/layout/cluster-watcher.js'
-import { formatApiFlag, findRequiredApi, listRunningAgents, startCluster } from './cluster.js'
+import { findRequiredApi, listRunningAgents, startCluster } from './cluster.js'
+import { formatHints, formatProvisionalNote } from './hints.js'
 import { formatDirFlag, getInvocationName } from './invocation.js'
 import { signalAgent } from './process.js'
 import { readLocalState, type LocalAgent } from '../../../cli/client/local-cluster-state.js'
-import { tryFetchStatus, waitForClusterStart, waitForStableCluster } from './convergence.js'
+import {
+  bootstrapIfNeeded,
+  tryFetchStatus,
+  waitForClusterStart,
+  waitForStableCluster,
+} from './convergence.js'
 import { stopAll } from './stop-all.js'
 import { abortableSleep } from '../../../client/when-aborted.js'
 
@@ -45,7 +49,12 @@ export interface UpOptions {
   readonly for?: number
   /** The number of agents that bootstrap the ring together. */
   readonly expect?: number
+  /** Whether to bootstrap a ring once the agents have met, unless they have one. */
+  readonly bootstrap?: true
 }
+
+/** Agent flags with which the user decides how the ring is created, or which one is joined. */
+const RING_FLAGS = /^--(expect|new|join|seeds)(=|$)/
 
 export class LocalUp {
   private readonly dir: string
@@ -55,6 +64,7 @@ export class LocalUp {
   private readonly stop = new AbortController()
   /** Aborts at the second Ctrl-C. */
   private readonly force = new AbortController()
+  private shouldBootstrap = false
 
   /**
    * Stops the agents if this process exits early, which happens at the next write once its terminal
@@ -87,6 +97,8 @@ export class LocalUp {
       const previousFlags = readLocalState(this.dir)?.flags ?? []
       const agents = await withFileLock(this.dir, () => startCluster(clusterOptions))
       this.context.err.write(formatDroppedFlags(previousFlags, all))
+      this.shouldBootstrap =
+        options.bootstrap === true && !all.some((flag) => RING_FLAGS.test(flag))
       if (options.detach) await this.runDetached(agents, expect !== undefined)
       else await this.runAttached(agents, options)
     } finally {
@@ -106,11 +118,25 @@ export class LocalUp {
   ): Promise<void> {
     this.print(formatStartingMessage(agents))
     const { dir, stop, print } = this
-    const status = await waitForStableCluster(dir, agents, stop.signal, expectBootstrap, print)
+    const status = this.shouldBootstrap
+      ? await this.waitForStart(agents, print)
+      : await waitForStableCluster(dir, agents, stop.signal, expectBootstrap, print)
     if (status === undefined) this.print('Stopped waiting; the agents keep running.')
     else this.print(this.renderStatus(status))
     const stopHint = `Stop it with:  ${getInvocationName()} local down${this.dirFlag()}`
-    this.print(['', ...this.formatSuggestions(), stopHint].join('\n'))
+    this.print(['', ...this.formatHints(status), stopHint].join('\n'))
+  }
+
+  /** Waits until the agents have met and, if requested, have agreed on a ring. */
+  private async waitForStart(
+    agents: readonly LocalAgent[],
+    print: (line: string) => void,
+  ): Promise<ClusterStatus | undefined> {
+    const { dir, stop } = this
+    const status = await waitForClusterStart(dir, agents, stop.signal, print)
+    if (status === undefined || !this.shouldBootstrap) return status
+    const hasRing = await bootstrapIfNeeded(dir, status)
+    return waitForStableCluster(dir, listRunningAgents(dir), stop.signal, hasRing, print)
   }
 
   /** Without --detach: shows the cluster until it is time to stop, then stops it. */
@@ -124,7 +150,7 @@ export class LocalUp {
       last =
         options.watch && this.context.out.terminal
           ? await this.showLiveView(agents)
-          : await this.printLines(agents)
+          : await this.printLines(agents, options.watch === true)
     } finally {
       // After a failure the timer of --for would keep this process alive.
       this.stop.abort()
@@ -139,16 +165,20 @@ export class LocalUp {
   private async showLiveView(agents: readonly LocalAgent[]): Promise<WatchedCluster> {
     const screen = new Screen(this.context)
     let last = UNKNOWN_CLUSTER
+    // A provisional ring that is about to be replaced is not worth showing.
+    let isStarting = this.shouldBootstrap
     const show = (cluster: WatchedCluster): void => {
       last = cluster
-      screen.show((columns, rows) =>
-        renderLiveView(this.buildLiveView(cluster, agents), columns, rows, this.colours),
-      )
+      const view = this.buildLiveView(isStarting ? UNKNOWN_CLUSTER : cluster, agents)
+      screen.show((columns, rows) => renderLiveView(view, columns, rows, this.colours))
     }
     show(UNKNOWN_CLUSTER)
     try {
       await Promise.all([
-        this.abortIfStartupFails(agents),
+        this.abortIfStartupFails(agents).then(() => {
+          isStarting = false
+          show(last)
+        }),
         watchCluster({ ...this.createWatchOptions(show), includeRecent: true }),
       ])
     } finally {
@@ -161,13 +191,15 @@ export class LocalUp {
     cluster: WatchedCluster,
     agents: readonly LocalAgent[],
   ): Parameters<typeof renderLiveView>[0] {
+    const { status } = cluster
     return {
-      title: `Murmuration: ${agents.length} agent processes on this machine`,
+      title: 'Murmuration: one agent process per node, all on this machine',
       placeholder: `Starting ${agents.map((agent) => agent.name).join(', ')} ...`,
       cluster,
       showNames: true,
       api: this.requiredApi,
-      footer: [...this.formatSuggestions(), 'Press Ctrl-C to stop all agents.'],
+      notes: formatProvisionalNote(status),
+      footer: [...(status ? this.formatHints(status) : []), 'Press Ctrl-C to stop all agents.'],
     }
   }
 
@@ -175,10 +207,14 @@ export class LocalUp {
    * Prints the status once the cluster has formed, then a line for each event.
    * @returns the last observed state
    */
-  private async printLines(agents: readonly LocalAgent[]): Promise<WatchedCluster> {
+  private async printLines(
+    agents: readonly LocalAgent[],
+    showHints: boolean,
+  ): Promise<WatchedCluster> {
     this.print(formatStartingMessage(agents))
-    const status = await waitForClusterStart(this.dir, agents, this.stop.signal, this.print)
+    const status = await this.waitForStart(agents, this.print)
     if (status !== undefined) this.print(this.renderStatus(status))
+    if (status !== undefined && showHints) this.print(['', ...this.formatHints(status)].join('\n'))
     let last = UNKNOWN_CLUSTER
     await watchCluster({
       ...this.createWatchOptions((cluster) => void (last = cluster)),
@@ -194,7 +230,7 @@ export class LocalUp {
    */
   private async abortIfStartupFails(agents: readonly LocalAgent[]): Promise<void> {
     try {
-      await waitForClusterStart(this.dir, agents, this.stop.signal, () => undefined)
+      await this.waitForStart(agents, () => undefined)
     } catch (error) {
       this.stop.abort()
       throw error
@@ -220,31 +256,12 @@ export class LocalUp {
 
   private renderStatus(status: ClusterStatus): string {
     const statusOptions = { showNames: true, api: this.requiredApi, colours: this.colours }
-    return formatStatusForOutput(this.context.out, status, statusOptions).join('\n')
+    const table = formatStatusForOutput(this.context.out, status, statusOptions)
+    return [...table, ...formatProvisionalNote(status)].join('\n')
   }
 
-  private formatSuggestions(): string[] {
-    const name = getInvocationName()
-    const dir = this.dirFlag()
-    const apiFlag = formatApiFlag(this.dir, this.context.cwd)
-    const running = listRunningAgents(this.dir)
-    const exampleNode = running.slice(0, 3).at(-1)?.name ?? 'n3'
-    const crash = [
-      [`${name} local kill ${exampleNode}${dir}`, 'crash a node; the others detect it in seconds'],
-      [
-        `${name} explain ${exampleNode}${apiFlag}`,
-        `show why ${exampleNode} is considered up or down`,
-      ],
-      [`${name} local restart ${exampleNode}${dir}`, 'restart it with the same identity'],
-    ]
-    const rows = [
-      ...(running.length === 1 ? [[`${name} local add${dir}`, 'add a second agent']] : crash),
-      [`${name} status --watch${apiFlag}`, 'show this live view for any cluster'],
-    ]
-    const lines = formatTable(rows).map((line) => `  ${line}`)
-    const api = running[0]?.api ?? ''
-    const page = splitAddress(api) === undefined ? [] : [`Dashboard: http://${api}/`]
-    return ['Try in another terminal:', ...lines, ...page]
+  private formatHints(status: ClusterStatus | undefined): string[] {
+    return formatHints(status, this.dir, this.context.cwd)
   }
 
   private get requiredApi(): string | undefined {

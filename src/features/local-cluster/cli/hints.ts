@@ -1,0 +1,47 @@
+/** What `murmur local up` suggests to try next. */
+import { splitAddress } from '../../../base/address.js'
+import { compareNatural } from '../../../base/natural-order.js'
+import { formatTable } from '../../../cli/layout/table.js'
+import type { ClusterStatus } from '../../../cluster/reports/status.js'
+import { formatApiFlag, listRunningAgents } from './cluster.js'
+import { formatDirFlag, getInvocationName } from './invocation.js'
+
+/** The ownership of a cluster without a ring comes from random tokens, which a bootstrap replaces. */
+export function formatProvisionalNote(status: ClusterStatus | undefined): string[] {
+  return status?.epoch === null ? ['There is no ring yet, so the ownership is provisional.'] : []
+}
+
+/**
+ * Returns commands that lead through the ring, a join, a crash and a simulation. They follow the
+ * cluster's state, so that each works when it is shown.
+ */
+export function formatHints(status: ClusterStatus | undefined, dir: string, cwd: string): string[] {
+  const dirFlag = formatDirFlag(dir, cwd)
+  const apiFlag = formatApiFlag(dir, cwd)
+  const running = listRunningAgents(dir)
+  const crashed = status?.nodes
+    .filter(({ liveness, state }) => liveness === 'down' && state !== 'left')
+    .map(({ name }) => name)
+    .sort(compareNatural)[0]
+  // The only agent is not killed, because none would be left to explain it.
+  const node = crashed ?? running.slice(1, 3).at(-1)?.name
+  const kill = [`local kill ${node}${dirFlag}`, 'crash a node']
+  const explain = [`explain ${node}${apiFlag}`, 'ask the others why it is down']
+  const restart = [`local restart ${node}${dirFlag}`, 'restart it with the same identity']
+  const rows = [
+    status?.epoch === null
+      ? [`cluster bootstrap${apiFlag}`, 'agree on a ring']
+      : [`ring --draw${apiFlag}`, 'see which node owns which ranges'],
+    ...(crashed === undefined
+      ? [[`local add${dirFlag}`, 'add a node, and watch ranges move']]
+      : []),
+    ...(crashed !== undefined ? [explain, restart] : node !== undefined ? [kill, explain] : []),
+    ['simulate convergence', 'simulate how fast gossip spreads'],
+  ]
+  const api = running[0]?.api ?? ''
+  return [
+    'Try in another terminal:',
+    ...formatTable(rows).map((line) => `  ${getInvocationName()} ${line}`),
+    ...(splitAddress(api) === undefined ? [] : [`Dashboard: http://${api}/`]),
+  ]
+}
