@@ -7,7 +7,7 @@
  * advice as text. A ring record is the cluster metadata of one epoch.
  */
 import * as v from 'valibot'
-import { build, count, liveness, reasons, steps, store } from './common-schemas.js'
+import { build, count, liveness, reasons, steps, store, ownershipBasis } from './common-schemas.js'
 
 const share = v.nullable(v.number())
 
@@ -52,12 +52,14 @@ export const datacenterRemovalSchema = v.looseObject({
 })
 export type DatacenterRemovalResponse = v.InferOutput<typeof datacenterRemovalSchema>
 
-/** The fraction of the ring that a node owns before and after a change. */
+/** A node's share of the primary ranges before and after a change, and its ownership. */
 const ownershipChange = v.looseObject({
   name: v.string(),
   hostId: v.optional(v.string()),
   before: share,
   after: share,
+  ownership: v.optional(v.object({ before: share, after: share })),
+  fairShare: v.optional(share),
 })
 
 /** The data that is streamed from one node to another. */
@@ -73,6 +75,7 @@ const plan = v.looseObject({
   /** The number of epochs that the change takes. */
   commits: v.number(),
   nodes: v.array(ownershipChange),
+  ownershipBasis: v.optional(v.looseObject({ before: ownershipBasis, after: ownershipBasis })),
   /** The data to stream, by keyspace. */
   copies: v.array(v.looseObject({ keyspace: v.string(), moved: v.number(), flows: v.array(flow) })),
   bytes: v.optional(share),

@@ -83,3 +83,12 @@ export const build = v.object({
   commit: v.nullable(v.string()),
   featureLevel: count,
 })
+
+/** The replication by which `ownership` is counted. Agents before 0.4.0 report neither. */
+export const ownershipBasis = v.looseObject({
+  keyspace: v.nullable(v.string()),
+  factors: v.pipe(
+    v.array(v.object({ dc: v.nullable(v.string()), replicas: count, assumed: v.boolean() })),
+    v.readonly(),
+  ),
+})

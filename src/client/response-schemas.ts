@@ -14,6 +14,7 @@ import {
   steps,
   store,
   timestamp,
+  ownershipBasis,
 } from './common-schemas.js'
 
 const state = v.picklist(['normal', 'joining', 'leaving', 'moving', 'left'])
@@ -52,6 +53,7 @@ const node = v.looseObject({
   owns: v.nullable(v.number()),
   // Absent from older agents.
   ownsEffective: v.nullish(v.number()),
+  ownership: v.nullish(v.number()),
   tags: v.optional(dictionary(v.string(), v.string())),
   services: nodeServices,
   store,
@@ -70,6 +72,7 @@ const status = v.looseObject({
   settled: v.boolean(),
   waitingFor: awaitedNodes,
   nodes: v.array(node),
+  ownershipBasis: v.optional(ownershipBasis),
   // Advice about nodes that are down. Absent from older agents.
   next: v.nullish(v.string()),
   steps,
@@ -83,6 +86,7 @@ const ring = v.looseObject({
   replication: v.nullable(v.string()),
   waitingFor: awaitedNodes,
   nodes: v.array(v.looseObject({ ...node.entries, tokens: v.array(v.string()) })),
+  ownershipBasis: v.optional(ownershipBasis),
   /** Tokens that are assigned to two nodes. */
   clashes: v.array(v.looseObject({ token: v.string(), winner: v.string(), loser: v.string() })),
 })

@@ -128,7 +128,8 @@ export async function changeRing(
       ]),
     )
   const rendered = renderMessage(getAdviceMessage(preview), context.out.style)
-  printLine(context.out, formatDryRun({ ...preview, next: rendered || null }).join('\n'))
+  const columns = context.out.terminal ? context.out.columns : Infinity
+  printLine(context.out, formatDryRun({ ...preview, next: rendered || null }, columns).join('\n'))
 }
 
 /** Prints the final output of `--wait`. */

@@ -10,7 +10,8 @@ import {
   selectNodes,
   formatNodeTable,
   formatStatus,
-  formatStatusSummary,
+  formatStatusFooter,
+  formatStatusTables,
   type StatusOptions,
 } from './status.js'
 import { getReplicaLiveness } from '../../base/store-status.js'
@@ -30,9 +31,9 @@ export function formatFittedStatus(
   columns: number,
   rows = Infinity,
 ): string[] {
-  const fullTable = fitToWidth(options, columns, (each) => formatStatus(status, each).slice(0, -1))
-  const last = wrap(formatStatusSummary(status, options), columns)
-  if (fullTable.length + last.length <= rows) return [...fullTable, ...last]
+  const tables = fitToWidth(options, columns, (each) => formatStatusTables(status, each))
+  const last = formatStatusFooter(status, options).flatMap((line) => wrap(line, columns))
+  if (tables.length + 1 + last.length <= rows) return [...tables, '', ...last]
   return [...formatWorstNodesFirst(status, options, columns, rows - last.length - 1), '', ...last]
 }
 

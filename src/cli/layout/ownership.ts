@@ -1,12 +1,26 @@
 /**
- * Chooses the ownership that tables show. Like nodetool, they count all replicas, and show `?` if
- * the keyspaces differ in replication. Without keyspaces they show the share of a node's own tokens.
+ * The ownership that the terminal and the dashboard show, and the sentence that names its
+ * replication. `cluster/plan/balanced-ownership.ts` defines it.
+ *
+ * Agents before 0.4.0 do not report it. For them, tables follow nodetool: they count all replicas
+ * if the keyspaces have the same replication, show `?` if not, and show primary ranges if there is
+ * no keyspace.
  */
+import { compareNatural } from '../../base/natural-order.js'
+import { formatCount } from '../../base/quantity.js'
+import type { PreviewResponse } from '../../client/change-schemas.js'
+import type { OwnershipBasis } from '../../cluster/plan/balanced-ownership.js'
 import type { NodeStatus } from '../../cluster/reports/status.js'
 
-type NodeShares = Pick<NodeStatus, 'owns' | 'ownsEffective'>
+type NodeShares = Pick<NodeStatus, 'owns' | 'ownsEffective' | 'ownership'>
 
-export function getShownShare({ owns, ownsEffective }: NodeShares): number | null {
+interface OwnershipReport {
+  readonly nodes: readonly NodeShares[]
+  readonly ownershipBasis?: OwnershipBasis | undefined
+}
+
+export function getShownShare({ owns, ownsEffective, ownership }: NodeShares): number | null {
+  if (ownership !== undefined) return ownership
   return ownsEffective === undefined ? owns : ownsEffective
 }
 
@@ -14,13 +28,77 @@ export function formatShare(share: number | null, decimals = 1): string {
   return share === null ? '?' : `${(share * 100).toFixed(decimals)}%`
 }
 
+/** Whether the shown shares count all replicas. */
 export function hasEffectiveShares(nodes: readonly NodeShares[]): boolean {
-  return nodes.some(({ ownsEffective }) => typeof ownsEffective === 'number')
+  return nodes.some(
+    ({ ownership, ownsEffective }) => typeof (ownership ?? ownsEffective) === 'number',
+  )
 }
 
-/** Returns the line that explains a column of `?`, or no line. */
-export function formatOwnershipNote(nodes: readonly NodeShares[]): string[] {
+/** Returns the sentence that explains the column Owns, if there is anything to explain. */
+export function formatOwnershipNote({ nodes, ownershipBasis }: OwnershipReport): string[] {
+  if (ownershipBasis !== undefined) return explainShares('Owns', ownershipBasis)
   return nodes.some(({ ownsEffective }) => ownsEffective === null)
     ? ['Note: keyspaces differ in replication. Name one to see its ownership.']
     : []
+}
+
+interface OwnershipChanges {
+  readonly headings: readonly string[]
+  /** The nodes whose ownership changes. */
+  readonly rows: readonly {
+    readonly name: string
+    /** One for each heading; null while the node is not in the ring. */
+    readonly shares: readonly (number | null)[]
+  }[]
+  readonly notes: readonly string[]
+}
+
+/** A smaller difference is a rounding error: the same ranges were added up in other pieces. */
+const MIN_SHARE_CHANGE = 1e-9
+
+/** Returns what the table of a dry run shows. */
+export function listOwnershipChanges({
+  nodes,
+  ownershipBasis,
+}: NonNullable<PreviewResponse['plan']>): OwnershipChanges {
+  const rows = nodes
+    .flatMap(({ name, fairShare, ownership, ...primary }) => {
+      const { before, after } = ownership ?? primary
+      if (Math.abs((before ?? -1) - (after ?? -1)) < MIN_SHARE_CHANGE) return []
+      return { name, shares: [before, after, ...(fairShare === undefined ? [] : [fairShare])] }
+    })
+    .sort((a, b) => compareNatural(a.name, b.name))
+  if (ownershipBasis === undefined)
+    return { headings: ['Primary share', 'Afterwards'], rows, notes: [] }
+  const { before, after } = ownershipBasis
+  const notes =
+    describeBasis(before) === describeBasis(after)
+      ? explainShares('Owns', after)
+      : [...explainShares('Now', before), ...explainShares('After', after)]
+  const fair = 'Fair share: what the node would own if its rack were divided exactly by weight.'
+  return { headings: ['Owns now', 'Owns after', 'Fair share'], rows, notes: [...notes, fair] }
+}
+
+/** `Owns: share of all keys, with 3 replicas of each (assumed without a keyspace).` */
+function explainShares(label: string, basis: OwnershipBasis): string[] {
+  if (basis.factors.length === 0) return []
+  return [`${label}: share of all keys, with ${describeBasis(basis)}.`]
+}
+
+function describeBasis(basis: OwnershipBasis): string {
+  const { factors } = basis
+  const counts = factors.map(({ dc, replicas }, i) => {
+    const count = i === 0 ? formatCount(replicas, 'replica') : String(replicas)
+    return factors.length === 1 ? `${count} of each` : `${count} in ${dc ?? ''}`
+  })
+  return `${counts.join(', ')} (${describeSource(basis)})`
+}
+
+function describeSource({ keyspace, factors }: OwnershipBasis): string {
+  const assumed = factors.filter((factor) => factor.assumed).map(({ dc }) => dc)
+  if (keyspace !== null) return assumed.length > 0 ? `assumed for ${keyspace}` : `as in ${keyspace}`
+  if (assumed.length === factors.length) return 'assumed without a keyspace'
+  const exception = `; assumed in ${assumed.join(', ')}, where none has replicas`
+  return `the highest of any keyspace${assumed.length > 0 ? exception : ''}`
 }

@@ -12,7 +12,7 @@ import type {
 } from '../../client/response-schemas.js'
 import { compareNatural } from '../../base/natural-order.js'
 import { formatNameList } from './names.js'
-import { formatOwnershipNote, formatShare, getShownShare } from './ownership.js'
+import { formatOwnershipNote, formatShare, getShownShare, hasEffectiveShares } from './ownership.js'
 import { formatLoad, formatStateLetters } from './status.js'
 import { renderStrip } from './strip.js'
 import { formatTable } from './table.js'
@@ -76,7 +76,7 @@ export function formatRing(ring: RingResponse, showNames = false, columns = Infi
     '',
     ...tables,
     ...(hasVnodes ? [...VNODE_WARNING, ''] : []),
-    ...formatOwnershipNote(ring.nodes),
+    ...formatOwnershipNote(ring).flatMap((note) => wrapParagraph(note, columns)),
     ...wrapParagraph(formatSummary(ring), columns),
     ...formatTokenProblems(ring),
   ]
@@ -136,16 +136,21 @@ function formatTokenProblems({ waitingFor, clashes, nodes }: RingResponse): stri
   ]
 }
 
-export function drawRingStrip({ nodes, keyspace }: RingResponse, columns: number): string[] {
+export function drawRingStrip(ring: RingResponse, columns: number): string[] {
+  const { nodes, keyspace } = ring
   const assignments = nodes.map(({ hostId, dc, rack, tokens }) => {
     const parsedTokens = tokens.flatMap((text) => parseToken(text) ?? [])
     return { id: hostId, dc, rack, tokens: parsedTokens }
   })
-  const details = nodes.map(({ hostId, name, liveness, owns, ownsEffective }) => {
-    const label = liveness === 'up' ? name : `${name} (${liveness})`
-    return [hostId, { label, stores: keyspace === null ? ownsEffective : owns }] as const
+  const countsReplicas = keyspace !== null || hasEffectiveShares(nodes)
+  const details = nodes.map((node) => {
+    const label = node.liveness === 'up' ? node.name : `${node.name} (${node.liveness})`
+    return [node.hostId, { label, owns: countsReplicas ? getShownShare(node) : null }] as const
   })
-  return renderStrip(Ring.of(assignments), columns, new Map(details))
+  return [
+    ...renderStrip(Ring.of(assignments), columns, new Map(details)),
+    ...formatOwnershipNote(ring).flatMap((note) => wrapParagraph(note, columns)),
+  ]
 }
 
 export function formatEndpoints({ endpoints }: EndpointsResponse): string[] {

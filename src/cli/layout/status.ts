@@ -55,22 +55,36 @@ const LIVENESS_LETTERS = { up: 'U', suspect: '?', down: 'D' } as const
 const LEGEND = ['Status=Up/Down', '|/ State=Normal/Leaving/Joining/Moving']
 
 export function formatStatus(status: ClusterStatus, options: StatusOptions = {}): string[] {
-  const table = formatDatacenterTables(status, options)
-  const none = table.length === 0 && options.filter !== undefined ? ['No node matches.'] : []
-  const note = formatOwnershipNote(status.nodes)
-  return [...none, ...table, '', ...note, formatStatusSummary(status, options)]
+  return [...formatStatusTables(status, options), '', ...formatStatusFooter(status, options)]
+}
+
+export function formatStatusTables(status: ClusterStatus, options: StatusOptions): string[] {
+  const tables = formatDatacenterTables(status, options)
+  return tables.length === 0 && options.filter !== undefined ? ['No node matches.'] : tables
+}
+
+/** The sentences below the tables. */
+export function formatStatusFooter(status: ClusterStatus, options: StatusOptions): string[] {
+  return [...formatOwnershipNote(status), formatStatusSummary(status, options)]
 }
 
 /**
  * Scripts split these rows at whitespace and know only nodetool's values. So a suspected node is
  * up, as it is in Cassandra until it is convicted, and the load of a live node is always two words.
+ * Ownership follows nodetool's rules too, because no line may be added to name a replication.
  */
 export function formatNodetoolStatus(
   status: ClusterStatus,
   options: Pick<StatusOptions, 'showNames' | 'isEffectiveOwnership'> & { readonly ports: boolean },
 ): string[] {
   const nodes = status.nodes.map(
-    ({ services: _services, store: _store, weight: _weight, ...node }): NodeStatus => {
+    ({
+      services: _services,
+      store: _store,
+      weight: _weight,
+      ownership: _ownership,
+      ...node
+    }): NodeStatus => {
       const host = splitAddress(node.address)?.host ?? node.address
       const address = options.showNames ? node.name : options.ports ? node.address : host
       if (node.liveness === 'down') return { ...node, address }
@@ -79,7 +93,7 @@ export function formatNodetoolStatus(
   )
   const layout: StatusOptions = { ...options, showNames: false, secondLabel: 'hidden' }
   const tables = formatDatacenterTables({ ...status, nodes }, layout)
-  return [...tables, '', ...formatOwnershipNote(nodes)]
+  return [...tables, '', ...formatOwnershipNote({ nodes })]
 }
 
 /** One table per datacenter, separated by blank lines, all with the same column widths. */

@@ -1,6 +1,7 @@
 /**
  * Draws the ring for a terminal as a horizontal strip from the lowest token to the highest, with
- * one row per node. The taller a block, the more of that part of the ring the node owns.
+ * one row per node. The taller a block, the more of that part of the ring the node is primary
+ * for.
  */
 import { at } from '../../base/assert.js'
 import { getOwnership } from '../../ring/ownership.js'
@@ -23,7 +24,7 @@ const SHARE_WIDTH = ' Primary'.length
 interface MemberDetails {
   readonly label: string
   /** The fraction of all keys of which the member has a replica, if that is known. */
-  readonly stores?: number | null | undefined
+  readonly owns?: number | null | undefined
 }
 
 /** @param details by member ID; the default label is the ID */
@@ -34,19 +35,19 @@ export function renderStrip(
 ): string[] {
   const { primary } = getOwnership(getPlacement(ring, simpleStrategy(1)))
   const members = ring.members.map(({ id }): MemberDetails => details.get(id) ?? { label: id })
-  const hasStores = members.some(({ stores }) => typeof stores === 'number')
-  const formatShares = (...cells: readonly [primary: string, stores: string]): string =>
+  const hasOwnership = members.some(({ owns }) => typeof owns === 'number')
+  const formatShares = (...cells: readonly [primary: string, owns: string]): string =>
     cells
-      .slice(0, hasStores ? 2 : 1)
+      .slice(0, hasOwnership ? 2 : 1)
       .map((cell) => cell.padStart(SHARE_WIDTH))
       .join('')
-  const headings = formatShares('Primary', 'Stores')
+  const headings = formatShares('Primary', 'Owns')
   const widest = Math.max(0, ...members.map(({ label }) => visibleLength(label)))
   const margins = widest + ' ││'.length + headings.length
   const width = Math.max(Math.min(columns - margins, MAX_COLUMNS), MIN_COLUMNS)
   const rows = renderOwnershipChart(ring, width).map((blocks, i) => {
-    const { label, stores = null } = at(members, i)
-    const shares = formatShares(formatShare(at(primary, i)), formatShare(stores))
+    const { label, owns = null } = at(members, i)
+    const shares = formatShares(formatShare(at(primary, i)), formatShare(owns))
     return { label, line: `${padToWidth(label, widest)} │${blocks}│${shares}` }
   })
   const shown = rows.sort((a, b) => compareNatural(a.label, b.label)).slice(0, MAX_ROWS)
@@ -56,7 +57,7 @@ export function renderStrip(
     ...shown.map(({ line }) => line),
     ...(hidden > 0 ? [`and ${hidden} more nodes`] : []),
     '',
-    ...createLegend(width, hasStores).flatMap((text) => wrapParagraph(text, columns)),
+    ...createLegend(width).flatMap((text) => wrapParagraph(text, columns)),
   ]
 }
 
@@ -65,12 +66,11 @@ function formatAxis(width: number): string {
   return left + right.padStart(width - left.length)
 }
 
-function createLegend(width: number, hasStores: boolean): string[] {
+function createLegend(width: number): string[] {
   return [
     'Every key hashes to a token. The ring of all tokens is drawn as a line, and ' +
       "each row marks the ranges for which that node is a key's primary replica.",
     `A column is 1/${width} of the ring. The node has: █ all of it, ▄ half, ▁ a little.`,
-    "Primary: the node's share of the ring.",
-    ...(hasStores ? ['Stores: the share of all keys that it holds, counting every replica.'] : []),
+    'Primary: the share that the row draws. Balancing counts all replicas instead.',
   ]
 }

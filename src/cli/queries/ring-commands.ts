@@ -11,9 +11,9 @@ const loadQueries = () => import('./queries.js')
 
 export const KEYSPACE_HELP = 'show effective ownership in this keyspace, counting all replicas'
 
-export const OWNERSHIP_HELP = `Owns is the effective ownership: the share of all keys of which a node has a replica. If the
-keyspaces differ in replication, it is ? unless you name one. Before the first keyspace exists, it
-is the share of the ring that the node's tokens cover.`
+export const OWNERSHIP_HELP = `Owns is the share of all keys of which a node has a replica, so the shares add up to the
+replication factor. Without KEYSPACE it is what rebalancing evens out: it assumes the highest factor
+of any keyspace in each datacenter, or 3 if there is none.`
 
 /** The flag for the replication factor to assume if the keyspace does not exist. */
 export function replicationOption(): Option {
@@ -79,7 +79,7 @@ Examples:
   murmur ring
   murmur ring --draw
   murmur ring orders --replication dc1=3 -r
-  murmur ring --json | jq -r '.nodes[] | [.name, .owns] | @tsv'
+  murmur ring --json | jq -r '.nodes[] | [.name, .ownership] | @tsv'
 `
 
 const ENDPOINTS_NOTES = `

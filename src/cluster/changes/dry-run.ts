@@ -6,12 +6,18 @@ import { getPlacement, type Placement } from '../../ring/placement.js'
 import { aggregateFlows, buildNodePlans, type Flow } from '../../ring/plan.js'
 import { listImportedRanges } from '../../ring/prefill.js'
 import { rangeFraction } from '../../ring/range.js'
-import { simpleStrategy } from '../../ring/replication.js'
-import type { Ring } from '../../ring/ring.js'
+import { simpleStrategy, type Replication } from '../../ring/replication.js'
+import { Ring } from '../../ring/ring.js'
 import { computeTransfers, type Transfer } from '../../ring/transfer.js'
 import { computeMoveRefills } from '../plan/affected-ranges.js'
 import {
+  getBalancedOwnership,
+  getFairShares,
+  type OwnershipBasis,
+} from '../plan/balanced-ownership.js'
+import {
   getRingChanges,
+  listReplications,
   replicationAfter,
   applyRingChanges,
   ringAfterMove,
@@ -31,7 +37,13 @@ export interface ChangePreview {
     /** Primary ownership of the ring, 0..1; null if the node is not in the ring. */
     readonly before: number | null
     readonly after: number | null
+    /** The ownership that `status` shows now, and will show; null if not in the ring. */
+    readonly ownership: BeforeAndAfter<number | null>
+    /** The ownership that a perfect balance would give the node after the change. */
+    readonly fairShare: number | null
   }[]
+  /** The replication that `ownership` assumes. A change of a keyspace may change it. */
+  readonly ownershipBasis: BeforeAndAfter<OwnershipBasis>
   /** The data to be streamed, for each keyspace. */
   readonly copies: readonly {
     readonly keyspace: string
@@ -43,6 +55,11 @@ export interface ChangePreview {
   readonly bytes: number | null
   /** The part of `bytes` that crosses between datacenters. */
   readonly interDcBytes: number | null
+}
+
+interface BeforeAndAfter<T> {
+  readonly before: T
+  readonly after: T
 }
 
 export interface StreamFlow {
@@ -83,11 +100,17 @@ export function createChangePreview(
     getPlacement(getTokenRing(before), simpleStrategy(1)),
     getPlacement(ring, simpleStrategy(1)),
   )
-  const plans = after.keyspaces.map((keyspace): KeyspacePlan => {
-    const replication = newMoves.reduce(
+  const getFinalReplication = (keyspace: RecordKeyspace): Replication =>
+    newMoves.reduce(
       (accumulated, move) => replicationAfter(move, { ...keyspace, replication: accumulated }),
       keyspace.replication,
     )
+  const ownedBefore = getBalancedOwnership(getTokenRing(before), listReplications(before))
+  const replications = after.keyspaces.map(getFinalReplication)
+  const ownedAfter = getBalancedOwnership(ring, replications)
+  const fairShares = getFairShares(applyNewWeight(ring, newMoves), replications)
+  const plans = after.keyspaces.map((keyspace): KeyspacePlan => {
+    const replication = getFinalReplication(keyspace)
     const old = getPlacement(getTokenRing(before), keyspace.replication)
     return { keyspace, old, flows: predictFlows(old, getPlacement(ring, replication)) }
   })
@@ -104,7 +127,13 @@ export function createChangePreview(
       hostId: member.id,
       before: old?.primary ?? null,
       after: next?.primary ?? null,
+      ownership: {
+        before: ownedBefore.shares.get(member.id) ?? null,
+        after: ownedAfter.shares.get(member.id) ?? null,
+      },
+      fairShare: fairShares.get(member.id) ?? null,
     })),
+    ownershipBasis: { before: ownedBefore.basis, after: ownedAfter.basis },
     copies,
     bytes: sizes && sumBytes(plans, sizes, () => true),
     interDcBytes: sizes && sumBytes(plans, sizes, crossesDatacenters),
@@ -168,6 +197,16 @@ function applyMovesToRing(record: RingRecord, moves: readonly Move[]): Ring {
   return others.reduce(
     (accumulated, move) => applyRingChanges(accumulated, getRingChanges(record, move)),
     ring,
+  )
+}
+
+/** A member gets its new weight only when the movement completes. */
+function applyNewWeight(ring: Ring, moves: readonly Move[]): Ring {
+  const [change] = moves.flatMap(({ reweights }) => reweights ?? [])
+  if (change === undefined) return ring
+  const weight = change.weight / 1000
+  return Ring.of(
+    ring.claims().map((each) => (each.id === change.hostId ? { ...each, weight } : each)),
   )
 }
 

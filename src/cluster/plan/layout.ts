@@ -6,14 +6,8 @@ import { getOrCompute, memoize } from '../../base/cache.js'
 import { assertDefined } from '../../base/assert.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { TokenAssignment, Member } from '../../ring/member.js'
-import {
-  listReplicationFactors,
-  simpleStrategy,
-  type ReplicationFactor,
-  type Replication,
-} from '../../ring/replication.js'
+import { listReplicationFactors, type Replication } from '../../ring/replication.js'
 import { applyPendingChange, Ring, type PendingChange } from '../../ring/ring.js'
-import { DEFAULT_REPLICATION_FACTOR } from '../keyspace.js'
 import {
   getKeyspaceLabel,
   findRingMember,
@@ -23,6 +17,7 @@ import {
   type RecordMember,
   type RingRecord,
 } from '../record/record.js'
+import { getBalancedReplication } from './balanced-ownership.js'
 
 /** Cached by member list, which records that differ only in other fields share. */
 const buildTokenRing = memoize((members: RingRecord['members']): Ring => {
@@ -133,28 +128,10 @@ export function listReplicaCounts(
 }
 
 /**
- * Returns the replication to optimize for when allocating tokens: in each datacenter, the highest
- * replication factor of any keyspace, or the default. It is SimpleStrategy if all keyspaces use
- * that.
+ * Returns the replication to optimize for when allocating tokens.
+ * @param dcs datacenters to include although they have no member yet
  */
 export function getAllocationReplication(record: RingRecord, dcs: readonly string[]): Replication {
-  const replications = listReplications(record)
-  const isSimple = replications.length > 0 && replications.every(({ kind }) => kind === 'simple')
-  if (isSimple) return simpleStrategy(findMaxReplicationFactor(replications, ''))
-  const all = [...new Set([...record.members.map(({ dc }) => dc), ...dcs])].sort()
-  const maxFactor = (dc: string): ReplicationFactor => ({
-    all: findMaxReplicationFactor(replications, dc),
-    transient: 0,
-  })
-  return { kind: 'network', factors: new Map(all.map((dc) => [dc, maxFactor(dc)])) }
-}
-
-function findMaxReplicationFactor(replications: readonly Replication[], dc: string): number {
-  const factors = replications
-    .flatMap(listReplicaCounts)
-    .filter(([factorDc]) => factorDc === '' || factorDc === dc)
-  return (
-    factors.reduce((maxFactor, [, replicas]) => Math.max(maxFactor, replicas), 0) ||
-    DEFAULT_REPLICATION_FACTOR
-  )
+  const memberDcs = record.members.map(({ dc }) => dc)
+  return getBalancedReplication(listReplications(record), [...memberDcs, ...dcs])
 }

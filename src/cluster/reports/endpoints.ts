@@ -6,7 +6,7 @@ import { findKeyspaceLabel, getKeyspacePlacement, type Keyspace } from '../keysp
 import type { RingRecord } from '../record/record.js'
 import { listNodesMissingTokens } from './ring-status.js'
 import { computeKeyReplicaSets, type ReplicaSets } from './served-ranges.js'
-import { listNodeStatuses, type NodeStatus } from './status.js'
+import { listNodeStatuses, type NodeDescription } from './status.js'
 import type { Waiting } from './waiting.js'
 import { resolveKnownRing } from './known-ring.js'
 import type { EncodedRecord } from '../record/record-codec.js'
@@ -44,7 +44,7 @@ export interface Endpoints extends ReplicaReportHeader {
 
 /** A replica of a key, and its state. */
 export type Endpoint = Pick<
-  NodeStatus,
+  NodeDescription,
   'hostId' | 'name' | 'address' | 'dc' | 'rack' | 'liveness' | 'state' | 'services' | 'store'
 >
 
@@ -56,7 +56,9 @@ export function createEndpointsReport(
   history: readonly EncodedRecord[] = [],
 ): Endpoints {
   const known = resolveKnownRing(view, current)
-  const nodes = new Map(listNodeStatuses(view, known).map((node) => [node.hostId, node]))
+  const nodes = new Map(
+    listNodeStatuses(view, known.current?.record).map((node) => [node.hostId, node]),
+  )
   const token = tokenOf(key)
   const label = findKeyspaceLabel(keyspace, current)
   const replicaSets =
@@ -101,14 +103,14 @@ export function listRecordsUpTo(
 /** Returns the nodes that receive writes for these ranges, in the order of `nodes`. */
 export function findWriteReplicas(
   replicaSets: readonly ReplicaSets[],
-  nodes: readonly NodeStatus[],
+  nodes: readonly NodeDescription[],
 ): readonly Endpoint[] {
   const writing = new Set(replicaSets.flatMap(({ writes }) => writes.flat()))
   return nodes.filter(({ hostId }) => writing.has(hostId)).map(toEndpoint)
 }
 
 /** Picks the fields of a node's status that an endpoint shows. */
-export function toEndpoint(node: NodeStatus): Endpoint {
+export function toEndpoint(node: NodeDescription): Endpoint {
   const { hostId, name, address, dc, rack, liveness, state, services, store } = node
   return {
     hostId,

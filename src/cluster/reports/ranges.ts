@@ -55,7 +55,7 @@ export function createRangesReport(
   }))
   const label = findKeyspaceLabel(keyspace, current)
   const served = label === null ? [] : computeServedRanges(listRecordsUpTo(history, current), label)
-  const nodes = listNodeStatuses(view, known)
+  const nodes = listNodeStatuses(view, known.current?.record)
   const replicaIds = new Set(ranges.flatMap(({ replicas }) => replicas))
   return {
     keyspace: keyspace.name,

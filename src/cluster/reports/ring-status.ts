@@ -7,7 +7,8 @@ import { describeReplication } from '../../ring/replication.js'
 import { formatToken } from '../../ring/token.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { Keyspace } from '../keyspace.js'
-import { listNodeStatuses, type NodeStatus } from './status.js'
+import type { OwnershipBasis } from '../plan/balanced-ownership.js'
+import { describeNodes, type NodeStatus } from './status.js'
 import type { Waiting } from './waiting.js'
 import { resolveKnownRing, type KnownRing } from './known-ring.js'
 import type { EncodedRecord } from '../record/record-codec.js'
@@ -29,6 +30,8 @@ export interface RingStatus {
    * those that are down.
    */
   readonly nodes: readonly RingNode[]
+  /** The replication that each node's `ownership` assumes. Absent from agents before 0.4.0. */
+  readonly ownershipBasis?: OwnershipBasis | undefined
   /**
    * Tokens that two nodes published before a ring record existed. The node with the lower host ID
    * wins.
@@ -57,7 +60,8 @@ export function createRingStatus(
   const known = resolveKnownRing(view, current)
   const { ring } = known
   const tokens = formatTokensByHost(known)
-  const present = listNodeStatuses(view, known, keyspace).filter(({ state }) => state !== 'left')
+  const { nodes, ownershipBasis } = describeNodes(view, known, keyspace)
+  const present = nodes.filter(({ state }) => state !== 'left')
   return {
     cluster: view.cluster,
     clusterId: current === undefined ? null : getClusterId(current.record, current.digest),
@@ -67,6 +71,7 @@ export function createRingStatus(
     replication: keyspace === undefined ? null : describeReplication(keyspace.replication),
     waitingFor: listNodesMissingTokens(view, known),
     nodes: present.map((node) => ({ ...node, tokens: tokens.get(node.hostId) ?? [] })),
+    ownershipBasis,
     clashes: ring.collisions.map(({ token, winner, loser }) => ({
       token: formatToken(token),
       winner: winner.id,

@@ -2,16 +2,26 @@
  * The response to `GET /v1/status`. Gossip provides liveness. The ring record, once there is one,
  * provides the members with their states and tokens.
  */
-import { at } from '../../base/assert.js'
 import { withoutGossipOnly } from '../../gossip/gossip-only.js'
 import type { HostId, Identity } from '../../gossip/identity.js'
 import { decodeTags } from '../../gossip/tags.js'
 import type { GossipView, Liveness, MemberView } from '../../gossip/view.js'
-import { getOwnership } from '../../ring/ownership.js'
-import { getPlacement, type Placement } from '../../ring/placement.js'
-import { describeReplication, simpleStrategy, withoutZeroFactors } from '../../ring/replication.js'
+import { getPlacement } from '../../ring/placement.js'
+import {
+  describeReplication,
+  simpleStrategy,
+  withoutZeroFactors,
+  type Replication,
+} from '../../ring/replication.js'
 import type { Ring } from '../../ring/ring.js'
-import { getKeyspacePlacement, type Keyspace } from '../keyspace.js'
+import type { Keyspace } from '../keyspace.js'
+import {
+  getBalancedOwnership,
+  getKeyspaceOwnership,
+  getReplicaShares,
+  type OwnershipBasis,
+} from '../plan/balanced-ownership.js'
+import { listReplications } from '../plan/layout.js'
 import { getMemberLoad } from '../changes/load-metadata.js'
 import {
   findBannedNode,
@@ -63,6 +73,11 @@ export interface NodeStatus {
    */
   readonly ownsEffective?: number | null | undefined
   /**
+   * The fraction of all keys of which the node has a replica, under the report's `ownershipBasis`.
+   * Null if its tokens are not known, and absent from agents before 0.4.0.
+   */
+  readonly ownership?: number | null | undefined
+  /**
    * Tags that operators gave the node. Absent in responses from agents that are too old for tags.
    */
   readonly tags?: Readonly<Record<string, string>> | undefined
@@ -73,6 +88,9 @@ export interface NodeStatus {
   /** The node's external store. Absent if it has none, or its agent is too old to report it. */
   readonly store?: StoreStatus | undefined
 }
+
+/** A node's status without its shares of the ring. */
+export type NodeDescription = Omit<NodeStatus, 'owns' | 'ownsEffective' | 'ownership'>
 
 /**
  * The response to `GET /v1/status`: the members, their liveness, and whether the cluster has
@@ -91,6 +109,8 @@ export interface ClusterStatus {
   readonly settled: boolean
   readonly waitingFor: readonly Waiting[]
   readonly nodes: readonly NodeStatus[]
+  /** The replication that each node's `ownership` assumes. Absent from agents before 0.4.0. */
+  readonly ownershipBasis?: OwnershipBasis | undefined
   /** Advice about members that are down. Only agents add this field. */
   readonly next?: string | null | undefined
   /** The number of critical findings of the doctor. Only agents add this field. */
@@ -116,6 +136,7 @@ export function createClusterStatus(
     waitingFor.push(...listJoiningNodes(view, ring))
   if (ring !== undefined && waitingFor.length === 0)
     waitingFor.push(...listChangesInFlight(view.self, ring))
+  const { nodes, ownershipBasis } = describeNodes(view, resolveKnownRing(view, current), keyspace)
   return {
     cluster: view.cluster,
     clusterId: current === undefined ? null : (ring?.clusterId ?? null),
@@ -125,11 +146,12 @@ export function createClusterStatus(
     waitingFor,
     // Without a record every node counts as normal, but this node has yet to join a ring that
     // exists.
-    nodes: listNodeStatuses(view, resolveKnownRing(view, current), keyspace).map((node) =>
+    nodes: nodes.map((node) =>
       ring?.awaitsRecord === true && node.hostId === view.self
         ? { ...node, state: 'joining' }
         : node,
     ),
+    ownershipBasis,
   }
 }
 
@@ -140,34 +162,44 @@ function listGossipWaits(view: GossipView, member: MemberView): Waiting[] {
   return differs ? [{ name, hostId, for: 'to agree on the list of members' }] : []
 }
 
-/** Returns the status of every agent, including its ownership fraction. */
-export function listNodeStatuses(
+/** Returns the status of every agent, and the replication by which its ownership is counted. */
+export function describeNodes(
   view: GossipView,
   { ring, current }: KnownRing,
   keyspace?: Keyspace,
-): readonly NodeStatus[] {
-  const placement = keyspace && getKeyspacePlacement(ring, keyspace)
-  const owns = getShares(placement ?? getPlacement(ring, simpleStrategy(1)))
-  const effective = placement ? owns : getCommonShares(ring, current?.record)
+): { readonly nodes: readonly NodeStatus[]; readonly ownershipBasis: OwnershipBasis } {
+  const replications = current === undefined ? [] : listReplications(current.record)
+  const { shares, basis } = keyspace
+    ? getKeyspaceOwnership(ring, keyspace)
+    : getBalancedOwnership(ring, replications)
+  const owns = keyspace ? shares : getReplicaShares(getPlacement(ring, simpleStrategy(1)))
+  const effective = keyspace ? shares : getCommonShares(ring, replications)
+  // Before there is a record, a member without a share is one whose tokens have not arrived.
+  const missingShare = current === undefined ? null : 0
+  const nodes = listNodeStatuses(view, current?.record).map((node) => ({
+    ...node,
+    owns: owns.get(node.hostId) ?? missingShare,
+    ...(effective !== undefined && {
+      ownsEffective: effective && (effective.get(node.hostId) ?? 0),
+    }),
+    ownership: shares.get(node.hostId) ?? missingShare,
+  }))
+  return { nodes, ownershipBasis: basis }
+}
+
+/** Returns the status of every agent without its ownership, sorted by host ID. */
+export function listNodeStatuses(
+  view: GossipView,
+  record: RingRecord | undefined,
+): NodeDescription[] {
   const gossiped = new Set(view.members.map(({ hostId }) => hostId))
-  const others = current?.record.members.filter(({ hostId }) => !gossiped.has(hostId)) ?? []
+  const others = record?.members.filter(({ hostId }) => !gossiped.has(hostId)) ?? []
   const all = [
     ...withoutGossipOnly(view).members,
     ...others.map((member) => ({ ...member, ...UNSEEN_MEMBER_DEFAULTS })),
   ]
   all.sort((a, b) => (a.hostId < b.hostId ? -1 : 1))
-  return all.map((member) => ({
-    ...createNodeStatus(member, owns, current?.record),
-    ...(effective !== undefined && {
-      ownsEffective: effective && (effective.get(member.hostId) ?? 0),
-    }),
-  }))
-}
-
-/** Returns the fraction of the ring that each member replicates. */
-function getShares(placement: Placement): ReadonlyMap<HostId, number> {
-  const { effective } = getOwnership(placement)
-  return new Map(placement.ring.members.map(({ id }, i) => [id, at(effective, i)]))
+  return all.map((member) => createNodeStatus(member, record))
 }
 
 /**
@@ -176,20 +208,16 @@ function getShares(placement: Placement): ReadonlyMap<HostId, number> {
  */
 function getCommonShares(
   ring: Ring,
-  record: RingRecord | undefined,
+  keyspaceReplications: readonly Replication[],
 ): ReadonlyMap<HostId, number> | null | undefined {
-  const replications = record?.keyspaces.map((each) => withoutZeroFactors(each.replication)) ?? []
+  const replications = keyspaceReplications.map(withoutZeroFactors)
   const [first] = replications
   if (first === undefined) return undefined
   const isCommon = new Set(replications.map(describeReplication)).size === 1
-  return isCommon ? getShares(getPlacement(ring, first)) : null
+  return isCommon ? getReplicaShares(getPlacement(ring, first)) : null
 }
 
-function createNodeStatus(
-  member: StatusMember,
-  owns: ReadonlyMap<HostId, number>,
-  record: RingRecord | undefined,
-): NodeStatus {
+function createNodeStatus(member: StatusMember, record: RingRecord | undefined): NodeDescription {
   const ringMember = record && findRingMember(record, member.hostId)
   const store = findMemberStore(member)
   return {
@@ -205,7 +233,6 @@ function createNodeStatus(
     phi: member.phi,
     load: member.gone === null ? getMemberLoad(member) : null,
     tokens: record === undefined ? member.tokenCount : (ringMember?.tokens.length ?? 0),
-    owns: owns.get(member.hostId) ?? (record === undefined ? null : 0),
     tags: decodeTags(member.facts),
     build: findBuild(member),
     ...summarizeServices(member),

@@ -12,6 +12,7 @@ import { renderReceivedAdvice, createCommandStyle } from '../../../cli/client/co
 import { abortableSleep } from '../../../client/when-aborted.js'
 import { parseDisplayEvent } from '../../../cli/layout/event-text.js'
 import { formatWaitReasons } from '../../../cli/layout/names.js'
+import { formatShare, getShownShare } from '../../../cli/layout/ownership.js'
 import { getApiArguments, findRequiredApi, listRunningAgents } from './cluster.js'
 import { getDirArguments } from './invocation.js'
 import { readStderrTail } from './process.js'
@@ -98,11 +99,12 @@ async function waitForRejection(agent: LocalAgent, stop: AbortSignal): Promise<s
 }
 
 /** Describes what the agent owns. Returns undefined until it is a member with tokens. */
-function formatOwnership({ epoch, nodes }: ClusterStatus, name: string): string | undefined {
+function formatOwnership(status: ClusterStatus, name: string): string | undefined {
+  const { epoch, nodes } = status
   const node = nodes.find((each) => each.name === name && each.state === 'normal')
   if (epoch === null || node === undefined || node.tokens === 0) return undefined
-  const share = `${((node.owns ?? 0) * 100).toFixed(1)}%`
-  return `${name} owns ${share} of the ring with ${node.tokens} tokens, at epoch ${epoch}.`
+  const share = formatShare(getShownShare(node))
+  return `${name} owns ${share} of all keys, counting replicas, with ${node.tokens} tokens, at epoch ${epoch}.`
 }
 
 /**

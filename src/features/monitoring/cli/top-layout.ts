@@ -15,7 +15,7 @@ import type { DoctorResponse, MovesResponse } from '../../../client/change-schem
 import type { HeldLockEntry } from '../../../client/lock-schemas.js'
 import { createCommandStyle } from '../../../cli/client/command-style.js'
 import type { Colours } from '../../../cli/command-context.js'
-import { clip, wrap } from '../../../cli/terminal/clip.js'
+import { clip, wrap, wrapParagraph } from '../../../cli/terminal/clip.js'
 import {
   createHeadline,
   formatRestartSafety,
@@ -27,6 +27,7 @@ import {
   listPresentNodes,
   type NodeTableOptions,
 } from './top-nodes.js'
+import { formatOwnershipNote } from '../../../cli/layout/ownership.js'
 import { formatTable } from '../../../cli/layout/table.js'
 import { formatClockTime } from '../../../cli/layout/time.js'
 import type { WatchedCluster } from '../../../cli/layout/cluster-watcher.js'
@@ -93,6 +94,9 @@ export function renderTop(
   const header = [
     ...headline.flatMap((line) => wrap(line, columns)).slice(0, maxHeadlineRows),
     colours.dim(formatSummary(status, cluster)),
+    ...formatOwnershipNote(status)
+      .flatMap((note) => wrapParagraph(note, columns))
+      .map(colours.dim),
     '',
   ]
   const footer = rows === Infinity ? [] : ['', renderKeyHelp(view, colours)]

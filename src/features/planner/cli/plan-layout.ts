@@ -36,7 +36,7 @@ export function formatOwnership(plan: Plan, columns: number): string {
     formatPercent(after?.effective ?? 0),
   ])
   const table = formatCappedTable(
-    [['Node', 'Location', 'Tokens', 'Owns', 'Owns (effective)'], ...rows],
+    [['Node', 'Location', 'Tokens', 'Primary', 'Owns (effective)'], ...rows],
     'nodes',
   )
   const balance = `The fullest node owns ${plan.imbalance.after.toFixed(3)} times its rack's mean.`
@@ -64,11 +64,16 @@ export function formatPlan(plan: Plan, title: string, columns: number, sizes?: D
   return [
     `${title}. ${summarizePlan(plan, sizes)}`,
     '',
-    formatCappedTable([headers, ...nodes], 'nodes'),
+    `${formatCappedTable([headers, ...nodes], 'nodes')}${formatReplicationNote(plan)}\n`,
     ...formatFlows(plan, sizes),
     formatStrip(plan.after, columns),
     formatWarnings(plan.warnings),
   ].join('\n')
+}
+
+function formatReplicationNote({ before, after }: Plan): string {
+  const replications = new Set([before, after].map((each) => describeReplication(each.replication)))
+  return `Owns: share of all keys, with ${[...replications].join(', then ')}.`
 }
 
 function formatFlows(plan: Plan, sizes?: DataSizes): string[] {

@@ -1,16 +1,18 @@
 /**
- * The preview of a change: whether it would be accepted, and how much data would be streamed
- * between nodes.
+ * The preview of a change: whether it would be accepted, what the nodes would own, and how much
+ * data would be streamed between them.
  */
 import { formatNameList } from '../../../../cli/layout/names.js'
+import { listOwnershipChanges } from '../../../../cli/layout/ownership.js'
 import { summarizeStreams } from '../../../../cli/layout/planned-streams.js'
 import type { PreviewResponse } from '../../../../client/change-schemas.js'
 import { formatOptionalBytes, formatShare } from '../format.js'
 import { AgentMessage } from '../message.js'
 import { Table } from '../table.js'
 
-/** Only the largest transfers are listed; the rest are counted. */
+/** Only the largest transfers and changes of ownership are listed; the rest are counted. */
 const MAX_FLOWS_SHOWN = 10
+const MAX_NODES_SHOWN = 10
 
 export function Preview({
   preview: { verdict, why, next, steps, plan },
@@ -33,6 +35,7 @@ export function Preview({
         }
         <AgentMessage text={`${why}. ${next ?? ''}`} advice={{ steps }} />
       </p>
+      {plan !== null && <OwnershipChanges plan={plan} />}
       {plan !== null && flows.length === 0 && <p>No range gets a new replica.</p>}
       {flows.length > 0 && (
         <>
@@ -64,6 +67,35 @@ export function Preview({
       {comparisons.map((sentence) => (
         <p key={sentence}>{sentence}</p>
       ))}
+    </>
+  )
+}
+
+function OwnershipChanges({ plan }: { readonly plan: NonNullable<PreviewResponse['plan']> }) {
+  const { headings, rows, notes } = listOwnershipChanges(plan)
+  if (rows.length === 0) return null
+  const getChange = ({ shares: [before, after] }: (typeof rows)[number]): number =>
+    Math.abs((after ?? 0) - (before ?? 0))
+  const largest = rows.toSorted((a, b) => getChange(b) - getChange(a)).slice(0, MAX_NODES_SHOWN)
+  const more = rows.length - largest.length
+  return (
+    <>
+      <Table columns={['Node', ...headings.map((heading) => [heading, 'number'] as const)]}>
+        {rows
+          .filter((row) => largest.includes(row))
+          .map(({ name, shares }, i) => (
+            <tr key={i}>
+              <td>{name}</td>
+              {shares.map((share, column) => (
+                <td key={column} class="number">
+                  {formatShare(share)}
+                </td>
+              ))}
+            </tr>
+          ))}
+      </Table>
+      {more > 0 && <p class="soft">and {more} smaller changes</p>}
+      <p class="soft">{notes.join(' ')}</p>
     </>
   )
 }

@@ -34,10 +34,9 @@ export function storesData({ status }: DashboardView): boolean {
 }
 
 export async function fetchView(): Promise<DashboardView> {
-  const clusterRequest = callApi('GET /v1/cluster', {})
   const [cluster, status, doctor, moves, repair, self, traffic, access] = await Promise.all([
-    clusterRequest,
-    clusterRequest.then(({ keyspaces: [first] }) => fetchStatus(first?.name)),
+    callApi('GET /v1/cluster', {}),
+    callApi('GET /v1/status', {}),
     callApi('GET /v1/doctor', {}),
     callApi('GET /v1/moves', {}),
     callApi('GET /v1/repair', {}),
@@ -56,14 +55,4 @@ export async function fetchView(): Promise<DashboardView> {
     traffic,
     access,
   }
-}
-
-/**
- * Fetches the status with effective ownership in a keyspace. Plain token ownership means little in
- * a cluster with several datacenters.
- */
-function fetchStatus(keyspace = ''): Promise<Status> {
-  if (keyspace === '') return callApi('GET /v1/status', {})
-  // The keyspace may have been dropped meanwhile.
-  return callApi('GET /v1/status', { keyspace }).catch(() => fetchStatus())
 }

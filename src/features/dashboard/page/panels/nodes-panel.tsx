@@ -3,6 +3,7 @@
  * whether it is safe to stop.
  */
 import { useState } from 'preact/hooks'
+import { formatOwnershipNote, getShownShare } from '../../../../cli/layout/ownership.js'
 import { describeBuild, formatCoarseDuration, formatOptionalBytes, formatShare } from '../format.js'
 import { storesData, type ViewNode, type DashboardView } from '../live/view.js'
 import { groupByRack, type Rack } from '../ring/sectors.js'
@@ -24,15 +25,13 @@ const COLLAPSE_THRESHOLD = 60
 
 /** Phones hide the columns of class `wide`; the details of a node repeat their content. */
 function listColumns(view: DashboardView): TableColumn[] {
-  // With a keyspace, the view has the effective ownership for the first one, as in nodetool.
-  const owns = view.cluster.keyspaces.length > 0 ? 'Owns (effective)' : 'Owns'
   return [
     'Node',
     'State',
     ['Address', 'wide'],
     ['Version', 'wide'],
     ...(storesData(view) ? [['Load', 'number wide'] as const] : []),
-    [owns, 'number'],
+    ['Owns', 'number'],
     'Can stop',
   ]
 }
@@ -67,6 +66,7 @@ export function NodesPanel({ view, selectedHostId, onSelect }: NodesPanelProps) 
           />
         ))}
       />
+      <p class="soft">{formatOwnershipNote(view.status)}</p>
     </section>
   )
 }
@@ -143,7 +143,7 @@ function RackSummary({ rack, view, unsafeToStop, isOpen, onToggle }: RackSummary
       {storesData(view) && (
         <td class="number wide">{formatOptionalBytes(sumKnown(nodes.map(({ load }) => load)))}</td>
       )}
-      <td class="number">{formatShare(sumKnown(nodes.map(({ owns }) => owns)))}</td>
+      <td class="number">{formatShare(sumKnown(nodes.map(getShownShare)))}</td>
       <td>
         {stoppable.length === nodes.length ? 'yes' : `${stoppable.length} of ${nodes.length}`}
       </td>
@@ -185,7 +185,7 @@ interface NodeRowProps {
 }
 
 function NodeRow({ node, view, isUnsafeToStop, isSelected, onSelect }: NodeRowProps) {
-  const { hostId, name, liveness, state, since, load, owns, address } = node
+  const { hostId, name, liveness, state, since, load, address } = node
   const canStop = liveness === 'down' ? '' : isUnsafeToStop ? 'no' : 'yes'
   const health = isStoreDown(node) ? `store ${node.store?.state}` : liveness
   // `since` concerns the agent, not its store.
@@ -217,7 +217,7 @@ function NodeRow({ node, view, isUnsafeToStop, isSelected, onSelect }: NodeRowPr
           {formatVersion(node, view)}
         </td>
         {storesData(view) && <td class="number wide">{formatOptionalBytes(load)}</td>}
-        <td class="number">{formatShare(owns)}</td>
+        <td class="number">{formatShare(getShownShare(node))}</td>
         <td class={canStop === 'no' ? 'warn' : ''}>{canStop}</td>
       </tr>
       {isSelected && (

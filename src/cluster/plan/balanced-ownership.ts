@@ -1,0 +1,119 @@
+/**
+ * The ownership that the planner balances, and that every table and dry run shows: the fraction of
+ * all keys of which a node has a replica. It depends on a replication, which is reported with it.
+ */
+import { at } from '../../base/assert.js'
+import type { HostId } from '../../gossip/identity.js'
+import { getWeight, type Member } from '../../ring/member.js'
+import { getOwnership, getRackOwnership } from '../../ring/ownership.js'
+import { getEffectiveLocation, getPlacement, type Placement } from '../../ring/placement.js'
+import { listReplicationFactors, simpleStrategy, type Replication } from '../../ring/replication.js'
+import type { Ring } from '../../ring/ring.js'
+import { DEFAULT_REPLICATION_FACTOR, getKeyspacePlacement, type Keyspace } from '../keyspace.js'
+
+/** The replication by which ownership is counted. The API returns it as JSON. */
+export interface OwnershipBasis {
+  /** The keyspace that was asked for, or null for the replication that the planner balances. */
+  readonly keyspace: string | null
+  readonly factors: readonly {
+    /** Null for SimpleStrategy, whose factor applies to the whole ring. */
+    readonly dc: string | null
+    readonly replicas: number
+    /** Whether the factor is not that of an existing keyspace. */
+    readonly assumed: boolean
+  }[]
+}
+
+export interface ReplicaOwnership {
+  readonly basis: OwnershipBasis
+  /** From 0 to 1 for each member of the ring. The sum is the number of replicas of a key. */
+  readonly shares: ReadonlyMap<HostId, number>
+}
+
+/**
+ * Returns the replication that the planner balances: in each datacenter, the highest replication
+ * factor of any keyspace, or the default. It is SimpleStrategy if all keyspaces use that.
+ *
+ * @param replications those of all keyspaces
+ */
+export function getBalancedReplication(
+  replications: readonly Replication[],
+  dcs: readonly string[],
+): Replication {
+  const getFactor = (dc: string): number =>
+    findHighestFactor(replications, dc) || DEFAULT_REPLICATION_FACTOR
+  const isSimple = replications.length > 0 && replications.every(({ kind }) => kind === 'simple')
+  if (isSimple) return simpleStrategy(getFactor(''))
+  const sorted = [...new Set(dcs)].sort()
+  return {
+    kind: 'network',
+    factors: new Map(sorted.map((dc) => [dc, { all: getFactor(dc), transient: 0 }])),
+  }
+}
+
+/** @param replications those of all keyspaces */
+export function getBalancedOwnership(
+  ring: Ring,
+  replications: readonly Replication[],
+): ReplicaOwnership {
+  const placement = getBalancedPlacement(ring, replications)
+  return describeOwnership(placement, null, (dc) => findHighestFactor(replications, dc) === 0)
+}
+
+/**
+ * Returns the share that each member would own in a perfectly balanced ring: the data of its rack,
+ * divided by weight.
+ *
+ * @param replications those of all keyspaces
+ */
+export function getFairShares(
+  ring: Ring,
+  replications: readonly Replication[],
+): ReadonlyMap<HostId, number> {
+  const placement = getBalancedPlacement(ring, replications)
+  const getKey = ({ dc, rack }: Pick<Member, 'dc' | 'rack'>): string => JSON.stringify([dc, rack])
+  const means = new Map(getRackOwnership(placement).map((rack) => [getKey(rack), rack.mean]))
+  return new Map(
+    ring.members.map((member) => {
+      const mean = means.get(getKey(getEffectiveLocation(member, placement.replication))) ?? 0
+      return [member.id, mean * getWeight(member)]
+    }),
+  )
+}
+
+export function getKeyspaceOwnership(ring: Ring, keyspace: Keyspace): ReplicaOwnership {
+  const placement = getKeyspacePlacement(ring, keyspace)
+  return describeOwnership(placement, keyspace.name, () => keyspace.from !== 'record')
+}
+
+/** Returns the fraction of the ring that each member replicates. */
+export function getReplicaShares(placement: Placement): ReadonlyMap<HostId, number> {
+  const { effective } = getOwnership(placement)
+  return new Map(placement.ring.members.map(({ id }, i) => [id, at(effective, i)]))
+}
+
+function getBalancedPlacement(ring: Ring, replications: readonly Replication[]): Placement {
+  const dcs = ring.members.map(({ dc }) => dc)
+  return getPlacement(ring, getBalancedReplication(replications, dcs))
+}
+
+function describeOwnership(
+  placement: Placement,
+  keyspace: string | null,
+  isAssumed: (dc: string) => boolean,
+): ReplicaOwnership {
+  const factors = listReplicationFactors(placement.replication).map(([dc, { all }]) => ({
+    dc: dc === '' ? null : dc,
+    replicas: all,
+    assumed: isAssumed(dc),
+  }))
+  return { basis: { keyspace, factors }, shares: getReplicaShares(placement) }
+}
+
+/** Returns 0 if no keyspace has replicas there. A factor of SimpleStrategy counts everywhere. */
+function findHighestFactor(replications: readonly Replication[], dc: string): number {
+  return replications
+    .flatMap(listReplicationFactors)
+    .filter(([factorDc]) => factorDc === '' || factorDc === dc)
+    .reduce((highest, [, { all }]) => Math.max(highest, all), 0)
+}
