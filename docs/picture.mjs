@@ -24,7 +24,7 @@ function murmur(line) {
 }
 
 async function record() {
-  murmur('local up --detach --base-port 17946')
+  murmur('local up --expect 5 --detach --base-port 17946')
   try {
     const session = [shown('local kill n3')]
     await sleep(6000)
