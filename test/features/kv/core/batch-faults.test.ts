@@ -1,5 +1,5 @@
 /** Tests that a fault affects only the rows of a batch that it concerns. */
-import { expect, test } from '@jest/globals'
+import { beforeAll, describe, expect, test } from '@jest/globals'
 import { StorageError } from '../../../../src/base/storage.js'
 import { encodeUtf8 } from '../../../../src/base/utf8.js'
 import { getWriteCost } from '../../../../src/features/kv/agent/write-admission.js'
@@ -113,34 +113,42 @@ test.each(SITUATIONS.flatMap((each) => METHODS.map((method) => ({ ...each, metho
   },
 )
 
-test.each(SITUATIONS.filter(({ name }) => name.startsWith('a replica')))(
-  'an import of more rows than a replica can queue keeps its rate if $name',
-  async ({ prepare }) => {
-    const measureImport = async (cluster: DatacenterCluster): Promise<number> => {
-      const value = new Uint8Array(400_000)
-      const row = { keyspace: 'shop', value, level: 'QUORUM', seen: MIN_HLC_TIME } as const
-      const { kv } = cluster.getNode('n11')
-      // The first write finds out which replicas answer timestamp queries quickly.
-      await cluster.request('batch', 'QUORUM', 'first')
-      const startedAt = cluster.time.now
-      const importRows = async (): Promise<void> => {
-        for (const key of KEYS.slice(0, 60)) {
-          const [result] = await kv.putAll([{ ...row, key: encodeUtf8(key) }], TIMEOUT_MS)
-          expect(result).toMatchObject({ outcome: { kind: 'written' } })
-        }
-      }
-      let hasEnded = false
-      const importing = importRows().finally(() => (hasEnded = true))
-      await cluster.time.until(() => hasEnded, Infinity)
-      await importing
-      return cluster.time.now - startedAt
+/** Imports 60 large rows one after another, and returns the virtual time that this took. */
+async function measureImport(prepare?: Situation['prepare']): Promise<number> {
+  const cluster = await DatacenterCluster.start([3])
+  await prepare?.(cluster)
+  const value = new Uint8Array(400_000)
+  const row = { keyspace: 'shop', value, level: 'QUORUM', seen: MIN_HLC_TIME } as const
+  const { kv } = cluster.getNode('n11')
+  // The first write finds out which replicas answer timestamp queries quickly.
+  await cluster.request('batch', 'QUORUM', 'first')
+  const startedAt = cluster.time.now
+  const importRows = async (): Promise<void> => {
+    for (const key of KEYS.slice(0, 60)) {
+      const [result] = await kv.putAll([{ ...row, key: encodeUtf8(key) }], TIMEOUT_MS)
+      expect(result).toMatchObject({ outcome: { kind: 'written' } })
     }
-    const healthyMs = await measureImport(await DatacenterCluster.start([3]))
-    const faulty = await DatacenterCluster.start([3])
-    await prepare(faulty)
-    expect(healthyMs / (await measureImport(faulty))).toBeGreaterThanOrEqual(0.8)
-  },
-)
+  }
+  let hasEnded = false
+  const importing = importRows().finally(() => (hasEnded = true))
+  await cluster.time.until(() => hasEnded, Infinity)
+  await importing
+  return cluster.time.now - startedAt
+}
+
+describe('an import of more rows than a replica can queue', () => {
+  let healthyMs = 0
+  beforeAll(async () => {
+    healthyMs = await measureImport()
+  })
+
+  test.each(SITUATIONS.filter(({ name }) => name.startsWith('a replica')))(
+    'keeps its rate if $name',
+    async ({ prepare }) => {
+      expect(healthyMs / (await measureImport(prepare))).toBeGreaterThanOrEqual(0.8)
+    },
+  )
+})
 
 test.each([
   { full: ['n12', 'n13'], down: [] },
