@@ -12,6 +12,7 @@ const config = {
   runner: '<rootDir>/scripts/jest/runner.mjs',
   testEnvironment: '<rootDir>/scripts/jest/environment.mjs',
   testRunner: '<rootDir>/scripts/jest/framework.mjs',
+  testSequencer: '<rootDir>/scripts/jest/sequencer.mjs',
   injectGlobals: false,
   transform: {},
   testMatch: [`<rootDir>/test/**/*.${suffixes}.ts`],

@@ -14,7 +14,7 @@ const config = {
     'simulations/laboratory/{swarm,runner}/worker.ts',
     'src/features/dashboard/page/main.tsx',
     'scripts/*.mjs',
-    'scripts/jest/{environment,framework,reporter,runner,stalls}.mjs',
+    'scripts/jest/{environment,framework,reporter,runner,sequencer,stalls}.mjs',
     'examples/**/*.ts',
     'examples/{engines,protocols}/*.mjs',
     'bench/requests/node-client.ts',

@@ -1,6 +1,7 @@
 /** Checks the rules of README.md that keep tests from dropping out of their tier. */
 import { expect, test } from '@jest/globals'
 import { readFileSync } from 'node:fs'
+import { LONG_FILES } from '../../scripts/jest/long-files.mjs'
 import { readSources } from '../harness/sources.js'
 
 const MAX_FILES_OUTSIDE_CI = 8
@@ -22,4 +23,9 @@ test('no test of the quick tier can skip itself on another machine', () => {
   const skipping = quick.filter(({ text }) => /\b(test|describe)\.skip\b/.test(text))
   expect(quick.length).toBeGreaterThan(0)
   expect(skipping.map(({ path }) => path)).toEqual([])
+})
+
+test('every file in the list of long test files exists', () => {
+  const paths = new Set(sources.map(({ path }) => path))
+  expect(LONG_FILES.filter((path) => !paths.has(path))).toEqual([])
 })
