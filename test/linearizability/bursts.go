@@ -25,12 +25,8 @@ const (
 	burstPause = 2 * time.Second
 )
 
-// burstClients returns one step of each client. The released build needs `seen` on every write,
-// which only the first can pass.
+// burstClients returns one step of each client.
 func (r *Rows) burstClients() []func(*rand.Rand) {
-	if r.needsSeen() {
-		return []func(*rand.Rand){r.burstOverHTTP}
-	}
 	return []func(*rand.Rand){r.burstOverHTTP, r.burstThroughNodeClient, r.newImporter()}
 }
 
@@ -46,9 +42,6 @@ func (r *Rows) planBurst(rng *rand.Rand, node *Node) []RowOp {
 	ops := make([]RowOp, burstOperations)
 	for i := range ops {
 		key := fmt.Sprintf("b%d-%d", r.period(), rng.Intn(burstKeys))
-		if r.needsSeen() {
-			key = "s" + key
-		}
 		kind := []string{"put", "put", "put", "put", "delete", "read", "read", "read"}[rng.Intn(8)]
 		ops[i] = RowOp{Node: node.name, Key: key, Kind: kind}
 	}

@@ -90,8 +90,7 @@ func loseDatacenter(n *Nemesis) func() {
 // canSurviveDatacenterLoss waits for earlier faults to wear off, and reports whether they did.
 func (n *Nemesis) canSurviveDatacenterLoss() bool {
 	c := n.c
-	hasReleasedBuild := c.options.mixed || slices.Contains(c.options.faults, "release")
-	if c.datacenters < 3 || hasReleasedBuild || c.awaitReady(c.up(), time.Minute) != nil {
+	if c.datacenters < 3 || c.awaitReady(c.up(), time.Minute) != nil {
 		return false
 	}
 	return pollUntil(time.Minute, func() bool {

@@ -513,9 +513,6 @@ func (n *Nemesis) prepareSelfReplacement(node *Node) func() {
 		must(os.RemoveAll(node.dataDir()))
 		n.c.refreshJoinToken()
 		node.extra = []string{"--replace", info.HostID}
-		// Use the current build. Among peers of the released build, a released agent that replaces
-		// a node at the same address mistakes its disk for a stale one and never votes on locks.
-		node.runsRelease.Store(false)
 		n.c.logEvent("", "%s starts with an empty disk", node.name)
 		_ = n.c.start(node)
 		go n.awaitReplacement(node, node.name+" has replaced itself")

@@ -18,8 +18,7 @@ import (
 
 // Rows is the workload that reads and writes rows at QUORUM (docs/data.md). Each key must be a
 // linearizable register, across all clients and coordinators. Writes to keys that start with "s"
-// pass the newest timestamp seen so far as `seen`. With the release fault all keys do, because
-// replicas of the released build can lose a write without it under clock skew.
+// pass the newest timestamp seen so far as `seen`.
 type Rows struct {
 	c          *Cluster
 	progress   *Progress
@@ -136,7 +135,7 @@ func (r *Rows) client(id int, rng *rand.Rand, done <-chan struct{}) {
 	}
 	for r.c.awaitTurn(done, rng); !isDone(done); r.c.awaitTurn(done, rng) {
 		key := fmt.Sprintf("%d-%d", r.period(), rng.Intn(2*r.c.scale()))
-		if rng.Intn(3) == 0 || r.needsSeen() {
+		if rng.Intn(3) == 0 {
 			key = "s" + key
 		}
 		node := pickNode(r.c, rng)
@@ -153,8 +152,6 @@ func (r *Rows) client(id int, rng *rand.Rand, done <-chan struct{}) {
 
 // period is part of each key. Switching to new keys keeps each history short enough to check.
 func (r *Rows) period() int { return int(time.Since(r.began).Seconds()) / 15 }
-
-func (r *Rows) needsSeen() bool { return slices.Contains(r.c.options.faults, "release") }
 
 func (r *Rows) newValue() string {
 	r.mu.Lock()
