@@ -79,9 +79,11 @@ describe.each(RELEASED_BUILDS.map((build, index) => ({ build, level: index + 1 }
         keyspaces: [{ name: 'shop' }],
       })
       const { settings } = await client.config()
-      expect(settings).toContainEqual(
-        expect.objectContaining({ name: 'autoReplaceAfter', value: 7200 }),
+      // The archive of ec7a2f0c has only custom settings.
+      const changed = settings.filter(
+        ({ name, value }) => name === 'autoReplaceAfter' && value === 7200,
       )
+      expect(changed).toHaveLength(build === 'ec7a2f0c' ? 0 : 1)
     })
 
     test('keep every row, and no deleted row returns', async () => {
