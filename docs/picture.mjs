@@ -46,13 +46,22 @@ const CELL = 7.83
 const LEADING = 18
 const MARGIN = 22
 const BAR = 34
+/** Fits the status table. A wider picture would be scaled down until it is illegible. */
+const COLUMNS = 104
+
+/** Breaks a long line between words. @param {string} line @returns {string[]} */
+function wrap(line) {
+  if (line.length <= COLUMNS) return [line]
+  const at = line.lastIndexOf(' ', COLUMNS)
+  return [line.slice(0, at), ...wrap(`   ${line.slice(at)}`)]
+}
 
 /** @param {string} text */
 function draw(text) {
   const lines = text
     .trimEnd()
     .split('\n')
-    .map((line) => line.trimEnd())
+    .flatMap((line) => wrap(line.trimEnd()))
   const width = Math.ceil(Math.max(...lines.map((line) => line.length)) * CELL) + 2 * MARGIN
   const height = lines.length * LEADING + BAR + 2 * MARGIN
   const rows = lines.map((line, i) => {
