@@ -32,7 +32,10 @@ import {
   getNodesAt,
   findUnavailableIntervals,
 } from '../../../src/features/dashboard/page/past/history.js'
-import { groupByRack, layOutSectors } from '../../../src/features/dashboard/page/ring/sectors.js'
+import {
+  groupByRack,
+  layOutSectors,
+} from '../../../src/features/dashboard/page/ring/node-layout.js'
 import { abbreviateNames } from '../../../src/features/dashboard/page/ring/short-names.js'
 import { computeTicks, createTimeline } from '../../../src/features/dashboard/page/past/timeline.js'
 import {

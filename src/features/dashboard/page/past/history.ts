@@ -2,7 +2,7 @@
  * Turns an agent's events into a history: what happened, and the liveness of each node afterwards.
  */
 import { formatEventDetails, type DisplayEvent } from '../../../../cli/layout/event-text.js'
-import type { DrawnNode } from '../ring/sectors.js'
+import type { DrawnNode } from '../ring/node-layout.js'
 import { describeEvent } from './phrases.js'
 
 /**

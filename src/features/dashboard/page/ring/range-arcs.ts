@@ -1,6 +1,6 @@
 /** The token ranges as arcs of the inner circle, with the replication state of each. */
 import type { RangesResponse } from '../../../../client/response-schemas.js'
-import type { DrawnNode } from './sectors.js'
+import type { DrawnNode } from './node-layout.js'
 import { getReplicaLiveness } from '../../../../base/store-status.js'
 
 export interface RingArc {

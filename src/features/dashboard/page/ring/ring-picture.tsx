@@ -6,7 +6,7 @@
 import { useMemo } from 'preact/hooks'
 import { groupBy } from '../../../../base/group-by.js'
 import { createArcPath, formatPoint, pointAt, toPolar } from './circle.js'
-import { groupByRack, layOutSectors, type NodeSector, type DrawnNode } from './sectors.js'
+import { groupByRack, layOutSectors, type NodeSector, type DrawnNode } from './node-layout.js'
 import { abbreviateNames } from './short-names.js'
 import { mergeAdjacentArcs, sumOwnership, type RingArc } from './range-arcs.js'
 import { getReplicaLiveness } from '../../../../base/store-status.js'
