@@ -41,7 +41,7 @@ try {
     await (await fetch(url)).text()
   }
   murmur('local', 'kill', 'n5')
-  await draw('docs/dashboard.png', 1280, 1208)
+  await draw('docs/dashboard.png', 1280, 1080)
   await draw('docs/dashboard-phone.png', 390, 844)
 } finally {
   await browser.close()
@@ -63,7 +63,10 @@ async function draw(path, width, height) {
   await page.getByText('Replicas of user:17').waitFor()
   // Traffic rates need a second sample.
   await page.waitForTimeout(6000)
-  await page.evaluate('scrollTo(0, 0)')
+  // A phone shows the ring below the nodes while one of them is down.
+  await page.evaluate(
+    width < 600 ? "document.querySelector('.columns > .card').scrollIntoView()" : 'scrollTo(0, 0)',
+  )
   await page.screenshot({ path: join(root, path) })
   await page.close()
 }

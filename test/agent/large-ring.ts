@@ -36,10 +36,20 @@ export function createLargeRingSources(count: number, down: readonly string[]): 
   )
   const replication = networkTopologyStrategy({ dc1: 3, dc2: 3, dc3: 3 })
   const current = applyChanges(initial, [{ kind: 'create', name: 'shop', replication }])
+  return createRingSources(current, down)
+}
+
+/** Sources in which all members have this record. */
+export function createRingSources(
+  current: EncodedRecord,
+  down: readonly string[] = [],
+): FakeSources {
   const now = Date.now()
+  const movedTokens = current.record.moves.flatMap(({ tokens }) => tokens)
   const members = current.record.members.map(
     ({ hostId, name, address, dc, rack, tokens }, i): MemberView => ({
-      ...{ hostId, name, address, dc, rack, tokenCount: tokens.length, self: i === 0 },
+      ...{ hostId, name, address, dc, rack, self: i === 0 },
+      tokenCount: (movedTokens.find((each) => each.hostId === hostId)?.tokens ?? tokens).length,
       ...{ liveness: down.includes(name) ? 'down' : 'up', gone: null, observers: [] },
       ...{ generation: 1, incarnation: 0, phi: null, rtt: null, version: 1 },
       since: now - (down.includes(name) ? HOUR / 2 : 700 * HOUR),

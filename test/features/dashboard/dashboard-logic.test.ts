@@ -32,10 +32,6 @@ import {
   getNodesAt,
   findUnavailableIntervals,
 } from '../../../src/features/dashboard/page/past/history.js'
-import {
-  groupByRack,
-  layOutSectors,
-} from '../../../src/features/dashboard/page/ring/node-layout.js'
 import { abbreviateNames } from '../../../src/features/dashboard/page/ring/short-names.js'
 import { computeTicks, createTimeline } from '../../../src/features/dashboard/page/past/timeline.js'
 import {
@@ -53,29 +49,6 @@ const finding = (code: string, what: string, grave = false): DoctorResponse['fin
 const doctor = (overrides: Partial<DoctorResponse>): DoctorResponse => {
   return { well: true, findings: [], mayFail: 1, needed: [], ...overrides }
 }
-
-describe('ring diagram layout', () => {
-  test.each([1, 2, 60, 300])(
-    'gives every node a positive arc with %i single-node racks',
-    (count) => {
-      const nodes = Array.from({ length: count }, (_, i) => {
-        const location = { dc: `dc${i % 2}`, rack: `host${i}` }
-        return {
-          hostId: `h${i}`,
-          name: `n${i}`,
-          ...location,
-          liveness: 'up',
-          state: 'normal',
-        } as const
-      })
-      const sectors = layOutSectors(groupByRack(nodes), new Map())
-      const arcs = sectors.map(({ from, to }) => to - from)
-      expect(Math.min(...arcs)).toBeGreaterThan(0)
-      expect(arcs.reduce((a, b) => a + b, 0)).toBeGreaterThan(0.7)
-      expect(sectors.at(-1)?.to).toBeLessThanOrEqual(1 + 1e-9)
-    },
-  )
-})
 
 describe('dashboard headline', () => {
   const degraded = finding('ranges.degraded', 'Keyspace shop: 9 of 80 ranges miss a copy')

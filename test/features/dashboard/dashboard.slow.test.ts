@@ -18,11 +18,23 @@ import { configurationOf } from '../../../src/agent/configuration/configuration.
 import { silentLog } from '../../../src/agent/events/log.js'
 import { deferred } from '../../../src/agent/system/deferred.js'
 import { assertDefined } from '../../../src/base/assert.js'
+import { getTokenRing } from '../../../src/cluster/plan/layout.js'
+import { createClusterStatus } from '../../../src/cluster/reports/status.js'
+import { tokenOf } from '../../../src/ring/token.js'
+import { getPlacement } from '../../../src/ring/placement.js'
+import { networkTopologyStrategy } from '../../../src/ring/replication.js'
 import { browserPath } from '../../harness/browser.js'
 import { ensureBuilt, freeBasePort, LiveCluster } from '../../harness/live-cluster.js'
 import { TEST_TIMEOUT_MS, until } from '../../harness/until.js'
 import { withFeatures } from '../../agent/fake-sources.js'
-import { createLargeRingSources } from '../../agent/large-ring.js'
+import { createLargeRingSources, createRingSources } from '../../agent/large-ring.js'
+import {
+  applyChanges,
+  bootstrapRing,
+  createJoiningNode,
+  hostIdFor,
+  withKeyspace,
+} from '../../cluster/fixture.js'
 
 /** Size budget of the page after compression. */
 const MAX_GZIPPED_PAGE_BYTES = 80 * 1024
@@ -512,6 +524,53 @@ describeWithBrowser(
       })
     })
 
+    test('shows the ownership that status reports, a moving range, and the replicas of a node and of a key', async () => {
+      const logs = {
+        kind: 'create',
+        name: 'logs',
+        replication: networkTopologyStrategy({ dc1: 1 }),
+      } as const
+      const stable = applyChanges(withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4', 'n5')), [logs])
+      const joining = applyChanges(stable, [{ kind: 'join', who: createJoiningNode('n6') }])
+      const sources = createRingSources(joining)
+      const api = await openApi(
+        { host: '127.0.0.1', port: 0 },
+        Promise.resolve(withFeatures(sources)),
+      )
+      const tab = await openPage(`http://${api.address}/`, PHONE)
+      await tab.locator('.ring .received').waitFor({ state: 'attached' })
+      const { nodes } = createClusterStatus(sources.view(), undefined, sources.ring())
+      const shares = await tab
+        .locator('[aria-labelledby=nodes-title] td.number:not(.wide)')
+        .allTextContents()
+      expect(shares.map(parseFloat)).toEqual(
+        nodes.map(({ ownership }) => Number(((ownership ?? NaN) * 100).toFixed(1))),
+      )
+
+      const lit = tab.locator('.ring .node.lit text')
+      await tab.locator('.ring .node', { hasText: 'n2' }).click()
+      await tab.locator('.ring .ranges.selected').waitFor()
+      expect(await lit.allTextContents()).toEqual(['n2'])
+      await clickButton('n2', tab)
+
+      await tab
+        .getByRole('region', { name: 'Ring', exact: true })
+        .getByRole('combobox')
+        .selectOption('shop')
+      await tab.getByRole('searchbox', { name: 'Key' }).fill('user:17')
+      await clickButton('Find', tab)
+      await lit.nth(2).waitFor()
+      const replicas = getPlacement(
+        getTokenRing(stable.record),
+        networkTopologyStrategy({ dc1: 3 }),
+      ).replicasOf(tokenOf('user:17'))
+      expect((await lit.allTextContents()).map(hostIdFor)).toEqual(
+        replicas.map(({ id }) => id).sort(),
+      )
+      await tab.close()
+      await api.close()
+    })
+
     test('groups 300 nodes by rack and lists those that are down by name', async () => {
       const ring = createLargeRingSources(300, ['n7', 'n44'])
       const api = await openApi({ host: '127.0.0.1', port: 0 }, Promise.resolve(withFeatures(ring)))
@@ -581,7 +640,7 @@ describeWithBrowser(
       await rebalance.waitFor()
       // This cluster has no data store, keyspaces or locks, so the page leaves them out.
       const titles = await tab.locator('h2, dt').allTextContents()
-      expect(titles).toEqual(['Nodes up', 'Gossip traffic (a)', 'Nodes', 'Ring', 'Events'])
+      expect(titles).toEqual(['Ring', 'Nodes up', 'Gossip traffic (a)', 'Nodes', 'Events'])
       await until(async () => !(await tab.title()).startsWith('Sign in'))
       await tab.close()
       await agent.stop('now')

@@ -40,25 +40,18 @@ export function App() {
   const panels = useMemo(() => {
     if (view === undefined) return null
     return (
-      <>
-        <MovesPanel moves={view.moves} />
-        <FiguresPanel view={view} />
-        <div class="columns">
-          <div>
-            <NodesPanel view={view} selectedHostId={selected} onSelect={toggle} />
-            <ServicesPanel time={view.time} />
-            <KeyspacesPanel view={view} />
-            <DatabasesPanel time={view.time} />
-            <LocksPanel time={view.time} />
-          </div>
-          <RingPanel
-            view={view}
-            pastEntry={pastEntry}
-            selectedHostId={selected}
-            onSelect={toggle}
-          />
+      <div class="columns">
+        <RingPanel view={view} pastEntry={pastEntry} selectedHostId={selected} onSelect={toggle} />
+        <div>
+          <MovesPanel moves={view.moves} />
+          <FiguresPanel view={view} />
+          <NodesPanel view={view} selectedHostId={selected} onSelect={toggle} />
+          <ServicesPanel time={view.time} />
+          <KeyspacesPanel view={view} />
+          <DatabasesPanel time={view.time} />
+          <LocksPanel time={view.time} />
         </div>
-      </>
+      </div>
     )
   }, [view, pastEntry, selected])
   if (authError !== undefined) return <SignIn error={authError} onSignedIn={() => live.resume()} />

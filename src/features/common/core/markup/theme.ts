@@ -19,7 +19,6 @@ const COLOURS = {
   'accent-fill': ['#edf0fd', '#1d2440'],
   ok: ['#0f7a55', '#55c896'],
   'ok-fill': ['#e5f5ee', '#11281f'],
-  'ok-arc': ['#8fd1b5', '#2f7a5a'],
   warn: ['#8f5300', '#f0b55f'],
   'warn-fill': ['#fdf1dc', '#2d2210'],
   bad: ['#b9261b', '#ff958b'],

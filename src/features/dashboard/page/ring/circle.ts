@@ -20,9 +20,22 @@ export function pointAt(turn: number, radius: number): readonly [x: number, y: n
  * @param to may exceed 1; a full circle ends just short of its start
  */
 export function createArcPath(from: number, to: number, radius: number): string {
-  const end = to - from >= 1 ? from + 0.9999 : to
+  const end = getDrawableEnd(from, to)
   const large = end - from > 0.5 ? 1 : 0
   return `M${formatPoint(from, radius)}A${radius} ${radius} 0 ${large} 1 ${formatPoint(end, radius)}`
+}
+
+/** Returns the closed SVG path of the part of a band between two angles. */
+export function createSectorPath(from: number, to: number, inner: number, outer: number): string {
+  const end = getDrawableEnd(from, to)
+  const large = end - from > 0.5 ? 1 : 0
+  const back = `A${inner} ${inner} 0 ${large} 0 ${formatPoint(from, inner)}`
+  return `${createArcPath(from, to, outer)}L${formatPoint(end, inner)}${back}Z`
+}
+
+/** An arc whose ends coincide is not drawn at all. */
+function getDrawableEnd(from: number, to: number): number {
+  return Math.min(to, from + 0.9999)
 }
 
 /** Returns a point's angle, from 0 to 1, and its distance from the centre. */

@@ -1,4 +1,5 @@
 /** A form that looks up the replicas of a key and shows each replica's version of the row. */
+import type { ComponentChildren } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import type { EndpointsResponse } from '../../../../client/response-schemas.js'
 import { formatRequestError } from '../live/api.js'
@@ -14,9 +15,12 @@ interface KeyFormProps {
   /** The time of the last view. */
   readonly time: number
   readonly onFound: (found: EndpointsResponse | undefined) => void
+  /** Shown between the form and the row's versions, so that those do not push it out of view. */
+  readonly children: ComponentChildren
 }
 
-export function KeyForm({ keyspaces, keyspace, time, onKeyspace, onFound }: KeyFormProps) {
+export function KeyForm(props: KeyFormProps) {
+  const { keyspaces, keyspace, time, onKeyspace, onFound, children } = props
   const [key, setKey] = useState('')
   const [submittedKey, setSubmittedKey] = useState('')
   // Refetched with each view, since the key may move and its replicas may go down or recover.
@@ -67,6 +71,7 @@ export function KeyForm({ keyspaces, keyspace, time, onKeyspace, onFound }: KeyF
           {!isStale && error && <AgentMessage text={formatRequestError(error)} />}
         </output>
       </form>
+      {children}
       {found !== undefined && keyspaces.includes(keyspace) && <RowVersions row={row} time={time} />}
     </>
   )

@@ -1,10 +1,11 @@
 /**
- * Lays out the nodes around the ring diagram, grouped by datacenter and rack with gaps between
- * groups. Each node's sector is proportional to the data that it owns.
+ * Places the nodes on a circle inside the ring, grouped by datacenter and rack with gaps between
+ * the groups, and places their labels so that none overlap.
  */
 import { compareNatural } from '../../../../base/natural-order.js'
 import { groupBy } from '../../../../base/group-by.js'
 import type { NodeResponse } from '../../../../client/response-schemas.js'
+import { pointAt } from './circle.js'
 
 /** A node in the diagram, in its current or a past state. */
 export type DrawnNode = Pick<
@@ -12,12 +13,10 @@ export type DrawnNode = Pick<
   'hostId' | 'name' | 'dc' | 'rack' | 'liveness' | 'state' | 'store'
 >
 
-/** The part of the circle that a node occupies. */
-export interface NodeSector {
+export interface PlacedNode {
   readonly node: DrawnNode
-  /** A fraction of a turn, like `to`. */
-  readonly from: number
-  readonly to: number
+  /** A fraction of a turn. */
+  readonly turn: number
 }
 
 /** The nodes of one rack. */
@@ -27,13 +26,23 @@ export interface Rack<N extends DrawnNode = DrawnNode> {
   readonly nodes: readonly N[]
 }
 
+/** In pixels from the centre of the diagram. */
+export interface DiagramPoint {
+  readonly x: number
+  readonly y: number
+}
+
+export const LABEL_HEIGHT_PX = 22
+const LABEL_GAP_PX = 2
+const ROW_PX = LABEL_HEIGHT_PX + LABEL_GAP_PX
+/** A label whose place is taken moves towards the centre, by at most this many rows. */
+const MAX_LABEL_STEPS = 2
+
 /** Gaps, as fractions of a turn. */
-const DATACENTER_GAP = 0.02
-const RACK_GAP = 0.008
+const DATACENTER_GAP = 0.04
+const RACK_GAP = 0.015
 /** Limits the sum of all gaps, which would fill the circle if each host had its own rack. */
 const MAX_TOTAL_GAP = 0.25
-/** The smallest sector relative to the mean, so that a node without data stays visible. */
-const MIN_SECTOR_RATIO = 0.15
 
 /** Groups the nodes into racks, sorted by datacenter and name. Nodes that have left are omitted. */
 export function groupByRack<N extends DrawnNode>(nodes: readonly N[]): Rack<N>[] {
@@ -52,31 +61,50 @@ export function groupByRack<N extends DrawnNode>(nodes: readonly N[]): Rack<N>[]
   })
 }
 
-/** @param shares each node's ownership by host ID, in any unit */
-export function layOutSectors(
-  racks: readonly Rack[],
-  shares: ReadonlyMap<string, number>,
-): NodeSector[] {
+export function placeNodes(racks: readonly Rack[]): PlacedNode[] {
   const count = racks.reduce((sum, { nodes }) => sum + nodes.length, 0)
-  const mean = [...shares.values()].reduce((a, b) => a + b, 0) / count || 1
-  const getWeight = ({ hostId }: DrawnNode): number =>
-    Math.max(shares.size === 0 ? 1 : (shares.get(hostId) ?? 0) / mean, MIN_SECTOR_RATIO)
   const preferredGaps = racks.map(({ dc }, i): number => {
     if (racks.length === 1) return 0
     return racks[(i + 1) % racks.length]?.dc === dc ? RACK_GAP : DATACENTER_GAP
   })
   const gapScale = MAX_TOTAL_GAP / preferredGaps.reduce((a, b) => a + b, 0)
   const gaps = preferredGaps.map((gap) => gap * Math.min(1, gapScale))
-  const all = racks.flatMap(({ nodes }) => nodes.map(getWeight)).reduce((a, b) => a + b, 0)
-  const scale = (1 - gaps.reduce((a, b) => a + b, 0)) / (all || 1)
-  let next = 0
+  const spacing = (1 - gaps.reduce((a, b) => a + b, 0)) / count
+  let start = 0
   return racks.flatMap(({ nodes }, i) => {
-    const sectors = nodes.map((node) => {
-      const from = next
-      next += getWeight(node) * scale
-      return { node, from, to: next }
-    })
-    next += gaps[i] ?? 0
-    return sectors
+    const placed = nodes.map((node, k) => ({ node, turn: start + (k + 0.5) * spacing }))
+    start += nodes.length * spacing + (gaps[i] ?? 0)
+    return placed
   })
+}
+
+/**
+ * Returns the centres of labels by host ID: those of all nodes if they fit in two rows, and otherwise as
+ * many of the notable ones as fit.
+ *
+ * @param notable the nodes that should have a label in any case, the most important first
+ */
+export function placeLabels(
+  all: readonly PlacedNode[],
+  notable: readonly PlacedNode[],
+  radius: number,
+  width: number,
+): ReadonlyMap<string, DiagramPoint> {
+  const overlap = (a: DiagramPoint, b: DiagramPoint): boolean =>
+    Math.abs(a.x - b.x) < width + LABEL_GAP_PX && Math.abs(a.y - b.y) < ROW_PX
+  const place = (nodes: readonly PlacedNode[], maxSteps: number): Map<string, DiagramPoint> => {
+    const centres = new Map<string, DiagramPoint>()
+    for (const { node, turn } of new Set(nodes)) {
+      const candidates = Array.from({ length: maxSteps + 1 }, (_, step): DiagramPoint => {
+        const [x, y] = pointAt(turn, radius - step * ROW_PX)
+        return { x, y }
+      })
+      const taken = [...centres.values()]
+      const free = candidates.find((centre) => !taken.some((other) => overlap(centre, other)))
+      if (free !== undefined) centres.set(node.hostId, free)
+    }
+    return centres
+  }
+  const complete = place(all, 1)
+  return complete.size === all.length ? complete : place(notable, MAX_LABEL_STEPS)
 }

@@ -1,18 +1,27 @@
-/** The token ranges as arcs of the inner circle, with the replication state of each. */
+/** The token ranges as arcs of the ring diagram, with their replication state and movements. */
 import type { RangesResponse } from '../../../../client/response-schemas.js'
 import type { DrawnNode } from './node-layout.js'
 import { getReplicaLiveness } from '../../../../base/store-status.js'
 
-export interface RingArc {
+export interface Arc {
   /** A fraction of a turn, like `to`. The range that wraps around the ring ends above 1. */
   readonly from: number
   readonly to: number
+}
+
+export interface RingArc extends Arc {
   /** Host IDs, primary first. */
   readonly replicas: readonly string[]
   /** The start and end tokens. */
   readonly range: readonly [left: string, right: string]
   /** `under-replicated` if a replica is down, `unavailable` if the live replicas are no quorum. */
   readonly state: 'healthy' | 'under-replicated' | 'unavailable'
+}
+
+/** A range of which a node is getting a replica. */
+export interface MovingArc extends Arc {
+  /** That node's host ID. */
+  readonly target: string
 }
 
 /** Converts a token to a fraction of a turn. The lowest token is at the top. */
@@ -30,8 +39,6 @@ export function computeRangeArcs(
   const downNodes = hasKeyspace ? nodes.filter((node) => getReplicaLiveness(node) === 'down') : []
   const down = new Set(downNodes.map(({ hostId }) => hostId))
   return (response?.ranges ?? []).map(({ range, replicas }) => {
-    const from = tokenToTurn(range[0])
-    const right = tokenToTurn(range[1])
     const liveReplicas = replicas.filter((hostId) => !down.has(hostId)).length
     const hasMajority = liveReplicas * 2 > replicas.length
     const state =
@@ -40,35 +47,40 @@ export function computeRangeArcs(
         : hasMajority
           ? 'under-replicated'
           : 'unavailable'
-    return { from, to: right > from ? right : right + 1, replicas, range, state }
+    return { ...toArc(range), replicas, range, state }
   })
 }
 
-/** Returns each node's fraction of the ring, by host ID. With replication the sum exceeds 1. */
-export function sumOwnership(arcs: readonly RingArc[]): ReadonlyMap<string, number> {
-  const shares = new Map<string, number>()
-  for (const { from, to, replicas } of arcs)
-    for (const hostId of replicas) shares.set(hostId, (shares.get(hostId) ?? 0) + to - from)
-  return shares
+/** A moving range has two sets of write replicas: the old one and the new one. */
+export function computeMovingArcs(response: RangesResponse | undefined): MovingArc[] {
+  return (response?.served ?? []).flatMap(({ range, writes: [before = [], after = []] }) =>
+    after
+      .filter((hostId) => !before.includes(hostId))
+      .map((target) => ({ ...toArc(range), target })),
+  )
+}
+
+function toArc([left, right]: RingArc['range']): Arc {
+  const from = tokenToTurn(left)
+  const to = tokenToTurn(right)
+  return { from, to: BigInt(right) > BigInt(left) ? to : to + 1 }
 }
 
 /**
  * Returns the arc at a position on the circle.
  * @param turn a fraction of a turn
  */
-export function findArcAt(arcs: readonly RingArc[], turn: number): RingArc | undefined {
+export function findArcAt<A extends Arc>(arcs: readonly A[], turn: number): A | undefined {
   return arcs.find(({ from, to }) => (turn > from && turn <= to) || turn + 1 <= to)
 }
 
 /** Merges adjacent arcs, so that the diagram of a large ring has few elements. */
-export function mergeAdjacentArcs(
-  arcs: readonly RingArc[],
-): (readonly [from: number, to: number])[] {
-  const runs: [number, number][] = []
+export function mergeAdjacentArcs(arcs: readonly Arc[]): Arc[] {
+  const runs: { from: number; to: number }[] = []
   for (const { from, to } of arcs) {
     const last = runs.at(-1)
-    if (last !== undefined && Math.abs(last[1] - from) < 1e-12) last[1] = to
-    else runs.push([from, to])
+    if (last !== undefined && Math.abs(last.to - from) < 1e-12) last.to = to
+    else runs.push({ from, to })
   }
   return runs
 }

@@ -1,9 +1,8 @@
 /**
- * The ring diagram for a keyspace, with a key lookup form and a caption for the range under the
- * pointer.
+ * The ring diagram for a keyspace, with its caption and legend, and a key lookup form.
  */
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks'
-import type { EndpointsResponse, RangesResponse } from '../../../../client/response-schemas.js'
+import type { EndpointsResponse } from '../../../../client/response-schemas.js'
 import { createKeyspaceDraft, rebalanceDraft } from '../changes/draft.js'
 import { ChangeButton } from '../changes/operate.js'
 import type { DashboardView } from '../live/view.js'
@@ -13,9 +12,11 @@ import { shouldShowKeyspaces } from '../panels/keyspaces-panel.js'
 import { getNodesAt, type HistoryEntry } from '../past/history.js'
 import { formatTimeOfDay } from '../format.js'
 import { KeyForm } from './key-form.js'
+import { assignColours, type NodeColours } from './node-styles.js'
+import { formatRingCaption } from './ring-caption.js'
 import { RingLegend } from './ring-legend.js'
 import { RingPicture } from './ring-picture.js'
-import { findArcAt, computeRangeArcs, tokenToTurn, type RingArc } from './range-arcs.js'
+import { findArcAt, computeMovingArcs, computeRangeArcs, tokenToTurn } from './range-arcs.js'
 
 interface RingPanelProps {
   readonly view: DashboardView
@@ -53,11 +54,18 @@ export function RingPanel({ view, pastEntry, selectedHostId, onSelect }: RingPan
     [pastEntry, ranges, status.nodes],
   )
   const arcs = useMemo(() => computeRangeArcs(ranges, nodes), [ranges, nodes])
+  const moving = useMemo(() => computeMovingArcs(ranges), [ranges])
+  const lastColours = useRef<NodeColours>(new Map())
+  const colours = useMemo(
+    () => (lastColours.current = assignColours(lastColours.current, nodes)),
+    [nodes],
+  )
   const [found, setFound] = useState<EndpointsResponse | undefined>(undefined)
   const [pointedTurn, setPointed] = useState<number | undefined>(undefined)
   const [containerRef, width] = useWidth()
   const markedTurn = pointedTurn ?? (found && tokenToTurn(found.token))
   const markedArc = markedTurn === undefined ? undefined : findArcAt(arcs, markedTurn)
+  const pointedArc = pointedTurn === undefined ? undefined : markedArc
   return (
     <section aria-labelledby="ring-title" class="card">
       <h2 id="ring-title">Ring</h2>
@@ -67,35 +75,38 @@ export function RingPanel({ view, pastEntry, selectedHostId, onSelect }: RingPan
         time={view.time}
         onKeyspace={setSelectedKeyspace}
         onFound={setFound}
-      />
-      <div ref={containerRef} aria-busy={isStale}>
-        <RingPicture
-          width={Math.max(MIN_WIDTH_PX, Math.min(width, MAX_WIDTH_PX))}
-          nodes={nodes}
-          arcs={arcs}
-          selectedHostId={selectedHostId}
-          markedTurn={markedTurn}
-          markedArc={markedArc}
-          onSelect={onSelect}
-          onPoint={setPointed}
-        />
-      </div>
-      <p class="caption">
-        {pastEntry !== undefined && (
-          <strong>
-            Showing the ring at {formatTimeOfDay(pastEntry.time, view.time)},{' '}
-            {pastEntry.epoch === 0
-              ? 'before it was bootstrapped'
-              : `epoch ${pastEntry.epoch ?? cluster.epoch}`}
-            .{' '}
-          </strong>
-        )}
-        {/** The agent may no longer have that ring record, or the keyspace may not have existed yet. */}
-        {error !== undefined && pastEntry !== undefined && pastEntry.epoch !== 0
-          ? formatRequestError(error)
-          : formatCaption(view, ranges, markedArc)}
-      </p>
-      <RingLegend showsRanges={ranges?.replicationFrom === 'record'} />
+      >
+        <div ref={containerRef} aria-busy={isStale}>
+          <RingPicture
+            width={Math.max(MIN_WIDTH_PX, Math.min(width, MAX_WIDTH_PX))}
+            nodes={nodes}
+            colours={colours}
+            arcs={arcs}
+            moving={moving}
+            selectedHostId={selectedHostId}
+            markedTurn={markedTurn}
+            markedArc={markedArc}
+            onSelect={onSelect}
+            onPoint={setPointed}
+          />
+        </div>
+        <p class="caption">
+          {pastEntry !== undefined && (
+            <strong>
+              Showing the ring at {formatTimeOfDay(pastEntry.time, view.time)},{' '}
+              {pastEntry.epoch === 0
+                ? 'before it was bootstrapped'
+                : `epoch ${pastEntry.epoch ?? cluster.epoch}`}
+              .{' '}
+            </strong>
+          )}
+          {/** The agent may no longer have that ring record, or the keyspace may not have existed yet. */}
+          {error !== undefined && pastEntry !== undefined && pastEntry.epoch !== 0
+            ? formatRequestError(error)
+            : ranges && formatRingCaption({ ranges, nodes, moving, selectedHostId, pointedArc })}
+        </p>
+        <RingLegend nodes={nodes} arcs={arcs} isMoving={moving.length > 0} />
+      </KeyForm>
       {cluster.epoch !== null && (
         <p class="buttons">
           <ChangeButton draft={rebalanceDraft} />
@@ -104,22 +115,6 @@ export function RingPanel({ view, pastEntry, selectedHostId, onSelect }: RingPan
       )}
     </section>
   )
-}
-
-/** Describes the range under the pointer and its replicas, or else the whole ring. */
-function formatCaption(
-  view: DashboardView,
-  ranges: RangesResponse | undefined,
-  markedArc?: RingArc,
-): string {
-  if (ranges === undefined) return ''
-  const getNodeName = (id: string): string =>
-    view.status.nodes.find(({ hostId }) => hostId === id)?.name ?? id.slice(0, 8)
-  if (markedArc !== undefined)
-    return `(${markedArc.range.join(', ')}]: ${markedArc.replicas.map(getNodeName).join(', ')}`
-  const { length } = ranges.ranges
-  if (ranges.replicationFrom !== 'record') return `${length} token ranges, no keyspaces.`
-  return `${ranges.keyspace}: ${length} token ranges, ${ranges.replication}.`
 }
 
 /** Returns a ref for an element, and that element's current width. */

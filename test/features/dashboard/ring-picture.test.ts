@@ -1,0 +1,103 @@
+/** Tests what the ring diagram computes: moving ranges, colours, and the places of nodes. */
+import { expect, test } from '@jest/globals'
+import fc from 'fast-check'
+import * as v from 'valibot'
+import { assertDefined } from '../../../src/base/assert.js'
+import { responseSchemas } from '../../../src/client/response-schemas.js'
+import type { RingChange } from '../../../src/cluster/change-request.js'
+import { findKeyspace } from '../../../src/cluster/keyspace.js'
+import type { EncodedRecord } from '../../../src/cluster/record/record-codec.js'
+import { createRangesReport } from '../../../src/cluster/reports/ranges.js'
+import {
+  groupByRack,
+  LABEL_HEIGHT_PX,
+  placeLabels,
+  placeNodes,
+  type DrawnNode,
+} from '../../../src/features/dashboard/page/ring/node-layout.js'
+import { assignColours } from '../../../src/features/dashboard/page/ring/node-styles.js'
+import {
+  computeMovingArcs,
+  computeRangeArcs,
+  findArcAt,
+} from '../../../src/features/dashboard/page/ring/range-arcs.js'
+import {
+  applyChanges,
+  bootstrapRing,
+  createJoiningNode,
+  finishMoves,
+  hostIdFor,
+  withKeyspace,
+} from '../../cluster/fixture.js'
+import { createGossipView } from '../../cluster/views.js'
+
+function createNodes(count: number, racks = 1): DrawnNode[] {
+  return Array.from({ length: count }, (_, i) => {
+    const location = { dc: `dc${(i % racks) % 2}`, rack: `rack${i % racks}` }
+    return { hostId: `h${i}`, name: `n${i}`, ...location, liveness: 'up', state: 'normal' }
+  })
+}
+
+function fetchRanges(encoded: EncodedRecord) {
+  const keyspace = assertDefined(findKeyspace(encoded.record, 'shop'), 'the keyspace')
+  return v.parse(responseSchemas.ranges, createRangesReport(createGossipView(), keyspace, encoded))
+}
+
+test.each<RingChange>([
+  { kind: 'join', who: createJoiningNode('n6') },
+  { kind: 'leave', hostId: hostIdFor('n2'), force: false },
+])(
+  'during a $kind, the ring marks as moving exactly the ranges that end up with a new replica',
+  (change) => {
+    const before = withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4', 'n5'))
+    const during = applyChanges(before, [change])
+    const after = finishMoves(during)
+    const moving = computeMovingArcs(fetchRanges(during))
+    const oldArcs = computeRangeArcs(fetchRanges(before), [])
+    const newArcs = computeRangeArcs(fetchRanges(after), [])
+    const turns = Array.from({ length: 500 }, (_, i) => (i + 0.5) / 500)
+    const gained = turns.map((turn) =>
+      findArcAt(newArcs, turn)?.replicas.filter(
+        (id) => !findArcAt(oldArcs, turn)?.replicas.includes(id),
+      ),
+    )
+    const marked = turns.map((turn) =>
+      moving.filter((arc) => findArcAt([arc], turn)).map(({ target }) => target),
+    )
+    expect(marked).toEqual(gained)
+    expect(gained.flat().length).toBeGreaterThan(0)
+    expect(computeMovingArcs(fetchRanges(after))).toEqual([])
+  },
+)
+
+test('nodes keep their colours as others come and go, and up to eight have different ones', () => {
+  const all = createNodes(9)
+  const first = assignColours(new Map(), all.slice(1))
+  const present = all.filter(({ name }) => name !== 'n4')
+  const second = assignColours(first, present)
+  expect([...second].slice(0, 8)).toEqual([...first])
+  expect(new Set(present.map(({ hostId }) => second.get(hostId))).size).toBe(8)
+})
+
+test('nodes have distinct places within one turn, and their labels never overlap', () => {
+  const anyCount = fc.integer({ min: 1, max: 300 })
+  const anyWidth = fc.integer({ min: 19, max: 61 })
+  fc.assert(
+    fc.property(anyCount, anyCount, anyWidth, fc.nat(40), (count, racks, width, notableCount) => {
+      const placed = placeNodes(groupByRack(createNodes(count, racks)))
+      const turns = [0, ...placed.map(({ turn }) => turn), 1]
+      expect([...new Set(turns)].sort((a, b) => a - b)).toEqual(turns)
+      const notable = placed.slice(-1 - notableCount)
+      const labels = placeLabels(placed, notable, 90, width)
+      expect(labels.has(notable[0]?.node.hostId ?? '')).toBe(true)
+      const centres = [...labels.values()]
+      const overlapping = centres.filter((a) =>
+        centres.some(
+          (b) => a !== b && Math.abs(a.x - b.x) < width && Math.abs(a.y - b.y) < LABEL_HEIGHT_PX,
+        ),
+      )
+      expect(overlapping).toEqual([])
+    }),
+    { seed: 1 },
+  )
+})
