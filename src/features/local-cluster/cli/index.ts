@@ -2,7 +2,7 @@
  * Names, flags and help of `murmur local`, which runs a cluster of real agent processes on this
  * machine. The implementations are imported lazily.
  */
-import { Option, type Command } from 'commander'
+import type { Command } from 'commander'
 import type { UpOptions } from './up.js'
 import type { LocalCommands } from './commands.js'
 import type { CommandContext } from '../../../cli/command-context.js'
@@ -75,7 +75,7 @@ function defineUpCommand(local: Command, context: CommandContext): void {
       'bootstrap the ring with the first N agents; later ones join it',
       parseAgentCount,
     )
-    .addOption(new Option('--bootstrap', 'for npm start: create the ring if needed').hideHelp())
+    .option('--bootstrap', 'create a ring, unless there is one or another flag says how to get one')
     .option('--secure', 'encrypt traffic between agents, using DIR/keyring')
     .option('--for <SECONDS>', 'stop after this time and print the final status', parseRunSeconds)
     .argument('[flags...]', 'after --: flags for every agent, such as --profile calm')
