@@ -537,6 +537,16 @@ test('local kill suggests querying a surviving agent, or reports that none is le
   expect(lastKill.out.text).toMatch(/^Killed n3 \(process \d+\); no agent is left\.\n$/)
 })
 
+test('local kill fits a terminal of 80 columns, and keeps the suggested command on one line', async () => {
+  writeLocalState(dir, stateWith(...[1, 2].map((i) => agent(i, spawnFakeAgent(dir, `n${i}`)))))
+  const context = new FakeContext()
+  context.out.terminal = true
+  expect(await runCli(['local', 'kill', 'n1', '--dir', dir], context)).toBe(0)
+  const lines = context.out.text.split('\n')
+  expect(lines.filter((line) => line.length > 80 && !line.startsWith('`'))).toEqual([])
+  expect(context.out.text).toContain(` explain n1 --api ${agent(2).api}`)
+})
+
 test("startup fails at once if an agent's API port is blocked for HTTP clients", async () => {
   const agents = [{ ...agent(1), api: '127.0.0.1:10080' }]
   const starting = waitForClusterStart(

@@ -2,6 +2,7 @@
 import { relative, resolve } from 'node:path'
 import { withFileLock } from '../../common/cli/file-lock.js'
 import { formatTable } from '../../../cli/layout/table.js'
+import { wrapParagraph } from '../../../cli/terminal/clip.js'
 import { runAbortable, type CommandContext, printLine } from '../../../cli/command-context.js'
 import {
   addAgent,
@@ -44,7 +45,7 @@ export class LocalCommands {
         })
     } finally {
       // Print at the end, because the advice depends on which agents are still running.
-      for (const agent of killed) this.print(this.formatKilled(agent))
+      for (const agent of killed) this.printSentence(this.formatKilled(agent))
     }
   }
 
@@ -87,7 +88,7 @@ export class LocalCommands {
       throw error
     })
     await runAbortable(this.context, (stop) =>
-      waitForOwnership(this.dir, agent, since, { stop, print: this.print }),
+      waitForOwnership(this.dir, agent, since, { stop, print: this.printSentence }),
     )
   }
 
@@ -118,9 +119,15 @@ export class LocalCommands {
     const all = running.length === 1 ? '' : `, and all ${running.length} agents see it`
     for (const { name, bind, api, pid } of started) {
       const seen = status === undefined ? 'was started' : `${phrase}${all}`
-      this.print(`${name} ${seen} (process ${String(pid)}, gossip ${bind}, API ${api}).`)
+      this.printSentence(`${name} ${seen} (process ${String(pid)}, gossip ${bind}, API ${api}).`)
     }
   }
 
   private readonly print = (text: string): void => printLine(this.context.out, text)
+
+  /** On a terminal, breaks the text between words. */
+  private readonly printSentence = (text: string): void => {
+    const { terminal, columns } = this.context.out
+    this.print(terminal ? wrapParagraph(text, columns).join('\n') : text)
+  }
 }
