@@ -54,8 +54,10 @@ test('three agents form a ring, store a row, detect a killed node and still serv
     const result = await cluster.runInProcess(...mistake.split(' '))
     expect({ mistake, ...result }).toMatchObject({ code: 2, out: '' })
   }
-  const assumed = await cluster.runInProcess('status', 'shop')
-  expect(assumed).toMatchObject({ code: 0, err: expect.stringContaining('--replication') })
+  for (const keyspace of ['shop', 'api']) {
+    const assumed = await cluster.runInProcess('status', keyspace)
+    expect(assumed).toMatchObject({ code: 0, err: expect.stringContaining('--replication') })
+  }
   await murmur('keyspace create shop --replication 3 --wait')
   expect(JSON.parse((await cluster.runInProcess('keyspace', 'list', '--json')).out)).toMatchObject([
     { name: 'shop', replication: 'NetworkTopologyStrategy {dc1=3}' },

@@ -34,7 +34,8 @@ export async function checkKeyspaceArgument(
   const { keyspaces } = await callAgent(url, 'GET /v1/cluster', {})
   if (keyspaces.some(({ name }) => name === keyspace)) return
   const problem = `There is no keyspace ${escapeText(keyspace)}`
-  if (invoked.options.some(({ long }) => long === `--${keyspace}`))
+  // A flag that needs a value cannot have been meant, and `api` or `state` may well be a keyspace.
+  if (invoked.options.some(({ long, required }) => long === `--${keyspace}` && !required))
     throw usageError(msg`${problem}. Did you mean ${command(invoked.name(), `--${keyspace}`)}?`)
   const { nodes } = await callAgent(url, 'GET /v1/status', {})
   if (nodes.some(({ name, address, hostId }) => [name, address, hostId].includes(keyspace)))
