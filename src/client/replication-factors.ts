@@ -1,4 +1,14 @@
 /** Parses replication factors as users type them, for the CLI and the dashboard. */
+import { compareNatural } from '../base/natural-order.js'
+import type { NodeResponse } from './response-schemas.js'
+
+/** Returns the datacenters that can hold replicas. That of a tie-breaker has no tokens. */
+export function listDataDatacenters(
+  nodes: readonly Pick<NodeResponse, 'dc' | 'state' | 'tokens'>[],
+): string[] {
+  const members = nodes.filter(({ state, tokens }) => tokens > 0 && state !== 'joining')
+  return [...new Set(members.map(({ dc }) => dc))].sort(compareNatural)
+}
 
 /** Whether the text is one factor for every datacenter, such as `3`. */
 export function isBareFactor(text: string): boolean {
@@ -11,9 +21,9 @@ export function isBareFactor(text: string): boolean {
  */
 export function parseReplicationFactors(
   text: string,
-  dcs?: readonly string[],
+  dcs: readonly string[],
 ): Readonly<Record<string, string>> | undefined {
-  if (isBareFactor(text)) return dcs && Object.fromEntries(dcs.map((dc) => [dc, text]))
+  if (isBareFactor(text)) return Object.fromEntries(dcs.map((dc) => [dc, text]))
   const [, simple] = /^simple:(.+)$/i.exec(text) ?? []
   if (simple !== undefined) return { replication_factor: simple }
   const parts = text.split(',').map((part) => /^([^=]+)=([^=]+)$/.exec(part.trim()))
@@ -24,6 +34,6 @@ export function parseReplicationFactors(
 export function formatReplicationError(text: string): string {
   return (
     `${JSON.stringify(text)} is not valid; expected replication factors such as ` +
-    'dc1=3,dc2=2 or simple:3.'
+    '3, dc1=3,dc2=2 or simple:3.'
   )
 }

@@ -19,6 +19,7 @@ import { ChangeTracker } from '../../client/change-tracker.js'
 import { acceptedSchema, type ConfigResponse } from '../../client/change-schemas.js'
 import {
   isBareFactor,
+  listDataDatacenters,
   parseReplicationFactors,
   formatReplicationError,
 } from '../../client/replication-factors.js'
@@ -284,8 +285,7 @@ export async function parseReplicationFlag(
   const { nodes } = isBareFactor(text)
     ? await callAgent(resolveTargetUrl(options.api, context), 'GET /v1/status', {})
     : { nodes: [] }
-  const dcs = nodes.filter(({ tokens }) => tokens > 0).map(({ dc }) => dc)
-  const factors = parseReplicationFactors(text, dcs)
+  const factors = parseReplicationFactors(text, listDataDatacenters(nodes))
   if (factors === undefined) throw usageError(`--replication: ${formatReplicationError(text)}`)
   return factors
 }

@@ -361,11 +361,11 @@ describe('a dashboard form sends the same request as its CLI command', () => {
     buildRequest(drafts.forgetDraft(n3), {}),
     buildRequest(drafts.cancelDraft('5f1c09a7b2e4d863', ''), {}),
     buildRequest(drafts.rebalanceDraft, { bar: '1.1' }),
-    buildRequest(drafts.keyspaceDraft('create', '', ''), {
+    buildRequest(drafts.keyspaceDraft('create', '', '', []), {
       name: 'cart',
       replication: 'dc1=3,dc2=2',
     }),
-    buildRequest(drafts.keyspaceDraft('alter', 'cart', ''), { replication: 'simple:2' }),
+    buildRequest(drafts.keyspaceDraft('alter', 'cart', '', []), { replication: 'simple:2' }),
     buildRequest(drafts.dropKeyspaceDraft('cart'), {}),
     buildRequest(drafts.configureDraft('autoReplace', ''), { value: 'true' }),
     buildRequest(drafts.configureDraft('autoReplace', ''), { value: '' }),
@@ -399,6 +399,7 @@ describe('a dashboard form sends the same request as its CLI command', () => {
         'alter',
         'cart',
         drafts.toReplicationFlag(describeReplication(replication)),
+        [],
       )
       const values = Object.fromEntries(fields.map(({ name, value }) => [name, value]))
       const { body } = request({ values, isRiskAccepted: false }).build(false)
@@ -439,12 +440,29 @@ describe('a dashboard form sends the same request as its CLI command', () => {
   })
 })
 
+test('the keyspace form proposes, and applies a bare factor to, the datacenters that can hold replicas', () => {
+  const { fields = [], request } = drafts.createKeyspaceDraft([
+    { dc: 'west', state: 'normal', tokens: 16 },
+    { dc: 'east', state: 'leaving', tokens: 16 },
+    { dc: 'new', state: 'joining', tokens: 16 },
+    { dc: 'tie-breaker', state: 'normal', tokens: 0 },
+  ])
+  expect(fields.find(({ name }) => name === 'replication')?.value).toBe('east=3,west=3')
+  const values = { name: 'shop', replication: '2' }
+  const { problem, build } = request({ values, isRiskAccepted: false })
+  expect(problem).toBeUndefined()
+  expect(JSON.parse(String(build(false).body))).toHaveProperty('replication', {
+    east: '2',
+    west: '2',
+  })
+})
+
 test("the keyspace form rejects invalid replication with the CLI's error message", () => {
   const getProblem = (replication: string): string | undefined =>
     drafts
-      .keyspaceDraft('alter', 'shop', '')
+      .keyspaceDraft('alter', 'shop', '', [])
       .request({ values: { replication }, isRiskAccepted: false }).problem
-  for (const invalid of ['3', 'dc1=3=4', '']) expect(getProblem(invalid)).toMatch(/dc1=3,dc2=2/)
+  for (const invalid of ['three', 'dc1=3=4', '']) expect(getProblem(invalid)).toMatch(/dc1=3,dc2=2/)
   for (const valid of ['SIMPLE:3', ' dc1 = 3, dc2=2']) expect(getProblem(valid)).toBeUndefined()
 })
 

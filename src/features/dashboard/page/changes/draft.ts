@@ -3,10 +3,10 @@
  * the API request from their values.
  */
 import { toCommandLabel } from '../../../../base/change-labels.js'
-import { compareNatural } from '../../../../base/natural-order.js'
 import { shellQuote } from '../../../../base/shell-quote.js'
 import type { NodeResponse } from '../../../../client/response-schemas.js'
 import {
+  listDataDatacenters,
   parseReplicationFactors,
   formatReplicationError,
 } from '../../../../client/replication-factors.js'
@@ -194,11 +194,15 @@ export const rebalanceDraft: ChangeDraft = {
     ),
 }
 
-/** @param replication in the form of `--replication`: `dc1=3,dc2=2` */
+/**
+ * @param replication in the form of `--replication`: `dc1=3,dc2=2`
+ * @param dcs the datacenters to which a bare factor such as `3` applies
+ */
 export function keyspaceDraft(
   kind: 'create' | 'alter',
   name: string,
   replication: string,
+  dcs: readonly string[],
 ): ChangeDraft {
   const replicationField = { name: 'replication', label: 'Replication factor', value: replication }
   return {
@@ -211,7 +215,7 @@ export function keyspaceDraft(
     request: ({ values }) => {
       const named = values['name'] ?? name
       const wanted = (values['replication'] ?? '').trim().replaceAll(/ *= */g, '=')
-      const factors = parseReplicationFactors(wanted)
+      const factors = parseReplicationFactors(wanted, dcs)
       const request = createRingRequest(
         { kind, keyspace: named, replication: factors ?? {} },
         formatCommand('keyspace', kind, named, '--replication', wanted),
@@ -223,13 +227,12 @@ export function keyspaceDraft(
   }
 }
 
-/** Proposes three replicas in each datacenter that has ring members. */
+/** Proposes three replicas in each datacenter that can hold them. */
 export function createKeyspaceDraft(
-  nodes: readonly Pick<NodeResponse, 'dc' | 'state'>[],
+  nodes: readonly Pick<NodeResponse, 'dc' | 'state' | 'tokens'>[],
 ): ChangeDraft {
-  const members = nodes.filter(({ state }) => state !== 'left' && state !== 'joining')
-  const dcs = [...new Set(members.map(({ dc }) => dc))].sort(compareNatural)
-  return keyspaceDraft('create', '', dcs.map((dc) => `${dc}=3`).join())
+  const dcs = listDataDatacenters(nodes)
+  return keyspaceDraft('create', '', dcs.map((dc) => `${dc}=3`).join(), dcs)
 }
 
 export function dropKeyspaceDraft(name: string): ChangeDraft {

@@ -3,6 +3,7 @@
  * cluster stores no data.
  */
 
+import { listDataDatacenters } from '../../../../client/replication-factors.js'
 import {
   repairDraft,
   toReplicationFlag,
@@ -22,6 +23,7 @@ export function shouldShowKeyspaces(view: DashboardView): boolean {
 export function KeyspacesPanel({ view }: { readonly view: DashboardView }) {
   if (!shouldShowKeyspaces(view)) return null
   const { repair, cluster, status, time } = view
+  const dcs = listDataDatacenters(status.nodes)
   const repairs = new Map(repair.keyspaces.map((each) => [each.keyspace, each]))
   return (
     <section aria-labelledby="copies-title" class="card">
@@ -35,7 +37,9 @@ export function KeyspacesPanel({ view }: { readonly view: DashboardView }) {
               <td class="wraps">{toReplicationFlag(replication).replaceAll(',', ', ')}</td>
               <td class="wraps">{formatLastRepair(repairs.get(name), time)}</td>
               <td>
-                <ChangeButton draft={keyspaceDraft('alter', name, toReplicationFlag(replication))}>
+                <ChangeButton
+                  draft={keyspaceDraft('alter', name, toReplicationFlag(replication), dcs)}
+                >
                   Alter
                 </ChangeButton>{' '}
                 <ChangeButton draft={dropKeyspaceDraft(name)}>Drop</ChangeButton>
