@@ -55,3 +55,10 @@ function sumBytes(all: readonly Pick<Flow, 'bytes'>[]): number | null {
   const known = all.flatMap(({ bytes }) => bytes ?? [])
   return known.length < all.length ? null : known.reduce((a, b) => a + b, 0)
 }
+
+/** Says why a plan has no streams. Without a keyspace, ranges change owners but hold no data. */
+export function explainNoStreams(copies: PlannedCopies): string {
+  return copies.length === 0
+    ? 'Without a keyspace, there is no data to stream.'
+    : 'No range gets a new replica.'
+}

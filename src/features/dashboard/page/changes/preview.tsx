@@ -4,7 +4,7 @@
  */
 import { formatNameList } from '../../../../cli/layout/names.js'
 import { listOwnershipChanges } from '../../../../cli/layout/ownership.js'
-import { summarizeStreams } from '../../../../cli/layout/planned-streams.js'
+import { explainNoStreams, summarizeStreams } from '../../../../cli/layout/planned-streams.js'
 import type { PreviewResponse } from '../../../../client/change-schemas.js'
 import { formatOptionalBytes, formatShare } from '../format.js'
 import { AgentMessage } from '../message.js'
@@ -36,7 +36,7 @@ export function Preview({
         <AgentMessage text={`${why}. ${next ?? ''}`} advice={{ steps }} />
       </p>
       {plan !== null && <OwnershipChanges plan={plan} />}
-      {plan !== null && flows.length === 0 && <p>No range gets a new replica.</p>}
+      {plan !== null && flows.length === 0 && <p>{explainNoStreams(plan.copies)}</p>}
       {flows.length > 0 && (
         <>
           <Table
