@@ -27,6 +27,7 @@ const config = {
     'test/linearizability/{run.ts,share.mjs,burst.mjs}',
     'test/features/consul/clients/lifecycle.mjs',
     'test/**/*.soak.ts',
+    'test/repository/mixed-clocks.ts',
     'book/workshop/{lesson,record,references}.ts',
     'test/released/{exports,record}-*.ts',
     'book/workshop/{lesson,record}.ts',

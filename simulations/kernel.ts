@@ -7,7 +7,14 @@
  * identical.
  */
 import { assertDefined } from '../src/base/assert.js'
-import type { Address, Channel, Effect, Machine, Millis } from '../src/base/machine.js'
+import type {
+  Address,
+  Channel,
+  Effect,
+  Machine,
+  Millis,
+  MonotonicMillis,
+} from '../src/base/machine.js'
 import { Random } from '../src/base/random.js'
 import { hostIdFromWords, type HostId } from '../src/gossip/identity.js'
 import { toMicros, type Micros } from './clock.js'
@@ -93,7 +100,7 @@ export class Kernel<M extends Machine<C, E>, C, E extends MachineEvent> {
   }
 
   /** The virtual time. Each host has its own clock, which may differ from it. */
-  get now(): Millis {
+  get now(): MonotonicMillis {
     return this.scheduler.now / 1000
   }
 

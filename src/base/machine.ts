@@ -7,6 +7,22 @@
 /** Milliseconds on a monotonic clock, with microsecond resolution and an arbitrary origin. */
 export type Millis = number
 
+/**
+ * A point in time on this process's monotonic clock, for times that reach a report. It cannot be
+ * assigned to or from `WallMillis`, and `test/repository/clock-types.slow.test.ts` rejects
+ * arithmetic on the two. The published declarations omit the tag, so users see a plain number.
+ */
+export type MonotonicMillis = Millis & {
+  /** @internal */
+  readonly clock?: 'monotonic'
+}
+
+/** A point in time in epoch milliseconds. See `MonotonicMillis`. */
+export type WallMillis = number & {
+  /** @internal */
+  readonly clock?: 'wall'
+}
+
 /** A deadline that never expires. */
 export const NEVER: Millis = Number.POSITIVE_INFINITY
 

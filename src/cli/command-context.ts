@@ -2,6 +2,7 @@
  * A command's access to its environment: outputs, environment variables, clock and signals. It is
  * passed as a value so that tests can substitute it.
  */
+import type { WallMillis } from '../base/machine.js'
 import { isatty } from 'node:tty'
 import pc from 'picocolors'
 import { renderMessage, type MessageStyle, type MessageText } from '../base/message.js'
@@ -40,7 +41,7 @@ export interface CommandContext {
   readonly env: Readonly<Record<string, string | undefined>>
   readonly cwd: string
   /** Returns the current time in milliseconds since the Unix epoch. */
-  wallTime(): number
+  wallTime(): WallMillis
   /**
    * Subscribes to SIGINT, SIGTERM and SIGHUP, which then no longer terminate the process.
    * @returns a function that unsubscribes

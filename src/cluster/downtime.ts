@@ -6,7 +6,7 @@
  * off, paused or partitioned cannot tell whether a member was down, so that time is no evidence.
  * The measurements are not persisted: after a restart they begin at zero.
  */
-import type { Millis } from '../base/machine.js'
+import type { Millis, MonotonicMillis } from '../base/machine.js'
 import type { HostId } from '../gossip/identity.js'
 import { isGone, isPresent, type MemberState } from '../gossip/precedence.js'
 import { majority, findRingMember, getRingVoters, type RingRecord } from './record/record.js'
@@ -124,7 +124,7 @@ export class DowntimeTracker {
   }
 
   /** When a member would have gone down if all its downtime had been observed without a gap. */
-  findEffectiveDownSince(hostId: HostId): Millis | undefined {
+  findEffectiveDownSince(hostId: HostId): MonotonicMillis | undefined {
     // Any time after the last closed gap gives the same result.
     const lastGap = this.gaps.at(-1)
     const end = lastGap?.to === Infinity ? lastGap.from : (lastGap?.to ?? 0)

@@ -1,5 +1,5 @@
 /** The types of the immutable view that one node has of the cluster. */
-import type { Address, Millis } from '../base/machine.js'
+import type { Address, Millis, WallMillis } from '../base/machine.js'
 import type { HostId } from './identity.js'
 
 /** A member's liveness according to this node's failure detector. */
@@ -30,7 +30,7 @@ export interface MemberView {
   /** The smoothed round-trip time, or null if none has been measured. */
   readonly rtt: Millis | null
   /** Time of the last change of state, in epoch milliseconds. */
-  readonly since: number
+  readonly since: WallMillis
   /** The highest version of the member's metadata known to this node. */
   readonly version: number
   /** The metadata: key-value pairs that the member has published about itself. */
@@ -50,7 +50,7 @@ export interface MetadataEntryView {
 /** A report or decision about a member, from the evidence log. */
 export interface Evidence {
   /** Epoch milliseconds. */
-  readonly time: number
+  readonly time: WallMillis
   readonly kind: string
   /** The name of the reporting member, which may be this node. */
   readonly by: string

@@ -1,4 +1,5 @@
 /** `GET /v1/explain/NODE`: the evidence behind a node's liveness status, in order. */
+import type { WallMillis } from '../../base/machine.js'
 import { toApiStep } from '../../base/advice.js'
 import type { Evidence, MemberView } from '../../gossip/view.js'
 import type { AgentSources } from '../feature.js'
@@ -46,7 +47,7 @@ export function serveExplanation(reference: string, sources: AgentSources) {
 
 type ExplainedNode = Pick<MemberView, 'hostId' | 'name' | 'address' | 'gone' | 'liveness'> & {
   /** Null if this agent has not seen the node since it started. */
-  readonly since: number | null
+  readonly since: WallMillis | null
 }
 
 /**

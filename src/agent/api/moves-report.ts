@@ -6,7 +6,7 @@
  * means that the ring has no quorum.
  */
 import { formatSteps, toApiStep, type Advice } from '../../base/advice.js'
-import type { Millis } from '../../base/machine.js'
+import type { Millis, MonotonicMillis } from '../../base/machine.js'
 import {
   getStoreKinds,
   listStreamProgress,
@@ -25,7 +25,7 @@ import { formatChangeLabel } from '../../cluster/change-request.js'
 import { isLiveMember } from '../../gossip/member-status.js'
 import type { GossipView } from '../../gossip/view.js'
 import { toStreamingResponse, toCleanupResponse } from './streaming-responses.js'
-import { monotonic, wallTime } from '../system/clock.js'
+import { monotonic, toWallTime } from '../system/clock.js'
 import type { ApiSources } from './sources.js'
 import { listBlockedChanges } from '../../cluster/reports/blocked-changes.js'
 
@@ -180,8 +180,8 @@ function getRequestState(
 }
 
 /** Converts a time on the monotonic clock to an ISO wall-clock time. */
-function formatMonotonicTime(at: Millis): string {
-  return new Date(wallTime() - monotonic() + at).toISOString()
+function formatMonotonicTime(at: MonotonicMillis): string {
+  return new Date(toWallTime(at)).toISOString()
 }
 
 /** Describes what the cleanup of obsolete ranges is waiting for. Null if no cleanup is pending. */

@@ -3,17 +3,22 @@
  * display.
  */
 // oxlint-disable murmur/scoped -- scopes are built on these timers
-import type { Millis } from '../../base/machine.js'
+import type { Millis, MonotonicMillis, WallMillis } from '../../base/machine.js'
 import type { ScheduleTimer, ServiceClock } from '../../base/timers.js'
 
 /** Monotonic milliseconds, with microsecond resolution. */
-export function monotonic(): Millis {
+export function monotonic(): MonotonicMillis {
   return Math.round(performance.now() * 1000) / 1000
 }
 
 /** Epoch milliseconds. */
-export function wallTime(): number {
+export function wallTime(): WallMillis {
   return Date.now()
+}
+
+/** Converts a monotonic time to what the wall clock, as it is set now, shows at that moment. */
+export function toWallTime(at: MonotonicMillis): WallMillis {
+  return wallTime() + (at - monotonic())
 }
 
 /**

@@ -1,5 +1,5 @@
 /** Remembers cancelled change requests, and reports requests that end without a decision. */
-import type { Millis } from '../../base/machine.js'
+import type { Millis, MonotonicMillis } from '../../base/machine.js'
 import type { HostId } from '../../gossip/identity.js'
 import { describeChange, type ChangeRequest } from '../change-request.js'
 import type { Peers } from '../peers.js'
@@ -19,7 +19,7 @@ export interface EndedRequest {
   readonly id: string
   readonly code: RequestEndCode
   readonly why: string
-  readonly at: Millis
+  readonly at: MonotonicMillis
 }
 
 export class RequestHistory {

@@ -23,7 +23,7 @@
  * - `cancel-requests.ts` defines the five requests that are encoded as `cancel`.
  */
 import type { RingDeps } from './ring-deps.js'
-import type { Millis } from '../../base/machine.js'
+import type { Millis, MonotonicMillis } from '../../base/machine.js'
 import type { HostId } from '../../gossip/identity.js'
 import {
   createChangeRequest,
@@ -61,7 +61,7 @@ export interface RequestStatus {
    * When the request entered this state. Undefined if that was before this agent started, or in a
    * record that it missed.
    */
-  readonly since: Millis | undefined
+  readonly since: MonotonicMillis | undefined
 }
 
 export class ChangeRequests implements RequestContext {

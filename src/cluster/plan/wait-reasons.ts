@@ -1,13 +1,12 @@
 /** Why a request or a range movement has to wait. These reasons are never stored in a record. */
 import { describeMovement, type MoveValues } from '../record/reason-text.js'
-import type { Millis } from '../../base/machine.js'
+import type { MonotonicMillis } from '../../base/machine.js'
 import { formatList } from '../../base/format-list.js'
 
 export type WaitReason = Readonly<
   | { code: 'wait.move-limit'; limit: number }
   | { code: 'wait.moves-in-progress' }
-  /** `endsAt` is a time on this node's monotonic clock. */
-  | { code: 'wait.gathering'; windowSeconds: number; endsAt: Millis }
+  | { code: 'wait.gathering'; windowSeconds: number; endsAt: MonotonicMillis }
   | { code: 'wait.earlier-requests' }
   | { code: 'wait.move-in-progress'; move: MoveValues }
   | { code: 'wait.overlapping-move'; id: string; move: MoveValues }

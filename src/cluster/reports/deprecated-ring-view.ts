@@ -3,6 +3,9 @@
  * the current names, so that existing callers keep working.
  */
 /* oxlint-disable typescript/no-deprecated -- this file defines the deprecated names */
+import type { MonotonicMillis } from '../../base/machine.js'
+import type { HostId } from '../../gossip/identity.js'
+import type { WallTime } from '../../gossip/table/wall-time.js'
 import type { ChangeRequest } from '../change-request.js'
 import type { RingView } from './ring-view.js'
 
@@ -36,9 +39,11 @@ export interface RingViewWithAliases extends RingView {
   readonly pledged: RingView['votedDigest']
   /** @deprecated Use `cleanupWaitsFor`. */
   readonly dropWaits: RingView['cleanupWaitsFor']
+  /** @deprecated Use `autoReplaceFrom`, which has the same times on the wall clock. */
+  readonly downSince?: ReadonlyMap<HostId, MonotonicMillis>
 }
 
-export function addDeprecatedAliases(view: RingView): RingViewWithAliases {
+export function addDeprecatedAliases(view: RingView, wallTime: WallTime): RingViewWithAliases {
   const localRequests = view.localRequests.map(addRequestAliases)
   const pendingRequests = view.pendingRequests.map(addRequestAliases)
   return {
@@ -56,6 +61,9 @@ export function addDeprecatedAliases(view: RingView): RingViewWithAliases {
     outgrown: view.unsupportedRecord,
     pledged: view.votedDigest,
     dropWaits: view.cleanupWaitsFor,
+    downSince: new Map(
+      Array.from(view.autoReplaceFrom ?? [], ([hostId, at]) => [hostId, wallTime.toMonotonic(at)]),
+    ),
   }
 }
 

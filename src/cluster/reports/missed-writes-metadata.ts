@@ -3,6 +3,7 @@
  * writes, and any agent can merge these metadata entries. The entry of a coordinator that is down
  * or stopped still counts; that of one that left the ring or lost its disk does not.
  */
+import type { WallMillis } from '../../base/machine.js'
 import { MISSED_WRITES_METADATA_KEY, findMetadataValue } from '../../base/metadata-keys.js'
 import {
   roundedVarint,
@@ -27,11 +28,11 @@ export interface MissedWrites {
   /** The ring epoch in which the replica last missed a write. */
   readonly epoch: number
   /** When the first absence with a missed write began. */
-  readonly from: number
+  readonly from: WallMillis
   /** The total length of all such absences that have ended, in milliseconds. */
   readonly away: number
   /** When the current absence began, or 0 if the replica is back. */
-  readonly since: number
+  readonly since: WallMillis
   /**
    * Whether a hint was written for every missed row. Absent in entries from builds without hinted
    * handoff.
@@ -68,9 +69,9 @@ export function encodeMissedWrites(all: readonly MissedWrites[]): Uint8Array | n
 /** Returns each replica's total downtime up to `now`: the longest that any coordinator reports. */
 export function collectMissedWrites(
   { members }: Pick<GossipView, 'members'>,
-  now: number,
+  now: WallMillis,
   record?: RingRecord,
-): { readonly hostId: HostId; readonly from: number; readonly away: number }[] {
+): { readonly hostId: HostId; readonly from: WallMillis; readonly away: number }[] {
   const absences = members.flatMap(({ hostId, gone, liveness, facts }) => {
     const value = findMetadataValue(facts, MISSED_WRITES_METADATA_KEY)
     const hasLeft = gone !== null && (record && findRingMember(record, hostId)) === undefined

@@ -4,7 +4,7 @@
  *
  * The field names are part of the public API, so they cannot be renamed.
  */
-import type { Millis } from '../../base/machine.js'
+import type { WallMillis } from '../../base/machine.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { Range } from '../../ring/range.js'
 
@@ -15,11 +15,11 @@ export interface RepairProgress {
    * The lowest repair watermark of this node's ranges, in epoch milliseconds: every write up to
    * then is on all replicas. Null if some range has never been repaired.
    */
-  readonly upTo: Millis | null
+  readonly upTo: WallMillis | null
   /**
    * If `upTo` is null, when this node began waiting for the first repair, in epoch milliseconds.
    */
-  readonly since: Millis
+  readonly since: WallMillis
   /** Number of tombstones that this node keeps until the watermark passes them. */
   readonly marks: number
   /** Members that hold back the lowest watermark, such as replicas that are down. */

@@ -4,7 +4,7 @@ import {
   REPAIR_METADATA_KEY,
   findMetadataValue,
 } from '../../base/metadata-keys.js'
-import type { Millis } from '../../base/machine.js'
+import type { WallMillis } from '../../base/machine.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { GossipView, MemberView } from '../../gossip/view.js'
 import {
@@ -26,9 +26,9 @@ export interface KeyspaceRepairStatus {
    * Writes up to this time, in epoch ms, are on all replicas. Null if the first full repair has not
    * completed.
    */
-  readonly provedTo: Millis | null
+  readonly provedTo: WallMillis | null
   /** Since when the first full repair has been outstanding, in epoch ms. */
-  readonly since: Millis
+  readonly since: WallMillis
   /** Tombstones that are still stored, summed over all replicas. */
   readonly marks: number
   /** Names of the nodes that must respond before repair can continue. */

@@ -11,7 +11,7 @@ import { getMemberStatus } from '../../gossip/member-status.js'
 import { at } from '../../base/assert.js'
 import { groupBy } from '../../base/group-by.js'
 import { formatList } from '../../base/format-list.js'
-import type { Millis } from '../../base/machine.js'
+import type { Millis, WallMillis } from '../../base/machine.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { Evidence, GossipView } from '../../gossip/view.js'
 import { getPlacement } from '../../ring/placement.js'
@@ -61,7 +61,7 @@ export interface FailureTolerance {
 
 /** What the responding agent has observed about the members in the last few minutes. */
 export interface RecentObservations {
-  readonly now: number
+  readonly now: WallMillis
   readonly evidence: (hostId: HostId) => readonly Evidence[]
   /** The responding agent's lock TTL, which the other agents are assumed to share. */
   readonly lockTtl: Millis

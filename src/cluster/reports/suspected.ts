@@ -6,7 +6,7 @@
  */
 import { findInternalAddressUsedBy } from '../../gossip/internal-address.js'
 import { isLiveMember } from '../../gossip/member-status.js'
-import type { Millis } from '../../base/machine.js'
+import type { Millis, WallMillis } from '../../base/machine.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { Evidence, GossipView, MemberView } from '../../gossip/view.js'
 import { createFinding, type Finding } from './finding.js'
@@ -35,7 +35,7 @@ export interface MemberObservations {
 export function checkFlappingMember(
   member: MemberView,
   observations: MemberObservations,
-  now: number,
+  now: WallMillis,
   self?: MemberView,
 ): Finding | undefined {
   const { name: node, hostId, address, rtt } = member
@@ -60,7 +60,7 @@ export function checkFlappingMember(
  * Counts the refutations within `REFUTATION_WINDOW_MS`. Returns 0 if there are fewer than
  * `MIN_REPORTED_REFUTATIONS`.
  */
-export function countRecentRefutations(evidence: readonly Evidence[], now: number): number {
+export function countRecentRefutations(evidence: readonly Evidence[], now: WallMillis): number {
   const recent = evidence.filter(
     ({ kind, time }) => kind === 'refuted' && now - time < REFUTATION_WINDOW_MS,
   )
@@ -70,7 +70,7 @@ export function countRecentRefutations(evidence: readonly Evidence[], now: numbe
 export function checkFlappingMembers(
   { members }: GossipView,
   observations: MemberObservations,
-  now: number,
+  now: WallMillis,
 ): Finding[] {
   const self = members.find((member) => member.self)
   return members

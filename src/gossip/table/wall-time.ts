@@ -1,5 +1,5 @@
 /** Derives this node's wall clock time from its monotonic clock. */
-import type { Millis } from '../../base/machine.js'
+import type { Millis, MonotonicMillis, WallMillis } from '../../base/machine.js'
 
 /**
  * In epoch milliseconds. No cluster is older than this, so a clock that shows an earlier time was
@@ -24,12 +24,12 @@ export class WallTime {
   }
 
   /** Converts a monotonic time to whole epoch milliseconds. */
-  at(now: Millis): number {
+  at(now: MonotonicMillis): WallMillis {
     return Math.round(this.offset + now)
   }
 
   /** Converts epoch milliseconds to a monotonic time. */
-  toMonotonic(wallTime: number): Millis {
+  toMonotonic(wallTime: WallMillis): MonotonicMillis {
     return wallTime - this.offset
   }
 }

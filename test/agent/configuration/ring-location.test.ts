@@ -124,7 +124,7 @@ test("an agent with another host's data directory is warned, and not advised to 
 test("a member's local datacenter comes from the ring, not from its settings", () => {
   const membership = { trusted: true, isPresent: () => true, addressOf: () => undefined }
   const createView = (records: readonly EncodedRecord[]): ClusterView =>
-    new ClusterView({ ...membership, records, time: (now) => now }, hostIdFor('n1'), 'dc2')
+    new ClusterView({ ...membership, records, time: () => 0 }, hostIdFor('n1'), 'dc2')
   expect(createView([bootstrapRing('n1')]).dc).toBe('dc1')
   expect(createView([bootstrapRing('n2')]).dc).toBe('dc2')
 })

@@ -11,14 +11,14 @@ import {
   checkFlappingMembers,
   type MemberObservations,
 } from '../../../src/cluster/reports/suspected.js'
-import { diagnose } from '../../../src/features/doctor/core/doctor.js'
 import {
   findEvents,
   getGossipView,
   getObservedState,
   nth,
 } from '../../gossip/simulated/cluster-helpers.js'
-import { getRingView, waitForRingRecord } from '../../cluster/simulated/ring-helpers.js'
+import { waitForRingRecord } from '../../cluster/simulated/ring-helpers.js'
+import { diagnoseAt } from '../../cluster/simulated/doctor-helpers.js'
 
 const ADVERTISED = '203.0.113.5:7000'
 const INTERNAL = '192.168.0.2:7000'
@@ -137,9 +137,7 @@ test('the doctor names the internal address of a down member, within its datacen
   world.crash(member)
   world.run(20_000)
   const findEvidence = (host: VirtualHost): unknown =>
-    diagnose(getGossipView(world, host), getRingView(host), world.now).find(
-      ({ code }) => code === 'node.down',
-    )?.evidence
+    diagnoseAt(world, host).find(({ code }) => code === 'node.down')?.evidence
   expect(findEvidence(local)).toMatchObject({ node: 'n2', internalAddress: INTERNAL })
   expect(findEvidence(remote)).toEqual({ node: 'n2', hostId: member.hostId, isNameShared: false })
 })

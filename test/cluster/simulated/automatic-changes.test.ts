@@ -2,10 +2,8 @@
  * Regression tests for the changes that nodes request by themselves, after outages and partitions.
  */
 import { describe, expect, test } from '@jest/globals'
-import { assertDefined } from '../../../src/base/assert.js'
 import { withDefaults } from '../../../src/base/settings.js'
 import { Node } from '../../../src/cluster/node.js'
-import { diagnose } from '../../../src/features/doctor/core/doctor.js'
 import { ringSettings } from '../../../src/cluster/ring-settings.js'
 import type { VirtualHost } from '../../../simulations/host.js'
 import { World } from '../../../simulations/world.js'
@@ -22,6 +20,7 @@ import {
   waitForRingRecord,
 } from './ring-helpers.js'
 import { nth, findEvents } from '../../gossip/simulated/cluster-helpers.js'
+import { diagnoseAt } from './doctor-helpers.js'
 
 const SECOND = 1000
 const MINUTE = 60_000
@@ -91,10 +90,7 @@ describe('autoReplace', () => {
       world.run(HOUR)
       hosts.slice(0, 3).forEach(start)
       world.run(100 * SECOND)
-      const view = assertDefined(n1.node, 'n1').view(world.now)
-      const finding = diagnose(view, getRingView(n1), world.now).find(
-        ({ code }) => code === 'node.expiring',
-      )
+      const finding = diagnoseAt(world, n1).find(({ code }) => code === 'node.expiring')
       expect(finding).toMatchObject({
         node: 'n4',
         evidence: { secondsLeft: expect.closeTo(200, -1) },

@@ -1,18 +1,17 @@
 /** Locks and ring changes keep working, without an operator, after one of three datacenters fails. */
 import { expect, test } from '@jest/globals'
 import type { World } from '../../../simulations/world.js'
-import { diagnose } from '../../../src/features/doctor/core/doctor.js'
 import { networkTopologyStrategy } from '../../../src/ring/replication.js'
-import { getGossipView, nth } from '../../gossip/simulated/cluster-helpers.js'
+import { nth } from '../../gossip/simulated/cluster-helpers.js'
 import { LockClients } from './lock-clients.js'
 import {
   bootstrapCluster,
   getRingRecord,
-  getRingView,
   listRingMembers,
   submitChange,
   waitForRingRecord,
 } from './ring-helpers.js'
+import { diagnoseAt } from './doctor-helpers.js'
 
 const RECOVERY_LIMIT_MS = 15_000
 
@@ -99,7 +98,7 @@ test.each([
     for (const host of world.hosts.filter(({ dc }) => dc === 'dc2')) world.crash(host)
     world.run(15_000)
 
-    const findings = diagnose(getGossipView(world, first), getRingView(first), world.now)
+    const findings = diagnoseAt(world, first)
     const finding = findings.find((each) => each.code === code)
     expect(finding?.evidence).toMatchObject({
       datacenters: { withQuorum, withoutQuorum: ['dc2'], hasReplicas: true },

@@ -3,20 +3,19 @@ import { expect, test } from '@jest/globals'
 import { World } from '../../../simulations/world.js'
 import { normalizeReplication, parseKeyspace } from '../../../src/cluster/keyspace.js'
 import { getTokenRing } from '../../../src/cluster/plan/layout.js'
-import { diagnose } from '../../../src/features/doctor/core/doctor.js'
 import { getPlacement } from '../../../src/ring/placement.js'
 import { formatReplicationOption, networkTopologyStrategy } from '../../../src/ring/replication.js'
 import { findPlacementWarnings } from '../../../src/ring/warnings.js'
-import { findEvents, getGossipView, nth } from '../../gossip/simulated/cluster-helpers.js'
+import { findEvents, nth } from '../../gossip/simulated/cluster-helpers.js'
 import {
   bootstrapCluster,
   createShopKeyspace,
   getRingRecord,
-  getRingView,
   listRingMembers,
   submitChange,
   waitForRingRecord,
 } from './ring-helpers.js'
+import { diagnoseAt } from './doctor-helpers.js'
 
 function startHostIn(world: World, name: string, dc: string): void {
   const host = world.add(name, { dc })
@@ -41,7 +40,7 @@ test('such nodes can bootstrap a ring, and the doctor and the planner name both 
   const first = nth(world.hosts, 0)
   createShopKeyspace(world, world.hosts, 1)
 
-  const findings = diagnose(getGossipView(world, first), getRingView(first), world.now)
+  const findings = diagnoseAt(world, first)
   expect(findings.find(({ code }) => code === 'datacenter.case')?.evidence).toEqual({
     datacenters: [
       { dc: 'dc1', nodes: ['n1'] },

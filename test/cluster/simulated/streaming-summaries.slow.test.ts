@@ -20,7 +20,6 @@ import { findJoinMove } from '../../../src/cluster/changes/preview.js'
 import { SUMMARY_TIMEOUT_MS } from '../../../src/cluster/changes/progress-reporter.js'
 import { encodeStreamProgress } from '../../../src/cluster/changes/streaming-metadata.js'
 import { isVoter } from '../../../src/cluster/record/record.js'
-import { diagnose } from '../../../src/features/doctor/core/doctor.js'
 import { networkTopologyStrategy } from '../../../src/ring/replication.js'
 import { findEvents, nth } from '../../gossip/simulated/cluster-helpers.js'
 import {
@@ -33,6 +32,7 @@ import {
   submitChange,
   waitForRingRecord,
 } from './ring-helpers.js'
+import { diagnoseAt } from './doctor-helpers.js'
 
 const NODES = 52
 /** Long enough for the timeout of a report, and for gossip after that. */
@@ -328,8 +328,7 @@ describe('a target that has finished streaming and then dies', () => {
       const { id, missing, steps } = nth(getRingView(voter).blockedChanges, 0)
       expect(missing).toEqual([finished.hostId])
       expect(steps).toContainEqual({ do: 'start', nodes: [finished.name] })
-      const view = assertDefined(voter.node, 'a running node').view(world.now)
-      const findings = diagnose(view, getRingView(voter), world.now)
+      const findings = diagnoseAt(world, voter)
       expect(findings.find(({ code }) => code === 'movement.waits')?.steps).toMatchObject([
         { do: 'start', nodes: [finished.name] },
         { argv: ['murmur', 'cancel', id] },

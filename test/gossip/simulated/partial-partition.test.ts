@@ -11,7 +11,6 @@ import { assertDefined } from '../../../src/base/assert.js'
 import { Random } from '../../../src/base/random.js'
 import { encodeUtf8 } from '../../../src/base/utf8.js'
 import { findStopObjections } from '../../../src/cluster/reports/stop-safety.js'
-import { diagnose } from '../../../src/features/doctor/core/doctor.js'
 import { ClusterView } from '../../../src/features/kv/core/cluster-view.js'
 import { seeds } from '../../harness/soak.js'
 import {
@@ -32,6 +31,7 @@ import {
   submitChange,
   waitForRingRecord,
 } from '../../cluster/simulated/ring-helpers.js'
+import { diagnoseAt } from '../../cluster/simulated/doctor-helpers.js'
 
 function cutLink(world: World, one: VirtualHost, other: VirtualHost): void {
   world.network.passes = (from, to) =>
@@ -44,7 +44,7 @@ function countLinkUpdates(world: World): number {
 }
 
 function listLinkFindings(world: World, host: VirtualHost) {
-  const findings = diagnose(getGossipView(world, host), getRingView(host), world.now)
+  const findings = diagnoseAt(world, host)
   return findings.filter(({ code }) => code === 'link.broken')
 }
 

@@ -1,9 +1,10 @@
 /** Findings about locks, and about Patroni, whose keys the lock voters store. */
+import type { WallMillis } from '../../../base/machine.js'
 import { formatList } from '../../../base/format-list.js'
 import { defineFinding } from './definition.js'
 
 /** `12:00:00`, in UTC. @param time epoch milliseconds */
-function formatTimeOfDay(time: number): string {
+function formatTimeOfDay(time: WallMillis): string {
   const second = Math.floor(time / 1000) % 86_400
   const parts = [3600, 60, 1].map((unit) => Math.floor(second / unit) % 60)
   return parts.map((part) => String(part).padStart(2, '0')).join(':')
@@ -33,7 +34,7 @@ export const LOCK_FINDINGS = {
   }),
 
   /** Both times are epoch milliseconds. */
-  'locks.resting': defineFinding<{ readonly resetAt: number; readonly until: number }>({
+  'locks.resting': defineFinding<{ readonly resetAt: WallMillis; readonly until: WallMillis }>({
     summary: 'the lock voters are waiting for earlier leases to expire',
     critical: false,
     cause: ({ resetAt, until }) =>

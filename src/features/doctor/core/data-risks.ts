@@ -2,6 +2,7 @@
  * Findings about risks to data: replicas that are down or behind, too few nodes, and an unbalanced
  * ring.
  */
+import type { WallMillis } from '../../../base/machine.js'
 import { manualStep, waitStep, type AdvisedStep } from '../../../base/advice.js'
 import { groupBy } from '../../../base/group-by.js'
 import { command, msg } from '../../../base/message.js'
@@ -44,14 +45,14 @@ export function checkDataRisks(
   record: RingRecord,
   outage: Outage,
   view: GossipView,
-  now: number,
-  downSince?: RingView['downSince'],
+  now: WallMillis,
+  autoReplaceFrom?: RingView['autoReplaceFrom'],
 ): HostFinding[] {
   return [
     ...checkRangeAvailability(record, outage, view),
     ...checkMissedWrites(record, outage, view, now),
     ...checkReplicationFactors(record),
-    ...checkPendingAutoReplace(record, outage, view, now, downSince),
+    ...checkPendingAutoReplace(record, outage, view, now, autoReplaceFrom),
     ...checkRingBalance(record),
     ...checkRackSizes(record),
   ]
@@ -108,7 +109,7 @@ function checkMissedWrites(
   record: RingRecord,
   { down, steps }: Outage,
   view: GossipView,
-  now: number,
+  now: WallMillis,
 ): HostFinding[] {
   return collectMissedWrites(view, now, record).flatMap(({ hostId, from, away }) => {
     const member = findRingMember(record, hostId)
@@ -165,8 +166,8 @@ function checkPendingAutoReplace(
   record: RingRecord,
   outage: Outage,
   view: GossipView,
-  now: number,
-  downSince: RingView['downSince'],
+  now: WallMillis,
+  autoReplaceFrom: RingView['autoReplaceFrom'],
 ): Finding[] {
   const { autoReplace, autoReplaceAfter } = parseClusterSettings(record.config)
   if (!autoReplace || outage.quorumLoss === 'voters') return []
@@ -178,7 +179,7 @@ function checkPendingAutoReplace(
   return replaceable.flatMap((hostId) => {
     // A member that has not been seen since this agent started is missing from the view.
     const member = view.members.find((each) => each.hostId === hostId)
-    const since = downSince?.get(hostId) ?? (member?.gone === null ? member.since : undefined)
+    const since = autoReplaceFrom?.get(hostId) ?? (member?.gone === null ? member.since : undefined)
     if (since === undefined || isExemptFromAutoReplace(record, hostId, member?.generation ?? 0))
       return []
     const secondsLeft = Math.max(0, Math.ceil(autoReplaceAfter - (now - since) / 1000))

@@ -1,4 +1,5 @@
 /** Finds everything that blocks or endangers the ring. The text of findings is in `findings/`. */
+import type { WallMillis } from '../../../base/machine.js'
 import { isLiveMember } from '../../../gossip/member-status.js'
 import { createAdvice, type Advice, type AdvisedStep } from '../../../base/advice.js'
 import { withoutGossipOnly } from '../../../gossip/gossip-only.js'
@@ -46,13 +47,12 @@ const HOUR_MS = 3_600_000
  * Returns all findings: those derived from this node's view of the cluster, and those that each
  * node reports about itself.
  *
- * @param now epoch milliseconds
  * @param progress tells the waits of a healthy change from those that last
  */
 export function diagnose(
   gossipView: GossipView,
   ring: RingView,
-  now: number,
+  now: WallMillis,
   progress = UNKNOWN_PROGRESS,
 ): Finding<string>[] {
   const view = withoutGossipOnly(gossipView)
@@ -136,7 +136,7 @@ function checkRing(assessment: RingAssessment): HostFinding[] {
     ...checkStaleVoters(assessment),
     ...checkRingQuorum(assessment),
     ...checkLockQuorum(assessment),
-    ...checkDataRisks(record, outage, view, now, ring.downSince),
+    ...checkDataRisks(record, outage, view, now, ring.autoReplaceFrom),
     ...checkOverdueRepairs(view, record, outage, now),
     ...checkDownNodes(assessment),
     ...checkLaggingNodes(current, assessment),
@@ -181,7 +181,7 @@ export function checkOverdueRepairs(
   view: GossipView,
   record: RingRecord,
   { steps }: Pick<Outage, 'steps'>,
-  now: number,
+  now: WallMillis,
 ): Finding[] {
   return createRepairStatus(view, record).keyspaces.flatMap((each) => {
     const { keyspace, provedTo, since, waitsFor } = each

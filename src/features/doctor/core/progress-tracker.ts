@@ -2,7 +2,7 @@
  * Measures for how long each range movement, and each node that lags behind the ring, has made no
  * progress. Every healthy change passes through these states, so only their duration tells a fault.
  */
-import type { Millis } from '../../../base/machine.js'
+import type { Millis, MonotonicMillis } from '../../../base/machine.js'
 import { getStoreKinds, listStreamProgress } from '../../../cluster/changes/streaming-metadata.js'
 import { getStreamingGossipInterval } from '../../../cluster/changes/streaming-throttle.js'
 import { toMoveId } from '../../../cluster/record/batch.js'
@@ -38,7 +38,7 @@ interface Position {
 }
 
 interface TimedPosition extends Position {
-  readonly since: Millis
+  readonly since: MonotonicMillis
 }
 
 export class ProgressTracker {
@@ -50,9 +50,8 @@ export class ProgressTracker {
    * Call it every few seconds, so that a stall is known before anyone asks.
    *
    * @param getView called only during a range movement, because a view of many members is costly
-   * @param now monotonic time
    */
-  observe(ring: RingView, getView: () => GossipView, now: Millis): RingProgress {
+  observe(ring: RingView, getView: () => GossipView, now: MonotonicMillis): RingProgress {
     const moves = addTimes(listMovePositions(ring, getView), this.moves, now)
     const nodes = addTimes(listLaggingPositions(ring), this.laggingNodes, now)
     this.moves = moves
@@ -69,7 +68,7 @@ export class ProgressTracker {
 function addTimes(
   positions: readonly (readonly [string, Position])[],
   previous: ReadonlyMap<string, TimedPosition>,
-  now: Millis,
+  now: MonotonicMillis,
 ): Map<string, TimedPosition> {
   return new Map(
     positions.map(([key, position]) => {

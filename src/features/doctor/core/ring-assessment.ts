@@ -1,4 +1,5 @@
 /** The input that the doctor's checks of a ring share. */
+import type { WallMillis } from '../../../base/machine.js'
 import type { GossipView } from '../../../gossip/view.js'
 import type { RingRecord } from '../../../cluster/record/record.js'
 import type { Outage } from '../../../cluster/reports/outage.js'
@@ -12,7 +13,6 @@ export interface RingAssessment {
   /** The current record of `ring`. */
   readonly record: RingRecord
   readonly outage: Outage
-  /** Epoch milliseconds. */
-  readonly now: number
+  readonly now: WallMillis
   readonly progress: RingProgress
 }
