@@ -209,7 +209,7 @@ export class SimulatedRowServices {
         repairTimes: createRepairTimes(random.fork('times'), repairInterval),
       }),
       getStoredBytes: () => 0,
-      getDiskFullError: () => (rows.diskFullFaults > 0 ? createDiskFullError() : undefined),
+      getWriteError: () => (rows.diskFullFaults > 0 ? createDiskFullError() : undefined),
       sendCommand: (command) => this.sendCommand(command),
       log: () => undefined,
       reportFinding: ({ code }) => {

@@ -186,6 +186,7 @@ export class RunningAgent implements AgentCore, Host {
       seeds: this.seeds,
       isStopping: () => this.isStopping,
       getUptimeMs: () => monotonic() - this.startedAt,
+      getReplicaState: () => this.dataPlane?.replicaState,
     })
     this.shutdown = this.createShutdown()
     this.sources = this.createApiSources()
@@ -337,7 +338,7 @@ export class RunningAgent implements AgentCore, Host {
       onReopened: (address) => this.emit('address.opened', { address }),
     })
     this.network.start()
-    watchDiskConfirmation(scopes.node, this.node, this.findings)
+    watchDiskConfirmation(scopes.node, this.joinStatus, this.findings)
     watchWallClock(scopes.node, (wall) => this.command({ kind: 'clock', wall }))
   }
 

@@ -58,6 +58,8 @@ export const EPHEMERAL_METADATA_KEY = reserveKey('ring.ephemeral', 'ring')
 /** The address at which members of its own datacenter reach the node, if it has a separate one. */
 export const INTERNAL_ADDRESS_METADATA_KEY = reserveKey('murmur.internalAddress', 'ring')
 
+/** Whether the node's replicas serve requests, or why they do not: a `ReplicaState`. */
+export const REPLICA_STATE_METADATA_KEY = reserveKey('murmur.replica', 'dataPlane')
 /** The generation in which the node's replicas were last up to date. */
 export const CAUGHT_UP_METADATA_KEY = reserveKey('current', 'dataPlane')
 /** The epoch up to which the node has deleted the ranges that it no longer owns. */

@@ -42,6 +42,7 @@ export function withFeatures(fake: FakeSources): AgentSources {
     dataPlane: () =>
       (fake.kv ?? fake.externalStore ?? fake.triggerRepair) && {
         isExternal: fake.externalStore !== undefined,
+        replicaState: 'serving',
         isSnapshotRunning: false,
         cleanedEpoch: fake.cleanedEpoch ?? 0,
       },

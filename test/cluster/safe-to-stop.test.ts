@@ -5,6 +5,7 @@
 import { expect, test } from '@jest/globals'
 import {
   FINDINGS_METADATA_KEY,
+  REPLICA_STATE_METADATA_KEY,
   SERVICES_METADATA_KEY,
   STORE_KIND_METADATA_KEY,
   UNHEALTHY_SERVICES_METADATA_KEY,
@@ -17,6 +18,9 @@ import {
   type RecentObservations,
 } from '../../src/cluster/reports/stop-safety.js'
 import { encodeFindings } from '../../src/cluster/reports/findings-metadata.js'
+import { createFinding, type Finding } from '../../src/cluster/reports/finding.js'
+import { assessOutage } from '../../src/cluster/reports/outage.js'
+import { REPLICA_STATES } from '../../src/cluster/reports/replica-state.js'
 import type { GossipView, Liveness, MemberView } from '../../src/gossip/view.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
 import { networkTopologyStrategy } from '../../src/ring/replication.js'
@@ -100,6 +104,50 @@ test('stopping is unsafe while another replica rejects writes, but that replica 
     0,
     [hostIdFor('n1'), hostIdFor('n2')].sort(),
   ])
+})
+
+/** Assesses three replicas with the built-in store, of which n3 publishes only these entries. */
+function assessWithMetadata(entries: Readonly<Record<string, Uint8Array | null>>) {
+  const encoded = withKeyspace(bootstrapRing('n1', 'n2', 'n3'), 3)
+  const [healthy, ring] = createViews(encoded)
+  const members = healthy.members.map((member) => {
+    const facts = Object.entries(member.name === 'n3' ? entries : KV_STORE).flatMap(
+      ([key, value]) => (value === null ? [] : [{ key, value, version: 1 }]),
+    )
+    return { ...member, facts }
+  })
+  const view = { ...healthy, members }
+  return {
+    objections: findStopObjections(view, ring).map(({ code }) => code),
+    mayFail: computeFailureTolerance(encoded.record, view, ring).mayFail,
+    absent: [...assessOutage(encoded.record, view, ring).rejectingWrites],
+  }
+}
+
+const KV_STORE = { [STORE_KIND_METADATA_KEY]: encodeUtf8('kv') }
+const N3_COUNTS = { objections: [], mayFail: 1, absent: [] }
+const N3_IS_ABSENT = { objections: ['rows.unavailable'], mayFail: 0, absent: [hostIdFor('n3')] }
+
+test.each([...REPLICA_STATES, 'a state of a later version'])(
+  'a replica that gossips "%s" counts only if that means that it serves',
+  (state) => {
+    const entries = { ...KV_STORE, [REPLICA_STATE_METADATA_KEY]: encodeUtf8(state) }
+    expect(assessWithMetadata(entries)).toEqual(state === 'serving' ? N3_COUNTS : N3_IS_ABSENT)
+  },
+)
+
+test('an agent of version 0.3.0 counts as a replica unless its findings say that it refuses', () => {
+  const assess = (finding: Finding) =>
+    assessWithMetadata({ ...KV_STORE, [FINDINGS_METADATA_KEY]: encodeFindings([finding]) })
+  const createLoss = (isBlocked: boolean) =>
+    createFinding('rows.lost', { detectedBy: 'log', isBlocked })
+  expect(assess(createLoss(true))).toEqual(N3_IS_ABSENT)
+  expect(assess(createFinding('rows.unconfirmed', {}))).toEqual(N3_IS_ABSENT)
+  expect(assess(createLoss(false))).toEqual(N3_COUNTS)
+})
+
+test('a member that has not reported a store is no replica while the others have one', () => {
+  expect(assessWithMetadata({})).toEqual(N3_IS_ABSENT)
 })
 
 test('stopping is unsafe if the ring quorum needs the node because another voter is down or non-voting', () => {

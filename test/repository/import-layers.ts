@@ -28,6 +28,7 @@ const clusterModulesForStore: readonly string[] = [
     'missed-writes-metadata',
     'repair-progress',
     'repair-metadata',
+    'replica-state',
   ].map((file) => `src/cluster/reports/${file}.ts`),
 ]
 

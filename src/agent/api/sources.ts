@@ -6,6 +6,7 @@ import type { AdvisedRejection } from '../../base/advice.js'
 import type { NodeCommand } from '../../cluster/node.js'
 import type { Finding } from '../../cluster/reports/finding.js'
 import type { EncodedRecord } from '../../cluster/record/record-codec.js'
+import type { ReplicaState } from '../../cluster/reports/replica-state.js'
 import type { RingView } from '../../cluster/reports/ring-view.js'
 import type { ConnectTestResult } from '../../cluster/reports/suspected.js'
 import type { HostId } from '../../gossip/identity.js'
@@ -39,6 +40,7 @@ export interface DataPlaneStatus {
   readonly isSnapshotRunning: boolean
   /** The last epoch at which obsolete ranges were deleted, or 0. */
   readonly cleanedEpoch: number
+  readonly replicaState: ReplicaState
 }
 
 export interface ApiSources {

@@ -1,7 +1,7 @@
 /** Reports a restarted node that serves no rows, because too few peers can confirm its disk. */
 import type { Millis } from '../../base/machine.js'
-import type { Node } from '../../cluster/node.js'
 import { createFinding } from '../../cluster/reports/finding.js'
+import type { ReplicaState } from '../../cluster/reports/replica-state.js'
 import type { Scope } from '../system/scope.js'
 import type { FindingReporter } from './local-findings.js'
 
@@ -11,11 +11,11 @@ const RECHECK_INTERVAL_MS: Millis = 500
 
 export function watchDiskConfirmation(
   scope: Scope,
-  node: Pick<Node, 'isAwaitingDiskConfirmation'>,
+  node: { readonly replicaState: ReplicaState | undefined },
   findings: FindingReporter,
 ): void {
   const timer = scope.timer(() => {
-    if (!node.isAwaitingDiskConfirmation) {
+    if (node.replicaState !== 'unconfirmed') {
       findings.clear('rows.unconfirmed')
       return
     }

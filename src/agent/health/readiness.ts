@@ -5,6 +5,7 @@
 import type { Millis } from '../../base/machine.js'
 import { isLiveMember } from '../../gossip/member-status.js'
 import { describeUnresponsiveSeed } from '../../cluster/reports/findings/ring-findings.js'
+import type { ReplicaState } from '../../cluster/reports/replica-state.js'
 import type { GossipView, MemberView } from '../../gossip/view.js'
 import type { SeedState } from '../net/seeds.js'
 
@@ -37,7 +38,8 @@ export interface ReadinessInputs {
   readonly isInLockGrace: boolean
   /** Whether it fetches its first ring record, replaces a member, or is an ephemeral non-member. */
   readonly isTakingItsPlace: boolean
-  readonly isDiskUnconfirmed: boolean
+  /** Undefined if the node is no replica: it has no data plane, or no share of a ring. */
+  readonly replicaState: ReplicaState | undefined
 }
 
 /**
@@ -62,9 +64,12 @@ const NODE_STATES: readonly NodeState[] = [
   // Stopping another node in these two states could cost the locks or the ring their quorum.
   { ready: false, match: (node) => when(node.isInLockGrace, 'locks.quiet') },
   { ready: false, match: (node) => when(node.isTakingItsPlace, 'ring.joining') },
-  // These two states end when peers start. An ordered start of a stopped cluster starts them only
-  // once this node is ready.
-  { ready: true, match: (node) => when(node.isDiskUnconfirmed, 'rows.unconfirmed') },
+  // Its clients would wait for its disk until their requests time out.
+  { ready: false, match: (node) => when(node.replicaState === 'stalled', 'rows.stalled') },
+  // These states may last until peers start or restart. An ordered start or a rollout gets to those
+  // peers only once this node is ready. It still coordinates requests, and `murmur drain --if-safe`
+  // keeps the replicas that are needed meanwhile from stopping.
+  { ready: true, match: (node) => listReplicaWarnings(node.replicaState) },
   { ready: true, match: (node) => (node.ringSize > 1 ? node.seedProblems : []) },
 ]
 
@@ -76,7 +81,22 @@ const MESSAGES = {
   'ring.joining': 'The node has not taken its place in the ring yet.',
   'rows.unconfirmed':
     'Not serving rows after a restart, until enough peers confirm that the local disk is not stale.',
+  'rows.stalled': 'The disk does not complete writes.',
+  'rows.lost': 'Not serving rows until repair has restored those that the disk lost.',
+  'rows.refused': 'Rejecting writes, because the disk is full or the store fails.',
+  'voter.mute': 'Not serving rows, because the disk is stale or failing.',
 } as const
+
+const REPLICA_CODES: Readonly<Record<ReplicaState, keyof typeof MESSAGES | undefined>> = {
+  serving: undefined,
+  unconfirmed: 'rows.unconfirmed',
+  'non-voting': 'voter.mute',
+  'lost-rows': 'rows.lost',
+  stalled: 'rows.stalled',
+  'rejecting-writes': 'rows.refused',
+  'store-down': undefined,
+  unknown: 'rows.unconfirmed',
+}
 
 export function computeReadiness(node: ReadinessInputs): Readiness {
   for (const { ready, match } of NODE_STATES) {
@@ -85,6 +105,11 @@ export function computeReadiness(node: ReadinessInputs): Readiness {
       return ready ? { ready, reasons: [], warnings: reasons } : { ready, reasons }
   }
   return { ready: true, reasons: [] }
+}
+
+function listReplicaWarnings(state: ReplicaState | undefined): readonly NotReadyReason[] {
+  const code = state && REPLICA_CODES[state]
+  return code === undefined ? [] : when(true, code)
 }
 
 function needsPeer({ ringSize, uptimeMs }: ReadinessInputs): boolean {

@@ -6,7 +6,12 @@ import type { Millis } from '../../base/machine.js'
 import { RING_METADATA_KEY } from '../../base/metadata-keys.js'
 import { toSentence } from '../../base/sentence.js'
 import type { Node } from '../../cluster/node.js'
-import { findBannedNode, findRingMember, type BannedNode } from '../../cluster/record/record.js'
+import {
+  findBannedNode,
+  findRingMember,
+  isTieBreaker,
+  type BannedNode,
+} from '../../cluster/record/record.js'
 import type { Finding } from '../../cluster/reports/finding.js'
 import {
   checkForeignSeeds,
@@ -14,6 +19,7 @@ import {
   checkNotJoined,
   explainMissingRing,
 } from '../../cluster/reports/no-ring.js'
+import type { ReplicaState } from '../../cluster/reports/replica-state.js'
 import { describeBannedNode } from '../../cluster/reports/start-flags.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { ConnectivityMonitor } from '../health/connectivity-monitor.js'
@@ -35,6 +41,8 @@ export interface JoinStatusDeps {
   readonly seeds: SeedContact
   readonly isStopping: () => boolean
   readonly getUptimeMs: () => Millis
+  /** Returns undefined without a data plane. */
+  readonly getReplicaState: () => ReplicaState | undefined
 }
 
 export class JoinStatus {
@@ -82,8 +90,15 @@ export class JoinStatus {
       uptimeMs: this.deps.getUptimeMs(),
       isInLockGrace: node.hasQuietLocks(monotonic()),
       isTakingItsPlace: this.isJoining || node.isTakingOver,
-      isDiskUnconfirmed: node.isAwaitingDiskConfirmation,
+      replicaState: this.replicaState,
     })
+  }
+
+  /** Undefined if this node is no replica: it has no data plane, or no share of a ring. */
+  get replicaState(): ReplicaState | undefined {
+    const record = this.node.record?.record
+    const member = record && findRingMember(record, this.node.self)
+    return member === undefined || isTieBreaker(member) ? undefined : this.deps.getReplicaState()
   }
 
   /** Returns the reason, if any, why this agent has not joined an existing ring. */

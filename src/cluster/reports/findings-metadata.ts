@@ -22,11 +22,9 @@ import { findAddresses, parseLegacyMessage } from '../../base/legacy-text.js'
 import type { Address } from '../../base/machine.js'
 import { decodeAdviceSteps, encodeAdviceSteps } from '../../base/advice-json.js'
 import { utf8Length } from '../../base/utf8.js'
-import type { HostId } from '../../gossip/identity.js'
 import type { GossipView, MemberView } from '../../gossip/view.js'
 import { hasFeature } from '../record/features.js'
-import { getFixedImpact, type Finding, type FindingCode } from './finding.js'
-import { findDownStores } from './store-metadata.js'
+import { getFixedImpact, type Finding } from './finding.js'
 
 const MAX_FINDINGS = 12
 /** The most bytes that all findings of a node may take. Twelve without details take fewer. */
@@ -139,20 +137,4 @@ export function decodeMemberFindings({
 /** Whether the findings that a member has last gossiped include one of these codes. */
 export function hasReported(member: Pick<MemberView, 'facts'>, ...codes: string[]): boolean {
   return decodeMemberFindings(member).some(({ code }) => codes.includes(code))
-}
-
-/**
- * Running nodes that report that they reject writes, or that their external store is down. They
- * count towards no quorum of replicas.
- */
-export function findWriteRejectingNodes(view: Pick<GossipView, 'members'>): ReadonlySet<HostId> {
-  return new Set([...findReporters(view, 'rows.refused'), ...findDownStores(view)])
-}
-
-function findReporters(
-  { members }: Pick<GossipView, 'members'>,
-  code: FindingCode,
-): ReadonlySet<HostId> {
-  const reporters = members.filter((member) => isLiveMember(member) && hasReported(member, code))
-  return new Set(reporters.map(({ hostId }) => hostId))
 }

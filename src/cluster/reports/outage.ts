@@ -14,12 +14,7 @@ import type { GossipView, MemberView } from '../../gossip/view.js'
 import { majority, findRingMember, getRingVoters, type RingRecord } from '../record/record.js'
 import { findReplacementName, listRecoverySteps, type QuorumLoss } from '../recovery-advice.js'
 import { areKeyringsIncompatible, findEncryptionState } from './encryption-metadata.js'
-import {
-  hasReported,
-  decodeMemberFindings,
-  getMismatchedAddresses,
-  findWriteRejectingNodes,
-} from './findings-metadata.js'
+import { hasReported, decodeMemberFindings, getMismatchedAddresses } from './findings-metadata.js'
 import {
   countAvailableVoters,
   computeQuorumLoss,
@@ -28,6 +23,7 @@ import {
   type ImpairedMembers,
 } from './quorum-loss.js'
 import { findHostsInOtherRings } from './no-ring.js'
+import { findImpairedReplicas, REPLICA_RULES, type ReplicaState } from './replica-state.js'
 import type { RingView } from './ring-view.js'
 import { addClusterFlags } from './start-flags.js'
 import { adviseRestartOrReplace, findQueuedReplacement } from './restart-advice.js'
@@ -37,6 +33,8 @@ export interface Outage extends ImpairedMembers {
   readonly down: ReadonlySet<HostId>
   /** Members that have stopped voting because their disk is stale, not because it is failing. */
   readonly staleDisks: ReadonlySet<HostId>
+  /** The running replicas that count in no quorum, each with its state. */
+  readonly impairedReplicas: ReadonlyMap<HostId, ReplicaState>
   /** Number of ring voters that are able to vote. */
   readonly availableVoters: number
   /** Which quorum is lost without the members that are down. */
@@ -58,9 +56,10 @@ export function assessOutage(record: RingRecord, view: GossipView, ring: RingVie
   const ids = record.members.map(({ hostId }) => hostId)
   const down = new Set(ids.filter((hostId) => (livenessByHost.get(hostId) ?? 'down') === 'down'))
   const nonVoting = findNonVotingMembers(ring)
+  const impairedReplicas = findImpairedReplicas(record, view, nonVoting)
   const impaired = {
     nonVoting,
-    rejectingWrites: new Set([...findWriteRejectingNodes(view), ...nonVoting]),
+    rejectingWrites: new Set([...impairedReplicas.keys(), ...nonVoting]),
   }
   const failing = view.members.filter((each) => hasReported(each, 'disk.failing'))
   const staleDisks = new Set(nonVoting)
@@ -76,7 +75,7 @@ export function assessOutage(record: RingRecord, view: GossipView, ring: RingVie
         adviseFullRecovery(record, view, ring, { ...impaired, down, quorumLoss }))
   // Fix disks first: a quorum that is lost only to a full disk returns without loss of the ring or
   // of rows.
-  const failingHosts = [...impaired.rejectingWrites].filter(
+  const failingHosts = listBrokenMembers({ ...impaired, impairedReplicas }).filter(
     (each) => !down.has(each) && !staleDisks.has(each),
   )
   const diskSteps =
@@ -84,11 +83,22 @@ export function assessOutage(record: RingRecord, view: GossipView, ring: RingVie
   return {
     ...impaired,
     down,
+    impairedReplicas,
     staleDisks,
     availableVoters,
     quorumLoss,
     steps: [...diskSteps, ...steps],
   }
+}
+
+/** Returns the members that count in no quorum until an operator fixes their disk or store. */
+export function listBrokenMembers({
+  rejectingWrites,
+  impairedReplicas,
+}: Pick<Outage, 'rejectingWrites' | 'impairedReplicas'>): HostId[] {
+  return [...rejectingWrites].filter(
+    (hostId) => !REPLICA_RULES[impairedReplicas.get(hostId) ?? 'non-voting'].endsByItself,
+  )
 }
 
 /** Returns the step for running members that report that they cannot write. */

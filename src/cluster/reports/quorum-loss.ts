@@ -26,7 +26,7 @@ import type { RingView } from './ring-view.js'
 export interface ImpairedMembers {
   /** Members that do not vote because their disk is failing or stale. They serve no rows either. */
   readonly nonVoting: ReadonlySet<HostId>
-  /** Members that reject writes, including those that do not vote or whose store is down. */
+  /** Members that count as no replica: see `ReplicaState`. Includes those that do not vote. */
   readonly rejectingWrites: ReadonlySet<HostId>
 }
 

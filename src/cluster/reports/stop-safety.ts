@@ -2,9 +2,9 @@
  * Decides whether a node can stop safely, by finding what the cluster could not do until the node
  * is back. Majorities are counted per datacenter, for LOCAL_QUORUM. A suspected member counts as
  * absent, and so does one that was suspected recently; otherwise a flapping member could be counted
- * at a lucky moment. A member that rejects writes, or whose database is not up, does not count as a
- * replica. A lock voter that has just restarted does not count for locks. In a partial partition,
- * each node counts only the members that it reaches directly.
+ * at a lucky moment. A member counts as a replica only if its `ReplicaState` says so, and its
+ * database is up. A lock voter that has just restarted does not count for locks. In a partial
+ * partition, each node counts only the members that it reaches directly.
  */
 import { toNounPhrase } from '../../base/change-labels.js'
 import { getMemberStatus } from '../../gossip/member-status.js'
@@ -24,16 +24,16 @@ import { getTokenRing } from '../plan/layout.js'
 import {
   majority,
   findRingMember,
+  getNodeName,
   getRingVoters,
   type RecordKeyspace,
   type RingRecord,
 } from '../record/record.js'
-import { findWriteRejectingNodes } from './findings-metadata.js'
 import { findPartialPartition, type PartialPartition } from './partial-partition.js'
 import { findNonVotingMembers } from './quorum-loss.js'
+import { findImpairedReplicas, REPLICA_RULES, type ReplicaState } from './replica-state.js'
 import type { RingView } from './ring-view.js'
 import { listClusterServices, type ServiceInstance } from './service-metadata.js'
-import { findDownStores } from './store-metadata.js'
 import { describeDownStores } from './findings/store-findings.js'
 
 /** A reason why a node should not stop. `what` describes the consequence. */
@@ -134,7 +134,8 @@ function findAvailability(
   )
   const nonVoting = findNonVotingMembers(ring)
   const unhealthy = findUnhealthyStoreServices(view)
-  const notServing = new Set([...findWriteRejectingNodes(view), ...toHostIds(unhealthy)])
+  const impaired = findImpairedReplicas(record, view, nonVoting)
+  const notServing = new Set([...impaired.keys(), ...toHostIds(unhealthy)])
   const voting = up.filter(({ hostId }) => !nonVoting.has(hostId))
   const serving = voting.filter(({ hostId }) => !notServing.has(hostId))
   const granting = voting.filter(
@@ -145,7 +146,7 @@ function findAvailability(
     serving: toHostIds(serving),
     voting: toHostIds(voting),
     granting: toHostIds(granting),
-    unhealthySummary: describeUnhealthyStores(record, view, unhealthy),
+    unhealthySummary: describeUnhealthyStores(record, impaired, unhealthy),
   }
 }
 
@@ -155,15 +156,20 @@ function toHostIds(nodes: readonly { readonly hostId: HostId }[]): Set<HostId> {
 
 function describeUnhealthyStores(
   record: RingRecord,
-  view: GossipView,
+  impaired: ReadonlyMap<HostId, ReplicaState>,
   unhealthy: readonly ServiceInstance[],
 ): string {
-  const storesDown = [...findDownStores(view)].flatMap(
-    (hostId) => findRingMember(record, hostId)?.name ?? [],
-  )
+  const replicas = [...impaired].map(([hostId, state]) => ({
+    name: getNodeName(record, hostId),
+    state,
+  }))
+  const storesDown = replicas.filter(({ state }) => state === 'store-down').map(({ name }) => name)
   return formatList([
     ...unhealthy.map(({ name, node, state }) => `${name} on ${node} is ${state}`),
     ...(storesDown.length === 0 ? [] : [describeDownStores(storesDown)]),
+    ...replicas
+      .filter(({ state }) => state !== 'store-down')
+      .map(({ name, state }) => `${name} does not count (${REPLICA_RULES[state].reason})`),
   ])
 }
 

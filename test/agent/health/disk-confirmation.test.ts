@@ -3,6 +3,7 @@ import { expect, jest, test } from '@jest/globals'
 import { watchDiskConfirmation } from '../../../src/agent/health/disk-confirmation.js'
 import { Scope } from '../../../src/agent/system/scope.js'
 import type { Finding } from '../../../src/cluster/reports/finding.js'
+import type { ReplicaState } from '../../../src/cluster/reports/replica-state.js'
 
 test('rows.unconfirmed is reported only after a delay, and cleared once the disk is confirmed', async () => {
   jest.useFakeTimers()
@@ -12,7 +13,7 @@ test('rows.unconfirmed is reported only after a delay, and cleared once the disk
   }
   const errors: unknown[] = []
   const scope = new Scope({ now: () => Date.now(), after }, (error) => errors.push(error))
-  const node = { isAwaitingDiskConfirmation: true }
+  const node: { replicaState: ReplicaState } = { replicaState: 'unconfirmed' }
   const codes = new Set<string>()
   watchDiskConfirmation(scope, node, {
     report: ({ code }: Finding) => void codes.add(code),
@@ -23,7 +24,7 @@ test('rows.unconfirmed is reported only after a delay, and cleared once the disk
   expect([...codes]).toEqual([])
   jest.advanceTimersByTime(10_000)
   expect([...codes]).toEqual(['rows.unconfirmed'])
-  node.isAwaitingDiskConfirmation = false
+  node.replicaState = 'serving'
   jest.advanceTimersByTime(1000)
   expect([...codes, ...errors]).toEqual([])
 

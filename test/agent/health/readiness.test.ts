@@ -5,6 +5,7 @@ import {
   PEER_SEARCH_MS,
   type ReadinessInputs,
 } from '../../../src/agent/health/readiness.js'
+import { REPLICA_STATES } from '../../../src/cluster/reports/replica-state.js'
 
 const VALUES: { readonly [Name in keyof ReadinessInputs]: readonly ReadinessInputs[Name][] } = {
   isStopping: [false, true],
@@ -16,7 +17,7 @@ const VALUES: { readonly [Name in keyof ReadinessInputs]: readonly ReadinessInpu
   uptimeMs: [PEER_SEARCH_MS - 1, PEER_SEARCH_MS],
   isInLockGrace: [false, true],
   isTakingItsPlace: [false, true],
-  isDiskUnconfirmed: [false, true],
+  replicaState: [undefined, ...REPLICA_STATES],
 }
 
 const ALL_INPUTS = Object.entries(VALUES).reduce<object[]>(
@@ -37,10 +38,11 @@ const NOT_READY: readonly (readonly [string, (node: ReadinessInputs) => boolean]
   ['seed.silent', (node) => isAlone(node) && node.ringSize > 1 && node.uptimeMs < PEER_SEARCH_MS],
   ['locks.quiet', (node) => node.isInLockGrace],
   ['ring.joining', (node) => node.isTakingItsPlace],
+  ['rows.stalled', (node) => node.replicaState === 'stalled'],
 ]
 
 test('a node is ready unless a listed condition holds, and reports the first that does', () => {
-  expect(ALL_INPUTS).toHaveLength(1536)
+  expect(ALL_INPUTS).toHaveLength(6912)
   for (const node of ALL_INPUTS) {
     const [code] = NOT_READY.find(([, holds]) => holds(node)) ?? []
     const { ready, reasons } = computeReadiness(node)
@@ -52,7 +54,8 @@ test('a node is ready unless a listed condition holds, and reports the first tha
 
 test('a ready node warns exactly if it serves no rows or has met no other member of its ring', () => {
   for (const node of ALL_INPUTS.filter((each) => computeReadiness(each).ready)) {
-    const mustWarn = node.isDiskUnconfirmed || (isAlone(node) && node.ringSize > 1)
+    const isImpaired = ![undefined, 'serving', 'store-down'].includes(node.replicaState)
+    const mustWarn = isImpaired || (isAlone(node) && node.ringSize > 1)
     expect([node, computeReadiness(node).warnings !== undefined]).toEqual([node, mustWarn])
   }
 })
@@ -60,7 +63,12 @@ test('a ready node warns exactly if it serves no rows or has met no other member
 test('after the search for peers, the readiness of a ring member does not depend on them', () => {
   const members = ALL_INPUTS.filter((node) => node.ringSize > 0 && node.uptimeMs >= PEER_SEARCH_MS)
   for (const node of members) {
-    const withPeers = { ...node, seedProblems: [], isDiskUnconfirmed: false }
+    const withPeers = {
+      ...node,
+      seedProblems: [],
+      // Only the end of a stall does not depend on peers.
+      replicaState: node.replicaState === 'stalled' ? node.replicaState : undefined,
+    }
     expect([node, computeReadiness(node).ready]).toEqual([node, computeReadiness(withPeers).ready])
   }
 })

@@ -143,7 +143,7 @@ export const DATA_FINDINGS = {
   }),
 
   'rows.refused': defineFinding<{ readonly error: string }>({
-    summary: 'a node rejects writes because its disk is full or its store fails',
+    summary: 'a node rejects writes because its disk is full or hangs, or its store fails',
     critical: true,
     cause: ({ error }) => `Rejecting writes: ${withoutFullStop(error)}`,
     impact: 'Writes succeed only if enough other replicas accept them.',
@@ -190,7 +190,9 @@ export const DATA_FINDINGS = {
     impact: 'Repair restores the rows from other replicas. A row without another replica is lost.',
     steps: ({ detectedBy, isBlocked = false }) => [
       ...(isBlocked
-        ? ['Start any nodes that are down. This node counts in no quorum until it is repaired']
+        ? [
+            'Start any of its replicas that are down. This node counts in no quorum until it is repaired',
+          ]
         : []),
       detectedBy === 'engine'
         ? 'Find out why the engine was empty. It must keep its rows across restarts'

@@ -38,7 +38,6 @@ import {
   type RingRecord,
 } from '../../../cluster/record/record.js'
 import type { RingView } from '../../../cluster/reports/ring-view.js'
-import { findDownStores } from '../../../cluster/reports/store-metadata.js'
 import { adviseStoreStart } from '../../../cluster/reports/findings/store-findings.js'
 
 export function checkDataRisks(
@@ -49,7 +48,7 @@ export function checkDataRisks(
   autoReplaceFrom?: RingView['autoReplaceFrom'],
 ): HostFinding[] {
   return [
-    ...checkRangeAvailability(record, outage, view),
+    ...checkRangeAvailability(record, outage),
     ...checkMissedWrites(record, outage, view, now),
     ...checkReplicationFactors(record),
     ...checkPendingAutoReplace(record, outage, view, now, autoReplaceFrom),
@@ -64,10 +63,10 @@ const WAIT_FOR_STREAMING = waitStep(
 )
 
 /** Reports ranges that are under-replicated because nodes or stores are down or reject writes. */
-function checkRangeAvailability(record: RingRecord, outage: Outage, view: GossipView): Finding[] {
-  const { down, rejectingWrites } = outage
+function checkRangeAvailability(record: RingRecord, outage: Outage): Finding[] {
+  const { down, rejectingWrites, impairedReplicas } = outage
   const storesDown = new Set(
-    [...findDownStores(view)].filter((hostId) => findRingMember(record, hostId)),
+    [...impairedReplicas.keys()].filter((hostId) => impairedReplicas.get(hostId) === 'store-down'),
   )
   const upButRejecting = new Set(
     [...rejectingWrites].filter((hostId) => !down.has(hostId) && !storesDown.has(hostId)),

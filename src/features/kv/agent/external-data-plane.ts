@@ -16,6 +16,7 @@ import type { DataPlaneHooks, Host } from '../../../agent/feature.js'
 import type { Counter } from '../../../agent/system/counter.js'
 import type { Service } from '../../../base/rpc.js'
 import type { NodeEvent } from '../../../cluster/node.js'
+import type { ReplicaState } from '../../../cluster/reports/replica-state.js'
 import { StoreConnection } from './store-connection.js'
 import { encodeStoreStatus } from '../../../cluster/reports/store-metadata.js'
 import { STORE_STATUS_METADATA_KEY } from '../../../base/metadata-keys.js'
@@ -92,6 +93,10 @@ class ExternalDataPlane implements DataPlaneHooks {
     return this.store.replica.cleanedEpoch
   }
 
+  get replicaState(): ReplicaState {
+    return this.clusterView.replicaState
+  }
+
   get counters(): readonly Counter[] {
     return [{ name: 'repair_segments', value: this.repairer.counts.rounds }]
   }
@@ -111,6 +116,7 @@ class ExternalDataPlane implements DataPlaneHooks {
     repairer.start()
     this.loadReporter = this.startLoadReports()
     this.publishStoreStatus()
+    this.store.statePublisher.publish()
     publishStoreKind(host, 'own')
   }
 

@@ -42,7 +42,8 @@ import {
   startRepairReports,
 } from './metadata-reports.js'
 import { hasFeature } from '../../../cluster/record/features.js'
-import { mustAwaitRepair } from '../core/requests/replica.js'
+import type { ReplicaState } from '../../../cluster/reports/replica-state.js'
+import { mustAwaitRepair } from '../core/local-state.js'
 import { LostRowsTracker } from './lost-rows.js'
 import { openMissedLog } from './missed-file.js'
 import { openStorage } from './open-storage.js'
@@ -120,6 +121,10 @@ class EmbeddedDataPlane implements DataPlaneHooks {
     return this.services.cleaner.cleanedEpoch
   }
 
+  get replicaState(): ReplicaState {
+    return this.deps.clusterView.replicaState
+  }
+
   get counters(): readonly Counter[] {
     return collectCounters(this.services, this.deps.health, this.rpc.traffic)
   }
@@ -145,6 +150,7 @@ class EmbeddedDataPlane implements DataPlaneHooks {
     startStreamingReports(host, () => streamer.progress())
     startRepairReports(host, () => ({ keyspaces: repairer.progress, hints: onDisk.hints.all }))
     repairer.start()
+    this.services.statePublisher.publish()
     publishStoreKind(host, 'kv')
   }
 
@@ -173,7 +179,8 @@ class EmbeddedDataPlane implements DataPlaneHooks {
       hash: () => new BufferedHash(),
       sessionId: wallTime(),
       getStoredBytes: () => this.loadReporter?.publishedBytes ?? 0,
-      getDiskFullError: () => health.diskFullError,
+      getWriteError: () => health.writeError,
+      onStateChange: health.onStateChange,
       sendCommand: (command) => {
         if (this.isConnected) host.sources.command(command)
       },

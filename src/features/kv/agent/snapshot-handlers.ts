@@ -88,7 +88,8 @@ function rejectIncompleteSnapshot(
   const message =
     `The snapshot could miss rows of ${keyspaces.join(', ')} that exist ` +
     `only on unavailable nodes: ${unavailableNames.join(', ')}.`
-  const next = 'Start those nodes, or pass --partial to accept an incomplete snapshot.'
+  const next =
+    'Start those nodes or wait until they serve rows, or pass --partial to accept an incomplete snapshot.'
   return errorResponse(503, 'snapshot.partial', message, next)
 }
 

@@ -2,7 +2,9 @@
  * Reports when the store starts to reject all writes (for example on a full disk, or without free
  * file descriptors) and when it recovers. Periodic probes detect both even if no client is writing.
  */
-import { createFinding, describeFinding } from '../../../cluster/reports/finding.js'
+import { createFinding, describeFinding, type Finding } from '../../../cluster/reports/finding.js'
+import type { ReplicaState } from '../../../cluster/reports/replica-state.js'
+import { STALL_TIMEOUT_MS } from '../core/store/stall-detector.js'
 import type { AdvisedStep } from '../../../base/advice.js'
 import type { StorageError } from '../../../base/storage.js'
 import { withRowsLostCondition } from '../../../agent/disk/rows-directory.js'
@@ -13,6 +15,11 @@ import type { Scope } from '../../../agent/system/scope.js'
 const PROBE_INTERVAL_MS = 10_000
 
 const TRUNCATED_RANGE_FINDING = createFinding('rows.engine', {})
+const STALLED_FINDING = createFinding(
+  'rows.refused',
+  { error: `The disk has not completed a write for ${STALL_TIMEOUT_MS / 1000} s.` },
+  ['Check the disk. The node accepts writes again once the disk responds'],
+)
 
 export class StorageHealth {
   /** The number of failed writes and probes. */
@@ -22,6 +29,7 @@ export class StorageHealth {
   private lastError: StorageError | undefined
   private findings: FindingReporter | undefined
   private truncationReported = false
+  private isStalled = false
 
   /**
    * @param replacementSteps returns the steps for replacing this host's disk while its agent is
@@ -44,9 +52,18 @@ export class StorageHealth {
     scope.spawn(probe)
   }
 
-  /** The error of the last write or probe, if that found the disk full. */
-  get diskFullError(): StorageError | undefined {
-    return this.lastError?.kind === 'full' ? this.lastError : undefined
+  /** The error of the last write or probe, if that failed. */
+  get writeError(): StorageError | undefined {
+    return this.lastError
+  }
+
+  /** Reports a disk that hangs. Agents up to version 0.3.0 learn of it only from this finding. */
+  readonly onStateChange = (state: ReplicaState): void => {
+    const wasStalled = this.isStalled
+    this.isStalled = state === 'stalled'
+    if (this.isStalled === wasStalled || this.lastError !== undefined) return
+    if (this.isStalled) this.reportRejection(STALLED_FINDING)
+    else this.clearRejection()
   }
 
   /** Reports, once, that the engine scans or drops only the beginning of a key range. */
@@ -66,9 +83,7 @@ export class StorageHealth {
     const previous = this.lastError
     this.lastError = error
     if (error === undefined) {
-      if (previous === undefined) return
-      this.findings?.clear('rows.refused')
-      this.log('info', 'Accepting writes again.')
+      if (previous !== undefined) this.clearRejection()
       return
     }
     const { message } = error
@@ -76,8 +91,16 @@ export class StorageHealth {
     const replacementSteps =
       error.kind === 'damaged' ? withRowsLostCondition(this.diskReplacementSteps()) : []
     const steps = replacementSteps.length > 0 ? replacementSteps : [error.next]
-    const finding = createFinding('rows.refused', { error: message }, steps)
+    this.reportRejection(createFinding('rows.refused', { error: message }, steps))
+  }
+
+  private reportRejection(finding: Finding): void {
     this.findings?.report(finding)
     this.log('error', describeFinding(finding).text)
+  }
+
+  private clearRejection(): void {
+    this.findings?.clear('rows.refused')
+    this.log('info', 'Accepting writes again.')
   }
 }

@@ -15,6 +15,17 @@ import {
 } from '../../../cluster/record/record.js'
 import { toMoveId } from '../../../cluster/record/batch.js'
 import { hasFeature } from '../../../cluster/record/features.js'
+import {
+  decodeReplicaState,
+  REPLICA_RULES,
+  type ReplicaState,
+} from '../../../cluster/reports/replica-state.js'
+import {
+  findTargetRejection,
+  getLocalState,
+  type DiskFault,
+  type LocalConditions,
+} from './local-state.js'
 import type { RingReader } from './requests/coordinator.js'
 import { checkEpochFence } from './requests/epoch-fence.js'
 import type { RingAccess } from './requests/replica.js'
@@ -22,27 +33,22 @@ import type { HandoverRequest } from './streaming/streaming-codec.js'
 import type { Entry } from '../../../base/storage.js'
 
 /** The subset of the view that streaming, handover and cleanup need. */
-export type StreamingView = Pick<
-  ClusterView,
-  | 'self'
-  | 'epoch'
-  | 'trusted'
-  | 'isMoveInProgress'
-  | 'isDown'
-  | 'isInOtherDatacenter'
-  | 'canServeRows'
-  | 'hasKeyspace'
-  | 'addressOf'
-  | 'nameOf'
-  | 'findHandoverRejection'
-  | 'untilLeavesRing'
->
-
-/**
- * The reason given by a node that neither serves nor accepts rows because its disk may be stale.
- */
-export const DISK_UNCONFIRMED_MESSAGE =
-  'a majority of the ring voters has not yet confirmed that the disk of this node is current'
+export type StreamingView = LocalConditions &
+  Partial<Pick<ClusterView, 'getReplicaState' | 'isLostForGood'>> &
+  Pick<
+    ClusterView,
+    | 'self'
+    | 'epoch'
+    | 'isMoveInProgress'
+    | 'isDown'
+    | 'isInOtherDatacenter'
+    | 'canServeRows'
+    | 'hasKeyspace'
+    | 'addressOf'
+    | 'nameOf'
+    | 'findHandoverRejection'
+    | 'untilLeavesRing'
+  >
 
 /** The sender of handed-over rows, and the epoch of its ring record. */
 export type HandoverOrigin = Pick<HandoverRequest, 'epoch' | 'by'>
@@ -54,6 +60,8 @@ export class ClusterView implements RingAccess, RingReader {
   readonly untilLeavesRing = new MemberLifetime<HostId>()
   /** Set by `CatchUp` from a loss of acknowledged rows until repair has restored them. */
   hasLostRows = false
+  /** Set by the owner of the store. */
+  getDiskFault: () => DiskFault | undefined = () => undefined
   /** The datacenter from the node's settings, used until the node appears in a ring record. */
   private readonly configuredDc: string
   private readonly node: Pick<Node, 'records' | 'trusted' | 'isPresent' | 'addressOf' | 'time'> &
@@ -127,6 +135,33 @@ export class ClusterView implements RingAccess, RingReader {
     return this.node.trusted
   }
 
+  get isNonVoting(): boolean {
+    return this.node.isMute?.(this.self) ?? false
+  }
+
+  /** The state of the local replica, as the coordinators of its own datacenter find it. */
+  get replicaState(): ReplicaState {
+    return getLocalState(this, this.self)
+  }
+
+  /** Returns the state of a member as a source of rows. It is `unknown` if the member is down. */
+  getReplicaState(hostId: HostId): ReplicaState {
+    if (hostId === this.self) return getLocalState(this)
+    if (!this.node.isPresent(hostId)) return 'unknown'
+    if (this.node.isMute?.(hostId) === true) return 'non-voting'
+    return decodeReplicaState((key) => this.getMetadata(key).get(hostId))
+  }
+
+  /** Whether a member is down and is being removed or replaced, so that its rows never return. */
+  isLostForGood(hostId: HostId): boolean {
+    const { moves = [] } = this.record ?? {}
+    const isRemoved = moves.some(
+      ({ kind, nodes }) => (kind === 'remove' || kind === 'replace') && nodes.includes(hostId),
+    )
+    const member = this.record && findRingMember(this.record, hostId)
+    return this.isDown(hostId) && (isRemoved || member?.state === 'lost')
+  }
+
   isExcluded(hostId: HostId): boolean {
     return this.node.isExcluded?.(hostId) ?? false
   }
@@ -166,9 +201,9 @@ export class ClusterView implements RingAccess, RingReader {
     return localKind !== '' && this.node.keeps?.(hostId) === localKind
   }
 
-  /** Whether a member is up and, as far as this node knows, able to serve its rows. */
+  /** Whether a member is up and, as far as this node knows, has all rows that it acknowledged. */
   canServeRows(hostId: HostId): boolean {
-    return this.node.isPresent(hostId) && this.node.isMute?.(hostId) !== true
+    return REPLICA_RULES[this.getReplicaState(hostId)].isComplete
   }
 
   /** Whether gossip considers the member down. */
@@ -235,7 +270,8 @@ export class ClusterView implements RingAccess, RingReader {
     entries: readonly Entry[],
     origin: HandoverOrigin = { epoch: this.epoch, by: this.self },
   ): string | undefined {
-    if (!this.trusted) return DISK_UNCONFIRMED_MESSAGE
+    const rejection = findTargetRejection(this)
+    if (rejection !== undefined) return rejection
     const { epoch, by } = origin
     if (this.isExcluded(by)) return 'the sender was removed by a recovery'
     const { self: to, history } = this

@@ -33,6 +33,9 @@ import { Repairer, type RepairTimes } from './repair/repairer.js'
 import { ServiceRouter } from '../../common/core/rpc/service-router.js'
 import { Snapshots } from './streaming/snapshots.js'
 import { StopSignal, type ServiceClock } from '../../../base/timers.js'
+import type { ReplicaState } from '../../../cluster/reports/replica-state.js'
+import { StatePublisher, type DiskFault } from './local-state.js'
+import { StallDetector } from './store/stall-detector.js'
 import { ALL_ROWS } from './row.js'
 
 /** How long hints accumulate before they are written in one batch. */
@@ -62,8 +65,10 @@ export interface RowServicesDeps {
   readonly repairTimes?: RepairTimes
   /** Returns the total size of the rows in bytes. */
   readonly getStoredBytes: () => number
-  /** Returns an error while the disk is known to be full. */
-  readonly getDiskFullError?: () => StorageError | undefined
+  /** Returns an error while the store is known to reject writes, for example on a full disk. */
+  readonly getWriteError?: () => StorageError | undefined
+  /** Called when a new state of this replica has been published. */
+  readonly onStateChange?: (state: ReplicaState) => void
   readonly sendCommand: (command: NodeCommand) => void
   readonly log: (level: 'info' | 'warn', text: string) => void
   /** Reports a finding to `murmur doctor`. */
@@ -94,7 +99,9 @@ export class RowServices {
   readonly repairer: Repairer
   readonly repairNow: RepairNow
   readonly snapshots: Snapshots
+  readonly statePublisher: StatePublisher
   private readonly deps: RowServicesDeps
+  private readonly stallDetector: StallDetector
   private readonly router = new ServiceRouter()
   private readonly catchUp: CatchUp
   /** Limits the rate at which this node sends rows to other nodes. */
@@ -105,6 +112,14 @@ export class RowServices {
   constructor(deps: RowServicesDeps) {
     const { cluster, rawStorage, store, hints, missedLog, rpc, settings, time, hash } = deps
     this.deps = deps
+    this.stallDetector = new StallDetector(store)
+    cluster.getDiskFault = () => this.diskFault
+    this.statePublisher = new StatePublisher({
+      getState: () => cluster.replicaState,
+      sendCommand: deps.sendCommand,
+      after: time.after,
+      onChange: deps.onStateChange,
+    })
     this.storage = new SelfRepairingStorage(
       rawStorage,
       (key) => this.keyValue.corruptRows.restore(key),
@@ -150,7 +165,9 @@ export class RowServices {
   }
 
   handleEvent(event: NodeEvent): void {
-    const { missedLog, cluster } = this.deps
+    const { missedLog, cluster, time } = this.deps
+    if (event.kind === 'gossip.started') void this.stallDetector.run(time)
+    this.statePublisher.handleEvent(event)
     if (event.kind === 'ring.changed') cluster.forgetFormerMembers()
     missedLog.handleEvent(event, cluster.record)
     if (event.kind === 'member.up' || event.kind === 'ring.changed') this.hintReplayer.retryNow()
@@ -164,9 +181,9 @@ export class RowServices {
   /**
    * Recovers after the disk has lost unknown rows. With its purge watermarks, this node would treat
    * them as deleted, and with two replicas the other one would delete them too. It therefore resets
-   * its purge watermarks, and counts in no quorum until repair has raised them all again. Meanwhile
-   * streaming adopts no purge watermarks, and moving ranges are repaired only after their movements
-   * end.
+   * its purge watermarks, and counts in no quorum until it has compared each of its ranges with all
+   * other replicas. Meanwhile streaming adopts no purge watermarks, and moving ranges are repaired
+   * only after their movements end.
    *
    * @returns false if the node stops first, or loses rows again
    */
@@ -180,7 +197,7 @@ export class RowServices {
       while (!stop.isStopped && !(await isDone().catch(() => false)))
         await time.sleep(RECOVERY_POLL_INTERVAL_MS, stop)
     }
-    this.catchUp.setRowsLost(true)
+    this.setRowsLost(true)
     this.repairReplica.leaveRounds()
     await waitFor(async () => {
       await store.updateWatermarks([ALL_ROWS], ({ writeBarrier }) => ({
@@ -189,13 +206,12 @@ export class RowServices {
       }))
       return true
     })
-    this.repairer.triggerRepair()
-    await waitFor(async () => {
-      await this.repairer.refreshWatermarks()
-      const isRepaired = this.catchUp.repairedUpTo > 0 && !this.repairer.isOutdated
-      return isRepaired && !moves.some(({ id }) => cluster.isMoveInProgress(id))
-    })
-    if (!stop.isStopped) this.catchUp.setRowsLost(false)
+    if (stop.isStopped) return false
+    this.repairer.startRecovery()
+    // Rows that these movements have streamed to this node may be lost too.
+    const hasOldMove = (): boolean => moves.some(({ id }) => cluster.isMoveInProgress(id))
+    await waitFor(() => Promise.resolve(!hasOldMove() && this.repairer.endRecovery()))
+    if (!stop.isStopped) this.setRowsLost(false)
     return !stop.isStopped
   }
 
@@ -207,6 +223,8 @@ export class RowServices {
 
   async close(): Promise<void> {
     this.recoveryStop.stop()
+    this.statePublisher.close()
+    this.stallDetector.stop()
     this.repairer.stop()
     this.keyValue.close()
     this.streamer.close()
@@ -215,6 +233,16 @@ export class RowServices {
     await this.deps.hints.close()
     await this.deps.rpc.close()
     await this.cleaner.close()
+  }
+
+  private get diskFault(): DiskFault | undefined {
+    if (this.stallDetector.isStalled) return 'stalled'
+    return this.deps.getWriteError?.() === undefined ? undefined : 'rejecting-writes'
+  }
+
+  private setRowsLost(hasLost: boolean): void {
+    this.catchUp.setRowsLost(hasLost)
+    this.statePublisher.publish()
   }
 
   private createKeyValue(common: CommonDeps): KeyValue {
@@ -232,14 +260,16 @@ export class RowServices {
   }
 
   private createStreamer(common: CommonDeps): RangeStreamer {
-    const { cluster, journal, settings, getDiskFullError, log, sendCommand } = this.deps
+    const { journal, settings, getWriteError, log, sendCommand } = this.deps
     return new RangeStreamer({
       ...common,
       journal,
       settings,
       isBusy: () => this.keyValue.isBusy,
-      hasLostRows: () => cluster.hasLostRows,
-      getDiskFullError: () => getDiskFullError?.(),
+      getDiskFullError: () => {
+        const error = getWriteError?.()
+        return error?.kind === 'full' ? error : undefined
+      },
       onMoveStreamed: (move) => {
         log('info', `Streaming for range movement ${move} is complete on this node.`)
         sendCommand({ kind: 'copied', move })

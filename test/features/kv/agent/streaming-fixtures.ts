@@ -134,7 +134,6 @@ export class DataNode implements StreamingView {
       cluster: this,
       settings: { rate: 0, linkRate: 0, parallel: 2, ...settings },
       onMoveStreamed: (move) => this.completedMoves.push(move),
-      hasLostRows: () => this.hasLostRows,
       getDiskFullError: () => this.diskFullError,
     })
   }

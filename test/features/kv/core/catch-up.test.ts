@@ -336,8 +336,7 @@ test('recovery from data loss waits for range movements that were in flight', as
   }
   const { services, cluster } = await createRowServices(sleep)
   // Repair has completed for all ranges that the node currently owns.
-  const progress = { keyspace: 'shop', upTo: NOW, since: 0, marks: 0, waitsFor: [] }
-  jest.spyOn(services.repairer, 'progress', 'get').mockReturnValue([progress])
+  jest.spyOn(services.repairer, 'endRecovery').mockReturnValue(true)
   setActiveMove('in progress')
   let isRecovered: boolean | undefined
   void services.recoverLostRows().then((outcome) => (isRecovered = outcome))

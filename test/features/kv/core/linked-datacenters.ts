@@ -4,6 +4,12 @@
  */
 import { createHash } from 'node:crypto'
 import { assertDefined } from '../../../../src/base/assert.js'
+import {
+  CLEANED_METADATA_KEY,
+  REPLICA_STATE_METADATA_KEY,
+} from '../../../../src/base/metadata-keys.js'
+import { readUtf8 } from '../../../../src/base/utf8.js'
+import { encodeNumberMetadata } from '../../../../src/features/kv/core/repair/cleanup-metadata.js'
 import { RpcError, type Rpc, type Service } from '../../../../src/base/rpc.js'
 import type { Entry } from '../../../../src/base/storage.js'
 import type { ServiceClock } from '../../../../src/base/timers.js'
@@ -52,6 +58,10 @@ export class LinkedDatacenters {
   /** Payload bytes in both directions, between datacenters and in total. */
   readonly bytes = { link: 0, total: 0 }
   readonly records: EncodedRecord[]
+  /** Whether nodes see the metadata that others have published. */
+  hasGossip = true
+  /** The published values, by key and host ID. */
+  private readonly metadata = new Map<string, Map<string, Uint8Array>>()
   private readonly nodes = new Map<string, LinkedNode>()
   private readonly servers = new Map<string, Service>()
   private readonly clock: ServiceClock = {
@@ -138,6 +148,25 @@ export class LinkedDatacenters {
     return this.time.until(isDone, this.time.now + HOUR_MS)
   }
 
+  /** Makes every member report that it has no rows of ranges that it does not own. */
+  publishCleanup(): void {
+    const { members, epoch } = this.current.record
+    for (const { hostId } of members)
+      this.publish(hostId, CLEANED_METADATA_KEY, encodeNumberMetadata(epoch))
+  }
+
+  getGossipedState(name: string): string | undefined {
+    const value = this.metadata.get(REPLICA_STATE_METADATA_KEY)?.get(hostIdFor(name))
+    return value && readUtf8(value)
+  }
+
+  private publish(hostId: string, key: string, value: Uint8Array | null): void {
+    const values = this.metadata.get(key) ?? new Map<string, Uint8Array>()
+    this.metadata.set(key, values)
+    if (value === null) values.delete(hostId)
+    else values.set(hostId, value)
+  }
+
   private async createNode(
     self: string,
     settings: Partial<RangeStreamerSettings>,
@@ -151,6 +180,8 @@ export class LinkedDatacenters {
       isPresent: (hostId: string) => !this.down.has(hostId),
       addressOf: (hostId: string) => hostId,
       time: now,
+      said: (key: string) =>
+        (this.hasGossip && this.metadata.get(key)) || new Map<string, Uint8Array>(),
     }
     const storage = new MemoryStorage()
     const store = new VersionedStore(storage)
@@ -169,7 +200,10 @@ export class LinkedDatacenters {
       hash: createSha256,
       sessionId: 1,
       getStoredBytes: () => 0,
-      sendCommand: ({ kind }) => kind === 'copied' && this.streamed.add(self),
+      sendCommand: (command) => {
+        if (command.kind === 'copied') this.streamed.add(self)
+        if (command.kind === 'publish') this.publish(self, command.key, command.value)
+      },
       log: ignore,
       reportFinding: ignore,
       onStaleDisk: ignore,

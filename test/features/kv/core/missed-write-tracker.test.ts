@@ -37,6 +37,7 @@ const NO_OUTAGES: Outage = {
   down: NONE,
   nonVoting: NONE,
   rejectingWrites: NONE,
+  impairedReplicas: new Map(),
   staleDisks: NONE,
   availableVoters: 4,
   quorumLoss: 'nothing',

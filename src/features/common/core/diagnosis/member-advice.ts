@@ -3,15 +3,20 @@
  * replica and a vote, and a restarted member serves no rows until a majority of the voters has
  * responded. Both are therefore advised only once the cluster can do without the member.
  */
-import { manualStep, type AdvisedStep } from '../../../../base/advice.js'
+import { manualStep, waitStep, type AdvisedStep } from '../../../../base/advice.js'
 import type { HostId } from '../../../../gossip/identity.js'
 import { findRingMember, getNodeName, type RingRecord } from '../../../../cluster/record/record.js'
 import { getCommandLineName, listStepsToAbandonJoin } from '../../../../cluster/recovery-advice.js'
-import { adviseDiskRepair, type Outage } from '../../../../cluster/reports/outage.js'
+import {
+  adviseDiskRepair,
+  listBrokenMembers,
+  type Outage,
+} from '../../../../cluster/reports/outage.js'
 import {
   computeBestCaseQuorumLoss,
   adviseReplacement,
 } from '../../../../cluster/reports/quorum-loss.js'
+import { REPLICA_RULES } from '../../../../cluster/reports/replica-state.js'
 
 /** Returns the steps for a running member whose disk is stale. */
 export function adviseDiskReplacement(
@@ -73,13 +78,19 @@ export function adviseRestart(
 
 /**
  * Returns the steps that restore votes and replicas: first for members that are down, then for
- * running members with an unusable disk.
+ * running members with an unusable disk, and last for those that recover by themselves.
  */
 export function adviseQuorumRecovery(record: RingRecord, outage: Outage): readonly AdvisedStep[] {
   if (outage.steps.length > 0) return outage.steps
   const [staleHost] = outage.staleDisks
   if (staleHost !== undefined) return adviseDiskReplacement(record, outage, staleHost)
-  return adviseDiskRepair(record, [...outage.rejectingWrites])
+  const broken = listBrokenMembers(outage)
+  if (broken.length > 0) return adviseDiskRepair(record, broken)
+  return [...outage.impairedReplicas].map(([hostId, state]) =>
+    waitStep(
+      `${getNodeName(record, hostId)} does not serve requests yet: ${REPLICA_RULES[state].reason}`,
+    ),
+  )
 }
 
 function createKeepRunningStep(record: RingRecord, hostIds: readonly HostId[]): AdvisedStep {

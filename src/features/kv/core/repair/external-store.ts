@@ -10,6 +10,8 @@ import {
 } from '../../../../base/metadata-keys.js'
 import type { HostId } from '../../../../gossip/identity.js'
 import { encodeCaughtUpGeneration } from '../../../../cluster/reports/caught-up-metadata.js'
+import type { ReplicaState } from '../../../../cluster/reports/replica-state.js'
+import { getLocalState, StatePublisher } from '../local-state.js'
 import { ClusterView } from '../cluster-view.js'
 import type { NodeCommand, NodeEvent } from '../../../../cluster/node.js'
 import { encodeNumberMetadata, decodeNumberMetadata } from './cleanup-metadata.js'
@@ -28,6 +30,11 @@ export class ExternalStoreView extends ClusterView {
     return super.trusted && this.sessionIds.has(this.self)
   }
 
+  /** A store need not connect for repair. Whether it is running is gossiped with its address. */
+  override get replicaState(): ReplicaState {
+    return getLocalState({ trusted: super.trusted, isNonVoting: this.isNonVoting })
+  }
+
   override isPresent(hostId: HostId): boolean {
     return super.isPresent(hostId) && this.sessionIds.has(hostId)
   }
@@ -44,12 +51,14 @@ interface ExternalStoreDeps extends Pick<StoreReplicaDeps, 'wallTime' | 'after'>
 
 export class ExternalStore {
   readonly replica: StoreReplica
+  readonly statePublisher: StatePublisher
   private readonly deps: ExternalStoreDeps
   private generation = 0
   private isCaughtUp = false
 
   constructor(deps: ExternalStoreDeps) {
     this.deps = deps
+    this.statePublisher = new StatePublisher({ ...deps, getState: () => deps.cluster.replicaState })
     this.replica = new StoreReplica({
       ...deps,
       onSessionChange: (sessionId) => this.handleSessionChange(sessionId),
@@ -59,6 +68,7 @@ export class ExternalStore {
   }
 
   handleEvent(event: NodeEvent): void {
+    this.statePublisher.handleEvent(event)
     switch (event.kind) {
       case 'gossip.started':
       case 'self.reborn':

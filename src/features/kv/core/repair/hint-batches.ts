@@ -19,6 +19,7 @@ import { getReplicaPlan, includesReplica } from '../../../../cluster/plan/replic
 import { majority, type RingRecord } from '../../../../cluster/record/record.js'
 import type { HostId } from '../../../../gossip/identity.js'
 import type { ClusterView } from '../cluster-view.js'
+import { findSourceRejection, type LocalConditions } from '../local-state.js'
 import type { AdaptiveRateLimiter } from '../rate-limiter.js'
 import { checkEpochFence } from '../requests/epoch-fence.js'
 import { decodeRowLocation } from '../row.js'
@@ -46,10 +47,11 @@ const REJECTED: HintedRowState = { kind: 'rejected' }
 const ALL_VERSIONS = { upTo: Infinity, purgeWatermark: 0 }
 
 export interface HintBatchesDeps {
-  readonly cluster: Pick<
-    ClusterView,
-    'self' | 'record' | 'history' | 'trusted' | 'isPresent' | 'isInOtherDatacenter' | 'addressOf'
-  >
+  readonly cluster: LocalConditions &
+    Pick<
+      ClusterView,
+      'self' | 'record' | 'history' | 'isPresent' | 'isInOtherDatacenter' | 'addressOf'
+    >
   readonly storage: Pick<Storage, 'get' | 'getEach'>
   readonly store: Pick<VersionedStore, 'readWatermarks'>
   readonly rpc: Pick<Rpc, 'ask'>
@@ -224,7 +226,10 @@ export class HintBatches implements Pick<Service, 'answer'> {
   private mayServe({ epoch, by, to }: HintedRowsRequest, key: Uint8Array): boolean {
     const { cluster } = this.deps
     const read = { epoch, by, to, ask: { kind: 'read', key } } as const
-    return cluster.trusted && checkEpochFence(read, cluster.self, cluster.history).kind === 'serve'
+    return (
+      findSourceRejection(cluster) === undefined &&
+      checkEpochFence(read, cluster.self, cluster.history).kind === 'serve'
+    )
   }
 }
 

@@ -9,6 +9,8 @@ import type { VersionedStore } from '../store/versioned-store.js'
 import { decodeRowLocation, getRangeSpans } from '../row.js'
 import type { ClusterView } from '../cluster-view.js'
 import type { Rpc } from '../../../../base/rpc.js'
+import { MAX_HLC_TIME } from '../hybrid-clock.js'
+import { findTargetRejection } from '../local-state.js'
 import { WatermarkMap } from '../store/repair-watermarks.js'
 import { findMembersPendingCleanup } from './cleanup-metadata.js'
 import { hasFeature } from '../../../../cluster/record/features.js'
@@ -103,6 +105,8 @@ export class Repairer implements RepairControl {
   private idleUntil: Millis = 0
   private graceUntil: Millis = 0
   private epoch = 0
+  /** The number of losses of rows. A round that began before the latest one restores nothing. */
+  private lossCount = 0
 
   constructor(deps: RepairerDeps) {
     this.deps = deps
@@ -128,11 +132,19 @@ export class Repairer implements RepairControl {
   }
 
   /**
-   * Whether the segments, and so the reported repair progress, stem from an older ring record and
-   * may omit ranges.
+   * Starts to restore lost rows. This node leads a round of each of its segments, in which all
+   * replicas take part and compare all versions. Other rounds prove nothing: they leave out rows with
+   * recent or future timestamps, and with them the older versions that those have overwritten.
    */
-  get isOutdated(): boolean {
-    return this.schedule.isOutdatedAt(this.deps.cluster.epoch)
+  startRecovery(): void {
+    this.lossCount++
+    this.schedule.startRecovery()
+    this.idleUntil = 0
+  }
+
+  /** Ends the recovery if all ranges of the current ring record are restored, and says if it has. */
+  endRecovery(): boolean {
+    return this.schedule.endRecovery(this.deps.cluster.epoch)
   }
 
   /** How far each keyspace of this node has been repaired. */
@@ -235,7 +247,7 @@ export class Repairer implements RepairControl {
   }
 
   /** Reloads the watermarks from the store, since rounds led by other nodes raise them too. */
-  async refreshWatermarks(): Promise<void> {
+  private async refreshWatermarks(): Promise<void> {
     // Store failures are reported by `StorageHealth`.
     this.watermarks = await this.deps.store.readWatermarks().catch(() => this.watermarks)
   }
@@ -282,7 +294,8 @@ export class Repairer implements RepairControl {
     const { cluster, store, getStoredBytes } = this.deps
     const { record } = cluster
     if (this.time.now() < this.graceUntil) this.idleUntil = 0
-    if (this.shutdown.isStopped || this.idleUntil === 0 || !cluster.trusted) return undefined
+    if (this.shutdown.isStopped || this.idleUntil === 0) return undefined
+    if (findTargetRejection(cluster) !== undefined) return undefined
     if (record === undefined || !hasFeature(record.features, 'repair')) return undefined
     const now = cluster.time(this.time.now())
     this.schedule.updateRing(record, getStoredBytes() / TARGET_SEGMENT_BYTES, now)
@@ -295,9 +308,11 @@ export class Repairer implements RepairControl {
     const now = Math.floor(cluster.time(this.time.now()))
     const { keyspace, range } = segment
     const round = { epoch: cluster.epoch, leader: cluster.self, keyspace, range }
+    const { lossCount } = this
+    const isRecovery = this.schedule.needsRecovery(segment)
     const times = {
       writeBarrier: now - this.times.barrierLag,
-      upTo: now,
+      upTo: isRecovery ? MAX_HLC_TIME.millis : now,
       purgeWatermark: this.getPurgeWatermark(segment),
     }
     const steps = new RepairLeader({ ...round, ...times }, segment).run(
@@ -313,6 +328,8 @@ export class Repairer implements RepairControl {
     const isUp = (hostId: HostId): boolean => hostId === cluster.self || cluster.isPresent(hostId)
     const allParticipated = result.compared.length === segment.replicas.length
     if (allParticipated) this.schedule.recordParticipation(segment.replicas, now)
+    if (isRecovery && allParticipated && result.isEqual && lossCount === this.lossCount)
+      this.schedule.markRecovered(segment)
     const rejected = result.rejected.filter(isUp)
     // An external store sends no response at all while any replica is down. In that case the round
     // counts as failed only if a replica responded at first and then stopped.
@@ -323,6 +340,7 @@ export class Repairer implements RepairControl {
       const isSlow = this.time.now() - startedAt >= REPLICA_TIMEOUT_MS / 2
       this.schedule.onRoundFailed(segment, now, isSlow ? [] : rejected)
     } else {
+      if (this.schedule.needsRecovery(segment)) this.idlePauseMs = this.times.pollInterval
       const awaitsCleanup = allParticipated && this.membersPendingCleanup.length > 0
       this.schedule.onRoundEnded(
         segment,

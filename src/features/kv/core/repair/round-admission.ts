@@ -4,12 +4,14 @@
  * response, because its disk might then be stale and have lost the write barrier.
  */
 import { includesReplica, getReplicaPlan } from '../../../../cluster/plan/replica-plan.js'
-import { DISK_UNCONFIRMED_MESSAGE, type ClusterView } from '../cluster-view.js'
+import type { ClusterView } from '../cluster-view.js'
+import { findTargetRejection, type LocalConditions } from '../local-state.js'
 import { isRangeMoving } from './segment.js'
 import type { RepairRoundRequest } from './repair-messages.js'
 import { hasFeature } from '../../../../cluster/record/features.js'
 
-export type RepairRoundView = Pick<ClusterView, 'self' | 'record' | 'trusted'> &
+export type RepairRoundView = LocalConditions &
+  Pick<ClusterView, 'self' | 'record'> &
   Partial<Pick<ClusterView, 'isExcluded'>>
 
 /**
@@ -22,9 +24,10 @@ export function findRoundRejection(
   cluster: RepairRoundView,
   localSessionId: number,
 ): string | undefined {
-  const { self, record, trusted } = cluster
+  const { self, record } = cluster
   if (to !== self) return `the request is addressed to another node (${to})`
-  if (!trusted) return DISK_UNCONFIRMED_MESSAGE
+  const rejection = findTargetRejection(cluster)
+  if (rejection !== undefined) return rejection
   if (cluster.isExcluded?.(leader) === true) return 'the leader was removed by a recovery'
   if (record?.epoch !== epoch) return `this node is at epoch ${record?.epoch ?? 0}`
   if (!hasFeature(record.features, 'repair')) return 'repair needs feature level 2'

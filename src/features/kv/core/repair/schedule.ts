@@ -20,6 +20,8 @@ export const REPAIR_INTERVAL_MS: Millis = 12 * 3_600_000
 const BACKUP_LEADER_DELAY_FACTOR = 1.25
 /** The minimum time between two rounds of a segment, unless a replica returns. */
 const MIN_ROUND_GAP_MS: Millis = 60_000
+/** Replaces `MIN_ROUND_GAP_MS` while this node counts in no quorum until the segment is repaired. */
+const RECOVERY_ROUND_GAP_MS: Millis = 1000
 /**
  * The minimum time after a round in which a replica was missing. The replica's return ends the
  * wait.
@@ -43,6 +45,8 @@ interface SegmentState {
    * Another replica holds a row that this node knows to be deleted. A round decides which is right.
    */
   disputed: boolean
+  /** This node has lost rows, and has not led a complete round of the segment since. */
+  isRecovering: boolean
   /** When this node last led a round of the segment, or else when it began to own the segment. */
   since: Millis
   notBefore: Millis
@@ -88,6 +92,8 @@ export interface ScheduleInput {
 export class RepairSchedule {
   private readonly input: ScheduleInput
   private epoch = 0
+  /** Whether this node has lost rows, so that new segments start as `isRecovering`. */
+  private isRecovering = false
   /** The last time passed to `updateRing`. */
   private now: Millis = 0
   /**
@@ -109,9 +115,32 @@ export class RepairSchedule {
     return this.states.map(({ segment }) => segment)
   }
 
-  /** Whether the current segments were computed for a different epoch. */
-  isOutdatedAt(epoch: number): boolean {
-    return this.states.length > 0 && this.epoch !== epoch
+  /** Makes this node lead a round of each segment, and of later ones until `endRecovery`. */
+  startRecovery(): void {
+    this.isRecovering = true
+    for (const state of this.states) {
+      state.isRecovering = true
+      markUrgent(state)
+    }
+  }
+
+  /** Whether the next round of a segment must restore lost rows. */
+  needsRecovery(segment: RepairSegment): boolean {
+    return this.states.some((state) => state.segment === segment && state.isRecovering)
+  }
+
+  markRecovered(segment: RepairSegment): void {
+    for (const state of this.states) if (state.segment === segment) state.isRecovering = false
+  }
+
+  /**
+   * Ends the recovery if the segments are those of this epoch, and all of them have been recovered.
+   * @returns whether it has ended
+   */
+  endRecovery(epoch: number): boolean {
+    const isCurrent = epoch > 0 && epoch === this.epoch
+    if (isCurrent && !this.states.some((state) => state.isRecovering)) this.isRecovering = false
+    return !this.isRecovering
   }
 
   /**
@@ -129,7 +158,8 @@ export class RepairSchedule {
     this.states = computeRepairSegments(record, this.input.self, segmentCount).map((segment) => {
       // New segments start as urgent, because replicas may lack writes after a restart or a range
       // movement.
-      return { ...INITIAL_STATE, since: now, ...before.get(toSegmentKey(segment)), segment }
+      const initial = { ...INITIAL_STATE, isRecovering: this.isRecovering, since: now }
+      return { ...initial, ...before.get(toSegmentKey(segment)), segment }
     })
   }
 
@@ -205,7 +235,8 @@ export class RepairSchedule {
     // The segment became urgent again during the round, for example because a replica returned.
     if (state.needsRerun) return
     state.urgent = state.disputed = !isEqual || state.hasNewDispute
-    state.notBefore = now + (allParticipated ? MIN_ROUND_GAP_MS : REPLICA_DOWN_GAP_MS)
+    const gap = state.isRecovering ? RECOVERY_ROUND_GAP_MS : MIN_ROUND_GAP_MS
+    state.notBefore = now + (allParticipated ? gap : REPLICA_DOWN_GAP_MS)
   }
 
   /** Records that these replicas completed a round. */
@@ -246,8 +277,9 @@ export class RepairSchedule {
   }
 
   /** Whether a segment is due and this node should lead its round. */
-  private shouldLead({ segment, urgent, disputed, since }: SegmentState, now: Millis): boolean {
-    if (disputed) return true
+  private shouldLead(state: SegmentState, now: Millis): boolean {
+    const { segment, urgent, disputed, isRecovering, since } = state
+    if (disputed || isRecovering) return true
     const { input } = this
     const isUp = (hostId: HostId): boolean => hostId === input.self || input.isPresent(hostId)
     const first = segment.replicas.find(isUp)

@@ -92,13 +92,6 @@ export const MAX_IN_FLIGHT_BYTES_PER_REPLICA = 4 * 1024 * 1024
 const REQUEST_OVERHEAD_BYTES = 768
 const ROW_OVERHEAD_BYTES = 256
 /**
- * Limits this coordinator's batches in the local store, which a hanging disk keeps after their
- * clients have gone. The node stores hints for further rows.
- */
-const MAX_LOCAL_BATCH_BYTES = 2 * MAX_IN_FLIGHT_ROW_BYTES
-/** A row of such a batch also keeps the state of its request in memory. */
-const LOCAL_ROW_OVERHEAD_BYTES = 4096
-/**
  * How often to recheck requests that are waiting for a newer ring record or for replicas to appear.
  */
 const POLL_INTERVAL_MS: Millis = 50
@@ -206,8 +199,6 @@ export class KeyValue implements Pick<Service, 'answer'> {
   private readonly timestampRequests: RequestCoalescer
   /** Limits the in-flight write bytes per replica. */
   private readonly writeSemaphores: Map<HostId, ByteSemaphore>
-  /** At most `MAX_LOCAL_BATCH_BYTES`. */
-  private localBatchBytes = 0
   /** The number of acknowledged writes that replicas have missed, counted once per replica. */
   missedWrites = 0
   private lastRequestAt: Millis = -BUSY_WINDOW_MS
@@ -657,19 +648,9 @@ export class KeyValue implements Pick<Service, 'answer'> {
   private writeBatch({ ticket, commands, operation }: EffectOf<'batch'>): void {
     const { plane, time } = this
     const entries = listEntries(commands)
-    const bytes =
-      operation === undefined
-        ? 0
-        : countEntryBytes(entries) + entries.length * LOCAL_ROW_OVERHEAD_BYTES
-    if (this.localBatchBytes + bytes > MAX_LOCAL_BATCH_BYTES)
-      return this.performEffects(
-        plane.handleWriteResult(ticket, false, time.now(), TOO_MANY_WRITES),
-      )
-    this.localBatchBytes += bytes
     const clients = operation === undefined ? undefined : this.clients.get(operation)
     clients?.beginWrite()
     const complete = (effects: Effects, response?: ReplicaResponse): void => {
-      this.localBatchBytes -= bytes
       this.performEffects(effects)
       if (response === undefined) clients?.recordFailedWrite(this.deps.cluster.self, entries)
       clients?.endWrite()

@@ -63,6 +63,9 @@ export interface BatchFailure {
 type CommitBatch = (group: readonly QueuedTask[]) => Promise<BatchFailure | undefined>
 
 export class CommitQueue {
+  /** Identifies the batch that the store is working on; undefined between batches. */
+  batchInFlight: number | undefined
+  private batchCount = 0
   private readonly storage: Storage
   private readonly commitBatch: CommitBatch
   private readonly awaitMoreWrites: (() => Promise<unknown>) | undefined
@@ -112,7 +115,9 @@ export class CommitQueue {
     const batches = [group]
     let failures = 0
     for (let batch = batches.pop(); batch !== undefined; batch = batches.pop()) {
+      this.batchInFlight = ++this.batchCount
       const failed = await this.commitBatch(batch)
+      this.batchInFlight = undefined
       if (failed === undefined) {
         failures = 0
         continue

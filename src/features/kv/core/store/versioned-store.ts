@@ -89,6 +89,11 @@ export class VersionedStore {
     this.queue = new CommitQueue(storage, (group) => this.writer.commit(group), awaitMoreWrites)
   }
 
+  /** Identifies the batch that is being committed, if any. It stays the same while the disk hangs. */
+  get batchInFlight(): number | undefined {
+    return this.queue.batchInFlight
+  }
+
   /**
    * Merges rows from other replicas. Resolves when each row, or a newer version, is durable. Rows
    * known to have been deleted are skipped.

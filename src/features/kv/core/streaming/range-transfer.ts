@@ -21,7 +21,7 @@ import type { AdaptiveRateLimiter } from '../rate-limiter.js'
 import { getRangeSpans, decodeRowToken } from '../row.js'
 import type { WatermarkSpan } from '../store/repair-watermarks.js'
 import { PREFILL_POLL_INTERVAL_MS, type PrefillPeers } from './prefill-peers.js'
-import { SourceSelector, type PendingSource } from './source-selection.js'
+import { SourceSelector, type PendingSource, type StreamSource } from './source-selection.js'
 import {
   createWatermarkAdoption,
   fetchWatermarks,
@@ -53,11 +53,6 @@ export type SlotPool = 'default' | 'interDc'
 /** What the node provides to all transfers. */
 export interface SharedTransferDeps extends TransferDeps {
   readonly cluster: StreamingView
-  /**
-   * Whether the disk has lost rows, possibly ones that the journal counts as streamed. Adopting a
-   * purge watermark would make those rows look deleted.
-   */
-  readonly hasLostRows?: () => boolean
   /** Returns an error while the local disk is known to be full. No rows are fetched meanwhile. */
   readonly getDiskFullError?: () => StorageError | undefined
   readonly time: WorkerClock
@@ -194,9 +189,9 @@ export class RangeTransfer {
     for (const prefill of this.pendingPrefills) {
       const selected = await this.deps.peers.selectSource(prefill.peers, prefill.id)
       if (selected.kind === 'wait') continue
-      const fetch = (source: HostId): Promise<boolean> => this.prefillFrom(source, prefill)
+      const fetch = (source: StreamSource): Promise<boolean> => this.prefillFrom(source, prefill)
       return selected.kind === 'peer'
-        ? this.runStep(selected.hostId, fetch)
+        ? this.runStep(selected, fetch)
         : this.streamFromOldReplica(oldReplica, fetch)
     }
     this.waitReason = undefined
@@ -205,9 +200,9 @@ export class RangeTransfer {
 
   private async streamFromOldReplica(
     next: PendingSource,
-    step: (source: HostId) => Promise<boolean>,
+    step: (source: StreamSource) => Promise<boolean>,
   ): Promise<StepOutcome> {
-    if (next.kind === 'stream') return this.runStep(next.hostId, step)
+    if (next.kind === 'stream') return this.runStep(next, step)
     this.waitReason = { description: `${this.formatNames(next.for)} to come back`, cause: '' }
     return { kind: 'retry', delayMs: this.sources.recordFailure() }
   }
@@ -217,10 +212,10 @@ export class RangeTransfer {
    * @param step returns whether it succeeded
    */
   private async runStep(
-    source: HostId,
-    step: (source: HostId) => Promise<boolean>,
+    source: StreamSource,
+    step: (source: StreamSource) => Promise<boolean>,
   ): Promise<StepOutcome> {
-    const slotPool = this.deps.getSlotPool(source)
+    const slotPool = this.deps.getSlotPool(source.hostId)
     if (slotPool !== this.slotPool) {
       this.slotPool = slotPool
       return { kind: 'retry', delayMs: 0 }
@@ -229,11 +224,12 @@ export class RangeTransfer {
     return { kind: 'retry', delayMs: this.sources.recordFailure() }
   }
 
-  private prefillFrom(source: HostId, prefill: Prefill): Promise<boolean> {
+  private prefillFrom(from: StreamSource, prefill: Prefill): Promise<boolean> {
+    const source = from.hostId
     const request = this.createRequest(prefill.span, source)
     return this.tryWithSource(source, async (address) => {
       try {
-        await new SpanReceiver(address, this.createSpanDeps(source)).prefill(request, prefill.id)
+        await new SpanReceiver(address, this.createSpanDeps(from)).prefill(request, prefill.id)
         this.pendingPrefills.delete(prefill)
       } catch (error) {
         // A failure of the local disk is no reason to fetch the rows over the link instead.
@@ -244,7 +240,8 @@ export class RangeTransfer {
     })
   }
 
-  private streamFrom(source: HostId): Promise<boolean> {
+  private streamFrom(from: StreamSource): Promise<boolean> {
+    const { hostId: source, hasLostRows = false } = from
     const { task, sources, prefills } = this
     const hasCopy = task.refills === true || prefills.length > 0 || sources.completedCount > 0
     return this.tryWithSource(source, async (address) => {
@@ -252,19 +249,23 @@ export class RangeTransfer {
       this.comparedFraction = 0
       for (const [i, span] of this.spans.entries()) {
         const request = this.createRequest(span, source)
-        const watermarks = await fetchWatermarks(address, request, this.deps.rpc)
+        // The purge watermarks of a source with lost rows would make those rows look deleted.
+        const watermarks = hasLostRows ? [] : await fetchWatermarks(address, request, this.deps.rpc)
         await this.adoptWatermarks(watermarks, { isComplete: false })
         const receiver = new SpanReceiver(address, {
-          ...this.createSpanDeps(source),
+          ...this.createSpanDeps(from),
           hasCopy,
           // A refill streams a range that this node already owns. It must not delete local rows,
           // because the source may have lost some.
           watermarks: task.refills === true ? [] : watermarks,
           onComplete: () => this.adoptWatermarks(watermarks, { isComplete: true }),
         })
-        await receiver.stream(request, this.identifyTransfer(i, source))
+        // The journal must not count these rows as those of a complete source after a restart.
+        const journalSource = hasLostRows ? `${source} with lost rows` : source
+        await receiver.stream(request, this.identifyTransfer(i, journalSource))
       }
-      sources.markCompleted(source)
+      if (hasLostRows) sources.markSalvaged(source)
+      else sources.markCompleted(source)
       this.comparedFraction = 0
     })
   }
@@ -303,17 +304,20 @@ export class RangeTransfer {
    * Adopts the source's repair watermarks, unless the movement has ended by the time the store
    * applies the change. This node may have deleted the rows by then, and a leftover purge watermark
    * would make the next transfer of the range discard them.
+   *
+   * A node that has lost rows adopts no purge watermark. The journal may count those rows as
+   * streamed, and they would look deleted.
    */
   private async adoptWatermarks(
     watermarks: readonly WatermarkSpan[],
     { isComplete }: { readonly isComplete: boolean },
   ): Promise<void> {
-    const { store, hasLostRows } = this.deps
+    const { store, cluster } = this.deps
     for (const each of watermarks)
       await store.updateWatermarks([each], (current) => {
         const adopt = createWatermarkAdoption(
           each.watermarks,
-          isComplete && hasLostRows?.() !== true,
+          isComplete && cluster.hasLostRows !== true,
         )
         return this.isMoveActive() ? adopt(current) : current
       })
@@ -335,7 +339,7 @@ export class RangeTransfer {
     return { move: this.move, spanId, source }
   }
 
-  private createSpanDeps(source: HostId): SpanTransferDeps {
+  private createSpanDeps({ hostId: source, hasLostRows = false }: StreamSource): SpanTransferDeps {
     const { deps, isMoveActive, timeoutMs } = this
     const countChunk = (bytes: number): void => {
       this.bytes += bytes
@@ -345,6 +349,7 @@ export class RangeTransfer {
     return {
       ...deps,
       timeoutMs,
+      acceptsLostRows: hasLostRows,
       isMoveActive,
       rateLimiters: deps.rateLimiters(source),
       onRows: (bytes, key) => {

@@ -1,12 +1,14 @@
 /**
  * Reads all rows of a cluster for a backup. Each node streams a snapshot of its store, and the
- * coordinating agent merges the streams. If a node is down or a row is corrupt, enough other
- * replicas must have the affected rows. Rows that a QUORUM read would treat as deleted are omitted.
+ * coordinating agent merges the streams. If a node is down or has lost rows, or a row is corrupt,
+ * enough other replicas must have the affected rows. Rows that a QUORUM read would treat as deleted
+ * are omitted.
  */
 import { majority, type RingRecord } from '../../../../cluster/record/record.js'
 import { scanPastCorruptRows } from '../corrupt-row-scan.js'
 import { mergeScans } from '../store/merge-scans.js'
-import { DISK_UNCONFIRMED_MESSAGE, type ClusterView } from '../cluster-view.js'
+import type { ClusterView } from '../cluster-view.js'
+import { findSourceRejection } from '../local-state.js'
 import { ALL_ROWS, decodeRowKeyspace, decodeRowLocation } from '../row.js'
 import type { VersionedStore } from '../store/versioned-store.js'
 import { getWatermarkTime } from '../store/write-rules.js'
@@ -43,6 +45,8 @@ const METHOD = 'snapshot/rows'
 const STREAM_OPTIONS = { timeout: 30_000 }
 /** The body of a request. Without it, an agent of an earlier release sends bare row batches. */
 const CHUNKED_FORMAT_FLAG = Uint8Array.of(1)
+/** The body of a request for a partial snapshot, which a node with lost rows serves too. */
+const ACCEPTS_LOST_ROWS_FLAGS = Uint8Array.of(1, 1)
 
 export interface SnapshotsDeps {
   readonly storage: Storage
@@ -94,13 +98,16 @@ export class Snapshots implements Pick<Service, 'stream'> {
   ): AsyncGenerator<StreamChunk, void> {
     const { cluster } = this.deps
     if (method !== METHOD) throw unknownStreamError(method)
-    if (AddressedRequest.decode(body)?.recipient !== cluster.self)
+    const request = AddressedRequest.decode(body)
+    if (request?.recipient !== cluster.self)
       throw new Error('the request is addressed to another node')
     if (from.length > 0)
       throw new Error('the connection was lost, and a snapshot cannot be resumed')
-    if (!cluster.trusted) throw new Error(DISK_UNCONFIRMED_MESSAGE)
+    const acceptsLostRows = request.body[1] === 1
+    const rejection = findSourceRejection(cluster, acceptsLostRows)
+    if (rejection !== undefined) throw new Error(rejection)
     let position: Uint8Array = ALL_ROWS.from
-    for await (const chunk of this.readLocal()) {
+    for await (const chunk of this.readLocal(acceptsLostRows)) {
       position = chunk.corruptKeys[0] ?? chunk.rows.at(-1)?.key ?? successorKey(position)
       yield { position, bytes: encodeSnapshotChunk(chunk) }
     }
@@ -118,9 +125,11 @@ export class Snapshots implements Pick<Service, 'stream'> {
     onPartial?: OnPartialKeyspace,
   ): AsyncGenerator<Entry, void> {
     const { self } = this.deps.cluster
+    const isPartial = onPartial !== undefined
     const sources = new Map(
       hostIds.map((hostId) => {
-        const chunks = hostId === self ? this.readLocal() : this.readRemote(hostId)
+        const chunks =
+          hostId === self ? this.readLocal(isPartial) : this.readRemote(hostId, isPartial)
         return [hostId, new SnapshotSource(chunks)] as const
       }),
     )
@@ -136,15 +145,15 @@ export class Snapshots implements Pick<Service, 'stream'> {
   /**
    * Determines which members can supply rows, and whether they cover every keyspace.
    *
-   * @param partial whether to include this node even if its disk may be stale, as after a start
-   *   without a quorum
+   * @param partial whether to include the members that have lost rows, and this node even if its
+   *   disk may be stale, as after a start without a quorum
    */
   checkCoverage(record: RingRecord, partial: boolean): SnapshotCoverage {
     const { cluster } = this.deps
     const ids = record.members.map(({ hostId }) => hostId)
-    const readable = ids.filter((hostId) =>
-      hostId === cluster.self ? cluster.trusted || partial : cluster.canServeRows(hostId),
-    )
+    const hasSomeRows = (hostId: HostId): boolean =>
+      hostId === cluster.self || cluster.getReplicaState(hostId) === 'lost-rows'
+    const readable = ids.filter((id) => cluster.canServeRows(id) || (partial && hasSomeRows(id)))
     const unreadable = new Set(ids.filter((hostId) => !readable.includes(hostId)))
     const incomplete = record.keyspaces.filter(({ replication }) => {
       const placement = getPlacement(getTokenRing(record), replication)
@@ -214,10 +223,16 @@ export class Snapshots implements Pick<Service, 'stream'> {
     return replicaPlan?.reads.members.map(({ id }) => id) ?? []
   }
 
-  private async *readLocal(): AsyncGenerator<SnapshotChunk, void> {
+  /** @throws {Error} if this node loses rows meanwhile, unless that is accepted */
+  private async *readLocal(acceptsLostRows: boolean): AsyncGenerator<SnapshotChunk, void> {
+    const { cluster } = this.deps
     this.readers++
     try {
-      yield* this.scanChunks()
+      for await (const chunk of this.scanChunks()) {
+        if (!acceptsLostRows && cluster.getReplicaState(cluster.self) === 'lost-rows')
+          throw new Error(`${cluster.nameOf(cluster.self)} has lost rows`)
+        yield chunk
+      }
     } finally {
       this.readers--
     }
@@ -256,12 +271,16 @@ export class Snapshots implements Pick<Service, 'stream'> {
     yield { purgedSpans: await readWatermarksUpTo(null), corruptKeys: [], rows: [] }
   }
 
-  private async *readRemote(hostId: HostId): AsyncGenerator<SnapshotChunk, void> {
+  private async *readRemote(
+    hostId: HostId,
+    acceptsLostRows: boolean,
+  ): AsyncGenerator<SnapshotChunk, void> {
     const { rpc, cluster } = this.deps
     const address = cluster.addressOf(hostId)
     const name = cluster.nameOf(hostId)
     if (address === undefined) throw new Error(`the address of ${name} is unknown`)
-    const body = AddressedRequest.encode({ recipient: hostId, body: CHUNKED_FORMAT_FLAG })
+    const flags = acceptsLostRows ? ACCEPTS_LOST_ROWS_FLAGS : CHUNKED_FORMAT_FLAG
+    const body = AddressedRequest.encode({ recipient: hostId, body: flags })
     try {
       for await (const { bytes } of rpc.open(address, METHOD, body, STREAM_OPTIONS)) {
         const chunk = decodeSnapshotChunk(bytes)

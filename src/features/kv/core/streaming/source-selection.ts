@@ -1,6 +1,6 @@
 /** Chooses the replicas from which a range is streamed. */
 import type { Millis } from '../../../../base/machine.js'
-import type { RangeStreamTask } from '../../../../cluster/ring-event.js'
+import type { RangeStreamTask, SourceQuorum } from '../../../../cluster/ring-event.js'
 import type { HostId } from '../../../../gossip/identity.js'
 import type { StreamingView } from '../cluster-view.js'
 
@@ -11,6 +11,11 @@ import type { StreamingView } from '../cluster-view.js'
 const INITIAL_RETRY_DELAY_MS: Millis = 200
 const MAX_RETRY_DELAY_MS: Millis = 5000
 
+type SourceView = Pick<
+  StreamingView,
+  'isDown' | 'canServeRows' | 'hasKeyspace' | 'hasLostRows' | 'getReplicaState' | 'isLostForGood'
+>
+
 /**
  * Decides which replica to stream a range from next, when to retry, and when the range is complete.
  */
@@ -18,6 +23,8 @@ export class SourceSelector {
   private readonly task: RangeStreamTask
   /** The sources from which the whole range has been streamed; bounded by the replicas. */
   private readonly done = new Set<HostId>()
+  /** The sources with lost rows whose remaining rows have been streamed; bounded by the replicas. */
+  private readonly salvaged = new Set<HostId>()
   private retryDelayMs = INITIAL_RETRY_DELAY_MS
 
   constructor(task: RangeStreamTask) {
@@ -29,15 +36,51 @@ export class SourceSelector {
   }
 
   /** Returns the next step. If the keyspace has been dropped, the range counts as complete. */
-  next(cluster: Pick<StreamingView, 'isDown' | 'canServeRows' | 'hasKeyspace'>): NextSource {
-    const { task, done } = this
-    if (!cluster.hasKeyspace(task.keyspace)) return { kind: 'complete' }
+  next(cluster: SourceView): NextSource {
+    const { done, salvaged } = this
+    if (!cluster.hasKeyspace(this.task.keyspace)) return { kind: 'complete' }
+    // A refill counts this node as one of the merged replicas, which it is not if it has lost rows.
+    const lacksOwnRows = this.task.refills === true && cluster.hasLostRows === true
+    const quorums = this.task.quorums.map(({ of, needed }) => {
+      return { of, needed: lacksOwnRows ? of.length : needed }
+    })
+    const task = { ...this.task, quorums }
     const next = selectNextSource(task, done, (hostId) => !cluster.canServeRows(hostId))
+    if (next.kind !== 'wait') return next
+    const lossy = next.for.find(
+      (hostId) => !salvaged.has(hostId) && cluster.getReplicaState?.(hostId) === 'lost-rows',
+    )
+    if (lossy !== undefined) return { kind: 'stream', hostId: lossy, hasLostRows: true }
+    if (this.task.quorums.every((quorum) => this.isExhausted(quorum, lacksOwnRows, cluster)))
+      return { kind: 'complete' }
     // As a last resort, try replicas whose disk is stale or failing. Their rejection explains what
     // the transfer is waiting for.
-    return next.kind === 'wait'
-      ? selectNextSource(task, done, (hostId) => cluster.isDown(hostId))
-      : next
+    return selectNextSource(task, done, (hostId) => cluster.isDown(hostId) || salvaged.has(hostId))
+  }
+
+  /**
+   * Whether a quorum has given all that it ever will. Replicas with lost rows cannot be repaired
+   * while their range moves, so a quorum that needs them would wait for ever. Instead every replica
+   * is merged, which finds each write that still exists.
+   */
+  private isExhausted(
+    { of, needed }: SourceQuorum,
+    lacksOwnRows: boolean,
+    cluster: SourceView,
+  ): boolean {
+    const { done, salvaged } = this
+    if (!lacksOwnRows && of.filter((hostId) => done.has(hostId)).length >= needed) return true
+    const missing = of.filter((hostId) => !done.has(hostId) && !salvaged.has(hostId))
+    return (
+      of.length - missing.length >= needed &&
+      missing.every((hostId) => cluster.isLostForGood?.(hostId) === true)
+    )
+  }
+
+  /** Records that the remaining rows of a source with lost rows have been streamed. */
+  markSalvaged(from: HostId): void {
+    this.salvaged.add(from)
+    this.retryDelayMs = INITIAL_RETRY_DELAY_MS
   }
 
   markCompleted(from: HostId): void {
@@ -64,9 +107,10 @@ export class SourceSelector {
  */
 type NextSource =
   | { readonly kind: 'complete' }
-  | { readonly kind: 'stream'; readonly hostId: HostId }
+  | { readonly kind: 'stream'; readonly hostId: HostId; readonly hasLostRows?: boolean }
   | { readonly kind: 'wait'; readonly for: readonly HostId[] }
 
+export type StreamSource = Omit<Extract<NextSource, { kind: 'stream' }>, 'kind'>
 export type PendingSource = Exclude<NextSource, { kind: 'complete' }>
 
 // ANCHOR: next-source

@@ -76,6 +76,8 @@ export interface SpanTransferDeps extends TransferDeps {
   readonly watermarks?: readonly WatermarkSpan[]
   /** Whether this node already has most rows of the span, so that the first pass is skipped. */
   readonly hasCopy?: boolean
+  /** Whether the source is known to have lost rows, and is asked for those that it still has. */
+  readonly acceptsLostRows?: boolean
   /** The rate limiters of the node, the source and the link. All apply. */
   readonly rateLimiters: readonly AdaptiveRateLimiter[]
   /** How long the source may be silent. Defaults to `SOURCE_TIMEOUT_MS`. */
@@ -216,7 +218,7 @@ export class SpanReceiver {
     bucketHashes?: Uint8Array,
   ): AsyncGenerator<StreamChunk, void> {
     const { rpc, timeoutMs: timeout = SOURCE_TIMEOUT_MS } = this.deps
-    const request = encodeKeepaliveRequest(span)
+    const request = encodeKeepaliveRequest(span, this.deps.acceptsLostRows)
     const body = bucketHashes ? DifferencesRequest.encode({ bucketHashes, request }) : request
     for await (const chunk of rpc.open(this.address, method, body, { timeout }))
       if (chunk.bytes.length > 0) yield chunk

@@ -5,10 +5,12 @@ import { Reader, Writer } from '../../../../base/bytes.js'
 import {
   blob,
   checked,
+  decodePrefix,
   flag,
   withHeader,
   list,
   nullable,
+  pair,
   remainingBytes,
   struct,
   text,
@@ -29,17 +31,32 @@ const host = text(MAX_HOST_ID_BYTES)
 const key = blob(MAX_STORAGE_KEY_BYTES)
 const span = { from: key, to: nullable(key) }
 
+const StreamingFields = struct({ source: host, move: text(128), epoch: varint, ...span })
+
 /** Requests a span from a source, on behalf of a range movement. */
 export const StreamingRequest = defineWireFormat(
   'streaming request',
-  struct({ source: host, move: text(128), epoch: varint, ...span }),
+  StreamingFields,
   countSpanBytes,
 )
 export type StreamingRequest = MessageOf<typeof StreamingRequest>
 
-/** Appends the flag without which a source of an earlier release sends no keepalives. */
-export function encodeKeepaliveRequest(request: StreamingRequest): Uint8Array {
-  return concatBytes(StreamingRequest.encode(request), Uint8Array.of(1))
+/**
+ * Appends the flag without which a source of an earlier release sends no keepalives.
+ * @param acceptsLostRows appends a second flag, without which a source with lost rows refuses
+ */
+export function encodeKeepaliveRequest(
+  request: StreamingRequest,
+  acceptsLostRows = false,
+): Uint8Array {
+  const flags = acceptsLostRows ? Uint8Array.of(1, 1) : Uint8Array.of(1)
+  return concatBytes(StreamingRequest.encode(request), flags)
+}
+
+/** Whether an encoded request says that its sender knows of the source's lost rows. */
+export function hasLostRowsFlag(body: Uint8Array): boolean {
+  const [, flags] = decodePrefix(pair(StreamingFields, remainingBytes), body) ?? []
+  return flags?.[1] === 1
 }
 
 /** Requests the rows of a span that are in buckets whose hashes differ from the requester's. */

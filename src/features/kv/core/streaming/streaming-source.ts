@@ -19,11 +19,8 @@ import {
   type Entry,
   type Storage,
 } from '../../../../base/storage.js'
-import {
-  DISK_UNCONFIRMED_MESSAGE,
-  type StreamingView,
-  type HandoverOrigin,
-} from '../cluster-view.js'
+import type { StreamingView, HandoverOrigin } from '../cluster-view.js'
+import { findSourceRejection, type LocalConditions } from '../local-state.js'
 import {
   encodeWatermarkSpans,
   SpanDigest,
@@ -35,6 +32,7 @@ import {
   HandoverRequest,
   StreamingRequest,
   decodeRowBatchOrThrow,
+  hasLostRowsFlag,
 } from './streaming-codec.js'
 import { BUCKET_HASH_BYTES, BucketHashes } from './bucket-hashes.js'
 import type { AdaptiveRateLimiter } from '../rate-limiter.js'
@@ -119,6 +117,8 @@ export class StreamingSource implements Service {
       position = last.key
       yield { position, bytes }
     }
+    // The scan may have ended early because the store has lost its rows.
+    this.validateRequest(body)
   }
 
   /**
@@ -154,7 +154,7 @@ export class StreamingSource implements Service {
    */
   private validateRequest(body: Uint8Array): StreamingRequest {
     const request = StreamingRequest.decodeOrThrow(body)
-    const rejection = findStreamingRejection(request, this.deps.cluster)
+    const rejection = findStreamingRejection(request, this.deps.cluster, hasLostRowsFlag(body))
     if (rejection !== undefined) throw new Error(rejection)
     return request
   }
@@ -221,11 +221,13 @@ function toMismatchDigest(error: unknown): Uint8Array {
  */
 export function findStreamingRejection(
   { source, move, epoch }: Pick<StreamingRequest, 'source' | 'move' | 'epoch'>,
-  node: Pick<StreamingView, 'self' | 'epoch' | 'trusted' | 'isMoveInProgress'>,
+  node: LocalConditions & Pick<StreamingView, 'self' | 'epoch' | 'isMoveInProgress'>,
+  acceptsLostRows = false,
 ): string | undefined {
   // Another node, without the rows, may have taken over the source's address.
   if (source !== node.self) return `this node is not the streaming source (${source})`
-  if (!node.trusted) return DISK_UNCONFIRMED_MESSAGE
+  const rejection = findSourceRejection(node, acceptsLostRows)
+  if (rejection !== undefined) return rejection
   if (node.epoch < epoch) return `this node is still at epoch ${node.epoch}`
   return node.isMoveInProgress(move)
     ? undefined
