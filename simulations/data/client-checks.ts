@@ -23,6 +23,7 @@ import type { Exemptions } from '../checks/exemptions.js'
 import { getPromisedLevel, GLOBAL_QUORUM_LEVELS } from '../checks/quorums.js'
 import type { VirtualHost } from '../host.js'
 import type { DataNode } from './data-node.js'
+import type { CombinationTracker } from './drills/combinations.js'
 import type { ClientHistory, CoordinatorInfo, ReadLowerBound } from './history.js'
 import { decodeClientValue, KEYSPACE } from './keyspace.js'
 import type { OperationHistory, RecordedOperation } from './operation-history.js'
@@ -36,6 +37,7 @@ export interface ClientObserver {
   readonly operations: OperationHistory
   readonly exemptions: Exemptions
   readonly usesExternalStores: boolean
+  readonly combinations: CombinationTracker
   count(name: RingCount): void
   reportViolation(check: RingCheckName, host: VirtualHost, description: string): void
   /** Whether this coordinator's responses are subject to the consistency checks. */
@@ -98,6 +100,7 @@ export class ClientChecks {
   startWrite(call: ClientCall<ClientWrite>): TrackedOperation {
     const { key, value } = call.request
     const level = getCheckedLevel(call)
+    this.observer.combinations.record('write')
     return {
       lowerBound: this.history.getLowerBound(key, level, describeCoordinator(call)),
       operation: this.observer.operations.startWrite(key, value, { level, dc: call.host.dc }),
@@ -139,6 +142,7 @@ export class ClientChecks {
     const { history } = this
     const { key } = call.request
     const level = getCheckedLevel(call)
+    this.observer.combinations.record('read')
     return {
       lowerBound: history.getLowerBound(key, level, describeCoordinator(call)),
       operation: this.observer.operations.startRead(key, { level, dc: call.host.dc }),

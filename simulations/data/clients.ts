@@ -36,14 +36,16 @@ import { WorkloadGenerator, type Workload } from './workload.js'
 /** Enforced by the coordinator. */
 const OPERATION_TIMEOUT_MS: Millis = 2000
 /** A client abandons an operation after this time, because a crashed coordinator never responds. */
-const CLIENT_TIMEOUT_MS: Millis = 3000
+export const CLIENT_TIMEOUT_MS: Millis = 3000
 /** The delay between the read attempts of `readAll`, and the longest before a write is retried. */
 const RETRY_DELAY_MS: Millis = 500
 const BURST_ONE_IN = 4
 const MAX_BURST_OPERATIONS = 6
 const BURST_DURATION_MS: Millis = 20
+/** Enough rows for a batch to span ranges that a ring change affects differently. */
+const RING_CHANGE_BURST_OPERATIONS = 8
 
-type OperationKind = 'read' | 'write'
+export type OperationKind = 'read' | 'write'
 
 /** The state of one client. */
 interface Session {
@@ -66,7 +68,7 @@ export class SimulatedClients {
   private readonly generator: WorkloadGenerator
   private readonly random: Random
   private load: Workload
-  private isStopped = false
+  private isStopped = true
   private mayCoordinate: (host: VirtualHost) => boolean = () => true
   /** Sessions with an operation in flight; bounded by the clients. */
   private readonly busySessions = new Set<Session>()
@@ -81,6 +83,7 @@ export class SimulatedClients {
   }
 
   start(): void {
+    this.isStopped = false
     for (let i = 0; i < this.load.clients; i++) this.scheduleNextOperation(createSession())
   }
 
@@ -95,7 +98,6 @@ export class SimulatedClients {
   resume(minPause: Millis, mayCoordinate: (host: VirtualHost) => boolean): void {
     this.load = { ...this.load, pause: Math.max(this.load.pause, minPause), mustSucceed: false }
     this.mayCoordinate = mayCoordinate
-    this.isStopped = false
     this.start()
   }
 
@@ -112,6 +114,37 @@ export class SimulatedClients {
     const unread = new Set(this.observer.history.keys)
     for (const key of unread) this.readUntilSuccess({ key, level }, () => unread.delete(key))
     return { unread }
+  }
+
+  /** Sends one request. There is no outcome if the coordinator rejects it or does not respond. */
+  sendOnce(
+    host: VirtualHost,
+    kind: OperationKind,
+    { key, level }: ClientRequest,
+    onOutcome: (outcome: RowOperationOutcome) => void,
+  ): void {
+    if (kind === 'read') return this.read(createSession(), host, { key, level }, onOutcome)
+    const write = { key, level, value: this.generator.createUniqueValue() }
+    this.write(createSession(), host, write, undefined, onOutcome)
+  }
+
+  /**
+   * Called when the first node has applied a ring record. Starts a batch at a coordinator that
+   * still has the previous one, so that its replicas are at different epochs.
+   */
+  onRingChanged(epoch: number): void {
+    const { random } = this
+    if (this.load.burstsAtRingChanges !== true || this.isStopped) return
+    const host = this.pickCoordinator(({ node }) => node?.record?.record.epoch === epoch - 1)
+    const kind = random.int(4) === 0 ? 'read' : 'write'
+    // The node that applied the record is still in that step.
+    this.world.after(0, () => {
+      if (this.isStopped || host === undefined || !hasRingRecord(host)) return
+      for (let i = 0; i < RING_CHANGE_BURST_OPERATIONS; i++) {
+        const request = { key: this.generator.drawShortKey(), level: 'QUORUM' } as const
+        this.startOperation(createSession(), host, kind, request)
+      }
+    })
   }
 
   /** Deletes some rows and overwrites others, without a fencing token. */
@@ -183,6 +216,7 @@ export class SimulatedClients {
     host: VirtualHost | undefined,
     write: ClientWrite,
     firstAttempt?: FirstAttempt,
+    onOutcome?: (outcome: RowOperationOutcome) => void,
   ): void {
     const call = this.createCall(host, write)
     if (call === undefined) return
@@ -202,6 +236,7 @@ export class SimulatedClients {
       if (result?.kind !== 'ended') return undefined
       const { outcome, stamp } = result
       if (this.load.mustSucceed === true) this.checks.checkAvailability(call, outcome)
+      onOutcome?.(outcome)
       if (stamp === undefined) return outcome
       if (outcome.kind === 'written') {
         this.handleWritten(call, tracked, outcome)

@@ -55,6 +55,11 @@ export interface DataNodeOptions {
   /** Set if an external store holds the rows. */
   readonly externalStore: Pick<StoreAgentDeps, 'failureInterval' | 'claimChecks'> | undefined
   readonly count: (what: RingCount, amount?: number) => void
+  /** Whether the node publishes the metadata on which the verdicts about its rows depend. */
+  readonly publishesReports: boolean
+  readonly isRepairHeld: () => boolean
+  /** Called when the node declares that repair has restored the rows which it had lost. */
+  readonly onLostRowsRepaired: () => void
   /** Called when the node detects that its rows were restored from a stale disk. */
   readonly onStaleDisk: () => void
   /** Called when repair raises a purge watermark. */
@@ -261,6 +266,14 @@ export class DataNode extends Node {
   applyReplicaWrite(entry: Entry): void {
     if (this.dataService instanceof SimulatedRowServices) this.dataService.reportStreamed(entry)
     else this.dataOptions.rows.merge(entry)
+  }
+
+  /** Ends the process of the external store, if there is one. */
+  stopStore(now: Millis): Effects {
+    this.process.now = now
+    if (this.dataService instanceof StoreAgent) this.dataService.stopStore()
+    this.process.markRunnable()
+    return []
   }
 
   /** Fails all RPCs in flight. */

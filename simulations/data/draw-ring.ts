@@ -31,6 +31,7 @@ import { drawRequestScenario, pickRequestScenario } from './draw-requests.js'
 import type { RingScenario } from './ring-scenario.js'
 import { drawRevisions, pickRevisionScenario } from './draw-revisions.js'
 import { withWeightChanges } from './draw-weights.js'
+import { drawDrill, isDrillSeed } from './drills/draw-drill.js'
 import { drawSteps } from './draw-steps.js'
 
 const NODE_COUNT = 9
@@ -43,6 +44,7 @@ export function drawRingScenario(seed: number): RingScenario {
 }
 
 function drawWithDefaultThresholds(seed: number): RingScenario {
+  if (isDrillSeed(seed)) return drawDrill(seed)
   const random = Random.from(seed).fork('ring scenario')
   const requestScenario = pickRequestScenario(random.fork('wishes'))
   if (requestScenario !== undefined) return drawRequestScenario(seed, requestScenario)
@@ -117,7 +119,8 @@ function withExtensions(general: RingScenario, random: Random): RingScenario {
 function withBatchesAndBursts(scenario: RingScenario, random: Random): RingScenario {
   const batches = random.fork('batched writes').int(6) === 0 && { batches: true }
   const bursts = random.fork('write bursts').int(3) === 0 && { bursts: true }
-  return { ...scenario, load: { ...scenario.load, ...batches, ...bursts } }
+  const atChanges = random.fork('bursts at changes').int(4) === 0 && { burstsAtRingChanges: true }
+  return { ...scenario, load: { ...scenario.load, ...batches, ...bursts, ...atChanges } }
 }
 
 /** Adds the outage of a datacenter, its removal, or both, to some scenarios that have several. */

@@ -93,7 +93,7 @@ function listMembersIfHealthy(world: World, { newest }: RingChecks): VirtualHost
 }
 
 /** Requests a lock that nobody holds, and returns whether it was granted in time. */
-async function acquireLock(
+export async function acquireLock(
   world: World,
   host: VirtualHost,
   claim: number,

@@ -17,6 +17,8 @@ export interface RingCheckContext {
   readonly counts: RingCounts
   readonly exemptions: Exemptions
   readonly usesExternalStores: boolean
+  /** Whether all nodes are ephemeral. */
+  readonly isEphemeral: boolean
   /** Returns a node's row store, creating it on first use. */
   getRowStore(hostId: HostId): RowStore
   /** Returns a node's row store; undefined if that node never had one. */

@@ -25,6 +25,8 @@ import type { VirtualHost } from '../host.js'
 import type { ClientObserver } from './client-checks.js'
 import { decodeClientValue, KEYSPACE } from './keyspace.js'
 import { CommandEffectChecks } from './command-effect-checks.js'
+import { locateRow } from './data-loss.js'
+import { CombinationTracker } from './drills/combinations.js'
 import { RemovalChecks } from './removal-checks.js'
 import { ClientHistory } from './history.js'
 import { OperationHistory } from './operation-history.js'
@@ -37,6 +39,7 @@ import {
 } from './ring-counts.js'
 import { PlanDeterminismCheck } from './replanning.js'
 import { RecordChainChecks } from './record-chain-checks.js'
+import { decodeClientKey } from './replica-convergence.js'
 import { ReplicaChecks } from './replica-checks.js'
 import type { RingCheckContext } from './ring-check-context.js'
 import { ServingChecks } from './serving-checks.js'
@@ -90,12 +93,16 @@ export class RingChecks implements ClientObserver, RingCheckContext {
   isUnattended = false
   readonly claimChecks = new StoreClaimChecks(this)
   usesExternalStores = false
+  isEphemeral = false
+  readonly combinations = new CombinationTracker(this)
   /** By host id; bounded by the disks of the run. */
   private readonly stores = new Map<HostId, RowStore>()
   /**
    * Nodes that were notified of their decommission and may exit; bounded by the disks of the run.
    */
   private readonly decommissioned = new Set<HostId>()
+  /** What a quorum had acknowledged when a node last lost its log; bounded by the disks of the run. */
+  private readonly writesBeforeLoss = new Map<HostId, readonly Entry[]>()
 
   constructor(hosts: () => readonly VirtualHost[], now: () => Millis, dcs: readonly string[]) {
     this.hosts = hosts
@@ -153,6 +160,31 @@ export class RingChecks implements ClientObserver, RingCheckContext {
     this.history.recordReplicaLoss()
   }
 
+  /** Rolls a stopped host's rows back to their backup, as the loss of the end of their log does. */
+  onLogLost({ hostId }: VirtualHost): void {
+    const rows = this.getRowStore(hostId)
+    this.counts['logs lost']++
+    rows.restoreBackup()
+    rows.hasLostRows = true
+    rows.missedWrites.isRolledBack = true
+    this.history.recordReplicaLoss()
+    this.writesBeforeLoss.set(hostId, this.quorumAckedRows)
+  }
+
+  /** Checks that a replica which counts in quorums again has the writes from before its loss. */
+  onLostRowsRepaired(host: VirtualHost): void {
+    const { newest } = this
+    const rows = this.getRowStore(host.hostId)
+    this.counts['lost logs repaired']++
+    rows.hasLostRows = false
+    for (const { key, value } of this.writesBeforeLoss.get(host.hostId) ?? []) {
+      const name = decodeClientKey(key)
+      const replicas = (newest && locateRow(newest, name))?.plan.reads.members ?? []
+      if (replicas.some(({ id }) => id === host.hostId) && !rows.hasSeenVersion(key, value))
+        this.reportViolation('repaired', host, `counts as repaired, but lacks a write of ${name}`)
+    }
+  }
+
   /** Checks that a node which reports a stale disk really has one. */
   onStaleDiskDetected(host: VirtualHost): void {
     this.counts['stale disks detected']++
@@ -189,6 +221,8 @@ export class RingChecks implements ClientObserver, RingCheckContext {
     const counted = COUNT_BY_EVENT[event.kind]
     if (counted !== undefined) this.counts[counted]++
     switch (event.kind) {
+      case 'ring.changed':
+        return this.combinations.recordMovements()
       case 'ring.intended':
         return this.onRequestSubmitted(host, event.id)
       case 'ring.withdrawn':

@@ -47,8 +47,12 @@ export class RingCluster {
   isIdle = false
   /** External stores lose their connections only before the recovery phase. */
   isRecoveryPhase = false
+  /** Whether repair makes no progress, as if it had very many rows to compare. */
+  isRepairHeld = false
   /** The time that `advance` has simulated, summed over the running nodes. */
   nodeMillis = 0
+  /** The highest epoch that a node has applied. */
+  private appliedEpoch = 0
   private readonly random: Random
   /** Names of the nodes that still run an older build; bounded by the scenario. */
   private readonly olderBuilds: Set<string>
@@ -81,6 +85,7 @@ export class RingCluster {
     world.onEvent = ({ by, event }) => {
       checks.onEvent(world.host(by), event)
       this.traps.onEvent(by, event)
+      if (event.kind === 'ring.changed') this.handleRingChange(world.host(by))
       if (event.kind === 'store.failed') this.handleWriteFailure(world.host(by))
     }
   }
@@ -92,6 +97,26 @@ export class RingCluster {
   /** The highest feature level of the nodes that run the current build. */
   get featureLevel(): number {
     return this.scenario.features ?? MAX_FEATURE_LEVEL
+  }
+
+  /** The running members of the newest ring record. */
+  get members(): VirtualHost[] {
+    const hostIds = this.checks.newest?.members.map(({ hostId }) => hostId) ?? []
+    return this.world.live.filter(
+      ({ hostId, node }) => node?.record !== undefined && hostIds.includes(hostId),
+    )
+  }
+
+  get tokenOwners(): VirtualHost[] {
+    return this.members.filter(({ isTieBreaker }) => !isTieBreaker)
+  }
+
+  /** Whether all running members have confirmed their disks, and consider each other up. */
+  get isServing(): boolean {
+    const { members } = this
+    return members.every(
+      ({ node }) => node?.trusted === true && members.every(({ hostId }) => node.isPresent(hostId)),
+    )
   }
 
   /** Whether a quorum of the newest record's voters survives. */
@@ -120,7 +145,7 @@ export class RingCluster {
    * @param mayRemain whether a movement need not end
    */
   isConverged(mayRemain: (record: RingRecord, move: Move) => boolean = () => false): boolean {
-    const { live } = this.world
+    const live = this.world.live.filter(({ isGossipOnly }) => !isGossipOnly)
     const first = live[0]?.node?.record
     if (first === undefined) return false
     if (!live.every(({ node }) => node?.record?.digest === first.digest)) return false
@@ -164,7 +189,7 @@ export class RingCluster {
 
   restartCrashedHosts(): void {
     for (const host of this.world.hosts)
-      if (host.node === undefined && host.startCount > 0) this.startHost(host)
+      if (host.node === undefined && host.startCount > 0 && !host.isGossipOnly) this.startHost(host)
   }
 
   /** Installs the current build on a host, and restarts its node if that is running. */
@@ -185,7 +210,7 @@ export class RingCluster {
       features: this.olderBuilds.has(host.name)
         ? Math.min(PREVIOUS_RELEASE_LEVEL, this.featureLevel)
         : this.featureLevel,
-      ephemeral: policies?.ephemeral ?? false,
+      ephemeral: this.checks.isEphemeral,
       ringSettings: { ...FAST_CLEANUP_SETTINGS, joinerPatience: joinerTimeout },
     }
     return new DataNode(nodeOptions, this.createDataPlaneOptions(host), now)
@@ -212,6 +237,9 @@ export class RingCluster {
               claimChecks: checks.claimChecks,
             },
       count: (name, amount) => checks.count(name, amount),
+      publishesReports: scenario.drill !== undefined && !checks.isEphemeral,
+      isRepairHeld: () => this.isRepairHeld,
+      onLostRowsRepaired: () => checks.onLostRowsRepaired(host),
       onStaleDisk: () => checks.onStaleDiskDetected(host),
       onWatermarkRaised: () => checks.replicas.checkWatermarks('current and former'),
       onPrematureFailure: (call) => checks.reportViolation('connections', host, `abandons ${call}`),
@@ -230,6 +258,13 @@ export class RingCluster {
     if (node instanceof DataNode && node.hasPendingWork)
       this.world.drive(host, (_, now) => node.flush(now))
     else this.world.updateTimer(host)
+  }
+
+  private handleRingChange({ node }: VirtualHost): void {
+    const epoch = node?.record?.record.epoch ?? 0
+    if (epoch <= this.appliedEpoch) return
+    this.appliedEpoch = epoch
+    this.clients.onRingChanged(epoch)
   }
 
   /** Like a process supervisor, restarts an agent that has stopped because its disk failed. */
@@ -254,6 +289,7 @@ function createChecks(world: World, scenario: RingScenario): RingChecks {
   )
   checks.history.purgesTombstones = scenario.repairInterval !== undefined
   checks.isUnattended = scenario.policies !== undefined
+  checks.isEphemeral = (scenario.policies ?? scenario.drill)?.ephemeral === true
   checks.usesExternalStores = scenario.storeFailureInterval !== undefined
   return checks
 }

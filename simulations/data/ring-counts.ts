@@ -72,6 +72,17 @@ export const INITIAL_RING_COUNTS = {
   /** Deleted rows that a restored backup brought back. */
   'rows back from a backup': 0,
   'stale disks detected': 0,
+  /** Replicas that started without the end of their log, and knew it. */
+  'logs lost': 0,
+  'lost logs repaired': 0,
+  /** The verdicts that drills acted on. */
+  'safe stops': 0,
+  'tolerated failures': 0,
+  'outages compared': 0,
+  'clean diagnoses': 0,
+  'reports without missed writes': 0,
+  'repairs without a member': 0,
+  'snapshots refused': 0,
   /** Upgrades of a node from an older build. */
   'nodes upgraded': 0,
   /** Lost connections of external stores. */
@@ -103,6 +114,8 @@ export type RingCheckName =
   | 'chain'
   | 'connections'
   | 'deletion'
+  /** The doctor finds nothing, although a replica or a voter does not work. */
+  | 'doctor'
   | 'downtime'
   /** A command does not do what its dry run said, or a refused one has an effect. */
   | 'dry run'
@@ -123,8 +136,12 @@ export type RingCheckName =
   | 'plan'
   | 'policies'
   | 'progress'
+  /** Requests fail in another number of ranges than the doctor reports. */
+  | 'ranges'
   | 'removal'
   | 'repair'
+  /** A replica is reported as complete and is not, or its repair waits for a node without its rows. */
+  | 'repaired'
   | 'request order'
   /** A row is still corrupt at the end. */
   | 'rot'
@@ -134,6 +151,8 @@ export type RingCheckName =
   /** A storage fault failed an unrelated operation. */
   | 'served'
   | 'snapshot'
+  /** Something stops working after a stop that was reported as safe. */
+  | 'stop'
   | 'tokens'
   /** A dead voter is not replaced, or a change waits for good without a remedy. */
   | 'waits'

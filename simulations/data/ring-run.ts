@@ -8,6 +8,7 @@ import type { Millis } from '../../src/base/machine.js'
 import type { RunOutcome } from '../run.js'
 import type { Transcript } from '../transcript.js'
 import { DataNode } from './data-node.js'
+import { runDrill } from './drills/drill.js'
 import { checkFailover } from './failover-check.js'
 import { checkAllRowsReadable, checkSnapshot } from './final-read-checks.js'
 import { checkDatacenterRemoval } from './final-removal-check.js'
@@ -37,6 +38,8 @@ import { applyRowFault, isRowFault } from './row-faults.js'
 
 export interface RingOutcome extends Omit<RunOutcome, 'counts' | 'measures'> {
   readonly counts: RingCounts
+  /** The pairs of an operation and a kind or state of node that the run has reached. */
+  readonly combinations: readonly string[]
   readonly seconds: number
   readonly nodeHours: number
   /** The time from the start of the recovery phase to convergence; null if there was none. */
@@ -76,11 +79,12 @@ export class RingRun {
   /** @param failFast whether to stop soon after the first violation */
   async run(failFast: boolean): Promise<RingOutcome> {
     const { cluster } = this
-    const { policies } = cluster.scenario
+    const { policies, drill } = cluster.scenario
     cluster.failFast = failFast
     await setUpRing(cluster)
     await this.runFaultPhase()
-    if (cluster.shouldStop) return this.createOutcome(null)
+    if (drill !== undefined && !cluster.shouldStop) await runDrill(cluster, drill)
+    if (cluster.shouldStop || drill?.ephemeral === true) return this.createOutcome(null)
     if (policies === undefined) return this.createOutcome(await this.recoverAndVerify())
     await checkPoliciesFinish(cluster, policies)
     return this.createOutcome(null)
@@ -210,6 +214,7 @@ export class RingRun {
       passed: checks.violations.length === 0,
       violations: checks.violations,
       counts: checks.counts,
+      combinations: [...checks.combinations.reached],
       excused: checks.exemptions.counts,
       seconds: world.now / 1000,
       nodeHours: nodeMillis / 3_600_000,

@@ -44,9 +44,9 @@ export async function tryRingScenario(
     // Node.js reports unhandled rejections only after the microtask queue has drained.
     await setImmediate()
     if (thrown.length > 0) return createErrorTrial(seed, nodes, thrown[0])
-    const { violations, counts, excused, nodeHours, agreedAfter } = outcome
+    const { violations, counts, combinations, excused, nodeHours, agreedAfter } = outcome
     const violation = violations[0] ?? null
-    return { seed, nodes, violation, counts, excused, nodeHours, agreedAfter }
+    return { seed, nodes, violation, counts, combinations, excused, nodeHours, agreedAfter }
   } catch (error) {
     return createErrorTrial(seed, nodes, error)
   } finally {

@@ -6,6 +6,7 @@
 import { assertDefined } from '../../src/base/assert.js'
 import { compareBytes } from '../../src/base/byte-order.js'
 import type { Millis } from '../../src/base/machine.js'
+import type { StoreState } from '../../src/base/store-status.js'
 import { encodeUtf8, readUtf8 } from '../../src/base/utf8.js'
 import {
   findRejectingFence,
@@ -93,6 +94,10 @@ export class RowStore {
   diskFullFaults = 0
   /** The time until which writes hang. */
   hangsUntil: Millis = 0
+  /** Whether the disk is marked as having lost acknowledged rows, which repair has yet to restore. */
+  hasLostRows = false
+  /** Set while a drill keeps an external store down, or its agent rejects it for its new ID. */
+  storeOutage: Exclude<StoreState, 'up'> | undefined
   /** Called when the disk loses or corrupts rows. */
   onRowsDamaged: () => void = () => undefined
 

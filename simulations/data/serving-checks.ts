@@ -129,8 +129,9 @@ export class ServingChecks implements ReplicaStates {
     const host = this.context.hosts().find((other) => other.hostId === hostId)
     // An abandoned node may serve until it learns of its removal, see `predatesDataLoss`.
     if (host === undefined || this.abandoned.has(hostId)) return false
-    // A replica never serves a corrupt row.
-    if (this.context.findRowStore(hostId)?.isCorrupt(key) === true) return false
+    // A replica never serves a corrupt row, and no row at all after it has lost some.
+    const rows = this.context.findRowStore(hostId)
+    if (rows !== undefined && (rows.hasLostRows || rows.isCorrupt(key))) return false
     const confirmedEpoch = this.getConfirmedEpoch(hostId)
     if (confirmedEpoch < (this.skippedEpochs.get(hostId) ?? 0)) return false
     const { node } = host

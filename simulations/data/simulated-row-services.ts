@@ -24,9 +24,12 @@ import type { Rpc } from '../../src/base/rpc.js'
 import type { Entry, Storage } from '../../src/base/storage.js'
 import type { NodeCommand, NodeEvent } from '../../src/cluster/node.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
+import { createFinding } from '../../src/cluster/reports/finding.js'
+import { REPAIR_METHOD } from '../../src/features/kv/core/repair/repair-service.js'
 import { Hints } from '../../src/features/kv/core/repair/hints.js'
 import type { ObsoleteRange } from '../../src/cluster/ring-event.js'
 import { rangeContains } from '../../src/ring/range.js'
+import { startAgentReports } from './agent-reports.js'
 import type { SimulatedMissedWriteTracker } from './missed-write-tracker.js'
 import type { RingCount } from './ring-counts.js'
 import { scheduleRepairRounds, createRepairTimes } from './repair-rounds.js'
@@ -63,6 +66,12 @@ const ENGINE_LATENCY_FRACTION = 1 / 4
 /** The mean number of lookups after which a host's row cache is emptied. */
 const LOOKUPS_PER_EVICTION = [4, 32, 1000]
 
+/** How often a wait without a known end tests whether it is over. */
+const HOLD_POLL_MS: Millis = 1000
+
+const LOST_ROWS_FINDING = createFinding('rows.lost', { detectedBy: 'log', isBlocked: true })
+const DISK_FULL_FINDING = createFinding('rows.refused', { error: 'The disk is full.' })
+
 export interface SimulatedRowServicesDeps {
   readonly process: VirtualProcess
   readonly cluster: ClusterView
@@ -78,6 +87,12 @@ export interface SimulatedRowServicesDeps {
   readonly repairInterval: (() => Millis) | undefined
   readonly sendCommand: (command: NodeCommand) => void
   readonly count: (name: RingCount, amount?: number) => void
+  /** Whether to publish what an agent does, see `startAgentReports`. */
+  readonly publishesReports: boolean
+  /** Whether repair requests to other nodes must wait. */
+  readonly isRepairHeld: () => boolean
+  /** Called when the node declares that repair has restored the rows which it had lost. */
+  readonly onLostRowsRepaired: () => void
   /** Called when the node detects that its rows were restored from a stale disk. */
   readonly onStaleDisk: () => void
   /** Called when repair raises a purge watermark. */
@@ -144,6 +159,8 @@ export class SimulatedRowServices {
     ]).then(([journal, hints]) => {
       rows.missedWrites.hints = hints
       this.services = this.createServices({ rawStorage, journal, hints, missedLog })
+      if (rows.hasLostRows) void this.recoverLostRows(this.services)
+      if (deps.publishesReports) this.startReports(this.services, hints)
       this.startRepair(this.services)
     })
   }
@@ -226,6 +243,21 @@ export class SimulatedRowServices {
     this.deps.process.markRunnable()
   }
 
+  private async recoverLostRows(services: RowServices): Promise<void> {
+    if (await services.recoverLostRows()) this.deps.onLostRowsRepaired()
+  }
+
+  private startReports({ repairer }: RowServices, hints: Hints): void {
+    const { process, rows, sendCommand } = this.deps
+    startAgentReports(process.time, sendCommand, () => ({
+      repair: { keyspaces: repairer.progress, hints: hints.all },
+      findings: [
+        ...(rows.hasLostRows ? [LOST_ROWS_FINDING] : []),
+        ...(rows.diskFullFaults > 0 ? [DISK_FULL_FINDING] : []),
+      ],
+    }))
+  }
+
   private startRepair({ repairer }: RowServices): void {
     const { repairInterval, process, random, rows } = this.deps
     if (repairInterval === undefined) return
@@ -280,11 +312,15 @@ export class SimulatedRowServices {
 
   /** Wraps the RPC layer to record streaming sources and writes in flight. */
   private createObservedRpc(): Rpc {
-    const { process, rows } = this.deps
+    const { process, rows, isRepairHeld } = this.deps
     const { rpc } = process
+    const ask: Rpc['ask'] = (...args) =>
+      args[1] === REPAIR_METHOD && isRepairHeld()
+        ? process.time.sleep(HOLD_POLL_MS).then(() => ask(...args))
+        : rows.missedWrites.call(rpc, ...args)
     return {
       serve: (service) => rpc.serve(service),
-      ask: (...args) => rows.missedWrites.call(rpc, ...args),
+      ask,
       close: () => rpc.close(),
       open: (to, method, body, options) => {
         const request = method === STREAM_DIGESTS_METHOD ? StreamingRequest.decode(body) : undefined
@@ -302,7 +338,8 @@ function createDiskDelays(deps: SimulatedRowServicesDeps): StorageDelays {
     const isSlow = random.int(SLOW_WRITE_ONE_IN) === 0
     const maxDelay = isSlow ? deps.latency() : deps.latency() / FAST_WRITE_SPEEDUP
     await time.sleep(random.between(0, maxDelay))
-    while (process.now < rows.hangsUntil) await time.sleep(rows.hangsUntil - process.now)
+    while (process.now < rows.hangsUntil)
+      await time.sleep(rows.hangsUntil === Infinity ? HOLD_POLL_MS : rows.hangsUntil - process.now)
   }
   const read = (): Promise<void> =>
     random.int(CACHE_MISS_ONE_IN) === 0 ? write() : Promise.resolve()

@@ -35,6 +35,7 @@ import type { ObsoleteRange } from '../../src/cluster/ring-event.js'
 import type { HostId } from '../../src/gossip/identity.js'
 import { findKeyspace } from '../../src/cluster/keyspace.js'
 import { createRangesReport } from '../../src/cluster/reports/ranges.js'
+import { startAgentReports } from './agent-reports.js'
 import { KEYSPACE } from './keyspace.js'
 import { encodeStoreFrame, type StoreFrame } from './frames.js'
 import { scheduleRepairRounds, createRepairTimes } from './repair-rounds.js'
@@ -86,6 +87,8 @@ export interface StoreAgentDeps {
   readonly failureInterval: () => Millis | undefined
   readonly latency: () => Millis
   readonly claimChecks: StoreClaimChecker
+  /** Whether to publish what an agent does, see `startAgentReports`. */
+  readonly publishesReports: boolean
   readonly sendCommand: (command: NodeCommand) => void
   onRangeCleaned(range: ObsoleteRange, deleted: readonly Entry[]): void
   count: StoreProcessDeps['count'] &
@@ -151,6 +154,12 @@ export class StoreAgent implements StoreAgentApi {
       sendRequest: (to, exchange, onResult) => this.exchange(to, exchange, onResult),
       onRingChanged: () => this.keyValue.tick(),
     })
+    if (deps.publishesReports)
+      startAgentReports(time, deps.sendCommand, () => ({
+        repair: { keyspaces: repairer.progress, hints: [] },
+        findings: [],
+        store: rows.storeOutage ?? (this.store.isConnected ? 'up' : 'down'),
+      }))
     repairer.start()
     scheduleRepairRounds(
       repairer,
@@ -159,6 +168,11 @@ export class StoreAgent implements StoreAgentApi {
       repairInterval,
       () => this.external.replica.watermarks,
     )
+  }
+
+  /** Ends the store's process. It starts again once its `storeOutage` is over. */
+  stopStore(): void {
+    this.store.stop()
   }
 
   /** Whether the store's process has exited, which makes its rows unavailable. */

@@ -81,6 +81,7 @@ type Coroutine<T = void> = Generator<CoroutineWait, T, ExchangeResponse | undefi
 export class StoreProcess {
   /** Whether the store's process has exited. */
   isDown = false
+  isConnected = false
   private readonly deps: StoreProcessDeps
   /** Used to abandon coroutines that started before a crash. */
   private crashCount = 0
@@ -88,7 +89,6 @@ export class StoreProcess {
   /** Queued streaming and cleanup tasks; bounded by the movements of a run. */
   private taskQueue: (() => Coroutine)[] = []
   private isWorking = false
-  private isConnected = false
   /** The last epoch confirmed on the current connection. */
   private confirmedEpoch = 0
   /** The ranges to stream, by movement; bounded by the movements of the record. */
@@ -150,8 +150,14 @@ export class StoreProcess {
     )
   }
 
+  stop(): void {
+    if (this.isConnected) this.disconnect(true)
+  }
+
   private connect(): void {
     const { deps, crashCount } = this
+    this.isDown = deps.rows.storeOutage !== undefined
+    if (this.isDown) return deps.after(RETRY_DELAY_MS, () => this.connect())
     this.isConnected = true
     this.confirmedEpoch = 0
     // All notifications of a connection have the same delay, so that they arrive in order.
@@ -178,12 +184,15 @@ export class StoreProcess {
    * in-memory state.
    */
   private injectFailure(): void {
+    if (this.isConnected) this.disconnect(this.deps.random.int(2) === 0)
+  }
+
+  private disconnect(crashes: boolean): void {
     const { deps } = this
-    if (!this.isConnected) return
     this.isConnected = false
     deps.count('stores disconnected')
     this.unsubscribe()
-    this.isDown = deps.random.int(2) === 0
+    this.isDown = crashes
     if (this.isDown) {
       this.crashCount++
       deps.storeRing.trusted = false
@@ -191,10 +200,7 @@ export class StoreProcess {
       this.isWorking = false
     }
     this.streamTasks.clear()
-    deps.after(deps.random.pick(DISCONNECT_DURATIONS_MS), () => {
-      this.isDown = false
-      this.connect()
-    })
+    deps.after(deps.random.pick(DISCONNECT_DURATIONS_MS), () => this.connect())
   }
 
   private handleNotification(notification: AgentNotification): void {

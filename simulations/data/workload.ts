@@ -27,6 +27,8 @@ export interface Workload {
    * Independent clients almost never share a batch.
    */
   readonly bursts?: boolean
+  /** Whether a batch starts whenever the first node applies a new ring record. */
+  readonly burstsAtRingChanges?: boolean
   /**
    * Whether half of the keys are protected by a lock, whose fencing token most of their reads and
    * writes carry.

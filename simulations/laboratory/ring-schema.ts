@@ -4,6 +4,7 @@
  */
 import * as v from 'valibot'
 import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
+import { MOVEMENTS, REPLICA_FAULTS } from '../data/drills/combinations.js'
 import { links, name, names, span, integerInRange } from './common-schema.js'
 import { faults, FAULT_KIND_NAMES } from './fault-schema.js'
 import { plannedNode } from './scenario-schema.js'
@@ -92,6 +93,13 @@ const ringActions = [
   }),
 ] as const
 
+const drillRound = v.strictObject({
+  fault: v.exactOptional(v.picklist(REPLICA_FAULTS, `must be one of ${REPLICA_FAULTS.join(', ')}`)),
+  movement: v.picklist(MOVEMENTS, `must be one of ${MOVEMENTS.join(', ')}`),
+  hasDownReplica: v.exactOptional(flag),
+  clocksWereAhead: v.exactOptional(flag),
+})
+
 /** Used to suggest a correction for a mistyped kind. */
 export const RING_ACTION_KINDS: readonly string[] = [
   ...FAULT_KIND_NAMES,
@@ -103,7 +111,13 @@ export const ringScenarioSchema = v.strictObject({
   /** The number of nodes, from the start of the list, that bootstrap the ring. */
   initialSize: integerInRange(1, 64),
   nodes: v.pipe(
-    v.array(v.strictObject({ ...plannedNode.entries, tieBreaker: v.exactOptional(flag) })),
+    v.array(
+      v.strictObject({
+        ...plannedNode.entries,
+        tieBreaker: v.exactOptional(flag),
+        gossipOnly: v.exactOptional(flag),
+      }),
+    ),
     v.minLength(1, 'must not be empty'),
   ),
   links: v.optional(links, []),
@@ -120,6 +134,7 @@ export const ringScenarioSchema = v.strictObject({
     merged: v.exactOptional(v.boolean()),
     mergedReads: v.exactOptional(v.boolean()),
     bursts: v.exactOptional(v.boolean()),
+    burstsAtRingChanges: v.exactOptional(v.boolean()),
     longValues: v.exactOptional(v.boolean()),
     longKeys: v.exactOptional(v.boolean()),
     mustSucceed: v.exactOptional(v.boolean()),
@@ -170,6 +185,13 @@ export const ringScenarioSchema = v.strictObject({
       joinerTimeout: span,
       ephemeral: v.optional(flag, false),
       within: span,
+    }),
+  ),
+  /** After the fault phase, each round holds a replica in a faulty state and acts on the verdicts. */
+  drill: v.exactOptional(
+    v.strictObject({
+      ephemeral: v.exactOptional(flag),
+      rounds: v.array(drillRound, 'must be a list of rounds'),
     }),
   ),
   steps: v.optional(

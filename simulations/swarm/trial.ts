@@ -14,6 +14,8 @@ export interface SeedTrial {
   /** The first violation; null if there is none. */
   readonly violation: Violation | null
   readonly counts: Readonly<Record<string, number>>
+  /** Only in the ring swarm, see `RingOutcome`. */
+  readonly combinations?: readonly string[]
   /** How often the checks applied each exemption, by reason. */
   readonly excused: Readonly<Record<string, number>>
   readonly nodeHours: number

@@ -11,6 +11,8 @@ export interface SwarmSurvey {
   readonly runs: number
   readonly failures: readonly SeedTrial[]
   readonly counts: Readonly<Record<string, number>>
+  /** How many ring runs reached each pair of an operation and a kind or state of node. */
+  readonly combinations: Readonly<Record<string, number>>
   /** How often the checks applied each exemption, by reason. */
   readonly excused: Readonly<Record<string, number>>
   /** The counters that stayed 0, meaning that those cases were not tested. */
@@ -67,6 +69,8 @@ class TrialAggregator {
   private readonly counts = new Map<string, number>()
   /** Bounded by the exemptions in the checks. */
   private readonly exemptions = new Map<string, number>()
+  /** Bounded by the lists of `combinations.ts`. */
+  private readonly combinations = new Map<string, number>()
   private nodeHours = 0
   private slowestConvergence = 0
 
@@ -75,6 +79,7 @@ class TrialAggregator {
     this.nodeHours += trial.nodeHours
     this.slowestConvergence = Math.max(this.slowestConvergence, trial.agreedAfter ?? 0)
     addCounts(this.counts, trial.counts)
+    for (const pair of trial.combinations ?? []) addCounts(this.combinations, { [pair]: 1 })
     addCounts(this.exemptions, trial.excused)
     if (trial.violation !== null && this.failures.length < MAX_FAILURES) this.failures.push(trial)
   }
@@ -85,6 +90,7 @@ class TrialAggregator {
       runs: this.runs,
       failures: this.failures.sort((a, b) => a.seed - b.seed),
       counts: Object.fromEntries(this.counts),
+      combinations: Object.fromEntries(this.combinations),
       excused: Object.fromEntries([...this.exemptions].sort(([, a], [, b]) => b - a)),
       idle,
       nodeHours: this.nodeHours,

@@ -1,0 +1,245 @@
+/**
+ * A drill holds a replica in a faulty state on a sound network, asks the agents for their verdicts,
+ * and acts on them. The fault phase cannot do that: its faults change faster than gossip spreads.
+ */
+import type { Millis } from '../../../src/base/machine.js'
+import { Random } from '../../../src/base/random.js'
+import type { Move, RingRecord } from '../../../src/cluster/record/record.js'
+import { DEFAULT_TOKENS } from '../../../src/ring/allocate.js'
+import type { VirtualHost } from '../../host.js'
+import { locateRow } from '../data-loss.js'
+import type { RingCluster } from '../ring-cluster.js'
+import { performAction, type OperatorRequest } from '../ring-scenario.js'
+import { GOSSIP_SPREAD_MS } from './agent-verdicts.js'
+import type { ReplicaFault } from './combinations.js'
+import { checkDoctor } from './doctor-checks.js'
+import { findKeyPerRange, Probes } from './probes.js'
+import { imposeFault } from './replica-faults.js'
+import { checkRepairStatus, checkSnapshotAt } from './row-checks.js'
+import { checkStopSafety } from './stop-checks.js'
+
+export interface Drill {
+  /** Whether all nodes are ephemeral. They then have no rows. */
+  readonly ephemeral?: boolean
+  readonly rounds: readonly DrillRound[]
+}
+
+/** The drill chooses the nodes of a round, because earlier rounds change the ring. */
+export interface DrillRound {
+  readonly fault?: ReplicaFault
+  /** The movement that is requested while the fault lasts. */
+  readonly movement: Move['kind']
+  /** Whether another replica is down at first. One always is before a removal or a replacement. */
+  readonly hasDownReplica?: boolean
+  /** Whether the lost rows were written while all clocks were fast. */
+  readonly clocksWereAhead?: boolean
+}
+
+/** The time for a movement to start, and to end despite the fault. It may have to wait instead. */
+const MOVEMENT_WAIT_MS: Millis = 12_000
+/** The time for a movement or a repair that nothing blocks. */
+const COMPLETION_TIMEOUT_MS: Millis = 120_000
+/** Shorter than the stages of a movement. */
+const MOVEMENT_POLL_MS: Millis = 20
+
+export async function runDrill(cluster: RingCluster, { rounds }: Drill): Promise<void> {
+  const run = new DrillRun(cluster)
+  if (await run.prepare())
+    for (const round of rounds) if (cluster.shouldStop || !(await run.runRound(round))) break
+  // The later phases expect only agents.
+  for (const host of cluster.world.live)
+    if (host.isGossipOnly) cluster.world.sendCommand(host, { kind: 'leave' })
+  await cluster.waitFor(
+    () => !cluster.world.live.some((host) => host.isGossipOnly),
+    GOSSIP_SPREAD_MS,
+  )
+}
+
+class DrillRun {
+  private readonly cluster: RingCluster
+  private readonly random: Random
+  private readonly probes: Probes
+
+  constructor(cluster: RingCluster) {
+    this.cluster = cluster
+    this.random = Random.from(cluster.seed).fork('drill run')
+    this.probes = new Probes(cluster, this.random)
+  }
+
+  /** @returns whether the ring is stable. Its first lock can take a grace period. */
+  async prepare(): Promise<boolean> {
+    if (!(await this.awaitStableRing('the changes before the drill'))) return false
+    await this.probes.acquireLock(this.random.pick(this.cluster.members), COMPLETION_TIMEOUT_MS)
+    return true
+  }
+
+  /** @returns whether the ring is stable again */
+  async runRound(round: DrillRound): Promise<boolean> {
+    const { cluster, probes, random } = this
+    const { world, checks } = cluster
+    const { fault, movement, clocksWereAhead = false } = round
+    const record = checks.newest
+    const [subject, other] = random.sample(
+      cluster.tokenOwners.filter(({ dc }) => dc === 'dc1'),
+      2,
+    )
+    if (record === undefined || subject === undefined || other === undefined) return false
+    const site = { cluster, probes, random, record, subject, other, clocksWereAhead }
+    const endFault = fault === undefined ? () => undefined : await imposeFault(fault, site)
+    const isOtherLost = movement === 'remove' || movement === 'replace'
+    // The ring removes a dead ephemeral member by itself, before the verdicts could be checked.
+    if (!checks.isEphemeral && (isOtherLost || round.hasDownReplica === true)) world.crash(other)
+    await this.checkVerdicts(subject)
+    await checkStopSafety(cluster, probes, random, fault && subject)
+    if (cluster.shouldStop) return false
+
+    // The ring cannot change without a quorum, so the subject restarts during the movement instead.
+    if (fault === 'unconfirmed rows') endFault()
+    if (checks.isEphemeral && !(await this.awaitStableRing('a restart'))) return false
+    if (isOtherLost) world.crash(other)
+    else if (other.node === undefined) cluster.startHost(other)
+    await cluster.waitFor(() => cluster.isServing, GOSSIP_SPREAD_MS)
+    const hasMoved = await this.move(movement, subject, other, fault === 'unconfirmed rows')
+    if (hasMoved) await this.readAllRows(fault === 'lost rows')
+    if (hasMoved && fault === 'lost rows') await this.checkRepairNeedsOnlyReplicas(subject)
+
+    endFault()
+    // The dead replica may have the only copy of a lost row. The doctor advises to start it.
+    if (!hasMoved && fault === 'lost rows' && other.node === undefined) cluster.startHost(other)
+    if (!(await this.awaitStableRing(`the ${movement} or the repair after the fault`))) return false
+    await this.readAllRows(false)
+    await this.checkVerdicts(subject)
+    return true
+  }
+
+  /** The checks of rows come first, because the probes of the doctor's verdicts write. */
+  private async checkVerdicts(subject: VirtualHost): Promise<void> {
+    const { cluster, random } = this
+    await cluster.advance(GOSSIP_SPREAD_MS)
+    if (!cluster.checks.isEphemeral) {
+      cluster.checks.combinations.record('repair')
+      checkRepairStatus(cluster)
+      for (const host of new Set([subject, random.pick(cluster.members)]))
+        await checkSnapshotAt(cluster, host)
+    }
+    await checkDoctor(cluster, this.probes)
+  }
+
+  /**
+   * Requests a movement under client load, and takes a snapshot while it runs.
+   * @returns whether it ran and ended
+   */
+  private async move(
+    movement: Move['kind'],
+    subject: VirtualHost,
+    other: VirtualHost,
+    restartsSubject: boolean,
+  ): Promise<boolean> {
+    const { cluster, random } = this
+    const { world, checks, clients } = cluster
+    const isMoving = (): boolean =>
+      checks.newest?.moves.some(({ kind }) => kind === movement) === true
+    clients.resume(0, (host) => !host.isGossipOnly)
+    this.requestMovement(movement, subject, other)
+    const hasStarted = await cluster.waitFor(isMoving, MOVEMENT_WAIT_MS, MOVEMENT_POLL_MS)
+    if (hasStarted && restartsSubject) {
+      world.crash(subject)
+      cluster.startHost(subject)
+      checks.combinations.recordMovements()
+    }
+    if (hasStarted && !checks.isEphemeral)
+      await checkSnapshotAt(cluster, random.pick(cluster.members))
+    const hasEnded = await cluster.waitFor(() => !isMoving(), MOVEMENT_WAIT_MS)
+    clients.stop()
+    return hasStarted && hasEnded
+  }
+
+  private requestMovement(movement: Move['kind'], subject: VirtualHost, other: VirtualHost): void {
+    const { cluster, random } = this
+    const { world, scenario } = cluster
+    const spare = world.hosts.find(({ startCount }) => startCount === 0)?.name ?? other.name
+    const either = random.pick([subject, other]).name
+    const by = random.pick(cluster.members).name
+    const request = (request: OperatorRequest): void =>
+      performAction(world, { kind: 'request', by, request })
+    switch (movement) {
+      case 'join':
+        return performAction(world, { kind: 'start', nodes: [spare] })
+      case 'replace':
+        return performAction(world, { kind: 'replace', node: other.name, by: spare })
+      case 'leave':
+        return request({ kind: 'decommission', node: either, force: true })
+      case 'remove':
+        return request({ kind: 'remove', node: other.name, loseData: false })
+      case 'alter':
+        return request({ kind: 'alter', replicationFactor: random.pick([2, 4]) })
+      case 'rebalance':
+        // A plain rebalance would find nothing to do in a balanced ring.
+        return request({
+          kind: 'reweight',
+          node: either,
+          weight: (random.pick([0.25, 3]) * scenario.tokens) / DEFAULT_TOKENS,
+        })
+    }
+  }
+
+  /**
+   * Reads every row once. The checks of the clients compare each result with what was acknowledged.
+   * @param isRepairPending if so, reads would repair rows that the product must repair by itself
+   */
+  private async readAllRows(isRepairPending: boolean): Promise<void> {
+    const { checks } = this.cluster
+    const [coordinator] = this.probes.pickCoordinators()
+    if (coordinator === undefined) return
+    for (const key of checks.history.keys) checks.serving.checkOverlap(coordinator, key)
+    if (isRepairPending) return
+    const keys = [...checks.history.keys]
+    await this.probes.send(keys.map((key) => ({ coordinator, kind: 'read', key, level: 'QUORUM' })))
+  }
+
+  /** Checks that lost rows are repaired while a member that shares no range with them is down. */
+  private async checkRepairNeedsOnlyReplicas(subject: VirtualHost): Promise<void> {
+    const { cluster } = this
+    const { world, checks } = cluster
+    const record = checks.newest
+    if (record === undefined || !cluster.members.includes(subject)) return
+    const bystander = cluster.members.find((host) => !sharesRange(record, subject, host))
+    if (bystander === undefined) return
+    // A former replica first hands over its rows.
+    await cluster.advance(GOSSIP_SPREAD_MS)
+    world.crash(bystander)
+    await cluster.advance(GOSSIP_SPREAD_MS)
+    checks.count('repairs without a member')
+    cluster.isRepairHeld = false
+    const isRepaired = (): boolean => !checks.getRowStore(subject.hostId).hasLostRows
+    if (!(await cluster.waitFor(isRepaired, COMPLETION_TIMEOUT_MS))) {
+      const what = `is not repaired while ${bystander.name} is down, which has none of its rows`
+      checks.reportViolation('repaired', subject, what)
+    }
+    cluster.startHost(bystander)
+  }
+
+  /** Waits until no change is pending and no member has lost rows. */
+  private async awaitStableRing(after: string): Promise<boolean> {
+    const { cluster } = this
+    const { checks } = cluster
+    const isStable = (): boolean =>
+      cluster.isFullyConverged &&
+      cluster.isServing &&
+      cluster.members.every(
+        ({ hostId, node }) =>
+          !checks.getRowStore(hostId).hasLostRows && node?.ringView().pendingRequests.length === 0,
+      )
+    if (await cluster.waitFor(() => cluster.shouldStop || isStable(), COMPLETION_TIMEOUT_MS, 1000))
+      return !cluster.shouldStop
+    cluster.reportViolation('liveness', `${after} did not end`)
+    return false
+  }
+}
+
+function sharesRange(record: RingRecord, one: VirtualHost, other: VirtualHost): boolean {
+  return findKeyPerRange(record, 'probe').some((key) => {
+    const replicas = locateRow(record, key)?.plan.reads.members.map(({ id }) => id) ?? []
+    return replicas.includes(one.hostId) && replicas.includes(other.hostId)
+  })
+}

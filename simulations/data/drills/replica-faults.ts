@@ -1,0 +1,102 @@
+/** Puts a replica into one of the states of `REPLICA_FAULTS`, and holds it there. */
+import type { Millis } from '../../../src/base/machine.js'
+import type { Random } from '../../../src/base/random.js'
+import { getRingVoters, type RingRecord } from '../../../src/cluster/record/record.js'
+import { majority } from '../../checks/quorums.js'
+import type { VirtualHost } from '../../host.js'
+import { DataNode } from '../data-node.js'
+import type { RingCluster } from '../ring-cluster.js'
+import type { ReplicaFault } from './combinations.js'
+import { findKeyPerRange, type Probes } from './probes.js'
+
+/** More than any lag of repair, and little enough for a run to outlast it. */
+const CLOCKS_AHEAD_MS: Millis = 300_000
+const RESTART_TIMEOUT_MS: Millis = 20_000
+
+export interface FaultSite {
+  readonly cluster: RingCluster
+  readonly probes: Probes
+  readonly random: Random
+  readonly record: RingRecord
+  /** The node that gets the fault. */
+  readonly subject: VirtualHost
+  /** Another replica, which has every row that the subject loses. */
+  readonly other: VirtualHost
+  /** Whether the rows that are lost were written while all clocks were fast. */
+  readonly clocksWereAhead: boolean
+}
+
+/** @returns a function that ends the fault. It may be called more than once. */
+export async function imposeFault(fault: ReplicaFault, site: FaultSite): Promise<() => void> {
+  const { cluster, subject } = site
+  const rows = cluster.checks.getRowStore(subject.hostId)
+  switch (fault) {
+    case 'lost rows':
+      cluster.isRepairHeld = true
+      await loseAcknowledgedRows(site)
+      return () => (cluster.isRepairHeld = false)
+    case 'unconfirmed rows':
+      return restartWithoutQuorum(site)
+    case 'full disk':
+      rows.diskFullFaults = 1
+      return () => (rows.diskFullFaults = 0)
+    case 'hanging disk':
+      rows.hangsUntil = Infinity
+      return () => (rows.hangsUntil = 0)
+    case 'store down':
+    case 'store changed':
+      rows.storeOutage = fault === 'store down' ? 'down' : 'rejected'
+      cluster.world.drive(subject, (node, now) =>
+        node instanceof DataNode ? node.stopStore(now) : [],
+      )
+      return () => (rows.storeOutage = undefined)
+  }
+}
+
+/**
+ * The subject coordinates writes while a third replica is down, and then loses the end of its log,
+ * with the rows and their hints. No probe touches these keys, so only the product can repair them.
+ */
+async function loseAcknowledgedRows(site: FaultSite): Promise<void> {
+  const { cluster, probes, random, record, subject, other, clocksWereAhead } = site
+  const { world, checks } = cluster
+  const rows = checks.getRowStore(subject.hostId)
+  const lagging = random.pick(
+    cluster.tokenOwners.filter((each) => ![subject, other].includes(each)),
+  )
+  const shiftClocks = async (by: Millis): Promise<void> => {
+    const running = world.live
+    for (const host of running) world.crash(host)
+    for (const host of world.hosts) host.wallClockOffset += by
+    for (const host of running) cluster.startHost(host)
+    await cluster.waitFor(() => cluster.isServing, RESTART_TIMEOUT_MS)
+  }
+
+  world.crash(lagging)
+  if (clocksWereAhead) await shiftClocks(CLOCKS_AHEAD_MS)
+  rows.takeBackup()
+  const keys = findKeyPerRange(record, 'lost')
+  await probes.send(
+    keys.map((key) => ({ coordinator: subject, kind: 'write', key, level: 'QUORUM' })),
+  )
+  world.crash(subject)
+  checks.onLogLost(subject)
+  if (clocksWereAhead) await shiftClocks(-CLOCKS_AHEAD_MS)
+  cluster.startHost(subject)
+  cluster.startHost(lagging)
+  await cluster.waitFor(() => cluster.isServing, RESTART_TIMEOUT_MS)
+}
+
+/** Restarts the subject while too many voters are down to confirm its disk. */
+function restartWithoutQuorum({ cluster, random, record, subject }: FaultSite): () => void {
+  const { world } = cluster
+  const voters = getRingVoters(record).map(({ hostId }) => hostId)
+  const candidates = world.live.filter((host) => host !== subject && voters.includes(host.hostId))
+  let down = random.sample(candidates, voters.length - majority(voters.length) + 1)
+  for (const host of [...down, subject]) world.crash(host)
+  cluster.startHost(subject)
+  return () => {
+    for (const host of down) if (host.node === undefined) cluster.startHost(host)
+    down = []
+  }
+}
