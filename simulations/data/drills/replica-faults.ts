@@ -42,6 +42,8 @@ export async function imposeFault(fault: ReplicaFault, site: FaultSite): Promise
       return () => (rows.diskFullFaults = 0)
     case 'hanging disk':
       rows.hangsUntil = Infinity
+      // A hang shows only once a write waits for it.
+      await writeToEachRange(site, site.other, 'probe')
       return () => (rows.hangsUntil = 0)
     case 'store down':
     case 'store changed':
@@ -58,7 +60,7 @@ export async function imposeFault(fault: ReplicaFault, site: FaultSite): Promise
  * with the rows and their hints. No probe touches these keys, so only the product can repair them.
  */
 async function loseAcknowledgedRows(site: FaultSite): Promise<void> {
-  const { cluster, probes, random, record, subject, other, clocksWereAhead } = site
+  const { cluster, random, subject, other, clocksWereAhead } = site
   const { world, checks } = cluster
   const rows = checks.getRowStore(subject.hostId)
   const lagging = random.pick(
@@ -75,16 +77,22 @@ async function loseAcknowledgedRows(site: FaultSite): Promise<void> {
   world.crash(lagging)
   if (clocksWereAhead) await shiftClocks(CLOCKS_AHEAD_MS)
   rows.takeBackup()
-  const keys = findKeyPerRange(record, 'lost')
-  await probes.send(
-    keys.map((key) => ({ coordinator: subject, kind: 'write', key, level: 'QUORUM' })),
-  )
+  await writeToEachRange(site, subject, 'lost')
   world.crash(subject)
   checks.onLogLost(subject)
   if (clocksWereAhead) await shiftClocks(-CLOCKS_AHEAD_MS)
   cluster.startHost(subject)
   cluster.startHost(lagging)
   await cluster.waitFor(() => cluster.isServing, RESTART_TIMEOUT_MS)
+}
+
+async function writeToEachRange(
+  { probes, record }: FaultSite,
+  coordinator: VirtualHost,
+  prefix: string,
+): Promise<void> {
+  const keys = findKeyPerRange(record, prefix)
+  await probes.send(keys.map((key) => ({ coordinator, kind: 'write', key, level: 'QUORUM' })))
 }
 
 /** Restarts the subject while too many voters are down to confirm its disk. */

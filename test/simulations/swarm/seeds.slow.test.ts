@@ -9,7 +9,7 @@
  *   few locks. No lock may have two holders, and after the faults end every caller must get every
  *   lock.
  *
- * The same runs show which protocol code no seed reaches.
+ * The same runs show which protocol code, and which combinations of features, no seed reaches.
  */
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -23,6 +23,7 @@ import type {
   SwarmTask,
 } from '../../../simulations/laboratory/swarm/task.js'
 import { surveySeeds, type SwarmSurvey } from '../../../simulations/laboratory/swarm/survey.js'
+import { findCombinationGaps } from '../../../simulations/data/drills/combinations.js'
 import { sample, soaking } from '../../harness/soak.js'
 import { bundleCoveredWorker } from './bundle.js'
 import { formatCoverage, mapCoverageToFiles, requestCoverage } from './coverage.js'
@@ -65,6 +66,15 @@ test.each(SWARMS)(
     if (soaking) expect(survey.idle).toEqual([])
     expect(survey.runs).toBe(runs)
     if (swarm === 'gossip') expect(survey.nodeHours).toBeGreaterThan(runs / 20)
+  },
+  TIMEOUT_MS,
+)
+
+test(
+  'the ring seeds combine every operation with every possible kind and state of node',
+  async () => {
+    const { combinations } = await getSurvey('ring')
+    expect(findCombinationGaps(Object.keys(combinations))).toEqual([])
   },
   TIMEOUT_MS,
 )
