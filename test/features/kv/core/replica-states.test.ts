@@ -183,16 +183,16 @@ async function startWithHangingDisk() {
   return { ring, services, disk, put, storePut: jest.spyOn(store, 'put') }
 }
 
-test('a hanging disk is given at most 96 MiB of rows that were written one by one', async () => {
+test('a hanging disk is given at most 64 MiB of rows that were written one by one', async () => {
   const { ring, put, storePut } = await startWithHangingDisk()
   const value = new Uint8Array(500 * 1024)
-  for (let i = 0; i < 220; i++) {
+  for (let i = 0; i < 150; i++) {
     void put(value)
     await runFor(ring, 10)
   }
   const storedBytes = storePut.mock.calls.length * value.length
-  expect(storedBytes / 2 ** 20).toBeGreaterThan(90)
-  expect(storedBytes / 2 ** 20).toBeLessThanOrEqual(96)
+  expect(storedBytes / 2 ** 20).toBeGreaterThan(60)
+  expect(storedBytes / 2 ** 20).toBeLessThanOrEqual(64)
 })
 
 test('a replica whose disk hangs says so, and keeps no client waiting, until the disk responds', async () => {
