@@ -133,7 +133,6 @@ const UNREACHED_FUNCTIONS: Readonly<Record<string, Readonly<Record<string, reado
   'No scenario suspends a machine': { 'gossip/table/cluster-clock.ts': ['adjustSample'] },
   'No simulated disk reports that it has lost rows': {
     [`${KV}/repair/repair-replica.ts`]: ['leaveRounds'],
-    [`${KV}/requests/replica.ts`]: ['mustAwaitRepair'],
   },
 }
 
