@@ -540,7 +540,7 @@ groups:
         labels:
           severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a node rejects writes because its disk is full or its store fails'
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a node rejects writes because its disk is full or hangs, or its store fails'
           runbook: docs/runbook.md#rowsrefused
           agents: '{{ $value }}'
 
