@@ -9,7 +9,7 @@ import { join } from 'node:path'
 import { createFinding, describeFinding, type Finding } from '../../../cluster/reports/finding.js'
 import { replaceFile, syncDirectory } from '../../../agent/disk/atomic-file.js'
 import type { Log } from '../../../agent/events/log.js'
-import type { FindingReporter } from '../../../agent/health/local-findings.js'
+import type { FindingReporter, LocalFindings } from '../../../agent/health/local-findings.js'
 
 const MARKER_FILE = 'rows-were-lost'
 /** Written to the marker file, instead of a log file name, if the engine caused the loss. */
@@ -57,7 +57,10 @@ export class LostRowsTracker {
    * Enables recovery, and starts it at once if a marker file exists.
    * @param repairAll repairs all rows from scratch, and resolves to whether it completed
    */
-  start(findings: FindingReporter, repairAll: () => Promise<boolean>): void {
+  start(
+    findings: FindingReporter & Pick<LocalFindings, 'flush'>,
+    repairAll: () => Promise<boolean>,
+  ): void {
     const path = join(this.directory, MARKER_FILE)
     this.findings = findings
     this.recover = (source) => {
@@ -69,6 +72,8 @@ export class LostRowsTracker {
           if (!completed) return
           this.unrepaired = undefined
           findings.report(createFinding('rows.lost', { detectedBy: source, isBlocked: false }))
+          // Peers already see that this node serves again, and the finding must not contradict that.
+          findings.flush()
           await rm(path)
         })
         .catch(() => undefined)

@@ -23,7 +23,7 @@ import {
 import {
   findTargetRejection,
   getLocalState,
-  type DiskFault,
+  type WriteFault,
   type LocalConditions,
 } from './local-state.js'
 import type { RingReader } from './requests/coordinator.js'
@@ -61,7 +61,7 @@ export class ClusterView implements RingAccess, RingReader {
   /** Set by `CatchUp` from a loss of acknowledged rows until repair has restored them. */
   hasLostRows = false
   /** Set by the owner of the store. */
-  getDiskFault: () => DiskFault | undefined = () => undefined
+  getDiskFault: () => WriteFault | undefined = () => undefined
   /** The datacenter from the node's settings, used until the node appears in a ring record. */
   private readonly configuredDc: string
   private readonly node: Pick<Node, 'records' | 'trusted' | 'isPresent' | 'addressOf' | 'time'> &

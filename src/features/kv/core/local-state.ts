@@ -11,7 +11,7 @@ import {
 } from '../../../cluster/reports/replica-state.js'
 import type { HostId } from '../../../gossip/identity.js'
 
-export type DiskFault = Extract<ReplicaState, 'stalled' | 'rejecting-writes'>
+export type WriteFault = Extract<ReplicaState, 'stalled' | 'rejecting-writes'>
 
 /** What the state of the local replica depends on. Only `getLocalState` interprets it. */
 export interface LocalConditions {
@@ -27,7 +27,7 @@ export interface LocalConditions {
   /** Whether the store has lost acknowledged writes, and has not been repaired yet. */
   readonly hasLostRows?: boolean
   /** Returns what keeps the store from completing writes, if anything does. */
-  getDiskFault?(): DiskFault | undefined
+  getDiskFault?(): WriteFault | undefined
   /** Whether the replica may serve this coordinator even though it is not `trusted`. */
   canServeCoordinator?(hostId: HostId): boolean
 }

@@ -34,7 +34,7 @@ import { ServiceRouter } from '../../common/core/rpc/service-router.js'
 import { Snapshots } from './streaming/snapshots.js'
 import { StopSignal, type ServiceClock } from '../../../base/timers.js'
 import type { ReplicaState } from '../../../cluster/reports/replica-state.js'
-import { StatePublisher, type DiskFault } from './local-state.js'
+import { StatePublisher, type WriteFault } from './local-state.js'
 import { StallDetector } from './store/stall-detector.js'
 import { ALL_ROWS } from './row.js'
 
@@ -206,7 +206,6 @@ export class RowServices {
       }))
       return true
     })
-    if (stop.isStopped) return false
     this.repairer.startRecovery()
     // Rows that these movements have streamed to this node may be lost too.
     const hasOldMove = (): boolean => moves.some(({ id }) => cluster.isMoveInProgress(id))
@@ -235,7 +234,7 @@ export class RowServices {
     await this.cleaner.close()
   }
 
-  private get diskFault(): DiskFault | undefined {
+  private get diskFault(): WriteFault | undefined {
     if (this.stallDetector.isStalled) return 'stalled'
     return this.deps.getWriteError?.() === undefined ? undefined : 'rejecting-writes'
   }

@@ -23,7 +23,7 @@ test('rows.lost follows the ring, outranks the finding of repair, and ends as a 
   const report = jest.fn<FindingReporter['report']>()
   const repair = deferred<boolean>()
   const fromRepair = createFinding('rows.lost', { detectedBy: 'repair' })
-  tracker.start({ report, clear: jest.fn() }, () => repair.promise)
+  tracker.start({ report, clear: jest.fn(), flush: jest.fn() }, () => repair.promise)
   await tracker.onLogCorrupt('000003.log')
   expect(tracker.supersedes(fromRepair)).toBe(true)
   for (mustAwaitRepair of [false, true]) tracker.updateFinding()

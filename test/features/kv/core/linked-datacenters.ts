@@ -180,8 +180,7 @@ export class LinkedDatacenters {
       isPresent: (hostId: string) => !this.down.has(hostId),
       addressOf: (hostId: string) => hostId,
       time: now,
-      said: (key: string) =>
-        (this.hasGossip && this.metadata.get(key)) || new Map<string, Uint8Array>(),
+      said: (key: string) => new Map(this.hasGossip ? this.metadata.get(key) : []),
     }
     const storage = new MemoryStorage()
     const store = new VersionedStore(storage)
