@@ -91,6 +91,7 @@ export class LoadReporter {
   publishedBytes: number | undefined
   private publishedKeyspaces: KeyspaceSizes = new Map()
   private publishedAt: Millis = -Infinity
+  private lastPollDuration: Millis = 0
   private readonly sources: LoadSources
   private readonly publish: Publish
   private readonly scope: Scope
@@ -107,10 +108,11 @@ export class LoadReporter {
     const bytes = await this.sources.measureSize()
     const measured = await this.measureKeyspaces()
     if (this.scope.isClosed) return
-    const wait = Math.max(
-      MIN_SIZE_POLL_INTERVAL_MS,
-      (monotonic() - startedAt) / MAX_POLL_TIME_FRACTION,
-    )
+    const duration = monotonic() - startedAt
+    // A single slow measurement may be due to a pause of the process, and not to the engine.
+    const cost = Math.min(duration, this.lastPollDuration)
+    this.lastPollDuration = duration
+    const wait = Math.max(MIN_SIZE_POLL_INTERVAL_MS, cost / MAX_POLL_TIME_FRACTION)
     this.scope.after(wait, () => this.pollSize())
     if (bytes !== undefined) this.publishIfChanged(bytes, divideLoad(bytes, measured))
   }

@@ -40,3 +40,26 @@ test('the load is up to date one poll after the movement has ended', async () =>
   expect(state.updates).toBe(2)
   expect(reporter.publishedBytes).toBe(state.bytes)
 })
+
+test.each([
+  { cause: 'one pause', isSlow: (count: number) => count === 1, measurements: 12 },
+  {
+    cause: 'a pause in every other measurement',
+    isSlow: (count: number) => count % 2 === 1,
+    measurements: 11,
+  },
+  { cause: 'a slow engine', isSlow: () => true, measurements: 2 },
+])(
+  'the size is measured $measurements times in two minutes if $cause adds 3 s',
+  async ({ isSlow, measurements }) => {
+    let count = 0
+    const measureSize = async (): Promise<number> => {
+      if (isSlow(++count)) await new Promise((resolve) => setTimeout(resolve, 3000))
+      return 2 ** (20 + count)
+    }
+    const sources = { measureSize, listKeyspaces: () => [], getGossipInterval: () => 0 }
+    const reporter = new LoadReporter(createTestScope(), sources, () => undefined)
+    await jest.advanceTimersByTimeAsync(120_000)
+    expect(reporter.publishedBytes).toBe(2 ** (20 + measurements))
+  },
+)
