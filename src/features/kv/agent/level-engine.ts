@@ -99,7 +99,11 @@ export class LevelEngine implements Engine {
   write(changes: readonly Change[]): Promise<void> {
     return this.file.write(
       countChangeBytes(changes),
-      (commit) => this.preallocator.prepareWrite().then(() => commit(changes)),
+      async (commit) => {
+        // An empty batch adds no record, and an extended log without one would look emptied.
+        if (changes.length > 0) await this.preallocator.prepareWrite()
+        await commit(changes)
+      },
       isSpaceFreeing(changes),
     )
   }

@@ -5,6 +5,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { LevelStorage } from '../../../../src/features/kv/agent/level-storage.js'
+import { PREALLOCATION_INTERVAL_WRITES } from '../../../../src/features/kv/agent/log-preallocator.js'
 import { openStorage } from '../../../../src/features/kv/agent/open-storage.js'
 import { LOG_BLOCK_BYTES } from '../../../../src/agent/disk/log-check.js'
 import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.js'
@@ -110,4 +111,14 @@ test('an engine emptied at run time rejects reads and writes until it is restore
     return onError.mock.lastCall?.[0] !== undefined
   })
   await storage.close()
+})
+
+test('empty batches to a store that preallocates its log are not reported as a loss', async () => {
+  const onLoss = jest.fn(() => Promise.resolve())
+  const options = { onLoss, mayPreallocateLog: () => true }
+  const storage = await LevelStorage.open(base, options)
+  for (let i = 0; i < PREALLOCATION_INTERVAL_WRITES; i++) await storage.write([])
+  await storage.close()
+  await (await LevelStorage.open(base, options)).close()
+  expect(onLoss).not.toHaveBeenCalled()
 })
