@@ -1,12 +1,16 @@
 /** The command's side of the local token. See `local-token-file.ts`. */
+import type { LookupAddress } from 'node:dns'
 import { lookup } from 'node:dns/promises'
+import { request as httpRequest, type ClientRequest, type RequestOptions } from 'node:http'
+import { request as httpsRequest } from 'node:https'
+import type { LookupFunction } from 'node:net'
 import { networkInterfaces } from 'node:os'
 import * as v from 'valibot'
 import { readLocalToken } from '../../agent/disk/local-token-file.js'
 import { isLoopback, splitAddress } from '../../base/address.js'
 import { parseSocketPath } from '../../client/address.js'
-import { readJsonBody } from '../../client/request.js'
-import { createTransport } from '../../client/socket.js'
+import { readJsonBody, type HttpTransport } from '../../client/request.js'
+import { createTransport, sendNodeRequest, toFetchResponse } from '../../client/socket.js'
 import { CommandFailure } from '../failure.js'
 import { RESPONSE_TIMEOUT_MS, type AgentCallOptions } from './api.js'
 
@@ -23,31 +27,51 @@ export async function withLocalToken<T>(
     return await call({})
   } catch (error) {
     if (!(error instanceof CommandFailure) || !TOKEN_ERROR_CODES.includes(error.code)) throw error
-    const apiToken = await findLocalToken(url).catch(() => undefined)
-    if (apiToken === undefined) throw error
-    return call({ apiToken })
+    const access = await findLocalAccess(url).catch(() => undefined)
+    if (access === undefined) throw error
+    return call(access)
   }
 }
 
 /** An agent names the token's file when it rejects a request from its own host. */
-async function findLocalToken(url: string): Promise<string | undefined> {
+async function findLocalAccess(url: string): Promise<AgentCallOptions | undefined> {
   const signal = AbortSignal.timeout(RESPONSE_TIMEOUT_MS)
   const body = await readJsonBody(await createTransport(url)('/v1/access', { signal }))
   const found = v.is(RejectionSchema, body) ? await readLocalToken(body.localTokenFile) : undefined
-  return found !== undefined && (await leadsTo(url, found.api)) ? found.token : undefined
+  const transport = found && (await findTransportTo(url, found.api))
+  return transport && { apiToken: found.token, transport }
 }
 
-/** Whether the URL leads to the listener at `api`. Any other server must not get its token. */
-async function leadsTo(url: string, api: string): Promise<boolean> {
+/**
+ * Returns a transport that reaches only the listener at `api`, or undefined if the URL does not lead
+ * there. Any other server, even at another address of the same name, must not get its token.
+ */
+async function findTransportTo(url: string, api: string): Promise<HttpTransport | undefined> {
   const listener = splitAddress(api)
-  if (listener === undefined || parseSocketPath(url) !== undefined) return url === api
+  if (listener === undefined || parseSocketPath(url) !== undefined)
+    return url === api ? createTransport(url) : undefined
   const { hostname, port, protocol } = new URL(url)
-  if (Number(port || (protocol === 'https:' ? 443 : 80)) !== listener.port) return false
+  if (Number(port || (protocol === 'https:' ? 443 : 80)) !== listener.port) return undefined
   const addresses = await lookup(hostname.replace(/^\[|\]$/g, ''), { all: true })
-  const isWildcard = ['0.0.0.0', '::'].includes(listener.host)
-  return addresses.some(({ address }) =>
-    isWildcard ? isOwnAddress(address) : address === listener.host,
-  )
+  const address = addresses.find((each) => isListeningOn(listener.host, each))
+  return address && createPinnedTransport(url, address)
+}
+
+function isListeningOn(host: string, { address, family }: LookupAddress): boolean {
+  const isCoveredByWildcard = host === '::' || (host === '0.0.0.0' && family === 4)
+  return isCoveredByWildcard ? isOwnAddress(address) : address === host
+}
+
+/** Connects to one address of the URL's host. TLS still verifies the certificate against the name. */
+function createPinnedTransport(url: string, pinned: LookupAddress): HttpTransport {
+  const request = url.startsWith('https:') ? httpsRequest : httpRequest
+  const pinnedLookup: LookupFunction = (_, { all }, callback) =>
+    callback(null, all === true ? [pinned] : pinned.address, pinned.family)
+  return async (path, init) => {
+    const send = (options: RequestOptions): ClientRequest =>
+      request(`${url}${path}`, { ...options, lookup: pinnedLookup, agent: false })
+    return toFetchResponse(await sendNodeRequest(send, init))
+  }
 }
 
 function isOwnAddress(address: string): boolean {
