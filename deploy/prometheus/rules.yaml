@@ -14,6 +14,19 @@ groups:
           summary: Prometheus cannot scrape any agent, so no other alert can fire
           runbook: docs/monitoring.md#alerts
 
+      # Requests can fail without a finding, for example under overload.
+      - alert: requests.failing
+        expr: >-
+          sum by (cluster, agent, outcome) (rate(murmur_row_requests_total{outcome=~"kv.unavailable|kv.refused|kv.timeout|kv.lost|kv.busy"}[2m]))
+          / ignoring (outcome) group_left
+          sum by (cluster, agent) (rate(murmur_row_requests_total[2m]))
+          > 0.01
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.agent }}: {{ $value | humanizePercentage }} of row requests fail with {{ $labels.outcome }}'
+          runbook: docs/monitoring.md#failing-requests
+
       - alert: node.down
         expr: count by (cluster, node, grave) (murmur_findings{code="node.down"})
         for: 2m

@@ -1,5 +1,6 @@
 /** deploy/prometheus/rules.yaml is generated from the findings of `murmur doctor`. */
 import { test } from '@jest/globals'
+import { ROW_FAILURE_CODES } from '../../src/agent/api/throughput.js'
 import { FINDINGS, type FindingCode } from '../../src/cluster/reports/finding.js'
 import { expectGeneratedFile } from './generated.js'
 
@@ -18,6 +19,19 @@ groups:
         annotations:
           summary: Prometheus cannot scrape any agent, so no other alert can fire
           runbook: docs/monitoring.md#alerts
+
+      # Requests can fail without a finding, for example under overload.
+      - alert: requests.failing
+        expr: >-
+          sum by (cluster, agent, outcome) (rate(murmur_row_requests_total{outcome=~"${ROW_FAILURE_CODES.join('|')}"}[2m]))
+          / ignoring (outcome) group_left
+          sum by (cluster, agent) (rate(murmur_row_requests_total[2m]))
+          > 0.01
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.agent }}: {{ $value | humanizePercentage }} of row requests fail with {{ $labels.outcome }}'
+          runbook: docs/monitoring.md#failing-requests
 `
 
 const DEFAULT_DELAY = '5m'

@@ -285,8 +285,8 @@ test('docs/runbook.md has the commands that agents advise for nodes that are dow
   }
 })
 
-test('deploy/prometheus has an alert for every finding, and one for all agents being unreachable', () => {
+test('deploy/prometheus has an alert for every finding, for unreachable agents and for failing requests', () => {
   const alerts = [...read('deploy/prometheus/rules.yaml').matchAll(/^ +- alert: (.+)$/gm)]
-  const expected = [...Object.keys(FINDINGS), 'agents.silent']
+  const expected = [...Object.keys(FINDINGS), 'agents.silent', 'requests.failing']
   expect(alerts.map(([, code]) => code).sort()).toEqual(expected.sort())
 })

@@ -30,7 +30,23 @@ interface Series {
   seconds: number
 }
 
+/**
+ * The error codes that show a problem of the cluster rather than of the request. Their series exist
+ * from the start, because Prometheus cannot see the increase with which a series first appears.
+ */
+export const ROW_FAILURE_CODES: readonly string[] = [
+  'kv.unavailable',
+  'kv.refused',
+  'kv.timeout',
+  'kv.lost',
+  'kv.busy',
+]
+
 export class Throughput {
+  /** The number of results since startup, by `ok` or error code. */
+  readonly outcomes = new Map<string, number>(
+    ['ok', ...ROW_FAILURE_CODES].map((outcome) => [outcome, 0]),
+  )
   private readonly series: Readonly<Record<RowRequestKind, Series>> = {
     read: createSeries(),
     write: createSeries(),
@@ -55,6 +71,11 @@ export class Throughput {
     slotBuckets[bucket] = (slotBuckets[bucket] ?? 0) + 1
     totalCounts[bucket] = (totalCounts[bucket] ?? 0) + 1
     this.series[kind].seconds += (now - start) / 1000
+  }
+
+  /** Counts the result of one row, or the rejection of a whole request. */
+  recordOutcome(errorCode = 'ok'): void {
+    this.outcomes.set(errorCode, (this.outcomes.get(errorCode) ?? 0) + 1)
   }
 
   /** Returns the last ten minutes, oldest slot first. The last slot is still being filled. */

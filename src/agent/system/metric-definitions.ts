@@ -61,6 +61,10 @@ const LOCKS = {
 
 const KEY_VALUE = {
   request_duration_seconds: histogram('Latency of client reads and writes.', 'kind'),
+  row_requests: counter(
+    'Rows that clients read or wrote through the API, by outcome: ok, or the error code. A batch that is rejected as a whole counts once.',
+    'outcome',
+  ),
   writes_missed: counter('Acknowledged writes that a replica missed, counted per replica.'),
   replica_behind_seconds: gauge(
     'Total downtime during which a replica missed writes that are not yet repaired.',

@@ -212,6 +212,41 @@ describeWithPrometheus(`Prometheus${isInstalled ? '' : ' is missing'}`, () => {
     expect(runRuleTests(suite)).toContain('SUCCESS')
   })
 
+  test.each([
+    { scenario: '5% time out', outcome: 'kv.timeout', values: '0+50x20', fires: true },
+    { scenario: '5% are rejected as busy', outcome: 'kv.busy', values: '0+50x20', fires: true },
+    { scenario: '0.5% time out', outcome: 'kv.timeout', values: '0+5x20', fires: false },
+    { scenario: 'one burst times out', outcome: 'kv.timeout', values: '0x4 900x15', fires: false },
+    { scenario: '5% are fenced off', outcome: 'kv.guarded', values: '0+50x20', fires: false },
+  ])('evaluates the requests.failing alert when $scenario', ({ outcome, values, fires }) => {
+    const name = (agent: string, each: string): string =>
+      `murmur_row_requests_total{cluster="blue",agent="${agent}",outcome="${each}"}`
+    const alert = {
+      exp_labels: { cluster: 'blue', agent: 'n1', outcome, severity: 'critical' },
+      exp_annotations: {
+        summary: `n1: 5% of row requests fail with ${outcome}`,
+        runbook: 'docs/monitoring.md#failing-requests',
+      },
+    }
+    const suite = {
+      rule_files: [join(deploy, 'prometheus/rules.yaml')],
+      tests: [
+        {
+          interval: '1m',
+          input_series: [
+            { series: name('n1', outcome), values },
+            { series: name('n1', 'ok'), values: '0+950x20' },
+            { series: name('n2', 'ok'), values: '0+99000x20' },
+          ],
+          alert_rule_test: [
+            { alertname: 'requests.failing', eval_time: '10m', exp_alerts: fires ? [alert] : [] },
+          ],
+        },
+      ],
+    }
+    expect(runRuleTests(suite)).toContain('SUCCESS')
+  })
+
   /**
    * Runs `promtool test rules` and returns its output.
    * @throws if a test fails

@@ -42,19 +42,25 @@ export async function* withKeepaliveSpaces(
   }
 }
 
-/** Reads the keys and yields the JSON response in chunks. */
+/**
+ * Reads the keys and yields the JSON response in chunks.
+ * @param onResult called with the result of each row
+ */
 export async function* streamBatchReads(
   kv: KeyValue,
   rowQuery: RowQuery,
   keys: readonly string[],
   { inProgress, unconsumed }: RowSemaphores,
   onDone: (kind: RowRequestKind) => void,
+  onResult: (result: unknown) => void,
 ): AsyncGenerator<Uint8Array> {
   let index = 0
   /** Estimated size of the next row, from the previous ones. Rows in a batch tend to be similar. */
   let rowLength = READ_AHEAD_BYTES
-  const formatResult = (result: unknown): string =>
-    `${index++ === 0 ? '' : ','}${JSON.stringify(result)}`
+  const formatResult = (result: unknown): string => {
+    onResult(result)
+    return `${index++ === 0 ? '' : ','}${JSON.stringify(result)}`
+  }
 
   /** Reads enough rows to fill a chunk, exceeding it by at most the read-ahead window. */
   const readChunk = async (): Promise<string> => {

@@ -3,6 +3,7 @@
  * Each response includes the row's timestamp. A client that passes the latest timestamp it has seen
  * to its next write is guaranteed a later one.
  */
+import * as v from 'valibot'
 import { readBody, readText } from '../../../agent/api/body.js'
 import { HttpResponse } from '../../../agent/api/http-response.js'
 import type { RouteRequest, Handlers } from '../../../agent/api/route-handler.js'
@@ -29,6 +30,8 @@ const ESTIMATED_ROW_BYTES: number = 64 * 1024
 /** Limit on the total size of batch results that clients have not consumed yet. */
 export const MAX_UNSENT_BATCH_BYTES = 128 * 1024 * 1024
 
+const ErrorSchema = v.object({ code: v.string() })
+
 type SingleRowRoute = Extract<Route, `${string} /v1/kv/:keyspace/:key`>
 type BatchRequest = Pick<
   RouteRequest<'POST /v1/kv/:keyspace'>,
@@ -47,7 +50,7 @@ export function createKvHandlers(sources: KvSources, throughput: Throughput) {
   } satisfies Partial<Handlers>
 }
 
-/** Admits row requests within the memory limits, and records their latency. */
+/** Admits row requests within the memory limits, and records their latency and outcome. */
 class RowApi {
   private readonly sources: KvSources
   private readonly throughput: Throughput
@@ -76,13 +79,13 @@ class RowApi {
       )
     })
     this.throughput.recordRequest(isRead ? 'read' : 'write', startedAt)
-    return result ?? BUSY
+    return this.countResponse(result ?? BUSY)
   }
 
   async handleBatch(routeRequest: BatchRequest): Promise<HttpResponse> {
     const startedAt = performance.now()
     const body = await this.readBatchBody(routeRequest)
-    return this.withRowQuery(routeRequest, async (kv, rowQuery) => {
+    const result = await this.withRowQuery(routeRequest, async (kv, rowQuery) => {
       if (body instanceof HttpResponse) return body
       return serveBatch(
         kv,
@@ -91,8 +94,10 @@ class RowApi {
         this.semaphores,
         (kind) => this.throughput.recordRequest(kind, startedAt),
         this.warnOfLoneSurrogates,
+        this.countResult,
       )
     })
+    return this.countResponse(result)
   }
 
   async handleIndependentWrites(routeRequest: BatchRequest): Promise<HttpResponse> {
@@ -106,7 +111,7 @@ class RowApi {
         return response
       })
     })
-    return result ?? BUSY
+    return this.countResponse(result ?? BUSY)
   }
 
   async handleReplicas(
@@ -120,6 +125,18 @@ class RowApi {
     )
     return result ?? BUSY
   }
+
+  /** Counts the results in a response. A streamed one counts its own as it produces them. */
+  private countResponse(response: HttpResponse): HttpResponse {
+    const { body } = response
+    if (typeof body !== 'object' || body === null || Symbol.asyncIterator in body) return response
+    if ('results' in body && Array.isArray(body.results)) body.results.forEach(this.countResult)
+    else this.countResult(body)
+    return response
+  }
+
+  private readonly countResult = (result: unknown): void =>
+    this.throughput.recordOutcome(findErrorCode(result))
 
   /** Calls `handle`, unless the store is off or the query is invalid. */
   private withRowQuery<T>(
@@ -151,4 +168,9 @@ class RowApi {
         'in those overwrite each other. Use well-formed Unicode keys.',
     )
   }
+}
+
+function findErrorCode(result: unknown): string | undefined {
+  const isError = typeof result === 'object' && result !== null && 'error' in result
+  return isError ? v.parse(ErrorSchema, result.error).code : undefined
 }

@@ -23,6 +23,7 @@ type PutRequest = Parameters<KeyValue['put']>[0]
  *
  * @param onDone called when all rows have been written or read
  * @param onLoneSurrogate called if a written key contains a lone surrogate
+ * @param onRowRead called with each result of a batch of reads, whose response is streamed
  */
 export async function serveBatch(
   kv: KeyValue,
@@ -31,6 +32,7 @@ export async function serveBatch(
   semaphores: RowSemaphores,
   onDone: (kind: RowRequestKind) => void = () => undefined,
   onLoneSurrogate: () => void = () => undefined,
+  onRowRead: (result: unknown) => void = () => undefined,
 ): Promise<HttpResponse> {
   const body = tryParseJson(text)
   const unknownFieldError = rejectUnknownField(body, ['put', 'get', 'delete', 'encoding'])
@@ -48,7 +50,9 @@ export async function serveBatch(
   if ('get' in read.output)
     return new HttpResponse(
       200,
-      withKeepaliveSpaces(streamBatchReads(kv, rowQuery, read.output.get, semaphores, onDone)),
+      withKeepaliveSpaces(
+        streamBatchReads(kv, rowQuery, read.output.get, semaphores, onDone, onRowRead),
+      ),
     )
   const rows = listBatchWrites(read.output)
   if (rows.some(([key]) => hasLoneSurrogate(key))) onLoneSurrogate()

@@ -31,8 +31,13 @@ export async function renderMetrics(
   sources: AgentSources,
   throughput?: Throughput,
 ): Promise<string> {
-  const text = await collectMetrics(sources).metrics()
-  return text + (throughput === undefined ? '' : renderLatencyHistogram(throughput))
+  const registry = collectMetrics(sources)
+  if (throughput === undefined) return registry.metrics()
+  createReporter(registry)(
+    'row_requests',
+    [...throughput.outcomes].map(([outcome, count]) => [{ outcome }, count]),
+  )
+  return (await registry.metrics()) + renderLatencyHistogram(throughput)
 }
 
 /**
