@@ -1,10 +1,12 @@
 package main
 
 import (
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"testing"
+	"time"
 )
 
 // Each checker must detect a fault planted in a history, and accept the same history without it.
@@ -105,12 +107,6 @@ func TestRowsDetectsNonLinearizableHistories(t *testing.T) {
 	unknown := RowOp{Kind: "put", Value: "3", Call: 5, Ret: never, Done: "open"}
 	expect(t, check(unknown, read("2", 12, 6), read("3", 13, 8)))
 	expect(t, check(unknown, read("3", 13, 6), read("2", 14, 8)), earlier)
-	// A row may vanish without a timestamp only if a delete may have been applied.
-	purged := RowOp{Kind: "read", Call: 6, Ret: 7, Done: "yes"}
-	expect(t, check(RowOp{Kind: "delete", Call: 5, Ret: never, Done: "open"}, purged))
-	expect(t, check(RowOp{Kind: "delete", Call: 8, Ret: never, Done: "open"}, purged), older, earlier)
-	expect(t, check(RowOp{Kind: "delete", Call: 5, Ret: never, Done: "nothing"}, purged), older, earlier)
-	expect(t, check(unknown, purged), older, earlier)
 	nothing := RowOp{Kind: "put", Value: "3", Call: 5, Ret: never, Done: "nothing"}
 	expect(t, check(nothing, read("2", 12, 6)))
 	expect(t, check(nothing, read("3", 13, 6)), "a write reported as not applied is never read")
@@ -119,6 +115,56 @@ func TestRowsDetectsNonLinearizableHistories(t *testing.T) {
 	expect(t, check(deleted, read("2", 15, 7)), earlier)
 	// An acknowledged write whose timestamp is lower than that of the previous write.
 	expect(t, check(RowOp{Kind: "put", Value: "3", Stamp: Timestamp{11, 0, "b"}, Call: 5, Ret: 6, Done: "yes"}, read("2", 12, 7)), hidden, earlier)
+}
+
+func TestRowsExemptsOnlyTombstonesOldEnoughToBePurged(t *testing.T) {
+	const second = int64(time.Second / time.Microsecond)
+	const deletedAt = 1000 * second
+	open := RowOp{Kind: "delete", Call: deletedAt, Ret: never, Done: "open"}
+	acknowledged := RowOp{Kind: "delete", Stamp: Timestamp{14, 0, "a"}, Call: deletedAt, Ret: deletedAt + 1, Done: "yes"}
+	superseded := RowOp{Kind: "delete", Stamp: Timestamp{9, 0, "a"}, Call: 1, Ret: 2, Done: "yes"}
+	// The clock is wrong for ten seconds.
+	skew := func(from int64, by time.Duration) []ClockOffset {
+		return []ClockOffset{{0, 0}, {deletedAt + from*second, by}, {deletedAt + (from+10)*second, 0}}
+	}
+	for name, each := range map[string]struct {
+		write      RowOp
+		ageSeconds int64
+		offsets    []ClockOffset
+		exemption  string
+	}{
+		"an old acknowledged delete":     {acknowledged, 60, nil, purgedDelete},
+		"an old open delete":             {open, 60, nil, purgedOpenDelete},
+		"a young acknowledged delete":    {acknowledged, 59, nil, ""},
+		"a young open delete":            {open, 59, nil, ""},
+		"a delete after the read":        {open, -5, skew(-10, time.Hour), ""},
+		"a superseded delete":            {superseded, 60, nil, ""},
+		"a delete that was not applied":  {RowOp{Kind: "delete", Call: deletedAt, Ret: never, Done: "nothing"}, 60, nil, ""},
+		"an open put":                    {RowOp{Kind: "put", Value: "2", Call: deletedAt, Ret: never, Done: "open"}, 60, nil, ""},
+		"a fast clock after the delete":  {open, 5, skew(1, time.Minute), purgedEarly},
+		"a slow clock during the delete": {acknowledged, 5, skew(-5, -time.Minute), purgedEarly},
+		"a slightly wrong clock":         {open, 5, skew(1, 2*time.Second), ""},
+		"a wrong clock long before":      {open, 5, skew(-100, time.Hour), ""},
+		"a wrong clock after the read":   {open, 5, skew(6, time.Hour), ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRows(testCluster(t), nil)
+			r.c.nodes = []*Node{{offsets: each.offsets}}
+			put := RowOp{Kind: "put", Value: "1", Stamp: Timestamp{10, 0, "a"}, Call: 3, Ret: 4, Done: "yes"}
+			readAt := deletedAt + each.ageSeconds*second
+			found := r.checkTimestamps("k", []RowOp{put, each.write, {Kind: "read", Call: readAt - 1, Ret: readAt, Done: "yes"}})
+			want := map[string]int{}
+			if each.exemption == "" {
+				expect(t, found, "a read at QUORUM never returns an older version than an earlier read or write")
+			} else {
+				expect(t, found)
+				want[each.exemption] = 1
+			}
+			if !maps.Equal(r.c.count, want) {
+				t.Errorf("exempted %v, wanted %v", r.c.count, want)
+			}
+		})
+	}
 }
 
 func TestFenceDetectsAcceptedLowerToken(t *testing.T) {

@@ -30,8 +30,9 @@ type Node struct {
 	name      string
 	dc        int
 	dir       string
-	ephemeral bool     // has no data directory, so each start creates a new member
-	clock     *os.File // holds the wall clock offset that preload/clock.c reads
+	ephemeral bool          // has no data directory, so each start creates a new member
+	clock     *os.File      // holds the wall clock offset that preload/clock.c reads
+	offsets   []ClockOffset // every offset that the clock has had, oldest first
 	http      *http.Client
 	extra     []string // additional agent arguments, such as --replace
 	mu        sync.Mutex
@@ -161,8 +162,33 @@ func (n *Node) dataDir() string { return filepath.Join(n.dir, "data") }
 func (n *Node) setClockOffset(by time.Duration) {
 	var bytes [8]byte
 	binary.LittleEndian.PutUint64(bytes[:], uint64(by.Nanoseconds()))
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.offsets = append(n.offsets, ClockOffset{now(), by})
 	_, err := n.clock.WriteAt(bytes[:], 0)
 	must(err)
+}
+
+// ClockOffset is the offset of a host's wall clock from the given time until it is set again.
+type ClockOffset struct {
+	from int64
+	by   time.Duration
+}
+
+// findMaxClockOffset returns how far any host's wall clock was from real time within a period.
+func (c *Cluster) findMaxClockOffset(from, to int64) time.Duration {
+	var largest time.Duration
+	for _, node := range c.nodes {
+		node.mu.Lock()
+		for i, offset := range node.offsets {
+			hasEnded := i+1 < len(node.offsets) && node.offsets[i+1].from < from
+			if offset.from <= to && !hasEnded {
+				largest = max(largest, offset.by.Abs())
+			}
+		}
+		node.mu.Unlock()
+	}
+	return largest
 }
 
 // hasEphemeralMajority reports whether most members are ephemeral. Killing those at the same time

@@ -325,9 +325,11 @@ func (r *Rows) checkTimestamps(key string, ops []RowOp) []Violation {
 			continue
 		}
 		// After a tombstone is purged, a read returns no timestamp at all.
-		if op.Kind == "read" && op.Stamp == (Timestamp{}) && (newest.Value == "" || hasOpenDelete(ops, op.Ret)) {
-			r.c.exempt("a deleted row has no timestamp once its tombstone is purged")
-			continue
+		if op.Kind == "read" && op.Stamp == (Timestamp{}) {
+			if why := r.explainPurge(ops, newest, op); why != "" {
+				r.c.exempt(why)
+				continue
+			}
 		}
 		guarantee := "a read at QUORUM never returns an older version than an earlier read or write"
 		if op.Kind != "read" {
@@ -341,12 +343,40 @@ func (r *Rows) checkTimestamps(key string, ops []RowOp) []Violation {
 	return found
 }
 
-// hasOpenDelete reports whether a delete with an unknown outcome was called before the given time.
-// Repair may spread its tombstone and purge it before any read has returned its timestamp.
-func hasOpenDelete(ops []RowOp, before int64) bool {
-	return slices.ContainsFunc(ops, func(op RowOp) bool {
-		return op.Kind == "delete" && op.Done == "open" && op.Call < before
-	})
+// minPurgeAge is how far the write barrier of a repair round lags behind its leader's clock
+// (barrierLag in repairer.ts). No younger tombstone is purged.
+const minPurgeAge = time.Minute
+
+const (
+	purgedDelete     = "a deleted row has no timestamp once its tombstone is purged"
+	purgedOpenDelete = "a delete of unknown outcome may be purged before any read has seen it"
+	purgedEarly      = "a wrong clock lets a tombstone be purged within a minute"
+)
+
+// explainPurge returns the exemption that allows a read to find no version of a row, or "" if there
+// is none. The row needs a delete that may supersede its newest known version, and that is old
+// enough for its tombstone to be purged.
+func (r *Rows) explainPurge(ops []RowOp, newest, read RowOp) string {
+	var openDelete, earlyPurge string
+	for _, op := range ops {
+		isAcknowledged := op.Done == "yes" && op.Stamp.compare(newest.Stamp) >= 0
+		if op.Kind != "delete" || op.Call >= read.Ret || !isAcknowledged && op.Done != "open" {
+			continue
+		}
+		age := time.Duration(read.Ret-op.Call) * time.Microsecond
+		// The cluster's time follows a clock that was set only after a delay.
+		offset := r.c.findMaxClockOffset(op.Call-minPurgeAge.Microseconds(), read.Ret)
+		switch {
+		case age >= minPurgeAge && isAcknowledged:
+			return purgedDelete
+		case age >= minPurgeAge:
+			openDelete = purgedOpenDelete
+		// The coordinator's clock may be slow while that of the repair leader is fast.
+		case age+2*offset >= minPurgeAge:
+			earlyPurge = purgedEarly
+		}
+	}
+	return cmp.Or(openDelete, earlyPurge)
 }
 
 func (r *Rows) counts() map[string]int {
