@@ -1,11 +1,11 @@
 /** Tests batches whose rows have the same replicas until a node joins and takes over some of them. */
 import { expect, test } from '@jest/globals'
-import { assertDefined } from '../../../../src/base/assert.js'
+import { assertDefined, at } from '../../../../src/base/assert.js'
 import { encodeUtf8 } from '../../../../src/base/utf8.js'
 import { getReplicaPlan } from '../../../../src/cluster/plan/replica-plan.js'
 import { MIN_HLC_TIME } from '../../../../src/features/kv/core/hybrid-clock.js'
 import { decodeRowLocation } from '../../../../src/features/kv/core/row.js'
-import { applyChanges, createJoiningNode } from '../../../cluster/fixture.js'
+import { applyChanges, createJoiningNode, hostIdFor } from '../../../cluster/fixture.js'
 import { DatacenterCluster, LOCAL_ROUND_TRIP_MS } from './datacenter-cluster.js'
 
 const KEYS = Array.from({ length: 100 }, (_, i) => `row ${i}`)
@@ -25,8 +25,8 @@ async function prepareJoin() {
     const location = assertDefined(decodeRowLocation(cluster.getStorageKey(key)), 'a location')
     return getReplicaPlan(joining.record, location)?.writes.length === 2
   }
-  const startJoin = (): void => {
-    for (const name of cluster.names) cluster.getNode(name).ring.records = [...records, joining]
+  const startJoin = (informed = cluster.names): void => {
+    for (const name of informed) cluster.getNode(name).ring.records = [...records, joining]
   }
   cluster.refuses = (_, to) => to === 'n14'
   // A coordinator follows the first row of its batch, so that row must stay in place.
@@ -67,6 +67,35 @@ test.each(JOIN_TIMES)(
     for (const key of keys) expect(cluster.listHinted(key)).toEqual(isMoving(key) ? ['n14'] : [])
   },
 )
+
+test('replicas that know of a join acknowledge no moving row of a batch from a coordinator that does not', async () => {
+  const { cluster, keys, isMoving, startJoin } = await prepareJoin()
+  cluster.time.after(1.25 * LOCAL_ROUND_TRIP_MS, () => startJoin(['n12', 'n13']))
+  const writes = keys.map((key) => write(cluster, key, 'QUORUM'))
+  const outcomes = new Set<unknown>()
+  for (const [index, each] of writes.entries()) {
+    const { outcome } = await cluster.run(each)
+    if (isMoving(at(keys, index))) outcomes.add(outcome)
+  }
+  expect([...outcomes]).toEqual(['timeout'])
+})
+
+test('a row that was sent before a join split its batch is not reported as unchanged', async () => {
+  const { cluster, keys, isMoving, startJoin } = await prepareJoin()
+  cluster.markDown('n14')
+  cluster.time.after(1.25 * LOCAL_ROUND_TRIP_MS, startJoin)
+  const writes = keys.map((key) => write(cluster, key, 'ALL'))
+  await cluster.advance(TIMEOUT_MS)
+  for (const [index, key] of keys.entries()) {
+    if (!isMoving(key)) continue
+    expect(await cluster.listHolders(key)).toContain('n11')
+    // Without the timestamp, a retry would be a new write, and could undo a later one.
+    expect(await writes[index]).toMatchObject({
+      outcome: { kind: 'failed', trouble: 'refused' },
+      stamp: expect.objectContaining({ hostId: hostIdFor('n11') }),
+    })
+  }
+})
 
 test('a batch of reads is repeated under the new record if a join moves some of its rows', async () => {
   const { cluster, keys, startJoin, epoch } = await prepareJoin()

@@ -37,6 +37,11 @@ function createStamp(millis: number, counter = 0) {
   return { millis: NOON + millis, counter, hostId: hostIdFor('n1') }
 }
 
+function createTombstone(name: string, millis: number, counter: number): Entry {
+  const stamp = createStamp(millis, counter)
+  return encodeRowEntry({ keyspace: 'shop', key: Buffer.from(name), value: null, stamp })
+}
+
 function createRow(name: string, millis: number, counter = 0, guard?: RowGuard): Entry {
   const key = Buffer.from(name)
   const stamp = createStamp(millis, counter)
@@ -92,13 +97,14 @@ const anyStep = fc.record({
   name: fc.constantFrom('a', 'b'),
   millis: fc.constantFrom(1, 2, 3, 5000, 5001, 10_000),
   counter: fc.nat(1),
+  isDelete: fc.nat(2).map((draw) => draw === 0),
   isFailing: fc.nat(4).map((draw) => draw === 0),
 })
 type Step = typeof anyStep extends fc.Arbitrary<infer T> ? T : never
 
 function runStep(store: VersionedStore, step: Step): Promise<unknown> {
-  const { operation, name, millis, counter } = step
-  const row = createRow(name, millis, counter)
+  const { operation, name, millis, counter, isDelete } = step
+  const row = (isDelete ? createTombstone : createRow)(name, millis, counter)
   if (operation === 'put') return store.put(row, 'client')
   if (operation === 'putAll') return store.putAll([row])
   if (operation === 'copy') return store.put(row, 'copy')
@@ -131,7 +137,7 @@ async function runSteps(steps: readonly Step[], storage: ObservedStorage): Promi
   return results
 }
 
-test('skipping reads changes no result and no row, with fences, watermarks, failed writes, restarts and lost metadata', async () => {
+test('skipping reads changes no result and no row, with deletes, fences, watermarks, failed writes, restarts and lost metadata', async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(anyStep, { maxLength: 12, size: 'max' }), async (steps) => {
       const withReads = await runSteps(steps, new ObservedStorage())

@@ -256,6 +256,25 @@ test('repairing a few scattered rows transfers few bytes, whichever replica lack
   }
 })
 
+test.each(NAMES)('a round that compares filters finds a row that only %s lacks', async (name) => {
+  const replicas = createReplicas()
+  const lacking = assertDefined(replicas.get(hostIdFor(name)), name)
+  const missed = createRow(0, 5, 'missed')
+  const rest = Array.from({ length: 8000 }, (_, key) => createRow(key + 1, 5, ''))
+  rest.sort((a, b) => compareBytes(a.key, b.key))
+  for (const replica of replicas.values())
+    await replica.storage.write(replica === lacking ? rest : [...rest, missed])
+  const operationKinds = new Set<string>()
+  await runRound(replicas, WHOLE_RING, {
+    shouldRespond: ({ operation }) => {
+      operationKinds.add(operation.kind)
+      return true
+    },
+  })
+  expect([...operationKinds]).toEqual(expect.arrayContaining(['filter', 'raiseWatermark']))
+  expect(await lacking.storage.get(missed.key)).toEqual(missed.value)
+})
+
 test('repair restores a row lost by one replica, and deletes a row resurrected by a stale disk', async () => {
   const replicas = createReplicas()
   const [segment] = computeRepairSegments(record, hostIdFor('n1'), 1).filter(({ range }) => {

@@ -4,6 +4,7 @@
  */
 import { expect, test } from '@jest/globals'
 import { encodeUtf8 } from '../../../../src/base/utf8.js'
+import { DataPlane } from '../../../../src/features/kv/core/requests/data-plane.js'
 import { Replica, type ReplicaEffect } from '../../../../src/features/kv/core/requests/replica.js'
 import type { ReplicaRowRequest } from '../../../../src/features/kv/core/requests/request.js'
 import { encodeRowKey } from '../../../../src/features/kv/core/row.js'
@@ -164,4 +165,12 @@ test('a replica that has lost rows accepts only repairs, and drops the result of
   expect(extractReplies(replica.onWriteDone(2, { kind: 'written' }))).toEqual([
     ['c', { kind: 'written' }],
   ])
+})
+
+test('a data plane can serve only requests whose range has not moved since their epoch', () => {
+  const ring = { record: prepared, history: [beforeMove, prepared], trusted: true }
+  const node = { self: hostIdFor('n1'), dc: 'dc1', isPresent: () => true, ...ring }
+  const plane = new DataPlane<string>(node, { at: (now) => now })
+  expect(plane.canServe(createWriteRequest(prepared.epoch))).toBe(true)
+  expect(plane.canServe(createWriteRequest(beforeMove.epoch))).toBe(false)
 })

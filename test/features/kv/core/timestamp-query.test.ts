@@ -83,6 +83,21 @@ test.each(['n11', 'n12'])(
   },
 )
 
+test('a write supersedes a version that was acknowledged after an earlier timestamp query was served', async () => {
+  const cluster = await DatacenterCluster.start([3])
+  cluster.getExtraDelay = () => 2 * LOCAL_ROUND_TRIP_MS
+  const pear = { keyspace: 'shop', key: encodeUtf8('pear'), value: null, seen: MIN_HLC_TIME }
+  const earlier = cluster.getNode('n11').kv.putAll([{ ...pear, level: 'QUORUM' }], TIMEOUT_MS)
+  await cluster.advance(LOCAL_ROUND_TRIP_MS)
+  // The responses to the query are on their way, and do not show this version.
+  await storeFromFastClock(cluster, ['n12', 'n13'])
+  expect(await cluster.request('batch', 'QUORUM', 'apple', 'new')).toMatchObject({
+    outcome: 'written',
+  })
+  await earlier
+  expect(await cluster.request('get', 'ALL', 'apple')).toMatchObject({ outcome: 'new' })
+})
+
 test('a silent replica delays the timestamp query of one batch, and later ones avoid it', async () => {
   const cluster = await DatacenterCluster.start([3])
   cluster.drops = (_, to) => to === cluster.calls[0]?.to
