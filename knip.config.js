@@ -21,7 +21,7 @@ const config = {
     'bench/{,large-rings/}*.ts',
     'bench/datacenters/{procedures,run-*}.ts',
     'test/end-to-end/*.ts',
-    'test/simulations/swarm/{thread,coverage-thread}.ts',
+    'test/simulations/swarm/{thread,coverage-thread,record-call}.ts',
     'test/agent/process/http-instance.ts',
     'test/features/channels/socket-instance.ts',
     'test/linearizability/{run.ts,share.mjs,burst.mjs}',

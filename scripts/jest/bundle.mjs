@@ -44,11 +44,24 @@ export async function bundleTests(tests, { coverage }) {
     metafile: true,
     logLevel: 'warning',
     plugins: [
-      preserveImportMeta(coverage ? createInstrumenter() : undefined),
+      preserveImportMeta(coverage ? createInstrumenter() : readSourceOverrides()),
       { name: 'globals', setup: redirectJestGlobals },
     ],
   })
   return { folder: outdir, sources: Object.keys(metafile.inputs) }
+}
+
+/**
+ * Lets a test run other tests against changed source, such as with a planted bug. The variable names
+ * a JSON file with the new text by absolute path.
+ *
+ * @returns {(code: string, path: string) => string}
+ */
+function readSourceOverrides() {
+  const file = process.env['TESTS_SOURCE_OVERRIDES']
+  /** @type {Record<string, string>} */
+  const overrides = file === undefined ? {} : JSON.parse(readFileSync(file, 'utf8'))
+  return (code, path) => overrides[path] ?? code
 }
 
 /** @param {number} pid the process of an earlier test run; a killed run leaves its folder behind */

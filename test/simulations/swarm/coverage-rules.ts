@@ -1,5 +1,6 @@
 /** What the swarm's seeds must reach, and the exceptions. Paths are relative to `src`. */
 import type { FileCoverage } from './coverage.js'
+import type { DirectedTest } from './directed-tests.js'
 
 export const PROTOCOL_FOLDERS = ['src/gossip', 'src/cluster', 'src/features/kv/core']
 
@@ -74,65 +75,128 @@ const DECIDING_FILES: readonly string[] = [
   'gossip/table/tombstones.ts',
 ]
 
-/** The functions of those files that no seed needs to reach, by reason and by file. */
-const UNREACHED_FUNCTIONS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>>> = {
-  'They only report or shut down': {
-    'cluster/changes/learner.ts': ['reportUnreadable', 'reportUnsupportedLevel'],
-    'cluster/locks/acceptor-reports.ts': ['inspectLock'],
-    'cluster/locks/session-table.ts': ['timeSinceRenewal'],
-    'cluster/locks/configuration-probe.ts': ['get isPending'],
-    'cluster/locks/lock-queries.ts': ['resolveLockValue', 'showsLiveHolder'],
-    [`${KV}/requests/data-plane.ts`]: ['close'],
+/** The functions of those files that no seed needs to reach, because they only report, measure or shut down. */
+const NON_DECIDING_FUNCTIONS: Readonly<Record<string, readonly string[]>> = {
+  'cluster/changes/learner.ts': ['reportUnreadable', 'reportUnsupportedLevel'],
+  'cluster/changes/proposals.ts': ['blockOversizedMove'],
+  'cluster/locks/acceptor-reports.ts': ['inspectLock'],
+  'cluster/locks/session-table.ts': ['timeSinceRenewal'],
+  'cluster/locks/configuration-probe.ts': ['get isPending'],
+  'cluster/locks/lock-queries.ts': ['resolveLockValue', 'showsLiveHolder'],
+  [`${KV}/requests/data-plane.ts`]: ['close', 'getLatencies'],
+}
+
+const REJOIN: DirectedTest = [
+  'cluster/simulated/ephemeral.test.ts',
+  'loses its lock and rejoins with a new host ID',
+]
+const OVERSIZED_CHANGE: DirectedTest = [
+  'cluster/proposals.test.ts',
+  'would exceed the record size limit is blocked',
+]
+const UNDECODABLE_VALUE: DirectedTest = [
+  'cluster/simulated/full-record.test.ts',
+  'although all voters accepted the value',
+]
+const RECOVERY: DirectedTest = [
+  'cluster/recovery.test.ts',
+  'discards earlier movements and change requests',
+]
+const ADOPTION: DirectedTest = [
+  'cluster/recovery.test.ts',
+  'can adopt the recovery of a more recent one',
+]
+const LOST_TOKEN: DirectedTest = [
+  `${KV}/datacenter-fencing.test.ts`,
+  'gets its token back from the others',
+]
+const UNSTORED_TOKEN: DirectedTest = [
+  `${KV}/datacenter-fencing.test.ts`,
+  'could not store a token checks for it',
+]
+const HOSTED_PLANE: DirectedTest = [
+  'released/data-plane-host.test.ts',
+  'a read returns the last write despite clock skew',
+]
+const CAN_SERVE: DirectedTest = [`${KV}/replica.test.ts`, 'a data plane can serve only']
+
+/**
+ * The deciding functions that no seed needs to reach, each with the test that runs it instead.
+ * `directed.slow.test.ts` checks that it does.
+ */
+export const DIRECTLY_TESTED_FUNCTIONS: Readonly<
+  Record<string, Readonly<Record<string, DirectedTest>>>
+> = {
+  // Only users of the library call these.
+  [`${KV}/requests/data-plane.ts`]: { canServe: CAN_SERVE, put: HOSTED_PLANE, get: HOSTED_PLANE },
+  [`${KV}/requests/replica.ts`]: { canServe: CAN_SERVE },
+  // No scenario has a forced or contested bootstrap, or an offline recovery.
+  'cluster/changes/bootstrap.ts': {
+    force: ['cluster/simulated/bootstrap.test.ts', 'succeeds with fewer nodes than expected'],
+    handleRejection: [
+      'cluster/simulated/bootstrap.test.ts',
+      'never makes two rings that share a node',
+    ],
+    rejectRecord: ['cluster/bootstrap-votes.test.ts', 'is sent only after it is persisted'],
   },
-  'They are for users of the library, and an agent does not run them': {
-    [`${KV}/requests/data-plane.ts`]: ['canServe', 'getLatencies', 'put', 'get'],
-    [`${KV}/requests/replica.ts`]: ['canServe'],
-    [`${KV}/store/versioned-store.ts`]: ['merge'],
+  'cluster/changes/recovery.ts': {
+    recoverRing: RECOVERY,
+    checkQuorumIsLost: RECOVERY,
+    computeKeyspaceLosses: ['cluster/recovery.test.ts', 'the loss report counts ranges'],
+    findAdoptionObstacle: ADOPTION,
+    isMadeByRecovery: ADOPTION,
   },
-  'No scenario has a forced or contested bootstrap': {
-    'cluster/changes/bootstrap.ts': ['force', 'handleRejection', 'rejectRecord'],
+  // No agent with locks rejoins under a new host ID.
+  'cluster/locks/caller-queues.ts': { listRequests: REJOIN },
+  'cluster/locks/lock-subsystem.ts': { resign: REJOIN },
+  'cluster/locks/proposer.ts': { resign: REJOIN },
+  // No scenario changes the replication strategy.
+  'cluster/plan/affected-ranges.ts': {
+    canQuorumMissWrite: ['cluster/affected-ranges.test.ts', 'match a range-by-range comparison'],
   },
-  'No scenario has an offline recovery': {
-    'cluster/changes/recovery.ts': [
-      'recoverRing',
-      'checkQuorumIsLost',
-      'computeKeyspaceLosses',
-      'findAdoptionObstacle',
-      'isMadeByRecovery',
+  // These need more members, requests or rows than a scenario has, or a suspended machine.
+  'gossip/table/cluster-clock.ts': {
+    evictOldSamples: ['gossip/clocks.test.ts', 'skewed clocks are tracked longer'],
+    adjustSample: ['gossip/clocks.test.ts', 'jumps after a suspend keeps the new time'],
+  },
+  'cluster/changes/request-selector.ts': {
+    shrinkOversizedProposal: OVERSIZED_CHANGE,
+    restrictToFirstHalf: OVERSIZED_CHANGE,
+  },
+  [`${KV}/repair/round.ts`]: {
+    compareFilters: [`${KV}/repair-round.test.ts`, 'finds a row that only n3 lacks'],
+  },
+  // Scenarios leave an intact replica of each corrupt row, and only the library merges rows directly.
+  [`${KV}/requests/datacenter-fencing.ts`]: { isRestorableRemotely: LOST_TOKEN },
+  [`${KV}/store/versioned-store.ts`]: {
+    mayHaveFencedRows: LOST_TOKEN,
+    writeFencedRowsMarker: UNSTORED_TOKEN,
+    addMarker: UNSTORED_TOKEN,
+    retryRestore: [
+      `${KV}/datacenter-fencing.test.ts`,
+      'replaces a row that all replicas have lost',
+    ],
+    merge: [`${KV}/versioned-store.test.ts`, 'concurrent merges share one disk write'],
+  },
+  // These need a rare order of events.
+  'cluster/locks/value-reads.ts': {
+    handleWriteFailed: [
+      'cluster/locks/value-registers.test.ts',
+      'whose disk writes failed is written again',
     ],
   },
-  'No agent with locks rejoins under a new host ID': {
-    'cluster/locks/caller-queues.ts': ['listRequests'],
-    'cluster/locks/lock-subsystem.ts': ['resign'],
-    'cluster/locks/proposer.ts': ['resign'],
+  'cluster/changes/ring-acceptor.ts': {
+    discardAcceptedValue: UNDECODABLE_VALUE,
+    discardAccepted: UNDECODABLE_VALUE,
   },
-  'No scenario changes the replication strategy': {
-    'cluster/plan/affected-ranges.ts': ['canQuorumMissWrite'],
+  [`${KV}/requests/consistency.ts`]: {
+    addGlobalQuorum: [`${KV}/datacenter-fencing.test.ts`, 'only to rows that were never fenced'],
   },
-  'They need more members, requests or rows than a scenario has': {
-    'gossip/table/cluster-clock.ts': ['evictOldSamples'],
-    'cluster/changes/proposals.ts': ['blockOversizedMove'],
-    'cluster/changes/request-selector.ts': ['shrinkOversizedProposal', 'restrictToFirstHalf'],
-    [`${KV}/repair/round.ts`]: ['compareFilters'],
-  },
-  'Scenarios leave an intact replica of each corrupt row': {
-    [`${KV}/requests/datacenter-fencing.ts`]: ['isRestorableRemotely'],
-    [`${KV}/store/versioned-store.ts`]: [
-      'mayHaveFencedRows',
-      'writeFencedRowsMarker',
-      'retryRestore',
+  [`${KV}/repair/repair-replica.ts`]: {
+    leaveRounds: [
+      `${KV}/catch-up.test.ts`,
+      'a repair round that started before data loss does not raise the purge watermark',
     ],
-  },
-  'They need a rare order of events': {
-    'cluster/locks/value-reads.ts': ['handleWriteFailed'],
-    'cluster/changes/ring-acceptor.ts': ['discardAcceptedValue', 'discardAccepted'],
-    [`${KV}/requests/consistency.ts`]: ['addGlobalQuorum'],
-    // The first token that a store sees must be for a row that is corrupt there.
-    [`${KV}/store/versioned-store.ts`]: ['addMarker'],
-  },
-  'No scenario suspends a machine': { 'gossip/table/cluster-clock.ts': ['adjustSample'] },
-  'No simulated disk reports that it has lost rows': {
-    [`${KV}/repair/repair-replica.ts`]: ['leaveRounds'],
   },
 }
 
@@ -143,7 +207,10 @@ export function findCoverageGaps(files: ReadonlyMap<string, FileCoverage>): stri
     const path = fullPath.slice('src/'.length)
     if (reachedCount === 0) return exemptFiles.some((rule) => matches(path, rule)) ? [] : [path]
     if (!DECIDING_FILES.includes(path)) return []
-    const exempt = Object.values(UNREACHED_FUNCTIONS).flatMap((byFile) => byFile[path] ?? [])
+    const exempt = [
+      ...(NON_DECIDING_FUNCTIONS[path] ?? []),
+      ...Object.keys(DIRECTLY_TESTED_FUNCTIONS[path] ?? {}),
+    ]
     return unreached.filter((name) => !exempt.includes(name)).map((name) => `${path}: ${name}`)
   })
 }
@@ -154,7 +221,8 @@ export function findObsoleteRules(files: ReadonlyMap<string, FileCoverage>): str
   return [
     ...DECIDING_FILES,
     ...Object.values(UNREACHED_FILES).flat(),
-    ...Object.values(UNREACHED_FUNCTIONS).flatMap((byFile) => Object.keys(byFile)),
+    ...Object.keys(NON_DECIDING_FUNCTIONS),
+    ...Object.keys(DIRECTLY_TESTED_FUNCTIONS),
   ].filter((rule) => !paths.some((path) => matches(path, rule)))
 }
 
