@@ -3,10 +3,19 @@
  * the sum of hints per node.
  */
 import { expect, test } from '@jest/globals'
-import { CAUGHT_UP_METADATA_KEY, REPAIR_METADATA_KEY } from '../../src/base/metadata-keys.js'
+import {
+  CAUGHT_UP_METADATA_KEY,
+  REPAIR_METADATA_KEY,
+  REPLICA_STATE_METADATA_KEY,
+} from '../../src/base/metadata-keys.js'
 import { getKeyspaceLabel } from '../../src/cluster/record/record.js'
 import { assertDefined } from '../../src/base/assert.js'
 import { createRepairStatus } from '../../src/cluster/reports/repair-status.js'
+import {
+  encodeReplicaState,
+  REPLICA_STATES,
+  type ReplicaState,
+} from '../../src/cluster/reports/replica-state.js'
 import { checkOverdueRepairs } from '../../src/features/doctor/core/doctor.js'
 import { encodeCaughtUpGeneration } from '../../src/cluster/reports/caught-up-metadata.js'
 import {
@@ -30,28 +39,33 @@ const NOW = 1_000 * HOUR
 
 interface RepairReport extends Partial<RepairMetadata> {
   readonly name: string
+  readonly state?: ReplicaState
   /** The generation in which the node last caught up. */
   readonly caughtUpGeneration?: number
 }
 
 function createView(...all: readonly RepairReport[]): GossipView {
-  const members = all.map(({ name, caughtUpGeneration = 5, keyspaces = [], hints = [] }) => {
-    const facts = [
-      {
-        key: CAUGHT_UP_METADATA_KEY,
-        version: 1,
-        value: encodeCaughtUpGeneration(caughtUpGeneration),
-      },
-      { key: REPAIR_METADATA_KEY, version: 2, value: encodeRepairMetadata({ keyspaces, hints }) },
-    ]
-    return {
-      name,
-      hostId: hostIdFor(name),
-      generation: 5,
-      liveness: 'up',
-      facts,
-    } as unknown as MemberView
-  })
+  const members = all.map(
+    ({ name, state = 'serving', caughtUpGeneration = 5, keyspaces = [], hints = [] }) => {
+      const facts = [
+        {
+          key: CAUGHT_UP_METADATA_KEY,
+          version: 1,
+          value: encodeCaughtUpGeneration(caughtUpGeneration),
+        },
+        { key: REPAIR_METADATA_KEY, version: 2, value: encodeRepairMetadata({ keyspaces, hints }) },
+        { key: REPLICA_STATE_METADATA_KEY, version: 3, value: encodeReplicaState(state) },
+      ]
+      return {
+        name,
+        hostId: hostIdFor(name),
+        generation: 5,
+        liveness: 'up',
+        gone: null,
+        facts,
+      } as unknown as MemberView
+    },
+  )
   return { members } as unknown as GossipView
 }
 
@@ -132,6 +146,14 @@ test('a node is behind until it reports catching up after a restart, or while ot
     { name: 'n3', rows: 12, more: true },
   ])
 })
+
+test.each(REPLICA_STATES.filter((state) => state !== 'serving'))(
+  'a replica in the state %s is behind even if no node has hints for it',
+  (state) => {
+    const view = createView({ name: 'n2', state, ...repairedUpTo(NOW) })
+    expect(createRepairStatus(view, record).behind).toMatchObject([{ name: 'n2', rows: 0 }])
+  },
+)
 
 test('hints are counted for a member that is absent from gossip', () => {
   const view = createView({

@@ -16,6 +16,7 @@ import {
 } from '../record/record.js'
 import { hasFeature } from '../record/features.js'
 import { decodeCaughtUpGeneration } from './caught-up-metadata.js'
+import { findImpairedReplicas } from './replica-state.js'
 import type { RepairProgress } from './repair-progress.js'
 import { MAX_REPORTED_KEYSPACES, decodeRepairMetadata } from './repair-metadata.js'
 
@@ -48,7 +49,7 @@ export interface LaggingNode {
 /** The repair status as the API returns it. The field names of all three types here are frozen. */
 export interface RepairStatus {
   readonly keyspaces: readonly KeyspaceRepairStatus[]
-  /** The nodes that lack writes, or have not caught up since they started. */
+  /** The nodes that lack writes, accept none, or have not caught up since they started. */
   readonly behind: readonly LaggingNode[]
 }
 
@@ -61,6 +62,7 @@ export function createRepairStatus({ members }: GossipView, record: RingRecord):
     })
   const hints = reports.flatMap((each) => each.hints)
   const membersById = new Map(members.map((member) => [member.hostId, member]))
+  const impaired = findImpairedReplicas(record, { members }, new Set())
   const labels = record.keyspaces.map(getKeyspaceLabel).sort()
   return {
     keyspaces: labels.flatMap((label) => {
@@ -79,7 +81,9 @@ export function createRepairStatus({ members }: GossipView, record: RingRecord):
       const member = membersById.get(hostId)
       const { name = joinedAs, liveness = 'down' } = member ?? {}
       const missed = hints.filter((each) => each.hostId === hostId)
-      if (missed.length === 0 && !(member && isCatchingUp(member, record))) return []
+      // Coordinators store no hint for a write that still waits for a hanging disk.
+      const mayLackWrites = impaired.has(hostId) || (member && isCatchingUp(member, record))
+      if (missed.length === 0 && mayLackWrites !== true) return []
       const rows = missed.reduce((sum, { count }) => sum + count, 0)
       const more = missed.some(({ lastUnhintedMissAt }) => lastUnhintedMissAt > 0)
       return [{ name, hostId, liveness, rows, more }]
