@@ -152,12 +152,13 @@ export class ClusterView implements RingAccess, RingReader {
     return decodeReplicaState((key) => this.getMetadata(key).get(hostId))
   }
 
-  /** Whether a member is down and is being removed or replaced, so that its rows never return. */
+  /**
+   * Whether a member is down, and an operator has accepted the loss of its rows. A plain removal does
+   * not say that: it assumes that a quorum of the other replicas has every acknowledged write.
+   */
   isLostForGood(hostId: HostId): boolean {
     const { moves = [] } = this.record ?? {}
-    const isRemoved = moves.some(
-      ({ kind, nodes }) => (kind === 'remove' || kind === 'replace') && nodes.includes(hostId),
-    )
+    const isRemoved = moves.some(({ loseData, nodes }) => loseData && nodes.includes(hostId))
     const member = this.record && findRingMember(this.record, hostId)
     return this.isDown(hostId) && (isRemoved || member?.state === 'lost')
   }

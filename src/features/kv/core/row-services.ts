@@ -188,7 +188,7 @@ export class RowServices {
    * @returns false if the node stops first, or loses rows again
    */
   async recoverLostRows(): Promise<boolean> {
-    const { store, cluster, time } = this.deps
+    const { store, cluster, time, hints, missedLog } = this.deps
     const moves = cluster.record?.moves ?? []
     this.recoveryStop.stop()
     const stop = (this.recoveryStop = new StopSignal())
@@ -198,6 +198,8 @@ export class RowServices {
         await time.sleep(RECOVERY_POLL_INTERVAL_MS, stop)
     }
     this.setRowsLost(true)
+    // Hints are stored with the rows, so they may be lost even after a clean shutdown.
+    hints.markHintsLost(missedLog.laggingReplicas)
     this.repairReplica.leaveRounds()
     await waitFor(async () => {
       await store.updateWatermarks([ALL_ROWS], ({ writeBarrier }) => ({

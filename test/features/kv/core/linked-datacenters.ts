@@ -44,6 +44,7 @@ export interface LinkedNode {
   readonly storage: MemoryStorage
   readonly store: VersionedStore
   readonly hints: Hints
+  readonly missedLog: MissedLog
   readonly services: RowServices
 }
 
@@ -186,13 +187,14 @@ export class LinkedDatacenters {
     const store = new VersionedStore(storage)
     const hints = await Hints.open(storage, { pause: () => clock.sleep(1), time: now })
     const logFile = { write: () => Promise.resolve(), after: clock.after, wallTime: now }
+    const missedLog = new MissedLog({ missed: [] }, logFile)
     const services = new RowServices({
       cluster: new ClusterView(node, self, ''),
       rawStorage: storage,
       store,
       hints,
       journal: await StreamingJournal.open(new MemoryWal()),
-      missedLog: new MissedLog({ missed: [] }, logFile),
+      missedLog,
       rpc: this.createRpc(self),
       settings: { rate: 0, linkRate: 0, parallel: 4, ...settings },
       time: clock,
@@ -207,7 +209,7 @@ export class LinkedDatacenters {
       reportFinding: ignore,
       onStaleDisk: ignore,
     })
-    return { storage, store, hints, services }
+    return { storage, store, hints, missedLog, services }
   }
 
   private createRpc(self: string): Rpc {

@@ -60,6 +60,16 @@ test.each([-10, 0.2, 10, 59, 90])(
   },
 )
 
+test('a node that has lost rows reports that it may have lost the hints for a lagging replica', async () => {
+  const ring = await startRing()
+  const { hints, missedLog } = ring.getNode('n1')
+  missedLog.recordMissWhileDown(hostIdFor('n2'), ring.keyspace)
+  loseRows(ring, 'n1')
+  await runFor(ring, 1000)
+  expect(hints.getPending(hostIdFor('n2')).lastUnhintedMissAt).toBeGreaterThan(0)
+  expect(hints.getPending(hostIdFor('n3')).lastUnhintedMissAt).toBe(0)
+})
+
 test('recovery waits for every replica, but not for a member without replicas', async () => {
   const ring = await startRing()
   await ring.write(['n2'], createRows(ring, 1))
@@ -136,14 +146,25 @@ test('a movement waits for a replica that is down while another has lost rows', 
   expect(await ring.readRows('n4')).toHaveLength(40)
 })
 
-test('the removal of a dead node completes with the remaining rows of a node that has lost some', async () => {
+test('the removal of a dead node waits for it while another replica has lost rows', async () => {
+  const ring = await new LinkedDatacenters({ dc1: 4 }, { dc1: 3 }).start()
+  loseRows(ring, 'n1')
+  ring.down.add(hostIdFor('n4'))
+  const removal = { kind: 'remove', hostIds: [hostIdFor('n4')], loseData: false } as const
+  ring.records.push(applyChanges(ring.current, [removal]))
+  expect(await ring.stream(REPLICAS)).toBe(false)
+  ring.down.clear()
+  expect(await ring.runUntil(() => ring.streamed.size === REPLICAS.length)).toBe(true)
+})
+
+test('a removal with data loss completes with the remaining rows of a node that has lost some', async () => {
   const ring = await new LinkedDatacenters({ dc1: 4 }, { dc1: 3 }).start()
   const rows = createRows(ring, 1)
   await ring.write(['n1'], rows)
   const kept = await ring.readRows('n1')
   loseRows(ring, 'n1')
   ring.down.add(hostIdFor('n4'))
-  const removal = { kind: 'remove', hostIds: [hostIdFor('n4')], loseData: false } as const
+  const removal = { kind: 'remove', hostIds: [hostIdFor('n4')], loseData: true } as const
   const wasReplica = new Map(REPLICAS.map((name) => [name, ring.filterReplicated(name, kept)]))
   ring.records.push(applyChanges(ring.current, [removal]))
   expect(await ring.stream(REPLICAS)).toBe(true)

@@ -50,9 +50,14 @@ export class MissedLog {
   constructor({ missed, stopped = false }: StoredMisses, deps: MissedLogDeps) {
     this.deps = deps
     this.tracker = new MissedWriteTracker(missed)
-    this.replicasWithLostHints = stopped ? [] : [...new Set(missed.map(({ hostId }) => hostId))]
+    this.replicasWithLostHints = stopped ? [] : this.laggingReplicas
     // Clear the clean-shutdown flag on disk, because this process may lose hints again.
     if (stopped && missed.length > 0) this.store()
+  }
+
+  /** The replicas that have missed writes, and have not caught up since. */
+  get laggingReplicas(): readonly HostId[] {
+    return [...new Set(this.tracker.all.map(({ hostId }) => hostId))]
   }
 
   /** Resolves when the pending write, if any, has succeeded or failed. */

@@ -55,7 +55,10 @@ export class SourceSelector {
       return { kind: 'complete' }
     // As a last resort, try replicas whose disk is stale or failing. Their rejection explains what
     // the transfer is waiting for.
-    return selectNextSource(task, done, (hostId) => cluster.isDown(hostId) || salvaged.has(hostId))
+    const last = selectNextSource(task, done, (id) => cluster.isDown(id) || salvaged.has(id))
+    return last.kind === 'wait'
+      ? { ...last, for: last.for.filter((id) => !salvaged.has(id)) }
+      : last
   }
 
   /**
