@@ -25,8 +25,8 @@ import type { VirtualHost } from '../host.js'
 import type { ClientObserver } from './client-checks.js'
 import { decodeClientValue, KEYSPACE } from './keyspace.js'
 import { CommandEffectChecks } from './command-effect-checks.js'
-import { locateRow } from './data-loss.js'
 import { CombinationTracker } from './drills/combinations.js'
+import { LostLogChecks } from './lost-log-checks.js'
 import { RemovalChecks } from './removal-checks.js'
 import { ClientHistory } from './history.js'
 import { OperationHistory } from './operation-history.js'
@@ -39,7 +39,6 @@ import {
 } from './ring-counts.js'
 import { PlanDeterminismCheck } from './replanning.js'
 import { RecordChainChecks } from './record-chain-checks.js'
-import { decodeClientKey } from './replica-convergence.js'
 import { ReplicaChecks } from './replica-checks.js'
 import type { RingCheckContext } from './ring-check-context.js'
 import { ServingChecks } from './serving-checks.js'
@@ -88,6 +87,7 @@ export class RingChecks implements ClientObserver, RingCheckContext {
   private readonly work = new WorkBudget()
   readonly policies: PolicyChecks
   readonly replicas = new ReplicaChecks(this)
+  readonly lostLogs = new LostLogChecks(this)
   readonly serving: ServingChecks
   /** Whether no operator intervenes, see `Policies`. */
   isUnattended = false
@@ -101,8 +101,6 @@ export class RingChecks implements ClientObserver, RingCheckContext {
    * Nodes that were notified of their decommission and may exit; bounded by the disks of the run.
    */
   private readonly decommissioned = new Set<HostId>()
-  /** What a quorum had acknowledged when a node last lost its log; bounded by the disks of the run. */
-  private readonly writesBeforeLoss = new Map<HostId, readonly Entry[]>()
 
   constructor(hosts: () => readonly VirtualHost[], now: () => Millis, dcs: readonly string[]) {
     this.hosts = hosts
@@ -158,31 +156,6 @@ export class RingChecks implements ClientObserver, RingCheckContext {
   onRowsRolledBack(what: 'rows lost' | 'rows back from a backup', rows: number): void {
     this.counts[what] += rows
     this.history.recordReplicaLoss()
-  }
-
-  /** Rolls a stopped host's rows back to their backup, as the loss of the end of their log does. */
-  onLogLost({ hostId }: VirtualHost): void {
-    const rows = this.getRowStore(hostId)
-    this.counts['logs lost']++
-    rows.restoreBackup()
-    rows.hasLostRows = true
-    rows.missedWrites.isRolledBack = true
-    this.history.recordReplicaLoss()
-    this.writesBeforeLoss.set(hostId, this.quorumAckedRows)
-  }
-
-  /** Checks that a replica which counts in quorums again has the writes from before its loss. */
-  onLostRowsRepaired(host: VirtualHost): void {
-    const { newest } = this
-    const rows = this.getRowStore(host.hostId)
-    this.counts['lost logs repaired']++
-    rows.hasLostRows = false
-    for (const { key, value } of this.writesBeforeLoss.get(host.hostId) ?? []) {
-      const name = decodeClientKey(key)
-      const replicas = (newest && locateRow(newest, name))?.plan.reads.members ?? []
-      if (replicas.some(({ id }) => id === host.hostId) && !rows.hasSeenVersion(key, value))
-        this.reportViolation('repaired', host, `counts as repaired, but lacks a write of ${name}`)
-    }
   }
 
   /** Checks that a node which reports a stale disk really has one. */
@@ -433,7 +406,13 @@ export class RingChecks implements ClientObserver, RingCheckContext {
     if (isLost === undefined) return
     this.counts['removals with data loss']++
     this.checkLinearizability()
-    for (const check of [this.history, this.operations, this.replicas, this.claimChecks])
+    for (const check of [
+      this.history,
+      this.operations,
+      this.replicas,
+      this.claimChecks,
+      this.lostLogs,
+    ])
       check.acceptDataLoss(isLost)
   }
 }

@@ -189,7 +189,7 @@ export class RingCluster {
 
   restartCrashedHosts(): void {
     for (const host of this.world.hosts)
-      if (host.node === undefined && host.startCount > 0 && !host.isGossipOnly) this.startHost(host)
+      if (host.node === undefined && host.startCount > 0) this.startHost(host)
   }
 
   /** Installs the current build on a host, and restarts its node if that is running. */
@@ -239,7 +239,7 @@ export class RingCluster {
       count: (name, amount) => checks.count(name, amount),
       publishesReports: scenario.drill !== undefined && !checks.isEphemeral,
       isRepairHeld: () => this.isRepairHeld,
-      onLostRowsRepaired: () => checks.onLostRowsRepaired(host),
+      onLostRowsRepaired: () => checks.lostLogs.onRepaired(host),
       onStaleDisk: () => checks.onStaleDiskDetected(host),
       onWatermarkRaised: () => checks.replicas.checkWatermarks('current and former'),
       onPrematureFailure: (call) => checks.reportViolation('connections', host, `abandons ${call}`),

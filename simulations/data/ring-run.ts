@@ -83,10 +83,10 @@ export class RingRun {
     cluster.failFast = failFast
     await setUpRing(cluster)
     await this.runFaultPhase()
-    if (drill !== undefined && !cluster.shouldStop) await runDrill(cluster, drill)
-    if (cluster.shouldStop || drill?.ephemeral === true) return this.createOutcome(null)
-    if (policies === undefined) return this.createOutcome(await this.recoverAndVerify())
-    await checkPoliciesFinish(cluster, policies)
+    if (cluster.shouldStop) return this.createOutcome(null)
+    if (drill !== undefined) await runDrill(cluster, drill)
+    else if (policies !== undefined) await checkPoliciesFinish(cluster, policies)
+    else return this.createOutcome(await this.recoverAndVerify())
     return this.createOutcome(null)
   }
 

@@ -12,7 +12,7 @@ import { injectFault, type Fault } from '../fault.js'
 import type { LinkOverride } from '../links.js'
 import type { PlannedNode } from '../scenario.js'
 import type { World } from '../world.js'
-import type { Drill } from './drills/drill.js'
+import type { Drill } from './drills/drill-plan.js'
 import type { Workload } from './workload.js'
 import { KEYSPACE } from './keyspace.js'
 import type { RowFault } from './row-faults.js'
@@ -149,7 +149,7 @@ export interface RingScenario {
   readonly thresholds?: Partial<SizeThresholds>
   readonly prelude?: RingPrelude
   readonly policies?: Policies
-  /** Runs after the fault phase. */
+  /** Replaces the recovery phase. */
   readonly drill?: Drill
   /**
    * The highest feature level of the nodes; by default the current one. The level is part of every

@@ -96,6 +96,8 @@ const ringActions = [
 const drillRound = v.strictObject({
   fault: v.exactOptional(v.picklist(REPLICA_FAULTS, `must be one of ${REPLICA_FAULTS.join(', ')}`)),
   movement: v.picklist(MOVEMENTS, `must be one of ${MOVEMENTS.join(', ')}`),
+  replicationFactor: v.exactOptional(replicationFactor),
+  acceptsDataLoss: v.exactOptional(flag),
   hasDownReplica: v.exactOptional(flag),
   clocksWereAhead: v.exactOptional(flag),
 })
@@ -187,7 +189,7 @@ export const ringScenarioSchema = v.strictObject({
       within: span,
     }),
   ),
-  /** After the fault phase, each round holds a replica in a faulty state and acts on the verdicts. */
+  /** Replaces the recovery phase. Each round holds a replica in a faulty state and acts on the verdicts. */
   drill: v.exactOptional(
     v.strictObject({
       ephemeral: v.exactOptional(flag),

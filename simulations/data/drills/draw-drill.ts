@@ -9,7 +9,7 @@ import { DEFAULT_TOKENS } from '../../../src/ring/allocate.js'
 import type { PlannedNode } from '../../scenario.js'
 import type { RingAction, RingScenario } from '../ring-scenario.js'
 import { MOVEMENTS, type ReplicaFault } from './combinations.js'
-import type { Drill, DrillRound } from './drill.js'
+import type { Drill, DrillRound } from './drill-plan.js'
 
 const SEEDS_PER_DRILL = 8
 /** The faults of a drill's two rounds. Lost rows have the most variants. */
@@ -81,12 +81,20 @@ export function drawDrill(seed: number): RingScenario {
 /** The two movements are half a rotation apart, so that at most one of them shrinks the ring. */
 function drawRounds(random: Random, turn: number): DrillRound[] {
   const first = Math.floor(turn / FAULT_PAIRS.length)
-  return at(FAULT_PAIRS, turn % FAULT_PAIRS.length).map((fault, round) => ({
-    fault,
-    movement: at(MOVEMENTS, (first + (round * MOVEMENTS.length) / 2) % MOVEMENTS.length),
-    ...(random.int(2) === 0 && { hasDownReplica: true }),
-    ...(fault === 'lost rows' && random.int(3) === 0 && { clocksWereAhead: true }),
-  }))
+  return at(FAULT_PAIRS, turn % FAULT_PAIRS.length).map((fault, round) => {
+    const movement = at(MOVEMENTS, (first + (round * MOVEMENTS.length) / 2) % MOVEMENTS.length)
+    return {
+      fault,
+      movement,
+      // Only the last round lowers the factor: with two replicas, no dead node could be replaced.
+      ...(movement === 'alter' && round > 0 && { replicationFactor: 2 }),
+      ...(fault === 'lost rows' &&
+        movement === 'remove' &&
+        turn % 2 === 0 && { acceptsDataLoss: true }),
+      ...(random.int(2) === 0 && { hasDownReplica: true }),
+      ...(fault === 'lost rows' && random.int(3) === 0 && { clocksWereAhead: true }),
+    }
+  })
 }
 
 /** Draws the nodes that have no tokens. */

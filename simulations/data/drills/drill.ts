@@ -4,36 +4,20 @@
  */
 import type { Millis } from '../../../src/base/machine.js'
 import { Random } from '../../../src/base/random.js'
-import type { Move, RingRecord } from '../../../src/cluster/record/record.js'
+import { getTokenRing } from '../../../src/cluster/plan/layout.js'
+import type { RingRecord } from '../../../src/cluster/record/record.js'
 import { DEFAULT_TOKENS } from '../../../src/ring/allocate.js'
+import { getPlacement } from '../../../src/ring/placement.js'
 import type { VirtualHost } from '../../host.js'
-import { locateRow } from '../data-loss.js'
 import type { RingCluster } from '../ring-cluster.js'
 import { performAction, type OperatorRequest } from '../ring-scenario.js'
 import { GOSSIP_SPREAD_MS } from './agent-verdicts.js'
-import type { ReplicaFault } from './combinations.js'
 import { checkDoctor } from './doctor-checks.js'
-import { findKeyPerRange, Probes } from './probes.js'
+import type { Drill, DrillRound } from './drill-plan.js'
+import { Probes } from './probes.js'
 import { imposeFault } from './replica-faults.js'
 import { checkRepairStatus, checkSnapshotAt } from './row-checks.js'
 import { checkStopSafety } from './stop-checks.js'
-
-export interface Drill {
-  /** Whether all nodes are ephemeral. They then have no rows. */
-  readonly ephemeral?: boolean
-  readonly rounds: readonly DrillRound[]
-}
-
-/** The drill chooses the nodes of a round, because earlier rounds change the ring. */
-export interface DrillRound {
-  readonly fault?: ReplicaFault
-  /** The movement that is requested while the fault lasts. */
-  readonly movement: Move['kind']
-  /** Whether another replica is down at first. One always is before a removal or a replacement. */
-  readonly hasDownReplica?: boolean
-  /** Whether the lost rows were written while all clocks were fast. */
-  readonly clocksWereAhead?: boolean
-}
 
 /** The time for a movement to start, and to end despite the fault. It may have to wait instead. */
 const MOVEMENT_WAIT_MS: Millis = 12_000
@@ -44,15 +28,8 @@ const MOVEMENT_POLL_MS: Millis = 20
 
 export async function runDrill(cluster: RingCluster, { rounds }: Drill): Promise<void> {
   const run = new DrillRun(cluster)
-  if (await run.prepare())
-    for (const round of rounds) if (cluster.shouldStop || !(await run.runRound(round))) break
-  // The later phases expect only agents.
-  for (const host of cluster.world.live)
-    if (host.isGossipOnly) cluster.world.sendCommand(host, { kind: 'leave' })
-  await cluster.waitFor(
-    () => !cluster.world.live.some((host) => host.isGossipOnly),
-    GOSSIP_SPREAD_MS,
-  )
+  if (!(await run.prepare())) return
+  for (const round of rounds) if (cluster.shouldStop || !(await run.runRound(round))) break
 }
 
 class DrillRun {
@@ -99,13 +76,12 @@ class DrillRun {
     if (isOtherLost) world.crash(other)
     else if (other.node === undefined) cluster.startHost(other)
     await cluster.waitFor(() => cluster.isServing, GOSSIP_SPREAD_MS)
-    const hasMoved = await this.move(movement, subject, other, fault === 'unconfirmed rows')
+    const hasMoved = await this.move(round, subject, other)
     if (hasMoved) await this.readAllRows(fault === 'lost rows')
     if (hasMoved && fault === 'lost rows') await this.checkRepairNeedsOnlyReplicas(subject)
 
     endFault()
-    // The dead replica may have the only copy of a lost row. The doctor advises to start it.
-    if (!hasMoved && fault === 'lost rows' && other.node === undefined) cluster.startHost(other)
+    if (!hasMoved && fault === 'lost rows' && isOtherLost) await this.endWaitFor(other, round)
     if (!(await this.awaitStableRing(`the ${movement} or the repair after the fault`))) return false
     await this.readAllRows(false)
     await this.checkVerdicts(subject)
@@ -130,19 +106,19 @@ class DrillRun {
    * @returns whether it ran and ended
    */
   private async move(
-    movement: Move['kind'],
+    round: DrillRound,
     subject: VirtualHost,
     other: VirtualHost,
-    restartsSubject: boolean,
   ): Promise<boolean> {
+    const { movement, fault } = round
     const { cluster, random } = this
     const { world, checks, clients } = cluster
     const isMoving = (): boolean =>
       checks.newest?.moves.some(({ kind }) => kind === movement) === true
     clients.resume(0, (host) => !host.isGossipOnly)
-    this.requestMovement(movement, subject, other)
+    this.requestMovement(round, subject, other)
     const hasStarted = await cluster.waitFor(isMoving, MOVEMENT_WAIT_MS, MOVEMENT_POLL_MS)
-    if (hasStarted && restartsSubject) {
+    if (hasStarted && fault === 'unconfirmed rows') {
       world.crash(subject)
       cluster.startHost(subject)
       checks.combinations.recordMovements()
@@ -154,28 +130,32 @@ class DrillRun {
     return hasStarted && hasEnded
   }
 
-  private requestMovement(movement: Move['kind'], subject: VirtualHost, other: VirtualHost): void {
+  private requestMovement(
+    { movement, replicationFactor }: DrillRound,
+    subject: VirtualHost,
+    other: VirtualHost,
+  ): void {
     const { cluster, random } = this
     const { world, scenario } = cluster
     const spare = world.hosts.find(({ startCount }) => startCount === 0)?.name ?? other.name
     const either = random.pick([subject, other]).name
-    const by = random.pick(cluster.members).name
-    const request = (request: OperatorRequest): void =>
-      performAction(world, { kind: 'request', by, request })
     switch (movement) {
       case 'join':
         return performAction(world, { kind: 'start', nodes: [spare] })
       case 'replace':
         return performAction(world, { kind: 'replace', node: other.name, by: spare })
       case 'leave':
-        return request({ kind: 'decommission', node: either, force: true })
+        return this.request({ kind: 'decommission', node: either, force: true })
       case 'remove':
-        return request({ kind: 'remove', node: other.name, loseData: false })
+        return this.request({ kind: 'remove', node: other.name, loseData: false })
       case 'alter':
-        return request({ kind: 'alter', replicationFactor: random.pick([2, 4]) })
+        return this.request({
+          kind: 'alter',
+          replicationFactor: replicationFactor ?? scenario.replicationFactor + 1,
+        })
       case 'rebalance':
         // A plain rebalance would find nothing to do in a balanced ring.
-        return request({
+        return this.request({
           kind: 'reweight',
           node: either,
           weight: (random.pick([0.25, 3]) * scenario.tokens) / DEFAULT_TOKENS,
@@ -195,6 +175,23 @@ class DrillRun {
     if (isRepairPending) return
     const keys = [...checks.history.keys]
     await this.probes.send(keys.map((key) => ({ coordinator, kind: 'read', key, level: 'QUORUM' })))
+  }
+
+  /** A dead replica may be the last to have a lost row. It returns, or the operator gives it up. */
+  private async endWaitFor(dead: VirtualHost, { acceptsDataLoss }: DrillRound): Promise<void> {
+    const { cluster } = this
+    if (acceptsDataLoss !== true) {
+      cluster.startHost(dead)
+      return
+    }
+    this.request({ kind: 'cancel' })
+    await cluster.waitFor(() => cluster.checks.newest?.moves.length === 0, COMPLETION_TIMEOUT_MS)
+    this.request({ kind: 'remove', node: dead.name, loseData: true })
+  }
+
+  private request(request: OperatorRequest): void {
+    const by = this.random.pick(this.cluster.members).name
+    performAction(this.cluster.world, { kind: 'request', by, request })
   }
 
   /** Checks that lost rows are repaired while a member that shares no range with them is down. */
@@ -238,8 +235,11 @@ class DrillRun {
 }
 
 function sharesRange(record: RingRecord, one: VirtualHost, other: VirtualHost): boolean {
-  return findKeyPerRange(record, 'probe').some((key) => {
-    const replicas = locateRow(record, key)?.plan.reads.members.map(({ id }) => id) ?? []
-    return replicas.includes(one.hostId) && replicas.includes(other.hostId)
+  const ring = getTokenRing(record)
+  return record.keyspaces.some(({ replication }) => {
+    const placement = getPlacement(ring, replication)
+    return Array.from({ length: ring.size }, (_, i) => placement.replicasAt(i)).some((replicas) =>
+      [one, other].every(({ hostId }) => replicas.some(({ id }) => id === hostId)),
+    )
   })
 }

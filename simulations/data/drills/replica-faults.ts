@@ -9,9 +9,14 @@ import type { RingCluster } from '../ring-cluster.js'
 import type { ReplicaFault } from './combinations.js'
 import { findKeyPerRange, type Probes } from './probes.js'
 
-/** More than any lag of repair, and little enough for a run to outlast it. */
-const CLOCKS_AHEAD_MS: Millis = 300_000
+/** More than a drill lasts, and less than the hour beyond which repair treats a timestamp as wrong. */
+const CLOCKS_AHEAD_MS: Millis = 600_000
+/** The time for a coordinator to record which replicas have missed its writes. */
+const RECORD_MISSES_MS: Millis = 500
 const RESTART_TIMEOUT_MS: Millis = 20_000
+
+/** The start of the keys whose rows and hints a subject loses. */
+export const LOST_KEY_PREFIX = 'lost'
 
 export interface FaultSite {
   readonly cluster: RingCluster
@@ -77,9 +82,10 @@ async function loseAcknowledgedRows(site: FaultSite): Promise<void> {
   world.crash(lagging)
   if (clocksWereAhead) await shiftClocks(CLOCKS_AHEAD_MS)
   rows.takeBackup()
-  await writeToEachRange(site, subject, 'lost')
+  await writeToEachRange(site, subject, LOST_KEY_PREFIX)
+  await cluster.advance(RECORD_MISSES_MS)
   world.crash(subject)
-  checks.onLogLost(subject)
+  checks.lostLogs.loseLog(subject)
   if (clocksWereAhead) await shiftClocks(-CLOCKS_AHEAD_MS)
   cluster.startHost(subject)
   cluster.startHost(lagging)

@@ -3,12 +3,15 @@ import type { Millis } from '../../../src/base/machine.js'
 import { decodeVersionMillis } from '../../../src/features/kv/core/version.js'
 import type { VirtualHost } from '../../host.js'
 import { DataNode } from '../data-node.js'
-import { locateRow } from '../data-loss.js'
+import { listLackingReplicas } from '../lost-log-checks.js'
 import type { RingCluster } from '../ring-cluster.js'
-import { getRepairStatus } from './agent-verdicts.js'
+import { getRepairStatus, GOSSIP_SPREAD_MS } from './agent-verdicts.js'
+import { LOST_KEY_PREFIX } from './replica-faults.js'
 
 /** A snapshot that takes longer is checked whenever it ends. */
 const SNAPSHOT_WAIT_MS: Millis = 5000
+
+const FUTURE_ROW_EXEMPTION = 'a row whose hint was lost is not repaired before its timestamp'
 
 /** Checks what each agent's repair status says about the replicas. No write may be in flight. */
 export function checkRepairStatus(cluster: RingCluster): void {
@@ -17,7 +20,11 @@ export function checkRepairStatus(cluster: RingCluster): void {
     const { behind, keyspaces } = getRepairStatus(world, host)
     const provedTo = keyspaces[0]?.provedTo ?? 0
     if (behind.length === 0) checks.count('reports without missed writes')
-    const missing = findMissingWrite(cluster, behind.length === 0 ? Infinity : provedTo)
+    const missing = findMissingWrite(
+      cluster,
+      behind.length === 0 ? Infinity : provedTo,
+      host.node?.time(world.now) ?? 0,
+    )
     if (missing === undefined) continue
     const verdict = behind.length === 0 ? 'no node has missed writes' : 'repair has covered it'
     checks.reportViolation('repaired', host, `reports that ${verdict}, but ${missing}`)
@@ -25,19 +32,28 @@ export function checkRepairStatus(cluster: RingCluster): void {
 }
 
 /** Describes a replica that lacks a write which was acknowledged with a timestamp before `time`. */
-function findMissingWrite({ world, checks }: RingCluster, time: Millis): string | undefined {
-  const { newest, history, serving } = checks
+function findMissingWrite(
+  { world, checks }: RingCluster,
+  time: Millis,
+  now: Millis,
+): string | undefined {
+  const { history } = checks
   for (const name of history.keys) {
-    const row = newest && locateRow(newest, name)
     const version = history
       .listAckedVersions(name)
       .findLast((each) => decodeVersionMillis(each) < time)
-    if (row === undefined || version === undefined) continue
-    const lacking = row.plan.reads.members.find(
-      ({ id }) => !serving.hasSeenVersion(id, row.key, version),
+    if (version === undefined) continue
+    const lacking = listLackingReplicas(checks, [name, version])
+    const host = world.hosts.find(({ hostId }) => lacking.includes(hostId))
+    if (host === undefined) continue
+    const isAhead = decodeVersionMillis(version) > now - GOSSIP_SPREAD_MS
+    if (
+      isAhead &&
+      name.startsWith(LOST_KEY_PREFIX) &&
+      checks.exemptions.allow(FUTURE_ROW_EXEMPTION)
     )
-    const host = lacking && world.hosts.find(({ hostId }) => hostId === lacking.id)
-    if (host !== undefined) return `${host.name} lacks an acknowledged write of ${name}`
+      continue
+    return `${host.name} lacks an acknowledged write of ${name}`
   }
   return undefined
 }

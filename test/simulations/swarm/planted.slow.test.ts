@@ -8,6 +8,7 @@ import { lockBugs } from './planted-locks.js'
 import { ringBugs } from './planted-ring.js'
 import { rowRequestBugs } from './planted-rows.js'
 import { externalStoreBugs } from './planted-stores.js'
+import { verdictBugs } from './planted-verdicts.js'
 import { storageWorkerBugs } from './planted-workers.js'
 import { gossipBugs } from './planted.js'
 
@@ -16,6 +17,7 @@ const dataPlaneBugs = [
   ...replicaRepairBugs,
   ...externalStoreBugs,
   ...storageWorkerBugs,
+  ...verdictBugs,
 ]
 
 defineMutationTests(

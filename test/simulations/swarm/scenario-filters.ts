@@ -3,6 +3,7 @@
  * scenario takes under a millisecond and running it a second, so the search runs only the matching
  * ones.
  */
+import type { ReplicaFault } from '../../../simulations/data/drills/combinations.js'
 import type { Millis } from '../../../src/base/machine.js'
 import type { RingAction, RingScenario } from '../../../simulations/data/ring-scenario.js'
 import type { RevisionScenarioName } from '../../../simulations/data/draw-revisions.js'
@@ -275,3 +276,8 @@ export function revises(scenarioName: RevisionScenarioName): ScenarioFilter {
 
 /** Several nodes join or leave in one movement. */
 export const movesInBatches: ScenarioFilter = ({ name }) => name.startsWith('batches')
+
+/** A drill holds a replica in this state. */
+export function drillsFault(wanted: ReplicaFault): ScenarioFilter {
+  return ({ drill }) => drill?.rounds.some(({ fault }) => fault === wanted) === true
+}
