@@ -1,8 +1,8 @@
 /**
  * Mutation tests for the randomized simulation (the swarm). Each bug is planted in a copy of the
- * code and must be detected by a randomly generated scenario, not by a test written for it.
+ * code and must be detected by the swarm's general checks, not by a test written for it.
  *
- * A bug has either a seed that generates such a scenario or a saved, shrunk scenario (in `saved/`).
+ * A bug has either a seed whose scenario shows it, or a saved scenario (in `saved/`).
  * If that run no longer detects the bug, the test searches for another, and the soak saves it.
  */
 import { afterAll, beforeAll, expect, test } from '@jest/globals'

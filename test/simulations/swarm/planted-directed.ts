@@ -11,16 +11,6 @@ interface DirectedBug extends Omit<PlantedBug, 'seed' | 'scenarioFilter'> {
 
 export const directedBugs: readonly DirectedBug[] = [
   {
-    bug: 'a write joins a timestamp query that is already in flight',
-    foundBy: [
-      'features/kv/core/timestamp-query.test.ts',
-      'acknowledged after an earlier timestamp query was served',
-    ],
-    file: 'features/kv/core/requests/request-coalescer.ts',
-    right: `if (queue.inFlight === undefined) return this.sendNow(request, queue)`,
-    wrong: `return (queue.inFlight as Promise<ReplicaReply>) ?? this.sendNow(request, queue)`,
-  },
-  {
     bug: 'the epoch fence checks only the first row of a batch',
     foundBy: [
       'features/kv/core/batch-ring-changes.test.ts',

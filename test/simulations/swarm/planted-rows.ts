@@ -35,6 +35,12 @@ export const rowRequestBugs: readonly PlantedBug[] = [
       return new QueryAttempt(command, needed, createTargets(order), isPreWrite)`,
   },
   {
+    bug: 'a write joins a timestamp query that is already in flight',
+    file: 'features/kv/core/requests/request-coalescer.ts',
+    right: `if (queue.inFlight === undefined) return this.sendNow(request, queue)`,
+    wrong: `return (queue.inFlight as Promise<ReplicaReply>) ?? this.sendNow(request, queue)`,
+  },
+  {
     bug: 'every row of a batch gets the result of the first',
     file: 'features/kv/core/requests/data-plane.ts',
     right: `merged.getOutcome(index, outcome)`,

@@ -1,6 +1,6 @@
 /**
  * Mutation tests of the simulator's checks: each bug planted in a copy of the code must be detected
- * by a randomly generated scenario, not by a test written for it.
+ * by the swarm's general checks, not by a test written for it.
  */
 import { defineMutationTests } from './mutation-tests.js'
 import { replicaRepairBugs } from './planted-repair.js'
