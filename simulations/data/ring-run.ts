@@ -84,9 +84,9 @@ export class RingRun {
     await setUpRing(cluster)
     await this.runFaultPhase()
     if (cluster.shouldStop) return this.createOutcome(null)
-    if (drill !== undefined) await runDrill(cluster, drill)
-    else if (policies !== undefined) await checkPoliciesFinish(cluster, policies)
-    else return this.createOutcome(await this.recoverAndVerify())
+    if (drill !== undefined) return this.createOutcome(await runDrill(cluster, drill))
+    if (policies === undefined) return this.createOutcome(await this.recoverAndVerify())
+    await checkPoliciesFinish(cluster, policies)
     return this.createOutcome(null)
   }
 

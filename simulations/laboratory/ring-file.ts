@@ -1,5 +1,6 @@
 /** Parses a ring-change scenario from a file, validating each field and then the whole. */
 import * as v from 'valibot'
+import type { ReplicaFault } from '../data/drills/combinations.js'
 import type { RingAction, RingScenario } from '../data/ring-scenario.js'
 import { hasField, RING_ALIASES, TranslatedDocument } from './deprecated-names.js'
 import {
@@ -10,6 +11,9 @@ import {
   type NodeReference,
 } from './file-problems.js'
 import { RING_ACTION_KINDS, ringScenarioSchema, type RingScenarioFile } from './ring-schema.js'
+
+/** A round has a faulty replica, one that is down and one that misses writes. */
+const MIN_DRILL_MEMBERS = 3
 
 export type RingFileResult =
   | { readonly kind: 'ring'; readonly ring: RingScenario }
@@ -36,7 +40,11 @@ function validateScenario(value: unknown, defaultName: string): RingFileResult {
       problems: parsed.issues.map((issue) => toFileProblem(issue, RING_ACTION_KINDS)),
     }
   const file = parsed.output
-  const problems = [...validateNodeReferences(file), ...validateInitialSize(file)]
+  const problems = [
+    ...validateNodeReferences(file),
+    ...validateInitialSize(file),
+    ...validateDrill(file),
+  ]
   if (problems.length > 0) return { kind: 'invalid', problems }
   const { name = defaultName, ...rest } = file
   return { kind: 'ring', ring: { name, ...rest, steps: sortByTime(file.steps) } }
@@ -74,6 +82,30 @@ function validateInitialSize({ initialSize, nodes }: RingScenarioFile): FileProb
   return [
     { path: 'initialSize', message: `there are only ${nodes.length} nodes (got ${initialSize})` },
   ]
+}
+
+function validateDrill(file: RingScenarioFile): FileProblem[] {
+  const { drill, nodes, initialSize, policies } = file
+  if (drill === undefined) return []
+  if (policies !== undefined)
+    return [{ path: 'drill', message: 'cannot be combined with policies' }]
+  if (nodes.slice(0, initialSize).filter(({ dc }) => dc === 'dc1').length < MIN_DRILL_MEMBERS)
+    return [{ path: 'drill', message: `needs ${MIN_DRILL_MEMBERS} initial members in dc1` }]
+  return drill.rounds.flatMap(({ fault }, i) => {
+    const message = fault && findFaultObstacle(fault, file)
+    return message === undefined ? [] : { path: `drill.rounds.${i}.fault`, message }
+  })
+}
+
+function findFaultObstacle(
+  fault: ReplicaFault,
+  { drill, repairInterval, storeFailureInterval }: RingScenarioFile,
+): string | undefined {
+  if (drill?.ephemeral === true) return 'ephemeral nodes have no rows'
+  if (repairInterval === undefined) return 'needs repairInterval'
+  const needsExternalStore = fault === 'store down' || fault === 'store changed'
+  if (needsExternalStore === (storeFailureInterval !== undefined)) return undefined
+  return needsExternalStore ? 'needs storeFailureInterval' : 'needs the built-in store'
 }
 
 function listActionNodes(action: RingAction): NodeReference[] {

@@ -66,6 +66,7 @@ export function drawDrill(seed: number): RingScenario {
       clients: drill.ephemeral === true ? 0 : 2,
       keys: 12,
       pause: 500,
+      fencing: false,
       burstsAtRingChanges: drill.ephemeral !== true,
     },
     maxRowLatency: random.pick([4, 100]),

@@ -23,16 +23,21 @@ import { checkStopSafety } from './stop-checks.js'
 const MOVEMENT_WAIT_MS: Millis = 12_000
 /** The time for a movement or a repair that nothing blocks. */
 const COMPLETION_TIMEOUT_MS: Millis = 120_000
+const STABILITY_POLL_MS: Millis = 1000
 /** Shorter than the stages of a movement. */
 const MOVEMENT_POLL_MS: Millis = 20
 
-export async function runDrill(cluster: RingCluster, { rounds }: Drill): Promise<void> {
+/** @returns the time from the end of the last fault to a stable ring; null if it was not reached */
+export async function runDrill(cluster: RingCluster, { rounds }: Drill): Promise<Millis | null> {
   const run = new DrillRun(cluster)
-  if (!(await run.prepare())) return
-  for (const round of rounds) if (cluster.shouldStop || !(await run.runRound(round))) break
+  if (!(await run.prepare())) return null
+  for (const round of rounds) if (cluster.shouldStop || !(await run.runRound(round))) return null
+  return run.stableAfter
 }
 
 class DrillRun {
+  /** How long the last wait for a stable ring took. */
+  stableAfter: Millis = 0
   private readonly cluster: RingCluster
   private readonly random: Random
   private readonly probes: Probes
@@ -227,8 +232,11 @@ class DrillRun {
         ({ hostId, node }) =>
           !checks.getRowStore(hostId).hasLostRows && node?.ringView().pendingRequests.length === 0,
       )
-    if (await cluster.waitFor(() => cluster.shouldStop || isStable(), COMPLETION_TIMEOUT_MS, 1000))
-      return !cluster.shouldStop
+    const startedAt = cluster.world.now
+    const isDone = (): boolean => cluster.shouldStop || isStable()
+    const hasEnded = await cluster.waitFor(isDone, COMPLETION_TIMEOUT_MS, STABILITY_POLL_MS)
+    this.stableAfter = cluster.world.now - startedAt
+    if (hasEnded) return !cluster.shouldStop
     cluster.reportViolation('liveness', `${after} did not end`)
     return false
   }

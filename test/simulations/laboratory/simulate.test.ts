@@ -270,6 +270,19 @@ describe('a scenario file', () => {
     }
   })
 
+  test('with a drill is rejected if its ring cannot have the fault', () => {
+    const { repairInterval, ...withoutRepair } = drawRingScenario(7)
+    const listPaths = (ring: object): unknown => {
+      const parsed = parseRingScenario(ring, 'mine')
+      return parsed.kind === 'invalid' ? parsed.problems.map(({ path }) => path) : []
+    }
+    const drill = { rounds: [{ fault: 'store down', movement: 'join' }] }
+    expect(listPaths({ ...withoutRepair, repairInterval })).toEqual([])
+    expect(listPaths(withoutRepair)).toContain('drill.rounds.0.fault')
+    expect(listPaths({ ...withoutRepair, repairInterval, drill })).toEqual(['drill.rounds.0.fault'])
+    expect(listPaths({ ...withoutRepair, repairInterval, initialSize: 2 })).toEqual(['drill'])
+  })
+
   test('with ring changes has all its problems reported, and runs if valid', async () => {
     const ring = {
       initialSize: 2,
