@@ -18,6 +18,7 @@ import { rangeContains } from '../../../../src/ring/range.js'
 import { token } from '../../../ring/arbitrary.js'
 import type { streamUntilKilled } from './stream-until-killed.js'
 import type { RangeStreamerSettings } from '../../../../src/features/kv/core/streaming/range-streamer.js'
+import { REPLICA_RULES } from '../../../../src/cluster/reports/replica-state.js'
 import {
   toHex,
   MemoryWal,
@@ -223,7 +224,7 @@ test('streaming retries a source that is at an older epoch or does not trust its
   cluster.epoch = 5
   cluster.trusted = false
   await until(
-    () => streamer.progress()[0]?.waitsFor[0]?.includes('disk of this node') === true,
+    () => streamer.progress()[0]?.waitsFor[0]?.includes(REPLICA_RULES.unconfirmed.reason) === true,
     'the rejection',
   )
   cluster.trusted = true
