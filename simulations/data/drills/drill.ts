@@ -32,6 +32,7 @@ export async function runDrill(cluster: RingCluster, { rounds }: Drill): Promise
   const run = new DrillRun(cluster)
   if (!(await run.prepare())) return null
   for (const round of rounds) if (cluster.shouldStop || !(await run.runRound(round))) return null
+  await run.checkHealthyStop()
   return run.stableAfter
 }
 
@@ -91,6 +92,11 @@ class DrillRun {
     await this.readAllRows(false)
     await this.checkVerdicts(subject)
     return true
+  }
+
+  /** While a fault lasts, few nodes are safe to stop. */
+  checkHealthyStop(): Promise<void> {
+    return checkStopSafety(this.cluster, this.probes, this.random)
   }
 
   /** The checks of rows come first, because the probes of the doctor's verdicts write. */
