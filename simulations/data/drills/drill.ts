@@ -89,6 +89,7 @@ class DrillRun {
     endFault()
     if (!hasMoved && fault === 'lost rows' && isOtherLost) await this.endWaitFor(other, round)
     if (!(await this.awaitStableRing(`the ${movement} or the repair after the fault`))) return false
+    if (fault === 'unconfirmed rows') await this.checkRequestsAfterRestart()
     await this.readAllRows(false)
     await this.checkVerdicts(subject)
     return true
@@ -186,6 +187,23 @@ class DrillRun {
     if (isRepairPending) return
     const keys = [...checks.history.keys]
     await this.probes.send(keys.map((key) => ({ coordinator, kind: 'read', key, level: 'QUORUM' })))
+  }
+
+  /** Checks that a node accepts a lock request and a ring change before its disk is confirmed. */
+  private async checkRequestsAfterRestart(): Promise<void> {
+    const { cluster, probes } = this
+    const { world, checks } = cluster
+    const host = this.random.pick(cluster.tokenOwners)
+    const restart = (): void => {
+      world.crash(host)
+      cluster.startHost(host)
+    }
+    restart()
+    if ((await probes.acquireLock(host, COMPLETION_TIMEOUT_MS)) === undefined)
+      checks.reportViolation('liveness', host, 'gets no lock that it requested at its start')
+    restart()
+    if (!(await probes.changeSetting(host)))
+      checks.reportViolation('liveness', host, 'loses a change that it requested at its start')
   }
 
   /** A dead replica may be the last to have a lost row. It returns, or the operator gives it up. */
