@@ -196,7 +196,7 @@ export const ringBugs: readonly PlantedBug[] = [
   },
   {
     bug: 'change requests are planned in arrival order',
-    seed: 7,
+    seed: 1,
     file: 'cluster/plan/plan.ts',
     right: `return [...requests].sort(
     (a, b) => rank(a) - rank(b) || a.stamp - b.stamp || (a.id < b.id ? -1 : a.id > b.id ? 1 : 0),

@@ -39,7 +39,7 @@ export const verdictBugs: readonly PlantedBug[] = [
   },
   {
     bug: 'the repair of lost rows waits for members that have none of them',
-    seed: 55,
+    seed: 71,
     scenarioFilter: drillsFault('lost rows'),
     file: 'features/kv/core/repair/repairer.ts',
     right: `isRecovery && allParticipated`,
