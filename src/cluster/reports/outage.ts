@@ -11,8 +11,15 @@ import { formatList } from '../../base/format-list.js'
 import { command, msg } from '../../base/message.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { GossipView, MemberView } from '../../gossip/view.js'
-import { majority, findRingMember, getRingVoters, type RingRecord } from '../record/record.js'
+import {
+  majority,
+  findRingMember,
+  getRingVoters,
+  type Move,
+  type RingRecord,
+} from '../record/record.js'
 import { findReplacementName, listRecoverySteps, type QuorumLoss } from '../recovery-advice.js'
+import { adviseOnBlockedRemoval, findBlockedRemovals } from './blocked-removals.js'
 import { areKeyringsIncompatible, findEncryptionState } from './encryption-metadata.js'
 import { hasReported, decodeMemberFindings, getMismatchedAddresses } from './findings-metadata.js'
 import {
@@ -35,6 +42,8 @@ export interface Outage extends ImpairedMembers {
   readonly staleDisks: ReadonlySet<HostId>
   /** The running replicas that count in no quorum, each with its state. */
   readonly impairedReplicas: ReadonlyMap<HostId, ReplicaState>
+  /** The removals and replacements that wait for members that are down, because of lost rows. */
+  readonly blockedRemovals: readonly Move[]
   /** Number of ring voters that are able to vote. */
   readonly availableVoters: number
   /** Which quorum is lost without the members that are down. */
@@ -65,14 +74,25 @@ export function assessOutage(record: RingRecord, view: GossipView, ring: RingVie
   const staleDisks = new Set(nonVoting)
   for (const { hostId } of [...failing, ...record.members.filter((each) => down.has(each.hostId))])
     staleDisks.delete(hostId)
-  const quorumLoss = computeQuorumLoss(record, down, impaired)
+  // While the voters have a quorum, a restarted replica is confirmed within moments. It is then no
+  // reason to advise accepting data loss.
+  const lasting = [...impaired.rejectingWrites].filter(
+    (hostId) => impairedReplicas.get(hostId) !== 'unconfirmed',
+  )
+  const quorumLoss = computeQuorumLoss(record, down, {
+    nonVoting,
+    rejectingWrites: new Set(lasting),
+  })
+  // Without a quorum of the voters, a movement waits for that first, and cannot be cancelled.
+  const blockedRemovals =
+    quorumLoss === 'voters' ? [] : findBlockedRemovals(record, down, impairedReplicas)
   const availableVoters = countAvailableVoters(record, down, impaired)
   const steps =
     down.size === 0
       ? []
       : (adviseOnKeyMismatch(record, view.members, down, availableVoters) ??
         adviseOnOtherRing(record, view.members, ring, down) ??
-        adviseFullRecovery(record, view, ring, { ...impaired, down, quorumLoss }))
+        adviseFullRecovery(record, view, ring, { ...impaired, down, quorumLoss, blockedRemovals }))
   // Fix disks first: a quorum that is lost only to a full disk returns without loss of the ring or
   // of rows.
   const failingHosts = listBrokenMembers({ ...impaired, impairedReplicas }).filter(
@@ -85,6 +105,7 @@ export function assessOutage(record: RingRecord, view: GossipView, ring: RingVie
     down,
     impairedReplicas,
     staleDisks,
+    blockedRemovals,
     availableVoters,
     quorumLoss,
     steps: [...diskSteps, ...steps],
@@ -117,9 +138,12 @@ function adviseFullRecovery(
   record: RingRecord,
   { members }: GossipView,
   ring: RingView,
-  outage: ImpairedMembers & Pick<Outage, 'down' | 'quorumLoss'>,
+  outage: ImpairedMembers & Pick<Outage, 'down' | 'quorumLoss' | 'blockedRemovals'>,
 ): readonly AdvisedStep[] {
-  const lost = record.members.filter(({ hostId }) => outage.down.has(hostId))
+  const { down, blockedRemovals: blocked, quorumLoss } = outage
+  const lost = record.members.filter(
+    ({ hostId }) => down.has(hostId) && !blocked.some(({ nodes }) => nodes.includes(hostId)),
+  )
   const findReporters = (...codes: string[]) =>
     new Set(members.filter((each) => hasReported(each, ...codes)).map(({ hostId }) => hostId))
   const failingIds = findReporters('disk.failing')
@@ -129,7 +153,7 @@ function adviseFullRecovery(
     (each) =>
       !failing.includes(each) &&
       findReplacementName(record, each) === undefined &&
-      findQueuedReplacement(members, ring, each, outage.quorumLoss) === undefined &&
+      findQueuedReplacement(members, ring, each, quorumLoss) === undefined &&
       (outage.nonVoting.has(each.hostId) || staleIds.has(each.hostId)),
   )
   const others = new Set(
@@ -138,14 +162,15 @@ function adviseFullRecovery(
   const restartSteps = [
     ...adviseOnOutdatedKeyrings(members, record, others),
     ...failing.map(({ name }) => manualStep(`First fix the disk of ${name}: writes to it failed`)),
-    ...adviseRestartOrReplace(record, members, ring, others, outage.quorumLoss),
+    ...adviseRestartOrReplace(record, members, ring, others, quorumLoss),
   ]
   const replacementSteps = withStaleDisk.flatMap((each) => {
     const why = `since the disk of ${each.name} is stale`
     const [first, ...more] = adviseReplacement(record, outage, each) ?? []
     return first === undefined ? [] : [{ ...first, why }, ...more]
   })
-  const steps = [...replacementSteps, ...restartSteps]
+  const blockedSteps = blocked.flatMap((move) => adviseOnBlockedRemoval(record, down, move))
+  const steps = [...replacementSteps, ...restartSteps, ...blockedSteps]
   return steps.length > 0 || withStaleDisk.length === 0
     ? steps
     : [{ do: 'read', section: 'voter.mute' }]

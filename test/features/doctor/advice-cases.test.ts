@@ -1,10 +1,18 @@
 /** Tests the doctor's advice in situations in which the usual steps would be wrong. */
-import { EPHEMERAL_METADATA_KEY } from '../../../src/base/metadata-keys.js'
+import {
+  EPHEMERAL_METADATA_KEY,
+  REPLICA_STATE_METADATA_KEY,
+} from '../../../src/base/metadata-keys.js'
 import { expect, test } from '@jest/globals'
 import { createAdvice } from '../../../src/base/advice.js'
 import { encodeUtf8 } from '../../../src/base/utf8.js'
 import { diagnose } from '../../../src/features/doctor/core/doctor.js'
+import type { FindingCode } from '../../../src/cluster/reports/finding.js'
 import { checkNotJoined } from '../../../src/cluster/reports/no-ring.js'
+import {
+  encodeReplicaState,
+  type ReplicaState,
+} from '../../../src/cluster/reports/replica-state.js'
 import {
   applyChanges,
   bootstrapRing,
@@ -169,4 +177,43 @@ test('a joining node that lost its disk is cancelled, because only a full member
     { do: 'start', nodes: ['n5'], at: joiner.address },
     { do: 'run', argv: ['murmur', 'cancel', ring.record.moves[0]?.id], when: 'disk gone' },
   ])
+})
+
+/** Returns the advice for n3, which is down, while n2 gossips a state. */
+function adviseOnDownNodeBeside(
+  state: ReplicaState,
+  ring = fourNodeRing,
+  code: FindingCode = 'node.down',
+): string[] {
+  const entry = { key: REPLICA_STATE_METADATA_KEY, value: encodeReplicaState(state), version: 1 }
+  const members = [...membersWithDown('n3'), createMember('n5')].map((each) => {
+    return { ...each, facts: [KV_STORE_METADATA, ...(each.name === 'n2' ? [entry] : [])] }
+  })
+  const blockedChanges = ring.record.moves.map(({ id }) => ({ id, why: '', missing: [] }))
+  const ringView = createRingView(ring, { blockedChanges })
+  return findAdvisedSteps(code, createGossipView(...members), ringView).map(summarizeStep)
+}
+
+test.each([
+  { kind: 'remove', hostIds: [hostIdFor('n3')], loseData: false },
+  { kind: 'replace', hostId: hostIdFor('n3'), by: createJoiningNode('n5'), loseData: false },
+] as const)(
+  'the advice for a $kind movement that waits because of lost rows leads out of the wait',
+  (change) => {
+    const ring = applyChanges(fourNodeRing, [change])
+    for (const code of ['node.down', 'movement.waits'] as const)
+      expect(adviseOnDownNodeBeside('lost-rows', ring, code)).toEqual([
+        'start n3',
+        'reconnect n3',
+        `run murmur cancel ${ring.record.moves[0]?.id}`,
+        'run murmur remove n3 --accept-data-loss',
+      ])
+    expect(adviseOnDownNodeBeside('serving', ring)).toEqual(['wait'])
+    const accepted = applyChanges(fourNodeRing, [{ ...change, loseData: true }])
+    expect(adviseOnDownNodeBeside('lost-rows', accepted)).toEqual(['wait'])
+  },
+)
+
+test('a replica that has just restarted is no reason to advise accepting data loss', () => {
+  expect(adviseOnDownNodeBeside('unconfirmed')).toEqual(adviseOnDownNodeBeside('serving'))
 })

@@ -104,6 +104,7 @@ function adviseOnStuckChange(
   // free.
   if (awaited.length === 0 && ownSteps.length > 0) return ownSteps
   if (move?.stage === 'back' && next !== undefined) return [next]
+  if (outage.blockedRemovals.some((each) => each.id === id)) return outage.steps
 
   const down = awaited.filter((hostId) => outage.down.has(hostId))
   const downNames = record.members

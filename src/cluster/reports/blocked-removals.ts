@@ -1,0 +1,44 @@
+/**
+ * Advises on the removal or replacement of a member that is down while another replica of its
+ * ranges has lost rows. The member may have the last copy of those rows, so streaming waits for it,
+ * and repair waits for the movement. Only an operator can end that wait.
+ */
+import type { AdvisedStep } from '../../base/advice.js'
+import type { HostId } from '../../gossip/identity.js'
+import type { Move, RingRecord } from '../record/record.js'
+import { buildRemoveCommand, getCommandLineName, listRestartSteps } from '../recovery-advice.js'
+import { computeQuorumLoss } from './quorum-loss.js'
+import type { ReplicaState } from './replica-state.js'
+
+/** Returns the movements that wait for this reason. */
+export function findBlockedRemovals(
+  record: RingRecord,
+  down: ReadonlySet<HostId>,
+  impairedReplicas: ReadonlyMap<HostId, ReplicaState>,
+): Move[] {
+  const withLostRows = new Set(
+    [...impairedReplicas].flatMap(([hostId, state]) => (state === 'lost-rows' ? hostId : [])),
+  )
+  if (withLostRows.size === 0) return []
+  const impaired = { nonVoting: new Set<HostId>(), rejectingWrites: withLostRows }
+  return record.moves.filter(({ kind, stage, loseData, nodes }) => {
+    if ((kind !== 'remove' && kind !== 'replace') || stage !== 'prepare' || loseData) return false
+    const awaited = new Set(nodes.filter((hostId) => down.has(hostId)))
+    return computeQuorumLoss(record, awaited, impaired) === 'majority'
+  })
+}
+
+export function adviseOnBlockedRemoval(
+  record: RingRecord,
+  down: ReadonlySet<HostId>,
+  { id, nodes }: Move,
+): AdvisedStep[] {
+  const awaited = record.members.filter(({ hostId }) => nodes.includes(hostId) && down.has(hostId))
+  const names = awaited.map((member) => getCommandLineName(record, member))
+  const when = names.length > 1 ? 'all gone' : 'gone'
+  return [
+    ...listRestartSteps(names, 'majority'),
+    { do: 'run', argv: ['murmur', 'cancel', id], when },
+    { do: 'run', argv: buildRemoveCommand(record, awaited, 'majority'), when, loses: names },
+  ]
+}
