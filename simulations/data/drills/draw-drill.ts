@@ -42,7 +42,9 @@ export function drawDrill(seed: number): RingScenario {
     turn === FAULT_DRILLS
       ? { ephemeral: true, rounds: MOVEMENTS.map((movement) => ({ movement })) }
       : { rounds: drawRounds(random.fork('rounds'), turn) }
-  const layout = drill.ephemeral === true ? [5] : random.pick(LAYOUTS)
+  // After a removal, a rebalance moves ranges only if there are still more nodes than replicas.
+  const needsSpareMember = drill.ephemeral === true || drill.rounds[0]?.movement === 'remove'
+  const layout = needsSpareMember ? [5] : random.pick(LAYOUTS)
   const dcs = layout.flatMap((size, index) => Array<string>(size).fill(`dc${index + 1}`))
   const agents = [...dcs, ...Array<string>(SPARE_NODES).fill('dc1')].map((dc, i): PlannedNode => {
     return { name: `n${i + 1}`, dc, rack: 'rack1', startAt: i < dcs.length ? 0 : null }
