@@ -2,7 +2,7 @@
  * Combines a node and its data plane into one simulated state machine. Both are the production
  * classes.
  */
-import { FINDINGS_METADATA_KEY } from '../../src/base/metadata-keys.js'
+import { FINDINGS_METADATA_KEY, REPLICA_STATE_METADATA_KEY } from '../../src/base/metadata-keys.js'
 import { createFinding } from '../../src/cluster/reports/finding.js'
 import type { Address, Channel, Effect, StreamCloseReason, Millis } from '../../src/base/machine.js'
 import type { Random } from '../../src/base/random.js'
@@ -55,6 +55,12 @@ export interface DataNodeOptions {
   /** Set if an external store holds the rows. */
   readonly externalStore: Pick<StoreAgentDeps, 'failureInterval' | 'claimChecks'> | undefined
   readonly count: (what: RingCount, amount?: number) => void
+  /** Whether the node publishes the metadata on which the verdicts about its rows depend. */
+  readonly publishesReports: boolean
+  readonly gossipsReplicaState: boolean
+  readonly isRepairHeld: () => boolean
+  /** Called when the node declares that repair has restored the rows which it had lost. */
+  readonly onLostRowsRepaired: () => void
   /** Called when the node detects that its rows were restored from a stale disk. */
   readonly onStaleDisk: () => void
   /** Called when repair raises a purge watermark. */
@@ -109,6 +115,9 @@ export class DataNode extends Node {
     })
     plane.onStale = () => count('stale-epoch rejections')
     const command = (nodeCommand: NodeCommand): void => {
+      const isState =
+        nodeCommand.kind === 'publish' && nodeCommand.key === REPLICA_STATE_METADATA_KEY
+      if (isState && !dataOptions.gossipsReplicaState) return
       if (nodeCommand.kind === 'behind') count('catch-ups')
       process.defer((step, at) => step.push(...super.command(nodeCommand, at)))
     }
@@ -261,6 +270,14 @@ export class DataNode extends Node {
   applyReplicaWrite(entry: Entry): void {
     if (this.dataService instanceof SimulatedRowServices) this.dataService.reportStreamed(entry)
     else this.dataOptions.rows.merge(entry)
+  }
+
+  /** Ends the process of the external store, if there is one. */
+  stopStore(now: Millis): Effects {
+    this.process.now = now
+    if (this.dataService instanceof StoreAgent) this.dataService.stopStore()
+    this.process.markRunnable()
+    return []
   }
 
   /** Fails all RPCs in flight. */

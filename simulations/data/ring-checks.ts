@@ -25,6 +25,8 @@ import type { VirtualHost } from '../host.js'
 import type { ClientObserver } from './client-checks.js'
 import { decodeClientValue, KEYSPACE } from './keyspace.js'
 import { CommandEffectChecks } from './command-effect-checks.js'
+import { CombinationTracker } from './drills/combinations.js'
+import { LostLogChecks } from './lost-log-checks.js'
 import { RemovalChecks } from './removal-checks.js'
 import { ClientHistory } from './history.js'
 import { OperationHistory } from './operation-history.js'
@@ -85,11 +87,14 @@ export class RingChecks implements ClientObserver, RingCheckContext {
   private readonly work = new WorkBudget()
   readonly policies: PolicyChecks
   readonly replicas = new ReplicaChecks(this)
+  readonly lostLogs = new LostLogChecks(this)
   readonly serving: ServingChecks
   /** Whether no operator intervenes, see `Policies`. */
   isUnattended = false
   readonly claimChecks = new StoreClaimChecks(this)
   usesExternalStores = false
+  isEphemeral = false
+  readonly combinations = new CombinationTracker(this)
   /** By host id; bounded by the disks of the run. */
   private readonly stores = new Map<HostId, RowStore>()
   /**
@@ -189,6 +194,8 @@ export class RingChecks implements ClientObserver, RingCheckContext {
     const counted = COUNT_BY_EVENT[event.kind]
     if (counted !== undefined) this.counts[counted]++
     switch (event.kind) {
+      case 'ring.changed':
+        return this.combinations.recordMovements()
       case 'ring.intended':
         return this.onRequestSubmitted(host, event.id)
       case 'ring.withdrawn':
@@ -399,7 +406,13 @@ export class RingChecks implements ClientObserver, RingCheckContext {
     if (isLost === undefined) return
     this.counts['removals with data loss']++
     this.checkLinearizability()
-    for (const check of [this.history, this.operations, this.replicas, this.claimChecks])
+    for (const check of [
+      this.history,
+      this.operations,
+      this.replicas,
+      this.claimChecks,
+      this.lostLogs,
+    ])
       check.acceptDataLoss(isLost)
   }
 }

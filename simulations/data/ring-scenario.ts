@@ -12,6 +12,7 @@ import { injectFault, type Fault } from '../fault.js'
 import type { LinkOverride } from '../links.js'
 import type { PlannedNode } from '../scenario.js'
 import type { World } from '../world.js'
+import type { Drill } from './drills/drill-plan.js'
 import type { Workload } from './workload.js'
 import { KEYSPACE } from './keyspace.js'
 import type { RowFault } from './row-faults.js'
@@ -146,8 +147,15 @@ export interface RingScenario {
   readonly engine?: EngineLimits
   /** Lower sizes at which the ring uses the code for large rings. */
   readonly thresholds?: Partial<SizeThresholds>
+  /**
+   * False if the nodes do not gossip their `ReplicaState`, like agents up to version 0.3.0. No seed
+   * draws this. It preserves the timing of scenarios that were shrunk without those messages.
+   */
+  readonly gossipsReplicaState?: boolean
   readonly prelude?: RingPrelude
   readonly policies?: Policies
+  /** Replaces the recovery phase. */
+  readonly drill?: Drill
   /**
    * The highest feature level of the nodes; by default the current one. The level is part of every
    * record's digest, which seeds tokens and turns, so a stored scenario needs it to stay the same

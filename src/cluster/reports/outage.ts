@@ -11,15 +11,17 @@ import { formatList } from '../../base/format-list.js'
 import { command, msg } from '../../base/message.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { GossipView, MemberView } from '../../gossip/view.js'
-import { majority, findRingMember, getRingVoters, type RingRecord } from '../record/record.js'
-import { findReplacementName, listRecoverySteps, type QuorumLoss } from '../recovery-advice.js'
-import { areKeyringsIncompatible, findEncryptionState } from './encryption-metadata.js'
 import {
-  hasReported,
-  decodeMemberFindings,
-  getMismatchedAddresses,
-  findWriteRejectingNodes,
-} from './findings-metadata.js'
+  majority,
+  findRingMember,
+  getRingVoters,
+  type Move,
+  type RingRecord,
+} from '../record/record.js'
+import { findReplacementName, listRecoverySteps, type QuorumLoss } from '../recovery-advice.js'
+import { adviseOnBlockedRemoval, findBlockedRemovals } from './blocked-removals.js'
+import { areKeyringsIncompatible, findEncryptionState } from './encryption-metadata.js'
+import { hasReported, decodeMemberFindings, getMismatchedAddresses } from './findings-metadata.js'
 import {
   countAvailableVoters,
   computeQuorumLoss,
@@ -28,6 +30,7 @@ import {
   type ImpairedMembers,
 } from './quorum-loss.js'
 import { findHostsInOtherRings } from './no-ring.js'
+import { findImpairedReplicas, REPLICA_RULES, type ReplicaState } from './replica-state.js'
 import type { RingView } from './ring-view.js'
 import { addClusterFlags } from './start-flags.js'
 import { adviseRestartOrReplace, findQueuedReplacement } from './restart-advice.js'
@@ -37,6 +40,10 @@ export interface Outage extends ImpairedMembers {
   readonly down: ReadonlySet<HostId>
   /** Members that have stopped voting because their disk is stale, not because it is failing. */
   readonly staleDisks: ReadonlySet<HostId>
+  /** The running replicas that count in no quorum, each with its state. */
+  readonly impairedReplicas: ReadonlyMap<HostId, ReplicaState>
+  /** The removals and replacements that wait for members that are down, because of lost rows. */
+  readonly blockedRemovals: readonly Move[]
   /** Number of ring voters that are able to vote. */
   readonly availableVoters: number
   /** Which quorum is lost without the members that are down. */
@@ -58,25 +65,37 @@ export function assessOutage(record: RingRecord, view: GossipView, ring: RingVie
   const ids = record.members.map(({ hostId }) => hostId)
   const down = new Set(ids.filter((hostId) => (livenessByHost.get(hostId) ?? 'down') === 'down'))
   const nonVoting = findNonVotingMembers(ring)
+  const impairedReplicas = findImpairedReplicas(record, view, nonVoting)
   const impaired = {
     nonVoting,
-    rejectingWrites: new Set([...findWriteRejectingNodes(view), ...nonVoting]),
+    rejectingWrites: new Set([...impairedReplicas.keys(), ...nonVoting]),
   }
   const failing = view.members.filter((each) => hasReported(each, 'disk.failing'))
   const staleDisks = new Set(nonVoting)
   for (const { hostId } of [...failing, ...record.members.filter((each) => down.has(each.hostId))])
     staleDisks.delete(hostId)
-  const quorumLoss = computeQuorumLoss(record, down, impaired)
+  // While the voters have a quorum, a restarted replica is confirmed within moments. It is then no
+  // reason to advise accepting data loss.
+  const lasting = [...impaired.rejectingWrites].filter(
+    (hostId) => impairedReplicas.get(hostId) !== 'unconfirmed',
+  )
+  const quorumLoss = computeQuorumLoss(record, down, {
+    nonVoting,
+    rejectingWrites: new Set(lasting),
+  })
+  // Without a quorum of the voters, a movement waits for that first, and cannot be cancelled.
+  const blockedRemovals =
+    quorumLoss === 'voters' ? [] : findBlockedRemovals(record, down, impairedReplicas)
   const availableVoters = countAvailableVoters(record, down, impaired)
   const steps =
     down.size === 0
       ? []
       : (adviseOnKeyMismatch(record, view.members, down, availableVoters) ??
         adviseOnOtherRing(record, view.members, ring, down) ??
-        adviseFullRecovery(record, view, ring, { ...impaired, down, quorumLoss }))
+        adviseFullRecovery(record, view, ring, { ...impaired, down, quorumLoss, blockedRemovals }))
   // Fix disks first: a quorum that is lost only to a full disk returns without loss of the ring or
   // of rows.
-  const failingHosts = [...impaired.rejectingWrites].filter(
+  const failingHosts = listBrokenMembers({ ...impaired, impairedReplicas }).filter(
     (each) => !down.has(each) && !staleDisks.has(each),
   )
   const diskSteps =
@@ -84,11 +103,23 @@ export function assessOutage(record: RingRecord, view: GossipView, ring: RingVie
   return {
     ...impaired,
     down,
+    impairedReplicas,
     staleDisks,
+    blockedRemovals,
     availableVoters,
     quorumLoss,
     steps: [...diskSteps, ...steps],
   }
+}
+
+/** Returns the members that count in no quorum until an operator fixes their disk or store. */
+export function listBrokenMembers({
+  rejectingWrites,
+  impairedReplicas,
+}: Pick<Outage, 'rejectingWrites' | 'impairedReplicas'>): HostId[] {
+  return [...rejectingWrites].filter(
+    (hostId) => !REPLICA_RULES[impairedReplicas.get(hostId) ?? 'non-voting'].endsByItself,
+  )
 }
 
 /** Returns the step for running members that report that they cannot write. */
@@ -107,9 +138,12 @@ function adviseFullRecovery(
   record: RingRecord,
   { members }: GossipView,
   ring: RingView,
-  outage: ImpairedMembers & Pick<Outage, 'down' | 'quorumLoss'>,
+  outage: ImpairedMembers & Pick<Outage, 'down' | 'quorumLoss' | 'blockedRemovals'>,
 ): readonly AdvisedStep[] {
-  const lost = record.members.filter(({ hostId }) => outage.down.has(hostId))
+  const { down, blockedRemovals: blocked, quorumLoss } = outage
+  const lost = record.members.filter(
+    ({ hostId }) => down.has(hostId) && !blocked.some(({ nodes }) => nodes.includes(hostId)),
+  )
   const findReporters = (...codes: string[]) =>
     new Set(members.filter((each) => hasReported(each, ...codes)).map(({ hostId }) => hostId))
   const failingIds = findReporters('disk.failing')
@@ -119,7 +153,7 @@ function adviseFullRecovery(
     (each) =>
       !failing.includes(each) &&
       findReplacementName(record, each) === undefined &&
-      findQueuedReplacement(members, ring, each, outage.quorumLoss) === undefined &&
+      findQueuedReplacement(members, ring, each, quorumLoss) === undefined &&
       (outage.nonVoting.has(each.hostId) || staleIds.has(each.hostId)),
   )
   const others = new Set(
@@ -128,14 +162,15 @@ function adviseFullRecovery(
   const restartSteps = [
     ...adviseOnOutdatedKeyrings(members, record, others),
     ...failing.map(({ name }) => manualStep(`First fix the disk of ${name}: writes to it failed`)),
-    ...adviseRestartOrReplace(record, members, ring, others, outage.quorumLoss),
+    ...adviseRestartOrReplace(record, members, ring, others, quorumLoss),
   ]
   const replacementSteps = withStaleDisk.flatMap((each) => {
     const why = `since the disk of ${each.name} is stale`
     const [first, ...more] = adviseReplacement(record, outage, each) ?? []
     return first === undefined ? [] : [{ ...first, why }, ...more]
   })
-  const steps = [...replacementSteps, ...restartSteps]
+  const blockedSteps = blocked.flatMap((move) => adviseOnBlockedRemoval(record, down, move))
+  const steps = [...replacementSteps, ...restartSteps, ...blockedSteps]
   return steps.length > 0 || withStaleDisk.length === 0
     ? steps
     : [{ do: 'read', section: 'voter.mute' }]

@@ -1,6 +1,6 @@
 /**
  * Mutation tests of the simulator's checks: each bug planted in a copy of the code must be detected
- * by a randomly generated scenario, not by a test written for it.
+ * by the swarm's general checks, not by a test written for it.
  */
 import { defineMutationTests } from './mutation-tests.js'
 import { replicaRepairBugs } from './planted-repair.js'
@@ -8,6 +8,7 @@ import { lockBugs } from './planted-locks.js'
 import { ringBugs } from './planted-ring.js'
 import { rowRequestBugs } from './planted-rows.js'
 import { externalStoreBugs } from './planted-stores.js'
+import { verdictBugs } from './planted-verdicts.js'
 import { storageWorkerBugs } from './planted-workers.js'
 import { gossipBugs } from './planted.js'
 
@@ -16,6 +17,7 @@ const dataPlaneBugs = [
   ...replicaRepairBugs,
   ...externalStoreBugs,
   ...storageWorkerBugs,
+  ...verdictBugs,
 ]
 
 defineMutationTests(

@@ -2,6 +2,7 @@
  * Findings about risks to data: replicas that are down or behind, too few nodes, and an unbalanced
  * ring.
  */
+import type { WallMillis } from '../../../base/machine.js'
 import { manualStep, waitStep, type AdvisedStep } from '../../../base/advice.js'
 import { groupBy } from '../../../base/group-by.js'
 import { command, msg } from '../../../base/message.js'
@@ -37,21 +38,20 @@ import {
   type RingRecord,
 } from '../../../cluster/record/record.js'
 import type { RingView } from '../../../cluster/reports/ring-view.js'
-import { findDownStores } from '../../../cluster/reports/store-metadata.js'
 import { adviseStoreStart } from '../../../cluster/reports/findings/store-findings.js'
 
 export function checkDataRisks(
   record: RingRecord,
   outage: Outage,
   view: GossipView,
-  now: number,
-  downSince?: RingView['downSince'],
+  now: WallMillis,
+  autoReplaceFrom?: RingView['autoReplaceFrom'],
 ): HostFinding[] {
   return [
-    ...checkRangeAvailability(record, outage, view),
+    ...checkRangeAvailability(record, outage),
     ...checkMissedWrites(record, outage, view, now),
     ...checkReplicationFactors(record),
-    ...checkPendingAutoReplace(record, outage, view, now, downSince),
+    ...checkPendingAutoReplace(record, outage, view, now, autoReplaceFrom),
     ...checkRingBalance(record),
     ...checkRackSizes(record),
   ]
@@ -63,10 +63,10 @@ const WAIT_FOR_STREAMING = waitStep(
 )
 
 /** Reports ranges that are under-replicated because nodes or stores are down or reject writes. */
-function checkRangeAvailability(record: RingRecord, outage: Outage, view: GossipView): Finding[] {
-  const { down, rejectingWrites } = outage
+function checkRangeAvailability(record: RingRecord, outage: Outage): Finding[] {
+  const { down, rejectingWrites, impairedReplicas } = outage
   const storesDown = new Set(
-    [...findDownStores(view)].filter((hostId) => findRingMember(record, hostId)),
+    [...impairedReplicas.keys()].filter((hostId) => impairedReplicas.get(hostId) === 'store-down'),
   )
   const upButRejecting = new Set(
     [...rejectingWrites].filter((hostId) => !down.has(hostId) && !storesDown.has(hostId)),
@@ -108,7 +108,7 @@ function checkMissedWrites(
   record: RingRecord,
   { down, steps }: Outage,
   view: GossipView,
-  now: number,
+  now: WallMillis,
 ): HostFinding[] {
   return collectMissedWrites(view, now, record).flatMap(({ hostId, from, away }) => {
     const member = findRingMember(record, hostId)
@@ -165,8 +165,8 @@ function checkPendingAutoReplace(
   record: RingRecord,
   outage: Outage,
   view: GossipView,
-  now: number,
-  downSince: RingView['downSince'],
+  now: WallMillis,
+  autoReplaceFrom: RingView['autoReplaceFrom'],
 ): Finding[] {
   const { autoReplace, autoReplaceAfter } = parseClusterSettings(record.config)
   if (!autoReplace || outage.quorumLoss === 'voters') return []
@@ -178,7 +178,7 @@ function checkPendingAutoReplace(
   return replaceable.flatMap((hostId) => {
     // A member that has not been seen since this agent started is missing from the view.
     const member = view.members.find((each) => each.hostId === hostId)
-    const since = downSince?.get(hostId) ?? (member?.gone === null ? member.since : undefined)
+    const since = autoReplaceFrom?.get(hostId) ?? (member?.gone === null ? member.since : undefined)
     if (since === undefined || isExemptFromAutoReplace(record, hostId, member?.generation ?? 0))
       return []
     const secondsLeft = Math.max(0, Math.ceil(autoReplaceAfter - (now - since) / 1000))

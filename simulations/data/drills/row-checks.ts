@@ -1,0 +1,84 @@
+/** Acts on the verdicts about rows: repaired, no missed writes, and a complete snapshot. */
+import type { Millis } from '../../../src/base/machine.js'
+import { decodeVersionMillis } from '../../../src/features/kv/core/version.js'
+import type { VirtualHost } from '../../host.js'
+import { DataNode } from '../data-node.js'
+import { listLackingReplicas } from '../lost-log-checks.js'
+import type { RingCluster } from '../ring-cluster.js'
+import { getRepairStatus, GOSSIP_SPREAD_MS } from './agent-verdicts.js'
+import { LOST_KEY_PREFIX } from './replica-faults.js'
+
+/** A snapshot that takes longer is checked whenever it ends. */
+const SNAPSHOT_WAIT_MS: Millis = 5000
+
+const FUTURE_ROW_EXEMPTION = 'a row whose hint was lost is not repaired before its timestamp'
+
+/** Checks what each agent's repair status says about the replicas. No write may be in flight. */
+export function checkRepairStatus(cluster: RingCluster): void {
+  const { world, checks } = cluster
+  for (const host of cluster.members) {
+    const { behind, keyspaces } = getRepairStatus(world, host)
+    const provedTo = keyspaces[0]?.provedTo ?? 0
+    if (behind.length === 0) checks.count('reports without missed writes')
+    const missing = findMissingWrite(
+      cluster,
+      behind.length === 0 ? Infinity : provedTo,
+      host.node?.time(world.now) ?? 0,
+    )
+    if (missing === undefined) continue
+    const verdict = behind.length === 0 ? 'no node has missed writes' : 'repair has covered it'
+    checks.reportViolation('repaired', host, `reports that ${verdict}, but ${missing}`)
+  }
+}
+
+/** Describes a replica that lacks a write which was acknowledged with a timestamp before `time`. */
+function findMissingWrite(
+  { world, checks }: RingCluster,
+  time: Millis,
+  now: Millis,
+): string | undefined {
+  const { history } = checks
+  for (const name of history.keys) {
+    const version = history
+      .listAckedVersions(name)
+      .findLast((each) => decodeVersionMillis(each) < time)
+    if (version === undefined) continue
+    const lacking = listLackingReplicas(checks, [name, version])
+    const host = world.hosts.find(({ hostId }) => lacking.includes(hostId))
+    if (host === undefined) continue
+    const isAhead = decodeVersionMillis(version) > now - GOSSIP_SPREAD_MS
+    if (
+      isAhead &&
+      name.startsWith(LOST_KEY_PREFIX) &&
+      checks.exemptions.allow(FUTURE_ROW_EXEMPTION)
+    )
+      continue
+    return `${host.name} lacks an acknowledged write of ${name}`
+  }
+  return undefined
+}
+
+/** Tries to take a snapshot. If it succeeds, it must have every write from before its start. */
+export async function checkSnapshotAt(cluster: RingCluster, host: VirtualHost): Promise<void> {
+  const { world, checks } = cluster
+  const { history, newest: record } = checks
+  if (record === undefined || checks.usesExternalStores) return
+  const bounds = [...history.keys].map(
+    (key) => [key, history.getLowerBound(key, 'QUORUM', { dc: host.dc, record })] as const,
+  )
+  let hasEnded = false
+  checks.combinations.record('snapshot')
+  world.drive(host, (node, now) => {
+    if (!(node instanceof DataNode)) return []
+    return node.takeSnapshot((rows) => {
+      hasEnded = true
+      checks.count(rows === undefined ? 'snapshots refused' : 'snapshots')
+      for (const [key, bound] of rows === undefined ? [] : bounds) {
+        const violation = history.checkRead(key, bound, rows?.get(key) ?? null)
+        if (violation !== undefined)
+          checks.reportViolation('snapshot', host, `${violation}, in a snapshot`)
+      }
+    }, now)
+  })
+  await cluster.waitFor(() => hasEnded, SNAPSHOT_WAIT_MS)
+}
