@@ -33,15 +33,25 @@ const LEFT_RING_NOTE =
   'The node in this data directory has permanently left the ring. To join as a new node, ' +
   'use an empty directory.'
 
+/** The output of `--check --json`. The keys are a public interface. */
+interface AgentSummary extends Pick<Configuration, 'name' | 'cluster' | 'dc' | 'rack' | 'tokens'> {
+  /** The numeric address at which the agent listens for other agents. */
+  readonly bind: string
+  readonly advertise: string
+  /** The API's address as the `--api` flag of other commands accepts it, or null if it is off. */
+  readonly api: string | null
+  readonly notes: readonly string[]
+}
+
 /**
- * Returns the output lines of `--check`.
+ * Returns the output of `--check`, as data and as lines of text.
  * @throws {OperatorError} if a hostname cannot be resolved, or a file of keys or tokens is unusable
  */
-export async function formatAgentCheck(
+export async function checkAgent(
   initial: Configuration,
   warnings: readonly string[],
   resolver: Resolver = systemResolver,
-): Promise<string[]> {
+): Promise<{ summary: AgentSummary; lines: string[] }> {
   const notes = [...warnings, ...(usesDefaultBind(initial) ? [AUTO_PORTS_NOTE] : [])]
   const configuration = await withJoinToken(initial, notes)
   await checkSecurityFiles(initial)
@@ -55,13 +65,24 @@ export async function formatAgentCheck(
   )
   const internal = await resolveInternalAddress(configuration, bound, address)
   const found = await Promise.all(seeds.map((seed) => describeSeed(seed, resolver)))
+  const summary: AgentSummary = {
+    name: name || hostname(),
+    cluster,
+    dc,
+    rack,
+    tokens,
+    bind: joinAddress(numeric, port),
+    advertise: address,
+    api: formatApiAddress(configuration),
+    notes,
+  }
   const rows: (readonly [string, string])[] = [
-    ['name', name || hostname()],
+    ['name', summary.name],
     ['cluster', cluster],
     ['location', `${dc}, ${rack}, ${tokens} tokens`],
-    ['listens at', `${joinAddress(numeric, port)}, UDP and TCP`],
+    ['listens at', `${summary.bind}, UDP and TCP`],
     ['advertises', internal === undefined ? address : `${address}, and ${internal} within ${dc}`],
-    ['API', formatApiAddress(configuration)],
+    ['API', summary.api ?? 'none'],
     ['authentication', describeAuthentication(configuration)],
     ['encryption', await describeEncryption(configuration)],
     ['store', describeStore(configuration)],
@@ -72,12 +93,13 @@ export async function formatAgentCheck(
     ['configuration', config === '' ? 'no file' : resolve(config)],
     ['data', `${resolve(dataDir)}, ${await describeDataDirOwner(dataDir)}`],
   ]
-  return [
+  const lines = [
     'The agent would start with:',
     ...rows.map(([what, value]) => `  ${what.padEnd(16)}${value}`),
     ...notes.map((note) => `Note: ${note}`),
     'Nothing was started.',
   ]
+  return { summary, lines }
 }
 
 /**
@@ -99,9 +121,8 @@ async function withJoinToken(initial: Configuration, notes: string[]): Promise<C
   }
 }
 
-/** Formats the API address in the form that the `--api` flag of other commands accepts. */
-function formatApiAddress({ api, apiCert }: Configuration): string {
-  if (api === 'off') return 'none'
+function formatApiAddress({ api, apiCert }: Configuration): string | null {
+  if (api === 'off') return null
   return apiCert === '' || /^(unix|https):/.test(api) ? api : `https://${api}`
 }
 

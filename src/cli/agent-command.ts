@@ -48,6 +48,7 @@ export function addAgentCommand(
     command.addOption(createSettingOption(documentedName(key, setting), setting))
   command
     .addOption(new Option('--check', 'validate and print the settings without starting the agent'))
+    .addOption(new Option('--json', 'with --check: print the name, location and addresses as JSON'))
     .addOption(new Option('--help-all', 'also show advanced settings'))
     .on('option:help-all', () => printFullHelp(command))
     .action((flags: Record<string, unknown>) => start(flags, context))

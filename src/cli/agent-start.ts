@@ -17,9 +17,11 @@ import type { CommandContext } from './command-context.js'
  * @throws {CommandFailure} if a setting is invalid or the agent failed
  */
 export async function startAgent(
-  { check, ...flags }: Record<string, unknown>,
+  { check, json, ...flags }: Record<string, unknown>,
   context: CommandContext,
 ): Promise<boolean> {
+  if (json === true && check !== true)
+    throw usageError('--json needs --check. For a log in JSON, use --log-format json.')
   const loaded = await loadConfiguration({
     flags,
     env: context.env,
@@ -27,13 +29,17 @@ export async function startAgent(
   })
   if (loaded.kind === 'refused') throw usageError(formatSettingProblems(loaded.problems))
   if (check === true) {
-    const { formatAgentCheck } = await import('./agent-check.js')
-    const lines = await formatAgentCheck(loaded.configuration, loaded.warnings).catch(
+    const { checkAgent } = await import('./agent-check.js')
+    const { summary, lines } = await checkAgent(loaded.configuration, loaded.warnings).catch(
       (error: unknown) => {
         throw renderErrorForOrigins(loaded.configuration.origins, error)
       },
     )
-    context.out.write(`${redactSecrets(lines.join('\n'))}\n`)
+    const redact = (_: string, value: unknown): unknown =>
+      typeof value === 'string' ? redactSecrets(value) : value
+    const output =
+      json === true ? JSON.stringify(summary, redact, 2) : redactSecrets(lines.join('\n'))
+    context.out.write(`${output}\n`)
     return false
   }
   // LevelDB sets no mode for its files: with this umask only this user can read them.

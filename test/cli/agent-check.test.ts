@@ -7,7 +7,12 @@ import { configurationOf } from '../../src/agent/configuration/configuration.js'
 import { writeLeftMarker } from '../../src/agent/disk/node-manifest.js'
 import { encodeJoinToken } from '../../src/agent/keys/join-token.js'
 import { generateKey } from '../../src/agent/keys/keyring.js'
-import { formatAgentCheck } from '../../src/cli/agent-check.js'
+import { checkAgent } from '../../src/cli/agent-check.js'
+import { runCli } from '../../src/cli/run.js'
+import { FakeContext } from './fake-context.js'
+
+const formatAgentCheck = async (...args: Parameters<typeof checkAgent>): Promise<string[]> =>
+  (await checkAgent(...args)).lines
 
 const resolver = {
   addresses: (host: string) =>
@@ -39,6 +44,30 @@ test('agent --check prints addresses, resolved seeds, files and warnings, and cr
     'Nothing was started.',
   ])
   expect(existsSync(dataDir)).toBe(false)
+})
+
+test.each([
+  ['127.0.0.1:7001', '127.0.0.1:7001'],
+  ['off', null],
+])('agent --check --json prints the effective settings with --api %s', async (flag, api) => {
+  const context = new FakeContext()
+  const flags = ['--name', 'n1', '--dc', 'east', '--bind', '127.0.0.1:7000', '--api', flag]
+  expect(await runCli(['agent', '--check', '--json', ...flags], context)).toBe(0)
+  expect(JSON.parse(context.out.text)).toEqual({
+    name: 'n1',
+    cluster: 'murmuration',
+    dc: 'east',
+    rack: 'rack1',
+    tokens: 16,
+    bind: '127.0.0.1:7000',
+    advertise: '127.0.0.1:7000',
+    api,
+    notes: [],
+  })
+})
+
+test('agent --json is a usage error without --check', async () => {
+  expect(await runCli(['agent', '--json'], new FakeContext())).toBe(2)
 })
 
 test('agent --check notes that the address may differ if --bind is not set', async () => {
