@@ -476,13 +476,13 @@ function createLocalNode(
 ): LocalNode {
   setSha256Implementation(sha256)
   const { cluster, dc, rack, tokens, gossip, expect, replace, ring } = configuration
-  const { lockTtl, ephemeral } = configuration
+  const { lockTtl, ephemeral, uniqueName } = configuration
   const { restored, restoredRing } = opened
   const hostId = restored?.hostId ?? randomUUID()
   const name = getNodeName(configuration) || hostId.slice(0, 8)
   const identity = { cluster, hostId, name, address, dc, rack, tokens }
   const keepsData = configuration.kv || configuration.ownData
-  const role = { expect, replaces: replace, ephemeral, keepsData, lockTtl }
+  const role = { expect, replaces: replace, uniqueName, ephemeral, keepsData, lockTtl }
   const ringOptions = { ...role, ringSettings: ring, restoredRing }
   const { wall, now } = readBothClocks()
   const environment = { settings: gossip, restored, wall, random: createSystemRandom() }

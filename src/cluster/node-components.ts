@@ -28,6 +28,8 @@ export interface NodeOptions extends Omit<GossipOptions, 'tokenCount' | 'tokenDi
   readonly expect?: number
   /** Name or host ID of the dead member that this node replaces; '' for an ordinary join. */
   readonly replaces?: string
+  /** Whether a member with this node's name, in its rack, can only be its former instance. */
+  readonly uniqueName?: boolean
   /**
    * Whether the node persists nothing. After a restart it is a new node, so a stopped one never
    * returns.
@@ -85,6 +87,7 @@ export function createComponents(
     bootstrapExpect: tokens === 0 ? 0 : (options.expect ?? 0),
     hasNoStore: options.keepsData !== true,
     replaces: options.replaces ?? '',
+    uniqueName: options.uniqueName === true,
     features: options.features ?? MAX_FEATURE_LEVEL,
     restored,
     discarded: expected.filter((hostId) => !gossip.missing.has(hostId)),

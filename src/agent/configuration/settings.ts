@@ -173,6 +173,15 @@ export const coreAgentSettings = {
     problem: (value) => (value === '' ? undefined : validateName(value)),
     why: 'Name or host ID of a dead node whose tokens this new node takes over.',
   },
+  uniqueName: {
+    kind: 'flag',
+    default: false,
+    rare: true,
+    why:
+      'Declares that no other node in this rack is ever given this name, as in a Kubernetes ' +
+      'StatefulSet. With an empty data directory, the node then replaces the member that has its ' +
+      'name, even at a new address.',
+  },
   dataDir: {
     kind: 'text',
     path: true,

@@ -44,11 +44,13 @@ const DISCOVERY_WINDOW_MS: Millis = 3000
 const DISCOVERY_POLL_MS: Millis = 1000
 const REMOVAL_POLL_MS: Millis = 1000
 
-type NameAndAddress = Pick<JoiningNode, 'name' | 'address'>
+type NodeAttributes = Pick<JoiningNode, 'name' | 'address' | 'dc' | 'rack'>
 
 interface JoinSettings {
   /** Name or host ID of the dead member to replace, or ''. */
   readonly replaces: string
+  /** Whether a member with this node's name, in its rack, can only be its former instance. */
+  readonly uniqueName?: boolean
   readonly features: number
 }
 
@@ -71,6 +73,8 @@ export class JoinRule {
    * The member that this node identified as its own former instance when it last chose how to join.
    */
   private predecessor: HostId | undefined
+  /** Whether this node found a member with its unique name up when it last chose how to join. */
+  private waitsForNamesake = false
   private searchedAtRevision = -1
   private joinAt: Millis = 0
   private wasMember = false
@@ -150,7 +154,7 @@ export class JoinRule {
   }
 
   /** Makes this node choose again at once how to join, if gossip has disproved its last choice. */
-  private reconsiderJoinMethod(node: NameAndAddress, { record, now }: RuleContext): void {
+  private reconsiderJoinMethod(node: NodeAttributes, { record, now }: RuleContext): void {
     const { takeover } = this
     if (takeover !== undefined && this.deps.peers.isPresent(takeover.joiner)) {
       const isCancelled = listMoveParts(record).some(
@@ -165,7 +169,8 @@ export class JoinRule {
     // Only an update about an absent member can reveal a predecessor, and the search is slow in a
     // large ring.
     const { eventlessRevision } = this.deps.peers
-    if (this.predecessor === undefined && eventlessRevision === this.searchedAtRevision) return
+    const isUnchanged = eventlessRevision === this.searchedAtRevision && !this.waitsForNamesake
+    if (this.predecessor === undefined && isUnchanged) return
     this.searchedAtRevision = eventlessRevision
     const predecessor =
       this.replaces === '' ? this.findPredecessor(node, record)?.hostId : undefined
@@ -307,10 +312,11 @@ export class JoinRule {
   /**
    * Chooses a plain join, unless this node has lost its disk (such as a container restarted without
    * a volume). In that case it replaces its former instance: the absent member with the same name
-   * and address. The node then keeps its tokens, and the rows are streamed only once. An ephemeral
+   * and address, or just the same name if that is unique. The node then keeps its tokens, and the rows are streamed only once. An ephemeral
    * former instance is not replaced, because it is removed automatically.
    *
-   * @returns undefined while gossip has not yet discovered a possible former instance
+   * @returns undefined while gossip has not yet discovered a possible former instance, or while
+   *   that is still up
    */
   private chooseJoinOrSelfReplacement(
     node: JoiningNode,
@@ -320,6 +326,15 @@ export class JoinRule {
     const mayBeFormer = ({ hostId, name, address }: RecordMember): boolean =>
       peers.identity(hostId) === undefined && (name === node.name || address === node.address)
     if (record.members.some(mayBeFormer) && this.deferForDiscovery(now)) return undefined
+    this.waitsForNamesake = this.listNamesakes(node, record).some(({ hostId }) =>
+      peers.isPresent(hostId),
+    )
+    if (this.waitsForNamesake) {
+      const how = `Stop the other agent named ${node.name}. This node then replaces it`
+      const reason = `a member named ${node.name} is up, and that name must be unique`
+      this.reportRejection('replace', { reason, steps: [manualStep(how)] })
+      return undefined
+    }
     const former = this.findPredecessor(node, record)
     if (former === undefined) return { kind: 'join', who: node }
     const { hostId, dc, rack } = former
@@ -338,14 +353,29 @@ export class JoinRule {
 
   /**
    * Finds the absent member that last ran with this name and address. The record has the values
-   * from the time of the join, which are used only if gossip has no newer ones.
+   * from the time of the join, which are used only if gossip has no newer ones. A unique name needs
+   * no matching address, unless several members have it after all.
    */
-  private findPredecessor(node: NameAndAddress, record: RingRecord): RecordMember | undefined {
+  private findPredecessor(node: NodeAttributes, record: RingRecord): RecordMember | undefined {
     const { peers } = this.deps
+    const [namesake, ...others] = this.listNamesakes(node, record)
     return peers.listAbsentMembers(record, this.self).find((member) => {
       const { name, address } = peers.identity(member.hostId) ?? member
-      return name === node.name && address === node.address && member.state === 'normal'
+      const isOnlyNamesake = member.hostId === namesake?.hostId && others.length === 0
+      const isSameNode = isOnlyNamesake || (name === node.name && address === node.address)
+      return isSameNode && member.state === 'normal'
     })
+  }
+
+  /** Returns the members in this node's rack that have its name, if that is declared unique. */
+  private listNamesakes(node: NodeAttributes, record: RingRecord): readonly RecordMember[] {
+    if (this.settings.uniqueName !== true) return []
+    return record.members.filter(
+      ({ hostId, name, dc, rack }) =>
+        (this.deps.peers.getCurrentName(hostId) ?? name) === node.name &&
+        dc === node.dc &&
+        rack === node.rack,
+    )
   }
 
   /**
