@@ -1,6 +1,7 @@
 /** Advises on members that are down, including those whose host now runs a different node. */
 import { isLiveMember } from '../../gossip/member-status.js'
 import type { AdvisedStep } from '../../base/advice.js'
+import { splitAddress } from '../../base/address.js'
 import { formatList } from '../../base/format-list.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { MemberView } from '../../gossip/view.js'
@@ -59,6 +60,13 @@ export function adviseRestartOrReplace(
     }
     return [...listRecoverySteps(record, others, quorumLoss), joining]
   }
+  const redeployed = lost.filter(
+    (each) =>
+      quorumLoss === 'nothing' &&
+      others.includes(each.hostId) &&
+      isRedeployed(record, members, each),
+  )
+  const absent = others.filter((hostId) => redeployed.every((each) => each.hostId !== hostId))
   // A further new agent would only wait too.
   const isReplacementFutile = quorumLoss === 'last copies' && hasBlockedReplacement(ring)
   return [
@@ -67,7 +75,36 @@ export function adviseRestartOrReplace(
       return successor ? adviseOnSucceededMember(record, ring, each, successor, quorumLoss) : []
     }),
     ...(quorumLoss === 'voters' && successors.size > 0 ? [READ_QUORUM_LOSS_RUNBOOK] : []),
-    ...adviseOnAbsentMembers(record, others, isReplacementFutile ? 'majority' : quorumLoss),
+    ...redeployed.flatMap(adviseOnRedeployedMember),
+    ...adviseOnAbsentMembers(record, absent, isReplacementFutile ? 'majority' : quorumLoss),
+  ]
+}
+
+/**
+ * Whether a node with the name of a member that is down has joined its rack from another IP address, as
+ * a pod does that lost its volume. Agents on one host do not count: they share a default name.
+ */
+function isRedeployed(
+  record: RingRecord,
+  members: readonly MemberView[],
+  former: RecordMember,
+): boolean {
+  const isInMovement = record.moves.some(({ nodes }) => nodes.includes(former.hostId))
+  if (former.state !== 'normal' || isInMovement) return false
+  const old = members.find(({ hostId }) => hostId === former.hostId) ?? former
+  return members.some((each) => {
+    if (each.name !== old.name || !isLiveMember(each)) return false
+    const member = findRingMember(record, each.hostId)
+    const isInSameRack = member?.dc === former.dc && member.rack === former.rack
+    return isInSameRack && splitAddress(each.address)?.host !== splitAddress(old.address)?.host
+  })
+}
+
+/** The name alone does not prove that the disk is lost, so the removal is conditional. */
+function adviseOnRedeployedMember({ hostId }: RecordMember): AdvisedStep[] {
+  return [
+    { do: 'run', argv: ['murmur', 'remove', hostId], when: 'disk gone' },
+    { do: 'start', nodes: [hostId], why: 'otherwise' },
   ]
 }
 

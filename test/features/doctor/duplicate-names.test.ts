@@ -23,7 +23,7 @@ import { summarizeStep, findAdvisedSteps } from './advised-steps.js'
  * after n4 went down.
  */
 const renameN3ToN4 = <T extends { readonly name: string }>(each: T): T =>
-  each.name === 'n3' ? { ...each, name: 'n4', since: NOW } : each
+  each.name === 'n3' ? { ...each, name: 'n4', address: '10.0.0.4:7947', since: NOW } : each
 
 function createRingViewWithDuplicateName(encoded: EncodedRecord): RingView {
   return createRingView({
@@ -49,7 +49,7 @@ test.each<[string, EncodedRecord, string[]]>([
     ['n4'],
   ],
 ])(
-  'the advice for a down member ignores a restarted member with the same name: %s',
+  'the advice for a down member ignores a restarted member with the same name and host: %s',
   (_, encoded, downNames) => {
     const steps = findAdvisedSteps(
       'node.down',
@@ -63,6 +63,25 @@ test.each<[string, EncodedRecord, string[]]>([
         createRingView(encoded),
       ).map(summarizeStep),
     )
+  },
+)
+
+test.each<[string, EncodedRecord, boolean]>([
+  ['first if every range has a quorum', fourNodeRing, true],
+  ['last if that may lose rows', withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4'), 1), false],
+])(
+  'if a member with the name of a down one runs on another host, removal is advised %s',
+  (_, encoded, isFirst) => {
+    const members = membersWithDown('n4').map((each) =>
+      each.name === 'n3' ? { ...each, name: 'n4' } : each,
+    )
+    const steps = findAdvisedSteps(
+      'node.down',
+      createGossipView(...members),
+      createRingViewWithDuplicateName(encoded),
+    )
+    const argv = ['murmur', 'remove', hostIdFor('n4')]
+    expect(steps[0]).toMatchObject(isFirst ? { argv, when: 'disk gone' } : { do: 'start' })
   },
 )
 
