@@ -42,6 +42,9 @@ address() {
   case $1 in *:*) echo "[$1]:$2" ;; *) echo "$1:$2" ;; esac
 }
 
+# read_field NAME: prints a field of the JSON object on standard input.
+read_field() { node -p 'JSON.parse(fs.readFileSync(0, "utf8"))[process.argv[1]]' "$1"; }
+
 action=install wait=600 folder='' new=no
 while [ $# -gt 0 ]; do
   case $1 in
@@ -106,11 +109,11 @@ if [ "$new" = yes ] && [ ! -e "$join" ]; then
   first=''
   while read -r host own; do
     stage_files "$host" "$own"
-    "$work/release/dist/murmur.js" agent --config "$work/host/agent.yaml" --check >"$work/check" || exit 2
-    port=$(sed -n 's/^  listens at .*:\([0-9]*\),.*/\1/p' "$work/check")
-    first=$first,$(address "${host#*@}" "$port")
+    "$work/release/dist/murmur.js" agent --config "$work/host/agent.yaml" --check --json >"$work/check" || exit 2
+    bind=$(read_field bind <"$work/check")
+    first=$first,$(address "${host#*@}" "${bind##*:}")
   done <"$work/hosts"
-  cluster=$(sed -n 's/^  cluster  *//p' "$work/check")
+  cluster=$(read_field cluster <"$work/check")
   (umask 077 && "$work/release/dist/murmur.js" cluster code --quiet --first "${first#,}" --cluster "$cluster" >"$work/code")
   mv "$work/code" "$join"
 fi
@@ -137,7 +140,7 @@ while read -r host own <&3; do
   # shellcheck disable=SC2086
   present=$($ssh "$host" "test -d /opt/murmur/$release && echo yes || echo no" </dev/null) ||
     fail "cannot reach $host; earlier hosts are done. Fix the connection and run this command again"
-  if [ "$present" = no ] && [ "$action" = install ]; then cp "$work/release.tar.gz" "$work/host"; fi
+  if [ "$present" = no ]; then cp "$work/release.tar.gz" "$work/host"; fi
   send "$host" "$action"
 done 3<"$work/hosts"
 

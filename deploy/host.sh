@@ -18,6 +18,8 @@ command -v systemctl >/dev/null || fail 'systemd is required'
 
 home=/opt/murmur/$release
 if [ -e release.tar.gz ]; then
+  # A dry run uses the release from the uploaded directory, which is deleted afterwards.
+  if [ "$action" = plan ]; then home=$PWD/release; fi
   # Unpack and then rename, so that an interrupted run leaves no partial release.
   rm -rf "$home.part"
   mkdir -p "$home.part"
@@ -25,14 +27,16 @@ if [ -e release.tar.gz ]; then
   chmod -R a+rX "$home.part"
   mv "$home.part" "$home"
 fi
-murmur() {
-  if [ -d "$home" ]; then "$home/dist/murmur.js" "$@"; else command murmur "$@"; fi
-}
+murmur() { node "$home/dist/murmur.js" "$@"; }
+# read_field NAME JSON: prints a field of a JSON object.
+read_field() { node -p 'JSON.parse(process.argv[2])[process.argv[1]]' "$@"; }
 # Commands use this host's agent, with the API token of the user who ran fleet.sh.
 if [ -e token ]; then export MURMUR_TOKEN_FILE="$PWD/token"; fi
 select_local_api() {
   unset MURMUR_API
-  api=$(murmur agent --config /etc/murmur/agent.yaml --check | sed -n 's/^  API  *//p')
+  settings=$(murmur agent --config /etc/murmur/agent.yaml --check --json) ||
+    fail 'cannot read the settings in /etc/murmur/agent.yaml'
+  api=$(read_field api "$settings")
   # Use the host name, which the certificate is issued for. An IPv6 address needs brackets.
   name=${host#*@}
   case $name in *:*) name=[$name] ;; esac
@@ -44,12 +48,10 @@ select_local_api() {
 if [ "$action" = found ]; then
   select_local_api
   info=$(murmur info --json) || fail 'cannot query the agent for the state of the ring'
-  case $info in
-    *'"epoch": null'*)
-      murmur cluster found >/dev/null || fail 'cannot bootstrap the ring'
-      log 'bootstrapped the ring'
-      ;;
-  esac
+  if [ "$(read_field epoch "$info")" = null ]; then
+    murmur cluster bootstrap >/dev/null || fail 'cannot bootstrap the ring'
+    log 'bootstrapped the ring'
+  fi
   exit
 fi
 

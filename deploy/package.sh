@@ -6,6 +6,15 @@ set -eu
 restart_marker=/run/murmur-upgrade
 # False in a container, or while an image is being built.
 has_systemd() { [ -d /run/systemd/system ]; }
+# Prints the address of the agent's API. Before an upgrade, `murmur` is still the old release.
+find_api() {
+  if settings=$(murmur agent --config /etc/murmur/agent.yaml --check --json 2>/dev/null); then
+    printf '%s\n' "$settings" | sed -n 's/.*"api": *"\([^"]*\)".*/\1/p'
+  else
+    # Releases up to 0.3.0 lack --json. Their output can no longer change.
+    murmur agent --config /etc/murmur/agent.yaml --check | sed -n 's/^  API  *//p'
+  fi
+}
 
 case $1 in
   stop)
@@ -15,7 +24,7 @@ case $1 in
     if own=$(readlink /proc/1/ns/net) && [ "$own" != "$(readlink /proc/self/ns/net)" ]; then
       murmur() { nsenter --net=/proc/1/ns/net murmur "$@"; }
     fi
-    MURMUR_API=$(murmur agent --config /etc/murmur/agent.yaml --check | sed -n 's/^  API  *//p')
+    MURMUR_API=$(find_api)
     export MURMUR_API
     if [ -e /etc/murmur/ca.crt ]; then export NODE_EXTRA_CA_CERTS=/etc/murmur/ca.crt; fi
     murmur drain --if-safe --wait 60 || {

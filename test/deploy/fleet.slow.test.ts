@@ -1,144 +1,168 @@
 /**
- * Tests deploy/fleet.sh against three fake hosts. Each host is a directory, bind-mounted in a
- * private namespace, with stubs for systemctl and murmur that log their calls.
+ * Tests deploy/fleet.sh with real agents on three loopback addresses. Each host is a directory,
+ * bind-mounted in a private namespace, with stand-ins for ssh and systemd.
  */
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from '@jest/globals'
-import { spawnSync } from 'node:child_process'
-import { appendFileSync, copyFileSync, existsSync, mkdirSync, mkdtempSync } from 'node:fs'
+import { execFileSync, spawnSync } from 'node:child_process'
+import { copyFileSync, existsSync, mkdirSync, mkdtempSync } from 'node:fs'
 import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
+import { decodeJoinToken } from '../../src/agent/keys/join-token.js'
+import { callAgent } from '../../src/cli/client/api.js'
+import { ensureBuilt } from '../harness/built.js'
+import { freeBasePort } from '../harness/ports.js'
+import { until } from '../harness/until.js'
 
-const HOSTS = ['db1', 'db2', 'db3']
+const HOSTS = ['127.0.0.1', '127.0.0.2', '127.0.0.3'] as const
+const [FIRST, SECOND, THIRD] = HOSTS
 const base = mkdtempSync(join(tmpdir(), 'murmur-fleet-'))
-const callLog = join(base, 'calls.log')
+const restartLog = join(base, 'restarts.log')
+let port = 0
+
+const read = (...path: readonly string[]): string => readFileSync(join(base, ...path), 'utf8')
 
 const writeScript = (path: string, ...lines: readonly string[]): void =>
   writeFileSync(join(base, path), `#!/bin/sh\n${lines.join('\n')}\n`, { mode: 0o755 })
 
-beforeAll(() => {
-  mkdirSync(join(base, 'deploy'))
-  for (const file of ['fleet.sh', 'host.sh', 'murmur.service'])
-    copyFileSync(`deploy/${file}`, join(base, 'deploy', file))
-  // The file `busy` names a host whose drain check fails.
+/** @param extra more settings of the third host */
+function writeHosts(extra = ''): void {
+  const [first, second, third] = HOSTS.map(
+    (host, i) => `${host} name=db${i + 1} bind=${host}:${port} api=${host}:${port + 1}`,
+  )
+  const lines = ['# three', first, `${second} seeds=${FIRST}:${port}`, '', `${third} ${extra}`]
+  writeFileSync(join(base, 'fleet/hosts'), `${lines.join('\n')}\n`)
+}
+
+function createHost(host: string): void {
+  for (const folder of ['opt', 'bin', 'etc/systemd/system'])
+    mkdirSync(join(base, host, folder), { recursive: true })
+  writeFileSync(join(base, host, 'bin/node'), '')
+  copyFileSync('test/deploy/stand-ins/systemd-notify', join(base, host, 'bin/systemd-notify'))
+  // The user murmur does not exist on the test machine.
+  writeScript(`${host}/bin/install`, 'exec /usr/bin/install $(echo "$*" | sed "s/-o murmur//")')
+  writeScript(`${host}/bin/id`, '[ $# = 2 ] && exit 0; echo 0')
   writeScript(
-    'murmur',
-    `echo "$HOST murmur $1 $2" >>${callLog}`,
-    'case "$1 $2" in',
-    '  --version*) cat "${0%/*}/version" ;;',
-    "  'agent --config') echo '  cluster       orders'; echo '  listens at    0.0.0.0:7946, UDP and TCP'",
-    "    echo '  API           127.0.0.1:7980' ;;",
-    '  \'cluster code\') echo "code $*" ;;',
-    `  'info --json') [ ! -e ${base}/unresponsive ] || exit 1; [ -e ${base}/ring ] || echo '  "epoch": null,' ;;`,
-    `  'cluster found') touch ${base}/ring ;;`,
-    `  'drain --check') [ "$(cat ${base}/busy)" != "$HOST" ] ;;`,
+    `${host}/bin/systemctl`,
+    'stop() { kill "$(cat /opt/pid)"; while [ -e /opt/pid ]; do sleep 0.05; done; }',
+    'case "$*" in',
+    '  *is-active*) [ -e /opt/pid ] ;;',
+    '  stop*) [ ! -e /opt/pid ] || stop ;;',
+    '  restart*)',
+    `    [ ! -e /opt/pid ] || stop; echo $HOST >>${restartLog}; : >/opt/notified; : >/opt/pid; cd /`,
+    '    { NOTIFY_SOCKET=/opt/notified $(sed -n s/^ExecStart=//p /etc/systemd/system/murmur.service) &',
+    '      echo $! >/opt/pid; wait; rm /opt/pid; } </dev/null >>/opt/log 2>&1 3<&- &',
+    '    until [ -s /opt/notified ]; do [ -e /opt/pid ] || exit 1; sleep 0.05; done ;;',
     'esac',
   )
+}
+
+async function createFleet(): Promise<void> {
+  await ensureBuilt()
+  port = await freeBasePort()
+  for (const folder of ['deploy', 'fleet']) mkdirSync(join(base, folder))
+  for (const file of ['fleet.sh', 'host.sh', 'murmur.service'])
+    copyFileSync(`deploy/${file}`, join(base, 'deploy', file))
+  // Packs the built command without npm. The file `build` gives each release its own checksum.
   writeScript(
     'deploy/pack.sh',
-    'mkdir -p "$1/dist"',
-    `cp ${base}/murmur "$1/dist/murmur.js"`,
-    'echo "$VERSION" >"$1/dist/version"',
+    `mkdir -p "$1"; cd "${resolve('.')}"`,
+    'tar -cf - --exclude "*.map" --exclude "*.d.ts" package.json dist/*.js dist/chunks | tar -xf - -C "$1"',
+    'ln -s "$PWD/node_modules" "$1"; echo "$BUILD" >"$1/build"',
   )
-  for (const host of HOSTS) {
-    for (const folder of ['opt', 'bin', 'etc/systemd/system'])
-      mkdirSync(join(base, host, folder), { recursive: true })
-    writeScript(`${host}/bin/node`, 'exit 0')
-    // The user murmur does not exist on the test machine.
-    writeScript(`${host}/bin/install`, 'exec /usr/bin/install $(echo "$*" | sed "s/-o murmur//")')
-    writeScript(`${host}/bin/id`, '[ $# = 2 ] && exit 0; echo 0')
-    writeScript(
-      `${host}/bin/systemctl`,
-      'case "$*" in',
-      '  *is-active*) [ -e /opt/active ] ;;',
-      `  restart*) echo "$HOST restarts" >>${callLog}; touch /opt/active ;;`,
-      'esac',
-    )
-  }
+  HOSTS.forEach(createHost)
   writeScript(
     'ssh',
     // Root's umask on hardened hosts.
     'umask 077',
     'export HOST=$1 PATH=/usr/local/bin:/usr/bin:/bin',
-    // The file `gone` names a host whose SSH connection drops during the upgrade.
-    `case "$(cat ${base}/gone) $2" in "$HOST "*host.sh*) exec >&- ;; esac`,
-    `exec unshare --map-root-user --mount sh -c 'cd ${base}/$HOST; mount --bind opt /opt; mount --bind bin /usr/local/bin
-      mount --bind etc /etc; cd /; exec sh -c "$1"' - "$2"`,
+    // $GONE names a host whose SSH connection drops during the upgrade.
+    'case "${GONE:-} $2" in "$HOST "*host.sh*) exec >&- ;; esac',
+    `exec unshare --map-root-user --mount sh -ec 'cd ${base}/$HOST; mount --bind "${process.execPath}" bin/node
+      mount --bind opt /opt; mount --rbind bin /usr/local/bin; mount --bind etc /etc; cd /; exec sh -c "$1"' - "$2"`,
   )
-  mkdirSync(join(base, 'fleet'))
-  const hosts = '# three\ndb1 rack=r1\ndb2 rack=r2 seeds=db1:7946\n\ndb3 rack=r1\n'
-  writeFileSync(join(base, 'fleet/hosts'), hosts)
-  const settings = 'rack: r0\nseeds:\n  - db8:7946\n  - db9:7946\ncluster: orders'
+  writeHosts()
+  const settings = `name: none\nseeds:\n  - ${SECOND}:${port}\n  - ${THIRD}:${port}\ncluster: orders\ndataDir: /opt/data`
   writeFileSync(join(base, 'fleet/agent.yaml'), settings)
-})
-
-beforeEach(() => {
-  writeFileSync(callLog, '')
-  writeFileSync(join(base, 'busy'), '')
-  writeFileSync(join(base, 'gone'), '')
-})
-
-afterAll(() => rmSync(base, { recursive: true }))
+}
 
 function runFleet(
-  version: string,
+  variables: Readonly<Record<string, string>>,
   ...flags: readonly string[]
 ): { code: number | null; out: string } {
-  const env = { ...process.env, SSH: join(base, 'ssh'), VERSION: version, HOME: base }
+  const env = { ...process.env, SSH: join(base, 'ssh'), HOME: base, ...variables }
   const args = [...flags, join(base, 'fleet')]
   const { status, stdout, stderr } = spawnSync(join(base, 'deploy/fleet.sh'), args, {
     env,
     encoding: 'utf8',
   })
-  return {
-    code: status,
-    out: stdout.replace(/\d+\.0-\d+/g, (name) => name.split('-')[0] ?? '') + stderr,
-  }
+  return { code: status, out: stdout + stderr }
 }
 
-/** Returns the logged drain checks and restarts, in order. */
-const readDrainsAndRestarts = (): readonly string[] =>
-  readFileSync(callLog, 'utf8')
-    .split('\n')
-    .filter((line) => / restarts$| drain /.test(line))
+function runSystemctl(host: string, action: string): void {
+  const env = { ...process.env, HOME: base }
+  execFileSync(join(base, 'ssh'), [host, `systemctl ${action} murmur`], { env })
+}
+
+/** Returns the hosts whose agents were started since the last call, in order. */
+function takeRestarts(): readonly string[] {
+  const hosts = readFileSync(restartLog, 'utf8').split('\n').slice(0, -1)
+  writeFileSync(restartLog, '')
+  return hosts
+}
+
+/** Returns the values of BUILD with which the releases on a host were packed. */
+function listBuilds(host: string): readonly string[] {
+  const releases = readdirSync(join(base, host, 'opt/murmur')).filter((name) => name !== 'running')
+  return releases.map((name) => read(host, 'opt/murmur', name, 'build').trim()).sort()
+}
+
+async function waitUntilUp(count: number): Promise<void> {
+  await until(async () => {
+    const { nodes } = await callAgent(`http://${FIRST}:${port + 1}`, 'GET /v1/status', {})
+    return nodes.filter((it) => it.state === 'normal' && it.liveness === 'up').length === count
+  })
+}
+
+afterAll(() => rmSync(base, { recursive: true }))
 
 const canMount = spawnSync('unshare', ['--map-root-user', '--mount', 'true']).status === 0
 const describeIfAvailable = canMount ? describe : describe.skip
 describeIfAvailable(`fleet.sh${canMount ? '' : ': mount namespaces are unavailable'}`, () => {
-  test('bootstraps a cluster host by host with a join code, and is idempotent', () => {
-    const plan = runFleet('1.0', '--new', '--dry-run')
-    expect(plan).toEqual({
+  beforeAll(createFleet)
+  beforeEach(() => writeFileSync(restartLog, ''))
+  afterAll(() => {
+    for (const host of HOSTS) runSystemctl(host, 'stop')
+  })
+
+  test('bootstraps a cluster host by host with a join token, and is idempotent', async () => {
+    expect(runFleet({ BUILD: '1' }, '--new', '--dry-run')).toEqual({
       code: 0,
       out: HOSTS.map(
         (host) => `${host}: would update /etc/murmur/join\n${host}: would be installed\n`,
       ).join(''),
     })
-    expect(existsSync(join(base, 'db1/opt/murmur'))).toBe(false)
+    expect(existsSync(join(base, FIRST, 'opt/murmur'))).toBe(false)
     expect(existsSync(join(base, 'fleet/join'))).toBe(false)
 
-    const bootstrapped = {
-      code: 0,
-      out: expect.stringMatching(/db3: running 1.0\ndb1: bootstrapped the ring\n$/),
-    }
-    expect(runFleet('1.0', '--new')).toMatchObject(bootstrapped)
-    expect(readDrainsAndRestarts()).toEqual(HOSTS.map((host) => `${host} restarts`))
-    expect(readFileSync(join(base, 'db2/etc/murmur/agent.yaml'), 'utf8')).toBe(
-      'cluster: orders\nrack: r2\nseeds: db1:7946\njoin: /etc/murmur/join\n',
+    expect(runFleet({ BUILD: '1' }, '--new')).toMatchObject({ code: 0 })
+    expect(takeRestarts()).toEqual(HOSTS)
+    await waitUntilUp(3)
+    expect(read(SECOND, 'etc/murmur/agent.yaml')).toBe(
+      `cluster: orders\ndataDir: /opt/data\nname: db2\nbind: ${SECOND}:${port}\napi: ${SECOND}:${port + 1}\n` +
+        `seeds: ${FIRST}:${port}\njoin: /etc/murmur/join\n`,
     )
     // The agent's unprivileged user must be able to read these directories.
     for (const folder of ['opt/murmur', 'etc/murmur'])
-      expect(statSync(join(base, 'db1', folder)).mode & 0o777).toBe(0o755)
-    const code = readFileSync(join(base, 'fleet/join'), 'utf8')
-    expect(code).toContain('--first db1:7946,db2:7946,db3:7946 --cluster orders')
-    expect(readFileSync(join(base, 'db2/etc/murmur/join'), 'utf8')).toBe(code)
-    expect(statSync(join(base, 'db2/etc/murmur/join')).mode & 0o777).toBe(0o600)
+      expect(statSync(join(base, FIRST, folder)).mode & 0o777).toBe(0o755)
+    const token = read('fleet/join')
+    const seeds = HOSTS.map((host) => `${host}:${port}`)
+    expect(decodeJoinToken(token.trim())).toMatchObject({ cluster: 'orders', seeds })
+    expect(read(SECOND, 'etc/murmur/join')).toBe(token)
+    expect(statSync(join(base, SECOND, 'etc/murmur/join')).mode & 0o777).toBe(0o600)
 
-    const secondRun = runFleet('1.0', '--new')
-    expect(secondRun).toEqual({
-      code: 0,
-      out: HOSTS.map((host) => `${host}: up to date\n`).join(''),
-    })
-    expect(readDrainsAndRestarts()).toHaveLength(3)
+    expect(runFleet({ BUILD: '1' }, '--new')).toMatchObject({ code: 0 })
+    expect(takeRestarts()).toEqual([])
   })
 
   test('brackets IPv6 host addresses when it appends a port', () => {
@@ -146,66 +170,52 @@ describeIfAvailable(`fleet.sh${canMount ? '' : ': mount namespaces are unavailab
     mkdirSync(folder)
     writeFileSync(join(folder, 'hosts'), 'root@2001:db8::5\n')
     writeFileSync(join(folder, 'agent.yaml'), 'cluster: orders\n')
-    const env = { ...process.env, SSH: 'false', VERSION: '1.0', HOME: base }
+    const env = { ...process.env, SSH: 'false', HOME: base }
     spawnSync(join(base, 'deploy/fleet.sh'), ['--new', folder], { env })
-    expect(readFileSync(join(folder, 'join'), 'utf8')).toContain('--first [2001:db8::5]:7946 ')
+    const token = decodeJoinToken(read('six/join').trim())
+    expect(token).toMatchObject({ seeds: ['[2001:db8::5]:7946'] })
   })
 
-  test('stops at a node that fails the drain check, and resumes there on the next run', () => {
-    writeFileSync(join(base, 'busy'), 'db2')
-    const { code, out } = runFleet('2.0')
-    expect([code, out]).toEqual([1, expect.stringContaining('db2: not upgraded')])
-    expect(readDrainsAndRestarts()).toEqual([
-      'db1 murmur drain --check',
-      'db1 restarts',
-      'db2 murmur drain --check',
-    ])
+  test('installs nothing in a dry run of an upgrade', () => {
+    expect(runFleet({ BUILD: '2' }, '--dry-run')).toMatchObject({ code: 0 })
+    expect([takeRestarts(), listBuilds(FIRST)]).toEqual([[], ['1']])
+  })
 
-    writeFileSync(join(base, 'busy'), '')
-    writeFileSync(callLog, '')
-    expect(runFleet('2.0')).toMatchObject({
-      code: 0,
-      out: expect.stringContaining('db1: up to date'),
-    })
-    expect(readDrainsAndRestarts()).toEqual(
-      ['db2', 'db3'].flatMap((host) => [`${host} murmur drain --check`, `${host} restarts`]),
-    )
+  test('restarts no agent that fails the drain check', async () => {
+    runSystemctl(THIRD, 'stop')
+    await waitUntilUp(2)
+    expect(runFleet({ BUILD: '2' }, '--wait', '1')).toMatchObject({ code: 1 })
+    expect(takeRestarts()).toEqual([])
+    runSystemctl(THIRD, 'restart')
+    await waitUntilUp(3)
+  })
+
+  test('stops at a host whose SSH connection drops, and resumes there on the next run', () => {
+    const before = read(SECOND, 'opt/murmur/running')
+    expect(runFleet({ BUILD: '2', GONE: SECOND })).toMatchObject({ code: 1 })
+    expect([takeRestarts(), read(SECOND, 'opt/murmur/running')]).toEqual([[FIRST], before])
+    expect(runFleet({ BUILD: '2' })).toMatchObject({ code: 0 })
+    expect(takeRestarts()).toEqual([SECOND, THIRD])
   })
 
   test('keeps the previous release after a settings-only change', () => {
-    appendFileSync(join(base, 'fleet/agent.yaml'), '\ndc: dc2')
-    expect(runFleet('2.0')).toMatchObject({
-      code: 0,
-      out: expect.stringContaining('db3: running 2.0'),
-    })
-    const releases = readdirSync(join(base, 'db3/opt/murmur')).filter((name) => name !== 'running')
-    expect(releases.map((name) => name.split('-')[0]).sort()).toEqual(['1.0', '2.0'])
+    writeHosts('logFormat=json')
+    expect(runFleet({ BUILD: '2' })).toMatchObject({ code: 0 })
+    expect([takeRestarts(), listBuilds(THIRD)]).toEqual([[THIRD], ['1', '2']])
   })
 
-  test('changes nothing on a host after the SSH connection drops', () => {
-    const readSettings = (): string => readFileSync(join(base, 'db1/etc/murmur/agent.yaml'), 'utf8')
-    const before = readSettings()
-    appendFileSync(join(base, 'fleet/agent.yaml'), '\napi: 127.0.0.1:7999')
-    writeFileSync(join(base, 'gone'), 'db1')
-    expect(runFleet('2.0').code).toBe(1)
-    expect([readSettings(), readDrainsAndRestarts()]).toEqual([
-      before,
-      ['db1 murmur drain --check'],
-    ])
-  })
-
-  test('reports an error if it cannot bootstrap the ring', () => {
-    writeFileSync(join(base, 'unresponsive'), '')
-    const { code, out } = runFleet('2.0', '--new')
-    expect([code, out]).toEqual([1, expect.stringContaining('db1: cannot query the agent')])
-    rmSync(join(base, 'unresponsive'))
+  test('fails if it cannot query the agent that should bootstrap the ring', () => {
+    const settings = read(FIRST, 'etc/murmur/agent.yaml').replace(`:${port + 1}`, `:${port + 2}`)
+    writeFileSync(join(base, FIRST, 'etc/murmur/agent.yaml'), settings)
+    const { code, out } = runFleet({ BUILD: '2' }, '--new')
+    expect([code, out]).toEqual([1, expect.stringContaining(`${FIRST}: cannot query the agent`)])
   })
 
   test.each([[['--wat']], [['--wait', 'long']], [['a', 'b']]])(
     'rejects the arguments %p',
     (flags) => {
-      expect(runFleet('2.0', ...flags).code).toBe(2)
-      expect(readDrainsAndRestarts()).toEqual([])
+      expect(runFleet({ BUILD: '2' }, ...flags).code).toBe(2)
+      expect(takeRestarts()).toEqual([])
     },
   )
 })

@@ -29,7 +29,7 @@ function writeFixture(path: string, text: string): void {
 }
 
 /**
- * Builds all artifacts for a stub command and returns their contents by file name.
+ * Builds all artifacts from a few small files, and returns their contents by file name.
  * @param TZ the time zone of the build
  */
 function buildArtifacts(TZ: string): ReadonlyMap<string, Buffer> {
@@ -64,7 +64,7 @@ let artifacts: ReadonlyMap<string, Buffer>
 
 beforeAll(() => {
   writeFixture('content/package.json', '{ "type": "module" }')
-  writeFixture('content/dist/murmur.js', 'console.log(process.argv.slice(2), process.env.OWN)')
+  writeFixture('content/dist/murmur.js', '')
   writeFixture('content/dist/murmur.d.ts', '')
   for (const variant of ['linux-x64', 'linux-arm64', 'darwin-x64+arm64', 'win32-x64'])
     writeFixture(`content/${LEVELDB_PREBUILDS}/${variant}/a`, '')
@@ -73,7 +73,8 @@ beforeAll(() => {
   for (const path of ['LICENSE', 'deploy', 'examples/agent.yaml'])
     cpSync(path, join(folder, 'content', path), { recursive: true })
   writeFixture('node/LICENSE', '')
-  writeFixture('node/bin/node', `#!/bin/sh\nOWN=its-own exec "${process.execPath}" "$@"\n`)
+  // The bundled Node only prints how it was called, if the script that it should run exists.
+  writeFixture('node/bin/node', '#!/bin/sh\n[ -f "$1" ] && printf "<%s>" "$@"\n')
   chmodSync(join(folder, 'node/bin/node'), 0o755)
   if (hasPython) artifacts = buildArtifacts('UTC')
 })
@@ -100,7 +101,7 @@ testWithPython("the tarball's command uses the bundled Node, even through a syml
     env: { PATH: '/usr/bin:/bin' },
     encoding: 'utf8',
   })
-  expect(stdout).toBe("[ 'lock', 'a b' ] its-own\n")
+  expect(stdout).toMatch(/^<[^<]*\/dist\/murmur\.js><lock><a b>$/)
   const native = join(home, 'murmur-1.2.3-linux-x64', LEVELDB_PREBUILDS)
   expect(readdirSync(native)).toEqual(['linux-x64'])
 })
@@ -147,8 +148,8 @@ testWithPython('the Linux wheel uses the bundled Node and has no dependencies', 
   // pip restores the executable bit, but zipfile does not.
   chmodSync(join(site, 'murmuration_cluster/bin/node'), 0o755)
   const args = ['-c', 'import murmuration_cluster as m; m.main()', 'status']
-  expect(execFileSync('python3', args, { cwd: site, encoding: 'utf8' })).toBe(
-    "[ 'status' ] its-own\n",
+  expect(execFileSync('python3', args, { cwd: site, encoding: 'utf8' })).toMatch(
+    /^<[^<]*\/dist\/murmur\.js><status>$/,
   )
   const metadata = readFileSync(join(site, 'murmuration_cluster-1.2.3.dist-info/METADATA'), 'utf8')
   expect(metadata).not.toContain('Requires-Dist')
