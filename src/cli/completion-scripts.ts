@@ -6,11 +6,16 @@
 const BASH_SCRIPT = `# bash completion for murmur
 __murmur_complete() {
     local cur prev words cword typed kept line value
+    # Rejoin the words that readline has split at = or :.
     if declare -F _get_comp_words_by_ref >/dev/null; then
-        # Do not split words at = or :, as readline does.
         _get_comp_words_by_ref -n "=:" cur prev words cword
     else
-        words=("\${COMP_WORDS[@]}") cword=$COMP_CWORD
+        words=() cword=-1 prev=
+        for cur in "\${COMP_WORDS[@]:0:COMP_CWORD+1}"; do
+            [[ $cur == [=:] || $prev == [=:] ]] || cword=$((cword + 1))
+            words[cword]+=$cur prev=$cur
+        done
+        cur=\${words[cword]}
     fi
     # The part of the current word that readline will replace.
     typed=\${COMP_WORDS[COMP_CWORD]}

@@ -1,86 +1,101 @@
 /**
- * Runs the completion script in a real bash, to check that TAB completes words and never evaluates
- * the command line. A stub replaces `murmur`: it records its arguments and prints fixed candidates.
+ * Runs the completion script in a real bash with the built command, to check that TAB completes
+ * words and never evaluates the command line.
  */
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
-import { spawnSync } from 'node:child_process'
-import { chmodSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { spawn } from 'node:child_process'
+import { mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs'
+import { writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { dirname, join, resolve } from 'node:path'
+import { configurationOf } from '../../src/agent/configuration/configuration.js'
 import { runCli } from '../../src/cli/run.js'
+import { runAgent } from '../../src/compose/agent.js'
+import { ensureBuilt } from '../harness/built.js'
+import { waitForExit } from '../harness/live-cluster.js'
+import { freePort } from '../harness/ports.js'
+import { until } from '../harness/until.js'
 import { FakeContext } from './fake-context.js'
 
 let folder = ''
+let api = ''
 
 beforeAll(async () => {
+  await ensureBuilt()
   folder = mkdtempSync(join(tmpdir(), 'murmur-tab-'))
+  api = `127.0.0.1:${await freePort()}`
   const context = new FakeContext()
   expect(await runCli(['completion', 'bash'], context)).toBe(0)
   writeFileSync(join(folder, 'murmur.bash'), context.out.text)
-  const candidates = ['--json\\tas JSON', '--watch', 'lan\\tquick', 'n3', 'doc:17', ':4'].join(
-    '\\n',
-  )
-  const stub = `#!/bin/sh\nprintf '<%s>' "$@" >"$0.args"\nprintf -- '${candidates}\\n'\n`
-  writeFileSync(join(folder, 'murmur'), stub)
-  chmodSync(join(folder, 'murmur'), 0o755)
+  symlinkSync(resolve('dist/murmur.js'), join(folder, 'murmur'))
 })
 
 afterAll(() => rmSync(folder, { recursive: true }))
 
 /**
- * Simulates TAB after these words, split as bash would split them.
+ * Simulates TAB after these words, split as bash would split them, and returns the candidates.
  *
  * @param joinedWord the last word as the bash-completion package would rejoin it, if that package
  *   is simulated
  */
-function pressTab(
-  words: readonly string[],
-  joinedWord?: string,
-): { offered: string[]; receivedArgs: string } {
+async function pressTab(words: readonly string[], joinedWord?: string): Promise<string[]> {
   const script = `
-    PATH=$PWD:$PATH
     . ./murmur.bash
     . ./murmur.bash
     ${joinedWord === undefined ? '' : `_get_comp_words_by_ref() { cur=${joinedWord} words=(murmur lock ${joinedWord}) cword=2; }`}
     COMP_WORDS=("$@") COMP_CWORD=$(($# - 1))
     __murmur_complete
     printf '%s\\n' "\${COMPREPLY[@]}"`
-  const options = { cwd: folder, encoding: 'utf8' } as const
-  const { stdout, stderr } = spawnSync('bash', ['-c', script, 'bash', ...words], options)
-  expect(stderr).toBe('')
-  const offered = stdout.split('\n').filter((word) => word !== '')
-  return { offered, receivedArgs: readFileSync(join(folder, 'murmur.args'), 'utf8') }
+  const PATH = `${folder}:${dirname(process.execPath)}:${process.env['PATH']}`
+  const options = { cwd: folder, env: { ...process.env, PATH, MURMUR_API: api } }
+  const { out, err } = await waitForExit(spawn('bash', ['-c', script, 'bash', ...words], options))
+  expect(err).toBe('')
+  return out.split('\n').filter((word) => word !== '')
 }
 
-test('completion offers candidates with the typed prefix and passes the preceding words to murmur', () => {
-  const { offered, receivedArgs } = pressTab(['murmur', 'status', '--j'])
-  expect(offered).toEqual(['--json'])
-  expect(receivedArgs).toBe('<complete><--><status><--j>')
-  expect(pressTab(['murmur', 'explain', ''])).toEqual({
-    offered: ['--json', '--watch', 'lan', 'n3', 'doc:17'],
-    receivedArgs: '<complete><--><explain><>',
-  })
-  expect(pressTab(['murmur', 'agent', '--profile', '=', 'la']).offered).toEqual(['lan'])
-  expect(pressTab(['murmur', 'agent', '--profile', '=']).offered).toContain('lan')
+test('completion offers the candidates of the command that have the typed prefix', async () => {
+  expect(await pressTab(['murmur', 'status', '--j'])).toEqual(['--json'])
+  expect(await pressTab(['murmur', 'explain', ''])).toEqual(['lock', 'database'])
+  expect(await pressTab(['murmur', 'agent', '--profile', '=', 'la'])).toEqual(['lan'])
+  expect(await pressTab(['murmur', 'agent', '--profile', '='])).toContain('lan')
 })
 
-test('completion of a name with a colon offers only the part after the colon', () => {
-  expect(pressTab(['murmur', 'lock', 'doc', ':', '1'], 'doc:1').offered).toEqual(['17'])
-  expect(pressTab(['murmur', 'lock', 'doc', ':'], 'doc:').offered).toContain('17')
+test('completion of a name with a colon offers only the part after the colon', async () => {
+  const dataDir = join(folder, 'data')
+  const agent = await runAgent(configurationOf({ bind: '127.0.0.1:0', api, dataDir, expect: 1 }))
+  try {
+    await agent.lock('doc:17')
+    for (const [words, joinedWord] of [
+      [['doc', ':', '1'], 'doc:1'],
+      [['doc', ':'], 'doc:'],
+      [['doc', ':', '1'], undefined],
+    ] as const) {
+      let offered: string[] = []
+      // Completion offers nothing if the agent is slow to respond.
+      await until(async () => {
+        offered = await pressTab(['murmur', 'lock', ...words], joinedWord)
+        return offered.length > 0
+      })
+      expect(offered).toEqual(['17'])
+    }
+  } finally {
+    await agent.stop('now')
+  }
 })
 
-test('completion does not evaluate substitutions, globs or redirections', () => {
+test('completion does not evaluate substitutions, globs or redirections', async () => {
   writeFileSync(join(folder, 'old.txt'), 'precious')
-  pressTab(['murmur', ''])
+  writeFileSync(join(folder, 'status'), '')
   const before = readdirSync(folder)
   const lines = [
     ['murmur', 'status', '>', 'old.txt', '--j'],
     ['murmur', 'explain', '$(touch ran)', '--j'],
     ['murmur', 'explain', '`touch ran`', ';', 'touch', 'ran', '--j'],
-    ['murmur', 'explain', '*', '--j'],
   ]
-  for (const line of lines) expect(pressTab(line).offered).toEqual(['--json'])
-  expect(pressTab(lines[3] ?? []).receivedArgs).toBe('<complete><--><explain><*><--j>')
+  for (const line of lines) expect(await pressTab(line)).toEqual(['--json'])
+  // The glob would match the file `status`, and that command has the flag.
+  expect(await pressTab(['murmur', 'status', '--versi'])).toContain('--versions')
+  expect(await pressTab(['murmur', 'stat*', '--versi'])).not.toContain('--versions')
   expect(readFileSync(join(folder, 'old.txt'), 'utf8')).toBe('precious')
   expect(readdirSync(folder)).toEqual(before)
 })
