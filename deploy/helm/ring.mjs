@@ -1,9 +1,9 @@
 /**
- * The Helm chart's hook Jobs: node ring.mjs found|shrink PREFIX POD...
+ * The Helm chart's hook Jobs: node ring.mjs found|shrink PREFIX POD... [--statefulset=BASE64]...
  *
- * `shrink` runs before an upgrade, against the running agents (RUNNING_API, RUNNING_PODS). It
- * rejects unsafe upgrades, decommissions the nodes whose pods will be removed, and pauses the
- * rollout of the RACKS.
+ * `shrink` runs before an upgrade, against the running agents (RUNNING_API, RUNNING_PODS). It first
+ * checks the new SETTINGS, the new StatefulSets, and that the nodes whose pods will be removed can
+ * leave. Only then does it pause the rollout of the RACKS and decommission those nodes.
  *
  * `found` runs afterwards. It rolls the change out one rack at a time, and bootstraps the ring, if
  * there is none, once all pods are up.
@@ -13,20 +13,28 @@ import { existsSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { pauseRollout, rollOutByRack, statefulSets } from './turns.mjs'
+import { parseArgs } from 'node:util'
+import { findUpdateError, pauseRollout, rollOutByRack, statefulSets } from './turns.mjs'
 
 /**
  * @typedef {{ name: string, hostId: string, liveness: string, state: string, dc: string, rack: string }} Member
  * @typedef {{ cluster: string, epoch: number | null, nodes: Member[] }} Status
  */
 
-const [task, prefix = '', ...pods] = process.argv.slice(2)
-const { RUNNING_API, RUNNING_PODS = '', RACKS = '', SETTINGS, PAUSE_MS = '2000' } = process.env
+const { values: options, positionals } = parseArgs({
+  options: { statefulset: { type: 'string', multiple: true, default: [] } },
+  allowPositionals: true,
+})
+const [task, prefix = '', ...pods] = positionals
+const { RUNNING_API, RUNNING_PODS = '', RACKS = '', SETTINGS } = process.env
+const POLL_INTERVAL_MS = 1000
+/** On this exit code, Kubernetes does not retry the Job. See templates/ring.yaml. */
+const REJECTED_EXIT_CODE = 2
 /** Allows for agents that are restarting. */
-const STATUS_ATTEMPTS = 10
+const STATUS_ATTEMPTS = 20
 
 const splitWords = (/** @type {string} */ text) => text.split(' ').filter((word) => word !== '')
-const pause = () => sleep(Number(PAUSE_MS))
+const pause = () => sleep(POLL_INTERVAL_MS)
 
 /** An error whose message explains why the upgrade was rejected and what to do next. */
 class UpgradeRejected extends Error {}
@@ -75,33 +83,59 @@ async function rollOutAndBootstrap() {
     if (pods.every((pod) => up.includes(pod))) break
     await pause()
   }
-  console.log(runCli('cluster', 'found'))
+  console.log(runCli('cluster', 'bootstrap'))
 }
 
 async function prepareUpgrade() {
   if (RUNNING_API) process.env['MURMUR_API'] = RUNNING_API
   const wanted = SETTINGS === undefined ? undefined : validateSettings(SETTINGS)
-  const racks = statefulSets(splitWords(RACKS))
-  // Fail before any node is decommissioned if the Kubernetes API is unreachable.
-  await racks.read()
+  for (const encoded of options.statefulset) await validateStatefulSet(encoded)
+  const departing = await checkRunningNodes(wanted)
+  // A decommission cannot be undone, so it comes last.
+  await pauseRollout(statefulSets(splitWords(RACKS)), () => {
+    if (departing.length > 0) console.log(runCli('decommission', ...departing, '--wait'))
+  })
+}
+
+/**
+ * Checks the upgrade against the ring.
+ *
+ * @param {{ cluster: string, dc: string } | undefined} wanted
+ * @returns {Promise<string[]>} the host IDs of the nodes to decommission
+ */
+async function checkRunningNodes(wanted) {
   const running = splitWords(RUNNING_PODS)
   const removedPods = running.filter((pod) => !pods.includes(pod))
-  const result = await fetchStatus(removedPods.length > 0 ? STATUS_ATTEMPTS : 1)
-  if (result === undefined) handleUnreachableAgents(removedPods)
-  else {
-    // Older chart versions do not set RUNNING_PODS. The fallback is the name prefix, which may also
-    // match another release.
-    const sets = new Set([...running, ...pods].map(statefulSetName))
-    const ours = result.nodes.filter(({ name, state }) => {
-      const isOurs = running.length > 0 ? sets.has(statefulSetName(name)) : name.startsWith(prefix)
-      return isOurs && state !== 'left'
-    })
-    if (wanted !== undefined && result.epoch !== null)
-      checkClusterAndDc(wanted, result.cluster, ours)
-    const gone = ours.filter(({ name }) => !pods.includes(name))
-    if (gone.length > 0 && result.epoch !== null) decommission(gone, result.nodes)
+  const status = await fetchStatus(removedPods.length > 0 ? STATUS_ATTEMPTS : 1)
+  if (status === undefined) {
+    handleUnreachableAgents(removedPods)
+    return []
   }
-  await pauseRollout(racks)
+  if (status.epoch === null) return []
+  // Older chart versions do not set RUNNING_PODS. The fallback is the name prefix, which may also
+  // match another release.
+  const sets = new Set([...running, ...pods].map(statefulSetName))
+  const ours = status.nodes.filter(({ name, state }) => {
+    const isOurs = running.length > 0 ? sets.has(statefulSetName(name)) : name.startsWith(prefix)
+    return isOurs && state !== 'left'
+  })
+  if (wanted !== undefined) checkClusterAndDc(wanted, status.cluster, ours)
+  const departing = ours.filter(({ name }) => !pods.includes(name))
+  if (departing.length > 0) checkDecommission(departing)
+  return departing.map(({ hostId }) => hostId)
+}
+
+/**
+ * Rejects a StatefulSet that Helm would fail to apply after this Job has had its effects.
+ *
+ * @param {string} encoded the new StatefulSet as JSON, in base64
+ */
+async function validateStatefulSet(encoded) {
+  const error = await findUpdateError(JSON.parse(Buffer.from(encoded, 'base64').toString()))
+  if (error !== undefined)
+    throw new UpgradeRejected(
+      `${error}\nIf you changed storage.size or storage.class, see "Grow the volumes" in docs/kubernetes.md.`,
+    )
 }
 
 /**
@@ -120,13 +154,10 @@ function validateSettings(settings) {
     if (typeof path === 'string' && path.startsWith('/etc/murmur/') && !existsSync(path))
       throw new UpgradeRejected(`${path} does not exist. Add that key to the Secret.`)
   }
-  try {
-    const result = runCli('agent', '--check', '--config', file, '--api', '0.0.0.0:7980')
-    const [, cluster = '', dc = ''] = /^ +cluster +(.*)\n +place +([^,]*)/m.exec(result) ?? []
-    return { cluster, dc }
-  } catch {
+  const effective = runCliJson('agent', '--check', '--config', file, '--api', '0.0.0.0:7980')
+  if (effective === undefined)
     throw new UpgradeRejected('The settings are invalid; see the error above.')
-  }
+  return effective
 }
 
 /**
@@ -146,61 +177,24 @@ function checkClusterAndDc(wanted, cluster, ours) {
 }
 
 /**
- * Decommissions the nodes, but only after checking that all of them can leave.
+ * Rejects the upgrade unless all of the nodes can leave together.
  *
- * @param {readonly Member[]} gone
- * @param {readonly Member[]} all
+ * @param {readonly Member[]} nodes
  */
-function decommission(gone, all) {
-  const down = gone.filter(({ liveness }) => liveness === 'down').map(({ name }) => name)
+function checkDecommission(nodes) {
+  const down = nodes.filter(({ liveness }) => liveness === 'down').map(({ name }) => name)
   if (down.length > 0)
     throw new UpgradeRejected(
       `Cannot decommission nodes that are down: ${down.join(', ')}. Restart their pods or, if they are lost for good, ` +
         `run \`murmur remove ${down.join(' ')} --wait\` in a running pod. Then retry the upgrade.`,
     )
-  for (const { name, hostId } of gone) {
-    const { verdict, why } = runCliJson('decommission', hostId, '--dry-run') ?? {}
-    if (verdict === undefined || verdict === 'refused' || verdict === 'waits')
-      throw new UpgradeRejected(
-        `Cannot decommission ${name}: ${why ?? 'see above'}. ${KEEP_POD_ADVICE}`,
-      )
-  }
-  if (gone.length > 1) checkRemainingReplicas(gone, all)
-  for (const { name, hostId } of gone)
-    console.log(`${name}: ${runCli('decommission', hostId, '--wait')}`)
-}
-
-const KEEP_POD_ADVICE =
-  'Keep its pod in this upgrade, and check `murmur doctor` and `murmur keyspace list`.'
-
-/**
- * A dry run covers only one node, so this checks the removal of several. Each keyspace must keep as
- * many nodes and racks as its replication factor, or as many as it had before. Mirrors `shortage`
- * in src/cluster/plan/membership.ts.
- *
- * @param {readonly Member[]} gone
- * @param {readonly Member[]} all
- */
-function checkRemainingReplicas(gone, all) {
-  /** @type {{ keyspaces: { name: string, replication: string }[] }} */
-  const { keyspaces } = JSON.parse(runCli('describecluster', '--json'))
-  const countRacks = (/** @type {Member[]} */ nodes) =>
-    new Set(nodes.map(({ dc, rack }) => `${dc}/${rack}`)).size
-  for (const { name, replication } of keyspaces)
-    // `NetworkTopologyStrategy {dc1=3, dc2=2}` or `SimpleStrategy {3}`
-    for (const [, dc, replicationFactor] of replication.matchAll(
-      /(?:\{|, )(?:([^=,}]+)=)?(\d+)/g,
-    )) {
-      const before = all.filter((node) => node.state !== 'left' && node.dc === (dc ?? node.dc))
-      const after = before.filter((node) => !gone.includes(node))
-      const isShort = (/** @type {number} */ left, /** @type {number} */ now) =>
-        left < Math.min(Number(replicationFactor), now)
-      if (isShort(after.length, before.length) || isShort(countRacks(after), countRacks(before)))
-        throw new UpgradeRejected(
-          `Cannot decommission ${gone.map((node) => node.name).join(', ')}: keyspace ${name} has replication factor ${replicationFactor}, ` +
-            `but only ${after.length} nodes in ${countRacks(after)} racks would remain. Remove fewer pods.`,
-        )
-    }
+  const hostIds = nodes.map(({ hostId }) => hostId)
+  const { verdict, why = 'see above' } = runCliJson('decommission', ...hostIds, '--dry-run') ?? {}
+  if (verdict !== 'done')
+    throw new UpgradeRejected(
+      `Cannot decommission ${nodes.map(({ name }) => name).join(', ')}: ${why}. Remove fewer pods in this ` +
+        'upgrade, and check `murmur doctor` and `murmur keyspace list`.',
+    )
 }
 
 /** @param {string} pod */
@@ -227,5 +221,5 @@ try {
 } catch (error) {
   const why = error instanceof Error ? error.message : String(error)
   console.error(error instanceof UpgradeRejected ? `Nothing was changed. ${why}` : why)
-  process.exitCode = 1
+  process.exitCode = error instanceof UpgradeRejected ? REJECTED_EXIT_CODE : 1
 }

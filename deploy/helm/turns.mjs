@@ -26,11 +26,23 @@ import { text } from 'node:stream/consumers'
  * How long to wait (about a minute) for a rack that already had unready pods before the upgrade.
  * Its zone may be lost.
  */
-const MAX_DEGRADED_RACK_POLLS = 30
+const MAX_DEGRADED_RACK_POLLS = 60
 
-/** @param {Racks} racks */
-export async function pauseRollout(racks) {
-  for (const { name, wanted } of await racks.read()) await racks.set(name, wanted)
+/**
+ * Pauses all racks and then runs `action`. If either fails, the racks get their partitions back.
+ *
+ * @param {Racks} racks
+ * @param {() => void} action
+ */
+export async function pauseRollout(racks, action) {
+  const before = await racks.read()
+  try {
+    for (const { name, wanted } of before) await racks.set(name, wanted)
+    action()
+  } catch (error) {
+    await Promise.allSettled(before.map(({ name, partition }) => racks.set(name, partition)))
+    throw error
+  }
 }
 
 /**
@@ -112,9 +124,28 @@ export function statefulSets(names) {
   }
 }
 
+/** The API server's response to an invalid object. */
+class InvalidObject extends Error {}
+
+/**
+ * Asks the API server whether it would accept an update, such as one of an immutable field.
+ *
+ * @param {{ metadata: { name: string }, spec: object }} statefulSet
+ * @returns {Promise<string | undefined>} undefined if it would, or if the StatefulSet is new
+ */
+export async function findUpdateError({ metadata, spec }) {
+  try {
+    await callStatefulSetApi('PATCH', `${metadata.name}?dryRun=All`, { spec })
+    return undefined
+  } catch (error) {
+    if (error instanceof InvalidObject) return error.message
+    throw error
+  }
+}
+
 /**
  * @param {'GET' | 'PATCH'} method
- * @param {string} name
+ * @param {string} name may be followed by a query
  * @param {object} [change]
  * @returns {Promise<any>} the StatefulSet, or undefined if it does not exist
  */
@@ -144,6 +175,7 @@ async function callStatefulSetApi(method, name, change) {
   )
   const body = await text(response)
   if (response.statusCode === 404) return undefined
+  if (response.statusCode === 422) throw new InvalidObject(JSON.parse(body).message)
   if (response.statusCode !== 200)
     throw new Error(`The Kubernetes API rejected the request: ${body}`)
   return JSON.parse(body)

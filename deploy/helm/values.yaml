@@ -15,6 +15,7 @@ tls: ''
 ipv6: false
 
 # One StatefulSet for each rack. A rack is a group of nodes that may fail together, such as a zone.
+# Racks avoid each other's hosts and zones. A rack without a nodeSelector prefers to keep its pods on one host.
 racks:
   - { name: r1, replicas: 2, nodeSelector: {} }
   - { name: r2, replicas: 2, nodeSelector: {} }
@@ -31,13 +32,15 @@ settings:
 
 # The volume of each pod. An empty class selects the default StorageClass. `whenScaled: Delete` deletes the
 # volume of each pod that is scaled down, so `kubectl scale --replicas=0` would delete all data.
+# To change the size of existing volumes, see docs/kubernetes.md.
 storage:
   size: 10Gi
   class: ''
   retention: { whenScaled: Retain, whenDeleted: Retain }
+# The memory request covers an agent under load, because the kubelet first evicts pods that exceed their request.
 # Node uses half of the memory limit for its heap; docs/limits.md explains the rest.
 resources:
-  requests: { cpu: 50m, memory: 256Mi }
+  requests: { cpu: 50m, memory: 600Mi }
   limits: { memory: 1Gi }
 
 # Timeout in seconds for a terminating pod to wait until it can stop without breaking a quorum.

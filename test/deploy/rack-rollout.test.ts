@@ -39,7 +39,7 @@ async function simulateRollout({
       else Object.assign(rack, { isNew: true, ready: 2 })
     return ++pauses < 500 ? Promise.resolve() : Promise.reject(new Error('waits'))
   }
-  await pauseRollout(racks)
+  await pauseRollout(racks, () => undefined)
   const outcome = await rollOutByRack(racks, {
     pause,
     hasReserve: () => toleratesAnotherFailure,
@@ -86,3 +86,25 @@ test.each<[string, RolloutSetup, string]>([
 ])('rollout: %s', async (_, input, expectedOrder) => {
   expect(await simulateRollout(input)).toBe(expectedOrder)
 })
+
+test.each(['a', 'b', 'c', 'the action'])(
+  'a pause that fails at %s restores the partitions of all racks',
+  async (failsAt) => {
+    const before = { a: 0, b: 2, c: 0 }
+    const partitions = new Map(Object.entries(before))
+    const failIfAt = (step: string): void => {
+      if (step === failsAt) throw new Error(step)
+    }
+    const states = [...partitions].map(([name, partition]): Rack => {
+      return { name, wanted: 2, ready: 2, isNew: true, isSeen: true, partition }
+    })
+    const racks = {
+      read: () => Promise.resolve(states),
+      // The update takes effect, but its response is lost.
+      set: (name: string, partition: number) =>
+        Promise.resolve(partitions.set(name, partition)).then(() => failIfAt(name)),
+    }
+    await expect(pauseRollout(racks, () => failIfAt('the action'))).rejects.toThrow(failsAt)
+    expect(Object.fromEntries(partitions)).toEqual(before)
+  },
+)

@@ -1,7 +1,9 @@
-{{- $all := ternary "[::]" "0.0.0.0" .Values.ipv6 }}
-{{- $scheme := ternary "HTTP" "HTTPS" (empty .Values.tls) }}
-{{- range $rack := .Values.racks }}
----
+{{- /* The StatefulSet of a rack. The argument is the list of the root context and the rack. */}}
+{{- define "murmur.statefulSet" }}
+{{- $rack := last . }}
+{{- $ := first . }}
+{{- $all := ternary "[::]" "0.0.0.0" $.Values.ipv6 }}
+{{- $scheme := ternary "HTTP" "HTTPS" (empty $.Values.tls) }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -32,11 +34,7 @@ spec:
       {{- with $rack.nodeSelector }}
       nodeSelector: {{- toYaml . | nindent 8 }}
       {{- end }}
-      topologySpreadConstraints:
-        - maxSkew: 1
-          topologyKey: kubernetes.io/hostname
-          whenUnsatisfiable: ScheduleAnyway
-          labelSelector: { matchLabels: *labels }
+      {{- include "murmur.placement" (list $ $rack) | indent 6 }}
       # Resolve the name in the API certificate to loopback, so that a pod queries its own agent.
       hostAliases: [{ ip: '{{ ternary "::1" "127.0.0.1" $.Values.ipv6 }}', hostnames: ['{{ $.Release.Name }}-api'] }]
       securityContext:
@@ -54,6 +52,7 @@ spec:
             - sh
             - -ec
             - cd /var/lib/murmur; if [ -e node/left ]; then cat node/left; mv node left; fi; rm -rf left
+          resources: {{- toYaml $.Values.resources | nindent 12 }}
           securityContext: {{- include "murmur.security" $ | nindent 12 }}
           volumeMounts: [{ name: data, mountPath: /var/lib/murmur }]
       containers:
@@ -66,6 +65,11 @@ spec:
             - { name: ADDRESS, valueFrom: { fieldRef: { fieldPath: status.podIP } } }
             - { name: MURMUR_ADVERTISE, value: '[$(ADDRESS)]:7946' }
             - { name: MURMUR_RACK, value: {{ quote $rack.name }} }
+            {{- /* Pod names are unique only within a release, and other seeds may lead to another one. */}}
+            {{- if not (pick ($.Values.settings | default (dict)) "seeds" "join" "uniqueName") }}
+            # Not in the ConfigMap, which pods of the previous version also read during an upgrade.
+            - { name: MURMUR_UNIQUE_NAME, value: 'true' }
+            {{- end }}
             {{- include "murmur.clientEnv" $ | nindent 12 }}
           ports:
             - { name: gossip, containerPort: 7946 }
@@ -109,4 +113,8 @@ spec:
         storageClassName: {{ . }}
         {{- end }}
         resources: { requests: { storage: {{ $.Values.storage.size }} } }
+{{- end }}
+{{- range .Values.racks }}
+---
+{{- include "murmur.statefulSet" (list $ .) }}
 {{- end }}

@@ -45,6 +45,8 @@ metadata:
     helm.sh/hook-output-log-policy: hook-failed
 spec:
   backoffLimit: 1
+  # Do not retry a rejected upgrade.
+  podFailurePolicy: { rules: [{ action: FailJob, onExitCodes: { operator: In, values: [2] } }] }
   template:
     spec:
       # Keep a failed pod, so that its log can be read.
@@ -63,6 +65,11 @@ spec:
           image: {{ $.Values.image }}
           command: [node, /opt/murmur/deploy/helm/ring.mjs]
           args: {{- concat (list $task (printf "%s-" $.Release.Name)) (splitList " " $pods) | toYaml | nindent 12 }}
+            {{- if and $inTurn (eq $task "shrink") }}
+            {{- range $.Values.racks }}
+            - --statefulset={{ include "murmur.statefulSet" (list $ .) | fromYaml | toJson | b64enc }}
+            {{- end }}
+            {{- end }}
           env:
             {{- include "murmur.clientEnv" $ | nindent 12 }}
             {{- if $inTurn }}
@@ -77,6 +84,10 @@ spec:
               valueFrom: { configMapKeyRef: { name: {{ $.Release.Name }}, key: {{ $key }}, optional: true } }
             {{- end }}
             {{- end }}
+          # A Job needs little, and must fit beside the agents. Their limits satisfy the same quotas.
+          resources:
+            requests: { cpu: 50m, memory: 128Mi }
+            limits: {{ dig "limits" (dict) ($.Values.resources | default (dict)) | toJson }}
           securityContext: {{- include "murmur.security" $ | nindent 12 }}
           volumeMounts: {{- include "murmur.secretMounts" $ | nindent 12 }}
       volumes: {{- include "murmur.secretVolumes" $ | nindent 8 }}
