@@ -1,22 +1,28 @@
 /**
- * Tests the Helm chart against a real Kubernetes API server, if the tools are installed. They
+ * Tests the Helm chart against a real Kubernetes control plane, if the tools are installed. They
  * always are in .ci/run and the soak.
  */
 import { expect, test } from '@jest/globals'
-import { spawnSync } from 'node:child_process'
+import { spawn, spawnSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import * as v from 'valibot'
 import { parse } from 'yaml'
 import { findOnPath } from '../../scripts/mdbook.mjs'
+import { ensureBuilt } from '../harness/built.js'
+import { waitForExit } from '../harness/live-cluster.js'
+import { buildCommit, LAST_RELEASE } from '../harness/release-builds.js'
+import { TEST_TIMEOUT_MS } from '../harness/until.js'
 
-const TOOLS = ['helm', 'kubectl', 'kube-apiserver', 'etcd', 'ip', 'openssl']
+const CONTROL_PLANE = ['kube-apiserver', 'kube-controller-manager', 'kube-scheduler', 'etcd']
+const TOOLS = ['helm', 'kubectl', ...CONTROL_PLANE, 'ip', 'nsenter', 'openssl']
+const PATH = `${process.env['PATH']}:/usr/sbin:/sbin`
 const missingPrerequisites = [
   ...(spawnSync('unshare', ['--net', '--pid', '--fork', 'true']).status === 0
     ? []
     : ['root with namespaces']),
-  ...TOOLS.filter((tool) => findOnPath(tool, process.env['PATH'] ?? '') === null),
+  ...TOOLS.filter((tool) => findOnPath(tool, PATH) === null),
 ]
 
 test("the chart's schema lists exactly the keys of values.yaml", () => {
@@ -33,12 +39,20 @@ test("the chart's schema lists exactly the keys of values.yaml", () => {
 const testWithKubernetes = missingPrerequisites.length === 0 ? test : test.skip
 
 testWithKubernetes(
-  `a Kubernetes API server accepts the chart (needs root, ${TOOLS.join(', ')})`,
-  () => {
+  `the chart is valid, and a release works from its installation to its removal (needs root, ${TOOLS.join(', ')})`,
+  async () => {
+    await ensureBuilt()
+    // This may install packages, which is impossible in the network namespace of the scripts.
+    buildCommit(LAST_RELEASE)
     const WORK = mkdtempSync(join(tmpdir(), 'murmur-chart-'))
-    const options = { encoding: 'utf8', env: { ...process.env, WORK } } as const
-    const { stdout, stderr } = spawnSync('bash', ['test/deploy/chart.sh'], options)
+    // Both scripts share one API server, because it takes long to start.
+    const scripts = `test/deploy/chart.sh inside &&
+      unshare --mount --mount-proc "$0" --import tsx test/deploy/chart/life-cycle.ts`
+    const args = ['test/deploy/cluster.sh', 'api', 'bash', '-c', scripts, process.execPath]
+    const env = { ...process.env, PATH, WORK, HOME: WORK }
+    const { code, out, err } = await waitForExit(spawn('bash', args, { env }))
     rmSync(WORK, { recursive: true })
-    expect(stdout + stderr).toMatch(/ passed, 0 failed/)
+    expect(code === 0 ? '' : `exit code ${code}\n${out}${err}`).toBe('')
   },
+  4 * TEST_TIMEOUT_MS,
 )

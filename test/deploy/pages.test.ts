@@ -19,9 +19,14 @@ const NOT_RUN: Readonly<Record<string, readonly string[]>> = {
 const SETTINGS_LINE = /^(racks:|- \{ name)/
 
 const scripts = readdirSync('test/deploy').filter((name) => name.endsWith('.sh'))
-const calls = scripts.flatMap((name) => [
+const shellCalls = scripts.flatMap((name) => [
   ...read(`test/deploy/${name}`).matchAll(/doc_command (\S+\.md) (?:'([^']+)'|"([^"]+)")/g),
 ])
+const chartCalls = [...read('test/deploy/chart/life-cycle.ts').matchAll(/docCommand\('([^']+)'/g)]
+const calls = [
+  ...shellCalls,
+  ...chartCalls.map(([call, prefix]) => [call, 'docs/kubernetes.md', prefix]),
+]
 
 test.each(Object.entries(NOT_RUN))(
   'every command in %s is run by a deployment test script',

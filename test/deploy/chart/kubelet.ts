@@ -1,0 +1,201 @@
+/**
+ * Stands in for the kubelets of all hosts, and for a storage driver. It runs each scheduled pod in
+ * a `PodSandbox`, reports its readiness and exit code, and calls its preStop hook.
+ */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { assertDefined } from '../../../src/base/assert.js'
+import type { CommandResult } from '../../harness/live-cluster.js'
+import { NAMESPACE, callKubernetes, listObjects } from './kubernetes.js'
+import type { Claim, Container, Pod, Service } from './kubernetes.js'
+import { PodSandbox, type ContainerProcess } from './pod-sandbox.js'
+
+export const STORAGE_CLASS = 'folder'
+const POLL_INTERVAL_MS = 200
+/** The kubelet's first delay before it restarts a container. */
+const RESTART_BACKOFF_MS = 10_000
+
+export class Kubelet {
+  /** The output of all containers that have exited, for the report of a failure. */
+  readonly logs: string[] = []
+  private readonly workers = new Map<string, PodWorker>()
+
+  /** The pods that are running. */
+  get pods(): readonly PodWorker[] {
+    return [...this.workers.values()].filter(({ isFinished }) => !isFinished)
+  }
+
+  getPod(name: string): PodWorker {
+    const worker = this.pods.find(({ pod }) => pod.metadata.name === name)
+    return assertDefined(worker, `running pod ${name}`)
+  }
+
+  async run(): Promise<never> {
+    for (;;) {
+      const pods = await listObjects<Pod>(`${NAMESPACE}/pods`)
+      if (pods.some(({ spec }) => spec.nodeName === undefined)) await provisionVolumes()
+      const services = await listObjects<Service>(`${NAMESPACE}/services`)
+      const added = pods
+        .filter(({ spec, metadata }) => spec.nodeName && !this.workers.has(metadata.uid))
+        .map((pod) => this.addWorker(pod))
+      const hosts = new Map(services.map((each) => [each.metadata.name, this.listEndpoints(each)]))
+      for (const { sandbox } of this.pods) sandbox.setHosts(hosts)
+      for (const worker of added) void worker.run()
+      for (const { metadata } of pods)
+        if (metadata.deletionTimestamp !== undefined)
+          this.workers.get(metadata.uid)?.terminate(metadata.deletionGracePeriodSeconds ?? 0)
+      await sleep(POLL_INTERVAL_MS)
+    }
+  }
+
+  private addWorker(pod: Pod): PodWorker {
+    const worker = new PodWorker(pod, new PodSandbox(pod, this.workers.size + 2), this.logs)
+    this.workers.set(pod.metadata.uid, worker)
+    return worker
+  }
+
+  private listEndpoints({ spec: { selector, publishNotReadyAddresses } }: Service): string[] {
+    const isSelected = ({ metadata: { labels } }: Pod): boolean =>
+      selector !== undefined && Object.entries(selector).every(([key, it]) => labels?.[key] === it)
+    return this.pods
+      .filter(({ pod, isServing }) => isSelected(pod) && (publishNotReadyAddresses ?? isServing))
+      .map(({ sandbox }) => sandbox.address)
+  }
+}
+
+async function provisionVolumes(): Promise<void> {
+  for (const { metadata, spec } of await listObjects<Claim>(`${NAMESPACE}/persistentvolumeclaims`))
+    if (spec.volumeName === undefined)
+      await callKubernetes('POST', '/api/v1/persistentvolumes', {
+        metadata: { name: metadata.uid },
+        spec: {
+          storageClassName: STORAGE_CLASS,
+          capacity: spec.resources.requests,
+          accessModes: ['ReadWriteOnce'],
+          claimRef: { namespace: 'default', name: metadata.name, uid: metadata.uid },
+          hostPath: { path: '/unused' },
+        },
+      })
+}
+
+/** Takes one pod from its start to its deletion. */
+class PodWorker {
+  readonly pod: Pod
+  readonly sandbox: PodSandbox
+  isFinished = false
+  private readonly logs: string[]
+  private readonly container: Container
+  private readonly deletion = new AbortController()
+  private main: ContainerProcess | undefined
+  private isReady = false
+
+  constructor(pod: Pod, sandbox: PodSandbox, logs: string[]) {
+    this.pod = pod
+    this.sandbox = sandbox
+    this.logs = logs
+    this.container = pod.spec.containers[0]
+  }
+
+  get isServing(): boolean {
+    return this.isReady && !this.deletion.signal.aborted
+  }
+
+  async run(): Promise<void> {
+    const { signal } = this.deletion
+    const deleted = new Promise((resolve) => signal.addEventListener('abort', resolve))
+    const exitCode = await this.runContainers(deleted)
+    this.isFinished = true
+    this.sandbox.disconnect()
+    const { name, image } = this.container
+    await this.updateStatus({
+      phase: exitCode === 0 ? 'Succeeded' : 'Failed',
+      containerStatuses: [{ name, image, state: { terminated: { exitCode } } }],
+    })
+    await deleted
+    const { uid, name: podName } = this.pod.metadata
+    const options = { gracePeriodSeconds: 0, preconditions: { uid } }
+    await callKubernetes('DELETE', `${NAMESPACE}/pods/${podName}`, options)
+  }
+
+  /** Runs a command in the main container, like `kubectl exec`. */
+  exec(command: readonly string[]): Promise<CommandResult> {
+    return this.sandbox.start(this.container, command).exit
+  }
+
+  /** Ends the main container at once, like the loss of its host. */
+  async kill(): Promise<void> {
+    this.main?.kill('SIGKILL')
+    await this.main?.exit
+  }
+
+  terminate(graceSeconds: number): void {
+    if (this.deletion.signal.aborted) return
+    this.deletion.abort()
+    const { main, container } = this
+    if (main === undefined) return
+    const command = container.lifecycle?.preStop.exec.command ?? ['true']
+    const preStop = this.sandbox.start(container, command)
+    const deadline = setTimeout(() => main.kill('SIGKILL'), graceSeconds * 1000)
+    void this.waitAndLog('preStop', preStop).then(() => main.kill('SIGTERM'))
+    void main.exit.then(() => {
+      clearTimeout(deadline)
+      return preStop.kill('SIGKILL')
+    })
+  }
+
+  /** @returns the last exit code of the main container */
+  private async runContainers(deleted: Promise<unknown>): Promise<number> {
+    await this.sandbox.prepare()
+    for (const container of this.pod.spec.initContainers ?? []) {
+      const exitCode = await this.waitAndLog(container.name, this.sandbox.start(container))
+      if (exitCode !== 0) throw new Error(`an init container failed: ${this.logs.at(-1)}`)
+    }
+    let exitCode = 0
+    while (!this.deletion.signal.aborted) {
+      this.main = this.sandbox.start(this.container)
+      const exit = this.waitAndLog(this.container.name, this.main).finally(
+        () => (this.main = undefined),
+      )
+      await this.updateStatus({ phase: 'Running', podIP: this.sandbox.address })
+      await this.probeUntilExit()
+      exitCode = await exit
+      if (this.pod.spec.restartPolicy === 'Never') break
+      await Promise.race([sleep(RESTART_BACKOFF_MS), deleted])
+    }
+    return exitCode
+  }
+
+  private async probeUntilExit(): Promise<void> {
+    const { readinessProbe, ports = [] } = this.container
+    if (readinessProbe === undefined) return
+    const { path, port } = readinessProbe.httpGet
+    const number = ports.find(({ name }) => name === port)?.containerPort
+    while (this.main !== undefined) {
+      const response = fetch(`http://${this.sandbox.address}:${number}${path}`)
+      await this.setReady(
+        await response.then(async (it) => (await it.text(), it.ok)).catch(() => false),
+      )
+      await sleep(POLL_INTERVAL_MS)
+    }
+    await this.setReady(false)
+  }
+
+  private async setReady(isReady: boolean): Promise<void> {
+    if (isReady === this.isReady) return
+    this.isReady = isReady
+    const lastTransitionTime = new Date().toISOString()
+    const status = isReady ? 'True' : 'False'
+    await this.updateStatus({ conditions: [{ type: 'Ready', status, lastTransitionTime }] })
+  }
+
+  private async updateStatus(status: object): Promise<void> {
+    const { name, uid } = this.pod.metadata
+    await callKubernetes('PATCH', `${NAMESPACE}/pods/${name}/status`, { metadata: { uid }, status })
+  }
+
+  private async waitAndLog(label: string, { exit }: ContainerProcess): Promise<number> {
+    const { code, out, err } = await exit
+    const lines = (out + err).split('\n').slice(-25).join('\n')
+    this.logs.push(`== ${this.pod.metadata.name} ${label}: exit code ${code}\n${lines}`)
+    return code ?? 137
+  }
+}

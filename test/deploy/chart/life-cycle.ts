@@ -1,0 +1,310 @@
+/**
+ * Follows a release of the Helm chart from the previous version to its uninstallation, with real
+ * Helm, controllers, scheduler, hooks and agents. `chart.slow.test.ts` runs it through
+ * `cluster.sh api`. The first failure ends the script.
+ */
+import assert from 'node:assert/strict'
+import { execFileSync, spawn } from 'node:child_process'
+import { mkdirSync, readFileSync, symlinkSync } from 'node:fs'
+import { dirname, join, resolve } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
+import { assertDefined } from '../../../src/base/assert.js'
+import { Client } from '../../../src/client/index.js'
+import { waitForExit } from '../../harness/live-cluster.js'
+import { buildCommit, LAST_RELEASE } from '../../harness/release-builds.js'
+import { until } from '../../harness/until.js'
+import { Kubelet, STORAGE_CLASS } from './kubelet.js'
+import { NAMESPACE, callKubernetes, listObjects } from './kubernetes.js'
+import type { Claim, Pod, StatefulSet } from './kubernetes.js'
+import { ROOT, createPodNetwork, loadImage } from './pod-sandbox.js'
+
+const ZONES = ['a', 'b', 'c']
+const CONTROLLERS =
+  'statefulset,job,serviceaccount,resourcequota,persistentvolume-binder,pvc-protection,garbagecollector'
+const STATEFUL_SETS = '/apis/apps/v1/namespaces/default/statefulsets'
+const ROWS_PER_STEP = 20
+
+const checkout = resolve('.')
+const previous = dirname(dirname(buildCommit(LAST_RELEASE)))
+const manual = readFileSync('docs/kubernetes.md', 'utf8')
+const home = join(ROOT, 'home')
+const kubelet = new Kubelet()
+/** The rows that were written so far. */
+const rows = new Map<string, string>()
+let podsPerRack = 1
+/** What the last check of the cluster found. */
+let lastObservation: unknown
+
+/** Runs a script as the operator. */
+async function runScript(script: string, expectedCode = 0): Promise<void> {
+  const env = {
+    ...process.env,
+    HOME: home,
+    PATH: `${ROOT}/images/current/bin:${process.env['PATH']}`,
+  }
+  const { code, out, err } = await waitForExit(spawn('bash', ['-ec', script], { cwd: home, env }))
+  assert.equal(code, expectedCode, `${script}\n${out}${err}`)
+}
+
+/** Returns the first command in the manual with this prefix. `pages.test.ts` parses these calls. */
+function docCommand(prefix: string): string {
+  const line = manual.split('\n').find((each) => each.trimStart().startsWith(prefix))
+  return assertDefined(line, `${prefix} in the manual`)
+}
+
+const racksFlag = (counts: readonly number[]): string =>
+  `--set-json 'racks=${JSON.stringify(counts.map((replicas, i) => ({ name: ZONES[i], replicas })))}'`
+
+const upgrade = (flags: string, expectedCode = 0): Promise<void> =>
+  runScript(`helm upgrade orders deploy/helm --reuse-values --timeout 10m ${flags}`, expectedCode)
+
+const listPodNames = (): string[] =>
+  ZONES.flatMap((rack) => Array.from({ length: podsPerRack }, (_, i) => `orders-${rack}-${i}`))
+
+function connect(): Client {
+  const token = readFileSync(join(home, 'token'), 'utf8').trim()
+  return new Client({
+    agents: [`http://${kubelet.getPod('orders-a-0').sandbox.address}:7980`],
+    token,
+  })
+}
+
+async function listHostIds(): Promise<Map<string, string>> {
+  const { nodes } = await connect().status()
+  return new Map(nodes.filter((it) => it.state === 'normal').map((it) => [it.name, it.hostId]))
+}
+
+async function listPartitions(): Promise<number[]> {
+  const sets = await listObjects<StatefulSet>(STATEFUL_SETS)
+  return sets.map(({ spec }) => spec.updateStrategy.rollingUpdate.partition)
+}
+
+async function waitUntilEqual(observe: () => unknown, expected: unknown): Promise<void> {
+  const matches = async (): Promise<boolean> =>
+    isDeepStrictEqual((lastObservation = await observe()), expected)
+  await until(matches, JSON.stringify(expected))
+}
+
+/** Waits until the ring consists of the wanted pods and the doctor finds nothing. */
+async function waitUntilHealthy(): Promise<void> {
+  const names = listPodNames()
+  await waitUntilEqual(
+    () => kubelet.pods.map(({ pod, isServing }) => isServing && pod.metadata.name).sort(),
+    names,
+  )
+  await waitUntilEqual(
+    async () => {
+      const { nodes } = await connect().status()
+      const { findings } = await connect().doctor()
+      const members = nodes.filter(({ state }) => state !== 'left')
+      return {
+        nodes: members.map(({ name, state, liveness }) => `${name} ${state} ${liveness}`).sort(),
+        // node.stalled reports the load of the test machine.
+        findings: findings.filter(({ code }) => code !== 'node.stalled'),
+      }
+    },
+    { nodes: names.map((name) => `${name} normal up`), findings: [] },
+  )
+  assert.deepEqual(await listPartitions(), [0, 0, 0])
+}
+
+/** Checks that every replica has every row, and then writes more. */
+async function verifyAndWriteRows(prefix: string): Promise<void> {
+  const client = connect()
+  for (const [key, value] of rows)
+    assert.equal((await client.get('shop', key, { level: 'ALL' })).value, value)
+  for (let i = 0; i < ROWS_PER_STEP; i++) {
+    await client.put('shop', `${prefix}-${i}`, `value-${i}`, { level: 'ALL' })
+    rows.set(`${prefix}-${i}`, `value-${i}`)
+  }
+}
+
+function assertRacksShareNoZone(): void {
+  const placements = kubelet.pods.map(({ pod: { spec, metadata } }) => {
+    return { zone: spec.nodeName?.split('-')[0], rack: metadata.labels?.['murmur/rack'] }
+  })
+  for (const { zone, rack } of placements)
+    assert.ok(
+      placements.every((other) => other.zone !== zone || other.rack === rack),
+      JSON.stringify(placements),
+    )
+}
+
+/** Runs a command that restarts all pods, and checks that they take turns and keep their identity. */
+async function rollOut(command: () => Promise<void>): Promise<void> {
+  const hostIds = await listHostIds()
+  const oldPods = kubelet.pods
+  let fewestServing = Infinity
+  const sampler = setInterval(() => {
+    fewestServing = Math.min(fewestServing, kubelet.pods.filter((it) => it.isServing).length)
+  }, 50)
+  await command().finally(() => clearInterval(sampler))
+  assert.equal(fewestServing, oldPods.length - 1)
+  assert.ok(oldPods.every(({ isFinished }) => isFinished))
+  await waitUntilHealthy()
+  assert.deepEqual(await listHostIds(), hostIds)
+}
+
+async function readCleanupDelay(): Promise<string | undefined> {
+  const { out } = await kubelet.getPod('orders-c-0').exec(['cat', '/etc/murmur/agent.yaml'])
+  return /cleanupDelay: (\d+)/.exec(out)?.[1]
+}
+
+async function startCluster(): Promise<void> {
+  execFileSync('mount', ['-t', 'tmpfs', 'tmpfs', '/run'])
+  createPodNetwork()
+  loadImage('previous', previous)
+  loadImage('current', checkout)
+  mkdirSync(home)
+  symlinkSync(join(checkout, 'deploy'), join(home, 'deploy'))
+  const flags = [
+    '--kubeconfig',
+    process.env['KUBECONFIG'] ?? '',
+    '--leader-elect=false',
+    '--secure-port=0',
+  ]
+  spawn('kube-controller-manager', [...flags, '--controllers', CONTROLLERS], { stdio: 'ignore' })
+  spawn('kube-scheduler', flags, { stdio: 'ignore' })
+  for (const zone of ZONES) for (const host of [1, 2]) await addHost(zone, `${zone}-${host}`)
+  const annotations = { 'storageclass.kubernetes.io/is-default-class': 'true' }
+  await callKubernetes('POST', '/apis/storage.k8s.io/v1/storageclasses', {
+    metadata: { name: STORAGE_CLASS, annotations },
+    provisioner: 'test/folder',
+    allowVolumeExpansion: true,
+  })
+  await until(async () => (await listObjects(`${NAMESPACE}/serviceaccounts`)).length > 0)
+  void kubelet.run()
+}
+
+async function addHost(zone: string, name: string): Promise<void> {
+  const labels = { 'kubernetes.io/hostname': name, 'topology.kubernetes.io/zone': zone }
+  const capacity = { cpu: '4', memory: '16Gi', pods: '110' }
+  const status = { capacity, allocatable: capacity }
+  await callKubernetes('POST', '/api/v1/nodes', { metadata: { name, labels }, status })
+  await callKubernetes('PATCH', `/api/v1/nodes/${name}`, { spec: { taints: null } })
+}
+
+async function installPreviousRelease(): Promise<void> {
+  await runScript(`${docCommand('murmur key new')}; ${docCommand('murmur access new')}
+    ${docCommand('kubectl create secret')}
+    helm install orders ${previous}/deploy/helm --set image=previous,secret=orders-keys ${racksFlag([1, 1, 1])} --timeout 10m`)
+  await waitUntilHealthy()
+  const create = ['murmur', 'keyspace', 'create', 'shop', '--replication', 'dc1=3', '--wait']
+  const { code, err } = await kubelet.getPod('orders-a-0').exec(create)
+  assert.equal(code, 0, err)
+}
+
+async function upgradeUnderMemoryQuota(): Promise<void> {
+  await runScript('kubectl create quota memory --hard requests.memory=100Gi,limits.memory=100Gi')
+  await runScript('kubectl wait quota memory --for jsonpath={.status.used} --timeout 5m')
+  await rollOut(() => upgrade('--set image=current'))
+}
+
+async function rejectUnsafeUpgrades(): Promise<void> {
+  const observe = async () => ({
+    epoch: (await connect().status()).epoch,
+    pods: kubelet.pods.map(({ pod }) => pod.metadata.uid),
+    partitions: await listPartitions(),
+  })
+  const before = await observe()
+  // Each of these would also decommission a node that the ring can spare.
+  const shrink = racksFlag([1, 2, 2])
+  for (const flags of [
+    `${shrink} --set settings.probePeriod=1`,
+    `${shrink} --set settings.cluster=other`,
+    `${shrink} --set settings.keyring=/etc/murmur/secret/missing`,
+    `${shrink} --set storage.size=20Gi`,
+    racksFlag([1, 2, 0]),
+  ]) {
+    await upgrade(flags, 1)
+    assert.match(kubelet.logs.at(-1) ?? '', /^== orders-shrink-\w+ ring: exit code 2\n/)
+    assert.deepEqual(await observe(), before, flags)
+  }
+}
+
+async function changeSetting(): Promise<void> {
+  await rollOut(() => upgrade('--set settings.cleanupDelay=1000'))
+  assert.equal(await readCleanupDelay(), '1000')
+}
+
+async function scaleUp(): Promise<void> {
+  podsPerRack = 2
+  await upgrade(racksFlag([2, 2, 2]))
+}
+
+async function scaleDown(): Promise<void> {
+  podsPerRack = 1
+  await upgrade(racksFlag([1, 1, 1]))
+}
+
+async function loseVolume(): Promise<void> {
+  const lost = kubelet.getPod('orders-c-0')
+  const oldHostId = (await listHostIds()).get('orders-c-0')
+  await lost.kill()
+  await runScript('kubectl delete pvc data-orders-c-0 --wait=false; kubectl delete pod orders-c-0')
+  await waitUntilHealthy()
+  assert.notEqual((await listHostIds()).get('orders-c-0'), oldHostId)
+}
+
+async function rollBack(): Promise<void> {
+  // Revision 2 is the upgrade, before the change of the setting.
+  await rollOut(() => runScript('helm rollback orders 2 --timeout 10m'))
+  assert.equal(await readCleanupDelay(), undefined)
+}
+
+async function growVolumes(): Promise<void> {
+  const before = kubelet.pods
+  await runScript(`${docCommand('kubectl get pvc --selector')}
+    ${docCommand('kubectl delete statefulset')}
+    ${docCommand('helm upgrade orders deploy/helm --reuse-values --set storage')}`)
+  assert.ok(before.every(({ isServing }) => isServing))
+  const claims = await listObjects<Claim>(`${NAMESPACE}/persistentvolumeclaims`)
+  assert.deepEqual(
+    new Set(claims.map(({ spec }) => spec.resources.requests.storage)),
+    new Set(['20Gi']),
+  )
+}
+
+async function uninstall(): Promise<void> {
+  await runScript('helm uninstall orders')
+  await until(() => kubelet.pods.every(({ isServing }) => !isServing))
+  // As the manual advises, because it is never safe for all pods to stop.
+  await Promise.all(kubelet.pods.map((pod) => pod.exec(['murmur', 'drain'])))
+  await waitUntilEqual(async () => (await listObjects<Pod>(`${NAMESPACE}/pods`)).length, 0)
+  assert.equal((await listObjects(`${NAMESPACE}/persistentvolumeclaims`)).length, 6)
+}
+
+async function runStep(step: () => Promise<void>, check?: () => Promise<void>): Promise<void> {
+  const start = Date.now()
+  await step()
+  await check?.()
+  console.log(`ok      ${step.name} (${Math.round((Date.now() - start) / 1000)} s)`)
+}
+
+try {
+  await runStep(startCluster)
+  for (const step of [
+    installPreviousRelease,
+    upgradeUnderMemoryQuota,
+    changeSetting,
+    scaleUp,
+    rejectUnsafeUpgrades,
+    scaleDown,
+    loseVolume,
+    rollBack,
+    growVolumes,
+  ])
+    await runStep(step, async () => {
+      await waitUntilHealthy()
+      await verifyAndWriteRows(step.name)
+      if (step !== installPreviousRelease) assertRacksShareNoZone()
+    })
+  await runStep(uninstall)
+} catch (error) {
+  process.exitCode = 1
+  console.log('FAILED', error, JSON.stringify(lastObservation))
+  await Promise.all(kubelet.pods.map((pod) => pod.kill()))
+  console.log(kubelet.logs.slice(-12).join('\n'))
+}
+// All other processes end with the PID namespace.
+process.exit()
