@@ -17,6 +17,7 @@ import { until } from '../harness/until.js'
 const HOSTS = ['127.0.0.1', '127.0.0.2', '127.0.0.3'] as const
 const [FIRST, SECOND, THIRD] = HOSTS
 const base = mkdtempSync(join(tmpdir(), 'murmur-fleet-'))
+const checkout = resolve('.')
 const restartLog = join(base, 'restarts.log')
 let port = 0
 
@@ -63,12 +64,10 @@ async function createFleet(): Promise<void> {
   for (const folder of ['deploy', 'fleet']) mkdirSync(join(base, folder))
   for (const file of ['fleet.sh', 'host.sh', 'murmur.service'])
     copyFileSync(`deploy/${file}`, join(base, 'deploy', file))
-  // Packs the built command without npm. The file `build` gives each release its own checksum.
+  // Links to the built command instead of packing it. The file `build` makes each release distinct.
   writeScript(
     'deploy/pack.sh',
-    `mkdir -p "$1"; cd "${resolve('.')}"`,
-    'tar -cf - --exclude "*.map" --exclude "*.d.ts" package.json dist/*.js dist/chunks | tar -xf - -C "$1"',
-    'ln -s "$PWD/node_modules" "$1"; echo "$BUILD" >"$1/build"',
+    `mkdir -p "$1"; ln -s "${checkout}/dist" "$1"; echo "$BUILD" >"$1/build"`,
   )
   HOSTS.forEach(createHost)
   writeScript(
@@ -79,7 +78,8 @@ async function createFleet(): Promise<void> {
     // $GONE names a host whose SSH connection drops during the upgrade.
     'case "${GONE:-} $2" in "$HOST "*host.sh*) exec >&- ;; esac',
     `exec unshare --map-root-user --mount sh -ec 'cd ${base}/$HOST; mount --bind "${process.execPath}" bin/node
-      mount --bind opt /opt; mount --rbind bin /usr/local/bin; mount --bind etc /etc; cd /; exec sh -c "$1"' - "$2"`,
+      ${checkout.startsWith('/opt/') ? `mkdir -p ".${checkout}"; mount --bind "${checkout}" ".${checkout}"` : ''}
+      mount --rbind opt /opt; mount --rbind bin /usr/local/bin; mount --bind etc /etc; cd /; exec sh -c "$1"' - "$2"`,
   )
   writeHosts()
   const settings = `name: none\nseeds:\n  - ${SECOND}:${port}\n  - ${THIRD}:${port}\ncluster: orders\ndataDir: /opt/data`
