@@ -81,7 +81,7 @@ const CLI_VARIABLES: readonly string[] = ['MURMUR_TOKEN', TOKEN_VARIABLE, CLI_AP
 const WARN_ONLY_VARIABLES: readonly string[] = [
   ...['service', 'dns', 'dnsZone', 'ephemeral', 'keepLocks', 'skipSuspects'],
   ...['logFile', 'logSize', 'logAge', 'logKeep', 'checkNetworks', 'advertiseInternal'],
-  'streamInterDcThroughput',
+  ...['streamInterDcThroughput', 'uniqueName'],
   ...Object.values<Setting>(agentSettings).flatMap(({ name }) => name ?? []),
 ].map(getVariableName)
 
