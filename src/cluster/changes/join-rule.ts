@@ -326,9 +326,8 @@ export class JoinRule {
     const mayBeFormer = ({ hostId, name, address }: RecordMember): boolean =>
       peers.identity(hostId) === undefined && (name === node.name || address === node.address)
     if (record.members.some(mayBeFormer) && this.deferForDiscovery(now)) return undefined
-    this.waitsForNamesake = this.listNamesakes(node, record).some(({ hostId }) =>
-      peers.isPresent(hostId),
-    )
+    const namesake = this.findNamesake(node, record)
+    this.waitsForNamesake = namesake !== undefined && peers.isPresent(namesake.hostId)
     if (this.waitsForNamesake) {
       const how = `Stop the other agent named ${node.name}. This node then replaces it`
       const reason = `a member named ${node.name} is up, and that name must be unique`
@@ -354,28 +353,31 @@ export class JoinRule {
   /**
    * Finds the absent member that last ran with this name and address. The record has the values
    * from the time of the join, which are used only if gossip has no newer ones. A unique name needs
-   * no matching address, unless several members have it after all.
+   * no matching address.
    */
   private findPredecessor(node: NodeAttributes, record: RingRecord): RecordMember | undefined {
     const { peers } = this.deps
-    const [namesake, ...others] = this.listNamesakes(node, record)
+    const namesake = this.findNamesake(node, record)
     return peers.listAbsentMembers(record, this.self).find((member) => {
       const { name, address } = peers.identity(member.hostId) ?? member
-      const isOnlyNamesake = member.hostId === namesake?.hostId && others.length === 0
-      const isSameNode = isOnlyNamesake || (name === node.name && address === node.address)
+      const isSameNode = member === namesake || (name === node.name && address === node.address)
       return isSameNode && member.state === 'normal'
     })
   }
 
-  /** Returns the members in this node's rack that have its name, if that is declared unique. */
-  private listNamesakes(node: NodeAttributes, record: RingRecord): readonly RecordMember[] {
-    if (this.settings.uniqueName !== true) return []
-    return record.members.filter(
+  /**
+   * Finds the member in this node's rack that has its name, if the name is declared unique. A name
+   * that several members have after all identifies none of them.
+   */
+  private findNamesake(node: NodeAttributes, record: RingRecord): RecordMember | undefined {
+    if (this.settings.uniqueName !== true) return undefined
+    const [namesake, ...others] = record.members.filter(
       ({ hostId, name, dc, rack }) =>
         (this.deps.peers.getCurrentName(hostId) ?? name) === node.name &&
         dc === node.dc &&
         rack === node.rack,
     )
+    return others.length === 0 ? namesake : undefined
   }
 
   /**
