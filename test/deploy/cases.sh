@@ -141,7 +141,7 @@ sizes() {
   grow() { upgrade 'a=2 b=2 c=1' && ready 300 && status_shows '5 up.*settled'; }
   check 'scaling up adds nodes, and no request fails' no_request_fails grow
   # The keyspace has three replicas, one per rack as long as there are three racks.
-  check 'removing a required rack is rejected, and no other pod leaves' upgrade_is_rejected 'Cannot decommission orders-c-0' 'a=2 b=1'
+  check 'removing a required rack is rejected, and no other pod leaves' upgrade_is_rejected 'Cannot decommission .*orders-c-0' 'a=2 b=1'
   check 'removing two pods is rejected if only one can be spared' upgrade_is_rejected 'Cannot decommission' 'a=2 c=1 b=0'
   shrink() { upgrade 'a=2 b=1 c=1' && ready 300 && status_shows '4 up.*settled' && within 120 eval '! pods | grep b-1'; }
   check 'scaling down removes a node, and no request fails' no_request_fails shrink
