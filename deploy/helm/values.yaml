@@ -16,6 +16,7 @@ ipv6: false
 
 # One StatefulSet for each rack. A rack is a group of nodes that may fail together, such as a zone.
 # Racks avoid each other's hosts and zones. A rack without a nodeSelector prefers to keep its pods on one host.
+# With fewer than three racks, all pods avoid each other instead.
 racks:
   - { name: r1, replicas: 2, nodeSelector: {} }
   - { name: r2, replicas: 2, nodeSelector: {} }

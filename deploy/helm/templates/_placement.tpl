@@ -2,6 +2,7 @@
 The scheduling rules of a rack's pods. The argument is the list of the root context and the rack.
 
 Each rack holds a replica of the same rows, so different racks avoid each other's hosts and zones.
+With fewer than three racks, one rack holds several of a row's replicas, so all pods avoid each other.
 All rules are preferences: they never keep a pod from being scheduled.
 */}}
 {{- define "murmur.placement" }}
@@ -10,10 +11,13 @@ All rules are preferences: they never keep a pod from being scheduled.
 {{- $ownRack := dict "matchLabels" (merge (dict "murmur/rack" $rack.name) $release) }}
 {{- $isOther := dict "key" "murmur/rack" "operator" "NotIn" "values" (list $rack.name) }}
 {{- $otherRacks := dict "matchLabels" $release "matchExpressions" (list $isOther) }}
+{{- $allPods := dict "matchLabels" $release }}
+{{- $hasRackPerReplica := ge (len (first .).Values.racks) 3 }}
+{{- $staysTogether := and $hasRackPerReplica (empty $rack.nodeSelector) }}
 affinity:
-  podAntiAffinity: {{- include "murmur.preferDomains" $otherRacks | indent 4 }}
+  podAntiAffinity: {{- include "murmur.preferDomains" (ternary $otherRacks $allPods $hasRackPerReplica) | indent 4 }}
   {{- /* A rack that spread freely would leave no host or zone to the racks that are scheduled later. */}}
-  {{- if not $rack.nodeSelector }}
+  {{- if $staysTogether }}
   podAffinity: {{- include "murmur.preferDomains" $ownRack | indent 4 }}
   {{- end }}
 {{- /* This also replaces the scheduler's default constraints, which would spread every rack. */}}
@@ -21,7 +25,7 @@ topologySpreadConstraints:
   - maxSkew: 1
     topologyKey: kubernetes.io/hostname
     whenUnsatisfiable: ScheduleAnyway
-    labelSelector: {{ ternary $otherRacks (dict "matchLabels" $release) (empty $rack.nodeSelector) | toJson }}
+    labelSelector: {{ ternary $otherRacks $allPods $staysTogether | toJson }}
 {{- end }}
 
 {{- /* Affinity terms for the zones and hosts of the pods that match a label selector. */}}
