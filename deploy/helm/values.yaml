@@ -39,6 +39,7 @@ storage:
   class: ''
   retention: { whenScaled: Retain, whenDeleted: Retain }
 # The memory request covers an agent under load, because the kubelet first evicts pods that exceed their request.
+# A lower memory limit also lowers the request.
 # Node uses half of the memory limit for its heap; docs/limits.md explains the rest.
 resources:
   requests: { cpu: 50m, memory: 600Mi }

@@ -52,7 +52,7 @@ spec:
             - sh
             - -ec
             - cd /var/lib/murmur; if [ -e node/left ]; then cat node/left; mv node left; fi; rm -rf left
-          resources: {{- toYaml $.Values.resources | nindent 12 }}
+          resources: {{- include "murmur.resources" $ | nindent 12 }}
           securityContext: {{- include "murmur.security" $ | nindent 12 }}
           volumeMounts: [{ name: data, mountPath: /var/lib/murmur }]
       containers:
@@ -96,7 +96,7 @@ spec:
                   - -c
                   - sleep 5; exec timeout {{ $.Values.stopTimeout | default $.Values.patience }} murmur lock murmur/stopping --
                     murmur drain --if-safe --wait {{ $.Values.stopTimeout | default $.Values.patience }}
-          resources: {{- toYaml $.Values.resources | nindent 12 }}
+          resources: {{- include "murmur.resources" $ | nindent 12 }}
           securityContext: {{- include "murmur.security" $ | nindent 12 }}
           volumeMounts:
             - { name: data, mountPath: /var/lib/murmur }

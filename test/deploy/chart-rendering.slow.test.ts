@@ -1,0 +1,59 @@
+/** Tests what Helm renders from the chart for values that the life cycle test does not use. */
+import { expect, test } from '@jest/globals'
+import { execFileSync } from 'node:child_process'
+import { parseAllDocuments } from 'yaml'
+import { findOnPath } from '../../scripts/mdbook.mjs'
+
+interface Container {
+  readonly resources: { readonly requests?: { readonly memory?: string | number } }
+}
+
+interface PodSpec {
+  readonly initContainers: readonly Container[]
+  readonly containers: readonly Container[]
+  readonly affinity: { readonly podAffinity?: object; readonly podAntiAffinity: object }
+}
+
+/** Returns the pod template of the first rack. */
+function renderPod(...flags: readonly string[]): PodSpec {
+  const args = ['template', 'orders', 'deploy/helm', '--show-only', 'templates/racks.yaml']
+  const text = execFileSync('helm', [...args, '--set', 'secret=keys', ...flags], {
+    encoding: 'utf8',
+  })
+  const [first] = parseAllDocuments(text)
+  const statefulSet = first?.toJS() as { spec: { template: { spec: PodSpec } } }
+  return statefulSet.spec.template.spec
+}
+
+const testWithHelm = findOnPath('helm', process.env['PATH'] ?? '') === null ? test.skip : test
+
+testWithHelm.each([1, 2])('with %i racks, all pods avoid each other (needs helm)', (count) => {
+  const racks = ['a', 'b'].slice(0, count).map((name) => ({ name, replicas: 3 }))
+  const { affinity } = renderPod('--set-json', `racks=${JSON.stringify(racks)}`)
+  const labelSelector = {
+    matchLabels: { 'app.kubernetes.io/name': 'murmur', 'app.kubernetes.io/instance': 'orders' },
+  }
+  const terms = ['topology.kubernetes.io/zone', 'kubernetes.io/hostname'].map((topologyKey) => ({
+    weight: expect.any(Number),
+    podAffinityTerm: { topologyKey, labelSelector },
+  }))
+  expect(affinity).toEqual({
+    podAntiAffinity: { preferredDuringSchedulingIgnoredDuringExecution: terms },
+  })
+})
+
+testWithHelm.each<[string, string | number | undefined]>([
+  ['resources.limits.memory=512Mi', '512Mi'],
+  ['resources.limits.memory=0.5Gi', '0.5Gi'],
+  ['resources.limits.memory=600M', '600M'],
+  ['resources.limits.memory=536870912', 536_870_912],
+  ['resources.limits.memory=1G', '600Mi'],
+  ['resources.limits.memory=1Ti', '600Mi'],
+  ['resources.limits=null', '600Mi'],
+  ['resources.limits.memory=512Mi,resources.requests.memory=256Mi', '256Mi'],
+  ['resources=null', undefined],
+])('with %s, the memory request is %s (needs helm)', (values, expected) => {
+  const { initContainers, containers } = renderPod('--set', values)
+  const requests = [...initContainers, ...containers].map((it) => it.resources.requests?.memory)
+  expect(requests).toEqual([expected, expected])
+})
