@@ -2,6 +2,7 @@
 import { expect, jest, test } from '@jest/globals'
 import type { Entry } from '../../../../src/base/storage.js'
 import { encodeUtf8 } from '../../../../src/base/utf8.js'
+import { findObsoleteRanges } from '../../../../src/cluster/changes/range-cleanup.js'
 import type { NodeEvent } from '../../../../src/cluster/node.js'
 import { deferred } from '../../../../src/agent/system/deferred.js'
 import { MIN_HLC_TIME } from '../../../../src/features/kv/core/hybrid-clock.js'
@@ -82,6 +83,31 @@ test('recovery waits for every replica, but not for a member without replicas', 
   expect(await runFor(ring, MINUTE_MS, isRecovered)).toBe(true)
   expect(await ring.readRows('n1')).toHaveLength(40)
 })
+
+test.each([{ dc1: 1 }, { dc1: 1, dc2: 1 }])(
+  'the only replica in its datacenter recovers once a former owner has handed over (%j)',
+  async (replication) => {
+    const ring = await new LinkedDatacenters({ dc1: 3, dc2: 1 }, replication).start()
+    ring.time.now = 100 * MINUTE_MS
+    const rows = ring.filterReplicated('n1', createRows(ring, 1))
+    expect(rows.length).toBeGreaterThan(0)
+    await ring.getNode('n2').store.merge(rows)
+    const { record } = ring.current
+    const cleanUp = (name: string): void => {
+      const spares = findObsoleteRanges(record, hostIdFor(name))
+      const drop = { epoch: record.epoch, spares, keyspaces: [ring.keyspace] }
+      ring.getNode(name).services.handleEvent({ kind: 'ring.drop', ...drop })
+    }
+    ring.down.add(hostIdFor('n3'))
+    cleanUp('n4')
+    const isRecovered = loseRows(ring, 'n1')
+    ring.getNode('n1').services.repairer.start()
+    expect(await runFor(ring, MINUTE_MS, isRecovered)).toBe(false)
+    cleanUp('n2')
+    expect(await runFor(ring, MINUTE_MS, isRecovered)).toBe(true)
+    expect(await ring.readRows('n1')).toHaveLength(rows.length)
+  },
+)
 
 /** Resolves to the number of rows, or to undefined if the snapshot is refused or fails. */
 async function takeSnapshot(ring: LinkedDatacenters, name: string, isPartial = false) {

@@ -144,7 +144,23 @@ export class Repairer implements RepairControl {
 
   /** Ends the recovery if all ranges of the current ring record are restored, and says if it has. */
   endRecovery(): boolean {
-    return this.schedule.endRecovery(this.deps.cluster.epoch)
+    return !this.awaitsHandover && this.schedule.endRecovery(this.deps.cluster.epoch)
+  }
+
+  /**
+   * Whether a former owner may have the last copy of a lost row. That is so if this node is the only
+   * replica of a segment in its datacenter, because it then is a quorum by itself. Members that are
+   * down are not awaited, since nothing shows whether they ever had such rows.
+   */
+  private get awaitsHandover(): boolean {
+    const { cluster } = this.deps
+    const isOther = (hostId: HostId): boolean => hostId !== cluster.self
+    const isOnlyLocalReplica = ({ replicas }: RepairSegment): boolean =>
+      replicas.filter(isOther).every((hostId) => cluster.isInOtherDatacenter(hostId))
+    return (
+      this.segments.some(isOnlyLocalReplica) &&
+      this.membersPendingCleanup.filter(isOther).some((hostId) => cluster.isPresent(hostId))
+    )
   }
 
   /** How far each keyspace of this node has been repaired. */
