@@ -38,6 +38,7 @@ import { MAX_FRAME_BYTES } from '../../src/agent/net/frames.js'
 import { MAX_SNAPSHOT_BYTES } from '../../src/features/recording/agent/segment.js'
 import { MAX_STATE_BATCH_BYTES } from '../../src/agent/disk/state-store.js'
 import { MAX_CONNECTIONS, MAX_PARTIAL_FRAME_BYTES } from '../../src/agent/net/streams.js'
+import { MAX_PENDING_STORE_BYTES } from '../../src/features/kv/core/row-services.js'
 import { MAX_GROUP_COMMIT_BYTES } from '../../src/features/kv/core/store/commit-queue.js'
 import { MAX_CONFIGURATION_BYTES } from '../../src/agent/configuration/configuration-file.js'
 import { MAX_NESTING_DEPTH } from '../../src/base/json.js'
@@ -77,6 +78,7 @@ const limits: Readonly<Record<string, string>> = {
   'Client data in flight': formatBytes(MAX_IN_FLIGHT_ROW_BYTES),
   'Writes in flight to one replica': formatBytes(MAX_IN_FLIGHT_BYTES_PER_REPLICA),
   'Unread batch responses': formatBytes(MAX_UNSENT_BATCH_BYTES),
+  "Rows waiting for a node's disk": formatBytes(MAX_PENDING_STORE_BYTES),
   'Hints per replica, on each coordinator': formatBytes(MAX_HINT_BYTES_PER_REPLICA),
   'Rows per disk write': formatBytes(MAX_GROUP_COMMIT_BYTES),
   'Request path and headers': formatBytes(maxHeaderSize),

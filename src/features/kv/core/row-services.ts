@@ -37,11 +37,17 @@ import type { ReplicaState } from '../../../cluster/reports/replica-state.js'
 import { StatePublisher, type WriteFault } from './local-state.js'
 import { StallDetector } from './store/stall-detector.js'
 import { ALL_ROWS } from './row.js'
+import { MAX_IN_FLIGHT_ROW_BYTES } from './byte-semaphore.js'
 
 /** How long hints accumulate before they are written in one batch. */
 export const HINT_FLUSH_DELAY_MS: Millis = 100
 
 const RECOVERY_POLL_INTERVAL_MS: Millis = 1000
+/**
+ * Limits all rows that wait for the disk. `Replica` admits two thirds of this, which leaves room for
+ * repair, hints, handovers and streaming.
+ */
+export const MAX_PENDING_STORE_BYTES = 3 * MAX_IN_FLIGHT_ROW_BYTES
 
 export interface RowServicesDeps {
   readonly cluster: ClusterView
@@ -112,6 +118,7 @@ export class RowServices {
   constructor(deps: RowServicesDeps) {
     const { cluster, rawStorage, store, hints, missedLog, rpc, settings, time, hash } = deps
     this.deps = deps
+    store.limitPendingBytes(MAX_PENDING_STORE_BYTES)
     this.stallDetector = new StallDetector(store)
     cluster.getDiskFault = () => this.diskFault
     this.statePublisher = new StatePublisher({

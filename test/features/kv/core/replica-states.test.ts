@@ -260,3 +260,26 @@ test('a replica whose disk hangs says so, and keeps no client waiting, until the
   await runFor(ring, 2000)
   expect(ring.getGossipedState('n1')).toBe('serving')
 })
+
+test('a hanging disk is given at most 96 MiB of rows, whatever their origin', async () => {
+  const { ring, disk } = await startWithHangingDisk()
+  const { store } = ring.getNode('n1')
+  const stamp = { millis: 1, counter: 0, hostId: hostIdFor('n2') }
+  const value = new Uint8Array(2 ** 20)
+  const row = encodeRowEntry({ keyspace: ring.keyspace, key: Uint8Array.of(1), value, stamp })
+  const writes = [
+    () => store.put(row),
+    () => store.putAll([row]),
+    () => store.merge([row]),
+    () => store.mergeSorted([row], true),
+  ]
+  const started = writes.flatMap((write) =>
+    Array.from<unknown, Promise<unknown>>({ length: 30 }, write),
+  )
+  const results = Promise.allSettled(started)
+  const flushed = store.flush()
+  disk.resolve(undefined)
+  await flushed
+  expect((await results).filter(({ status }) => status === 'fulfilled')).toHaveLength(95)
+  for (const write of writes) await write()
+})

@@ -7,7 +7,12 @@
  * neither kind waits for more than one batch of the other.
  */
 import { countItemsThatFit } from '../../../../base/batch-size.js'
-import { mayBeSingleRowFailure, type Change, type Storage } from '../../../../base/storage.js'
+import {
+  mayBeSingleRowFailure,
+  StorageError,
+  type Change,
+  type Storage,
+} from '../../../../base/storage.js'
 
 /**
  * Limits the keys and values in one batch, unless a single call has more. The store copies the
@@ -19,6 +24,8 @@ export const MAX_GROUP_COMMIT_BYTES = 4 * 1024 * 1024
  * no longer bisected.
  */
 const MAX_CONSECUTIVE_FAILURES = 8
+/** Approximate memory per task, in addition to its keys and values. */
+const TASK_OVERHEAD_BYTES = 512
 
 /** One queued write operation. */
 export interface Task {
@@ -65,11 +72,14 @@ type CommitBatch = (group: readonly QueuedTask[]) => Promise<BatchFailure | unde
 export class CommitQueue {
   /** Identifies the batch that the store is working on; undefined between batches. */
   batchInFlight: number | undefined
+  /** Limits the memory of the tasks that are queued or being committed. Further ones are rejected. */
+  maxPendingBytes = Infinity
+  private pendingBytes = 0
   private batchCount = 0
   private readonly storage: Storage
   private readonly commitBatch: CommitBatch
   private readonly awaitMoreWrites: (() => Promise<unknown>) | undefined
-  /** Tasks not yet assigned to a batch; bounded by the waiting callers. */
+  /** Tasks not yet assigned to a batch; bounded by `maxPendingBytes`. */
   private readonly lanes: Record<Task['lane'], QueuedTask[]> = { rows: [], ranges: [] }
   private isCommitting = false
 
@@ -91,6 +101,12 @@ export class CommitQueue {
 
   /** Like `enqueue`, with callbacks instead of a promise. */
   add(queued: QueuedTask): void {
+    const bytes = estimateMemory(queued.task)
+    if (bytes > 0 && this.pendingBytes + bytes > this.maxPendingBytes)
+      return queued.reject(
+        new StorageError('failed', 'Too many writes are waiting for the disk.', 'Check the disk.'),
+      )
+    this.pendingBytes += bytes
     this.lanes[queued.task.lane].push(queued)
     if (!this.isCommitting) void this.runCommitLoop()
   }
@@ -135,7 +151,13 @@ export class CommitQueue {
         for (const { reject } of tasks) reject(error)
       }
     }
+    for (const { task } of group) this.pendingBytes -= estimateMemory(task)
   }
+}
+
+/** A task without rows, such as a flush, counts as nothing, so that it is never rejected. */
+function estimateMemory({ bytes }: Task): number {
+  return bytes === 0 ? 0 : bytes + TASK_OVERHEAD_BYTES
 }
 
 /** Removes the tasks of the next batch from a lane. */

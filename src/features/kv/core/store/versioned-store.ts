@@ -89,6 +89,11 @@ export class VersionedStore {
     this.queue = new CommitQueue(storage, (group) => this.writer.commit(group), awaitMoreWrites)
   }
 
+  /** Makes writes of any origin fail while this many bytes wait for the disk. */
+  limitPendingBytes(maxBytes: number): void {
+    this.queue.maxPendingBytes = maxBytes
+  }
+
   /** Identifies the batch that is being committed, if any. It stays the same while the disk hangs. */
   get batchInFlight(): number | undefined {
     return this.queue.batchInFlight
