@@ -187,6 +187,7 @@ export class RunningAgent implements AgentCore, Host {
       isStopping: () => this.isStopping,
       getUptimeMs: () => monotonic() - this.startedAt,
       getReplicaState: () => this.dataPlane?.replicaState,
+      isStalled: () => this.dataPlane?.isStalled === true,
     })
     this.shutdown = this.createShutdown()
     this.sources = this.createApiSources()

@@ -41,6 +41,8 @@ export interface DataPlaneStatus {
   /** The last epoch at which obsolete ranges were deleted, or 0. */
   readonly cleanedEpoch: number
   readonly replicaState: ReplicaState
+  /** Whether the disk hangs, even if `replicaState` names another fault. */
+  readonly isStalled?: boolean
 }
 
 export interface ApiSources {

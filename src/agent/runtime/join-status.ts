@@ -43,6 +43,8 @@ export interface JoinStatusDeps {
   readonly getUptimeMs: () => Millis
   /** Returns undefined without a data plane. */
   readonly getReplicaState: () => ReplicaState | undefined
+  /** Whether the disk of the rows hangs, which decides readiness in any state. */
+  readonly isStalled: () => boolean
 }
 
 export class JoinStatus {
@@ -90,7 +92,7 @@ export class JoinStatus {
       uptimeMs: this.deps.getUptimeMs(),
       isInLockGrace: node.hasQuietLocks(monotonic()),
       isTakingItsPlace: this.isJoining || node.isTakingOver,
-      replicaState: this.replicaState,
+      replicaState: this.replicaState && (this.deps.isStalled() ? 'stalled' : this.replicaState),
     })
   }
 

@@ -125,6 +125,10 @@ class EmbeddedDataPlane implements DataPlaneHooks {
     return this.deps.clusterView.replicaState
   }
 
+  get isStalled(): boolean {
+    return this.deps.clusterView.isStalled
+  }
+
   get counters(): readonly Counter[] {
     return collectCounters(this.services, this.deps.health, this.rpc.traffic)
   }
@@ -180,7 +184,7 @@ class EmbeddedDataPlane implements DataPlaneHooks {
       sessionId: wallTime(),
       getStoredBytes: () => this.loadReporter?.publishedBytes ?? 0,
       getWriteError: () => health.writeError,
-      onStateChange: health.onStateChange,
+      onStallCheck: health.onStallCheck,
       sendCommand: (command) => {
         if (this.isConnected) host.sources.command(command)
       },

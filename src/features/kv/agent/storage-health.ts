@@ -3,7 +3,6 @@
  * file descriptors) and when it recovers. Periodic probes detect both even if no client is writing.
  */
 import { createFinding, describeFinding, type Finding } from '../../../cluster/reports/finding.js'
-import type { ReplicaState } from '../../../cluster/reports/replica-state.js'
 import { STALL_TIMEOUT_MS } from '../core/store/stall-detector.js'
 import type { AdvisedStep } from '../../../base/advice.js'
 import type { StorageError } from '../../../base/storage.js'
@@ -58,9 +57,9 @@ export class StorageHealth {
   }
 
   /** Reports a disk that hangs. Agents up to version 0.3.0 learn of it only from this finding. */
-  readonly onStateChange = (state: ReplicaState): void => {
+  readonly onStallCheck = (isStalled: boolean): void => {
     const wasStalled = this.isStalled
-    this.isStalled = state === 'stalled'
+    this.isStalled = isStalled
     if (this.isStalled === wasStalled || this.lastError !== undefined) return
     if (this.isStalled) this.reportRejection(STALLED_FINDING)
     else this.clearRejection()

@@ -23,6 +23,7 @@ import {
 import {
   findTargetRejection,
   getLocalState,
+  getWriteState,
   type WriteFault,
   type LocalConditions,
 } from './local-state.js'
@@ -142,6 +143,11 @@ export class ClusterView implements RingAccess, RingReader {
   /** The state of the local replica, as the coordinators of its own datacenter find it. */
   get replicaState(): ReplicaState {
     return getLocalState(this, this.self)
+  }
+
+  /** Whether the local disk hangs, even if `replicaState` names another fault. */
+  get isStalled(): boolean {
+    return getWriteState(this) === 'stalled'
   }
 
   /** Returns the state of a member as a source of rows. It is `unknown` if the member is down. */

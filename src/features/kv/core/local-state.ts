@@ -13,7 +13,7 @@ import type { HostId } from '../../../gossip/identity.js'
 
 export type WriteFault = Extract<ReplicaState, 'stalled' | 'rejecting-writes'>
 
-/** What the state of the local replica depends on. Only `getLocalState` interprets it. */
+/** What the state of the local replica depends on. Only this file derives a state from it. */
 export interface LocalConditions {
   /** The node's ring records, newest last. */
   readonly history?: readonly RingRecord[]
@@ -46,6 +46,14 @@ export function getLocalState(local: LocalConditions, coordinator?: HostId): Rep
 }
 
 /**
+ * Returns the state by which the replica accepts rows. A hanging disk comes first here. It cannot in
+ * `getLocalState`, because a replica that is `stalled` is trusted to have all its rows.
+ */
+export function getWriteState(local: LocalConditions, coordinator?: HostId): ReplicaState {
+  return local.getDiskFault?.() === 'stalled' ? 'stalled' : getLocalState(local, coordinator)
+}
+
+/**
  * Whether a node that has lost rows rejects requests until it is repaired. At feature levels without
  * repair it keeps serving, because it could never recover. So does the only member, which has no
  * replica to wait for.
@@ -69,7 +77,7 @@ export function findSourceRejection(
 
 /** Returns why this node accepts no rows from repair or from a former owner, if so. */
 export function findTargetRejection(local: LocalConditions): string | undefined {
-  const { acceptsRows, reason } = REPLICA_RULES[getLocalState(local)]
+  const { acceptsRows, reason } = REPLICA_RULES[getWriteState(local)]
   return acceptsRows ? undefined : reason
 }
 
@@ -83,7 +91,6 @@ interface StatePublisherDeps {
   readonly getState: () => ReplicaState
   readonly sendCommand: (command: NodeCommand) => void
   readonly after: (delayMs: Millis, callback: () => void) => () => void
-  readonly onChange?: ((state: ReplicaState) => void) | undefined
 }
 
 /** Keeps the gossiped state of the local replica up to date. */
@@ -112,7 +119,6 @@ export class StatePublisher {
     this.published = state
     const value = encodeReplicaState(state)
     this.deps.sendCommand({ kind: 'publish', key: REPLICA_STATE_METADATA_KEY, value })
-    this.deps.onChange?.(state)
   }
 
   close(): void {

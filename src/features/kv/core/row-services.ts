@@ -33,7 +33,6 @@ import { Repairer, type RepairTimes } from './repair/repairer.js'
 import { ServiceRouter } from '../../common/core/rpc/service-router.js'
 import { Snapshots } from './streaming/snapshots.js'
 import { StopSignal, type ServiceClock } from '../../../base/timers.js'
-import type { ReplicaState } from '../../../cluster/reports/replica-state.js'
 import { StatePublisher, type WriteFault } from './local-state.js'
 import { StallDetector } from './store/stall-detector.js'
 import { ALL_ROWS } from './row.js'
@@ -73,8 +72,8 @@ export interface RowServicesDeps {
   readonly getStoredBytes: () => number
   /** Returns an error while the store is known to reject writes, for example on a full disk. */
   readonly getWriteError?: () => StorageError | undefined
-  /** Called when a new state of this replica has been published. */
-  readonly onStateChange?: (state: ReplicaState) => void
+  /** Called after each check of whether the disk hangs. */
+  readonly onStallCheck?: (isStalled: boolean) => void
   readonly sendCommand: (command: NodeCommand) => void
   readonly log: (level: 'info' | 'warn', text: string) => void
   /** Reports a finding to `murmur doctor`. */
@@ -125,7 +124,6 @@ export class RowServices {
       getState: () => cluster.replicaState,
       sendCommand: deps.sendCommand,
       after: time.after,
-      onChange: deps.onStateChange,
     })
     this.storage = new SelfRepairingStorage(
       rawStorage,
@@ -172,8 +170,8 @@ export class RowServices {
   }
 
   handleEvent(event: NodeEvent): void {
-    const { missedLog, cluster, time } = this.deps
-    if (event.kind === 'gossip.started') void this.stallDetector.run(time)
+    const { missedLog, cluster, time, onStallCheck } = this.deps
+    if (event.kind === 'gossip.started') void this.stallDetector.run(time, onStallCheck)
     this.statePublisher.handleEvent(event)
     if (event.kind === 'ring.changed') cluster.forgetFormerMembers()
     missedLog.handleEvent(event, cluster.record)

@@ -41,6 +41,7 @@ const HOUR_MS = 3_600_000
 const createSha256 = () => createHash('sha256')
 
 export interface LinkedNode {
+  readonly cluster: ClusterView
   readonly storage: MemoryStorage
   readonly store: VersionedStore
   readonly hints: Hints
@@ -188,8 +189,9 @@ export class LinkedDatacenters {
     const hints = await Hints.open(storage, { pause: () => clock.sleep(1), time: now })
     const logFile = { write: () => Promise.resolve(), after: clock.after, wallTime: now }
     const missedLog = new MissedLog({ missed: [] }, logFile)
+    const cluster = new ClusterView(node, self, '')
     const services = new RowServices({
-      cluster: new ClusterView(node, self, ''),
+      cluster,
       rawStorage: storage,
       store,
       hints,
@@ -209,7 +211,7 @@ export class LinkedDatacenters {
       reportFinding: ignore,
       onStaleDisk: ignore,
     })
-    return { storage, store, hints, missedLog, services }
+    return { cluster, storage, store, hints, missedLog, services }
   }
 
   private createRpc(self: string): Rpc {

@@ -4,6 +4,7 @@ import type { Entry } from '../../../../src/base/storage.js'
 import { encodeUtf8 } from '../../../../src/base/utf8.js'
 import { findObsoleteRanges } from '../../../../src/cluster/changes/range-cleanup.js'
 import type { NodeEvent } from '../../../../src/cluster/node.js'
+import { REPLICA_RULES } from '../../../../src/cluster/reports/replica-state.js'
 import { deferred } from '../../../../src/agent/system/deferred.js'
 import { MIN_HLC_TIME } from '../../../../src/features/kv/core/hybrid-clock.js'
 import { encodeRowEntry } from '../../../../src/features/kv/core/row.js'
@@ -283,3 +284,24 @@ test('a hanging disk is given at most 96 MiB of rows, whatever their origin', as
   expect((await results).filter(({ status }) => status === 'fulfilled')).toHaveLength(95)
   for (const write of writes) await write()
 })
+
+test.each(['lost-rows', 'unconfirmed'])(
+  'a replica that is %s accepts no rows while its disk hangs, and is still no source',
+  async (state) => {
+    const { ring, services, disk } = await startWithHangingDisk()
+    const { cluster, store } = ring.getNode('n1')
+    services.handleEvent({ kind: 'gossip.started', self: { generation: 1 } } as NodeEvent)
+    void store.merge(createRows(ring, 1))
+    if (state === 'lost-rows') loseRows(ring, 'n1')
+    else jest.spyOn(cluster, 'trusted', 'get').mockReturnValue(false)
+    await runFor(ring, 13_000)
+    expect(cluster.findHandoverRejection([])).toBe(REPLICA_RULES.stalled.reason)
+    expect(cluster.isStalled).toBe(true)
+    expect(ring.getGossipedState('n1')).toBe(state)
+    expect(cluster.canServeRows(hostIdFor('n1'))).toBe(false)
+
+    disk.resolve(undefined)
+    await runFor(ring, 10)
+    expect(cluster.isStalled).toBe(false)
+  },
+)

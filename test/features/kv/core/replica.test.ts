@@ -167,6 +167,20 @@ test('a replica that has lost rows accepts only repairs, and drops the result of
   ])
 })
 
+test.each([
+  { trusted: true, hasLostRows: true },
+  { trusted: false, hasLostRows: false },
+])('a hanging disk is given no write, and opens no replica to reads (%j)', (conditions) => {
+  const history = [{ ...beforeMove, features: FEATURE_LEVELS.repair }]
+  const ringView = { history, ...conditions, getDiskFault: () => 'stalled' as const }
+  const replica = new Replica<string>(hostIdFor('n1'), ringView)
+  const write = createWriteRequest(beforeMove.epoch)
+  const repair = { ...write, ask: { kind: 'write', entry, repairs: true } } as const
+  for (const request of [write, repair])
+    expect(replica.handleRequest('c', request, 0)).toMatchObject([{ answer: { kind: 'refused' } }])
+  expect(replica.canServe({ ...write, ask: { kind: 'read', key } })).toBe(false)
+})
+
 test('a data plane can serve only requests whose range has not moved since their epoch', () => {
   const ring = { record: prepared, history: [beforeMove, prepared], trusted: true }
   const node = { self: hostIdFor('n1'), dc: 'dc1', isPresent: () => true, ...ring }

@@ -24,12 +24,13 @@ export class StallDetector {
   }
 
   /** Watches the store until `stop` is called. */
-  async run(time: WorkerClock): Promise<void> {
+  async run(time: WorkerClock, onPoll?: (isStalled: boolean) => void): Promise<void> {
     while (!this.shutdown.isStopped) {
       const batch = this.store.batchInFlight
       const isSameBatch = batch !== undefined && batch === this.lastSeenBatch
       this.waitedMs = isSameBatch ? this.waitedMs + POLL_INTERVAL_MS : 0
       this.lastSeenBatch = batch
+      onPoll?.(this.isStalled)
       await time.sleep(POLL_INTERVAL_MS, this.shutdown)
     }
   }
