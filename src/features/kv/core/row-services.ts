@@ -33,15 +33,20 @@ import { Repairer, type RepairTimes } from './repair/repairer.js'
 import { ServiceRouter } from '../../common/core/rpc/service-router.js'
 import { Snapshots } from './streaming/snapshots.js'
 import { StopSignal, type ServiceClock } from '../../../base/timers.js'
-import type { ReplicaState } from '../../../cluster/reports/replica-state.js'
 import { StatePublisher, type WriteFault } from './local-state.js'
 import { StallDetector } from './store/stall-detector.js'
 import { ALL_ROWS } from './row.js'
+import { MAX_IN_FLIGHT_ROW_BYTES } from './byte-semaphore.js'
 
 /** How long hints accumulate before they are written in one batch. */
 export const HINT_FLUSH_DELAY_MS: Millis = 100
 
 const RECOVERY_POLL_INTERVAL_MS: Millis = 1000
+/**
+ * Limits all rows that wait for the disk. `Replica` admits two thirds of this, which leaves room for
+ * repair, hints, handovers and streaming.
+ */
+export const MAX_PENDING_STORE_BYTES = 3 * MAX_IN_FLIGHT_ROW_BYTES
 
 export interface RowServicesDeps {
   readonly cluster: ClusterView
@@ -67,8 +72,8 @@ export interface RowServicesDeps {
   readonly getStoredBytes: () => number
   /** Returns an error while the store is known to reject writes, for example on a full disk. */
   readonly getWriteError?: () => StorageError | undefined
-  /** Called when a new state of this replica has been published. */
-  readonly onStateChange?: (state: ReplicaState) => void
+  /** Called after each check of whether the disk hangs. */
+  readonly onStallCheck?: (isStalled: boolean) => void
   readonly sendCommand: (command: NodeCommand) => void
   readonly log: (level: 'info' | 'warn', text: string) => void
   /** Reports a finding to `murmur doctor`. */
@@ -112,13 +117,13 @@ export class RowServices {
   constructor(deps: RowServicesDeps) {
     const { cluster, rawStorage, store, hints, missedLog, rpc, settings, time, hash } = deps
     this.deps = deps
+    store.limitPendingBytes(MAX_PENDING_STORE_BYTES)
     this.stallDetector = new StallDetector(store)
     cluster.getDiskFault = () => this.diskFault
     this.statePublisher = new StatePublisher({
       getState: () => cluster.replicaState,
       sendCommand: deps.sendCommand,
       after: time.after,
-      onChange: deps.onStateChange,
     })
     this.storage = new SelfRepairingStorage(
       rawStorage,
@@ -165,8 +170,8 @@ export class RowServices {
   }
 
   handleEvent(event: NodeEvent): void {
-    const { missedLog, cluster, time } = this.deps
-    if (event.kind === 'gossip.started') void this.stallDetector.run(time)
+    const { missedLog, cluster, time, onStallCheck } = this.deps
+    if (event.kind === 'gossip.started') void this.stallDetector.run(time, onStallCheck)
     this.statePublisher.handleEvent(event)
     if (event.kind === 'ring.changed') cluster.forgetFormerMembers()
     missedLog.handleEvent(event, cluster.record)

@@ -2,7 +2,9 @@
 import { expect, jest, test } from '@jest/globals'
 import type { Entry } from '../../../../src/base/storage.js'
 import { encodeUtf8 } from '../../../../src/base/utf8.js'
+import { findObsoleteRanges } from '../../../../src/cluster/changes/range-cleanup.js'
 import type { NodeEvent } from '../../../../src/cluster/node.js'
+import { REPLICA_RULES } from '../../../../src/cluster/reports/replica-state.js'
 import { deferred } from '../../../../src/agent/system/deferred.js'
 import { MIN_HLC_TIME } from '../../../../src/features/kv/core/hybrid-clock.js'
 import { encodeRowEntry } from '../../../../src/features/kv/core/row.js'
@@ -82,6 +84,31 @@ test('recovery waits for every replica, but not for a member without replicas', 
   expect(await runFor(ring, MINUTE_MS, isRecovered)).toBe(true)
   expect(await ring.readRows('n1')).toHaveLength(40)
 })
+
+test.each([{ dc1: 1 }, { dc1: 1, dc2: 1 }])(
+  'the only replica in its datacenter recovers once a former owner has handed over (%j)',
+  async (replication) => {
+    const ring = await new LinkedDatacenters({ dc1: 3, dc2: 1 }, replication).start()
+    ring.time.now = 100 * MINUTE_MS
+    const rows = ring.filterReplicated('n1', createRows(ring, 1))
+    expect(rows.length).toBeGreaterThan(0)
+    await ring.getNode('n2').store.merge(rows)
+    const { record } = ring.current
+    const cleanUp = (name: string): void => {
+      const spares = findObsoleteRanges(record, hostIdFor(name))
+      const drop = { epoch: record.epoch, spares, keyspaces: [ring.keyspace] }
+      ring.getNode(name).services.handleEvent({ kind: 'ring.drop', ...drop })
+    }
+    ring.down.add(hostIdFor('n3'))
+    cleanUp('n4')
+    const isRecovered = loseRows(ring, 'n1')
+    ring.getNode('n1').services.repairer.start()
+    expect(await runFor(ring, MINUTE_MS, isRecovered)).toBe(false)
+    cleanUp('n2')
+    expect(await runFor(ring, MINUTE_MS, isRecovered)).toBe(true)
+    expect(await ring.readRows('n1')).toHaveLength(rows.length)
+  },
+)
 
 /** Resolves to the number of rows, or to undefined if the snapshot is refused or fails. */
 async function takeSnapshot(ring: LinkedDatacenters, name: string, isPartial = false) {
@@ -234,3 +261,47 @@ test('a replica whose disk hangs says so, and keeps no client waiting, until the
   await runFor(ring, 2000)
   expect(ring.getGossipedState('n1')).toBe('serving')
 })
+
+test('a hanging disk is given at most 96 MiB of rows, whatever their origin', async () => {
+  const { ring, disk } = await startWithHangingDisk()
+  const { store } = ring.getNode('n1')
+  const stamp = { millis: 1, counter: 0, hostId: hostIdFor('n2') }
+  const value = new Uint8Array(2 ** 20)
+  const row = encodeRowEntry({ keyspace: ring.keyspace, key: Uint8Array.of(1), value, stamp })
+  const writes = [
+    () => store.put(row),
+    () => store.putAll([row]),
+    () => store.merge([row]),
+    () => store.mergeSorted([row], true),
+  ]
+  const started = writes.flatMap((write) =>
+    Array.from<unknown, Promise<unknown>>({ length: 30 }, write),
+  )
+  const results = Promise.allSettled(started)
+  const flushed = store.flush()
+  disk.resolve(undefined)
+  await flushed
+  expect((await results).filter(({ status }) => status === 'fulfilled')).toHaveLength(95)
+  for (const write of writes) await write()
+})
+
+test.each(['lost-rows', 'unconfirmed'])(
+  'a replica that is %s accepts no rows while its disk hangs, and is still no source',
+  async (state) => {
+    const { ring, services, disk } = await startWithHangingDisk()
+    const { cluster, store } = ring.getNode('n1')
+    services.handleEvent({ kind: 'gossip.started', self: { generation: 1 } } as NodeEvent)
+    void store.merge(createRows(ring, 1))
+    if (state === 'lost-rows') loseRows(ring, 'n1')
+    else jest.spyOn(cluster, 'trusted', 'get').mockReturnValue(false)
+    await runFor(ring, 13_000)
+    expect(cluster.findHandoverRejection([])).toBe(REPLICA_RULES.stalled.reason)
+    expect(cluster.isStalled).toBe(true)
+    expect(ring.getGossipedState('n1')).toBe(state)
+    expect(cluster.canServeRows(hostIdFor('n1'))).toBe(false)
+
+    disk.resolve(undefined)
+    await runFor(ring, 10)
+    expect(cluster.isStalled).toBe(false)
+  },
+)
