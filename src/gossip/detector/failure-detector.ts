@@ -14,6 +14,7 @@
  */
 import { assert } from '../../base/assert.js'
 import type { Millis } from '../../base/machine.js'
+import type { BaselineSwitches } from '../baseline.js'
 import type { Counters } from '../counters.js'
 import { RUMOR_CONTENT, type RumorQueue } from '../dissemination/rumors.js'
 import { isGossipOnly, type HostId, type Identity, type Incarnation } from '../identity.js'
@@ -33,7 +34,7 @@ import { hasCrashProof, type Accusation } from '../accusation.js'
 import type { SilenceHistory } from './silence-history.js'
 import type { Suspicions } from './suspicions.js'
 
-interface FailureDetectorSettings {
+interface FailureDetectorSettings extends BaselineSwitches {
   /** The interval between the final pings. 0 disables them. */
   readonly verifyTimeout: Millis
   readonly probePeriod: Millis
@@ -302,6 +303,7 @@ export class FailureDetector {
    */
   handleDirectMessage(index: MemberIndex, incarnation: Incarnation, now: Millis): void {
     if (incarnation <= this.members.incarnation(index)) return
+    if (this.settings.trustsRumors && !this.settings.implicitRefutation) return
     const state = this.members.state(index)
     if (isGone(state)) return
     if (state === 'alive') return this.members.set(index, 'alive', incarnation, now)
@@ -368,7 +370,7 @@ export class FailureDetector {
    * this node.
    */
   private handleAliveUpdate(index: MemberIndex, incarnation: Incarnation, now: Millis): void {
-    if (this.isDown(index)) return this.pingDownMember(index, now)
+    if (this.isDown(index) && !this.settings.trustsRumors) return this.pingDownMember(index, now)
     this.markAlive(index, incarnation, now, `refuted, incarnation ${incarnation}`)
   }
 
@@ -377,7 +379,7 @@ export class FailureDetector {
    */
   private pingDownMember(index: MemberIndex, now: Millis): void {
     const { suspicions, prober, rtt } = this.deps
-    if (suspicions.pendingRevivals.has(index)) return
+    if (suspicions.pendingRevivals.has(index) || this.settings.trustsRumors) return
     const sent = prober.pingOnce(
       index,
       { kind: 'revive', index },
@@ -502,7 +504,10 @@ export class FailureDetector {
     if (identity.generation !== current.generation)
       return this.handleNewInstance(introduction, isFirstHand, now)
     if (!isFirstHand) this.deps.rumors.countDuplicate(index)
-    if (isFirstHand && isPresent(state)) return this.handleDirectMessage(index, incarnation, now)
+    if (isFirstHand && isPresent(state) && !this.settings.trustsRumors)
+      return this.handleDirectMessage(index, incarnation, now)
+    if (this.settings.periodicSync && !isFirstHand && (state === 'suspect' || state === 'down'))
+      return this.suspectFromTable(index, incarnation, now)
     if (isFirstHand && state === 'down' && this.members.isPresent(index))
       this.suspicions.announcedShutdown.add(index)
     if (state === 'left' && !isGone(this.members.state(index))) {
@@ -515,6 +520,14 @@ export class FailureDetector {
       { kind: 'member-update', about: current.tag, state, incarnation, accusers: [] },
       now,
     )
+  }
+
+  /** For a baseline: like memberlist, it only suspects a member that a peer's table has as down. */
+  private suspectFromTable(index: MemberIndex, incarnation: Incarnation, now: Millis): void {
+    if (!supersedes({ state: 'suspect', incarnation }, this.members.member(index))) return
+    if (this.members.isPresent(index))
+      this.startSuspicion(index, incarnation, { by: this.members.ownInstanceId, phi: 0 }, now)
+    else this.deps.transitions.updateIncarnation(index, incarnation, now)
   }
 
   /**
@@ -536,7 +549,8 @@ export class FailureDetector {
     now: Millis,
   ): void {
     const { identity, state, incarnation, age } = introduction
-    if (isPresent(state) && isFirstHand) return this.admit(introduction, now)
+    if (isPresent(state) && (isFirstHand || this.settings.trustsRumors))
+      return this.admit(introduction, now)
     if (isPresent(state)) {
       this.deps.missing.addFromRumor(identity, incarnation)
       return this.deps.unverifiedMembers.add(identity, incarnation)
@@ -567,7 +581,12 @@ export class FailureDetector {
     const index = this.deps.transitions.admit(introduction.identity, introduction.incarnation, now)
     const isOlder = introduction.identity.generation < this.members.identity(SELF).generation
     const isNew = now - this.members.since(SELF) < NEW_NODE_PERIOD_MS
-    if (isNew && isOlder && this.members.present > MAX_OLDER_MEMBERS_GOSSIPED)
+    if (
+      isNew &&
+      isOlder &&
+      this.members.present > MAX_OLDER_MEMBERS_GOSSIPED &&
+      !this.settings.noFeedback
+    )
       this.deps.rumors.forget(index)
     else this.deps.rumors.countDuplicate(index, rumorCount)
     this.updateDeadlines()

@@ -4,6 +4,7 @@
  * local pause is never taken for the failure of other members.
  */
 import { NEVER, type Millis } from '../../base/machine.js'
+import type { BaselineSwitches } from '../baseline.js'
 import type { Counters } from '../counters.js'
 import type { AntiEntropy } from '../dissemination/anti-entropy.js'
 import type { GossipRounds } from '../dissemination/rumors.js'
@@ -33,7 +34,7 @@ const TOLERATED_LATENESS_FRACTION = 0.1
  */
 const OVERLOAD_BACKOFF_FACTOR = 10
 
-type PauseDetectorSettings = Pick<ProtocolSettings, 'pauseThreshold'>
+type PauseDetectorSettings = Pick<ProtocolSettings, 'pauseThreshold'> & BaselineSwitches
 
 interface PauseDetectorDeps {
   readonly members: MemberTable
@@ -89,8 +90,8 @@ export class PauseDetector {
   checkLateness(now: Millis): void {
     const { antiEntropy, rounds, members, health, counters, outbox } = this.deps
     const lateness = now - this.dueAt
-    const { pauseThreshold } = this.settings
-    if (lateness < pauseThreshold * TOLERATED_LATENESS_FRACTION) return
+    const { pauseThreshold, noPauseDetection } = this.settings
+    if (lateness < pauseThreshold * TOLERATED_LATENESS_FRACTION || noPauseDetection) return
     this.dueAt = now
     this.compensateForPause(lateness, now)
     antiEntropy.postponeUntil(now + OVERLOAD_BACKOFF_FACTOR * lateness)

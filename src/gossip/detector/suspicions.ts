@@ -13,13 +13,14 @@
 import { assertDefined, at } from '../../base/assert.js'
 import { NEVER, type Millis } from '../../base/machine.js'
 import { ln, log10 } from '../../base/math.js'
+import type { BaselineSwitches } from '../baseline.js'
 import type { AccuserSource } from '../dissemination/message-sender.js'
 import { saturatePhi } from '../probes/phi.js'
 import type { MemberIndex } from '../table/members.js'
 import { MAX_ACCUSERS, type MemberUpdate } from '../wire/member-update.js'
 import { hasCrashProof, type Accusation } from '../accusation.js'
 
-interface SuspicionSettings {
+interface SuspicionSettings extends BaselineSwitches {
   readonly phiThreshold: number
   readonly suspicionFactor: number
   /** The maximum timeout as a multiple of the minimum. */
@@ -73,6 +74,7 @@ export function suspicionTimeout(
  * excluding this node and the suspect.
  */
 export function expectedConfirmations(settings: SuspicionSettings, present: number): number {
+  if (settings.allOrNoConfirmations && present - 2 < settings.confirmations) return 0
   return Math.max(0, Math.min(settings.confirmations, present - 2))
 }
 

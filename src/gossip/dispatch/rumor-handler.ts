@@ -3,6 +3,7 @@
  * trust, and corrects a sender whose knowledge of itself or of this node is outdated.
  */
 import type { Address, Channel, Millis } from '../../base/machine.js'
+import type { BaselineSwitches } from '../baseline.js'
 import type { Counters } from '../counters.js'
 import type { FailureDetector } from '../detector/failure-detector.js'
 import type { AntiEntropy } from '../dissemination/anti-entropy.js'
@@ -25,7 +26,7 @@ import { SECTION } from '../wire/codec.js'
 import { writeRumor, type MemberIntroduction, type Rumor } from '../wire/member-update.js'
 import { findSelfIntroduction, type Message } from '../wire/message.js'
 
-type RumorHandlerSettings = Pick<ProtocolSettings, 'buddy'>
+type RumorHandlerSettings = Pick<ProtocolSettings, 'buddy'> & BaselineSwitches
 
 interface RumorHandlerDeps {
   readonly members: MemberTable
@@ -67,7 +68,7 @@ export class RumorHandler {
     // was raised since.
     const ackRefutes = message.body.kind === 'ping' && ownIncarnation === members.ownIncarnation
     // Lifeguard's buddy system: send the refutation straight back to the sender.
-    if (accused && !ackRefutes && this.settings.buddy)
+    if (accused && !ackRefutes && this.settings.buddy && !this.settings.gossipedRefutation)
       messageSender.send({ kind: 'gossip' }, { to: from, via, introduce: true })
     this.correctOutdatedSender(message, from, via)
   }
@@ -87,7 +88,7 @@ export class RumorHandler {
         nodeMetadata.handleEntry(
           rumor,
           members.indexOfInstance(message.sender),
-          findSelfIntroduction(message) !== undefined,
+          findSelfIntroduction(message) !== undefined && !this.settings.trustsRumors,
           now,
         )
         return false

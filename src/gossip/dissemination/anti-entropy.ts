@@ -14,6 +14,7 @@ import { NEVER, type Address, type Channel, type Millis } from '../../base/machi
 import type { Writer } from '../../base/bytes.js'
 import { scramble } from '../../base/random.js'
 import { MAX_HASH_BUCKETS, SECTION, writeMemberDigests, writeFetchRequest } from '../wire/codec.js'
+import type { BaselineSwitches } from '../baseline.js'
 import type { Counters } from '../counters.js'
 import { metadataSize } from '../wire/metadata-set.js'
 import type { InstanceId } from '../identity.js'
@@ -77,6 +78,7 @@ const MAX_POSTPONEMENT_MS: Millis = 10_000
 export class AntiEntropy {
   /** How long the local table must be stable before a run starts. */
   private readonly syncDelay: Millis
+  private readonly baseline: BaselineSwitches
   private readonly members: MemberTable
   private readonly rumorWriter: RumorWriter
   private readonly messageSender: MessageSender
@@ -98,8 +100,10 @@ export class AntiEntropy {
       readonly messageSender: MessageSender
       readonly counters: Counters
     },
+    baseline: BaselineSwitches = {},
   ) {
     this.syncDelay = syncDelay
+    this.baseline = baseline
     this.members = deps.members
     this.rumorWriter = deps.rumorWriter
     this.messageSender = deps.messageSender
@@ -153,9 +157,17 @@ export class AntiEntropy {
 
   /** Starts a run immediately, for example with the first member contacted. */
   startSync(index: MemberIndex, via: Channel, now: Millis): void {
+    // Only a differing hash starts a run by datagram, and a baseline does not react to hashes.
+    if (this.baseline.periodicSync && via === 'datagram') return
     this.lastRunAt = now
     this.counters.add('syncs')
     this.sendBucketHashes({ to: this.members.identity(index).address, via, index })
+  }
+
+  /** For a baseline: sends the whole table, and requests the peer's by listing no member. */
+  private exchangeTables(peer: MessageOrigin): void {
+    this.sendMemberDigests(1, [0], new Map(), peer)
+    this.handleMemberDigests({ bucketCount: 1, includedBuckets: [0], digests: [] }, peer)
   }
 
   /** Returns the members that reported a different table hash since the last local change. */
@@ -170,6 +182,7 @@ export class AntiEntropy {
    * finer bucket hashes if those digests do not fit.
    */
   handleBucketHashes(theirs: readonly number[], peer: MessageOrigin): void {
+    if (this.baseline.periodicSync) return this.exchangeTables(peer)
     const bucketCount = theirs.length
     const ours = this.members.foldBucketHashes(bucketCount)
     const differingBuckets = theirs.flatMap((sum, bucket) => (sum === ours[bucket] ? [] : [bucket]))

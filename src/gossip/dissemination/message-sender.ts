@@ -5,6 +5,7 @@
  */
 import { Writer } from '../../base/bytes.js'
 import type { Address, Channel, StreamHoldMode, Millis } from '../../base/machine.js'
+import type { BaselineSwitches } from '../baseline.js'
 import { MAX_NAME_BYTES } from '../identity.js'
 import type { Outbox } from '../outbox.js'
 import { isGone } from '../precedence.js'
@@ -81,7 +82,7 @@ interface SectionWriter {
 const frameWriter = new Writer(MAX_SENT_FRAME_BYTES)
 const datagramWriter = new Writer(MAX_DATAGRAM_BYTES)
 
-interface MessageSenderSettings {
+interface MessageSenderSettings extends BaselineSwitches {
   /** The maximum UDP payload, including encryption overhead. */
   readonly maxDatagramBytes: number
   /** Whether a suspected member is notified directly (Lifeguard's buddy system). */
@@ -100,7 +101,7 @@ export class MessageSender {
   >
   private readonly datagramLimit: number
   private readonly clusterIdentity: ClusterIdentity
-  private readonly buddy: boolean
+  private readonly settings: MessageSenderSettings
 
   constructor(
     deps: {
@@ -121,7 +122,7 @@ export class MessageSender {
     this.outbox = deps.outbox
     this.clocks = deps.clocks
     this.clusterIdentity = clusterIdentity
-    this.buddy = settings.buddy
+    this.settings = settings
     this.datagramLimit = settings.maxDatagramBytes - ENCRYPTION_OVERHEAD_BYTES
   }
 
@@ -164,23 +165,23 @@ export class MessageSender {
       section.write(out)
       closeSection(out, offset)
     }
-    const isMandatory = this.hasMandatoryRumors(options)
+    const isMandatory = options.introduce === true || this.shouldNotifyOfState(body, options)
     if (!isMandatory && (options.skipRumors === true || !this.rumors.hasPending)) return out
-    return this.appendRumors(out, options)
+    return this.appendRumors(out, body, options)
   }
 
   private resetDatagramWriter(): Writer {
     return datagramWriter.reset(this.datagramLimit)
   }
 
-  private appendRumors(out: Writer, options: GossipSendOptions): Writer {
+  private appendRumors(out: Writer, body: MessageBody, options: GossipSendOptions): Writer {
     const offset = openSection(out, SECTION.rumors)
     if (out.full) {
       out.rewind(offset)
       return out
     }
     if (options.introduce === true) this.introduceSelf(out)
-    if (options.index !== undefined && this.shouldNotifyOfState(options.index)) {
+    if (this.shouldNotifyOfState(body, options)) {
       this.writeIfFits(out, () => this.rumorWriter.writeState(out, options.index ?? SELF))
     }
     if (options.skipRumors !== true) {
@@ -203,21 +204,13 @@ export class MessageSender {
     if (out.full) out.rewind(offset)
   }
 
-  /**
-   * Whether the message needs a rumor section even without piggybacking: for this node's
-   * introduction, or to notify the receiver that it is not considered alive.
-   */
-  private hasMandatoryRumors(options: GossipSendOptions): boolean {
-    return (
-      options.introduce === true ||
-      (options.index !== undefined && this.shouldNotifyOfState(options.index))
-    )
-  }
-
-  private shouldNotifyOfState(index: MemberIndex): boolean {
+  /** Whether the message notifies its receiver that it is not considered alive. */
+  private shouldNotifyOfState({ kind }: MessageBody, { index = SELF }: GossipSendOptions): boolean {
     if (index <= SELF || !this.members.has(index)) return false
     const state = this.members.state(index)
-    return state !== 'alive' && (this.buddy || state !== 'suspect')
+    const { buddy, noStateNotices } = this.settings
+    if (state === 'suspect') return buddy && (kind === 'ping' || !noStateNotices)
+    return state === 'down' ? !noStateNotices : state !== 'alive'
   }
 
   private writeClusterName(out: Writer): void {

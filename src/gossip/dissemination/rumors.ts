@@ -15,6 +15,7 @@ import type { Random } from '../../base/random.js'
 import { type MemberTable, NO_MEMBER, type MemberIndex } from '../table/members.js'
 import { pickRandomMembers } from '../table/random-members.js'
 import type { Accusation } from '../accusation.js'
+import type { BaselineSwitches } from '../baseline.js'
 
 /** Bit flags for the parts of a member's data that a rumor carries. */
 export const RUMOR_CONTENT = { introduction: 1, state: 2, metadata: 4 } as const
@@ -53,6 +54,7 @@ const MAX_STALE_ENTRIES = 256
 
 export class RumorQueue {
   private readonly retransmitFactor: number
+  private readonly baseline: BaselineSwitches
   /** At most one rumor per member; bounded by the member table. */
   private readonly byMember = new Map<MemberIndex, PendingRumor>()
   /**
@@ -64,7 +66,8 @@ export class RumorQueue {
   /** The number of upcoming rounds that skip the normal gossip interval to spread a down report. */
   urgentRounds = 0
 
-  constructor(retransmitFactor: number) {
+  constructor(retransmitFactor: number, baseline: BaselineSwitches = {}) {
+    this.baseline = baseline
     this.retransmitFactor = retransmitFactor
   }
 
@@ -98,7 +101,7 @@ export class RumorQueue {
    */
   spreadDownReport(index: MemberIndex, accusers: readonly Accusation[]): void {
     this.spread(index, RUMOR_CONTENT.state)
-    if (accusers.length > 0) this.urgentRounds = URGENT_ROUNDS
+    if (accusers.length > 0 && !this.baseline.noUrgentRounds) this.urgentRounds = URGENT_ROUNDS
   }
 
   /**
@@ -120,7 +123,7 @@ export class RumorQueue {
    */
   countDuplicate(index: MemberIndex, times = 1): void {
     const rumor = this.byMember.get(index)
-    if (rumor?.content !== RUMOR_CONTENT.introduction) return
+    if (rumor?.content !== RUMOR_CONTENT.introduction || this.baseline.noFeedback) return
     const sendCount = Math.min(MAX_SEND_COUNT, rumor.sendCount + times)
     if (sendCount === rumor.sendCount) return
     rumor.sendCount = sendCount
@@ -234,6 +237,9 @@ const URGENT_ROUND_INTERVAL_MS: Millis = 20
  */
 const MAX_POSTPONEMENT_MS: Millis = 2000
 
+/** How long a baseline keeps gossiping to a down member, as memberlist does. */
+const GOSSIP_TO_THE_DEAD_MS: Millis = 30_000
+
 /** Sends a message with as many piggybacked rumors as fit. */
 interface Sender {
   /** @returns the message size in bytes */
@@ -243,7 +249,7 @@ interface Sender {
   ): number
 }
 
-interface RoundSettings {
+interface RoundSettings extends BaselineSwitches {
   readonly gossipPeriod: Millis
   readonly gossipFanout: number
   readonly skipSuspects: boolean
@@ -309,7 +315,8 @@ export class GossipRounds {
     this.messageSender = deps.messageSender
     this.rateLimiter = new TokenBucket(settings.bandwidth, now)
     this.random = random
-    this.lastRoundAt = now - settings.gossipPeriod
+    const phase = settings.fixedRounds ? random.between(0, settings.gossipPeriod) : 0
+    this.lastRoundAt = now - settings.gossipPeriod + phase
   }
 
   /** Schedules a round if rumors are pending and there is another member to send them to. */
@@ -319,7 +326,10 @@ export class GossipRounds {
     if (this.members.presentOthers === 0) return
     const { gossipPeriod } = this.settings
     const gap = urgent ? Math.min(URGENT_ROUND_INTERVAL_MS, gossipPeriod) : gossipPeriod
-    const soonest = Math.max(now, this.lastRoundAt + gap, this.notBefore)
+    const ticks = this.settings.fixedRounds
+      ? Math.max(1, Math.ceil((now - this.lastRoundAt) / gap))
+      : 1
+    const soonest = Math.max(now, this.lastRoundAt + ticks * gap, this.notBefore)
     this.nextRoundAt = Math.min(this.nextRoundAt, soonest)
   }
 
@@ -329,13 +339,14 @@ export class GossipRounds {
     this.lastRoundAt = now
     this.rumors.urgentRounds = Math.max(0, this.rumors.urgentRounds - 1)
     if (!this.rumors.hasPending || !this.rateLimiter.refillAndCheck(now)) return
-    const { gossipFanout, skipSuspects } = this.settings
+    const { gossipFanout, skipSuspects, noStateNotices } = this.settings
     const targets = pickRandomMembers(
       this.members,
       this.random,
       gossipFanout,
       NO_MEMBER,
       !skipSuspects,
+      noStateNotices ? now - GOSSIP_TO_THE_DEAD_MS : NEVER,
     )
     for (const index of targets) this.gossipTo(index)
   }

@@ -3,6 +3,7 @@
  * from a previous run, and down members. Their acks let this node join, and heal partitions.
  */
 import type { Address, Millis } from '../../base/machine.js'
+import type { BaselineSwitches } from '../baseline.js'
 import type { AntiEntropy } from '../dissemination/anti-entropy.js'
 import { isGossipOnly, NO_INSTANCE } from '../identity.js'
 import type { PendingPings } from '../probes/pending-pings.js'
@@ -27,7 +28,7 @@ import type { SeedList } from './seeds.js'
  */
 const MISSING_MEMBER_TIMEOUT_MS: Millis = 3_600_000
 
-type DiscoverySettings = Pick<ProtocolSettings, 'maxProbeTimeout'>
+type DiscoverySettings = Pick<ProtocolSettings, 'maxProbeTimeout'> & BaselineSwitches
 
 interface DiscoveryDeps {
   readonly members: MemberTable
@@ -86,6 +87,7 @@ export class Discovery {
         return this.pingMissingMember(attempt.member, now)
       case 'member': {
         const { index } = attempt
+        if (this.settings.periodicSync) return this.deps.antiEntropy.startSync(index, 'stream', now)
         const timeout = this.settings.maxProbeTimeout
         this.deps.prober.pingOnce(index, { kind: 'revive', index }, now, timeout)
       }

@@ -8,6 +8,7 @@
  */
 import { NEVER, type Address, type Millis } from '../../base/machine.js'
 import type { Random } from '../../base/random.js'
+import type { BaselineSwitches } from '../baseline.js'
 import { type MemberTable, NO_MEMBER, type MemberIndex, SELF } from '../table/members.js'
 import { pickRandomMembers } from '../table/random-members.js'
 import type { MissingMembers } from '../table/missing-members.js'
@@ -16,6 +17,9 @@ import type { UnverifiedMember } from '../table/unverified-members.js'
 
 /** Limits the rate of a single node in small clusters. */
 const MIN_ATTEMPT_INTERVAL_MS: Millis = 250
+
+/** The interval of Serf, which simulated baselines use. */
+const SLOW_RECONNECT_INTERVAL_MS: Millis = 30_000
 
 /** The fraction of the pings to down members whose target is chosen regardless of its age. */
 const UNIFORM_FRACTION = 0.25
@@ -33,6 +37,7 @@ export class Reconnector {
   private readonly seeds: SeedList
   private readonly missing: MissingMembers
   private readonly random: Random
+  private readonly baseline: BaselineSwitches
   private nextAttemptAt: Millis = NEVER
 
   /** @param clusterRate attempts per second across the whole cluster */
@@ -42,7 +47,9 @@ export class Reconnector {
     seeds: SeedList,
     missing: MissingMembers,
     random: Random,
+    baseline: BaselineSwitches = {},
   ) {
+    this.baseline = baseline
     this.clusterRate = clusterRate
     this.members = members
     this.seeds = seeds
@@ -60,7 +67,9 @@ export class Reconnector {
     this.nextAttemptAt = now + this.interval * this.random.between(0.5, 1.5)
     const absent = this.listSeedsAndMissing()
     const down = this.listDownMembers()
-    if (down.length > 0 && (absent.length === 0 || this.random.int(2) === 0))
+    const isThrottled =
+      this.baseline.slowReconnect && this.random.int(this.members.present) >= down.length
+    if (down.length > 0 && !isThrottled && (absent.length === 0 || this.random.int(2) === 0))
       return { kind: 'member', index: this.pickDownMember(down) }
     return absent.length === 0 ? undefined : this.random.pick(absent)
   }
@@ -87,13 +96,15 @@ export class Reconnector {
   }
 
   private get interval(): Millis {
+    if (this.baseline.slowReconnect && this.members.size > 1) return SLOW_RECONNECT_INTERVAL_MS
     return Math.max(MIN_ATTEMPT_INTERVAL_MS, (this.members.present / this.clusterRate) * 1000)
   }
 
   /** Prefers the n-th latest failure with probability 1 / (n (n + 1)), however many precede it. */
   private pickDownMember(down: readonly MemberIndex[]): MemberIndex {
     const { members, random } = this
-    if (random.between(0, 1) < UNIFORM_FRACTION) return random.pick(down)
+    if (this.baseline.slowReconnect || random.between(0, 1) < UNIFORM_FRACTION)
+      return random.pick(down)
     const rank = Math.floor(1 / (1 - random.between(0, 1)))
     const since = down.map((index) => members.since(index)).sort((a, b) => b - a)[rank - 1]
     return random.pick(

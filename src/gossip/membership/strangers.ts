@@ -4,6 +4,7 @@
  * is an unknown sender whose message does not show that it meant this node.
  */
 import { BoundedMap } from '../../base/bounded-map.js'
+import type { BaselineSwitches } from '../baseline.js'
 import { NO_INSTANCE, type Identity, type InstanceId } from '../identity.js'
 import { isPresent } from '../precedence.js'
 import type { PendingPings } from '../probes/pending-pings.js'
@@ -26,12 +27,14 @@ interface StrangerFilterDeps {
 
 export class StrangerFilter {
   private readonly deps: StrangerFilterDeps
+  private readonly baseline: BaselineSwitches
   /** The unknown senders from which a message was accepted. */
   private readonly accepted = new BoundedMap<InstanceId, true>(MAX_ACCEPTED_SENDERS)
   /** The leaves and drains that strangers have announced, which may have overtaken a first ping. */
   private readonly departures = new BoundedMap<InstanceId, Message>(MAX_DEPARTURES)
 
-  constructor(deps: StrangerFilterDeps) {
+  constructor(deps: StrangerFilterDeps, baseline: BaselineSwitches = {}) {
+    this.baseline = baseline
     this.deps = deps
   }
 
@@ -39,6 +42,7 @@ export class StrangerFilter {
   accept(message: Message): boolean {
     const { sender, rumors } = message
     const isAccepted =
+      this.baseline.trustsRumors === true ||
       this.accepted.has(sender) ||
       this.isAddressedToSelf(message) ||
       rumors.some((rumor) => this.showsAcquaintance(rumor, sender))

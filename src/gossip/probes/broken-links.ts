@@ -12,6 +12,7 @@
 import { decodePrefix, encodeToBytes, list, u48 } from '../../base/codec.js'
 import { NEVER, type Millis } from '../../base/machine.js'
 import { BROKEN_LINKS_METADATA_KEY } from '../../base/metadata-keys.js'
+import type { BaselineSwitches } from '../baseline.js'
 import type { NodeMetadata } from '../dissemination/node-metadata.js'
 import type { HostId, InstanceId } from '../identity.js'
 import { NO_MEMBER, SELF, type MemberIndex, type MemberTable } from '../table/members.js'
@@ -50,6 +51,7 @@ function isBroken(link: RelayedLink): boolean {
 
 export class BrokenLinks {
   private readonly probePeriod: Millis
+  private readonly maxLinks: number
   private readonly members: MemberTable
   private readonly nodeMetadata: NodeMetadata
   /** By the instance at the other end; bounded by `MAX_BROKEN_LINKS`. */
@@ -59,7 +61,9 @@ export class BrokenLinks {
   constructor(
     probePeriod: Millis,
     deps: { readonly members: MemberTable; readonly nodeMetadata: NodeMetadata },
+    baseline: BaselineSwitches = {},
   ) {
+    this.maxLinks = baseline.noLinkTracking ? 0 : MAX_BROKEN_LINKS
     this.probePeriod = probePeriod
     this.members = deps.members
     this.nodeMetadata = deps.nodeMetadata
@@ -69,7 +73,7 @@ export class BrokenLinks {
   handleRelayedAck(target: InstanceId, relay: InstanceId, now: Millis): void {
     const link = this.links.get(target)
     if (link === undefined) {
-      if (this.links.size >= MAX_BROKEN_LINKS) return
+      if (this.links.size >= this.maxLinks) return
       const nextProbeAt = now + this.probePeriod
       this.links.set(target, { relayedAcks: 1, countedAt: now, relay, nextProbeAt })
       this.wakeAt = Math.min(this.wakeAt, nextProbeAt)

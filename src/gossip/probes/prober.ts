@@ -10,6 +10,7 @@
  */
 import { NEVER, type Address, type Channel, type Millis } from '../../base/machine.js'
 import type { Random } from '../../base/random.js'
+import type { BaselineSwitches } from '../baseline.js'
 import type { MessageSender } from '../dissemination/message-sender.js'
 import { NO_INSTANCE, type Incarnation, type InstanceId } from '../identity.js'
 import { isGone } from '../precedence.js'
@@ -37,7 +38,7 @@ const STREAM_PING_TIMEOUT_MS: Millis = 1000
 /** Caps the timeout that the sender of a ping-req may request. */
 const MAX_RELAY_TIMEOUT_MS: Millis = 60_000
 
-interface ProbeSettings {
+interface ProbeSettings extends BaselineSwitches {
   readonly probePeriod: Millis
   /** How long to wait for an ack through a relay or over TCP. */
   readonly indirectProbeTimeout: Millis
@@ -451,7 +452,7 @@ export class Prober {
    */
   private periodMultiplier(now: Millis): number {
     const { multiplier } = this.health
-    return this.isolation.hasTimedOut(now)
+    return this.isolation.hasTimedOut(now) && !this.settings.uncappedSlowdown
       ? Math.min(MAX_ISOLATED_SLOWDOWN, multiplier)
       : multiplier
   }

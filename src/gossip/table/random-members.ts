@@ -1,4 +1,5 @@
 /** Draws random members from the member table, as targets for gossip and as relays. */
+import { NEVER, type Millis } from '../../base/machine.js'
 import type { Random } from '../../base/random.js'
 import { type MemberIndex, SELF, type MemberTable } from './members.js'
 
@@ -16,6 +17,8 @@ const MAX_FULL_SCAN_SIZE = 64
 /**
  * Picks up to `count` distinct alive members at random, excluding this node and one other. May
  * return fewer if there are not enough, or after unlucky draws in a large table.
+ *
+ * @param includeDownSince members that were marked down after this time are eligible too
  */
 export function pickRandomMembers(
   members: MemberTable,
@@ -23,12 +26,14 @@ export function pickRandomMembers(
   count: number,
   excluded: MemberIndex,
   includeSuspects = false,
+  includeDownSince: Millis = NEVER,
 ): MemberIndex[] {
   const chosen: MemberIndex[] = []
   const isEligible = (index: MemberIndex): boolean =>
     index !== excluded &&
     members.has(index) &&
-    (includeSuspects ? members.isPresent(index) : members.state(index) === 'alive')
+    ((includeSuspects ? members.isPresent(index) : members.state(index) === 'alive') ||
+      (members.state(index) === 'down' && members.since(index) > includeDownSince))
   for (let tries = 0; tries < DRAWS_PER_MEMBER * count && chosen.length < count; tries++) {
     const index = 1 + random.int(Math.max(1, members.end - 1))
     if (isEligible(index) && !chosen.includes(index)) chosen.push(index)

@@ -1,0 +1,36 @@
+/**
+ * Switches with which the simulator turns this protocol into its SWIM and Lifeguard baselines. Each
+ * replaces an optimization that no setting disables with what memberlist or Serf does. They are not
+ * settings: an agent never sets one.
+ */
+export interface BaselineSwitches {
+  /** Gossip rounds run on a fixed tick, instead of at once when an update arrives. */
+  readonly fixedRounds?: boolean
+  /** A failure spreads at the normal pace, without urgent rounds. */
+  readonly noUrgentRounds?: boolean
+  /** A new member is gossiped as often as any update, however many duplicates arrive. */
+  readonly noFeedback?: boolean
+  /** Gossip that a member is alive is believed, so a joining node contacts only its seeds. */
+  readonly trustsRumors?: boolean
+  /** A leave or drain spreads by gossip alone. */
+  readonly gossipedDeparture?: boolean
+  /** A suspect gossips its refutation, without also replying to the node that notified it. */
+  readonly gossipedRefutation?: boolean
+  /**
+   * Only pings tell a member that it is suspected, and no message tells it that it is down. Instead,
+   * gossip rounds still include it for 30 s.
+   */
+  readonly noStateNotices?: boolean
+  /** Whole tables are exchanged periodically, instead of differences as soon as hashes differ. */
+  readonly periodicSync?: boolean
+  /** Each down member is tried about once in 30 s, whatever `reconnectRate` is. */
+  readonly slowReconnect?: boolean
+  /** A member that acked only through a relay gets no extra probes and no preferred relay. */
+  readonly noLinkTracking?: boolean
+  /** Timeouts that expire during a pause of this process count like any other. */
+  readonly noPauseDetection?: boolean
+  /** The local health score slows probing by its full value, also if no member responds. */
+  readonly uncappedSlowdown?: boolean
+  /** A cluster that is too small for all confirmations uses the minimum suspicion timeout. */
+  readonly allOrNoConfirmations?: boolean
+}
