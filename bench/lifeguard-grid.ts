@@ -22,9 +22,9 @@ import { Random } from '../src/base/random.js'
 import type { ProtocolSettings } from '../src/gossip/protocol-settings.js'
 import { renderPlot, palette } from '../simulations/laboratory/report/drawing.js'
 import { createSvgFile } from '../simulations/laboratory/report/figure.js'
-import { protocolVariants } from '../simulations/configurations.js'
 import { MeasuredRun, type RunMeasurements } from '../simulations/measures/measured.js'
 import { namedScenarios } from '../simulations/scenarios/catalogue.js'
+import { plainSwim as swim, swimSwitches } from '../simulations/variants.js'
 import { median } from './statistics.js'
 import { writeReport } from './report-file.js'
 
@@ -44,8 +44,6 @@ const D = all ? [128, 512, 2048, 8192, 16_384, 32_768] : [2048, 8192]
 const I = all ? [1, 4, 16, 64, 256, 1024, 4096, 16_384] : [64]
 const SUSPICION_FACTORS = [0.5, 1, 1.4, 2, 4]
 const CRASH_RUNS = all ? 20 : 5
-
-const swim = protocolVariants.find(({ name }) => name === 'swim')?.settings ?? {}
 
 const cells = C.flatMap((c) => D.flatMap((d) => I.map((i) => ({ c, d, i }))))
 type Cell = (typeof cells)[number]
@@ -187,7 +185,11 @@ function runScenario(
   const built = namedScenarios.find((each) => each.name === name)?.build(options, Random.from(seed))
   if (built?.kind !== 'scenario') throw new Error(`${name}: ${JSON.stringify(built)}`)
   const { scenario } = built
-  const changed = { ...scenario, settings: { ...scenario.settings, ...settings } }
+  const changed = {
+    ...scenario,
+    settings: { ...scenario.settings, ...settings },
+    ...(settings === swim && { baseline: swimSwitches }),
+  }
   const run = new MeasuredRun(changed, seed, { checked: false })
   while (run.step(1000)) continue
   return run.measured

@@ -29,7 +29,7 @@ const figures = [
   'alarms: loss --nodes 20 --loss 0,10,20,30,40,50 --seeds 1-10 --compare swim,lifeguard,phi-accrual,cassandra,rapid',
   'rounds: convergence --nodes 32,100,320,1000 --protocols push,pull,push-pull --measure rounds --seeds 1-10',
   'lossy-gossip: convergence --nodes 32 --loss 0,10,20,30,40,50 --compare push,pull,push-pull --measure rounds --seeds 1-10',
-  'trade-off: loss --nodes 12 --loss 40 --span 30000 --protocols murmur,no-lines:suspicionFactor=0.2,1.4,4,swim:suspicionMult=1,2,5,lifeguard:suspicionMult=1,5,cassandra:phi_convict_threshold=1,1.5,2,8 --measure detectionLastMs --against falseAlarms --seeds 1-10',
+  'trade-off: loss --nodes 12 --loss 40 --span 30000 --protocols murmur,no-liveness-connections:suspicionFactor=0.2,1.4,4,swim:suspicionMult=1,2,5,lifeguard:suspicionMult=1,5,cassandra:phi_convict_threshold=1,1.5,2,8 --measure detectionLastMs --against falseAlarms --seeds 1-10',
 ]
 
 mkdirSync(join(root, 'docs/figures'), { recursive: true })

@@ -1,17 +1,19 @@
 /**
  * The protocol variants with which any scenario can run, to measure what each feature contributes:
  * the default protocol, SWIM as published, SWIM with each part of Lifeguard, and the default
- * protocol without liveness connections or without one use of phi. All are settings of the same
- * code.
+ * protocol with one feature off. All run the same code.
  */
 import type { SimulatedProtocol } from '../src/base/simulated-protocol.js'
 import type { ProtocolSettings } from '../src/gossip/protocol-settings.js'
-import { lifeguardParts, plainSwim } from './variants.js'
+import type { Scenario } from './scenario.js'
+import { lifeguardParts, plainSwim, swimSwitches } from './variants.js'
 
 export interface ProtocolVariant {
   readonly name: string
   readonly description: string
-  /** Whether the variant is SWIM or builds on it, so that memberlist's setting names apply. */
+  /** The name in earlier releases. It is still accepted, and is what `all` means to a script. */
+  readonly releasedName?: string
+  /** Whether the variant is a baseline, with its switches and memberlist's setting names. */
   readonly isSwim?: boolean
   readonly settings: Partial<ProtocolSettings>
   /** Set for a protocol with a separate implementation, to which `settings` does not apply. */
@@ -51,7 +53,7 @@ export const protocolVariants: readonly ProtocolVariant[] = [
   DEFAULT_VARIANT,
   {
     name: 'swim',
-    description: 'plain SWIM with fixed timeouts',
+    description: 'plain SWIM with fixed timeouts, gossiping in rounds',
     isSwim: true,
     settings: plainSwim,
   },
@@ -80,23 +82,46 @@ export const protocolVariants: readonly ProtocolVariant[] = [
     settings: { ...plainSwim, ...probe, ...suspicion, ...buddy },
   },
   {
-    name: 'no-lines',
+    name: 'no-liveness-connections',
+    releasedName: 'no-lines',
     description: 'murmur without TCP connections that reveal a crash',
     settings: { crashTimeout: 0 },
   },
   {
-    name: 'no-phi-timeout',
+    name: 'no-adaptive-timeout',
+    releasedName: 'no-phi-timeout',
     description: 'murmur with a fixed probe timeout of 0.5 s',
     settings: { minProbeTimeout: 500, initialProbeTimeout: 500, maxProbeTimeout: 500 },
   },
   {
-    name: 'no-phi-accusation',
+    name: 'no-phi-suspicion',
+    releasedName: 'no-phi-accusation',
     description: 'murmur, but a late heartbeat raises no suspicion',
     settings: { phiSuspicion: false },
   },
   {
-    name: 'no-edges',
+    name: 'no-monitored-peers',
+    releasedName: 'no-edges',
     description: 'murmur without monitored peers, and so without heartbeats',
     settings: { monitoredPeers: 0 },
   },
 ]
+
+/** The same variants under the names that they were released with. */
+export const releasedVariants: readonly ProtocolVariant[] = protocolVariants.map((variant) =>
+  variant.releasedName === undefined ? variant : { ...variant, name: variant.releasedName },
+)
+
+/** Finds a variant by either name. Its results appear under the name that was given. */
+export function findVariant(name: string): ProtocolVariant | undefined {
+  return [...protocolVariants, ...releasedVariants].find((each) => each.name === name)
+}
+
+/** Returns the scenario with nodes that run this variant. */
+export function applyVariant(scenario: Scenario, { settings, isSwim }: ProtocolVariant): Scenario {
+  return {
+    ...scenario,
+    settings: { ...scenario.settings, ...settings },
+    ...(isSwim === true && { baseline: swimSwitches }),
+  }
+}

@@ -5,13 +5,9 @@
  */
 import { findKey, resolveSettings, suggestName } from '../src/base/settings.js'
 import type { SettingDeclarations, SettingProblem, SettingValues } from '../src/base/settings.js'
-import type { ProtocolSettings } from '../src/gossip/protocol-settings.js'
+import { protocolSettings, type ProtocolSettings } from '../src/gossip/protocol-settings.js'
 import { gossipSettings, resolveProtocolOverrides } from '../src/gossip/settings.js'
-import {
-  protocolVariants,
-  type CustomProtocolCode,
-  type ProtocolVariant,
-} from './configurations.js'
+import { findVariant, type CustomProtocolCode, type ProtocolVariant } from './configurations.js'
 import type { BuiltInProtocol } from './protocols/built-in.js'
 import { findBuiltInProtocol } from './protocols/catalogue.js'
 
@@ -129,7 +125,11 @@ const TO_GOSSIP_SETTINGS: Readonly<
     suspicionMaxFactor: memberlist.suspicionMaxTimeoutMult,
   }),
   awarenessMaxMultiplier: (memberlist) => ({ maxHealthScore: memberlist.awarenessMaxMultiplier }),
-  gossipInterval: (memberlist) => ({ gossipPeriod: memberlist.gossipInterval }),
+  gossipInterval: (memberlist) => ({
+    gossipPeriod: memberlist.gossipInterval,
+    // A departure spreads by gossip alone, so the node stays for two rounds.
+    leaveTimeout: Math.min(protocolSettings.leaveTimeout.max, 2 * memberlist.gossipInterval),
+  }),
   gossipNodes: (memberlist) => ({ gossipFanout: memberlist.gossipNodes }),
   retransmitMult: (memberlist) => ({ retransmitFactor: memberlist.retransmitMult }),
 }
@@ -206,7 +206,7 @@ export function configureCustomProtocol(
 export function resolveProtocol(name: string, given: RawSettings): VariantOrProblems | undefined {
   const builtIn = findBuiltInProtocol(name)
   if (builtIn !== undefined) return configureCustomProtocol(builtIn, { builtIn: name }, given)
-  const builtInVariant = protocolVariants.find((each) => each.name === name)
+  const builtInVariant = findVariant(name)
   if (builtInVariant === undefined) return undefined
   return Object.keys(given).length > 0
     ? applyVariantSettings(builtInVariant, given)

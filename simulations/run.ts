@@ -102,6 +102,7 @@ export class GossipRun {
       seed,
       profile,
       settings,
+      baseline: scenario.baseline,
       links: scenario.links,
       cluster: CLUSTER_NAME,
     })

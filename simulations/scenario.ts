@@ -3,6 +3,7 @@
  * drawn from a seed, read from a file or built in code.
  */
 import type { Millis } from '../src/base/machine.js'
+import type { BaselineSwitches } from '../src/gossip/baseline.js'
 import type { ProtocolSettings } from '../src/gossip/protocol-settings.js'
 import type { Profile } from '../src/gossip/settings.js'
 import type { Fault, FaultStep } from './fault.js'
@@ -33,6 +34,8 @@ export interface Scenario {
   /** Later overrides take precedence. */
   readonly links: readonly LinkOverride[]
   readonly settings: { readonly profile: Profile } & Partial<ProtocolSettings>
+  /** Set if the nodes run a SWIM baseline. */
+  readonly baseline?: BaselineSwitches
   /** In any order. */
   readonly steps: readonly FaultStep[]
   /** The duration of the fault phase. A fault that lasts longer extends it. */

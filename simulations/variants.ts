@@ -1,7 +1,9 @@
 /**
- * Settings that turn murmur's protocol into others for comparison: SWIM as published, and SWIM with
- * parts of Lifeguard (Dadgar, Phillips and Currey, DSN 2018, section V, with their parameters).
+ * Settings and switches that turn murmur's protocol into its baselines: SWIM with memberlist's
+ * dissemination, and SWIM with parts of Lifeguard (Dadgar, Phillips and Currey, DSN 2018, section V,
+ * with their parameters).
  */
+import type { BaselineSwitches } from '../src/gossip/baseline.js'
 import type { ProtocolSettings } from '../src/gossip/protocol-settings.js'
 
 type Variant = Partial<ProtocolSettings>
@@ -26,7 +28,11 @@ export const plainSwim: Variant = {
   verifyTimeout: 0,
   isolationTimeout: 0,
   slowMemberTimeout: 0,
-  pauseThreshold: 60_000,
+  crashTimeout: 0,
+  viewDebounce: 0,
+  failureDebounce: 0,
+  // The suspicion timeout is proportional to this, so `--set phiThreshold` must not reach it.
+  phiThreshold: 8,
   phiSuspicion: false,
   nacks: false,
   buddy: false,
@@ -36,6 +42,23 @@ export const plainSwim: Variant = {
   implicitRefutation: false,
   secondChance: false,
   tcpPing: false,
+}
+
+/** Every baseline has every switch. A new switch that is missing here is a type error. */
+export const swimSwitches: Required<BaselineSwitches> = {
+  fixedRounds: true,
+  noUrgentRounds: true,
+  noFeedback: true,
+  trustsRumors: true,
+  gossipedDeparture: true,
+  gossipedRefutation: true,
+  noStateNotices: true,
+  periodicSync: true,
+  slowReconnect: true,
+  noLinkTracking: true,
+  noPauseDetection: true,
+  uncappedSlowdown: true,
+  allOrNoConfirmations: true,
 }
 
 /** The settings that add one part of Lifeguard to plain SWIM. */

@@ -6,6 +6,7 @@ import { NOTHING_RESTORED, restoreRing } from '../src/cluster/durable-ring.js'
 import { Node } from '../src/cluster/node.js'
 import type { NodeCommand, NodeEvent } from '../src/cluster/node.js'
 import type { NodeOptions } from '../src/cluster/node-components.js'
+import type { BaselineSwitches } from '../src/gossip/baseline.js'
 import { restoreGossipState } from '../src/gossip/table/persisted-state.js'
 import type { ProtocolSettings } from '../src/gossip/protocol-settings.js'
 import { createGossipSettings, type GossipSettings, type Profile } from '../src/gossip/settings.js'
@@ -21,6 +22,7 @@ export interface WorldOptions {
   readonly links?: readonly LinkOverride[]
   readonly profile?: Profile
   readonly settings?: Partial<ProtocolSettings>
+  readonly baseline?: BaselineSwitches | undefined
   readonly cluster?: string
   /** The number of tokens per node. */
   readonly tokens?: number
@@ -48,6 +50,7 @@ export class World extends Kernel<Node, NodeCommand, NodeEvent> {
     const settings = createGossipSettings(options.profile ?? 'lan', options.settings)
     const common = {
       settings,
+      baseline: options.baseline,
       cluster: options.cluster ?? 'world',
       tokens: options.tokens ?? 16,
       expect: options.expect ?? 0,
@@ -126,6 +129,7 @@ export class World extends Kernel<Node, NodeCommand, NodeEvent> {
 
 interface SharedNodeOptions {
   readonly settings: GossipSettings
+  readonly baseline: BaselineSwitches | undefined
   readonly cluster: string
   readonly tokens: number
   readonly expect: number
@@ -148,6 +152,7 @@ function createNode(
   return make(
     {
       settings: common.settings,
+      ...(common.baseline && { baseline: common.baseline }),
       cluster,
       hostId: host.hostId,
       name: host.name,

@@ -127,8 +127,8 @@ function addCommonOptions(command: Command): Command {
     .option(
       '--compare <all|none|NAME,...>',
       'other protocols to run, with optional settings: swim:suspicionMult=4,cassandra,rapid ' +
-        '(default: all up to 128 nodes; none above that and in sweeps). A list of values ' +
-        '(phi-accrual:threshold=1,4,8) runs a sweep',
+        '(default: those that differ in the scenario, or all with --json and --csv; none above ' +
+        '128 nodes and in sweeps). A list of values (phi-accrual:threshold=1,4,8) runs a sweep',
     )
     .addOption(
       new Option(

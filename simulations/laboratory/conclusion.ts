@@ -19,6 +19,55 @@ const PHRASES: Readonly<Record<string, (value: string) => string>> = {
     `there ${value === '1' ? 'was 1 false alarm' : `were ${value} false alarms`}`,
 }
 
+/** What a protocol has done in the time that each measure gives. */
+const ACHIEVEMENTS: Readonly<Record<string, string>> = {
+  detectionLastMs: 'detected the crash',
+  factLastMs: 'spread the update',
+  wholeMs: 'formed the cluster',
+  agreedMs: 'converged',
+}
+
+/** What each measure counts. Fewer is better. */
+const MISTAKES: Readonly<Record<string, string>> = {
+  falseAlarms: 'false alarms',
+  troubledCalledDown: 'down verdicts on impaired nodes',
+}
+
+/** One run does not show a difference below this ratio. */
+const MIN_CLEAR_RATIO = 1.25
+
+/**
+ * Returns a sentence that says which protocol did better in the scenario's first measure, or
+ * undefined if there is nothing to compare.
+ */
+export function describeWinner(
+  measures: readonly string[],
+  { ours, baseline }: Results,
+): string | undefined {
+  const key = measures.find((each) => ours[each] !== undefined)
+  if (baseline === undefined || key === undefined) return undefined
+  const one = { name: 'murmur', value: ours[key] ?? Infinity }
+  const other = { name: baseline.name, value: baseline.summary[key] ?? Infinity }
+  const [best, worst] = one.value <= other.value ? [one, other] : [other, one]
+  const isClear = worst.value > MIN_CLEAR_RATIO * best.value
+  const both = `murmur and ${other.name}`
+  const mistakes = MISTAKES[key]
+  if (mistakes !== undefined) {
+    if (isClear) return `In this run, ${best.name} had fewer ${mistakes} than ${worst.name}.`
+    return `In this run, ${both} had ${worst.value === 0 ? 'no' : 'about equally many'} ${mistakes}.`
+  }
+  const achievement = ACHIEVEMENTS[key]
+  if (achievement === undefined || best.value === Infinity) return undefined
+  if (worst.value === Infinity)
+    return `In this run, ${best.name} ${achievement}, but ${worst.name} did not finish.`
+  if (!isClear) return `In this run, ${both} ${achievement} about equally fast.`
+  const pace =
+    best.value === 0
+      ? 'faster than'
+      : `${Number((worst.value / best.value).toPrecision(2))} times as fast as`
+  return `In this run, ${best.name} ${achievement} ${pace} ${worst.name}.`
+}
+
 /**
  * Returns one sentence with the first of the measures that has a value. It adds the false alarms
  * if they are among the measures or there were any.

@@ -8,7 +8,7 @@ import {
   resolveProtocolOverrides,
   type Profile,
 } from '../../src/gossip/settings.js'
-import { protocolVariants, DEFAULT_VARIANT } from '../configurations.js'
+import { protocolVariants, releasedVariants, DEFAULT_VARIANT } from '../configurations.js'
 import type { ProtocolVariant } from '../configurations.js'
 import { resolveProtocol, type VariantOrProblems } from '../protocol-names.js'
 import { builtInProtocols } from '../protocols/catalogue.js'
@@ -47,12 +47,6 @@ export type ProtocolModules = ReadonlyMap<
   string,
   (settings: ComparedProtocol['settings']) => VariantOrProblems
 >
-
-/**
- * Without `--compare`, all variants are run up to this cluster size. Larger runs would take too
- * long.
- */
-const MAX_NODES_FOR_DEFAULT_COMPARISON = 128
 
 /** Returns the scenario with `--profile` and `--set` applied. */
 export function applySettingOptions(scenario: Scenario, options: SimulateOptions): Scenario {
@@ -96,18 +90,21 @@ export type ProtocolFlag = '--compare' | '--protocols'
  *
  * @param text the value of the flag
  * @param modules the custom protocols that it names
+ * @param isForScript whether `all` stands for the variants under their released names
  */
 export function selectVariants(
-  text: string | undefined,
-  nodes: number,
+  text: string,
   modules: ProtocolModules = new Map(),
   flag: ProtocolFlag = '--compare',
+  isForScript = false,
 ): ProtocolVariant[] {
   const isComparison = flag === '--compare'
-  const isTooLarge = text === undefined && nodes > MAX_NODES_FOR_DEFAULT_COMPARISON
-  if (isComparison && (text === 'none' || isTooLarge)) return [DEFAULT_VARIANT]
-  const named = parseComparedProtocols(text ?? 'all', flag).flatMap((each) =>
-    resolveVariants(each, flag, modules),
+  if (isComparison && text === 'none') return [DEFAULT_VARIANT]
+  const all = isForScript ? releasedVariants : protocolVariants
+  const named = parseComparedProtocols(text, flag).flatMap((each) =>
+    each.name === 'all' && Object.keys(each.settings).length === 0
+      ? all
+      : resolveVariants(each, flag, modules),
   )
   if (!isComparison && named.length === 0) throw usageError(`${flag}: expected a protocol.`)
   return [...new Set(isComparison ? [DEFAULT_VARIANT, ...named] : named)]
@@ -118,7 +115,6 @@ function resolveVariants(
   flag: string,
   modules: ProtocolModules,
 ): ProtocolVariant[] {
-  if (name === 'all' && Object.keys(settings).length === 0) return [...protocolVariants]
   const configure = (given: ComparedProtocol['settings']): VariantOrProblems =>
     modules.get(name)?.(given) ?? resolveProtocol(name, given) ?? throwUnknownProtocol(name, flag)
   const resolved = configure(settings)

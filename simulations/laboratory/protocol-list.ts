@@ -1,7 +1,7 @@
 /** Parses and formats the value of `--compare` and `--protocols`. */
 import { usageError } from '../../src/cli/failure.js'
-import { protocolVariants, type ProtocolVariant } from '../configurations.js'
-import { builtInProtocols } from '../protocols/catalogue.js'
+import { findVariant, type ProtocolVariant } from '../configurations.js'
+import { findBuiltInProtocol } from '../protocols/catalogue.js'
 
 /** A protocol with one value for each of its given settings. */
 export interface ComparedProtocol {
@@ -60,7 +60,7 @@ export function formatProtocolArgument({ name, file }: ProtocolVariant): string 
 
 /** A word after a number is a misspelt protocol rather than a value, and is reported as such. */
 function isFurtherValue(part: string, [first = '']: readonly string[]): boolean {
-  const isProtocol = [...protocolVariants, ...builtInProtocols].some(({ name }) => name === part)
+  const isProtocol = (findVariant(part) ?? findBuiltInProtocol(part)) !== undefined
   if (isProtocol || part === 'all' || isModulePath(part) || /[:=]/.test(part)) return false
   const isNumeric = (text: string): boolean => /^[\d.+-]/.test(text)
   return isNumeric(part) || !isNumeric(first)

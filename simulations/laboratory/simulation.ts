@@ -36,6 +36,11 @@ type ProtocolSelection = Pick<SimulateOptions, 'compare' | 'protocols'>
 /** A plot needs several runs per point for its confidence intervals. */
 const DEFAULT_PLOT_SEEDS = parseSeeds('1-5')
 
+/** Above this cluster size, other protocols run only on request, because they would take too long. */
+const MAX_NODES_FOR_DEFAULT_COMPARISON = 128
+
+const FILE_COMPARISON = ['swim', 'lifeguard']
+
 /** The main measures of a scenario file. Those that its steps do not produce are skipped. */
 const FILE_MEASURES = [
   'wholeMs',
@@ -92,7 +97,7 @@ export async function simulateNamed(
     Object.keys(options).filter((key) => key in given),
   )
   await simulateAll(
-    { name: named.name, given, givenInTypedOrder, combinations, buildPlan },
+    { name: named.name, compare: named.compare, given, givenInTypedOrder, combinations, buildPlan },
     options,
     context,
   )
@@ -144,7 +149,14 @@ export async function simulateFile(
     )
   const combinations = expandCombinations({}, {}, options.set ?? [])
   await simulateAll(
-    { name: file, given: {}, givenInTypedOrder: {}, combinations, buildPlan },
+    {
+      name: file,
+      compare: FILE_COMPARISON,
+      given: {},
+      givenInTypedOrder: {},
+      combinations,
+      buildPlan,
+    },
     options,
     context,
   )
@@ -177,6 +189,8 @@ function createPlan(
 interface RunSet extends Pick<Sweep, 'combinations'> {
   /** The name of the scenario or its file. */
   readonly name: string
+  /** The protocols that a single run compares by default. */
+  readonly compare: readonly string[]
   /** The scenario's options in the order of their declaration, and in the order typed. */
   readonly given: Combination['given']
   readonly givenInTypedOrder: Combination['given']
@@ -204,9 +218,12 @@ async function simulateAll(
   const effectiveCompare = compare ?? (isSweep ? 'none' : undefined)
   const firstPlan = buildPlan(first, seeds?.at(0) ?? seed, { compare: effectiveCompare })
   const flag = protocols === undefined ? '--compare' : '--protocols'
-  const selection = protocols ?? effectiveCompare
-  const modules = await loadComparedModules(selection ?? '', flag, context.cwd)
-  const variants = selectVariants(selection, firstPlan.scenario.nodes.length, modules, flag)
+  // Scripts get the protocols and names of earlier releases.
+  const isForScript = (options.json ?? options.csv ?? options.data) !== undefined
+  const selection =
+    protocols ?? effectiveCompare ?? getDefaultComparison(runs, firstPlan, isForScript)
+  const modules = await loadComparedModules(selection, flag, context.cwd)
+  const variants = selectVariants(selection, modules, flag, isForScript)
   const plan = { ...firstPlan, variants }
   const measures = selectMeasures(options, plan, isPlotted)
   for (const text of listIgnoredSettingWarnings(options.set ?? [], plan.variants))
@@ -222,6 +239,15 @@ async function simulateAll(
     return simulateOnce(plan, options, context)
   }
   await simulateSweep(runs, { variants, ...measures }, { ...options, seeds }, context)
+}
+
+function getDefaultComparison(
+  { compare }: RunSet,
+  { scenario }: SimulationPlan,
+  isForScript: boolean,
+): string {
+  if (scenario.nodes.length > MAX_NODES_FOR_DEFAULT_COMPARISON) return 'none'
+  return isForScript ? 'all' : compare.join()
 }
 
 async function simulateSweep(

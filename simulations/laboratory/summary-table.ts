@@ -12,7 +12,12 @@ import {
 import { formatPaddedTable } from '../../src/cli/layout/table.js'
 import type { Colours } from '../../src/cli/command-context.js'
 import { wrap } from '../../src/cli/terminal/clip.js'
-import { describeConclusion, describeTradeOffs, type Results } from './conclusion.js'
+import {
+  describeConclusion,
+  describeTradeOffs,
+  describeWinner,
+  type Results,
+} from './conclusion.js'
 import type { SimulateJson } from './outcome.js'
 import type { SimulationPlan } from './plan.js'
 import type { VariantResult } from './run-plan.js'
@@ -135,15 +140,15 @@ export const MORE_MEASURES_HINT = '--all-measures prints the other measures.'
 /** Fixed, so that the output of a run is the same on every terminal. */
 const PARAGRAPH_COLUMNS = 100
 
-/** Formats the answer to the scenario's question, followed by murmur's trade-offs. */
+/** Formats the answer to the scenario's question, followed by a paragraph for each detail. */
 export function formatAnswer(
   sentence: string,
-  tradeOffs: readonly string[],
+  details: readonly string[],
   colours: Colours,
 ): string[] {
   return [
     ...wrap(sentence, PARAGRAPH_COLUMNS).map((line) => colours.bold(line)),
-    ...tradeOffs.flatMap((text) => wrap(text, PARAGRAPH_COLUMNS)),
+    ...details.flatMap((text) => wrap(text, PARAGRAPH_COLUMNS)),
   ]
 }
 
@@ -158,7 +163,11 @@ function formatConclusion(
   const results: Results = { ours: ours.measured.summary, baseline }
   // The trade-offs are those against SWIM's timeouts; other protocols differ for other reasons.
   const tradeOffs = other?.variant.isSwim === true ? describeTradeOffs(results) : []
-  return formatAnswer(describeConclusion(measures, results), tradeOffs, colours)
+  const figures = describeConclusion(measures, results)
+  const winner = describeWinner(measures, results)
+  return winner === undefined
+    ? formatAnswer(figures, tradeOffs, colours)
+    : formatAnswer(winner, [figures, ...tradeOffs], colours)
 }
 
 function formatVerdict(

@@ -74,7 +74,7 @@ const COMPARISON_COLUMNS: readonly (readonly [key: string, short: string])[] = [
   ['detectionMedianMs', 'detect p50'],
   ['detectionLastMs', 'detect max'],
   ['detectionMissed', 'missed'],
-  ['factLastMs', 'metadata'],
+  ['factLastMs', 'update to all'],
   ['arrivalLastMs', 'join'],
   ['wholeMs', 'formed'],
   ['agreedMs', 'converged'],

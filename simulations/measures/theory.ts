@@ -29,7 +29,7 @@ export function findTheory(
   if (link === undefined || link.loss === 1) return undefined
   const delay = typicalDelay(link.delay)
   if (implementation === undefined) {
-    if (link.loss > 0 || delay === 0) return undefined
+    if (link.loss > 0 || delay === 0 || scenario.baseline?.fixedRounds) return undefined
     const coverage = computeEpidemicCurve(createEpidemicModel(scenario, delay))
     return { name: 'epidemic model with forwarding on receipt', coverage }
   }

@@ -2,7 +2,7 @@
  * A published experiment that can be reproduced here: what to run, and how to compare the results.
  * Every published value was read from the cited source.
  */
-import type { CustomProtocolSource, ProtocolVariant } from '../configurations.js'
+import { applyVariant, type CustomProtocolSource, type ProtocolVariant } from '../configurations.js'
 import type { Summary } from '../measures/summary.js'
 import { resolveProtocol } from '../protocol-names.js'
 import type { Scenario } from '../scenario.js'
@@ -59,12 +59,8 @@ export function requireProtocol(
 
 export function createPaperRun(
   scenario: Scenario,
-  { settings, implementation }: ProtocolVariant,
+  variant: ProtocolVariant,
   seed: number,
 ): PaperRun {
-  return {
-    scenario: { ...scenario, settings: { ...scenario.settings, ...settings } },
-    seed,
-    implementation,
-  }
+  return { scenario: applyVariant(scenario, variant), seed, implementation: variant.implementation }
 }

@@ -8,16 +8,9 @@ import { requireProtocol, createPaperRun, type Paper } from './paper.js'
 
 const NODE_COUNT = 50
 
-/**
- * The published values are for 1,000 processes. Memberlist reports each change at once, like SWIM
- * without debouncing here.
- */
+/** The published values are for 1,000 processes. */
 const ROWS = [
-  [
-    'swim, without debouncing',
-    requireProtocol('swim', { viewDebounce: '0', failureDebounce: '0' }),
-    '901 (Memberlist)',
-  ],
+  ['swim', requireProtocol('swim'), '901 (Memberlist)'],
   ['murmur', requireProtocol('murmur'), '-'],
   ['rapid', requireProtocol('rapid'), '4 (Rapid)'],
 ] as const

@@ -11,6 +11,7 @@ export const bootstrapScenario = defineScenario({
   question: 'how fast does a cluster form when all nodes start at once, and in how many steps?',
   figure: 'tables',
   measures: ['wholeMs', 'viewSizes', 'mostBytesPerSecond'],
+  compare: ['swim'],
   settings: ['gossipFanout', 'gossipPeriod', 'retransmitFactor', 'viewDebounce'],
   options: {
     nodes: nodesOption(100),

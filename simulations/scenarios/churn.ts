@@ -14,7 +14,8 @@ export const churnScenario = defineScenario({
   name: 'churn',
   question: 'does membership stay consistent while nodes come and go?',
   figure: 'tables',
-  measures: ['agreedMs', 'detectionLastMs', 'arrivalLastMs', 'falseAlarms'],
+  measures: ['detectionLastMs', 'arrivalLastMs', 'agreedMs', 'falseAlarms'],
+  compare: ['swim'],
   settings: ['gossipFanout', 'gossipPeriod', 'phiThreshold', 'syncDelay'],
   options: {
     nodes: nodesOption(50, STABLE_SEED_COUNT + 2),

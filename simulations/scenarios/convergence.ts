@@ -20,6 +20,7 @@ export const convergenceScenario = defineScenario({
   question: 'how fast does gossip carry a metadata update to every node?',
   figure: 'infection',
   measures: ['factLastMs', 'factRounds', 'factHops'],
+  compare: ['swim', 'push', 'pull', 'push-pull'],
   settings: ['gossipFanout', 'gossipPeriod', 'retransmitFactor', 'syncDelay'],
   options: {
     nodes: nodesOption(100, 3),

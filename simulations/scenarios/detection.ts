@@ -10,6 +10,7 @@ export const detectionScenario = defineScenario({
   question: 'how fast does every survivor detect a crash?',
   figure: 'detection',
   measures: ['detectionLastMs', 'detectionMedianMs', 'falseAlarms', 'steadyBytesPerSecond'],
+  compare: ['swim', 'lifeguard', 'no-liveness-connections'],
   settings: ['crashTimeout', 'probePeriod', 'monitoredPeers', 'phiThreshold', 'confirmations'],
   options: {
     nodes: nodesOption(100),

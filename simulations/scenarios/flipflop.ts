@@ -16,6 +16,7 @@ export const flipflopScenario = defineScenario({
   question: 'do one-way network faults cause healthy nodes to be marked down?',
   figure: 'alarms',
   measures: ['falseAlarms', 'falseAlarmsAtHealthy', 'troubledCalledDown'],
+  compare: ['swim', 'lifeguard'],
   settings: ['phiThreshold', 'indirectProbes', 'maxHealthScore', 'confirmations'],
   options: {
     nodes: nodesOption(100),

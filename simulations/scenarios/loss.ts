@@ -11,6 +11,7 @@ export const lossScenario = defineScenario({
   question: 'how does packet loss affect false alarms and detection time?',
   figure: 'alarms',
   measures: ['falseAlarms', 'falseAlarmsAtHealthy', 'detectionLastMs'],
+  compare: ['swim', 'lifeguard'],
   settings: ['phiThreshold', 'indirectProbes', 'tcpPing'],
   options: {
     nodes: nodesOption(50),

@@ -24,6 +24,8 @@ interface ScenarioInfo {
   readonly figure: PlotKind
   /** The few measures that answer the question, the most important first. */
   readonly measures: readonly MeasureName[]
+  /** The protocols that differ from murmur in those measures. The conclusion cites the first. */
+  readonly compare: readonly string[]
   /** The gossip settings that affect those measures most. */
   readonly settings: readonly (keyof ProtocolSettings)[]
 }

@@ -20,6 +20,7 @@ export const noiseScenario = defineScenario({
   question: 'are irregular nodes tolerated, and dead hosts detected?',
   figure: 'alarms',
   measures: ['troubledCalledDown', 'detectionMedianMs', 'falseAlarms'],
+  compare: ['swim', 'lifeguard'],
   settings: ['phiThreshold', 'phiWindow', 'slowMemberTimeout'],
   options: {
     nodes: nodesOption(12, 3),

@@ -10,6 +10,7 @@ export const partitionScenario = defineScenario({
   question: 'how fast does membership converge after a partition heals?',
   figure: 'tables',
   measures: ['agreedMs', 'mostTables', 'troubledCalledDown', 'falseAlarms'],
+  compare: ['swim', 'lifeguard'],
   settings: ['reconnectRate', 'syncDelay', 'gossipFanout'],
   options: {
     nodes: nodesOption(50),

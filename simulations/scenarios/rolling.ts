@@ -8,6 +8,7 @@ export const rollingRestartScenario = defineScenario({
   question: 'does a rolling restart cause false alarms?',
   figure: 'tables',
   measures: ['falseAlarms', 'arrivalLastMs', 'agreedMs'],
+  compare: ['swim'],
   settings: ['crashTimeout', 'leaveTimeout', 'phiThreshold'],
   options: {
     nodes: nodesOption(20),

@@ -10,6 +10,7 @@ export const smallClusterScenario = defineScenario({
   question: 'do clusters of one to three nodes handle a crash, a restart and a leave?',
   figure: 'detection',
   measures: ['detectionLastMs', 'arrivalLastMs', 'departureLastMs', 'falseAlarms'],
+  compare: ['swim', 'no-liveness-connections'],
   settings: ['crashTimeout', 'probePeriod', 'phiThreshold'],
   options: { nodes: nodesOption(3, 1, 3) },
   make: ({ nodes: count }) => {

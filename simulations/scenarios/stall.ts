@@ -15,6 +15,7 @@ export const stallScenario = defineScenario({
   question: 'are healthy nodes marked down while other nodes pause repeatedly?',
   figure: 'alarms',
   measures: ['falseAlarms', 'falseAlarmsAtHealthy', 'troubledCalledDown', 'agreedMs'],
+  compare: ['swim', 'lifeguard'],
   settings: ['phiThreshold', 'suspicionMaxFactor', 'maxHealthScore', 'confirmations'],
   options: {
     nodes: nodesOption(128),

@@ -23,6 +23,7 @@ export const wanScenario = defineScenario({
   question: 'does a cluster work across three datacenters on three continents?',
   figure: 'infection',
   measures: ['factLastMs', 'detectionLastMs', 'falseAlarms'],
+  compare: ['swim'],
   settings: ['gossipFanout', 'gossipPeriod', 'probePeriod', 'phiThreshold'],
   options: {
     nodes: nodesOption(60, 3),

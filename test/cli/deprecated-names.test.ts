@@ -108,7 +108,7 @@ const SOURCES: [string, object, (values: SettingValues) => object | Promise<obje
     (values) =>
       createGossipSettings(
         'lan',
-        selectVariants(`murmur:${toAssignments(values).join()}`, 3)[1]?.settings,
+        selectVariants(`murmur:${toAssignments(values).join()}`)[1]?.settings,
       ),
   ],
 ]

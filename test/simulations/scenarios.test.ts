@@ -3,8 +3,9 @@
  * and plain SWIM performs worse where expected.
  */
 import { describe, expect, test } from '@jest/globals'
+import { assertDefined } from '../../src/base/assert.js'
 import { Random } from '../../src/base/random.js'
-import { protocolVariants } from '../../simulations/configurations.js'
+import { applyVariant, findVariant } from '../../simulations/configurations.js'
 import { MeasuredRun } from '../../simulations/measures/measured.js'
 import { namedScenarios } from '../../simulations/scenarios/catalogue.js'
 import type { Scenario } from '../../simulations/scenario.js'
@@ -25,10 +26,9 @@ function runMeasured(
   configuration = 'murmur',
 ) {
   const scenario = buildScenario(name, options, seed)
-  const variant = protocolVariants.find((each) => each.name === configuration)
-  const settings = { ...scenario.settings, ...variant?.settings }
+  const variant = assertDefined(findVariant(configuration), configuration)
   const checked = configuration === 'murmur'
-  const run = new MeasuredRun({ ...scenario, settings }, seed, { checked })
+  const run = new MeasuredRun(applyVariant(scenario, variant), seed, { checked })
   while (run.step(1000)) continue
   return run.measured
 }

@@ -65,8 +65,11 @@ test('under heavy loss, the detectors trade detection time against false alarms'
     expect(fast.time).toBeLessThan(accurate.time)
     expect(fast.alarms).toBeGreaterThan(accurate.alarms)
   }
-  const ours = await measure('no-lines', { suspicionFactor: 0.2 })
-  const withoutTcp = await measure('no-lines', { suspicionFactor: 0.2, tcpPing: false })
+  const ours = await measure('no-liveness-connections', { suspicionFactor: 0.2 })
+  const withoutTcp = await measure('no-liveness-connections', {
+    suspicionFactor: 0.2,
+    tcpPing: false,
+  })
   expect(ours.alarms).toBeLessThan(swim.alarms / 5)
   expect(withoutTcp.alarms).toBeGreaterThan(ours.alarms)
 })

@@ -2,6 +2,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { assertDefined } from '../../../src/base/assert.js'
 import {
+  applyVariant,
   DEFAULT_VARIANT,
   type CustomProtocolSource,
   type ProtocolVariant,
@@ -33,7 +34,7 @@ export interface RunResult extends RunMeasurements {
 
 export function createRunTask(scenario: Scenario, seed: number, variant: ProtocolVariant): RunTask {
   return {
-    scenario: { ...scenario, settings: { ...scenario.settings, ...variant.settings } },
+    scenario: applyVariant(scenario, variant),
     seed,
     checked: variant === DEFAULT_VARIANT,
     implementation: variant.implementation,

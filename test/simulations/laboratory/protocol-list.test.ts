@@ -3,7 +3,7 @@ import { expect, test } from '@jest/globals'
 import { selectVariants } from '../../../simulations/laboratory/plan.js'
 
 const listNames = (text: string): string[] =>
-  selectVariants(text, 3, new Map(), '--protocols').map(({ name }) => name)
+  selectVariants(text, new Map(), '--protocols').map(({ name }) => name)
 
 test.each([
   ['push,murmur', ['push', 'murmur']],
@@ -25,7 +25,7 @@ test.each([
 })
 
 test('variants of one curve differ only in the first listed setting', () => {
-  const [, ...variants] = selectVariants('swim:alpha=3,k=1,2', 3)
+  const [, ...variants] = selectVariants('swim:alpha=3,k=1,2')
   expect(variants.map(({ swept }) => swept)).toEqual(
     ['1', '2'].map((value) => ({ family: 'swim:alpha=3', setting: 'k', value })),
   )

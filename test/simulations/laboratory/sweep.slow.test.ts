@@ -68,7 +68,7 @@ test('combinations form the cross product, labelled only by the values that vary
 describe('--compare with per-protocol settings', () => {
   test('accepts setting names from memberlist, the papers and murmur', () => {
     const spec = 'swim:suspicionMult=4,probeInterval=500,lifeguard:k=1,murmur:relays=2'
-    const [, swim, lifeguard, murmur] = selectVariants(spec, 10)
+    const [, swim, lifeguard, murmur] = selectVariants(spec)
     expect(swim?.settings).toMatchObject({
       probePeriod: 500,
       suspicionFactor: 2,
@@ -82,7 +82,7 @@ describe('--compare with per-protocol settings', () => {
   })
 
   test('runs third-party protocols such as rapid only if they are named', () => {
-    const names = (spec: string) => selectVariants(spec, 10).map(({ name }) => name)
+    const names = (spec: string) => selectVariants(spec).map(({ name }) => name)
     expect(names('all,rapid:K=12,H=11')).toEqual([...names('all'), 'rapid:K=12,H=11'])
     expect(names('all')).not.toContain('rapid')
     expect(names('all,swim')).toEqual(names('all'))
