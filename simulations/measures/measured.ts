@@ -8,7 +8,7 @@ import type { Scenario } from '../scenario.js'
 import { registerExpectedUpdates } from './announce.js'
 import { RunRecorder, SAMPLE_INTERVAL_MS, type RunRecording } from './recorder.js'
 import { summarizeRun, type Summary } from './summary.js'
-import { pickPhiSubject, findImpairedNodes } from './impaired-nodes.js'
+import { pickPhiSubject, findImpairedNodes } from './reachability.js'
 
 export interface RunMeasurements {
   readonly traceHash: string
