@@ -1,44 +1,128 @@
 /**
- * Makes docs/figures/*.svg anew by the simulations themselves; the same code gives the same bytes:
- * `npm run build && node docs/figures.mjs`, a few minutes. Each figure carries its command.
+ * `npm run figures`: regenerates the simulated figures and tables of the README, the manual and the
+ * book, in about ten minutes of CPU time. The same code gives the same bytes. Names select some of
+ * them: `npm run figures -- rounds thresholds book`.
  */
 import { execFileSync } from 'node:child_process'
-import { mkdirSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
-const only = process.argv.slice(2)
 
-/** What each figure shows: a size at which its point is seen, and the protocols to compare with. */
-const figures = [
-  'convergence --compare none',
-  'bootstrap --nodes 50 --spread 5000 --compare swim',
-  'detection --nodes 50 --crash tenth',
-  'loss --nodes 30',
-  'stall --nodes 48 --stalled 12 --stop 8192 --span 60000',
-  'noise --compare swim,lifeguard',
-  'flipflop --nodes 50 --faulty 10 --fault egress',
-  'partition --nodes 30 --compare swim',
-  'churn --nodes 30 --compare swim',
-  'rolling --nodes 12 --compare swim',
-  'wan --nodes 30 --compare none',
-  'small',
-  // With a name of its own before the command.
-  'fanout: convergence --nodes 10,100,1000 --fanout 1,2,3,6 --seeds 1-5',
-  'alarms: loss --nodes 20 --loss 0,10,20,30,40,50 --seeds 1-10 --compare swim,lifeguard,phi-accrual,cassandra,rapid',
-  'rounds: convergence --nodes 32,100,320,1000 --protocols push,pull,push-pull --measure rounds --seeds 1-10',
-  'lossy-gossip: convergence --nodes 32 --loss 0,10,20,30,40,50 --compare push,pull,push-pull --measure rounds --seeds 1-10',
-  'trade-off: loss --nodes 12 --loss 40 --span 30000 --protocols murmur,no-liveness-connections:suspicionFactor=0.2,1.4,4,swim:suspicionMult=1,2,5,lifeguard:suspicionMult=1,5,cassandra:phi_convict_threshold=1,1.5,2,8 --measure detectionLastMs --against falseAlarms --seeds 1-10',
-]
+/** The arguments of `murmur simulate` for each figure, at a size that shows its point. */
+const FIGURES = {
+  convergence: 'convergence --nodes 50 --seed 7',
+  bootstrap: 'bootstrap --nodes 50 --spread 5000 --seed 7',
+  detection: 'detection --nodes 50 --crash tenth --seed 7',
+  loss: 'loss --nodes 30 --loss 40 --seed 7',
+  stall: 'stall --nodes 48 --stalled 12 --stop 16384 --span 60000 --seed 7',
+  noise: 'noise --seed 7',
+  flipflop: 'flipflop --nodes 50 --faulty 10 --fault egress --seed 7',
+  partition: 'partition --nodes 30 --seed 7',
+  churn: 'churn --nodes 30 --seed 7',
+  rolling: 'rolling --nodes 8 --seed 7',
+  wan: 'wan --nodes 30 --seed 7',
+  small: 'small --seed 7',
+  alarms:
+    'loss --nodes 20 --loss 0,10,20,30,40,50 --seeds 1-10 --compare swim,lifeguard,phi-accrual,cassandra,rapid',
+  rounds:
+    'convergence --nodes 32,100,320,1000 --protocols push,pull,push-pull --measure rounds --seeds 1-10',
+  'lossy-gossip':
+    'convergence --nodes 32 --loss 0,10,20,30,40,50 --compare push,pull,push-pull --measure rounds --seeds 1-10',
+  'trade-off':
+    'loss --nodes 12 --loss 40 --span 30000 --protocols murmur,no-liveness-connections:suspicionFactor=0.2,1.4,4,swim:suspicionMult=1,2,5,lifeguard:suspicionMult=1,5,cassandra:phi_convict_threshold=1,1.5,2,8 --measure detectionLastMs --against falseAlarms --seeds 1-10',
+}
 
-mkdirSync(join(root, 'docs/figures'), { recursive: true })
-for (const line of figures) {
-  const words = line.replace(/^[\w-]+: /, '').split(' ')
-  const [name = ''] = line.split(/:? /)
-  if (only.length > 0 && !only.includes(name)) continue
-  const file = `docs/figures/${name}.svg`
-  const murmur = join(root, 'dist/murmur.js')
-  const args = [murmur, 'simulate', ...words, '--seed', '7', '--figure', file]
-  process.stdout.write(execFileSync(process.execPath, args, { cwd: root }))
+/** @param {string[]} args */
+function runNode(args) {
+  return execFileSync(process.execPath, args, {
+    cwd: root,
+    encoding: 'utf8',
+    stdio: ['ignore', 'pipe', 'inherit'],
+  })
+}
+
+/** @param {string} commandLine the arguments of `murmur simulate` */
+function simulate(commandLine) {
+  return runNode(['dist/murmur.js', 'simulate', ...commandLine.split(' ')])
+}
+
+/**
+ * Returns the mean detection time and the mean number of live nodes marked down, for each group of
+ * a sweep of the scenario `noise`.
+ * @param {string} options
+ */
+function measureNoise(options) {
+  /** @type {{ groups: { spreads: Record<'detectionMedianMs' | 'troubledCalledDown' | 'falseAlarms', { mean: number }> }[] }} */
+  const { groups } = JSON.parse(simulate(`noise ${options} --seeds 1-20 --json`))
+  return groups.map(({ spreads }) => ({
+    seconds: spreads.detectionMedianMs.mean / 1000,
+    verdicts: Math.round(spreads.troubledCalledDown.mean + spreads.falseAlarms.mean),
+  }))
+}
+
+/** @param {number} seconds */
+const formatSeconds = (seconds) => `${seconds.toFixed(1)} s`
+
+/** Rewrites the rows of both tables in docs/detection.md. */
+function writeThresholdTables() {
+  /** @type {string[][]} */
+  const thresholds = []
+  /** @type {string[][]} */
+  const timeouts = []
+  for (const [noise, factor] of [
+    ['pauses', '2.1'],
+    ['jitter', '3'],
+  ]) {
+    const groups = measureNoise(`--noise ${noise} --set phiThreshold=4,8,12,16`)
+    thresholds.push(
+      [
+        `\`${noise}\`: detection by half the nodes`,
+        ...groups.map(({ seconds }) => formatSeconds(seconds)),
+      ],
+      ['Live nodes marked down', ...groups.map(({ verdicts }) => String(verdicts))],
+    )
+    const cells = ['', ` --set slowMemberTimeout=0 --set suspicionFactor=${factor}`].map((set) => {
+      const [regular, noisy] = measureNoise(`--noise ${noise} --victim regular,noisy${set}`)
+      if (regular === undefined || noisy === undefined) throw new Error('a group is missing')
+      // A sixth of the hosts are noisy.
+      return `${regular.verdicts} at ${formatSeconds((5 * regular.seconds + noisy.seconds) / 6)}`
+    })
+    timeouts.push([`\`${noise}\`, F = ${factor}`, ...cells])
+  }
+  replaceRows('docs/detection.md', '| `phiThreshold` | 4 |', thresholds)
+  replaceRows('docs/detection.md', '| Noise |', timeouts)
+}
+
+/**
+ * @param {string} file
+ * @param {string} head the start of the table's first line
+ * @param {string[][]} rows
+ */
+function replaceRows(file, head, rows) {
+  const lines = readFileSync(join(root, file), 'utf8').split('\n')
+  const start = lines.findIndex((line) => line.startsWith(head))
+  if (start < 0) throw new Error(`${file} has no table that starts with ${head}`)
+  lines.splice(start + 2, rows.length, ...rows.map((cells) => `| ${cells.join(' | ')} |`))
+  writeFileSync(join(root, file), lines.join('\n'))
+}
+
+/** @type {Record<string, () => void>} */
+const jobs = {
+  ...Object.fromEntries(
+    Object.entries(FIGURES).map(([name, commandLine]) => [
+      name,
+      () => process.stdout.write(simulate(`${commandLine} --figure docs/figures/${name}.svg`)),
+    ]),
+  ),
+  thresholds: writeThresholdTables,
+  book: () => process.stdout.write(runNode(['scripts/record.mjs'])),
+}
+
+for (const name of process.argv.length > 2 ? process.argv.slice(2) : Object.keys(jobs)) {
+  const job = jobs[name]
+  if (job === undefined)
+    throw new Error(`unknown name ${name}: expected ${Object.keys(jobs).join(', ')}`)
+  job()
 }

@@ -4,20 +4,31 @@
  * protocol with one feature off. All run the same code.
  */
 import type { SimulatedProtocol } from '../src/base/simulated-protocol.js'
-import type { ProtocolSettings } from '../src/gossip/protocol-settings.js'
+import { protocolSettings, type ProtocolSettings } from '../src/gossip/protocol-settings.js'
+import { getDocumentedName } from '../src/gossip/settings.js'
 import type { Scenario } from './scenario.js'
-import { lifeguardParts, plainSwim, swimSwitches } from './variants.js'
+import {
+  lifeguardParts,
+  MONITORING_SETTINGS,
+  plainSwim,
+  swimSwitches,
+  UNUSED_BY_SWIM,
+} from './variants.js'
 
 export interface ProtocolVariant {
   readonly name: string
   readonly description: string
   /** The name in earlier releases. It is still accepted, and is what `all` means to a script. */
   readonly releasedName?: string
+  /** Set if `name` is the released one. */
+  readonly currentName?: string
   /** Whether the variant is a baseline, with its switches and memberlist's setting names. */
   readonly isSwim?: boolean
   readonly settings: Partial<ProtocolSettings>
   /** Set for a protocol with a separate implementation, to which `settings` does not apply. */
   readonly implementation?: CustomProtocolSource
+  /** The implementation's settings that follow a gossip setting, by that setting's name. */
+  readonly inherits?: Readonly<Partial<Record<keyof ProtocolSettings, string>>>
   /** The path of a custom protocol's module, as it was given on the command line. */
   readonly file?: string
   /** Set if the variant is one of several that a list of values produced. */
@@ -109,7 +120,9 @@ export const protocolVariants: readonly ProtocolVariant[] = [
 
 /** The same variants under the names that they were released with. */
 export const releasedVariants: readonly ProtocolVariant[] = protocolVariants.map((variant) =>
-  variant.releasedName === undefined ? variant : { ...variant, name: variant.releasedName },
+  variant.releasedName === undefined
+    ? variant
+    : { ...variant, name: variant.releasedName, currentName: variant.name },
 )
 
 /** Finds a variant by either name. Its results appear under the name that was given. */
@@ -124,4 +137,37 @@ export function applyVariant(scenario: Scenario, { settings, isSwim }: ProtocolV
     settings: { ...scenario.settings, ...settings },
     ...(isSwim === true && { baseline: swimSwitches }),
   }
+}
+
+/** Returns a variant's separate implementation, with the settings that it inherits from a scenario. */
+export function configureImplementation(
+  { implementation, inherits = {} }: ProtocolVariant,
+  { settings }: Scenario,
+): CustomProtocolSource | undefined {
+  const inherited = Object.entries(inherits).flatMap(([from, to]): [string, unknown][] =>
+    from in settings ? [[to, Reflect.get(settings, from)]] : [],
+  )
+  return (
+    implementation && {
+      ...implementation,
+      settings: { ...implementation.settings, ...Object.fromEntries(inherited) },
+    }
+  )
+}
+
+/**
+ * Whether a variant ignores or overrides a gossip setting that is given for all protocols. False
+ * for a name that is no gossip setting.
+ */
+export function ignoresSetting(
+  { settings, implementation, inherits = {}, isSwim }: ProtocolVariant,
+  name: string,
+  value?: string,
+): boolean {
+  const key = getDocumentedName(name)
+  if (!Object.hasOwn(protocolSettings, key)) return false
+  if (implementation !== undefined) return !(key in inherits)
+  if (isSwim === true && UNUSED_BY_SWIM.includes(key)) return true
+  if (settings.monitoredPeers === 0 && MONITORING_SETTINGS.includes(key)) return true
+  return key in settings && String(Reflect.get(settings, key)) !== value
 }

@@ -186,7 +186,13 @@ function applyVariantSettings(protocol: ProtocolVariant, given: RawSettings): Va
  * Validates the given values against the settings that a separately implemented protocol declares.
  */
 export function configureCustomProtocol(
-  { name, description, settings: declared, conflicts }: Omit<BuiltInProtocol, 'start'>,
+  {
+    name,
+    description,
+    settings: declared,
+    conflicts,
+    inherits = {},
+  }: Omit<BuiltInProtocol, 'start'>,
   code: CustomProtocolCode,
   given: RawSettings,
 ): VariantOrProblems {
@@ -196,9 +202,16 @@ export function configureCustomProtocol(
   const assignments = Object.entries(given).map(([key, value]) => `${key}=${value}`)
   const fullName = assignments.length === 0 ? name : `${name}:${assignments.join()}`
   const implementation = { ...code, settings: resolved.values }
+  const notGiven = Object.entries(inherits).filter(([, own]) => !(own in given))
   return {
     kind: 'variant',
-    variant: { name: fullName, description, settings: {}, implementation },
+    variant: {
+      name: fullName,
+      description,
+      settings: {},
+      implementation,
+      inherits: Object.fromEntries(notGiven),
+    },
   }
 }
 

@@ -32,6 +32,8 @@ export interface RunOptions {
   readonly onSecond?: (now: Millis, end: Millis) => boolean
   /** Called with the completed fraction while the formed cluster is being set up. */
   readonly onSetup?: (fraction: number) => void
+  /** Lets the run continue for up to `limit` after its planned end. */
+  readonly overtime?: { readonly limit: Millis; readonly isNeeded: () => boolean }
   /** Records the nodes' messages. */
   readonly transcript?: Transcript | undefined
 }
@@ -82,7 +84,9 @@ export function runScenario(
 /** A run that advances incrementally, so that callers can inspect it in between. */
 export class GossipRun {
   readonly world: World
-  readonly end: Millis
+  /** Moves only during overtime. */
+  end: Millis
+  private readonly latestEnd: Millis
   private readonly scenario: Scenario
   private readonly seed: number
   private readonly options: RunOptions
@@ -112,6 +116,7 @@ export class GossipRun {
     const { violations } = this.inspector
     options.transcript?.listen(this.world, () => violations.length > 0)
     this.end = getFaultPhaseEnd(scenario) + scenario.recoveryPhase
+    this.latestEnd = this.end + (options.overtime?.limit ?? 0)
     this.prepare()
     // Preloading the nodes has already advanced time by a few milliseconds.
     this.nextCheckAt = (Math.floor(this.world.now / CHECK_INTERVAL_MS) + 1) * CHECK_INTERVAL_MS
@@ -128,6 +133,8 @@ export class GossipRun {
     if (!hasElapsed || world.now < checkAt) return true
     this.checkConvergence()
     this.nextCheckAt = world.now + CHECK_INTERVAL_MS
+    if (world.now >= this.end && this.end < this.latestEnd && this.options.overtime?.isNeeded())
+      this.end += CHECK_INTERVAL_MS
     return world.now < this.end && this.shouldContinue()
   }
 

@@ -25,6 +25,8 @@ export interface PlannedNode {
 
 export interface Scenario {
   readonly name: string
+  /** Whether it is a named scenario, whose durations adapt to the settings. */
+  readonly isBuiltIn?: boolean
   readonly nodes: readonly PlannedNode[]
   /**
    * Whether the nodes that start at time 0 begin as a formed cluster. In a large cluster, discovery

@@ -44,6 +44,21 @@ export const plainSwim: Variant = {
   tcpPing: false,
 }
 
+/** Settings of the features that a baseline lacks. */
+export const UNUSED_BY_SWIM: readonly string[] = [
+  'syncDelay',
+  'reconnectRate',
+  'pauseThreshold',
+] satisfies (keyof ProtocolSettings)[]
+
+/** Settings that matter only with monitored peers. */
+export const MONITORING_SETTINGS: readonly string[] = [
+  'monitorPeriod',
+  'largeClusterSize',
+  'phiMinStdDev',
+  'phiAcceptablePause',
+] satisfies (keyof ProtocolSettings)[]
+
 /** Every baseline has every switch. A new switch that is missing here is a type error. */
 export const swimSwitches: Required<BaselineSwitches> = {
   fixedRounds: true,

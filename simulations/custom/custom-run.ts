@@ -17,9 +17,10 @@ import type { VirtualHost } from '../host.js'
 import { Kernel } from '../kernel.js'
 import { registerExpectedUpdates } from '../measures/announce.js'
 import type { RunMeasurements, MeasurableRun } from '../measures/measured.js'
-import { RunRecorder, SAMPLE_INTERVAL_MS, type RecordedEvent } from '../measures/recorder.js'
+import { RunRecorder, type RecordedEvent } from '../measures/recorder.js'
 import { summarizeRun } from '../measures/summary.js'
-import { findImpairedNodes } from '../measures/reachability.js'
+import { fitLossToRounds } from '../measures/duration.js'
+import { Reachability } from '../measures/reachability.js'
 import { getFaultPhaseEnd, type Scenario } from '../scenario.js'
 import { CustomProtocolNode, ProtocolError, type ScenarioCommand } from './custom-node.js'
 import { ReportedMembers } from './reported-members.js'
@@ -43,6 +44,9 @@ const DEFAULT_ROUND_MS: Millis = 200
  */
 const MAX_STALLED_ROUNDS = 100
 
+/** The run also continues for this long while the nodes disagree about the members. */
+const MAX_OVERTIME_MS: Millis = 120_000
+
 export class CustomProtocolRun implements MeasurableRun {
   readonly end: Millis
   private readonly scenario: Scenario
@@ -65,17 +69,20 @@ export class CustomProtocolRun implements MeasurableRun {
 
   /** @param onSetup called with the fraction of the formed cluster that has been started */
   constructor(
-    scenario: Scenario,
+    planned: Scenario,
     seed: number,
     configured: ConfiguredProtocol,
     onSetup?: (fraction: number) => void,
   ) {
     this.roundMs = resolveRoundLength(configured)
+    const scenario = fitLossToRounds(planned, this.roundMs)
     this.scenario = scenario
     this.configured = configured
     this.names = new Set(scenario.nodes.map(({ name }) => name))
     this.recorder = new RunRecorder({
-      impaired: findImpairedNodes(scenario),
+      reachability: new Reachability(scenario),
+      considersUp: (observer, member) =>
+        this.kernel.host(observer).node?.table.isUp(member) === true,
       phiSubject: undefined,
     })
     this.kernel = new Kernel<CustomProtocolNode, ScenarioCommand, SimulatedMemberEvent>({
@@ -116,7 +123,12 @@ export class CustomProtocolRun implements MeasurableRun {
 
   private get isComplete(): boolean {
     const { now, end, roundMs, recorder } = this
-    return now >= end && now >= recorder.lastMetadataProgressAt + MAX_STALLED_ROUNDS * roundMs
+    if (now < end) return false
+    const limit = Math.max(
+      end + MAX_OVERTIME_MS,
+      recorder.lastMetadataProgressAt + MAX_STALLED_ROUNDS * roundMs,
+    )
+    return recorder.hasConverged || now >= limit
   }
 
   private schedule(onSetup: ((fraction: number) => void) | undefined): void {
@@ -137,8 +149,7 @@ export class CustomProtocolRun implements MeasurableRun {
     for (const { at, fault } of steps) kernel.after(at, () => this.injectFault(fault))
     for (const { at, fault } of steps)
       kernel.after(at, () => registerExpectedUpdates(recorder, fault, this.now))
-    for (let at = SAMPLE_INTERVAL_MS; at <= this.end; at += SAMPLE_INTERVAL_MS)
-      kernel.after(at, () => recorder.sample(at))
+    recorder.startSampling((at, callback) => kernel.after(at - this.now, callback))
   }
 
   private startFormedCluster(hosts: readonly Host[], onSetup?: (fraction: number) => void): void {

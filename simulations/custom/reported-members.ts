@@ -30,9 +30,12 @@ export class ReportedMembers {
     return view
   }
 
+  isUp(name: string): boolean {
+    return this.initial.has(name) !== this.changed.has(name)
+  }
+
   setUp(name: string, isUp: boolean): void {
-    const wasUp = this.initial.has(name) !== this.changed.has(name)
-    if (wasUp === isUp) return
+    if (this.isUp(name) === isUp) return
     if (!this.changed.delete(name)) this.changed.add(name)
     this.present += isUp ? 1 : -1
     this.digest ^= hashName(name)

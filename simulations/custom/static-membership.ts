@@ -25,7 +25,7 @@ export function adaptToProtocol(scenario: Scenario, configured: ConfiguredProtoc
 function implementsJoins(configured: ConfiguredProtocol): boolean {
   try {
     const run = new CustomProtocolRun(JOIN_TRIAL, 1, configured)
-    while (run.step(1000))
+    while (run.step(1000) && run.now < run.end)
       if (run.measured.recorded.propagations.some(({ delays }) => delays.length > 0)) return true
   } catch (thrown) {
     // Without joins, a protocol may fail on an empty member list. Its real run reports other faults.

@@ -8,6 +8,14 @@ export const name = v.pipe(
   v.string('must be a name'),
   v.regex(/^[\w.-]{1,64}$/, 'must be 1 to 64 letters, digits, dots, dashes or underscores'),
 )
+/** Words in any script. The first character cannot start a formula in a spreadsheet. */
+export const scenarioName = v.pipe(
+  v.string('must be a name'),
+  v.regex(
+    /^(?:[\w.-]{1,64}|[\w\u00c0-\u1fff\u3040-\ud7a3][\w\u00c0-\u1fff\u3040-\ud7a3 .,:'()%-]{0,63})$/,
+    "must be 1 to 64 letters, digits, spaces or .,:'()%-_ and start with a letter or digit",
+  ),
+)
 export const names = v.pipe(
   v.array(name, 'must be a list of names'),
   v.minLength(1, 'must not be empty'),

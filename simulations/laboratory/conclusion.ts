@@ -1,6 +1,6 @@
 /** Interprets the measurements of a simulation: its main result, and murmur's trade-offs. */
 import type { Summary } from '../measures/summary.js'
-import { formatMeasureValue, measureLabels } from '../measures/labels.js'
+import { formatMeasure, getCoverageMeasure, isUnfinished, UNFINISHED } from '../measures/labels.js'
 
 /** The results of murmur, and of the protocol that it is compared with, if any. */
 export interface Results {
@@ -15,6 +15,7 @@ const PHRASES: Readonly<Record<string, (value: string) => string>> = {
   factLastMs: (value) => `the update reached the last node after ${value}`,
   wholeMs: (value) => `the cluster formed in ${value}`,
   agreedMs: (value) => `all nodes agreed ${value} after the last fault`,
+  troubledCalledDown: (value) => `impaired nodes were marked down ${value} times`,
   falseAlarms: (value) =>
     `there ${value === '1' ? 'was 1 false alarm' : `were ${value} false alarms`}`,
 }
@@ -45,7 +46,7 @@ export function describeWinner(
   { ours, baseline }: Results,
 ): string | undefined {
   const key = measures.find((each) => ours[each] !== undefined)
-  if (baseline === undefined || key === undefined) return undefined
+  if (key === undefined || baseline?.summary[key] === undefined) return undefined
   const one = { name: 'murmur', value: ours[key] ?? Infinity }
   const other = { name: baseline.name, value: baseline.summary[key] ?? Infinity }
   const [best, worst] = one.value <= other.value ? [one, other] : [other, one]
@@ -69,24 +70,25 @@ export function describeWinner(
 }
 
 /**
- * Returns one sentence with the first of the measures that has a value. It adds the false alarms
- * if they are among the measures or there were any.
+ * Returns a line with the first of the measures that the run has, and one with the false alarms if
+ * they are among the measures or there were any.
  *
  * @param measures the scenario's main measures, the most important first
  */
 export function describeConclusion(measures: readonly string[], results: Results): string {
   const { ours } = results
-  const answer = measures.find((key) => key in PHRASES && typeof ours[key] === 'number')
+  const answer = measures.find((key) => key in PHRASES && ours[key] !== undefined)
   const citesAlarms =
     answer === undefined || measures.includes('falseAlarms') || (ours['falseAlarms'] ?? 0) > 0
   const keys = new Set([...(answer ? [answer] : []), ...(citesAlarms ? ['falseAlarms'] : [])])
-  const phrases = [...keys].map(
-    (key) => `${PHRASES[key]?.(formatMeasure(ours, key))}${formatBaseline(results, key)}`,
-  )
-  // A time covers only the nodes that got the update, so it must not stand alone if some did not.
-  const missed = answer?.endsWith('LastMs') ? ours[answer.replace('LastMs', 'Missed')] : 0
-  const caveat = (missed ?? 0) > 0 ? `, but ${missed} nodes never learned of it` : ''
-  return `${capitalize(phrases.join(', and '))}${caveat}.`
+  const phrases = [...keys].map((key) => {
+    const phrase =
+      ours[key] === null
+        ? `murmur ${formatResult(ours, key)}`
+        : PHRASES[key]?.(formatResult(ours, key))
+    return `${phrase}${formatBaseline(results, key)}`
+  })
+  return phrases.map((phrase) => `${capitalize(phrase)}.`).join('\n')
 }
 
 export function capitalize(text: string): string {
@@ -99,6 +101,8 @@ export function describeTradeOffs(results: Results): string[] {
   if (baseline === undefined) return []
   const excess = (key: string): number => (ours[key] ?? NaN) - (baseline.summary[key] ?? NaN)
   const cite = (key: string): string => `${formatMeasure(ours, key)}${formatBaseline(results, key)}`
+  const traffic =
+    (ours['steadyBytesPerSecond'] ?? NaN) / (baseline.summary['steadyBytesPerSecond'] ?? NaN)
   const tradeOffs: string[] = []
   if (excess('troubledCalledDown') > 0) {
     const later = excess('agreedMs') > 0 ? `, and converged after ${cite('agreedMs')}` : ''
@@ -108,7 +112,7 @@ export function describeTradeOffs(results: Results): string[] {
         'quickly also catches these nodes. To tolerate longer pauses, raise phiThreshold.',
     )
   }
-  if (excess('detectionLastMs') < 0 && excess('steadyBytesPerSecond') > 0) {
+  if (excess('detectionLastMs') < 0 && traffic > MIN_CLEAR_RATIO) {
     tradeOffs.push(
       `Trade-off: faster detection costs traffic, ${cite('steadyBytesPerSecond')} per node.`,
     )
@@ -116,12 +120,14 @@ export function describeTradeOffs(results: Results): string[] {
   return tradeOffs
 }
 
-function formatMeasure(summary: Summary, key: string): string {
-  return formatMeasureValue(summary[key], measureLabels[key]?.unit ?? 'count')
+/** In place of a time that was never reached, says how far the run got. */
+function formatResult(summary: Summary, key: string): string {
+  const coverage = getCoverageMeasure(key)
+  return coverage !== undefined && isUnfinished(summary, key)
+    ? `${UNFINISHED}, reaching ${formatMeasure(summary, coverage)} of the nodes`
+    : formatMeasure(summary, key)
 }
 
 function formatBaseline({ baseline }: Results, key: string): string {
-  return baseline === undefined
-    ? ''
-    : ` (${baseline.name}: ${formatMeasure(baseline.summary, key)})`
+  return baseline === undefined ? '' : ` (${baseline.name}: ${formatResult(baseline.summary, key)})`
 }

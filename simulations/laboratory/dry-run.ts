@@ -35,6 +35,7 @@ export function formatDryRun(plan: SimulationPlan, { combinations, seeds }: Swee
   return [
     `${scenario.name}: ${describeCluster(scenario)}, for ${formatScenarioTime(getDuration(scenario))} of virtual time, ` +
       `with seed ${seed}${protocols}.${runCountText}`,
+    `The nodes have ${describeSettings(scenario)}.`,
     ...scenario.links.map((link) => `${capitalize(describeLink(link))}.`),
     ...formatSteps(scenario, subject),
     `All nodes must have converged ${formatScenarioTime(scenario.recoveryPhase)} after the last fault.`,
@@ -42,6 +43,11 @@ export function formatDryRun(plan: SimulationPlan, { combinations, seeds }: Swee
   ]
     .map((line) => `${line}\n`)
     .join('')
+}
+
+function describeSettings({ settings: { profile, ...changed } }: Scenario): string {
+  const values = Object.entries(changed).map(([name, value]) => `${name}=${String(value)}`)
+  return formatList([`the profile ${profile}`, ...values])
 }
 
 function describeCluster({ nodes, settled }: Scenario): string {

@@ -13,7 +13,16 @@ import {
   type FileProblem,
   type NodeReference,
 } from './file-problems.js'
-import { link, name, names, rate, share, span, integerInRange } from './common-schema.js'
+import {
+  link,
+  name,
+  names,
+  rate,
+  scenarioName,
+  share,
+  span,
+  integerInRange,
+} from './common-schema.js'
 import { disturbances } from './fault-schema.js'
 
 export type LockFileResult =
@@ -34,7 +43,7 @@ const LOCK_ACTION_KINDS: readonly string[] = [...disturbances, ...lockActions].f
 )
 
 const lockScenarioSchema = v.strictObject({
-  name: v.optional(name),
+  name: v.optional(scenarioName),
   agents: names,
   /** The number of agents, from the start of the list, that are lock voters. */
   voters: integerInRange(1, MAX_LOCK_VOTERS),
@@ -88,7 +97,7 @@ function validateScenario(value: unknown, defaultName: string): LockFileResult {
       kind: 'invalid',
       problems: parsed.issues.map((issue) => toFileProblem(issue, LOCK_ACTION_KINDS)),
     }
-  const { name: scenarioName = defaultName, agents, voters, steps, ...rest } = parsed.output
+  const { name: title = defaultName, agents, voters, steps, ...rest } = parsed.output
   const problems = [...validateNodeNames(agents.map(toPlannedNode), steps.map(listStepNodes))]
   if (voters > agents.length)
     problems.push({
@@ -97,7 +106,7 @@ function validateScenario(value: unknown, defaultName: string): LockFileResult {
     })
   if (problems.length > 0) return { kind: 'invalid', problems }
   const inOrder = [...steps].sort((a, b) => a.at - b.at)
-  return { kind: 'locks', locks: { ...rest, name: scenarioName, agents, voters, steps: inOrder } }
+  return { kind: 'locks', locks: { ...rest, name: title, agents, voters, steps: inOrder } }
 }
 
 function toPlannedNode(agent: string) {

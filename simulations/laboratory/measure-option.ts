@@ -45,7 +45,7 @@ function getShortName(key: string): string {
 function listAvailableMeasures({ steps, settled }: Scenario): string[] {
   const kinds = new Set(steps.map(({ fault }) => getExpectedUpdates(fault)?.kind))
   const absent = MEASURE_BY_UPDATE.flatMap(([kind, prefix]) => (kinds.has(kind) ? [] : [prefix]))
-  if (settled === true) absent.push('wholeMs')
+  if (settled === true) absent.push('whole')
   const keys = Object.keys(measureLabels).filter(
     (key) => !absent.some((prefix) => key.startsWith(prefix)),
   )

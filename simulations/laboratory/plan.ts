@@ -1,10 +1,8 @@
 /** What to simulate: a scenario with its settings, and the protocol variants to run it with. */
-import { formatList } from '../../src/base/format-list.js'
 import { findClosestName } from '../../src/base/closest-name.js'
 import type { SettingProblem } from '../../src/base/settings.js'
 import {
   createProtocolSettings,
-  getDocumentedName,
   resolveProtocolOverrides,
   type Profile,
 } from '../../src/gossip/settings.js'
@@ -142,20 +140,4 @@ function throwUnknownProtocol(name: string, flag: string): never {
       ? `expected ${keywords.join(', ')} or some of ${names.join(', ')}`
       : `did you mean ${closest}?`
   throw usageError(`${flag}: unknown protocol ${name}: ${hint}`)
-}
-
-/** Returns a warning for each `--set` that some compared protocol ignores or overrides. */
-export function listIgnoredSettingWarnings(
-  set: readonly string[],
-  compared: readonly ProtocolVariant[],
-): string[] {
-  return set.flatMap((text) => {
-    const [rawKey = '', value] = text.split('=')
-    const key = getDocumentedName(rawKey)
-    const isOther = ({ settings, implementation }: ProtocolVariant): boolean =>
-      implementation !== undefined ||
-      (key in settings && String(Reflect.get(settings, key)) !== value)
-    const names = compared.filter(isOther).map(({ name }) => name)
-    return names.length === 0 ? [] : [`--set ${text} does not apply to ${formatList(names)}`]
-  })
 }

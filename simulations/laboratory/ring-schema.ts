@@ -4,7 +4,7 @@
  */
 import * as v from 'valibot'
 import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
-import { links, name, names, span, integerInRange } from './common-schema.js'
+import { links, name, names, scenarioName, span, integerInRange } from './common-schema.js'
 import { faults, FAULT_KIND_NAMES } from './fault-schema.js'
 import { plannedNode } from './scenario-schema.js'
 
@@ -99,7 +99,7 @@ export const RING_ACTION_KINDS: readonly string[] = [
 ]
 
 export const ringScenarioSchema = v.strictObject({
-  name: v.optional(name),
+  name: v.optional(scenarioName),
   /** The number of nodes, from the start of the list, that bootstrap the ring. */
   initialSize: integerInRange(1, 64),
   nodes: v.pipe(

@@ -8,6 +8,7 @@ import type { SeedTrial } from '../swarm/trial.js'
 import { Transcript } from '../transcript.js'
 import { CommandFailure, usageError } from '../../src/cli/failure.js'
 import { createColours, type Colours, type CommandContext } from '../../src/cli/command-context.js'
+import { listUnusedOptions, warn } from './ignored-input.js'
 import type { SimulateOptions } from './options.js'
 import { toJsonCounts } from './released-keys.js'
 import { formatTranscript, toTranscriptFilter } from './show.js'
@@ -68,6 +69,7 @@ async function runTrial(
   options: SimulateOptions,
   context: CommandContext,
 ): Promise<void> {
+  warn(listUnusedOptions(options, ['data'], 'on a scenario of ring changes or locks'), context)
   const filter = toTranscriptFilter(options)
   const transcript = filter && new Transcript(filter)
   const trial = await runOnce(transcript)

@@ -3,7 +3,15 @@
  * steps. Fields with a default may be omitted, and unknown fields are rejected.
  */
 import * as v from 'valibot'
-import { describedVariant, links, name, names, span, integerInRange } from './common-schema.js'
+import {
+  describedVariant,
+  links,
+  name,
+  names,
+  scenarioName,
+  span,
+  integerInRange,
+} from './common-schema.js'
 import { faults, FAULT_KIND_NAMES } from './fault-schema.js'
 
 export const plannedNode = v.strictObject({
@@ -69,7 +77,7 @@ export const settings = v.record(
 
 export const gossipScenarioSchema = v.strictObject({
   $schema: v.exactOptional(v.pipe(v.string(), v.description('For editors; the run ignores it.'))),
-  name: v.optional(v.pipe(name, v.description('Defaults to the name of the file.'))),
+  name: v.optional(v.pipe(scenarioName, v.description('Defaults to the name of the file.'))),
   nodes: v.lazy((input) =>
     Array.isArray(input)
       ? nodeList

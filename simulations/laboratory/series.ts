@@ -48,12 +48,12 @@ export function toSeriesLines({
   monitoredPair,
 }: RunRecording): SeriesLine[] {
   return [
-    ...propagations.flatMap(({ kind, about, delays, audience }) =>
+    ...propagations.flatMap(({ kind, about, delays, audience, superseded }) =>
       delays.map((ms, i): SeriesLine => [
         `${kind} known`,
         about,
         roundToThousandths(ms),
-        (i + 1) / audience,
+        (i + 1) / (audience + superseded),
       ]),
     ),
     ...traffic.map(({ at, mean }): SeriesLine => ['bytes/s, mean', '', at, Math.round(mean)]),

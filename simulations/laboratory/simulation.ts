@@ -8,17 +8,12 @@ import type { Scenario } from '../scenario.js'
 import type { NamedScenario } from '../scenarios/named.js'
 import { CommandFailure, usageError } from '../../src/cli/failure.js'
 import { createColours, type CommandContext } from '../../src/cli/command-context.js'
+import { listOptionWarnings, listSettingWarnings, warn } from './ignored-input.js'
 import { INFORMED_CURVE, resolveMeasure } from './measure-option.js'
 import { writeReport, type SimulateOptions } from './options.js'
 import { createJsonOutcome } from './outcome.js'
 import { loadComparedModules } from './custom-protocols.js'
-import {
-  selectVariants,
-  formatProblems,
-  listIgnoredSettingWarnings,
-  applySettingOptions,
-  type SimulationPlan,
-} from './plan.js'
+import { selectVariants, formatProblems, applySettingOptions, type SimulationPlan } from './plan.js'
 import { formatProtocolArgument, parseComparedProtocols } from './protocol-list.js'
 import { expandCombinations, type Combination } from './sweep/combinations.js'
 import { parseSeeds, singleSeed } from './sweep/seeds.js'
@@ -71,7 +66,12 @@ export async function simulateNamed(
     const { name, question, figure, measures } = named
     const optionValues = Object.entries(named.options).map(
       ([key, setting]) =>
-        [key, formatOptionValue(combination.given[key] ?? setting.default)] as const,
+        [
+          key,
+          formatOptionValue(
+            named.findLimits(combination.given)[key] ?? combination.given[key] ?? setting.default,
+          ),
+        ] as const,
     )
     const units = Object.entries(named.options).flatMap(([key, setting]) =>
       setting.kind === 'number' ? [[key, setting.unit] as const] : [],
@@ -91,6 +91,12 @@ export async function simulateNamed(
     )
   }
   const combinations = expandCombinations(named.options, given, options.set ?? [])
+  const limits = combinations.flatMap((combination) => {
+    return Object.entries(named.findLimits(combination.given)).flatMap(([key, value]) =>
+      key in given ? [`${flagName(key)} is limited to ${value} in a cluster of this size.`] : [],
+    )
+  })
+  warn([...new Set(limits)], context)
   // The order of runs follows the declarations, but the axes of a plot follow the command line.
   const givenInTypedOrder = pickDefined(
     options,
@@ -226,8 +232,8 @@ async function simulateAll(
   const variants = selectVariants(selection, modules, flag, isForScript)
   const plan = { ...firstPlan, variants }
   const measures = selectMeasures(options, plan, isPlotted)
-  for (const text of listIgnoredSettingWarnings(options.set ?? [], plan.variants))
-    context.err.write(`murmur: ${text}. Set it with ${flag} NAME:KEY=VALUE.\n`)
+  warn(listOptionWarnings(options, variants, isSweep), context)
+  warn(listSettingWarnings(options, variants, flag), context)
   if (options.dryRun === true) {
     const { formatDryRun } = await import('./dry-run.js')
     const extent = { combinations: combinations.length, seeds: seeds?.count ?? 1 }

@@ -4,11 +4,14 @@
  */
 import type { ProtocolVariant } from '../configurations.js'
 import {
-  formatMeasureValue,
+  formatMeasure,
+  getCoverageMeasure,
+  isUnfinished,
   getColumnHeader,
   getMeasureLabel,
   measureLabels,
 } from '../measures/labels.js'
+import type { Summary } from '../measures/summary.js'
 import { formatPaddedTable } from '../../src/cli/layout/table.js'
 import type { Colours } from '../../src/cli/command-context.js'
 import { wrap } from '../../src/cli/terminal/clip.js'
@@ -38,9 +41,10 @@ export function formatSummary(
   { colours, allMeasures }: TextStyle,
 ): string {
   const isComplete = outcome.measures['complete'] === true
-  const keys = (allMeasures ? Object.keys(measureLabels) : plan.measures).filter((key) =>
-    variants.some(({ measured }) => measured.summary[key] !== undefined),
-  )
+  const summaries = variants.map(({ measured }) => measured.summary)
+  const keys = (
+    allMeasures ? Object.keys(measureLabels) : addCoverage(plan.measures, summaries)
+  ).filter((key) => summaries.some((summary) => summary[key] !== undefined))
   const lines = [
     ...(isComplete ? [...formatConclusion(plan, variants, colours), ''] : []),
     `${plan.scenario.name}: ${plan.question}`,
@@ -64,6 +68,15 @@ export function formatSummary(
     `repeat with: ${plan.command}`,
   ]
   return lines.map((line) => `${line.trimEnd()}\n`).join('')
+}
+
+/** Puts its coverage beside the first measure, and beside any time that a run did not reach. */
+function addCoverage(measures: readonly string[], summaries: readonly Summary[]): string[] {
+  const keys = measures.flatMap((key, index) => {
+    const isShown = index === 0 || summaries.some((summary) => isUnfinished(summary, key))
+    return [key, ...(isShown ? [getCoverageMeasure(key) ?? key] : [])]
+  })
+  return [...new Set(keys)]
 }
 
 function formatRunDetails(plan: SimulationPlan, variants: readonly VariantResult[]): string {
@@ -99,21 +112,15 @@ function formatByProtocol(
   variants: readonly VariantResult[],
   colours: Colours,
 ): string[] {
-  // A time covers only the nodes that got the update, so show the others beside it.
-  const columns = keys.flatMap((key) => {
-    const missed = key.replace('LastMs', 'Missed')
-    const hasMissed = variants.some(({ measured }) => (measured.summary[missed] ?? 0) > 0)
-    return missed !== key && hasMissed ? [key, missed] : [key]
-  })
   const rows = variants.map((variant) => [
     variant.variant.name,
-    ...columns.map((key) => formatCell(variant, key)),
+    ...keys.map((key) => formatCell(variant, key)),
   ])
-  return formatIndentedTable(['', ...columns.map(getColumnHeader)], rows, colours)
+  return formatIndentedTable(['', ...keys.map(getColumnHeader)], rows, colours)
 }
 
 function formatCell({ measured }: VariantResult, key: string): string {
-  return formatMeasureValue(measured.summary[key], getMeasureLabel(key).unit)
+  return formatMeasure(measured.summary, key)
 }
 
 export function formatIndentedTable(
@@ -163,11 +170,12 @@ function formatConclusion(
   const results: Results = { ours: ours.measured.summary, baseline }
   // The trade-offs are those against SWIM's timeouts; other protocols differ for other reasons.
   const tradeOffs = other?.variant.isSwim === true ? describeTradeOffs(results) : []
-  const figures = describeConclusion(measures, results)
-  const winner = describeWinner(measures, results)
-  return winner === undefined
-    ? formatAnswer(figures, tradeOffs, colours)
-    : formatAnswer(winner, [figures, ...tradeOffs], colours)
+  const sentences = [
+    describeWinner(measures, results) ?? [],
+    describeConclusion(measures, results).split('\n'),
+  ]
+  const [answer = '', ...details] = sentences.flat()
+  return formatAnswer(answer, [...details, ...tradeOffs], colours)
 }
 
 function formatVerdict(

@@ -1,14 +1,15 @@
 /**
- * Counts how often running members are declared down. As in the Lifeguard paper (section V), a
- * false positive concerns a healthy member: one that no fault targets. False positives raised by
- * healthy members are also counted separately, because they are worse. Impaired members have their
- * own count.
+ * Counts how often running members are declared down. `reachability.ts` decides which verdicts are
+ * false. As in the Lifeguard paper (section V), those of healthy observers are also counted
+ * separately, because they are worse.
  */
+import type { Millis } from '../../src/base/machine.js'
+import type { Reachability } from './reachability.js'
 
 export interface Alarms {
-  /** Healthy members declared down by any member. */
+  /** Reachable members declared down by any member. */
   falseAlarms: number
-  /** Healthy members declared down by healthy members. */
+  /** Reachable members declared down by healthy members. */
   falseAlarmsAtHealthy: number
   /** Members declared down while running but paused, cut off, slow, or losing packets. */
   impairedMarkedDown: number
@@ -24,20 +25,19 @@ export class FalseAlarmCounter {
     suspicions: 0,
     refutations: 0,
   }
-  /** Names of the members that faults target; bounded by the nodes of the world. */
-  private readonly impaired: ReadonlySet<string>
+  private readonly reachability: Reachability
 
-  constructor(impaired: ReadonlySet<string>) {
-    this.impaired = impaired
+  constructor(reachability: Reachability) {
+    this.reachability = reachability
   }
 
   /** Records that `by` declared the running member `about` down. */
-  recordFalseDown(by: string, about: string): void {
-    if (this.impaired.has(about)) {
+  recordDown(by: string, about: string, now: Millis): void {
+    if (!this.reachability.canReach(by, about, now)) {
       this.counts.impairedMarkedDown++
       return
     }
     this.counts.falseAlarms++
-    if (!this.impaired.has(by)) this.counts.falseAlarmsAtHealthy++
+    if (!this.reachability.wasImpaired(by, now)) this.counts.falseAlarmsAtHealthy++
   }
 }

@@ -38,15 +38,18 @@ export class InformedCurve {
     this.lastFraction = fraction
   }
 
-  /** The times at which the mean fraction rises. Empty if there was no update. */
-  get samples(): InformedSample[] {
+  /**
+   * The times at which the mean fraction rises. Empty if there was no update.
+   * @param lostUpdates the updates that reached no node, and so added no point
+   */
+  getSamples(lostUpdates = 0): InformedSample[] {
     const samples: InformedSample[] = []
     let sum = 0
     for (const [bin, gain] of this.gains.entries()) {
       if (!(gain > 0)) continue
       sum += gain
       const ms = Number((FIRST_BIN_MS * exp(bin * ln(BIN_RATIO))).toPrecision(3))
-      samples.push({ ms, fraction: Number((sum / this.updates).toFixed(6)) })
+      samples.push({ ms, fraction: Number((sum / (this.updates + lostUpdates)).toFixed(6)) })
     }
     return samples
   }

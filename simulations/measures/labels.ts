@@ -1,14 +1,14 @@
 /** The printed labels and units of a run's measures. */
 import type { Summary } from './summary.js'
 
-export type MeasureUnit = 'ms' | 'bytes/s' | 'count' | 'rounds' | 'hops'
+export type MeasureUnit = 'ms' | 'bytes/s' | 'count' | 'rounds' | 'hops' | 'percent'
 
 /**
  * The name of a measure. The prefix `detection` stands for a crash, `departure` for a leave,
  * `arrival` for a join, and `fact` for a metadata update.
  */
 export type MeasureName =
-  | `${'detection' | 'departure' | 'arrival' | 'fact'}${'FirstMs' | 'MedianMs' | 'P99Ms' | 'LastMs' | 'Missed'}`
+  | `${'detection' | 'departure' | 'arrival' | 'fact'}${'FirstMs' | 'MedianMs' | 'P99Ms' | 'LastMs' | 'Missed' | 'Coverage'}`
   | keyof typeof OTHER_LABELS
 
 export interface MeasureLabel {
@@ -44,7 +44,7 @@ const OTHER_LABELS = {
   factHops: { description: 'hops on the longest path of the update', unit: 'hops' },
   wholeMs: { description: 'time until every node sees all others', unit: 'ms' },
   agreedMs: { description: 'convergence after the last fault', unit: 'ms' },
-  falseAlarms: { description: 'false alarms: healthy nodes marked down', unit: 'count' },
+  falseAlarms: { description: 'false alarms: reachable nodes marked down', unit: 'count' },
   falseAlarmsAtHealthy: { description: 'of these, raised by healthy nodes', unit: 'count' },
   troubledCalledDown: { description: 'impaired nodes marked down', unit: 'count' },
   suspicions: { description: 'suspicions', unit: 'count' },
@@ -54,6 +54,11 @@ const OTHER_LABELS = {
   steadyBytesPerSecond: { description: 'traffic per node, median', unit: 'bytes/s' },
   bytesPerSecond: { description: 'traffic per node, mean', unit: 'bytes/s' },
   mostBytesPerSecond: { description: 'traffic per node, peak', unit: 'bytes/s' },
+  detectionCoverage: { description: 'nodes that learned of the crash', unit: 'percent' },
+  departureCoverage: { description: 'nodes that learned of the departure', unit: 'percent' },
+  arrivalCoverage: { description: 'nodes that learned of the join', unit: 'percent' },
+  factCoverage: { description: 'nodes that got the update', unit: 'percent' },
+  wholeCoverage: { description: 'nodes that saw all others', unit: 'percent' },
 } as const satisfies Record<string, MeasureLabel>
 
 /** By summary key, in print order. */
@@ -69,13 +74,36 @@ export function getMeasureLabel(name: string): MeasureLabel {
   return measureLabels[name] ?? { description: name, unit: 'count' }
 }
 
+/** Returns the measure that says how many nodes a time covers, or undefined if it is no such time. */
+export function getCoverageMeasure(name: string): string | undefined {
+  const coverage = name.replace(/(?:(?:First|Median|P99|Last)?Ms|Rounds)$/, 'Coverage')
+  return coverage !== name && coverage in measureLabels ? coverage : undefined
+}
+
+/** Whether a measure has no value because the run did not get that far. */
+export function isUnfinished(summary: Summary, name: string): boolean {
+  const coverage = getCoverageMeasure(name)
+  const applies =
+    name === 'agreedMs' || (coverage !== undefined && typeof summary[coverage] === 'number')
+  return applies && summary[name] === null
+}
+
+export const UNFINISHED = 'did not finish'
+
+/** Formats one measure of a run with its unit. */
+export function formatMeasure(summary: Summary, name: string): string {
+  return isUnfinished(summary, name)
+    ? UNFINISHED
+    : formatMeasureValue(summary[name], getMeasureLabel(name).unit)
+}
+
 /** The measures in a comparison of protocols, with short column headers. */
 const COMPARISON_COLUMNS: readonly (readonly [key: string, short: string])[] = [
-  ['detectionMedianMs', 'detect p50'],
-  ['detectionLastMs', 'detect max'],
+  ['detectionMedianMs', 'crash to half'],
+  ['detectionLastMs', 'crash to all'],
   ['detectionMissed', 'missed'],
   ['factLastMs', 'update to all'],
-  ['arrivalLastMs', 'join'],
+  ['arrivalLastMs', 'join to all'],
   ['wholeMs', 'formed'],
   ['agreedMs', 'converged'],
   ['falseAlarms', 'false alarms'],
@@ -86,7 +114,7 @@ const COMPARISON_COLUMNS: readonly (readonly [key: string, short: string])[] = [
 
 /** Short headers of the measures that are not in `COMPARISON_COLUMNS`. */
 const OTHER_HEADERS: Readonly<Record<string, string>> = {
-  departureLastMs: 'leave',
+  departureLastMs: 'leave to all',
   factRounds: 'rounds',
   factHops: 'hops',
   viewSizes: 'sizes seen',
@@ -96,6 +124,7 @@ const OTHER_HEADERS: Readonly<Record<string, string>> = {
 
 export function getColumnHeader(key: string): string {
   if (key.endsWith('Missed')) return 'missed'
+  if (key.endsWith('Coverage')) return 'reached'
   return COMPARISON_COLUMNS.find(([each]) => each === key)?.[1] ?? OTHER_HEADERS[key] ?? key
 }
 
@@ -118,6 +147,8 @@ export function formatMeasureValue(value: number | null | undefined, unit: Measu
       return value < 1000 ? `${value} ms` : `${(value / 1000).toFixed(2)} s`
     case 'bytes/s':
       return value < 10_000 ? `${value} B/s` : `${(value / 1000).toFixed(1)} KB/s`
+    case 'percent':
+      return `${value} %`
     case 'count':
     case 'rounds':
     case 'hops':

@@ -2,13 +2,16 @@
  * Runs and measures a scenario incrementally, so that the caller can show progress and stop early.
  */
 import type { Millis } from '../../src/base/machine.js'
+import { isPresent } from '../../src/gossip/precedence.js'
+import { NO_MEMBER } from '../../src/gossip/table/members.js'
 import { createProtocolSettings } from '../../src/gossip/settings.js'
 import { GossipRun, type RunOptions, type RunOutcome } from '../run.js'
 import type { Scenario } from '../scenario.js'
 import { registerExpectedUpdates } from './announce.js'
-import { RunRecorder, SAMPLE_INTERVAL_MS, type RunRecording } from './recorder.js'
+import { computeOvertime, fitLossToRounds } from './duration.js'
+import { RunRecorder, type RunRecording } from './recorder.js'
 import { summarizeRun, type Summary } from './summary.js'
-import { pickPhiSubject, findImpairedNodes } from './reachability.js'
+import { pickPhiSubject, Reachability } from './reachability.js'
 
 export interface RunMeasurements {
   readonly traceHash: string
@@ -42,16 +45,29 @@ export interface MeasurableRun {
 
 export class MeasuredRun implements MeasurableRun {
   private readonly scenario: Scenario
+  private readonly gossipPeriod: Millis
   private readonly run: GossipRun
   private readonly recorder: RunRecorder
 
-  constructor(scenario: Scenario, seed: number, options: MeasuredOptions) {
+  constructor(planned: Scenario, seed: number, options: MeasuredOptions) {
+    const { profile, ...settings } = planned.settings
+    this.gossipPeriod = createProtocolSettings(profile, settings).gossipPeriod
+    const scenario = fitLossToRounds(planned, this.gossipPeriod)
     this.scenario = scenario
     this.recorder = new RunRecorder({
-      impaired: findImpairedNodes(scenario),
+      reachability: new Reachability(scenario),
+      considersUp: (observer, member) => this.considersUp(observer, member),
       phiSubject: pickPhiSubject(scenario),
     })
-    this.run = new GossipRun(scenario, seed, { ...options, extraChecks: [() => this.recorder] })
+    const overtime = {
+      limit: computeOvertime(scenario, options.checked),
+      isNeeded: () => !this.recorder.hasConverged,
+    }
+    this.run = new GossipRun(scenario, seed, {
+      ...options,
+      overtime,
+      extraChecks: [() => this.recorder],
+    })
     this.recorder.observe(this.run.world)
     this.scheduleRecorder()
   }
@@ -75,13 +91,11 @@ export class MeasuredRun implements MeasurableRun {
   get measured(): RunMeasurements & { readonly outcome: RunOutcome } {
     const { recorded } = this.recorder
     const outcome = this.run.outcome()
-    const { profile, ...settings } = this.scenario.settings
-    const { gossipPeriod } = createProtocolSettings(profile, settings)
     return {
       traceHash: outcome.traceHash,
       outcome,
       recorded,
-      summary: summarizeRun(recorded, this.scenario, gossipPeriod),
+      summary: summarizeRun(recorded, this.scenario, this.gossipPeriod),
       until: this.now,
       complete: this.now >= this.end,
     }
@@ -94,7 +108,13 @@ export class MeasuredRun implements MeasurableRun {
     const { run, recorder } = this
     for (const { at, fault } of this.scenario.steps)
       run.scheduleAt(at, () => registerExpectedUpdates(recorder, fault, this.now))
-    for (let at = SAMPLE_INTERVAL_MS; at <= this.end; at += SAMPLE_INTERVAL_MS)
-      run.scheduleAt(at, () => recorder.sample(at))
+    recorder.startSampling((at, callback) => run.scheduleAt(at, callback))
+  }
+
+  private considersUp(observer: string, member: string): boolean {
+    const { world } = this.run
+    const table = world.host(observer).node?.table
+    const index = table?.indexOfHost(world.host(member).hostId) ?? NO_MEMBER
+    return table !== undefined && index !== NO_MEMBER && isPresent(table.state(index))
   }
 }

@@ -1,6 +1,6 @@
 /**
  * Records how an update propagates: how long each node took to receive it. Nodes are excluded if
- * they stop before receiving it, or still lack it when a newer update supersedes it.
+ * they stop before receiving it.
  */
 import type { Millis } from '../../src/base/machine.js'
 
@@ -18,6 +18,8 @@ export interface Propagation {
   readonly since: Millis
   /** The number of nodes that should receive the update. */
   readonly audience: number
+  /** The number of further nodes, which still lacked the update when a newer one superseded it. */
+  readonly superseded: number
   /** The delay of each node that received the update, ascending. */
   readonly delays: readonly Millis[]
   /** The names of the receiving nodes, in the order of `delays`. */
@@ -30,8 +32,7 @@ export class PropagationTracker {
   readonly kind: UpdateKind
   readonly about: string
   readonly since: Millis
-  /** Whether a newer update about the same node has superseded this one. */
-  private isSuperseded = false
+  private superseded = 0
   /** Names of the nodes that have not received the update; bounded by the nodes of the world. */
   private readonly waiting: Set<string>
   /** Bounded by the nodes of the world. */
@@ -57,7 +58,7 @@ export class PropagationTracker {
    * @returns whether all nodes have it now
    */
   recordReceipt(name: string, now: Millis, sender: string | undefined): boolean {
-    if (!this.isSuperseded && this.waiting.delete(name)) {
+    if (this.waiting.delete(name)) {
       this.delays.push(now - this.since)
       this.receivers.push(name)
       const senderHops = sender === undefined ? undefined : this.hopsByNode.get(sender)
@@ -85,12 +86,21 @@ export class PropagationTracker {
 
   /** Stops tracking, because a newer update has superseded this one. */
   supersede(): void {
-    this.isSuperseded = true
+    this.superseded += this.waiting.size
     this.waiting.clear()
   }
 
   get result(): Propagation {
-    const { kind, about, since, delays, receivers, waiting, maxHops: hops } = this
-    return { kind, about, since, audience: delays.length + waiting.size, delays, receivers, hops }
+    const { kind, about, since, delays, receivers, waiting, superseded, maxHops: hops } = this
+    return {
+      kind,
+      about,
+      since,
+      audience: delays.length + waiting.size,
+      superseded,
+      delays,
+      receivers,
+      hops,
+    }
   }
 }

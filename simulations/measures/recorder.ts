@@ -8,6 +8,7 @@ import type { Identity } from '../../src/gossip/identity.js'
 import type { Check } from '../checks/check.js'
 import { FalseAlarmCounter, type Alarms } from './alarms.js'
 import { PropagationTracker, type UpdateKind, type Propagation } from './propagation.js'
+import type { Reachability } from './reachability.js'
 import { TrafficMeter, type TrafficWindow } from './traffic.js'
 
 /** The subset of a host that the recorder reads. */
@@ -58,6 +59,8 @@ export interface RunRecording {
   readonly phi: readonly Sample[]
   /** When all member tables first contained all nodes; null if they never did. */
   readonly formedAt: Millis | null
+  /** The largest fraction of the nodes whose tables contained all nodes at the same time. */
+  readonly formedFraction: number
 }
 
 export interface Sample {
@@ -66,8 +69,9 @@ export interface Sample {
 }
 
 export interface RunRecorderOptions {
-  /** Names of the nodes that faults target. */
-  readonly impaired: ReadonlySet<string>
+  readonly reachability: Reachability
+  /** Whether a running node considers another one alive or suspected. */
+  readonly considersUp: (observer: string, member: string) => boolean
   /** The node whose phi is recorded. */
   readonly phiSubject: string | undefined
 }
@@ -87,10 +91,11 @@ export class RunRecorder implements Check {
   private hosts: readonly RecordedHost[] = [] // bounded by the hosts of the world
   private byName: ReadonlyMap<string, RecordedHost> = new Map() // bounded by the hosts of the world
   private readonly phiSubject: string | undefined
+  private readonly considersUp: RunRecorderOptions['considersUp']
   private readonly alarms: FalseAlarmCounter
   private readonly traffic = new TrafficMeter()
   /** Updates that are still propagating, by kind and node; bounded by the scenario. */
-  private readonly inProgress = new Map<string, PropagationTracker>()
+  private readonly inProgress = new Map<string, PropagationTracker[]>()
   /** All tracked updates; bounded by the scenario. */
   private readonly trackers: PropagationTracker[] = []
   /** The present generation of each node, by name; bounded by the nodes of the world. */
@@ -103,11 +108,13 @@ export class RunRecorder implements Check {
   private readonly phi: Sample[] = [] // bounded by the length of the run
   private monitoredPair: { readonly by: RecordedHost; readonly of: RecordedHost } | undefined
   private formedAt: Millis | null = null
+  private formedFraction = 0
   private sampleCount = 0
 
   constructor(options: RunRecorderOptions) {
     this.phiSubject = options.phiSubject
-    this.alarms = new FalseAlarmCounter(options.impaired)
+    this.alarms = new FalseAlarmCounter(options.reachability)
+    this.considersUp = options.considersUp
   }
 
   /** Must be called once all hosts have been added to the world. */
@@ -118,12 +125,19 @@ export class RunRecorder implements Check {
     this.byName = new Map(hosts.map((host) => [host.name, host]))
   }
 
-  /** Starts tracking an update about a node, which all running nodes should receive. */
+  /**
+   * Starts tracking an update about a node, which all running nodes should receive. That a node has
+   * stopped is no news to those that do not consider it up.
+   */
   trackUpdate(kind: UpdateKind, about: string, now: Millis): void {
     this.supersedeUpdates(about, kind)
-    const audience = this.listRunningHosts().map(({ name }) => name)
+    const isStop = kind === 'fall' || kind === 'departure'
+    const audience = this.listRunningHosts()
+      .map(({ name }) => name)
+      .filter((name) => !this.stopping.has(name) && (!isStop || this.considersUp(name, about)))
     const tracker = new PropagationTracker(kind, about, now, audience)
-    this.inProgress.set(`${kind} ${about}`, tracker)
+    const key = `${kind} ${about}`
+    this.inProgress.set(key, [...(this.inProgress.get(key) ?? []), tracker])
     this.trackers.push(tracker)
   }
 
@@ -131,7 +145,7 @@ export class RunRecorder implements Check {
   markStopping(names: readonly string[]): void {
     for (const name of names) {
       this.stopping.add(name)
-      for (const tracker of this.inProgress.values()) tracker.removeNode(name)
+      for (const tracker of this.listSpreadingUpdates()) tracker.removeNode(name)
     }
   }
 
@@ -143,7 +157,7 @@ export class RunRecorder implements Check {
         return
       case 'member.down':
         this.recordReceipt('fall', by, event.member.name, now)
-        return this.checkFalseDown(by, event.member)
+        return this.checkFalseDown(by, event.member, now)
       case 'member.left':
         return this.recordReceipt('departure', by, event.member.name, now)
       case 'member.up':
@@ -165,13 +179,25 @@ export class RunRecorder implements Check {
     }
   }
 
+  /** Takes samples at a fixed interval, for as long as the run lasts. */
+  startSampling(
+    scheduleAt: (at: Millis, callback: () => void) => void,
+    at = SAMPLE_INTERVAL_MS,
+  ): void {
+    scheduleAt(at, () => {
+      this.sample(at)
+      this.startSampling(scheduleAt, at + SAMPLE_INTERVAL_MS)
+    })
+  }
+
   /** Takes a sample of the tables and of phi. */
-  sample(now: Millis): void {
+  private sample(now: Millis): void {
     const running = this.listRunningHosts()
     const digests = new Set(running.map(({ node }) => node?.table.digest))
     this.tables.push({ at: now, value: digests.size })
-    if (this.formedAt === null && digests.size === 1 && this.isFullyFormed(running))
-      this.formedAt = now
+    const formed = running.filter(({ node }) => node?.table.present === this.hosts.length).length
+    this.formedFraction = Math.max(this.formedFraction, formed / this.hosts.length)
+    if (digests.size === 1 && formed > 0) this.formedAt ??= now
     this.samplePhi(now)
     this.sampleCount++
     if (this.sampleCount % SAMPLES_PER_WINDOW === 0) this.traffic.closeWindow(running, now)
@@ -179,10 +205,13 @@ export class RunRecorder implements Check {
 
   /** When an incomplete metadata update last reached a node; -Infinity if there is none. */
   get lastMetadataProgressAt(): Millis {
-    const spreading = [...this.inProgress.values()].filter(
-      ({ kind, isComplete }) => kind === 'fact' && !isComplete,
-    )
+    const spreading = this.listSpreadingUpdates().filter(({ kind }) => kind === 'fact')
     return Math.max(...spreading.map(({ lastReceiptAt }) => lastReceiptAt))
+  }
+
+  /** Whether all updates have arrived, and the last sample found equal tables. */
+  get hasConverged(): boolean {
+    return this.listSpreadingUpdates().length === 0 && (this.tables.at(-1)?.value ?? 0) <= 1
   }
 
   get recorded(): RunRecording {
@@ -199,6 +228,7 @@ export class RunRecorder implements Check {
           : { by: monitoredPair.by.name, of: monitoredPair.of.name },
       phi: this.phi,
       formedAt: this.formedAt,
+      formedFraction: this.formedFraction,
     }
   }
 
@@ -206,14 +236,15 @@ export class RunRecorder implements Check {
     return this.hosts.filter(({ node }) => node !== undefined)
   }
 
-  private isFullyFormed(running: readonly RecordedHost[]): boolean {
-    return running[0]?.node?.table.present === this.hosts.length
+  private listSpreadingUpdates(): PropagationTracker[] {
+    return [...this.inProgress.values()].flat().filter(({ isComplete }) => !isComplete)
   }
 
   private recordReceipt(kind: UpdateKind, by: string, about: string, now: Millis): void {
     const key = `${kind} ${about}`
-    const isComplete = this.inProgress.get(key)?.recordReceipt(by, now, this.world?.sender?.name)
-    if (isComplete === true) this.inProgress.delete(key)
+    const trackers = this.inProgress.get(key) ?? []
+    for (const tracker of trackers) tracker.recordReceipt(by, now, this.world?.sender?.name)
+    if (trackers.every(({ isComplete }) => isComplete)) this.inProgress.delete(key)
   }
 
   /**
@@ -224,7 +255,7 @@ export class RunRecorder implements Check {
     if (kind === 'fact') return
     for (const older of ['fall', 'departure', 'arrival'] as const) {
       const key = `${older} ${about}`
-      this.inProgress.get(key)?.supersede()
+      for (const tracker of this.inProgress.get(key) ?? []) tracker.supersede()
       this.inProgress.delete(key)
     }
   }
@@ -232,11 +263,12 @@ export class RunRecorder implements Check {
   private checkFalseDown(
     by: string,
     { name, generation }: Pick<Identity, 'name' | 'generation'>,
+    now: Millis,
   ): void {
     const isRunning = this.byName.get(name)?.node !== undefined
     const isCurrentGeneration = this.generations.get(name) === generation
     if (isRunning && isCurrentGeneration && !this.stopping.has(name))
-      this.alarms.recordFalseDown(by, name)
+      this.alarms.recordDown(by, name, now)
   }
 
   private samplePhi(now: Millis): void {

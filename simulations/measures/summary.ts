@@ -6,9 +6,9 @@ import type { Millis } from '../../src/base/machine.js'
 import { getFaultPhaseEnd, type Scenario } from '../scenario.js'
 import { sortAscending, mean, maximum, quantile } from './statistics.js'
 import { SAMPLE_INTERVAL_MS, type RunRecording } from './recorder.js'
-import type { UpdateKind } from './propagation.js'
+import type { Propagation, UpdateKind } from './propagation.js'
 
-/** A measure is null if the run had nothing to measure. */
+/** A measure is absent if the run had nothing to measure. A time is null if it was never reached. */
 export type Summary = Readonly<Record<string, number | null>>
 
 /** The prefix of the measures for each kind of update. */
@@ -35,7 +35,9 @@ export function summarizeRun(
       ),
     ),
     ...countRoundsAndHops(recorded, gossipPeriod),
-    ...(settled ? {} : { wholeMs: recorded.formedAt }),
+    ...(settled
+      ? {}
+      : { wholeMs: recorded.formedAt, wholeCoverage: toPercent(recorded.formedFraction) }),
     agreedMs: roundOrNull(computeConvergenceTime(recorded, faultsEndAt)),
     falseAlarms: alarms.falseAlarms,
     falseAlarmsAtHealthy: alarms.falseAlarmsAtHealthy,
@@ -52,26 +54,34 @@ export function summarizeRun(
 
 /**
  * Summarizes the delays of all updates of one kind. `First` is the median, over the updates, of the
- * first receiver's delay.
+ * first receiver's delay. A node that never got an update counts as infinitely late.
  */
 function summarizePropagation(recorded: RunRecording, kind: UpdateKind, name: string): Summary {
-  const propagations = recorded.propagations.filter(
-    (each) => each.kind === kind && each.audience > 0,
+  const updates = recorded.propagations.filter(
+    (each) => each.kind === kind && each.audience + each.superseded > 0,
   )
-  if (propagations.length === 0) return {}
-  const firstDelays = sortAscending(propagations.flatMap(({ delays }) => delays[0] ?? []))
-  const allDelays = sortAscending(propagations.flatMap(({ delays }) => delays))
-  const missed = propagations.reduce(
-    (sum, { audience, delays }) => sum + audience - delays.length,
-    0,
-  )
+  if (updates.length === 0) return {}
+  const firstDelays = sortAscending(updates.map(({ delays }) => delays[0] ?? Infinity))
+  const allDelays = sortAscending(updates.flatMap(listAllDelays))
+  const received = allDelays.filter(Number.isFinite).length
   return {
     [`${name}FirstMs`]: roundOrNull(quantile(firstDelays, 0.5)),
     [`${name}MedianMs`]: roundOrNull(quantile(allDelays, 0.5)),
     [`${name}P99Ms`]: roundOrNull(quantile(allDelays, 0.99)),
-    [`${name}LastMs`]: roundOrNull(allDelays.at(-1) ?? null),
-    [`${name}Missed`]: missed,
+    [`${name}LastMs`]: roundOrNull(quantile(allDelays, 1)),
+    [`${name}Missed`]: updates.reduce((sum, { audience }) => sum + audience, 0) - received,
+    [`${name}Coverage`]: toPercent(received / allDelays.length),
   }
+}
+
+/** The delay of every node that should have received the update. */
+function listAllDelays({ delays, audience, superseded }: Propagation): Millis[] {
+  return Array.from({ length: audience + superseded }, (_, i) => delays[i] ?? Infinity)
+}
+
+/** Rounds down to a tenth, so that only complete coverage is 100. */
+function toPercent(fraction: number): number {
+  return Math.floor(1000 * fraction) / 10
 }
 
 /**
@@ -80,17 +90,14 @@ function summarizePropagation(recorded: RunRecording, kind: UpdateKind, name: st
  */
 function countRoundsAndHops({ propagations }: RunRecording, gossipPeriod: Millis): Summary {
   const updates = propagations.filter(({ kind }) => kind === 'fact')
-  const slowest = maximum(updates.flatMap(({ delays }) => delays.at(-1) ?? []))
+  const slowest = maximum(updates.flatMap(listAllDelays))
   if (slowest === null) return {}
   const hops = maximum(updates.map((update) => update.hops))
   return {
-    factRounds: Math.floor(slowest / gossipPeriod) + 1,
+    factRounds: roundOrNull(Math.floor(slowest / gossipPeriod) + 1),
     factHops: hops === 0 ? null : hops,
   }
 }
-
-/** The updates that change membership. Metadata updates do not. */
-const MEMBERSHIP_UPDATES: ReadonlySet<UpdateKind> = new Set(['fall', 'departure', 'arrival'])
 
 /**
  * The time from the last fault until all tables were permanently equal and correct; null if they
@@ -104,13 +111,15 @@ function computeConvergenceTime(
   if (endedBeforeLastFault) return null
   const lastDiffering = tables.findLastIndex(({ value }) => value > 1)
   const firstAgreement = tables[lastDiffering + 1]
-  const kind = propagations.filter((each) => MEMBERSHIP_UPDATES.has(each.kind))
-  if (firstAgreement === undefined || kind.some(({ delays, audience }) => delays.length < audience))
+  if (
+    firstAgreement === undefined ||
+    propagations.some(({ delays, audience }) => delays.length < audience)
+  )
     return null
-  const completionTimes = kind.map(({ since, delays }) => since + (delays.at(-1) ?? 0))
+  const completionTimes = propagations.map(({ since, delays }) => since + (delays.at(-1) ?? 0))
   return Math.max(0, firstAgreement.at - faultsEndAt, (maximum(completionTimes) ?? 0) - faultsEndAt)
 }
 
 function roundOrNull(value: number | null): number | null {
-  return value === null ? null : Math.round(value)
+  return value === null || value === Infinity ? null : Math.round(value)
 }

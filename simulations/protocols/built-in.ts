@@ -19,11 +19,14 @@ import type {
   SimulatedNode,
   SimulatedProtocol,
 } from '../../src/base/simulated-protocol.js'
+import type { ProtocolSettings } from '../../src/gossip/protocol-settings.js'
 
 export interface BuiltInProtocol extends SimulatedProtocol {
   readonly name: string
   readonly description: string
   readonly settings: SettingDeclarations
+  /** Its settings that follow a gossip setting unless they are given, by that setting's name. */
+  readonly inherits?: Readonly<Partial<Record<keyof ProtocolSettings, string>>>
   /** Reports conflicts between values that are individually valid. */
   readonly conflicts: (given: SimulatedNode['settings']) => readonly SettingProblem[]
 }

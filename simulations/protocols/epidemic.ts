@@ -141,11 +141,12 @@ const DESCRIPTIONS: Readonly<Record<EpidemicMode, string>> = {
 }
 
 export function createEpidemicProtocol(mode: EpidemicMode): BuiltInProtocol {
-  return defineBuiltIn({
+  const protocol = defineBuiltIn({
     name: mode,
     description: DESCRIPTIONS[mode],
     settings: epidemicSettings,
     roundMs: ({ period }) => period,
     start: (node, settings) => new EpidemicNode(mode, node, settings),
   })
+  return { ...protocol, inherits: { gossipFanout: 'fanout', gossipPeriod: 'period' } }
 }

@@ -44,6 +44,8 @@ function selectVictims(nodes: Scenario['nodes'], crash: 'one' | 'tenth' | 'rack'
         (_, index) => index % 10 === 9 || index === nodes.length - 1,
       )
     case 'rack':
-      return listNodeNames(nodes.filter(({ rack }) => rack === `rack${RACK_COUNT}`))
+      return listNodeNames(
+        nodes.filter(({ rack }) => rack === `rack${Math.min(RACK_COUNT, nodes.length)}`),
+      )
   }
 }

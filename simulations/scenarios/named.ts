@@ -32,11 +32,17 @@ interface ScenarioInfo {
 
 interface ScenarioDefinition<D extends SettingDeclarations> extends ScenarioInfo {
   readonly options: D
+  /** Returns the options that cannot have their values, with the values that they get. */
+  readonly limit?: (options: SettingValues<D>) => Readonly<Record<string, number>>
   readonly make: (options: SettingValues<D>, random: Random) => Scenario
 }
 
 export interface NamedScenario extends ScenarioInfo {
   readonly options: SettingDeclarations
+  /** Returns the options that cannot have their values, with the values that they get. */
+  readonly findLimits: (
+    given: Readonly<Record<string, unknown>>,
+  ) => Readonly<Record<string, number>>
   /** Validates the options, applies their defaults, and builds the scenario. */
   readonly build: (given: Readonly<Record<string, unknown>>, random: Random) => BuildResult
 }
@@ -49,14 +55,21 @@ export type BuildResult =
 export function defineScenario<const D extends SettingDeclarations>(
   definition: ScenarioDefinition<D>,
 ): NamedScenario {
-  const { make, ...info } = definition
+  const { make, limit = () => ({}), ...info } = definition
   const build = (given: Readonly<Record<string, unknown>>, random: Random): BuildResult => {
     const { values, problems } = resolveSettings(info.options, given)
     return problems.length > 0
       ? { kind: 'refused', problems }
-      : { kind: 'scenario', scenario: make(values, random) }
+      : {
+          kind: 'scenario',
+          scenario: { ...make({ ...values, ...limit(values) }, random), isBuiltIn: true },
+        }
   }
-  return { ...info, build }
+  return {
+    ...info,
+    build,
+    findLimits: (given) => limit(resolveSettings(info.options, given).values),
+  }
 }
 
 /** Memory may impose a lower limit, which is estimated before the run. */

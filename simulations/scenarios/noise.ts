@@ -18,7 +18,7 @@ const MIN_DELAY_PERIOD_MS: Millis = 2000
 export const noiseScenario = defineScenario({
   name: 'noise',
   question: 'are irregular nodes tolerated, and dead hosts detected?',
-  figure: 'alarms',
+  figure: 'detection',
   measures: ['troubledCalledDown', 'detectionMedianMs', 'falseAlarms'],
   compare: ['swim', 'lifeguard'],
   settings: ['phiThreshold', 'phiWindow', 'slowMemberTimeout'],

@@ -3,7 +3,7 @@
  * experiment of the Lifeguard paper (Dadgar, Phillips and Currey, DSN 2018, section V).
  */
 import type { Millis } from '../../src/base/machine.js'
-import type { FaultStep } from '../fault.js'
+import type { Fault, FaultStep } from '../fault.js'
 import { listNodeNames, createNodes, WARM_UP_MS, createScenario } from './cluster.js'
 import { defineScenario, nodesOption } from './named.js'
 
@@ -60,11 +60,11 @@ export const stallScenario = defineScenario({
         'everything, like SIGSTOP.',
     },
   },
+  limit: ({ nodes, stalled }) => (stalled < nodes ? {} : { stalled: nodes - 1 }),
   make: ({ nodes: count, stalled, stop, run, span, what }) => {
     const nodes = createNodes(count)
-    const slow = listNodeNames(nodes).slice(-Math.min(stalled, count - 1))
-    const times = { stop, run, span, what }
-    const stalls = { kind: 'intermittent stall', nodes: slow, ...times } as const
+    const slow = listNodeNames(nodes).slice(-stalled)
+    const stalls: Fault = { kind: 'intermittent stall', nodes: slow, stop, run, span, scope: what }
     const steps: FaultStep[] = [{ at: WARM_UP_MS, fault: stalls }]
     return createScenario('stall', {
       nodes,

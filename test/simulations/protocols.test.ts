@@ -88,14 +88,17 @@ describe('phi-accrual', () => {
     expect(normalDeviations(phi)).toBeCloseTo(deviations, 8)
   })
 
-  test('one lost heartbeat causes false alarms unless a minimum deviation is set', () => {
+  test('one lost heartbeat marks a node down unless a minimum deviation is set', () => {
     const steps: Steps = [[15_000, { kind: 'link', link: { loss: 1 }, span: 1000 }]]
     const steady = {
       recoveryPhase: 5000,
       links: [{ link: { delay: { kind: 'constant', of: 1 } } }],
     } as const
-    expect(runProtocol(phiAccrual, steps, steady)['falseAlarms']).toBe(6 * 5)
-    expect(runProtocol(phiAccrual, steps, steady, { minStdDeviation: 200 })['falseAlarms']).toBe(0)
+    expect(runProtocol(phiAccrual, steps, steady)['troubledCalledDown']).toBe(6 * 5)
+    expect(runProtocol(phiAccrual, steps, steady, { minStdDeviation: 200 })).toMatchObject({
+      troubledCalledDown: 0,
+      falseAlarms: 0,
+    })
   })
 })
 

@@ -1,5 +1,7 @@
 /** Runs simulations and sweeps for programs, with the same results as `murmur simulate`. */
 import { assertDefined, at } from '../../../src/base/assert.js'
+import { ignoresSetting } from '../../configurations.js'
+import type { Summary } from '../../measures/summary.js'
 import { estimateMemory, findMemoryProblem, maxConcurrentRuns } from '../memory.js'
 import { estimateWork, executeBatch, type RunBatch } from '../runner/runner.js'
 import { createRunTask, type RunResult, type RunTask } from '../runner/task.js'
@@ -83,6 +85,7 @@ export async function sweep(options: ParameterSweepOptions): Promise<SweepGroup[
       }
       finished.set(run, {
         result: { ...identity, ...extractOutcome(result) },
+        summary: result.summary,
         series: toSeriesLines(result.recorded),
       })
     },
@@ -106,6 +109,7 @@ interface PlannedGroup {
 
 interface FinishedRun {
   readonly result: SimulationResult
+  readonly summary: Summary
   readonly series: readonly SeriesLine[]
 }
 
@@ -162,18 +166,20 @@ function summarizeGroup(
   finished: readonly FinishedRun[],
 ): SweepGroup {
   const tally = new GroupTally(protocol.name, {})
-  for (const [run, { result, series }] of finished.entries()) {
-    tally.add(result.measures)
+  for (const [run, { summary, series }] of finished.entries()) {
+    tally.add(summary)
     for (const line of series) tally.addSeriesLine(run, line)
   }
-  const { spreads: measures, informed } = tally.group
+  const { spreads: measures, informed, unfinished } = tally.group
   const runs = finished.map(({ result }) => result)
   return {
     parameters,
     protocol: protocol.name,
     passed: runs.every(({ passed }) => passed),
     runs,
+    ignored: Object.keys(parameters).filter((key) => ignoresSetting(protocol.variant, key)),
     measures,
+    unfinished,
     informed,
   }
 }

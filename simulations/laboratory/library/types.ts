@@ -95,7 +95,7 @@ export interface SimulationResult {
   /** Whether no invariant was violated. Only the protocol `murmur` is checked. */
   readonly passed: boolean
   readonly violations: readonly Violation[]
-  /** A measure is absent if the run had nothing to measure, or the cluster never converged. */
+  /** A measure is absent if the run had nothing to measure, and a time if it was never reached. */
   readonly measures: Readonly<Partial<Record<MeasureName, number>>>
 }
 
@@ -108,6 +108,10 @@ export interface SweepGroup<P extends string = string> {
   readonly passed: boolean
   /** One result per seed. */
   readonly runs: readonly SimulationResult[]
+  /** The settings in `vary` that do not apply to this protocol. */
+  readonly ignored: readonly string[]
+  /** How many runs never reached each time. Such a time is absent from `measures`. */
+  readonly unfinished: Readonly<Partial<Record<MeasureName, number>>>
   /** The distribution of each measure over the runs that have it. */
   readonly measures: Readonly<Partial<Record<MeasureName, Distribution>>>
   /** The mean fraction of nodes that have a metadata update, over time. */

@@ -1,30 +1,39 @@
 /** Plots false alarms by protocol variant, which shows what each feature contributes. */
 import * as Plot from '@observablehq/plot'
+import type { SimulationPlan } from '../plan.js'
 import type { VariantResult } from '../run-plan.js'
-import { renderPlot, palette, type Drawing } from './drawing.js'
+import { computeNameMargin, renderPlot, palette, type Drawing } from './drawing.js'
+import { getProtocolStyle } from './protocol-style.js'
+import { createLegendMark, LABEL_OFFSET_PX, LEGEND_OFFSET_PX } from './value-axis.js'
 
-export function plotFalseAlarms(results: readonly VariantResult[]): Drawing | undefined {
+export function plotFalseAlarms(
+  { figure }: SimulationPlan,
+  results: readonly VariantResult[],
+): Drawing | undefined {
   const bars = results.map(({ variant, measured }) => {
     const { falseAlarms, falseAlarmsAtHealthy } = measured.recorded.alarms
     return { name: variant.name, all: falseAlarms, healthy: falseAlarmsAtHealthy }
   })
   const most = Math.max(...bars.map(({ all }) => all))
-  if (results.length < 2 || most === 0) return undefined
+  if (results.length < 2 || (most === 0 && figure !== 'alarms')) return undefined
   const names = bars.map(({ name }) => name)
-  const colour = ({ name }: { name: string }): string => getVariantColour(name)
+  const colour = ({ name }: { name: string }): string => getProtocolStyle(name).colour
   const svg = renderPlot(
-    { label: 'False alarms by protocol', height: 70 + 30 * bars.length },
+    { label: 'False alarms by protocol', height: 94 + 30 * bars.length },
     {
-      marginLeft: 150,
+      marginLeft: computeNameMargin(names),
+      marginBottom: LEGEND_OFFSET_PX,
       marginRight: 70,
       x: {
-        label: 'healthy nodes marked down',
+        label: 'reachable nodes marked down',
+        labelOffset: LABEL_OFFSET_PX,
+        domain: [0, Math.max(1, most)],
         labelArrow: 'none',
         grid: true,
         // Counts are integers, so hide fractional ticks.
         tickFormat: (count: number) => (Number.isInteger(count) ? String(count) : ''),
       },
-      y: { domain: names, label: 'protocol', labelArrow: 'none', tickSize: 0 },
+      y: { domain: names, label: null, tickSize: 0 },
       marks: [
         Plot.barX(bars, { x: 'all', y: 'name', fill: colour, fillOpacity: 0.35, inset: 3 }),
         Plot.barX(bars, { x: 'healthy', y: 'name', fill: colour, inset: 3 }),
@@ -37,6 +46,7 @@ export function plotFalseAlarms(results: readonly VariantResult[]): Drawing | un
           fill: palette.text,
           fontVariant: 'tabular-nums',
         }),
+        createLegendMark('Solid: by healthy nodes. Pale: by impaired nodes.'),
         Plot.ruleX([0], { stroke: palette.muted }),
       ],
     },
@@ -44,7 +54,7 @@ export function plotFalseAlarms(results: readonly VariantResult[]): Drawing | un
   return {
     title: 'False alarms by protocol',
     caption:
-      'How often a running, healthy node was marked down. Solid: by healthy nodes. Pale: by ' +
+      'How often a running, reachable node was marked down. Solid: by healthy nodes. Pale: by ' +
       'impaired nodes.',
     svg,
     data: bars.map(({ name, all, healthy }) => ({
@@ -53,12 +63,4 @@ export function plotFalseAlarms(results: readonly VariantResult[]): Drawing | un
       byHealthyNodes: healthy,
     })),
   }
-}
-
-/**
- * Distinguishes the default protocol, its variants with a feature disabled, and other protocols.
- */
-export function getVariantColour(name: string): string {
-  if (name === 'murmur') return palette.ours
-  return name.startsWith('no-') ? palette.ablated : palette.other
 }

@@ -1,8 +1,10 @@
 /** Plots how long each survivor took to detect a crash, by protocol variant. */
 import * as Plot from '@observablehq/plot'
+import { UNFINISHED } from '../../measures/labels.js'
 import type { VariantResult } from '../run-plan.js'
-import { getVariantColour } from './alarms.js'
-import { renderPlot, palette, type Drawing } from './drawing.js'
+import { computeNameMargin, renderPlot, palette, type Drawing } from './drawing.js'
+import { getProtocolStyle } from './protocol-style.js'
+import { createLegendMark, LABEL_OFFSET_PX, LEGEND_OFFSET_PX } from './value-axis.js'
 
 /** More ticks would merge into a solid bar. */
 const MAX_TICKS_PER_ROW = 120
@@ -11,6 +13,10 @@ interface Row {
   readonly name: string
   /** Detection times in seconds, ascending. */
   readonly delays: readonly number[]
+  /** The time by which half of the survivors knew, if they ever did. */
+  readonly median: number | undefined
+  /** The percentage of the survivors that ever knew. */
+  readonly coverage: number
 }
 
 interface Mark {
@@ -24,29 +30,43 @@ export function plotDetectionTimes(results: readonly VariantResult[]): Drawing |
   if (detected.length === 0) return undefined
   const longest = detected.reduce((most, { delays }) => Math.max(most, delays.at(-1) ?? 0), 0)
   const svg = renderPlot(
-    { label: 'Crash detection time by protocol', height: 70 + 34 * rows.length },
+    { label: 'Crash detection time by protocol', height: 94 + 34 * rows.length },
     {
-      marginLeft: 150,
+      marginLeft: computeNameMargin(rows.map(({ name }) => name)),
+      marginBottom: LEGEND_OFFSET_PX,
       marginRight: 70,
       x: {
         label: 'seconds since the crash',
+        labelOffset: LABEL_OFFSET_PX,
         labelArrow: 'none',
         grid: true,
         domain: [0, longest * 1.04],
       },
       y: {
         domain: rows.map(({ name }) => name),
-        label: 'protocol',
-        labelArrow: 'none',
+        label: null,
         tickSize: 0,
       },
-      marks: createMarks(detected),
+      marks: [
+        ...createMarks(detected),
+        Plot.text(
+          rows.filter(({ coverage }) => coverage < 100),
+          {
+            y: 'name',
+            text: ({ coverage }: Row) => `${UNFINISHED}: ${coverage} % of the nodes`,
+            frameAnchor: 'right',
+            dy: -13,
+            fill: palette.fault,
+          },
+        ),
+        createLegendMark('Tick: one survivor. Marker: half of them. Number: the last.'),
+      ],
     },
   )
   return {
     title: 'Crash detection time',
     caption:
-      'Each tick is one survivor detecting one crashed or drained node. The dot is the ' +
+      'Each tick is one survivor detecting one crashed or drained node. The marker is the ' +
       'median; the number is the maximum.',
     svg,
     data: rows.flatMap(({ name, delays }) =>
@@ -58,30 +78,40 @@ export function plotDetectionTimes(results: readonly VariantResult[]): Drawing |
 function toRow({ variant, measured }: VariantResult): Row {
   const crashes = measured.recorded.propagations.filter(({ kind }) => kind === 'fall')
   const delays = crashes.flatMap((propagation) => propagation.delays.map((ms) => ms / 1000))
-  return { name: variant.name, delays: delays.sort((a, b) => a - b) }
+  const { detectionMedianMs, detectionCoverage } = measured.summary
+  return {
+    name: variant.name,
+    delays: delays.sort((a, b) => a - b),
+    median: typeof detectionMedianMs === 'number' ? detectionMedianMs / 1000 : undefined,
+    coverage: detectionCoverage ?? 100,
+  }
 }
 
 function createMarks(rows: readonly Row[]): Plot.Markish[] {
-  const pick = (at: (delays: readonly number[]) => number | undefined): Mark[] =>
-    rows.map(({ name, delays }) => ({ name, seconds: at(delays) ?? 0 }))
+  const pick = (getSeconds: (row: Row) => number | undefined): Mark[] =>
+    rows.flatMap((row) => {
+      const seconds = getSeconds(row)
+      return seconds === undefined ? [] : [{ name: row.name, seconds }]
+    })
   const ticks = rows.flatMap(({ name, delays }) =>
     downsample(delays).map((seconds): Mark => ({ name, seconds })),
   )
-  const colour = ({ name }: Mark): string => getVariantColour(name)
+  const colour = ({ name }: Mark): string => getProtocolStyle(name).colour
   const channels = { x: 'seconds', y: 'name' } as const
   return [
     Plot.tickX(ticks, { ...channels, stroke: colour, strokeOpacity: 0.35, inset: 6 }),
     Plot.dot(
-      pick((delays) => delays[Math.floor((delays.length - 1) / 2)]),
+      pick(({ median }) => median),
       {
         ...channels,
         r: 5,
+        symbol: ({ name }: Mark) => getProtocolStyle(name).shape,
         fill: colour,
         stroke: 'var(--card)',
       },
     ),
     Plot.text(
-      pick((delays) => delays.at(-1)),
+      pick(({ delays, coverage }) => (coverage === 100 ? delays.at(-1) : undefined)),
       {
         ...channels,
         text: ({ seconds }: Mark) => `${seconds.toFixed(1)} s`,

@@ -22,6 +22,11 @@ export const PLOT_WIDTH_PX = 760
 /** The mean width of a letter in a label, in pixels. */
 export const LETTER_WIDTH_PX = 7
 
+/** The left margin for rows with these names. */
+export function computeNameMargin(names: readonly string[]): number {
+  return 24 + LETTER_WIDTH_PX * Math.max(...names.map(({ length }) => length))
+}
+
 /** The role of each theme colour in a plot. */
 export const palette = {
   text: 'var(--ink)',
@@ -29,11 +34,8 @@ export const palette = {
   grid: 'var(--line)',
   /** The default protocol. */
   ours: 'var(--accent)',
-  /** Other protocols. */
-  other: 'var(--edge)',
-  /** The default protocol with one feature disabled. */
+  /** A threshold, or a second measure of the default protocol. */
   ablated: 'var(--warn)',
-  theory: 'var(--ok)',
   /** The time of a fault. */
   fault: 'var(--bad)',
 } as const
@@ -43,6 +45,9 @@ interface Frame {
   readonly label: string
   readonly height?: number
 }
+
+/** The last digits of a coordinate are invisible, and may differ between versions of Node.js. */
+const LONG_DECIMAL = /\d+\.\d{7,}(?:e-\d+)?/g
 
 /** @returns an SVG element */
 export function renderPlot(frame: Frame, options: Plot.PlotOptions): string {
@@ -68,5 +73,6 @@ export function renderPlot(frame: Frame, options: Plot.PlotOptions): string {
   // A standalone SVG file needs the namespace, unlike inline SVG.
   return String(Reflect.get(Object(drawn), 'outerHTML'))
     .replace('<svg ', '<svg xmlns="http://www.w3.org/2000/svg" role="img" ')
+    .replaceAll(LONG_DECIMAL, (number) => String(Number(Number(number).toFixed(2))))
     .replaceAll('&nbsp;', '\u00a0')
 }

@@ -17,7 +17,7 @@ type PlotFunction = (plan: SimulationPlan, results: readonly VariantResult[]) =>
 const plotByFigure: Readonly<Record<PlotKind, PlotFunction>> = {
   infection: plotPropagation,
   detection: (_, results) => plotDetectionTimes(results),
-  alarms: (_, results) => plotFalseAlarms(results),
+  alarms: plotFalseAlarms,
   tables: plotDistinctTables,
   phi: plotPhi,
   traffic: plotTraffic,

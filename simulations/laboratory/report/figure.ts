@@ -1,10 +1,14 @@
 /** `--figure`: writes a plot to a file, as SVG for light and dark pages, or as PDF for print. */
 import { themeVariablesCss } from '../../../src/features/common/core/markup/theme.js'
 import { escapeXml } from '../../../src/features/common/core/markup/svg.js'
+import { escapeText } from '../../../src/base/escape-text.js'
 import type { CommandContext } from '../../../src/cli/command-context.js'
 import { CommandFailure } from '../../../src/cli/failure.js'
+import { warn } from '../ignored-input.js'
 import { writeReport } from '../options.js'
 import type { Drawing } from './drawing.js'
+
+const OTHER_IMAGE_FILE = /\.(?:png|jpe?g|gif|webp|avif|bmp|tiff?|e?ps|emf)$/i
 
 /**
  * Writes the first plot, as PDF if the file name ends in `.pdf`.
@@ -19,6 +23,10 @@ export async function writeFigure(
 ): Promise<void> {
   if (drawing === undefined) throw new CommandFailure('there is nothing to draw yet.')
   const svg = createSvgFile(drawing.svg, drawing.title, command)
+  if (OTHER_IMAGE_FILE.test(file)) {
+    warn([`--figure writes only SVG and PDF, so the plot is in ${escapeText(file)}.svg.`], context)
+    return writeReport(`${file}.svg`, svg, context)
+  }
   if (!/\.pdf$/i.test(file)) return writeReport(file, svg, context)
   const { renderPdf } = await import('./pdf.js')
   return writeReport(file, await renderPdf(svg, drawing.title, command), context)

@@ -1,39 +1,48 @@
-/** Plots how updates propagate through a cluster, next to the theoretical epidemic model. */
+/** Plots how an update spreads with each protocol, next to the epidemic model of the first. */
 import * as Plot from '@observablehq/plot'
 import type { CoverageSample } from '../../measures/epidemic.js'
 import type { Propagation } from '../../measures/propagation.js'
-import { findTheory, type Theory } from '../../measures/theory.js'
+import { findTheory } from '../../measures/theory.js'
 import type { SimulationPlan } from '../plan.js'
 import type { VariantResult } from '../run-plan.js'
-import { renderPlot, palette, type Drawing } from './drawing.js'
+import { renderPlot, type Drawing } from './drawing.js'
+import { createProtocolLegend } from './protocol-legend.js'
+import { getProtocolStyle } from './protocol-style.js'
 import { createLegendMark, LABEL_OFFSET_PX, LEGEND_OFFSET_PX } from './value-axis.js'
 
-/** The plotted kinds of update: a node's join, and a metadata change. */
-const PLOTTED_UPDATES = ['arrival', 'fact'] as const
+/** The first of these kinds of update that the run has is plotted. */
+const PLOTTED_UPDATES = [
+  { kind: 'fact', title: 'Nodes that have the update' },
+  { kind: 'arrival', title: 'Nodes that know of a join' },
+] as const
 /** A logarithmic axis cannot start at 0. */
 const AXIS_MIN_MS = 0.2
-
-interface CoveragePoint extends CoverageSample {
-  readonly kind: string
-}
 
 export function plotPropagation(
   { scenario }: SimulationPlan,
   results: readonly VariantResult[],
 ): Drawing | undefined {
-  const propagations = results[0]?.measured.recorded.propagations ?? []
-  const measured = PLOTTED_UPDATES.flatMap((kind) => {
-    const all = propagations.filter((each) => each.kind === kind && each.delays.length > 1)
-    return all.length === 0
-      ? []
-      : computeCoverageCurve(all).map((point): CoveragePoint => ({ ...point, kind }))
-  })
-  if (measured.length === 0) return undefined
+  const plotted = PLOTTED_UPDATES.find(({ kind }) =>
+    results[0]?.measured.recorded.propagations.some(
+      (each) => each.kind === kind && each.delays.length > 1,
+    ),
+  )
+  if (plotted === undefined) return undefined
+  const { kind, title } = plotted
+  const curves = results.map(({ variant, measured }) => ({
+    protocol: variant.name,
+    samples: computeCoverageCurve(
+      measured.recorded.propagations.filter((each) => each.kind === kind),
+    ),
+  }))
   const theory = findTheory(scenario, undefined)
+  const legend = createProtocolLegend(results)
+  const caption = `Solid: measured.${theory ? ` Dashed: ${theory.name}.` : ''}`
+  const channels = { x: 'after', y: 'share' } as const
   const svg = renderPlot(
     { label: 'Fraction of nodes reached, by time since the update', height: 344 },
     {
-      marginRight: 90,
+      marginRight: legend.margin,
       marginBottom: LEGEND_OFFSET_PX,
       x: {
         type: 'log',
@@ -50,61 +59,44 @@ export function plotPropagation(
         grid: true,
         domain: [0, 100],
       },
-      marks: createMarks(measured, theory),
+      marks: [
+        createLegendMark(caption),
+        ...legend.marks,
+        Plot.lineY(clampToAxis(theory?.coverage ?? []), {
+          ...channels,
+          stroke: getProtocolStyle('murmur').colour,
+          strokeWidth: 1,
+          strokeDasharray: '5 4',
+        }),
+        ...curves.flatMap(({ protocol, samples }) => {
+          const { colour, shape } = getProtocolStyle(protocol)
+          return [
+            Plot.lineY(samples, {
+              ...channels,
+              curve: 'step-after',
+              stroke: colour,
+              strokeWidth: 2,
+            }),
+            Plot.dot(samples.slice(-1), { ...channels, fill: colour, symbol: shape, r: 3.5 }),
+          ]
+        }),
+      ],
     },
   )
   return {
-    title: 'Propagation of updates',
-    caption: `Solid: measured, over all updates of that kind.${theory ? ` ${describeTheory(theory)}` : ''}`,
+    title,
+    caption,
     svg,
-    data: measured.map(({ kind, after, share }) => ({ news: kind, ms: after, share })),
-  }
-}
-
-function describeTheory({ name }: Theory): string {
-  return `Dashed: the metadata update in an ${name}.`
-}
-
-function createMarks(
-  measured: readonly CoveragePoint[],
-  theory: Theory | undefined,
-): Plot.Markish[] {
-  const channels = { x: 'after', y: 'share' } as const
-  const colour = ({ kind }: CoveragePoint): string =>
-    kind === 'fact' ? palette.ours : palette.ablated
-  return [
-    theory && createLegendMark(describeTheory(theory)),
-    Plot.lineY(clampToAxis(theory?.coverage ?? []), {
-      ...channels,
-      stroke: palette.theory,
-      strokeDasharray: '6 4',
-    }),
-    Plot.lineY(measured, {
-      ...channels,
-      z: 'kind',
-      curve: 'step-after',
-      stroke: colour,
-      strokeWidth: 2.5,
-    }),
-    Plot.text(
-      measured,
-      Plot.selectLast({
-        ...channels,
-        z: 'kind',
-        text: ({ kind }: CoveragePoint) => (kind === 'fact' ? 'metadata' : 'join'),
-        textAnchor: 'start',
-        dx: 0,
-        dy: -8,
-        fill: colour,
-      }),
+    data: curves.flatMap(({ protocol, samples }) =>
+      samples.map(({ after, share }) => ({ news: kind, ms: after, share, protocol })),
     ),
-  ]
+  }
 }
 
 /** The fraction of nodes reached over time, pooled over all updates of one kind. */
 function computeCoverageCurve(propagations: readonly Propagation[]): CoverageSample[] {
   const delays = propagations.flatMap((each) => each.delays).sort((a, b) => a - b)
-  const audience = propagations.reduce((sum, each) => sum + each.audience, 0)
+  const audience = propagations.reduce((sum, each) => sum + each.audience + each.superseded, 0)
   return clampToAxis(delays.map((after, i) => ({ after, share: (i + 1) / audience })))
 }
 

@@ -4,11 +4,7 @@
  */
 import { renderCard } from '../../../src/features/common/core/markup/html.js'
 import { escapeXml } from '../../../src/features/common/core/markup/svg.js'
-import {
-  selectComparisonColumns,
-  formatMeasureValue,
-  measureLabels,
-} from '../../measures/labels.js'
+import { selectComparisonColumns, formatMeasure, measureLabels } from '../../measures/labels.js'
 import type { SimulateJson } from '../outcome.js'
 import type { SimulationPlan } from '../plan.js'
 import type { VariantResult } from '../run-plan.js'
@@ -81,10 +77,10 @@ function renderViolations({ violations }: SimulateJson): string {
 
 function renderMeasureTable(results: readonly VariantResult[]): string {
   const summary = results[0]?.measured.summary ?? {}
-  const rows = Object.entries(measureLabels).flatMap(([key, { description, unit }]) =>
+  const rows = Object.entries(measureLabels).flatMap(([key, { description }]) =>
     summary[key] === undefined
       ? []
-      : [renderTableRow(escapeXml(description), [formatMeasureValue(summary[key], unit)])],
+      : [renderTableRow(escapeXml(description), [formatMeasure(summary, key)])],
   )
   return `<table>${rows.join('')}</table>`
 }
@@ -97,9 +93,7 @@ function renderComparison(results: readonly VariantResult[]): string {
     .join('')
   const rows = results.map(({ variant, measured }) => {
     const { name, description } = variant
-    const cells = columns.map(([key]) =>
-      formatMeasureValue(measured.summary[key], measureLabels[key]?.unit ?? 'count'),
-    )
+    const cells = columns.map(([key]) => formatMeasure(measured.summary, key))
     return renderTableRow(`${escapeXml(name)}<small>${escapeXml(description)}</small>`, cells)
   })
   const table = `<table><tr><th></th>${head}</tr>${rows.join('')}</table>`

@@ -8,6 +8,7 @@ import { SAMPLE_INTERVAL_MS, type Sample } from '../../measures/recorder.js'
 import type { SimulationPlan } from '../plan.js'
 import type { VariantResult } from '../run-plan.js'
 import { renderPlot, palette, type Drawing } from './drawing.js'
+import { createProtocolLegend } from './protocol-legend.js'
 import { secondsAxis, createFaultMarks } from './timeline.js'
 
 export function plotPhi(
@@ -24,14 +25,17 @@ export function plotPhi(
   const { phiThreshold } = createProtocolSettings(profile, changed)
   const points = withGaps(recorded.phi)
   const highest = recorded.phi.reduce((most, { value }) => Math.max(most, value), phiThreshold)
+  const legend = createProtocolLegend(results.slice(0, 1))
   const svg = renderPlot(
     { label: `phi of ${edge.of} as ${edge.by} sees it, over the run` },
     {
       marginTop: 28,
-      x: secondsAxis(plan.scenario),
+      marginRight: legend.margin,
+      x: secondsAxis(plan.scenario, results),
       y: { label: 'phi', labelArrow: 'none', grid: true, domain: [0, highest * 1.15] },
       marks: [
         ...createFaultMarks(plan.scenario),
+        ...legend.marks,
         Plot.ruleY([phiThreshold], { stroke: palette.ablated, strokeDasharray: '5 4' }),
         Plot.text([{ y: phiThreshold }], {
           y: 'y',

@@ -2,11 +2,12 @@
 import * as Plot from '@observablehq/plot'
 import { getGroupLabel, getParameterLabel } from '../sweep/sweep-text.js'
 import { LETTER_WIDTH_PX, renderPlot, type Drawing } from './drawing.js'
+import { getProtocolStyle } from './protocol-style.js'
 import {
   clampIntervals,
   createMeanLegend,
   createMeasureAxis,
-  groupIntoCurves,
+  createUnfinishedNote,
   toDataRows,
   type MeasurePlotInput,
   type SweepPoint,
@@ -16,13 +17,9 @@ import { LEGEND_OFFSET_PX } from './value-axis.js'
 export function plotDistribution(input: MeasurePlotInput): Drawing {
   const { title, points } = input
   type Row = Pick<SweepPoint, 'group'>
-  const protocols = groupIntoCurves(
-    points.map(({ group }) => group),
-    [],
-  )
   const getLabel = ({ group }: Row): string => getGroupLabel(group).join(' ')
-  const getColour = ({ group }: Row): string | undefined =>
-    protocols.find(({ label }) => label === group.protocol)?.colour
+  const getColour = ({ group }: Row): string => getProtocolStyle(group.protocol).colour
+  const getShape = ({ group }: Row): string => getProtocolStyle(group.protocol).shape
   const labels = points.map(getLabel)
   const common = { y: getLabel, stroke: getColour }
   const values = createMeasureAxis(
@@ -60,7 +57,8 @@ export function plotDistribution(input: MeasurePlotInput): Drawing {
           strokeWidth: 2,
         }),
         Plot.dot(points, { ...common, x: 'median', r: 6.5, strokeWidth: 1 }),
-        Plot.dot(points, { y: getLabel, x: 'mean', fill: getColour, r: 3.5 }),
+        Plot.dot(points, { y: getLabel, x: 'mean', fill: getColour, symbol: getShape, r: 3.5 }),
+        createUnfinishedNote(input.unfinished),
         createMeanLegend(points, ['ring: median', 'bold tick: p95']),
       ],
     },

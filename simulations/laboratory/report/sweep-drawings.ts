@@ -31,6 +31,7 @@ export function createSweepPlots(
   const positive = selected.filter((name) => name === measure || isEverPositive(name, groups))
   const plots = (positive.length > 0 ? positive : selected).flatMap((name) => {
     const input = createPlotInput(name, groups)
+    if (input.points.length === 0) return []
     const distribution =
       input.points.length > MAX_DISTRIBUTION_ROWS ? [] : [plotDistribution(input)]
     if (axis === undefined) return distribution

@@ -92,7 +92,7 @@ function createTimeScale({ start, end }: TimeRange): Plot.ScaleOptions {
 
 /** Draws the model's prediction as a dashed line, and the measurement as a solid one. */
 function drawCurve(
-  { groups: [group], colour: stroke }: Curve,
+  { groups: [group], colour: stroke, opacity }: Curve,
   { start, end }: TimeRange,
   getTheory: TheoryLookup,
 ): Plot.Markish[] {
@@ -110,6 +110,13 @@ function drawCurve(
       strokeWidth: 1,
       strokeDasharray: '5 4',
     }),
-    Plot.line(samples, { x: 'ms', y: 'fraction', stroke, strokeWidth: 2, curve: 'step-after' }),
+    Plot.line(samples, {
+      x: 'ms',
+      y: 'fraction',
+      stroke,
+      opacity,
+      strokeWidth: 2,
+      curve: 'step-after',
+    }),
   ]
 }

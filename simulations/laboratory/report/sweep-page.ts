@@ -7,7 +7,12 @@ import { escapeXml } from '../../../src/features/common/core/markup/svg.js'
 import { formatMeasureValue, measureLabels } from '../../measures/labels.js'
 import type { SimulationPlan } from '../plan.js'
 import type { Sweep, SweepOutcome } from '../sweep/plan.js'
-import { getGroupLabel, MEAN_HEADERS, formatMeanCells } from '../sweep/sweep-text.js'
+import {
+  describeUnfinished,
+  getGroupLabel,
+  MEAN_HEADERS,
+  formatMeanCells,
+} from '../sweep/sweep-text.js'
 import type { RunGroup } from '../sweep/tally.js'
 import { renderPlotCard, renderFactList, renderReportHtml, renderTableRow } from './html.js'
 import { createSweepPlots } from './sweep-drawings.js'
@@ -53,6 +58,8 @@ function renderGroupTable(group: RunGroup): string {
   )
   const rows = Object.entries(measureLabels).flatMap(([name, { description, unit }]) => {
     const distribution = group.spreads[name]
+    const unfinished = describeUnfinished(group, name)
+    if (unfinished !== undefined) return [renderTableRow(escapeXml(description), [unfinished])]
     if (distribution === undefined) return []
     const cells = [distribution.median, distribution.p95, distribution.worst].map((value) =>
       formatMeasureValue(value, unit),

@@ -3,9 +3,14 @@ import * as Plot from '@observablehq/plot'
 import { DEFAULT_VARIANT } from '../../configurations.js'
 import { getMeasureLabel, type MeasureUnit } from '../../measures/labels.js'
 import { capitalize } from '../conclusion.js'
-import { formatParameter } from '../sweep/sweep-text.js'
+import {
+  describeUnfinishedGroups,
+  formatParameter,
+  getParameterLabel,
+} from '../sweep/sweep-text.js'
 import { toStatisticsColumns, type Distribution, type RunGroup } from '../sweep/tally.js'
 import { LETTER_WIDTH_PX, palette, type Datum } from './drawing.js'
+import { getProtocolStyle, type ProtocolStyle } from './protocol-style.js'
 import { createLegendMark, createValueAxis, type ValueAxis } from './value-axis.js'
 
 /** The distribution of one measure in one group of runs, in the unit of the plot. */
@@ -18,6 +23,8 @@ export interface MeasurePlotInput {
   readonly title: string
   readonly unit: string
   readonly points: readonly SweepPoint[]
+  /** Names the groups that have no point, because some of their runs did not finish. */
+  readonly unfinished: string | undefined
 }
 
 const UNIT_LABELS: Readonly<Record<MeasureUnit, string>> = {
@@ -26,6 +33,7 @@ const UNIT_LABELS: Readonly<Record<MeasureUnit, string>> = {
   count: 'count per run',
   rounds: 'rounds',
   hops: 'hops',
+  percent: '% of nodes',
 }
 
 export function createPlotInput(measure: string, groups: readonly RunGroup[]): MeasurePlotInput {
@@ -34,7 +42,13 @@ export function createPlotInput(measure: string, groups: readonly RunGroup[]): M
     const distribution = group.spreads[measure]
     return distribution === undefined ? [] : [{ ...toDisplayUnit(distribution, unit), group }]
   })
-  return { measure, title: capitalize(description), unit: UNIT_LABELS[unit], points }
+  return {
+    measure,
+    title: capitalize(description),
+    unit: UNIT_LABELS[unit],
+    points,
+    unfinished: describeUnfinishedGroups(measure, groups),
+  }
 }
 
 function toDisplayUnit(distribution: Distribution, unit: MeasureUnit): Distribution {
@@ -63,24 +77,19 @@ export function toDataRows({ unit, points }: MeasurePlotInput): Datum[] {
   }))
 }
 
-/** The groups that form one curve, because they differ only in the parameter on the x axis. */
-export interface Curve {
+/** A curve as the legend shows it. */
+export interface LegendEntry extends ProtocolStyle {
   readonly label: string
-  readonly groups: readonly RunGroup[]
-  readonly colour: string
-  /** The shapes keep curves distinct in greyscale. */
-  readonly shape: (typeof SHAPES)[number]
+  /** Distinguishes the curves of one protocol. */
+  readonly opacity: number
 }
 
-const COLOURS = [
-  palette.ours,
-  palette.ablated,
-  palette.theory,
-  palette.fault,
-  palette.text,
-  palette.other,
-]
-const SHAPES = ['circle', 'square', 'triangle', 'diamond', 'cross', 'star', 'wye'] as const
+/** The groups that form one curve, because they differ only in the parameter on the x axis. */
+export interface Curve extends LegendEntry {
+  readonly groups: readonly RunGroup[]
+}
+
+const MIN_OPACITY = 0.3
 
 /** Forms one curve for each combination of a protocol and the values of the given parameters. */
 export function groupIntoCurves(
@@ -89,9 +98,11 @@ export function groupIntoCurves(
 ): Curve[] {
   const namesProtocol =
     parameters.length === 0 || groups.some(({ protocol }) => protocol !== DEFAULT_VARIANT.name)
-  return formCurves(groups, ({ varied, protocol }) => {
+  return formCurves(groups, ({ varied, ignored, protocol }) => {
     const values = parameters.map((name) => formatParameter(name, varied[name] ?? ''))
-    return [...values, ...(namesProtocol ? [protocol] : [])].join(', ')
+    const note =
+      ignored.length === 0 ? '' : ` (ignores ${ignored.map(getParameterLabel).join(', ')})`
+    return [...values, ...(namesProtocol ? [protocol] : [])].join(', ') + note
   })
 }
 
@@ -105,12 +116,16 @@ export function formCurves(
     const label = getLabel(group)
     byLabel.set(label, [...(byLabel.get(label) ?? []), group])
   }
-  return [...byLabel].map(([label, members], index) => ({
+  const curves = [...byLabel].map(([label, members]) => ({
     label,
     groups: members,
-    colour: COLOURS[index % COLOURS.length] ?? palette.ours,
-    shape: SHAPES[index % SHAPES.length] ?? 'circle',
+    ...getProtocolStyle(members[0]?.protocol ?? ''),
   }))
+  return curves.map((curve) => {
+    const alike = curves.filter(({ colour }) => colour === curve.colour)
+    const fading = alike.indexOf(curve) / Math.max(2, alike.length - 1)
+    return { ...curve, opacity: Number((1 - (1 - MIN_OPACITY) * fading).toFixed(2)) }
+  })
 }
 
 /** @param extra further values that must fit on the axis */
@@ -151,6 +166,12 @@ export function createMeanLegend(
   return createLegendMark(`${[mean, ...notes].join('; ')}.`)
 }
 
+/** Says above the plot which groups it cannot show. */
+export function createUnfinishedNote(unfinished: string | undefined): Plot.Markish {
+  const notes = unfinished === undefined ? [] : [`No point: ${unfinished}`]
+  return Plot.text(notes, { frameAnchor: 'top-left', dx: 4, dy: -10, fill: palette.fault })
+}
+
 const LABEL_HEIGHT_PX = 15
 /** From the right edge of the plot area to a label's symbol, and on to its text. */
 const SYMBOL_OFFSET_PX = 14
@@ -162,9 +183,9 @@ const TEXT_OFFSET_PX = 24
  *
  * @param preferred the heights above the bottom of the plot area, in pixels
  */
-export function labelCurves(
-  curves: readonly Curve[],
-  preferred: (curve: Curve) => number,
+export function labelCurves<C extends LegendEntry>(
+  curves: readonly C[],
+  preferred: (curve: C) => number,
   plotHeight: number,
 ): Plot.Markish[] {
   let free = 0
@@ -180,7 +201,13 @@ export function labelCurves(
         fill: curve.colour,
       } as const
       return [
-        Plot.dot([0], { ...common, dx: SYMBOL_OFFSET_PX, symbol: curve.shape, r: 3.5 }),
+        Plot.dot([0], {
+          ...common,
+          dx: SYMBOL_OFFSET_PX,
+          symbol: curve.shape,
+          r: 3.5,
+          opacity: curve.opacity,
+        }),
         Plot.text([curve.label], {
           ...common,
           dx: TEXT_OFFSET_PX,
@@ -192,7 +219,7 @@ export function labelCurves(
 }
 
 /** The right margin that the labels of the curves need. */
-export function computeLabelMargin(curves: readonly Curve[]): number {
+export function computeLabelMargin(curves: readonly LegendEntry[]): number {
   return (
     TEXT_OFFSET_PX + 18 + LETTER_WIDTH_PX * Math.max(...curves.map(({ label }) => label.length))
   )

@@ -14,6 +14,7 @@ import {
   computeLabelMargin,
   createMeanLegend,
   createMeasureAxis,
+  createUnfinishedNote,
   formCurves,
   labelCurves,
   toDataRows,
@@ -75,6 +76,7 @@ export function plotTradeOff(
         ...y.axis.marks,
         ...curves.flatMap((curve) => drawCurve({ x, y, sweep }, curve)),
         ...labelCurves(curves, (curve) => computeEndHeight(y, curve), PLOT_HEIGHT_PX),
+        createUnfinishedNote(vertical.unfinished ?? horizontal.unfinished),
         createMeanLegend(points, []),
       ],
     },
@@ -94,7 +96,10 @@ function indexByGroup(points: readonly SweepPoint[]): Map<RunGroup, SweepPoint> 
 }
 
 /** Draws a curve's means, with their error bars in both directions and their labels. */
-function drawCurve({ x, y, sweep }: TradeOff, { groups, colour, shape }: Curve): Plot.Markish[] {
+function drawCurve(
+  { x, y, sweep }: TradeOff,
+  { groups, colour, shape, opacity }: Curve,
+): Plot.Markish[] {
   const xPoints = groups.flatMap((group) => x.points.get(group) ?? [])
   const yPoints = groups.flatMap((group) => y.points.get(group) ?? [])
   const means = {
@@ -116,8 +121,8 @@ function drawCurve({ x, y, sweep }: TradeOff, { groups, colour, shape }: Curve):
       x1: 'meanLow',
       x2: 'meanHigh',
     }),
-    Plot.line(yPoints, { ...means, stroke: colour, strokeWidth: 2 }),
-    Plot.dot(yPoints, { ...means, fill: colour, symbol: shape, r: 3.5 }),
+    Plot.line(yPoints, { ...means, stroke: colour, strokeWidth: 2, opacity }),
+    Plot.dot(yPoints, { ...means, fill: colour, symbol: shape, r: 3.5, opacity }),
     Plot.text(yPoints, { ...means, text, fill: colour, textAnchor: 'start', dx: 6, dy: -8 }),
   ]
 }
@@ -136,7 +141,7 @@ function createAxisOfMeans(of: 'x' | 'y', input: MeasurePlotInput): ValueAxis {
 
 /** Returns the label of a group's curve, and the value that distinguishes the group on it. */
 function describeGroup(
-  { protocol, varied }: RunGroup,
+  { protocol, varied, ignored }: RunGroup,
   { variants, parameters }: Sweep,
 ): { curve: string; value: string } {
   const swept = variants.find(({ name }) => name === protocol)?.swept
@@ -145,7 +150,7 @@ function describeGroup(
     .slice(swept === undefined ? 1 : 0)
     .map((name) => formatParameter(name, varied[name] ?? ''))
   const curve = [swept?.family ?? protocol, ...fixed].join(', ')
-  if (setting === undefined) return { curve, value: '' }
+  if (setting === undefined || ignored.includes(setting)) return { curve, value: '' }
   return {
     curve: `${curve} (${getParameterLabel(setting)})`,
     value: swept?.value ?? varied[setting] ?? '',

@@ -12,6 +12,7 @@ import {
   computeLabelMargin,
   createMeanLegend,
   createMeasureAxis,
+  createUnfinishedNote,
   groupIntoCurves,
   labelCurves,
   toDataRows,
@@ -85,6 +86,7 @@ export function plotTrend(input: MeasurePlotInput, options: TrendOptions): Drawi
         ...yAxis.marks,
         ...curves.flatMap((curve, i) => drawCurve(trend, curve, computeOffset(i, curves.length))),
         ...labelCurves(curves, (curve) => computeEndHeight(trend, curve), PLOT_HEIGHT_PX),
+        createUnfinishedNote(input.unfinished),
         createMeanLegend(input.points, theoryLegend),
       ],
     },
@@ -108,7 +110,7 @@ function drawCurve(
 ): Plot.Markish[] {
   const curvePoints = selectRows(points, curve)
   const bars = clampIntervals(curvePoints, yAxis)
-  const line = { dx, stroke: curve.colour }
+  const line = { dx, stroke: curve.colour, opacity: curve.opacity }
   return [
     Plot.line(selectRows(theory, curve), {
       ...line,
@@ -127,6 +129,7 @@ function drawCurve(
       y: 'mean',
       dx,
       fill: curve.colour,
+      opacity: curve.opacity,
       symbol: curve.shape,
       r: 3.5,
     }),

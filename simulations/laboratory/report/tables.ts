@@ -2,29 +2,30 @@
 import * as Plot from '@observablehq/plot'
 import type { SimulationPlan } from '../plan.js'
 import type { VariantResult } from '../run-plan.js'
-import { renderPlot, palette, type Drawing } from './drawing.js'
+import { renderPlot, type Drawing } from './drawing.js'
+import { createProtocolLegend } from './protocol-legend.js'
+import { getProtocolStyle } from './protocol-style.js'
 import { numberedAxis, roundTicks, secondsAxis, createFaultMarks } from './timeline.js'
 
 export function plotDistinctTables(
   plan: SimulationPlan,
   results: readonly VariantResult[],
 ): Drawing | undefined {
-  const [primary] = results
-  const swim = results.find(({ variant }) => variant.name === 'swim')
-  const points = toPoints(primary)
-  if (points.length < 2) return undefined
-  const others = toPoints(swim)
-  const counts = [...points, ...others].flatMap(({ value }) => (value > 0 ? [value] : []))
+  const points = results.flatMap(toPoints)
+  if ((results[0]?.measured.recorded.tables.length ?? 0) < 2) return undefined
+  const counts = [...new Set(points.map(({ tables }) => tables))].filter((count) => count > 0)
+  const legend = createProtocolLegend(results)
   const ticks = roundTicks([1, 2, ...counts])
   const svg = renderPlot(
     { label: 'Distinct member tables among the running nodes, over time' },
     {
       marginTop: 28,
-      x: secondsAxis(plan.scenario),
+      marginRight: legend.margin,
+      x: secondsAxis(plan.scenario, results),
       y: {
         type: 'log',
         domain: [1, Math.max(2, ...counts)],
-        label: 'distinct tables',
+        label: 'distinct tables (1: converged)',
         labelArrow: 'none',
         grid: true,
         ticks,
@@ -32,34 +33,33 @@ export function plotDistinctTables(
       marks: [
         numberedAxis('y', ticks),
         ...createFaultMarks(plan.scenario),
-        Plot.lineY(others, { x: 'at', y: 'value', curve: 'step-after', stroke: palette.other }),
-        Plot.lineY(points, {
-          x: 'at',
-          y: 'value',
-          curve: 'step-after',
-          stroke: palette.ours,
-          strokeWidth: 2,
-        }),
+        ...legend.marks,
+        // The first protocol is drawn last, on top.
+        ...results.toReversed().map((result) =>
+          Plot.lineY(toPoints(result), {
+            x: 'seconds',
+            y: 'tables',
+            curve: 'step-after',
+            stroke: getProtocolStyle(result.variant.name).colour,
+          }),
+        ),
       ],
     },
   )
-  const swimNote = others.length > 0 ? ' Grey: plain SWIM.' : ''
   return {
     title: 'Distinct member tables',
     caption:
       'The number of distinct member tables among the running nodes, sampled four times a ' +
-      `second. At 1, the cluster has converged.${swimNote}`,
+      'second. At 1, the cluster has converged.',
     svg,
-    data: [
-      ...points.map(({ at, value }) => ({ protocol: 'murmur', seconds: at, tables: value })),
-      ...others.map(({ at, value }) => ({ protocol: 'swim', seconds: at, tables: value })),
-    ],
+    data: points,
   }
 }
 
-function toPoints(result: VariantResult | undefined): { at: number; value: number }[] {
-  return (result?.measured.recorded.tables ?? []).map(({ at, value }) => ({
-    at: at / 1000,
-    value: value > 0 ? value : NaN,
+function toPoints({ variant, measured }: VariantResult) {
+  return measured.recorded.tables.map(({ at, value }) => ({
+    protocol: variant.name,
+    seconds: at / 1000,
+    tables: value > 0 ? value : NaN,
   }))
 }

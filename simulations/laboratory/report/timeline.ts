@@ -1,6 +1,7 @@
 /** Shared parts of the time-series plots: the time axis, and markers for faults. */
 import * as Plot from '@observablehq/plot'
 import { getFaultPhaseEnd, getFaultDuration, type Scenario } from '../../scenario.js'
+import type { VariantResult } from '../run-plan.js'
 import { palette } from './drawing.js'
 
 /** More bands would cover the plot. */
@@ -51,8 +52,12 @@ function selectLabelledBands(bands: readonly Band[]): Band[] {
 }
 
 /** Spans the whole run, so that all plots line up. */
-export function secondsAxis(scenario: Scenario): Plot.ScaleOptions {
-  const end = getFaultPhaseEnd(scenario) + scenario.recoveryPhase
+export function secondsAxis(
+  scenario: Scenario,
+  results: readonly VariantResult[],
+): Plot.ScaleOptions {
+  const plannedEnd = getFaultPhaseEnd(scenario) + scenario.recoveryPhase
+  const end = Math.max(plannedEnd, ...results.map(({ measured }) => measured.until))
   return { label: 'simulated seconds', labelArrow: 'none', domain: [0, end / 1000] }
 }
 

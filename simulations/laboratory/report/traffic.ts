@@ -2,7 +2,9 @@
 import * as Plot from '@observablehq/plot'
 import type { SimulationPlan } from '../plan.js'
 import type { VariantResult } from '../run-plan.js'
-import { renderPlot, palette, type Drawing } from './drawing.js'
+import { renderPlot, type Drawing } from './drawing.js'
+import { createProtocolLegend } from './protocol-legend.js'
+import { getProtocolStyle } from './protocol-style.js'
 import { numberedAxis, roundTicks, secondsAxis, createFaultMarks } from './timeline.js'
 
 export function plotTraffic(
@@ -10,17 +12,20 @@ export function plotTraffic(
   results: readonly VariantResult[],
 ): Drawing | undefined {
   const [primary] = results
-  const swim = results.find(({ variant }) => variant.name === 'swim')
-  const points = toPoints(primary)
-  if (primary === undefined || points.length < 2) return undefined
-  const others = toPoints(swim)
-  const ticks = roundTicks([...points, ...others].flatMap(({ mean, most }) => [mean, most]))
+  if (primary === undefined || primary.measured.recorded.traffic.length < 2) return undefined
+  const points = results.flatMap(toPoints)
+  const ticks = roundTicks([
+    ...points.map(({ mean }) => mean),
+    ...toPoints(primary).map(({ most }) => most),
+  ])
+  const legend = createProtocolLegend(results)
   const svg = renderPlot(
     { label: 'Bytes per second sent by a node, over time' },
     {
       marginTop: 28,
       marginLeft: 64,
-      x: secondsAxis(plan.scenario),
+      marginRight: legend.margin,
+      x: secondsAxis(plan.scenario, results),
       y: {
         type: 'log',
         label: 'bytes/s',
@@ -31,45 +36,43 @@ export function plotTraffic(
       marks: [
         numberedAxis('y', ticks),
         ...createFaultMarks(plan.scenario),
-        Plot.lineY(points, {
-          x: 'at',
+        ...legend.marks,
+        Plot.lineY(toPoints(primary), {
+          x: 'seconds',
           y: 'most',
-          stroke: palette.ours,
+          stroke: getProtocolStyle(primary.variant.name).colour,
           strokeWidth: 1,
           strokeOpacity: 0.5,
         }),
-        Plot.lineY(others, { x: 'at', y: 'mean', stroke: palette.other, strokeWidth: 1.5 }),
-        Plot.lineY(points, { x: 'at', y: 'mean', stroke: palette.ours, strokeWidth: 2.5 }),
+        ...results.toReversed().map((result) =>
+          Plot.lineY(toPoints(result), {
+            x: 'seconds',
+            y: 'mean',
+            stroke: getProtocolStyle(result.variant.name).colour,
+            strokeWidth: 2,
+          }),
+        ),
       ],
     },
   )
-  const swimNote = others.length > 0 ? ' Grey: the mean of plain SWIM.' : ''
   return {
     title: 'Traffic per node',
     caption:
       'Bytes sent per second, headers included. Thick: the mean over all nodes. Thin: the ' +
-      `busiest node.${swimNote}`,
+      `busiest node of ${primary.variant.name}.`,
     svg,
-    data: [
-      ...points.map(({ at, mean, most }) => ({ protocol: 'murmur', seconds: at, mean, most })),
-      ...others.map(({ at, mean, most }) => ({ protocol: 'swim', seconds: at, mean, most })),
-    ],
+    data: points,
   }
-}
-
-interface Point {
-  readonly at: number
-  readonly mean: number
-  readonly most: number
 }
 
 /**
  * Converts times to seconds. Zero becomes NaN, because a logarithmic axis cannot show it; the line
  * breaks there.
  */
-function toPoints(result: VariantResult | undefined): Point[] {
-  return (result?.measured.recorded.traffic ?? []).map(({ at, mean, most }) => ({
-    at: at / 1000,
+function toPoints({ variant, measured }: VariantResult) {
+  return measured.recorded.traffic.map(({ at, mean, most }) => ({
+    protocol: variant.name,
+    seconds: at / 1000,
     mean: mean > 0 ? mean : NaN,
     most: most > 0 ? most : NaN,
   }))

@@ -3,6 +3,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { assertDefined } from '../../../src/base/assert.js'
 import {
   applyVariant,
+  configureImplementation,
   DEFAULT_VARIANT,
   type CustomProtocolSource,
   type ProtocolVariant,
@@ -37,7 +38,7 @@ export function createRunTask(scenario: Scenario, seed: number, variant: Protoco
     scenario: applyVariant(scenario, variant),
     seed,
     checked: variant === DEFAULT_VARIANT,
-    implementation: variant.implementation,
+    implementation: configureImplementation(variant, scenario),
   }
 }
 

@@ -2,6 +2,7 @@
  * Collects the results of a sweep. They arrive in any order, but are tallied, printed and stored in
  * run order, so that the same command always produces the same output.
  */
+import { ignoresSetting } from '../../configurations.js'
 import { measureLabels } from '../../measures/labels.js'
 import type { Summary } from '../../measures/summary.js'
 import type { DataFolder, RunRecord, RunRow } from './data-folder.js'
@@ -34,7 +35,14 @@ export class SweepCollector {
     onRow: (row: RunRow) => void,
   ) {
     this.tallies = combinations.flatMap(({ varied }) =>
-      variants.map(({ name }) => new GroupTally(name, varied)),
+      variants.map(
+        (variant) =>
+          new GroupTally(
+            variant.name,
+            varied,
+            Object.keys(varied).filter((key) => ignoresSetting(variant, key)),
+          ),
+      ),
     )
     this.seedCount = seeds.count
     this.planned = this.tallies.length * seeds.count
@@ -126,9 +134,9 @@ export class SweepCollector {
 
 /** Extracts the measures from a row, which may have been read from a file. */
 function extractSummary(row: RunRow): Summary {
-  const values = Object.keys(measureLabels).flatMap((key): [string, number][] => {
+  const values = Object.keys(measureLabels).flatMap((key): [string, number | null][] => {
     const value = row[key]
-    return typeof value === 'number' ? [[key, value]] : []
+    return typeof value === 'number' || value === null ? [[key, value]] : []
   })
   return Object.fromEntries(values)
 }

@@ -118,14 +118,18 @@ export class DataFolder {
 
   /** Writes `summary.csv`, with one line per measure and group of runs. */
   async summarize(groups: readonly RunGroup[]): Promise<void> {
-    const rows = groups.flatMap(({ varied, protocol, spreads }) =>
-      Object.entries(spreads).map(([figure, spread]) => ({
-        ...varied,
-        protocol,
+    const rows = groups.flatMap(({ varied, ignored, protocol, spreads, unfinished }) => {
+      const values = Object.entries(varied).map(
+        ([key, value]) => [key, ignored.includes(key) ? null : value] as const,
+      )
+      const group = { ...Object.fromEntries(values), protocol }
+      return [...Object.keys(spreads), ...Object.keys(unfinished)].map((figure) => ({
+        ...group,
         figure,
-        ...toStatisticsColumns(spread),
-      })),
-    )
+        ...toStatisticsColumns(spreads[figure]),
+        unfinished: unfinished[figure] ?? 0,
+      }))
+    })
     const [first] = rows
     if (first === undefined) return
     const lines = [Object.keys(first), ...rows.map((row) => Object.values(row))]

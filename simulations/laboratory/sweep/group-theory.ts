@@ -10,5 +10,6 @@ export function findGroupTheory(sweep: Sweep, { varied, protocol }: RunGroup): T
   const variant = sweep.variants.find(({ name }) => name === protocol)
   if (combination === undefined || variant === undefined) return undefined
   const { scenario, seed } = sweep.buildPlan(combination, sweep.seeds.at(0))
-  return findTheory(createRunTask(scenario, seed, variant).scenario, variant.implementation)
+  const task = createRunTask(scenario, seed, variant)
+  return findTheory(task.scenario, task.implementation)
 }

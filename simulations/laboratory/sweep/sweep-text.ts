@@ -1,6 +1,8 @@
 /** Formats the outcome of a sweep as text: the distributions of the scenario's key measures. */
 import {
   formatMeasureValue,
+  getCoverageMeasure,
+  UNFINISHED,
   getMeasureLabel,
   measureLabels,
   type MeasureUnit,
@@ -34,19 +36,43 @@ export function selectMeasures(
 ): string[] {
   const selected = [measure, against].flatMap((name) => name ?? [])
   const main = measure === undefined || measure === INFORMED_CURVE ? plan.measures : selected
-  // A time covers only the nodes that got the update, which would flatter a protocol that misses
-  // some.
-  const missed = new Set(
-    main.flatMap((name) => /^([a-z]+)(?:LastMs|Rounds)$/.exec(name)?.[1]?.concat('Missed') ?? []),
+  const coverage = main.flatMap((name) =>
+    groups.some(({ unfinished }) => name in unfinished) ? (getCoverageMeasure(name) ?? []) : [],
   )
-  return [
-    ...main.filter((name) => isMeasured(name, groups)),
-    ...[...missed].filter((name) => isEverPositive(name, groups)),
-  ]
+  return [...new Set([...main.filter((name) => isMeasured(name, groups)), ...coverage])]
 }
 
 function isMeasured(name: string, groups: readonly RunGroup[]): boolean {
-  return groups.some(({ spreads }) => spreads[name] !== undefined)
+  return groups.some(({ spreads, unfinished }) => name in spreads || name in unfinished)
+}
+
+/** Says how many of a group's runs never reached a time; undefined if all did. */
+export function describeUnfinished(
+  { unfinished, runs }: RunGroup,
+  name: string,
+): string | undefined {
+  return name in unfinished ? `${UNFINISHED} in ${unfinished[name]} of ${runs} runs` : undefined
+}
+
+/** Returns a sentence about the groups that have no mean of a measure; undefined if all have one. */
+export function describeUnfinishedGroups(
+  name: string,
+  groups: readonly RunGroup[],
+): string | undefined {
+  const [first, ...others] = groups.filter(({ unfinished }) => name in unfinished)
+  if (first === undefined) return undefined
+  const more =
+    others.length === 0
+      ? ''
+      : `, and ${others.length} more ${others.length === 1 ? 'has' : 'have'} unfinished runs`
+  return `${describeGroup(first, true)} ${describeUnfinished(first, name)}${more}.`
+}
+
+function describeGroup({ varied, ignored, protocol }: RunGroup, namesProtocol: boolean): string {
+  const values = Object.entries(varied).flatMap(([key, value]) =>
+    ignored.includes(key) ? [] : [formatParameter(key, value)],
+  )
+  return [...values, ...(namesProtocol || ignored.length > 0 ? [protocol] : [])].join(', ')
 }
 
 export function isEverPositive(name: string, groups: readonly RunGroup[]): boolean {
@@ -86,27 +112,28 @@ export function formatSweepResult(
   return lines.map((line) => `${line.trimEnd()}\n`).join('')
 }
 
-/** Returns one sentence with the lowest and the highest mean of a measure. */
+/** Gives the lowest and the highest mean of a measure, and names the groups that have none. */
 function describeRange(name: string, groups: readonly RunGroup[]): string {
   const { description, unit } = getMeasureLabel(name)
   const hasProtocols = new Set(groups.map(({ protocol }) => protocol)).size > 1
   const means = groups
-    .flatMap(({ spreads, varied, protocol }) => {
-      const distribution = spreads[name]
-      const values = Object.entries(varied).map(([key, value]) => formatParameter(key, value))
-      const label = [...values, ...(hasProtocols ? [protocol] : [])].join(', ')
+    .flatMap((group) => {
+      const distribution = group.spreads[name]
+      const label = describeGroup(group, hasProtocols)
       return distribution
         ? [{ value: distribution.mean, text: formatMean(distribution.mean, unit), label }]
         : []
     })
     .sort((one, other) => one.value - other.value)
+  const unfinished = describeUnfinishedGroups(name, groups)
+  if (means.length === 0) return `${capitalize(description)}: ${unfinished}`
   const low = at(means, 0)
   const high = at(means, means.length - 1)
   const range =
     low.text === high.text
-      ? low.text
+      ? `${low.text}${unfinished !== undefined && means.length === 1 ? ` (${low.label})` : ''}`
       : `from ${low.text} (${low.label}) to ${high.text} (${high.label})`
-  return `${capitalize(description)}, on average: ${range}.`
+  return `${capitalize(description)}, on average: ${range}${unfinished === undefined ? '.' : `; ${unfinished}`}`
 }
 
 /** Compares murmur with a variant of SWIM, by their means over all combinations. */
@@ -117,7 +144,8 @@ function listTradeOffs({ variants }: Sweep, groups: readonly RunGroup[]): string
     const matching = groups.filter((group) => group.protocol === protocol)
     const entries = Object.keys(measureLabels).map((name) => {
       const value = mean(matching.flatMap(({ spreads }) => spreads[name]?.mean ?? []))
-      return [name, value === null ? null : Math.round(value)] as const
+      const isPartial = matching.some(({ unfinished }) => name in unfinished)
+      return [name, value === null || isPartial ? null : Math.round(value)] as const
     })
     return Object.fromEntries(entries)
   }
@@ -153,7 +181,8 @@ function formatMeasureTable(
   colours: Colours,
 ): string[] {
   const { description, unit } = getMeasureLabel(name)
-  if (!isEverPositive(name, groups)) return [`${description}: 0 in all runs`]
+  if (!isEverPositive(name, groups) && describeUnfinishedGroups(name, groups) === undefined)
+    return [`${description}: 0 in all runs`]
   const maximum = Math.max(...groups.map(({ spreads }) => spreads[name]?.worst ?? 0))
   const predictions = groups.map((group) =>
     name === 'factRounds' ? findGroupTheory(sweep, group)?.rounds : undefined,
@@ -167,7 +196,7 @@ function formatMeasureTable(
       ...formatMeanCells(distribution, unit),
       ...(hasTheory ? [predictions[index]?.toFixed(2) ?? '-'] : []),
       ...figures.map((value) => formatMeasureValue(value, unit)),
-      renderRangeStrip(distribution, maximum),
+      describeUnfinished(group, name) ?? renderRangeStrip(distribution, maximum),
     ]
   })
   const head = [
@@ -203,8 +232,11 @@ function formatMean(value: number, unit: MeasureUnit): string {
 }
 
 /** The values and the protocol that distinguish a group from the others. */
-export function getGroupLabel({ varied, protocol }: RunGroup): string[] {
-  return [...Object.values(varied), protocol]
+export function getGroupLabel({ varied, ignored, protocol }: RunGroup): string[] {
+  const values = Object.entries(varied).map(([key, value]) =>
+    ignored.includes(key) ? `${value} (ignored)` : value,
+  )
+  return [...values, protocol]
 }
 
 function getLabelHeaders(group: RunGroup | undefined): string[] {

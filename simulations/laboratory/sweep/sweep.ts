@@ -6,7 +6,7 @@ import { join, resolve } from 'node:path'
 import { getVersion } from '../../../src/agent/system/release.js'
 import { at } from '../../../src/base/assert.js'
 import { measureLabels } from '../../measures/labels.js'
-import { DEFAULT_VARIANT, type ProtocolVariant } from '../../configurations.js'
+import { DEFAULT_VARIANT, ignoresSetting, type ProtocolVariant } from '../../configurations.js'
 import { createColours, type CommandContext } from '../../../src/cli/command-context.js'
 import { CommandFailure } from '../../../src/cli/failure.js'
 import { writeReport, type SimulateOptions } from '../options.js'
@@ -239,7 +239,7 @@ function listColumns(plan: SimulationPlan): string[] {
 function toRunRow(
   run: number,
   plan: SimulationPlan,
-  { name }: ProtocolVariant,
+  variant: ProtocolVariant,
   { summary, traceHash, outcome }: Pick<RunResult, 'summary' | 'traceHash' | 'outcome'>,
 ): RunRow {
   const { scenario, options, profile, seed, settings, command } = plan
@@ -247,11 +247,15 @@ function toRunRow(
   return {
     run,
     scenario: scenario.name,
-    protocol: name,
+    protocol: variant.name,
     seed,
     ...Object.fromEntries(options.map(toTypedEntry)),
-    profile,
-    ...Object.fromEntries(Object.entries(settings).map(toTypedEntry)),
+    profile: variant.implementation === undefined ? profile : null,
+    ...Object.fromEntries(
+      Object.entries(settings).map(([key, value]) =>
+        ignoresSetting(variant, key, value) ? [key, null] : toTypedEntry([key, value]),
+      ),
+    ),
     ...Object.fromEntries(Object.keys(measureLabels).map((key) => [key, summary[key] ?? null])),
     traceHash,
     violation: violation === undefined ? null : `${violation.host}: ${violation.what}`,

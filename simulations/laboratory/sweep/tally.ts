@@ -5,6 +5,7 @@
 import { sortAscending, mean, quantile } from '../../measures/statistics.js'
 import { computeMeanInterval, type MeanInterval } from '../../measures/interval.js'
 import { InformedCurve, type InformedSample } from '../../measures/informed.js'
+import { isUnfinished } from '../../measures/labels.js'
 import type { SeriesLine } from '../series.js'
 import type { Summary } from '../../measures/summary.js'
 
@@ -32,6 +33,10 @@ export interface RunGroup {
   /** This group's values of the options and settings that vary in the sweep. */
   readonly varied: Readonly<Record<string, string>>
   readonly runs: number
+  /** The varied settings that do not apply to this protocol. */
+  readonly ignored: readonly string[]
+  /** How many runs never reached each time. The others alone would flatter it, so it has no spread. */
+  readonly unfinished: Readonly<Record<string, number>>
   /** The distribution of each measure, by its name. The field is part of the JSON output. */
   readonly spreads: Readonly<Record<string, Distribution>>
   /** The mean fraction of nodes that have a metadata update, over time; empty without updates. */
@@ -41,19 +46,27 @@ export interface RunGroup {
 export class GroupTally {
   readonly protocol: string
   readonly varied: Readonly<Record<string, string>>
+  private readonly ignored: readonly string[]
+  private readonly unfinished: Record<string, number> = {}
   private runs = 0
   /** The values of each measure; bounded by the runs of the sweep. */
   private readonly samples = new Map<string, number[]>()
   private readonly informed = new InformedCurve()
 
-  constructor(protocol: string, varied: Readonly<Record<string, string>>) {
+  constructor(
+    protocol: string,
+    varied: Readonly<Record<string, string>>,
+    ignored: readonly string[] = [],
+  ) {
     this.protocol = protocol
+    this.ignored = ignored
     this.varied = varied
   }
 
   add(summary: Summary): void {
     this.runs++
     for (const [name, value] of Object.entries(summary)) {
+      if (isUnfinished(summary, name)) this.unfinished[name] = (this.unfinished[name] ?? 0) + 1
       if (value === null) continue
       const samples = this.samples.get(name)
       if (samples === undefined) this.samples.set(name, [value])
@@ -68,17 +81,20 @@ export class GroupTally {
   }
 
   get group(): RunGroup {
-    const { protocol, varied, runs } = this
-    const spreads = [...this.samples].map(([name, samples]): [string, Distribution] => [
-      name,
-      computeDistribution(samples),
-    ])
+    const { protocol, varied, runs, ignored, unfinished } = this
+    const spreads = [...this.samples]
+      .filter(([name]) => !(name in unfinished))
+      .map(([name, samples]): [string, Distribution] => [name, computeDistribution(samples)])
     return {
       protocol,
       varied,
       runs,
+      ignored,
+      unfinished: { ...unfinished },
       spreads: Object.fromEntries(spreads),
-      informed: this.informed.samples,
+      informed: this.informed.getSamples(
+        this.samples.get('factCoverage')?.filter((percent) => percent === 0).length,
+      ),
     }
   }
 }
@@ -99,8 +115,21 @@ function computeDistribution(samples: readonly number[]): Distribution {
   }
 }
 
-/** A distribution as columns of data. */
-export function toStatisticsColumns(distribution: Distribution): Omit<Distribution, 'percentiles'> {
-  const { runs, least, median, mean, p95, worst, deviation, meanLow, meanHigh } = distribution
-  return { runs, least, median, mean, p95, worst, deviation, meanLow, meanHigh }
+const STATISTICS = [
+  'runs',
+  'least',
+  'median',
+  'mean',
+  'p95',
+  'worst',
+  'deviation',
+  'meanLow',
+  'meanHigh',
+] as const
+
+/** A distribution as columns of data. They are empty if there is none. */
+export function toStatisticsColumns(
+  distribution: Distribution | undefined,
+): Record<string, number | null> {
+  return Object.fromEntries(STATISTICS.map((name) => [name, distribution?.[name] ?? null]))
 }

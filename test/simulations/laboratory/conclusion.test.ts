@@ -3,6 +3,7 @@ import { describe, expect, test } from '@jest/globals'
 import {
   describeConclusion,
   describeTradeOffs,
+  describeWinner,
 } from '../../../simulations/laboratory/conclusion.js'
 import type { Summary } from '../../../simulations/measures/summary.js'
 
@@ -25,14 +26,25 @@ describe('describeConclusion', () => {
     ])
   })
 
-  test('falls back to convergence if the main measure has no value', () => {
-    const text = describeConclusion(detection, { ours: { ...murmur, detectionLastMs: null } })
-    expect(numbersIn(text)).toEqual([750, 0])
+  test('cites the coverage in place of a time that was never reached', () => {
+    const unfinished = { ...murmur, detectionLastMs: null, detectionCoverage: 82 }
+    expect(numbersIn(describeConclusion(detection, { ours: unfinished }))).toEqual([82, 0])
+    expect(numbersIn(describeConclusion(detection, versusSwim(murmur, unfinished)))).toEqual([
+      544, 82, 0, 0,
+    ])
   })
+})
 
-  test('adds the number of nodes that missed the update', () => {
-    const text = describeConclusion(detection, { ours: { ...murmur, detectionMissed: 7 } })
-    expect(numbersIn(text)).toEqual([544, 0, 7])
+describe('describeWinner', () => {
+  test.each([
+    { ours: 100, swim: 400, names: ['murmur', 'swim'], numbers: [4] },
+    { ours: 400, swim: 100, names: ['swim', 'murmur'], numbers: [4] },
+    { ours: 110, swim: 100, names: ['murmur', 'swim'], numbers: [] },
+    { ours: null, swim: 9000, names: ['swim', 'murmur'], numbers: [] },
+  ])('names the better one first, given $ours ms and $swim ms', ({ ours, swim, ...expected }) => {
+    const text =
+      describeWinner(['factLastMs'], versusSwim({ factLastMs: ours }, { factLastMs: swim })) ?? ''
+    expect({ names: text.match(/murmur|swim/g), numbers: numbersIn(text) }).toEqual(expected)
   })
 })
 

@@ -30,7 +30,7 @@ test.each([convergenceScenario, bootstrapScenario])(
   },
 )
 
-test.each(selectVariants('push', 20))(
+test.each(selectVariants('push'))(
   'progress rises with each node while $name is set up',
   async (variant) => {
     const built = convergenceScenario.build({ nodes: 20 }, Random.from(1))

@@ -1,0 +1,90 @@
+/**
+ * Finds options and settings that have no effect. Released versions accepted them, so they cause
+ * warnings instead of errors.
+ */
+import { formatList } from '../../src/base/format-list.js'
+import { flagName } from '../../src/base/settings.js'
+import type { CommandContext } from '../../src/cli/command-context.js'
+import { ignoresSetting, type ProtocolVariant } from '../configurations.js'
+import { UNUSED_BY_SWIM } from '../variants.js'
+import type { SimulateOptions } from './options.js'
+
+type OptionName = keyof SimulateOptions
+
+export function warn(messages: readonly string[], { err }: CommandContext): void {
+  for (const message of messages) err.write(`murmur: ${message}\n`)
+}
+
+/** @param why completes the sentence "--flag has no effect" */
+export function listUnusedOptions(
+  options: SimulateOptions,
+  names: readonly OptionName[],
+  why: string,
+): string[] {
+  return names.flatMap((name) =>
+    options[name] === undefined ? [] : [`${flagName(name)} has no effect ${why}.`],
+  )
+}
+
+/** Returns a warning for each option that another option, or the kind of run, makes pointless. */
+export function listOptionWarnings(
+  options: SimulateOptions,
+  variants: readonly ProtocolVariant[],
+  isSweep: boolean,
+): string[] {
+  const unusedIf = (condition: boolean | undefined, names: OptionName[], why: string): string[] =>
+    condition === true ? listUnusedOptions(options, names, why) : []
+  const transcript: OptionName[] = ['show', 'of', 'during']
+  const output: OptionName[] = [
+    'json',
+    'csv',
+    'report',
+    'figure',
+    'data',
+    'measure',
+    'against',
+    'allMeasures',
+  ]
+  const separate = variants.flatMap(({ name, implementation }) => (implementation ? [name] : []))
+  return [
+    ...(options.dryRun
+      ? listUnusedOptions(options, [...output, ...transcript], 'with --dry-run')
+      : [
+          ...unusedIf(isSweep, transcript, 'in a sweep: repeat one of its runs'),
+          ...unusedIf(
+            options.json ?? options.csv,
+            ['allMeasures'],
+            'on --json and --csv, which contain all measures',
+          ),
+          ...unusedIf(!isSweep && options.json, ['csv'], 'with --json'),
+        ]),
+    ...unusedIf(options.hasSeed === true && options.seeds !== undefined, ['seed'], 'with --seeds'),
+    ...unusedIf(separate.length > 0, ['profile'], `on ${formatList(separate)}`),
+  ]
+}
+
+/**
+ * Returns a warning for each setting that some protocol ignores or overrides.
+ * @param flag the flag that names the protocols
+ */
+export function listSettingWarnings(
+  { set = [], fanout }: SimulateOptions,
+  variants: readonly ProtocolVariant[],
+  flag: string,
+): string[] {
+  const shared = set.flatMap((text) => {
+    const [key = '', value] = text.split('=')
+    const names = variants.flatMap((each) => (ignoresSetting(each, key, value) ? [each.name] : []))
+    const given =
+      key === 'gossipFanout' && fanout !== undefined ? `--fanout ${fanout}` : `--set ${text}`
+    return names.length === 0
+      ? []
+      : [`${given} does not apply to ${formatList(names)}. Set it with ${flag} NAME:KEY=VALUE.`]
+  })
+  const own = variants.flatMap(({ name, isSwim, settings }) =>
+    UNUSED_BY_SWIM.flatMap((key) =>
+      isSwim && key in settings ? [`${key} has no effect on ${name}.`] : [],
+    ),
+  )
+  return [...shared, ...own]
+}

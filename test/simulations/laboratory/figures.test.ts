@@ -1,0 +1,38 @@
+/** Tests the manual's simulated figures, and the styles that all figures share. */
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect, test } from '@jest/globals'
+import { protocolVariants } from '../../../simulations/configurations.js'
+import { getProtocolStyle } from '../../../simulations/laboratory/report/protocol-style.js'
+import { builtInProtocols } from '../../../simulations/protocols/catalogue.js'
+import { runCli } from '../../../src/cli/run.js'
+import { FakeContext } from '../../cli/fake-context.js'
+
+/** One figure of each kind that a single run draws. Each takes about a second. */
+const QUICK_FIGURES = ['convergence', 'rolling', 'small']
+
+test.each(QUICK_FIGURES)('docs/figures/%s.svg is up to date (npm run figures)', async (name) => {
+  const published = readFileSync(
+    new URL(`../../../docs/figures/${name}.svg`, import.meta.url),
+    'utf8',
+  )
+  const [, command = ''] = /<desc>murmur (.*)<\/desc>/.exec(published) ?? []
+  const context = new FakeContext()
+  context.cwd = mkdtempSync(join(tmpdir(), 'murmur-figure-'))
+  try {
+    expect(await runCli([...command.split(' '), '--figure', 'new.svg'], context)).toBe(0)
+    expect(readFileSync(join(context.cwd, 'new.svg'), 'utf8') === published).toBe(true)
+  } finally {
+    rmSync(context.cwd, { recursive: true })
+  }
+})
+
+test('every protocol has a colour of its own, which no setting or released name changes', () => {
+  const names = [...protocolVariants, ...builtInProtocols, { name: 'custom' }].map(
+    ({ name }) => name,
+  )
+  expect(new Set(names.map((name) => getProtocolStyle(name).colour)).size).toBe(names.length)
+  for (const { name, releasedName = name } of protocolVariants)
+    expect(getProtocolStyle(`${releasedName}:gossipFanout=2`)).toEqual(getProtocolStyle(name))
+})

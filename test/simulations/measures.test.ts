@@ -1,0 +1,301 @@
+/** Tests each measure on a hand-made trace whose answer is known. */
+import { describe, expect, test } from '@jest/globals'
+import type { Fault } from '../../simulations/fault.js'
+import { simulate } from '../../simulations/laboratory/library/simulate.js'
+import { GroupTally } from '../../simulations/laboratory/sweep/tally.js'
+import { computeOvertime } from '../../simulations/measures/duration.js'
+import { isUnfinished } from '../../simulations/measures/labels.js'
+import { Reachability } from '../../simulations/measures/reachability.js'
+import { RunRecorder, type RecordedEvent } from '../../simulations/measures/recorder.js'
+import { summarizeRun, type Summary } from '../../simulations/measures/summary.js'
+import { createNodes, createScenario } from '../../simulations/scenarios/cluster.js'
+import { assertDefined } from '../../src/base/assert.js'
+
+/** Five nodes whose events, tables and traffic the test sets. Its faults begin at 1 s. */
+class Trace {
+  readonly hosts = createNodes(5).map(({ name }) => ({
+    name,
+    hostId: name,
+    bytesSent: 0,
+    node: { table: { digest: 0, present: 5 }, phi: () => null },
+  }))
+  readonly recorder: RunRecorder
+  /** The observers that no longer consider any member up. */
+  readonly unaware = new Set<string>()
+  sender: Trace['hosts'][number] | undefined
+  private readonly scenario
+  private next: { at: number; callback: () => void } | undefined
+
+  constructor(faults: Fault[] = [], settled = true) {
+    const steps = faults.map((fault) => ({ at: 1000, fault }))
+    this.scenario = createScenario('trace', {
+      nodes: createNodes(5),
+      steps,
+      settled,
+      faultPhase: 1000,
+      recoveryPhase: 0,
+    })
+    this.recorder = new RunRecorder({
+      reachability: new Reachability(this.scenario),
+      considersUp: (observer) => !this.unaware.has(observer),
+      phiSubject: undefined,
+    })
+    this.recorder.observe(this)
+    this.recorder.startSampling((at, callback) => void (this.next = { at, callback }))
+    for (const host of this.hosts)
+      this.recorder.onEvent({ kind: 'gossip.started', self: { generation: 1 } }, host, 0)
+  }
+
+  host(name: string): Trace['hosts'][number] {
+    return assertDefined(
+      this.hosts.find((each) => each.name === name),
+      name,
+    )
+  }
+
+  emit(
+    at: number,
+    by: string,
+    kind: Extract<RecordedEvent, { member: unknown }>['kind'],
+    name: string,
+    from?: string,
+  ): void {
+    this.sender = from === undefined ? undefined : this.host(from)
+    this.recorder.onEvent({ kind, member: { name, generation: 1 } }, this.host(by), at)
+  }
+
+  sampleUntil(end: number): void {
+    while (this.next !== undefined && this.next.at <= end) this.next.callback()
+  }
+
+  get summary(): Summary {
+    return summarizeRun(this.recorder.recorded, this.scenario, 200)
+  }
+}
+
+/** n1 publishes at 1 s. The update passes along a chain, with these delays. */
+function spreadUpdate(delays: readonly number[]): Summary {
+  const trace = new Trace()
+  trace.recorder.trackUpdate('fact', 'n1', 1000)
+  for (const [i, delay] of delays.entries())
+    trace.emit(1000 + delay, `n${i + 2}`, 'member.facts', 'n1', `n${i + 1}`)
+  trace.sampleUntil(2000)
+  return trace.summary
+}
+
+describe('propagation', () => {
+  test('an update that reaches all nodes has all times', () => {
+    expect(spreadUpdate([10, 20, 30, 450])).toMatchObject({
+      factFirstMs: 10,
+      factMedianMs: 20,
+      factP99Ms: 450,
+      factLastMs: 450,
+      factRounds: 3,
+      factHops: 4,
+      factMissed: 0,
+      factCoverage: 100,
+      agreedMs: 450,
+    })
+  })
+
+  test.each([
+    { delays: [10, 20, 30], factFirstMs: 10, factMedianMs: 20, factCoverage: 75 },
+    { delays: [10], factFirstMs: 10, factMedianMs: null, factCoverage: 25 },
+    { delays: [], factFirstMs: null, factMedianMs: null, factCoverage: 0 },
+  ])('an update that reaches $factCoverage % has no completion time', ({ delays, ...expected }) => {
+    const summary = spreadUpdate(delays)
+    expect(summary).toMatchObject({ ...expected, factMissed: 4 - delays.length })
+    for (const name of ['factP99Ms', 'factLastMs', 'factRounds', 'agreedMs'])
+      expect([name, isUnfinished(summary, name)]).toEqual([name, true])
+  })
+
+  test('an update still counts as delivered if its publisher soon publishes another', () => {
+    const trace = new Trace()
+    trace.recorder.trackUpdate('fact', 'n1', 1000)
+    trace.recorder.trackUpdate('fact', 'n1', 1010)
+    for (const by of ['n2', 'n3', 'n4', 'n5']) trace.emit(1050, by, 'member.facts', 'n1')
+    expect(trace.summary).toMatchObject({ factLastMs: 50, factCoverage: 100 })
+  })
+
+  test.each([
+    ['fall', 'member.down', 'detection'],
+    ['departure', 'member.left', 'departure'],
+  ] as const)('a %s is timed at the survivors that considered the node up', (kind, event, name) => {
+    const trace = new Trace()
+    trace.unaware.add('n4')
+    trace.recorder.markStopping(['n5'])
+    trace.recorder.trackUpdate(kind, 'n5', 1000)
+    for (const [i, by] of ['n1', 'n2', 'n3'].entries()) trace.emit(1100 + 100 * i, by, event, 'n5')
+    expect(trace.summary).toMatchObject({
+      [`${name}FirstMs`]: 100,
+      [`${name}MedianMs`]: 200,
+      [`${name}LastMs`]: 300,
+      [`${name}Coverage`]: 100,
+      falseAlarms: 0,
+    })
+  })
+
+  test('a crash that some nodes never notice before the restart has no completion time', () => {
+    const trace = new Trace()
+    trace.recorder.markStopping(['n5'])
+    trace.recorder.trackUpdate('fall', 'n5', 1000)
+    trace.emit(1100, 'n1', 'member.down', 'n5')
+    trace.recorder.trackUpdate('arrival', 'n5', 2000)
+    for (const by of ['n1', 'n2', 'n3', 'n4']) trace.emit(2007, by, 'member.up', 'n5')
+    expect(trace.summary).toMatchObject({
+      detectionLastMs: null,
+      detectionCoverage: 25,
+      arrivalLastMs: 7,
+      arrivalCoverage: 100,
+    })
+  })
+
+  test('a sweep has no mean of a time that one of its runs never reached', () => {
+    const tally = new GroupTally('push', {})
+    for (const delays of [
+      [10, 20, 30, 450],
+      [10, 20],
+    ])
+      tally.add(spreadUpdate(delays))
+    const { spreads, unfinished } = tally.group
+    expect(spreads['factLastMs']).toBeUndefined()
+    expect(unfinished).toEqual({ factP99Ms: 1, factLastMs: 1, factRounds: 1, agreedMs: 1 })
+    expect([spreads['factCoverage']?.mean, spreads['factMedianMs']?.mean]).toEqual([75, 20])
+  })
+})
+
+describe('tables and traffic', () => {
+  test('the cluster has formed and converged at the first sample with equal, complete tables', () => {
+    const trace = new Trace([], false)
+    trace.host('n1').node.table = { digest: 1, present: 1 }
+    trace.host('n2').node.table = { digest: 2, present: 4 }
+    trace.sampleUntil(1500)
+    expect(trace.summary).toMatchObject({ wholeMs: null, wholeCoverage: 60, agreedMs: null })
+    for (const { node } of trace.hosts) node.table = { digest: 0, present: 5 }
+    trace.sampleUntil(3000)
+    expect(trace.summary).toMatchObject({
+      wholeMs: 1750,
+      wholeCoverage: 100,
+      agreedMs: 750,
+      mostTables: 3,
+    })
+  })
+
+  test('traffic is the median and the mean over the seconds, and the peak of one node', () => {
+    const trace = new Trace()
+    for (const [second, bytes] of [500, 1000, 6000].entries()) {
+      trace.host('n1').bytesSent += bytes
+      trace.sampleUntil(1000 * (second + 1))
+    }
+    expect(trace.summary).toMatchObject({
+      steadyBytesPerSecond: 200,
+      bytesPerSecond: 500,
+      mostBytesPerSecond: 6000,
+    })
+  })
+
+  test('suspicions, refutations and distinct view sizes are counted', () => {
+    const trace = new Trace()
+    for (const by of ['n1', 'n2']) trace.emit(10, by, 'member.suspect', 'n3')
+    trace.emit(20, 'n1', 'member.refuted', 'n3')
+    for (const size of [4, 5, 4])
+      trace.recorder.onEvent({ kind: 'view.changed', size }, trace.host('n1'), 30)
+    expect(trace.summary).toMatchObject({ suspicions: 2, refutations: 1, viewSizes: 2 })
+  })
+})
+
+describe('marking a running node down', () => {
+  const span = 10_000
+  const all = ['n1', 'n2', 'n3', 'n4', 'n5']
+  const faults = {
+    partition: { kind: 'partition', sides: [['n1', 'n2']], span },
+    pause: { kind: 'stall', nodes: ['n1'], span },
+    cut: { kind: 'cut', from: ['n1'], to: ['n2'], span },
+    flipflop: { kind: 'flipflop', from: all, to: ['n1'], on: 1000, off: 7000, span },
+    loss: { kind: 'link', link: { loss: 0.5 }, span },
+    blackout: { kind: 'link', link: { loss: 1 }, span },
+  } satisfies Record<string, Fault>
+  const counts = {
+    excused: { troubledCalledDown: 1, falseAlarms: 0, falseAlarmsAtHealthy: 0 },
+    'a false alarm': { troubledCalledDown: 0, falseAlarms: 1, falseAlarmsAtHealthy: 1 },
+    'a false alarm of an impaired node': {
+      troubledCalledDown: 0,
+      falseAlarms: 1,
+      falseAlarmsAtHealthy: 0,
+    },
+  }
+
+  test.each<[keyof typeof faults, number, string, string, keyof typeof counts]>([
+    ['partition', 5000, 'n1', 'n3', 'excused'],
+    ['partition', 5000, 'n3', 'n1', 'excused'],
+    ['partition', 5000, 'n1', 'n2', 'a false alarm'],
+    ['partition', 5000, 'n3', 'n4', 'a false alarm'],
+    ['partition', 999, 'n1', 'n3', 'a false alarm'],
+    ['partition', 13_000, 'n1', 'n3', 'excused'],
+    ['partition', 13_001, 'n1', 'n3', 'a false alarm'],
+    ['pause', 5000, 'n2', 'n1', 'excused'],
+    ['pause', 20_000, 'n2', 'n1', 'a false alarm'],
+    ['pause', 5000, 'n1', 'n2', 'a false alarm of an impaired node'],
+    ['cut', 5000, 'n2', 'n1', 'excused'],
+    ['cut', 5000, 'n3', 'n1', 'a false alarm'],
+    ['flipflop', 1500, 'n2', 'n1', 'excused'],
+    ['flipflop', 7000, 'n2', 'n1', 'a false alarm'],
+    ['flipflop', 1500, 'n1', 'n2', 'a false alarm of an impaired node'],
+    ['loss', 5000, 'n1', 'n2', 'a false alarm'],
+    ['blackout', 5000, 'n1', 'n2', 'excused'],
+  ])('under %s at %d ms, the verdict of %s on %s is %s', (fault, at, by, about, expected) => {
+    const trace = new Trace([faults[fault]])
+    trace.emit(at, by, 'member.down', about)
+    expect(trace.summary).toMatchObject(counts[expected])
+  })
+})
+
+describe('the length of a run', () => {
+  test.each([
+    {
+      scenario: 'convergence',
+      protocol: 'murmur',
+      settings: { gossipPeriod: 8000, gossipFanout: 1, probePeriod: 60_000, monitoredPeers: 0 },
+      measure: 'factLastMs',
+    },
+    {
+      scenario: 'detection',
+      protocol: 'murmur',
+      settings: { crashTimeout: 0, suspicionFactor: 40 },
+      measure: 'detectionLastMs',
+    },
+    {
+      scenario: 'detection',
+      protocol: { use: 'swim', settings: { suspicionMult: 40 } },
+      settings: {},
+      measure: 'detectionLastMs',
+    },
+    {
+      scenario: 'detection',
+      protocol: { use: 'cassandra', settings: { phi_convict_threshold: 16 } },
+      settings: {},
+      measure: 'detectionLastMs',
+    },
+  ] as const)(
+    '$scenario lasts as long as $protocol needs with $settings',
+    async ({ measure, ...experiment }) => {
+      const { passed, measures } = await simulate({ ...experiment, options: { nodes: 6 } })
+      expect(passed).toBe(true)
+      expect(measures[measure]).toBeGreaterThan(experiment.scenario === 'detection' ? 30_000 : 5000)
+    },
+  )
+
+  test("murmur's deadline moves neither with default settings nor in a scenario file", () => {
+    const file = createScenario('file', {
+      nodes: createNodes(5),
+      steps: [],
+      faultPhase: 0,
+      recoveryPhase: 0,
+    })
+    for (const profile of ['lan', 'calm', 'wan'] as const)
+      expect(computeOvertime({ ...file, isBuiltIn: true, settings: { profile } }, true)).toBe(0)
+    expect(
+      computeOvertime({ ...file, settings: { profile: 'lan', suspicionFactor: 40 } }, true),
+    ).toBe(0)
+  })
+})
