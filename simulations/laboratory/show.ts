@@ -23,13 +23,11 @@ export function addShowOptions(command: Command): Command {
     .addOption(
       new Option('--of <NODE,...>', 'show only messages from or to these nodes')
         .argParser((text) => text.split(','))
-        .implies({ show: 'messages' })
         .conflicts(conflicting),
     )
     .addOption(
       new Option('--during <FROM-TO>', 'show only these seconds of the run, such as 12-14.5')
         .argParser(parseTimeRange)
-        .implies({ show: 'messages' })
         .conflicts(conflicting),
     )
 }
@@ -37,10 +35,10 @@ export function addShowOptions(command: Command): Command {
 /** Returns undefined if no messages are to be shown. */
 export function toTranscriptFilter({
   show,
-  of = [],
+  of,
   during,
 }: ShowOptions): TranscriptFilter | undefined {
-  return show === undefined ? undefined : { of, during: during ?? null }
+  return (show ?? of ?? during) === undefined ? undefined : { of: of ?? [], during: during ?? null }
 }
 
 export function formatTranscript(lines: readonly string[]): string {

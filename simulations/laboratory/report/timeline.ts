@@ -7,6 +7,9 @@ import { palette } from './drawing.js'
 /** More bands would cover the plot. */
 const MAX_FAULT_BANDS = 60
 
+/** The fraction of the time axis that a label may take. */
+const LABEL_WIDTH_FRACTION = 0.2
+
 interface Band {
   readonly from: number
   readonly to: number
@@ -21,12 +24,13 @@ export function createFaultMarks(scenario: Scenario): Plot.Markish[] {
       return { from: at / 1000, to: (at + getFaultDuration(fault)) / 1000, what }
     })
     .slice(0, MAX_FAULT_BANDS)
+  const seconds = (getFaultPhaseEnd(scenario) + scenario.recoveryPhase) / 1000
   const periods = bands.filter(({ from, to }) => to > from)
   const instants = bands.filter(({ from, to }) => to === from)
   return [
     Plot.rectX(periods, { x1: 'from', x2: 'to', fill: palette.fault, fillOpacity: 0.14 }),
     Plot.ruleX(instants, { x: 'from', stroke: palette.fault, strokeWidth: 1.5 }),
-    Plot.text(selectLabelledBands(bands), {
+    Plot.text(selectLabelledBands(bands, LABEL_WIDTH_FRACTION * seconds), {
       x: 'from',
       text: 'what',
       frameAnchor: 'top',
@@ -40,15 +44,20 @@ export function createFaultMarks(scenario: Scenario): Plot.Markish[] {
 }
 
 /**
- * The bands that get a label: the first of each kind, at most four, so that labels do not overlap.
+ * The bands that get a label: the first of each kind, at most four. Those that begin close together
+ * share one, so that labels do not overlap.
+ *
+ * @param minGap the time between two labels, in seconds
  */
-function selectLabelledBands(bands: readonly Band[]): Band[] {
-  const seen = new Set<string>()
-  return bands.filter(({ what }) => {
-    if (seen.has(what) || seen.size >= 4) return false
-    seen.add(what)
-    return true
-  })
+function selectLabelledBands(bands: readonly Band[], minGap: number): Band[] {
+  const firsts = bands.filter((band) => bands.find(({ what }) => what === band.what) === band)
+  const labelled: Band[] = []
+  for (const band of firsts.slice(0, 4).sort((one, other) => one.from - other.from)) {
+    const last = labelled.at(-1)
+    if (last === undefined || band.from - last.from >= minGap) labelled.push(band)
+    else labelled.splice(-1, 1, { ...last, what: `${last.what}, ${band.what}` })
+  }
+  return labelled
 }
 
 /** Spans the whole run, so that all plots line up. */

@@ -33,7 +33,7 @@ const SCENARIO_VALUES: Record<string, Record<string, [base: string, changed: str
   },
   flipflop: { '--fault': ['ingress', 'egress'], '--faulty': ['1', '40'] },
   partition: { '--span': ['3000', '4000'], '--minority': ['50', '20'] },
-  churn: { '--every': ['2000', '1000'], '--span': ['2000', '5000'] },
+  churn: { '--nodes': ['7', '8'], '--every': ['2000', '1000'], '--span': ['2000', '5000'] },
   rolling: { '--down': ['600', '900'], '--gap': ['0', '300'] },
   wan: { '--loss': ['1', '20'] },
   small: { '--nodes': ['3', '2'] },
@@ -148,7 +148,7 @@ describe('in every kind of run', () => {
   const small = { '--nodes': ['5'] }
 
   test.each<[kind: string, scenario: string, base: Arguments]>([
-    ['a sweep', 'convergence', { ...small, '--seeds': ['1'], '--protocols': ['push'] }],
+    ['a sweep', 'convergence', { ...small, '--seeds': ['1'], '--protocols': ['swim'] }],
     ['a dry run', 'convergence', { ...small, '--dry-run': [] }],
     ['a run with --json', 'convergence', { ...small, '--compare': ['none'], '--json': [] }],
     ['a run of a ring file', 'ring.json', {}],
