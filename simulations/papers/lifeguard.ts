@@ -59,9 +59,7 @@ export const lifeguardPaper: Paper = {
   differences:
     "This is one cell of the paper's grid with one seed, and percentages of fewer than a " +
     "hundred alarms are rough. Healthy nodes raise no alarms here, against 0.4 % of SWIM's " +
-    'in the paper. The buddy system prevents more than in the paper, because ours notifies ' +
-    'the suspect in every message, not only in pings. Why local health aware probes ' +
-    'prevent more is not known.',
+    'in the paper. Why local health aware probes prevent more than in the paper is not known.',
 }
 
 function formatPercentage(part = 0, whole = 0): string {
