@@ -47,11 +47,11 @@ export function describeWinner(
 ): string | undefined {
   const key = measures.find((each) => ours[each] !== undefined)
   if (key === undefined || baseline?.summary[key] === undefined) return undefined
-  const one = { name: 'murmur', value: ours[key] ?? Infinity }
+  const one = { name: 'Murmuration', value: ours[key] ?? Infinity }
   const other = { name: baseline.name, value: baseline.summary[key] ?? Infinity }
   const [best, worst] = one.value <= other.value ? [one, other] : [other, one]
   const isClear = worst.value > MIN_CLEAR_RATIO * best.value
-  const both = `murmur and ${other.name}`
+  const both = `${one.name} and ${other.name}`
   const mistakes = MISTAKES[key]
   if (mistakes !== undefined) {
     if (isClear) return `In this run, ${best.name} had fewer ${mistakes} than ${worst.name}.`
@@ -84,7 +84,7 @@ export function describeConclusion(measures: readonly string[], results: Results
   const phrases = [...keys].map((key) => {
     const phrase =
       ours[key] === null
-        ? `murmur ${formatResult(ours, key)}`
+        ? `Murmuration ${formatResult(ours, key)}`
         : PHRASES[key]?.(formatResult(ours, key))
     return `${phrase}${formatBaseline(results, key)}`
   })

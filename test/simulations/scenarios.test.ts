@@ -85,7 +85,7 @@ test('all nodes detect a crash in less than half the time of plain SWIM', () => 
 })
 
 test('under heavy loss, plain SWIM has false positives and the default protocol has none', () => {
-  const options = { nodes: sample(30, 16), loss: 50 }
+  const options = { nodes: sample(30, 16), loss: 60 }
   expect(runMeasured('loss', options, 7, 'swim').summary['falseAlarms']).toBeGreaterThan(50)
   expect(runMeasured('loss', options, 7).summary['falseAlarms']).toBe(0)
 })

@@ -44,7 +44,9 @@ describe('describeWinner', () => {
   ])('names the better one first, given $ours ms and $swim ms', ({ ours, swim, ...expected }) => {
     const text =
       describeWinner(['factLastMs'], versusSwim({ factLastMs: ours }, { factLastMs: swim })) ?? ''
-    expect({ names: text.match(/murmur|swim/g), numbers: numbersIn(text) }).toEqual(expected)
+    expect({ names: text.toLowerCase().match(/murmur|swim/g), numbers: numbersIn(text) }).toEqual(
+      expected,
+    )
   })
 })
 
