@@ -29,7 +29,7 @@ export function createFaultMarks(scenario: Scenario): Plot.Markish[] {
   const instants = bands.filter(({ from, to }) => to === from)
   return [
     Plot.rectX(periods, { x1: 'from', x2: 'to', fill: palette.fault, fillOpacity: 0.14 }),
-    Plot.ruleX(instants, { x: 'from', stroke: palette.fault, strokeWidth: 1.5 }),
+    Plot.ruleX(instants, { x: 'from', stroke: palette.muted, strokeOpacity: 0.3 }),
     Plot.text(selectLabelledBands(bands, LABEL_WIDTH_FRACTION * seconds), {
       x: 'from',
       text: 'what',
