@@ -78,7 +78,7 @@ export function toDataRows({ unit, points }: MeasurePlotInput): Datum[] {
 }
 
 /** A curve as the legend shows it. */
-export interface LegendEntry extends ProtocolStyle {
+interface LegendEntry extends ProtocolStyle {
   readonly label: string
   /** Distinguishes the curves of one protocol. */
   readonly opacity: number
