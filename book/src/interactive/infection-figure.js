@@ -228,9 +228,11 @@
       for (const name of this.changed) view.changed.add(name);
       return view;
     }
+    isUp(name) {
+      return this.initial.has(name) !== this.changed.has(name);
+    }
     setUp(name, isUp) {
-      const wasUp = this.initial.has(name) !== this.changed.has(name);
-      if (wasUp === isUp) return;
+      if (this.isUp(name) === isUp) return;
       if (!this.changed.delete(name)) this.changed.add(name);
       this.present += isUp ? 1 : -1;
       this.digest ^= hashName(name);
@@ -2071,13 +2073,14 @@
     "push-pull": "synchronous gossip: nodes exchange updates with a random peer"
   };
   function createEpidemicProtocol(mode) {
-    return defineBuiltIn({
+    const protocol = defineBuiltIn({
       name: mode,
       description: DESCRIPTIONS[mode],
       settings: epidemicSettings,
       roundMs: ({ period }) => period,
       start: (node, settings) => new EpidemicNode(mode, node, settings)
     });
+    return { ...protocol, inherits: { gossipFanout: "fanout", gossipPeriod: "period" } };
   }
 
   // simulations/lessons/toys/rumor-cluster.ts
