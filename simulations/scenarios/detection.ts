@@ -9,7 +9,7 @@ export const detectionScenario = defineScenario({
   name: 'detection',
   question: 'how fast does every survivor detect a crash?',
   figure: 'detection',
-  measures: ['detectionLastMs', 'detectionMedianMs', 'falseAlarms', 'steadyBytesPerSecond'],
+  measures: ['detectionLastMs', 'detectionMedianMs', 'falseAlarms'],
   compare: ['swim', 'lifeguard', 'no-liveness-connections'],
   settings: ['crashTimeout', 'probePeriod', 'monitoredPeers', 'phiThreshold', 'confirmations'],
   options: {
