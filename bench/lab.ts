@@ -6,14 +6,15 @@
 import { execFile } from 'node:child_process'
 import { resolve } from 'node:path'
 import { promisify } from 'node:util'
+import { MEMBERLIST_BINARY } from './size/memberlist-binary.js'
 
 const run = promisify(execFile)
 
 export type System = 'serf' | 'murmur'
 
 /** One result line printed by the lab. */
-export interface LabMeasurement {
-  readonly system: System
+export interface LabMeasurement<S extends string = System> {
+  readonly system: S
   readonly version: string
   readonly at: string
   readonly result: Readonly<Record<string, unknown>>
@@ -38,12 +39,16 @@ export async function findMissingPrerequisites(): Promise<string[]> {
 /**
  * Runs an experiment on a fresh cluster. If the lab fails, logs the error and returns undefined.
  */
-export async function runLabExperiment(
-  system: System,
+export async function runLabExperiment<S extends System | 'memberlist'>(
+  system: S,
   experiment: string,
   args: readonly string[],
-): Promise<LabMeasurement | undefined> {
-  const labEnv = { MURMUR: `node ${resolve('dist/murmur.js')}`, MURMUR_API_OPEN: 'true' }
+): Promise<LabMeasurement<S> | undefined> {
+  const labEnv = {
+    MURMUR: `node ${resolve('dist/murmur.js')}`,
+    MURMUR_API_OPEN: 'true',
+    MEMBERLIST: MEMBERLIST_BINARY,
+  }
   const env = { ...process.env, ...labEnv }
   const argv = ['lab.py', experiment, '--adapter', system, ...args]
   try {
@@ -59,7 +64,10 @@ export async function runLabExperiment(
   }
 }
 
-function parseMeasurement(line: unknown, system: System): LabMeasurement | undefined {
+function parseMeasurement<S extends string>(
+  line: unknown,
+  system: S,
+): LabMeasurement<S> | undefined {
   if (!isRecord(line) || !isRecord(line['result'])) return undefined
   const { version, at, result } = line
   return { system, version: String(version), at: String(at), result }

@@ -3,13 +3,13 @@
  * [SECONDS]`. bench/README.md describes the method and each WHAT.
  */
 import { execFileSync, spawnSync } from 'node:child_process'
-import { resolve } from 'node:path'
 import { RESTART_PHASE_MS } from './size/restart-schedule.js'
 import {
   measureAgentCost,
   startMemberlistCluster,
   startMurmurCluster,
 } from './size/real-process.js'
+import { compileMemberlist, MEMBERLIST_BINARY } from './size/memberlist-binary.js'
 import { measureSimulatedDetection, measureSimulatedTraffic } from './size/simulated.js'
 
 const [benchmarkName = '', size, seconds] = process.argv.slice(2)
@@ -20,7 +20,6 @@ const nodes = Number(size)
  */
 const idleMs = 1000 * Number(seconds ?? (nodes > 1000 ? 300 : 180))
 const span = seconds === undefined ? RESTART_PHASE_MS : 1000 * Number(seconds)
-const MEMBERLIST_BINARY = resolve('dist/bench/memberlist')
 
 const BENCHMARKS: Record<string, () => unknown> = {
   agent: () =>
@@ -48,8 +47,7 @@ function runMemberlistBenchmark(mode: string): void {
 }
 
 function buildMemberlist(): string {
-  if (process.env['SIZE_IN_NAMESPACE'] === undefined)
-    execFileSync('go', ['build', '-o', MEMBERLIST_BINARY, '.'], { cwd: 'bench/size/memberlist' })
+  if (process.env['SIZE_IN_NAMESPACE'] === undefined) compileMemberlist()
   return MEMBERLIST_BINARY
 }
 

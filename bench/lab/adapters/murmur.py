@@ -35,13 +35,15 @@ def command(index, name, addr, join, folder, opts):
 
 
 def parse(line):
-    """One log line -> (status, member name), or None. status: alive, left, failed, gone."""
+    """One log line -> (status, member name), or None. status: alive, left, failed, gone, updated."""
     if '"member.' not in line:
         return None
     try:
         said = json.loads(line)
     except ValueError:
         return None
+    if said.get("event") == "member.facts" and "lab" in said["keys"]:  # logged at the level debug
+        return "updated", said["node"]
     kind = KIND.get(said.get("event"))
     return (kind, said.get("node")) if kind else None
 

@@ -4,6 +4,7 @@
 //	peers N       N simulated peers; each line of standard input names one that restarts
 //	at-rest N     N members in this process, in virtual time, some of which fail
 //	restarting N  the same, while a tenth of them restart
+//	member NAME HOST [SEED]  one member of a real cluster in the lab
 package main
 
 import (
@@ -70,6 +71,8 @@ func main() {
 	switch os.Args[1] {
 	case "agent":
 		agent()
+	case "member":
+		runLabMember(os.Args[2], os.Args[3], os.Args[4:])
 	case "peers":
 		simulatePeers(must(strconv.Atoi(os.Args[2])))
 	case "at-rest", "restarting":
