@@ -108,7 +108,14 @@ function replaceRows(file, head, rows) {
   writeFileSync(join(root, file), lines.join('\n'))
 }
 
-/** @type {Record<string, () => void>} */
+async function writeSpreadFigure() {
+  const { tsImport } = await import('tsx/esm/api')
+  /** @type {typeof import('./spread-figure.js')} */
+  const { renderSpreadFigure } = await tsImport('./spread-figure.ts', import.meta.url)
+  writeFileSync(join(root, 'docs/figures/spread.svg'), await renderSpreadFigure())
+}
+
+/** @type {Record<string, () => unknown>} */
 const jobs = {
   ...Object.fromEntries(
     Object.entries(FIGURES).map(([name, commandLine]) => [
@@ -116,6 +123,7 @@ const jobs = {
       () => process.stdout.write(simulate(`${commandLine} --figure docs/figures/${name}.svg`)),
     ]),
   ),
+  spread: writeSpreadFigure,
   thresholds: writeThresholdTables,
   book: () => process.stdout.write(runNode(['scripts/record.mjs'])),
 }
@@ -124,5 +132,5 @@ for (const name of process.argv.length > 2 ? process.argv.slice(2) : Object.keys
   const job = jobs[name]
   if (job === undefined)
     throw new Error(`unknown name ${name}: expected ${Object.keys(jobs).join(', ')}`)
-  job()
+  await job()
 }

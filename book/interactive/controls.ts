@@ -72,6 +72,28 @@ export function slider(
   }
 }
 
+export function menu<T extends string>(
+  label: string,
+  choices: readonly T[],
+  initial: T,
+  onChange: () => void,
+): { readonly element: HTMLElement; readonly value: T } {
+  const element = document.createElement('label')
+  const name = document.createElement('span')
+  const select = document.createElement('select')
+  name.textContent = label
+  select.append(...choices.map((choice) => new Option(choice, choice)))
+  select.value = initial
+  select.addEventListener('change', onChange)
+  element.append(name, select)
+  return {
+    element,
+    get value() {
+      return choices.find((choice) => choice === select.value) ?? initial
+    },
+  }
+}
+
 export function button(label: string, act: () => void): HTMLButtonElement {
   const element = document.createElement('button')
   element.type = 'button'

@@ -139,8 +139,8 @@ export function renderStill(name, script) {
   }
   const picture = document.body.querySelector('svg')
   if (picture === null) throw new Error(`The figure ${name} draws nothing.`)
-  const rules = THEME.match(/^\.play (svg\.figure |\.node|\.message)[^}]*\}/gm) ?? []
-  const style = rules.join('').replace(/\.play (svg\.figure )?/g, '')
+  const rules = THEME.match(/^\.play svg\.figure [^}]*\}/gm) ?? []
+  const style = rules.join('').replace(/\.play svg\.figure /g, '')
   picture.insertAdjacentHTML('afterbegin', `<style>${style}</style>`)
   const status = toXhtml(document.body.querySelector('.said')?.childNodes ?? [])
   const caption = `${status}<br>A still: in the book's web pages this figure runs.`

@@ -24,6 +24,8 @@ export interface Propagation {
   readonly delays: readonly Millis[]
   /** The names of the receiving nodes, in the order of `delays`. */
   readonly receivers: readonly string[]
+  /** The node that told each receiver; null if it found out by itself. */
+  readonly senders: readonly (string | null)[]
   /** The length of the longest chain of messages that carried the update; 0 if there was none. */
   readonly hops: number
 }
@@ -39,6 +41,10 @@ export class PropagationTracker {
   private readonly delays: Millis[] = []
   /** The node of each delay; bounded by the nodes of the world. */
   private readonly receivers: string[] = []
+  /** The node that told each receiver; bounded by the nodes of the world. */
+  private readonly senders: (string | null)[] = []
+  /** Names of the nodes that have the update; bounded by the nodes of the world. */
+  private readonly informed = new Set<string>()
   /** The number of messages between the origin and each node; bounded by the nodes of the world. */
   private readonly hopsByNode = new Map<string, number>()
   private maxHops = 0
@@ -50,6 +56,7 @@ export class PropagationTracker {
     this.waiting = new Set(audience)
     this.waiting.delete(about)
     this.hopsByNode.set(about, 0)
+    if (kind !== 'fall') this.informed.add(about)
   }
 
   /**
@@ -61,6 +68,9 @@ export class PropagationTracker {
     if (this.waiting.delete(name)) {
       this.delays.push(now - this.since)
       this.receivers.push(name)
+      // A message from a node that lacks the update, such as a suspicion, has not carried it.
+      this.senders.push(sender !== undefined && this.informed.has(sender) ? sender : null)
+      this.informed.add(name)
       const senderHops = sender === undefined ? undefined : this.hopsByNode.get(sender)
       if (senderHops !== undefined) {
         this.hopsByNode.set(name, senderHops + 1)
@@ -100,6 +110,7 @@ export class PropagationTracker {
       superseded,
       delays,
       receivers,
+      senders: this.senders,
       hops,
     }
   }

@@ -96,9 +96,9 @@ describeIfAvailable(`the book in print${mdbook === null ? ': mdBook is missing' 
 
   test('replaces an interactive figure with a static image', () => {
     expect(read('c3.xhtml')).not.toMatch(/script|JavaScript/)
-    expect(read('c3.xhtml')).toMatch(/1 false alarm.*>[1-5]\d of 60 know/s)
+    expect(read('c3.xhtml')).toMatch(/1 false alarm.*>push: \d+ rounds/s)
     expect(read('figure-1.svg')).toContain('<polyline')
-    expect(read('figure-2.svg')).toContain('class="node knows"')
+    expect(read('figure-2.svg')).toMatch(/>[1-5]?\d of 60 know<.*class="knows"/s)
   })
 
   test("inlines theme colours in figures and highlights the current chapter's part", () => {

@@ -21,6 +21,168 @@
     return value;
   }
 
+  // simulations/laboratory/report/spread-layout.ts
+  function layOutSpread(title, colour, propagation) {
+    const tree = buildTree(propagation);
+    for (const node of tree.toReversed())
+      if (node.parent !== void 0) node.parent.leaves += Math.max(1, node.leaves);
+    const { leaves } = at(tree, 0);
+    const rings = Math.max(...tree.map(({ depth }) => depth));
+    const radiusOf = (depth) => round((depth / Math.max(1, rings)) ** 0.7);
+    const indexes = new Map(tree.map((node, index) => [node, index]));
+    const nodes = tree.map((node) => {
+      const { name, time, parent, isTold, depth } = node;
+      const width = Math.max(1, node.leaves);
+      if (parent !== void 0) {
+        node.nextLeaf = parent.nextLeaf;
+        parent.nextLeaf += width;
+      }
+      const angle = 2 * Math.PI * (node.nextLeaf + width / 2) / Math.max(1, leaves);
+      const radius = time === null && parent !== void 0 ? 1 : radiusOf(depth);
+      const toldBy = isTold && parent !== void 0 ? indexes.get(parent) ?? null : null;
+      const [x, y] = [round(radius * Math.sin(angle)), round(-radius * Math.cos(angle))];
+      return { name, x, y, time, toldBy };
+    });
+    return { title, colour, nodes, rings: Array.from({ length: rings }, (_, i) => radiusOf(i + 1)) };
+  }
+  function buildTree(propagation) {
+    const { kind, about, receivers, senders, delays, audience, superseded } = propagation;
+    const createNode = (name, time, parent, isTold = false) => {
+      const depth = parent === void 0 ? 0 : parent.depth + 1;
+      return { name, time, parent, isTold, depth, leaves: 0, nextLeaf: 0 };
+    };
+    const root = createNode(about, kind === "fall" ? null : 0);
+    const byName = /* @__PURE__ */ new Map([[about, root]]);
+    for (const [i, name] of receivers.entries()) {
+      const sender = byName.get(senders[i] ?? null);
+      byName.set(name, createNode(name, round(at(delays, i)), sender ?? root, sender !== void 0));
+    }
+    const missed = audience + superseded - receivers.length;
+    return [...byName.values(), ...Array.from({ length: missed }, () => createNode("", null, root))];
+  }
+  function round(value) {
+    return Math.round(value * 1e3) / 1e3;
+  }
+
+  // simulations/laboratory/report/spread-player.ts
+  function createSpreadPlayer({ picture, button: button2, slider: slider2 }) {
+    let spreads = [];
+    let times = [0];
+    let timer;
+    const player = {
+      load(loaded) {
+        spreads = loaded;
+        times = listFrameTimes(spreads);
+        slider2.max = String(times.length - 1);
+        player.pause();
+        player.show(times.length - 1);
+      },
+      play() {
+        player.pause();
+        if (slider2.value === slider2.max) player.show(0);
+        button2.textContent = "Pause";
+        timer = setInterval(() => {
+          player.show(Number(slider2.value) + 1);
+          if (Number(slider2.value) >= times.length - 1) player.pause();
+        }, 7e3 / times.length);
+      },
+      pause() {
+        clearInterval(timer);
+        timer = void 0;
+        button2.textContent = "Play";
+      },
+      show(frame) {
+        const now = times[frame] ?? times.at(-1) ?? 0;
+        const columns = picture.clientWidth < 480 ? 1 : spreads.length;
+        picture.innerHTML = renderSpreads(
+          spreads,
+          [now],
+          columns,
+          (markup, from, until) => from <= now && now < until ? markup : ""
+        );
+        slider2.value = String(frame);
+        const states = spreads.map((spread) => `${spread.title}: ${describeSpread(spread, now)}`);
+        slider2.setAttribute("aria-valuetext", [formatClock(now), ...states].join("; "));
+      }
+    };
+    button2.addEventListener("click", () => timer === void 0 ? player.play() : player.pause());
+    slider2.addEventListener("input", () => {
+      player.pause();
+      player.show(Number(slider2.value));
+    });
+    return player;
+  }
+  function listFrameTimes(spreads) {
+    const ends = spreads.map(({ nodes }) => Math.max(0, ...nodes.map(({ time }) => time ?? 0)));
+    const times = [0];
+    let start = 0;
+    for (const end of ends.sort((a, b) => a - b)) {
+      if (end === start) continue;
+      const steps = Math.ceil(50 * (end - start) / end);
+      for (let left = steps - 1; left >= 0; left--) times.push(end - (end - start) * left / steps);
+      start = end;
+    }
+    return times;
+  }
+  function renderSpreads(spreads, times, columns, timed) {
+    const [panelWidth, panelHeight, clockHeight] = [340, 372, 30];
+    const width = panelWidth * columns;
+    const height = clockHeight + panelHeight * Math.ceil(spreads.length / columns) + 24;
+    const panels = spreads.map((spread, i) => {
+      const x = panelWidth * (i % columns + 0.5);
+      const y = clockHeight + panelHeight * Math.floor(i / columns);
+      const counts = times.map(
+        (now, frame) => timed(
+          `<text y="34">${describeSpread(spread, now)}</text>`,
+          now,
+          times[frame + 1] ?? Infinity
+        )
+      );
+      return `<g transform="translate(${x} ${y})"><text y="16" font-weight="600">${toXmlText(spread.title)}</text>${counts.join("")}<g transform="translate(0 206)">${renderTree(spread, timed)}</g></g>`;
+    });
+    const clock = times.map(
+      (now, frame) => timed(
+        `<text x="${width / 2}" y="18" font-size="16">After ${formatClock(now)}</text>`,
+        now,
+        times[frame + 1] ?? Infinity
+      )
+    );
+    const legend = `<g transform="translate(${width / 2 - 150} ${height - 12})" text-anchor="start" font-size="13"><circle cx="4" r="4"/><text x="14" y="4">knows</text><circle cx="78" r="4" fill="none" stroke="currentColor"/><text x="88" y="4">does not</text><path d="M162 0h18" stroke="currentColor"/><text x="186" y="4">told, from inside</text></g>`;
+    return `<svg xmlns="http://www.w3.org/2000/svg" role="img" aria-label="Who told whom, as a tree for each protocol" width="${width}" height="${height}" viewBox="0 0 ${width} ${height}" fill="currentColor" font-family="Inter, system-ui, sans-serif" font-size="14" text-anchor="middle">${clock.join("")}${panels.join("")}${legend}</svg>`;
+  }
+  function renderTree({ colour, nodes, rings }, timed) {
+    const radius = 156;
+    const size = Math.max(1, Math.min(7, 40 / Math.sqrt(nodes.length))).toFixed(1);
+    const points = nodes.map(({ x, y }) => [(x * radius).toFixed(1), (y * radius).toFixed(1)]);
+    const hops = rings.map((ring) => `<circle r="${(ring * radius).toFixed(1)}"/>`);
+    const waiting = [];
+    const informed = [];
+    for (const [i, { name, time, toldBy }] of nodes.entries()) {
+      const [x, y] = points[i] ?? [];
+      const tooltip = `<title>${toXmlText(name)}${time === null ? "" : `, ${formatClock(time)}`}</title>`;
+      const dot = `<circle cx="${x}" cy="${y}" r="${size}"`;
+      const isCrashed = i === 0 && time === null;
+      waiting.push(isCrashed ? `<path d="M-6-6 6 6M-6 6 6-6" stroke-width="3"/>` : `${dot}/>`);
+      if (time === null) continue;
+      const line = toldBy === null ? "" : `<path d="M${points[toldBy]?.join(" ")} ${x} ${y}"/>`;
+      informed.push(timed(`${line}${dot} class="knows">${tooltip}</circle>`, time, Infinity));
+    }
+    return `<g fill="none" stroke="currentColor"><g stroke-opacity=".1">${hops.join("")}</g><g stroke-opacity=".5">${waiting.join("")}</g></g><g fill="${colour}" stroke="${colour}">${informed.join("")}</g>`;
+  }
+  function describeSpread({ nodes }, now) {
+    const alive = nodes.filter(({ time }, i) => i > 0 || time !== null);
+    const times = alive.map(({ time }) => time ?? Infinity);
+    const count = times.filter((time) => time <= now).length;
+    const completion = count === alive.length ? ` after ${formatClock(Math.max(...times))}` : "";
+    return `${count} of ${alive.length} know${completion}`;
+  }
+  function formatClock(ms) {
+    return ms < 1e3 ? `${ms.toFixed(ms < 10 ? 1 : 0)} ms` : `${(ms / 1e3).toFixed(2)} s`;
+  }
+  function toXmlText(text2) {
+    return text2.replaceAll(/[&<>]/g, (character) => `&#${character.charCodeAt(0)};`);
+  }
+
   // simulations/custom/custom-node.ts
   var EVENT_KINDS = /* @__PURE__ */ new Set(["up", "down", "suspect", "refuted", "fact"]);
   var ProtocolError = class extends Error {
@@ -2010,28 +2172,28 @@
       this.wakeAt = Math.ceil(node.now / settings.period) * settings.period;
     }
     publish(_key, _value, now) {
-      const round = Math.ceil(now / this.settings.period);
-      this.firstRounds.set(`${now} ${this.node.name}`, round);
+      const round2 = Math.ceil(now / this.settings.period);
+      this.firstRounds.set(`${now} ${this.node.name}`, round2);
       return [];
     }
     // ANCHOR: epidemic
     /** Begins a round. All nodes do so at the same time. */
     wake(now) {
-      const round = this.getRound(now);
-      this.wakeAt = (round + 1) * this.settings.period;
+      const round2 = this.getRound(now);
+      this.wakeAt = (round2 + 1) * this.settings.period;
       const kind = this.mode === "push" ? "push" : "pull";
-      const rumors = this.mode === "pull" ? [] : this.listRumors(round);
+      const rumors = this.mode === "pull" ? [] : this.listRumors(round2);
       if (kind === "push" && rumors.length === 0) return [];
       const peers = this.pickRandomPeers();
       return peers.map((peer) => send(peer, kind, rumors));
     }
     receive(from, bytes, now) {
-      const round = this.getRound(now);
+      const round2 = this.getRound(now);
       const [kind, ...received] = decode(bytes);
       const fresh = received.filter((rumor) => !this.firstRounds.has(rumor));
-      for (const rumor of fresh) this.firstRounds.set(rumor, round + 1);
+      for (const rumor of fresh) this.firstRounds.set(rumor, round2 + 1);
       const effects = fresh.map(reportReceipt);
-      const reply = kind === "pull" ? this.listRumors(round) : [];
+      const reply = kind === "pull" ? this.listRumors(round2) : [];
       if (reply.length > 0) effects.push(send(from, "push", reply));
       return effects;
     }
@@ -2040,11 +2202,11 @@
       return Math.floor(now / this.settings.period);
     }
     /** The rumors that this node passes on in a round. */
-    listRumors(round) {
+    listRumors(round2) {
       const limit = this.settings.rounds === 0 ? Infinity : this.settings.rounds;
       const rumors = [];
       for (const [rumor, first] of this.firstRounds)
-        if (round >= first && round < first + limit) rumors.push(rumor);
+        if (round2 >= first && round2 < first + limit) rumors.push(rumor);
       return rumors;
     }
     /** Draws from the shared member list, because a copy per node would take quadratic memory. */
@@ -2116,26 +2278,90 @@
     });
   }
 
+  // simulations/measures/propagation.ts
+  var PropagationTracker = class {
+    kind;
+    about;
+    since;
+    superseded = 0;
+    /** Names of the nodes that have not received the update; bounded by the nodes of the world. */
+    waiting;
+    /** Bounded by the nodes of the world. */
+    delays = [];
+    /** The node of each delay; bounded by the nodes of the world. */
+    receivers = [];
+    /** The node that told each receiver; bounded by the nodes of the world. */
+    senders = [];
+    /** Names of the nodes that have the update; bounded by the nodes of the world. */
+    informed = /* @__PURE__ */ new Set();
+    /** The number of messages between the origin and each node; bounded by the nodes of the world. */
+    hopsByNode = /* @__PURE__ */ new Map();
+    maxHops = 0;
+    constructor(kind, about, since, audience) {
+      this.kind = kind;
+      this.about = about;
+      this.since = since;
+      this.waiting = new Set(audience);
+      this.waiting.delete(about);
+      this.hopsByNode.set(about, 0);
+      if (kind !== "fall") this.informed.add(about);
+    }
+    /**
+     * Records that a node received the update.
+     * @param sender the node whose message carried it, if any
+     * @returns whether all nodes have it now
+     */
+    recordReceipt(name, now, sender) {
+      if (this.waiting.delete(name)) {
+        this.delays.push(now - this.since);
+        this.receivers.push(name);
+        this.senders.push(sender !== void 0 && this.informed.has(sender) ? sender : null);
+        this.informed.add(name);
+        const senderHops = sender === void 0 ? void 0 : this.hopsByNode.get(sender);
+        if (senderHops !== void 0) {
+          this.hopsByNode.set(name, senderHops + 1);
+          this.maxHops = Math.max(this.maxHops, senderHops + 1);
+        }
+      }
+      return this.isComplete;
+    }
+    /** The time of the update itself, if no node has received it. */
+    get lastReceiptAt() {
+      return this.since + (this.delays.at(-1) ?? 0);
+    }
+    get isComplete() {
+      return this.waiting.size === 0;
+    }
+    /** Excludes a node that has stopped, and so will never receive the update. */
+    removeNode(name) {
+      this.waiting.delete(name);
+    }
+    /** Stops tracking, because a newer update has superseded this one. */
+    supersede() {
+      this.superseded += this.waiting.size;
+      this.waiting.clear();
+    }
+    get result() {
+      const { kind, about, since, delays, receivers, waiting, superseded, maxHops: hops } = this;
+      return {
+        kind,
+        about,
+        since,
+        audience: delays.length + waiting.size,
+        superseded,
+        delays,
+        receivers,
+        senders: this.senders,
+        hops
+      };
+    }
+  };
+
   // book/interactive/controls.ts
-  var SVG = "http://www.w3.org/2000/svg";
   function placesFor(figure) {
     const places = [...document.querySelectorAll(`.play[data-figure="${figure}"]`)];
-    for (const place2 of places) place2.replaceChildren();
+    for (const place of places) place.replaceChildren();
     return places;
-  }
-  function drawing(width, height, label) {
-    const svg = document.createElementNS(SVG, "svg");
-    svg.setAttribute("viewBox", `0 0 ${width} ${height}`);
-    svg.setAttribute("class", "figure");
-    svg.setAttribute("role", "img");
-    svg.setAttribute("aria-label", label);
-    return svg;
-  }
-  function shape(name, attributes, content = "") {
-    const element = document.createElementNS(SVG, name);
-    for (const [key, value] of Object.entries(attributes)) element.setAttribute(key, String(value));
-    element.textContent = content;
-    return element;
   }
   function slider(label, range, unit, onChange) {
     const element = document.createElement("label");
@@ -2160,6 +2386,22 @@
       element,
       get value() {
         return Number(input.value);
+      }
+    };
+  }
+  function menu(label, choices, initial, onChange) {
+    const element = document.createElement("label");
+    const name = document.createElement("span");
+    const select = document.createElement("select");
+    name.textContent = label;
+    select.append(...choices.map((choice) => new Option(choice, choice)));
+    select.value = initial;
+    select.addEventListener("change", onChange);
+    element.append(name, select);
+    return {
+      element,
+      get value() {
+        return choices.find((choice) => choice === select.value) ?? initial;
       }
     };
   }
@@ -2196,139 +2438,59 @@
 
   // book/interactive/infection-figure.ts
   var NODES = 60;
-  var SIZE = 340;
-  var RADIUS = 145;
-  var STEP = 40;
-  var SHOWN = 350;
-  var NEWLINE = 10;
-  var LABEL = `${NODES} nodes in a circle; those that know the rumor are filled, the dead are crossed out`;
-  var still = matchMedia("(prefers-reduced-motion: reduce)");
-  function place(index) {
-    const angle = index / NODES * 2 * Math.PI - Math.PI / 2;
-    return { cx: SIZE / 2 + RADIUS * Math.cos(angle), cy: SIZE / 2 + RADIUS * Math.sin(angle) };
+  var MAX_ROUNDS = 60;
+  function simulateRumor(options, dead) {
+    const kernel = createRumorCluster(options);
+    for (const host of kernel.hosts.slice(NODES - dead)) kernel.crash(host);
+    const audience = kernel.live.map(({ name }) => name);
+    const tracker = new PropagationTracker("fact", "n1", 0, audience);
+    kernel.onEvent = ({ by, at: at2 }) => void tracker.recordReceipt(by, at2, kernel.sender?.name);
+    startRumor(kernel);
+    kernel.run(ROUND_MS / 2);
+    kernel.until(() => tracker.isComplete, MAX_ROUNDS * ROUND_MS, ROUND_MS);
+    const { mode } = options;
+    const rounds = `${tracker.isComplete ? "" : "not done after "}${Math.ceil(kernel.now / ROUND_MS)}`;
+    const messages = kernel.hosts.reduce((sum, { packetsSent }) => sum + packetsSent, 0);
+    const colour = `var(--series-${EPIDEMIC_MODES.indexOf(mode)})`;
+    return {
+      spread: layOutSpread(mode, colour, tracker.result),
+      summary: `${mode}: ${rounds} rounds, ${messages} messages.`
+    };
   }
-  var Infection = class {
-    picture = drawing(SIZE, SIZE, LABEL);
-    words = said();
-    lines = shape("g", {});
-    /** One per node. */
-    dots;
-    fanOut;
-    loss;
-    way = document.createElement("select");
-    seed = 1;
-    kernel;
-    /** The names of the nodes that have the rumor; bounded by the nodes. */
-    informed = /* @__PURE__ */ new Set();
-    running;
-    constructor(into) {
-      this.fanOut = slider(
-        "Tells",
-        { min: 1, max: 4, step: 1, from: 1 },
-        " a round",
-        () => this.reset()
-      );
-      this.loss = slider("Lost", { min: 0, max: 90, step: 10, from: 0 }, " %", () => this.reset());
-      for (const name2 of EPIDEMIC_MODES) this.way.append(new Option(name2, name2));
-      this.way.value = "push-pull";
-      this.way.addEventListener("change", () => this.reset());
-      this.dots = Array.from({ length: NODES }, (_, i) => shape("circle", { ...place(i), r: 6 }));
-      this.picture.append(this.lines, ...this.dots);
-      this.kernel = this.fresh();
-      const ways = document.createElement("label");
-      const name = document.createElement("span");
-      name.textContent = "Way";
-      ways.append(name, this.way);
-      into.append(
-        this.picture,
-        this.words.element,
-        row(
-          button("Start an infection", () => this.start()),
-          button("Kill a third", () => this.kill()),
-          button("Reset", () => this.reset())
-        ),
-        row(this.fanOut.element, this.loss.element, ways)
-      );
-      this.reset();
+  function createFigure(into) {
+    let seed = 1;
+    const picture = document.createElement("div");
+    const playButton = document.createElement("button");
+    const time = document.createElement("input");
+    time.type = "range";
+    time.setAttribute("aria-label", "Time");
+    const player = createSpreadPlayer({ picture, button: playButton, slider: time });
+    const status = said();
+    const modes = [
+      menu("First protocol", EPIDEMIC_MODES, "push", simulate),
+      menu("Second protocol", EPIDEMIC_MODES, "push-pull", simulate)
+    ];
+    const fanout = slider("Fan-out", { min: 1, max: 4, step: 1, from: 1 }, "", simulate);
+    const loss = slider("Lost", { min: 0, max: 90, step: 10, from: 0 }, " %", simulate);
+    const dead = slider("Dead", { min: 0, max: 40, step: 10, from: 0 }, " nodes", simulate);
+    const start = button("Start a new infection", () => {
+      seed++;
+      simulate();
+      player.play();
+    });
+    function simulate() {
+      const options = { nodes: NODES, fanout: fanout.value, loss: loss.value / 100, rounds: 0, seed };
+      const runs = modes.map(({ value: mode }) => simulateRumor({ ...options, mode }, dead.value));
+      player.load(runs.map(({ spread }) => spread));
+      status.say(runs.map(({ summary }) => summary).join(" "));
     }
-    fresh() {
-      const kernel = createRumorCluster({
-        mode: EPIDEMIC_MODES.find((mode) => mode === this.way.value) ?? "push-pull",
-        nodes: NODES,
-        fanout: this.fanOut.value,
-        loss: this.loss.value / 100,
-        rounds: 0,
-        seed: this.seed++
-      });
-      kernel.onEvent = ({ by }) => void this.informed.add(by);
-      kernel.network.onSent = (sent) => this.sent(sent);
-      return kernel;
-    }
-    reset() {
-      this.stop();
-      this.kernel = this.fresh();
-      this.informed.clear();
-      this.paint();
-      this.words.say("No node has the rumor yet.");
-    }
-    start() {
-      if (this.running !== void 0) return;
-      const dead = this.kernel.hosts.filter(({ node }) => node === void 0);
-      this.reset();
-      for (const { name } of dead) this.kernel.crash(this.kernel.host(name));
-      startRumor(this.kernel);
-      this.informed.add("n1");
-      this.running = setInterval(() => this.step(), STEP);
-      this.words.say("One node knows.");
-    }
-    kill() {
-      this.kernel.live.forEach((host, i) => {
-        if (i % 3 === 1) this.kernel.crash(host);
-      });
-      this.paint();
-      this.words.say(
-        `${this.kernel.live.length} of ${NODES} nodes are left; the others do not know who.`
-      );
-    }
-    step() {
-      this.kernel.run(STEP);
-      this.paint();
-      const { live } = this.kernel;
-      const known = live.filter(({ name }) => this.informed.has(name)).length;
-      const rounds = Math.ceil(this.kernel.now / ROUND_MS);
-      const messages = this.kernel.hosts.reduce((sum, { packetsSent }) => sum + packetsSent, 0);
-      const done = known === live.length;
-      const text2 = `${known} of ${live.length} know after ${rounds} rounds; ${messages} messages.`;
-      this.words.say(text2, done);
-      if (done || rounds > 60) this.stop();
-    }
-    stop() {
-      clearInterval(this.running);
-      this.running = void 0;
-    }
-    paint() {
-      this.kernel.hosts.forEach(({ name, node }, i) => {
-        const state = node === void 0 ? "dead" : this.informed.has(name) ? "knows" : "ignorant";
-        this.dots[i]?.setAttribute("class", `node ${state}`);
-      });
-    }
-    /** Draws a line for each recent message. Red lines carry the rumor. */
-    sent({ from, to, bytes }) {
-      const target = this.kernel.network.at(to);
-      if (still.matches || target === void 0 || this.running === void 0) return;
-      const start = place(from.index);
-      const end = place(target.index);
-      const rumor = bytes.includes(NEWLINE);
-      const line = shape("line", {
-        x1: start.cx,
-        y1: start.cy,
-        x2: end.cx,
-        y2: end.cy,
-        class: `message ${rumor ? "rumor" : "question"}`
-      });
-      this.lines.append(line);
-      setTimeout(() => line.remove(), SHOWN);
-    }
-  };
-  for (const each of placesFor("infection")) new Infection(each);
+    into.append(
+      row(start, playButton, time),
+      picture,
+      status.element,
+      row(...[...modes, fanout, loss, dead].map(({ element }) => element))
+    );
+    simulate();
+  }
+  for (const each of placesFor("infection")) createFigure(each);
 })();

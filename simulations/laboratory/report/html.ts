@@ -28,8 +28,10 @@ export function renderReportHtml(
   .tools > * { color: var(--accent); background: none; border: 0; padding: 4px 0; font: inherit;
     cursor: pointer; text-decoration: underline; text-underline-offset: 3px }
   .film { display: flex; flex-wrap: wrap; gap: 8px 16px; align-items: center; padding-bottom: 8px }
-  .film + .plot svg { min-width: 0 }
-  .film input { flex: 1 1 240px; min-width: 0; accent-color: var(--accent) }
+  .film + .plot svg { min-width: 0; max-width: 820px; margin: auto }
+  .film + .plot.single svg { max-width: 420px }
+  .film input { flex: 1 1 180px; min-width: 0; accent-color: var(--accent) }
+  .film button { min-width: 72px }
   .film :is(button, select) { font: inherit; color: var(--ink); background: var(--field);
     border: 1px solid var(--line); border-radius: 8px; padding: 4px 12px; max-width: 100% }
 `

@@ -4,12 +4,13 @@
  */
 import { themeVariablesCss, lightThemeCss } from '../../../src/features/common/core/markup/theme.js'
 import { HEADING_HEIGHT_PX } from './figure.js'
+import { createPlayerScript } from './spread-player.js'
 
 export function createPageScript(): string {
   const colours = JSON.stringify({ svg: themeVariablesCss('svg'), png: lightThemeCss('svg') })
   return `(() => {
 const colours = ${colours}, heading = ${HEADING_HEIGHT_PX}, sharp = 3
-${SAVE_PLOT_SCRIPT}${ANIMATION_SCRIPT}})()`
+${SAVE_PLOT_SCRIPT}${createPlayerScript()}${ANIMATION_SCRIPT}})()`
 }
 
 const SAVE_PLOT_SCRIPT = `
@@ -25,7 +26,7 @@ function fileOf(figure, kind) {
     return made
   }
   const words = { x: 0, y: -12, 'text-anchor': 'start', 'font-size': 16, 'font-weight': 600, fill: 'var(--ink)' }
-  svg.prepend(make('title', title), make('style', colours[kind]), make('text', title, words))
+  svg.prepend(make('title', title), make('style', colours[kind] + 'svg{color:var(--ink)}'), make('text', title, words))
   const tall = height + heading
   svg.setAttribute('viewBox', [0, -heading, width, tall].join(' '))
   svg.setAttribute('width', width)
@@ -61,53 +62,27 @@ for (const button of document.querySelectorAll('[data-save]'))
 
 const ANIMATION_SCRIPT = `
 for (const film of document.querySelectorAll('.film')) {
-  const [choice, play, slider] = film.children
-  const films = JSON.parse(film.dataset.film)
-  const svg = film.parentElement.querySelector('svg')
-  const clock = svg.querySelector('text')
-  const dots = new Map([...svg.querySelectorAll('circle')].map((dot) => [+dot.dataset.node, dot]))
-  let steps = [], timer
-  const show = () => {
-    const { name, about, audience, known } = films[choice.value]
-    const now = steps[slider.value]
-    for (const dot of dots.values()) dot.setAttribute('fill', 'var(--line)')
-    dots.get(about)?.setAttribute('fill', 'var(--bad)')
-    const knowing = known.filter(([, at]) => at <= now)
-    for (const [node] of knowing) dots.get(node)?.setAttribute('fill', 'var(--accent)')
-    const time = now < 1000 ? now.toFixed(1) + ' ms' : (now / 1000).toFixed(2) + ' s'
-    clock.textContent = name + ', ' + time + ' after it: ' + knowing.length + ' of ' + audience + ' nodes know'
-    slider.setAttribute('aria-valuetext', clock.textContent)
-  }
+  const [update, first, second, button, slider, data] = film.children
+  const updates = JSON.parse(data.textContent)
+  const picture = film.nextElementSibling
+  const player = createSpreadPlayer({ picture, button, slider })
   const load = () => {
-    steps = [...new Set([0, ...films[choice.value].known.map(([, at]) => at)])].sort((a, b) => a - b)
-    slider.max = steps.length - 1
-    slider.value = steps.length >> 1
-    show()
+    const menus = [first, second].filter((menu) => !menu.hidden)
+    picture.classList.toggle('single', menus.length === 1)
+    player.load(menus.map((menu) => updates[update.selectedIndex][menu.selectedIndex]))
+    if (!matchMedia('(prefers-reduced-motion: reduce)').matches) player.play()
   }
-  const stop = () => {
-    clearInterval(timer)
-    timer = undefined
-    play.textContent = 'Play'
+  first.onchange = second.onchange = load
+  update.onchange = () => {
+    const titles = updates[update.selectedIndex].map(({ title }) => title)
+    for (const [i, menu] of [first, second].entries()) {
+      const chosen = titles.indexOf(menu.value)
+      menu.replaceChildren(...titles.map((title) => new Option(title)))
+      menu.selectedIndex = chosen < 0 ? i : chosen
+      menu.hidden = i >= titles.length
+    }
+    load()
   }
-  choice.onchange = load
-  slider.oninput = () => (stop(), show())
-  play.onclick = () => {
-    if (timer) return stop()
-    if (+slider.value === steps.length - 1) slider.value = 0
-    play.textContent = 'Pause'
-    timer = setInterval(() => {
-      slider.value = +slider.value + 1
-      show()
-      if (+slider.value === steps.length - 1) stop()
-    }, Math.max(30, 5000 / steps.length))
-  }
-  addEventListener('keydown', (event) => {
-    const by = { ArrowLeft: -1, ArrowRight: 1 }[event.key]
-    if (by === undefined || event.target !== document.body) return
-    event.preventDefault()
-    slider.value = +slider.value + by
-    slider.oninput()
-  })
-  load()
+  update.onchange()
 }
 `

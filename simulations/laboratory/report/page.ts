@@ -31,10 +31,10 @@ export function renderReport(
     tone: chooseTone(outcome),
   }
   return renderReportHtml(head, [
-    renderRunDetails(plan, results, outcome),
     renderViolations(outcome),
+    renderAnimationSection(plan.scenario.nodes.length, results),
+    renderRunDetails(plan, results, outcome),
     ...createPlots(plan, results).map((each) => renderPlotCard(each)),
-    renderAnimationSection(plan, results),
     renderCard('Figures', renderMeasureTable(results)),
     renderComparison(results),
     renderSettings(plan),

@@ -3,6 +3,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, test } from '@jest/globals'
+import { renderSpreadFigure } from '../../../docs/spread-figure.js'
 import { protocolVariants } from '../../../simulations/configurations.js'
 import { getProtocolStyle } from '../../../simulations/laboratory/report/protocol-style.js'
 import { builtInProtocols } from '../../../simulations/protocols/catalogue.js'
@@ -26,6 +27,14 @@ test.each(QUICK_FIGURES)('docs/figures/%s.svg is up to date (npm run figures)', 
   } finally {
     rmSync(context.cwd, { recursive: true })
   }
+})
+
+test('docs/figures/spread.svg is up to date (npm run figures)', async () => {
+  const published = readFileSync(
+    new URL('../../../docs/figures/spread.svg', import.meta.url),
+    'utf8',
+  )
+  expect((await renderSpreadFigure()) === published).toBe(true)
 })
 
 test('every protocol has a colour of its own, which no setting or released name changes', () => {

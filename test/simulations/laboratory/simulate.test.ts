@@ -349,10 +349,12 @@ test('reports and figures are self-contained and include their command', async (
     expect(page.match(/<svg /g)?.length).toBeGreaterThanOrEqual(4)
     expect(page).toContain('download="crash-detection-time.csv" href="data:text/csv')
     // The animation has a time for both nodes that detect the crash, and its script parses.
-    const [, animation = ''] = /data-film='([^']*)'/.exec(page) ?? []
-    expect(JSON.parse(animation)).toContainEqual(
-      expect.objectContaining({ name: 'murmur: the crash of n3', audience: 2, about: 2 }),
-    )
+    const [, animation = ''] = /<script type="application\/json">(.*?)<\/script>/.exec(page) ?? []
+    const detected = { time: expect.any(Number) }
+    expect(JSON.parse(animation)[0]).toMatchObject([
+      { title: 'murmur', nodes: [{ name: 'n3', time: null }, detected, detected] },
+      { title: 'swim', nodes: [{ name: 'n3', time: null }, detected, detected] },
+    ])
     expect(() => new Script(/<script>(.*)<\/script>/s.exec(page)?.[1] ?? '(')).not.toThrow()
     expect(figure).toMatch(/^<svg xmlns="http:\/\/www.w3.org\/2000\/svg"/)
   } finally {

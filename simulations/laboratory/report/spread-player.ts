@@ -1,0 +1,214 @@
+/**
+ * Draws and plays the spread of an update, for reports, the book and the README.
+ *
+ * A report contains the source text of these functions, because the CLI has no bundler. So they may
+ * use only each other and what browsers provide, and each must be listed in `createPlayerScript`.
+ */
+
+export interface SpreadNode {
+  /** Empty for a node that the update never reached. */
+  readonly name: string
+  /** The position within the unit circle. */
+  readonly x: number
+  readonly y: number
+  /** The milliseconds until it knew; null if it never did. */
+  readonly time: number | null
+  /** The index of the node that told it, if one did. */
+  readonly toldBy: number | null
+}
+
+/** The spread of one update under one protocol. */
+export interface Spread {
+  readonly title: string
+  readonly colour: string
+  /** The update is about the first node, which has crashed if it has no time. */
+  readonly nodes: readonly SpreadNode[]
+  /** The radius of each hop. */
+  readonly rings: readonly number[]
+}
+
+/** Returns the markup of something that is visible from one time until just before another. */
+export type TimedRenderer = (markup: string, from: number, until: number) => string
+
+/** The parts of the DOM that the player uses, since these sources are compiled without its types. */
+export interface PlayerElements {
+  readonly picture: { innerHTML: string; readonly clientWidth: number }
+  readonly button: Listenable & { textContent: string | null }
+  readonly slider: Listenable & {
+    value: string
+    max: string
+    setAttribute(name: string, value: string): void
+  }
+}
+
+interface Listenable {
+  addEventListener(type: string, listener: () => void): void
+}
+
+export interface SpreadPlayer {
+  /** Shows the end of these spreads, side by side. */
+  load(spreads: readonly Spread[]): void
+  /** Plays from the current frame, or from the start if that is the last one. */
+  play(): void
+}
+
+/** Returns a script that declares `createSpreadPlayer` under that name. */
+export function createPlayerScript(): string {
+  const helpers = [
+    listFrameTimes,
+    renderSpreads,
+    renderTree,
+    describeSpread,
+    formatClock,
+    toXmlText,
+  ]
+  return `const createSpreadPlayer = (() => {${helpers.join('\n')}\nreturn ${String(createSpreadPlayer)}})()\n`
+}
+
+export function createSpreadPlayer({ picture, button, slider }: PlayerElements): SpreadPlayer {
+  let spreads: readonly Spread[] = []
+  let times = [0]
+  let timer: ReturnType<typeof setInterval> | undefined
+  const player = {
+    load(loaded: readonly Spread[]): void {
+      spreads = loaded
+      times = listFrameTimes(spreads)
+      slider.max = String(times.length - 1)
+      player.pause()
+      player.show(times.length - 1)
+    },
+    play(): void {
+      player.pause()
+      if (slider.value === slider.max) player.show(0)
+      button.textContent = 'Pause'
+      timer = setInterval(() => {
+        player.show(Number(slider.value) + 1)
+        if (Number(slider.value) >= times.length - 1) player.pause()
+      }, 7000 / times.length)
+    },
+    pause(): void {
+      clearInterval(timer)
+      timer = undefined
+      button.textContent = 'Play'
+    },
+    show(frame: number): void {
+      const now = times[frame] ?? times.at(-1) ?? 0
+      const columns = picture.clientWidth < 480 ? 1 : spreads.length
+      picture.innerHTML = renderSpreads(spreads, [now], columns, (markup, from, until) =>
+        from <= now && now < until ? markup : '',
+      )
+      slider.value = String(frame)
+      const states = spreads.map((spread) => `${spread.title}: ${describeSpread(spread, now)}`)
+      slider.setAttribute('aria-valuetext', [formatClock(now), ...states].join('; '))
+    },
+  }
+  button.addEventListener('click', () => (timer === undefined ? player.play() : player.pause()))
+  slider.addEventListener('input', () => {
+    player.pause()
+    player.show(Number(slider.value))
+  })
+  return player
+}
+
+/**
+ * Returns the times of the frames, which all spreads share. An update may reach most nodes in a
+ * hundredth of its time, so there are frames both at even intervals and after every few receipts.
+ */
+export function listFrameTimes(spreads: readonly Spread[]): number[] {
+  const steps = 30
+  const times = spreads.flatMap(({ nodes }) => {
+    const latestFirst = nodes.flatMap(({ time }) => time ?? []).sort((a, b) => b - a)
+    return latestFirst.filter((_, i) => i % Math.ceil(latestFirst.length / steps) === 0)
+  })
+  const end = Math.max(0, ...times)
+  for (let step = 0; step < steps; step++) times.push((end * step) / steps)
+  return [...new Set(times)].sort((a, b) => a - b)
+}
+
+/**
+ * Returns an SVG element with a panel for each spread, a clock and a legend.
+ * @param times the times for which to write the clock and the counts, ascending
+ */
+export function renderSpreads(
+  spreads: readonly Spread[],
+  times: readonly number[],
+  columns: number,
+  timed: TimedRenderer,
+): string {
+  const [panelWidth, panelHeight, clockHeight] = [340, 372, 30]
+  const width = panelWidth * columns
+  const height = clockHeight + panelHeight * Math.ceil(spreads.length / columns) + 24
+  const panels = spreads.map((spread, i) => {
+    const x = panelWidth * ((i % columns) + 0.5)
+    const y = clockHeight + panelHeight * Math.floor(i / columns)
+    const counts = times.map((now, frame) =>
+      timed(
+        `<text y="34">${describeSpread(spread, now)}</text>`,
+        now,
+        times[frame + 1] ?? Infinity,
+      ),
+    )
+    return (
+      `<g transform="translate(${x} ${y})"><text y="16" font-weight="600">${toXmlText(spread.title)}</text>` +
+      `${counts.join('')}<g transform="translate(0 206)">${renderTree(spread, timed)}</g></g>`
+    )
+  })
+  const clock = times.map((now, frame) =>
+    timed(
+      `<text x="${width / 2}" y="18" font-size="16">After ${formatClock(now)}</text>`,
+      now,
+      times[frame + 1] ?? Infinity,
+    ),
+  )
+  const legend =
+    `<g transform="translate(${width / 2 - 150} ${height - 12})" text-anchor="start" font-size="13">` +
+    '<circle cx="4" r="4"/><text x="14" y="4">knows</text>' +
+    '<circle cx="78" r="4" fill="none" stroke="currentColor"/><text x="88" y="4">does not</text>' +
+    '<path d="M162 0h18" stroke="currentColor"/><text x="186" y="4">who told whom</text></g>'
+  return (
+    `<svg xmlns="http://www.w3.org/2000/svg" role="img" aria-label="Who told whom, as a tree for each protocol" ` +
+    `width="${width}" height="${height}" viewBox="0 0 ${width} ${height}" fill="currentColor" ` +
+    `font-family="Inter, system-ui, sans-serif" font-size="14" text-anchor="middle">` +
+    `${clock.join('')}${panels.join('')}${legend}</svg>`
+  )
+}
+
+function renderTree({ colour, nodes, rings }: Spread, timed: TimedRenderer): string {
+  const radius = 156
+  const size = Math.max(1, Math.min(7, 40 / Math.sqrt(nodes.length))).toFixed(1)
+  const points = nodes.map(({ x, y }) => [(x * radius).toFixed(1), (y * radius).toFixed(1)])
+  const hops = rings.map((ring) => `<circle r="${(ring * radius).toFixed(1)}"/>`)
+  const waiting: string[] = []
+  const informed: string[] = []
+  for (const [i, { name, time, toldBy }] of nodes.entries()) {
+    const [x, y] = points[i] ?? []
+    const tooltip = `<title>${toXmlText(name)}${time === null ? '' : `, ${formatClock(time)}`}</title>`
+    const dot = `<circle cx="${x}" cy="${y}" r="${size}"`
+    const isCrashed = i === 0 && time === null
+    waiting.push(isCrashed ? `<path d="M-6-6 6 6M-6 6 6-6" stroke-width="3"/>` : `${dot}/>`)
+    if (time === null) continue
+    const line = toldBy === null ? '' : `<path d="M${points[toldBy]?.join(' ')} ${x} ${y}"/>`
+    informed.push(timed(`${line}${dot} class="knows">${tooltip}</circle>`, time, Infinity))
+  }
+  return (
+    `<g fill="none" stroke="currentColor"><g stroke-opacity=".1">${hops.join('')}</g>` +
+    `<g stroke-opacity=".5">${waiting.join('')}</g></g>` +
+    `<g fill="${colour}" stroke="${colour}">${informed.join('')}</g>`
+  )
+}
+
+function describeSpread({ nodes }: Spread, now: number): string {
+  const alive = nodes.filter(({ time }, i) => i > 0 || time !== null)
+  const times = alive.map(({ time }) => time ?? Infinity)
+  const count = times.filter((time) => time <= now).length
+  const completion = count === alive.length ? ` after ${formatClock(Math.max(...times))}` : ''
+  return `${count} of ${alive.length} know${completion}`
+}
+
+function formatClock(ms: number): string {
+  return ms < 1000 ? `${ms.toFixed(ms < 10 ? 1 : 0)} ms` : `${(ms / 1000).toFixed(2)} s`
+}
+
+function toXmlText(text: string): string {
+  return text.replaceAll(/[&<>]/g, (character) => `&#${character.charCodeAt(0)};`)
+}
