@@ -3,7 +3,7 @@
  * the same settings and link delay, and prints the table of docs/papers.md. It takes about seven
  * minutes, and needs root, Python 3, `ip`, `nsenter`, /dev/net/tun and Go.
  *
- *     npm run bench:validation -- [--nodes 30] [--updates 15] [--deaths 5] [--idle SECONDS]
+ *     npm run bench:validation -- [--nodes 30] [--updates 25] [--deaths 5] [--idle SECONDS]
  */
 import { loadavg } from 'node:os'
 import { parseArgs } from 'node:util'
@@ -21,7 +21,7 @@ const DELAY_MS = 25
 const LOSS_PERCENT = { lossless: 0, lossy: 20 } as const
 /** Longer than memberlist's state exchange, which delivers an update that gossip has missed. */
 const LIMIT_MS = 45_000
-const SEEDS = Array.from({ length: 21 }, (_, i) => i + 1)
+const SEEDS = Array.from({ length: 51 }, (_, i) => i + 1)
 
 const SYSTEMS = [
   { name: 'murmur', labArgs: ['--opt', 'rest=--log-level debug'], model: { use: 'murmur' } },
@@ -36,7 +36,7 @@ const SYSTEMS = [
 const { values: options } = parseArgs({
   options: {
     nodes: { type: 'string', default: '30' },
-    updates: { type: 'string', default: '15' },
+    updates: { type: 'string', default: '25' },
     deaths: { type: 'string', default: '5' },
     // A whole period of memberlist's state exchange.
     idle: { type: 'string', default: '30' },

@@ -21,6 +21,37 @@
     return value;
   }
 
+  // src/base/math.ts
+  var LN2 = 0.6931471805599453;
+  function ln(x) {
+    assert(x > 0 && Number.isFinite(x), "ln(x) needs x > 0");
+    let power = 0;
+    let mantissa = x;
+    while (mantissa > 1.4142135623730951) {
+      mantissa /= 2;
+      power++;
+    }
+    while (mantissa < 0.7071067811865476) {
+      mantissa *= 2;
+      power--;
+    }
+    const z = (mantissa - 1) / (mantissa + 1);
+    const square = z * z;
+    let sum = 0;
+    for (let odd = 25; odd >= 1; odd -= 2) sum = sum * square + 1 / odd;
+    return power * LN2 + 2 * z * sum;
+  }
+  function exp(x) {
+    assert(x >= -700 && x <= 700, "exp(x) needs -700..700");
+    const power = Math.round(x / LN2);
+    const rest = x - power * LN2;
+    let sum = 1;
+    for (let n = 16; n >= 1; n--) sum = 1 + rest * sum / n;
+    const step = power < 0 ? 0.5 : 2;
+    for (let i = Math.abs(power); i > 0; i--) sum *= step;
+    return sum;
+  }
+
   // simulations/laboratory/report/spread-layout.ts
   function layOutSpread(title, colour, propagation) {
     const tree = buildTree(propagation);
@@ -28,7 +59,7 @@
       if (node.parent !== void 0) node.parent.leaves += Math.max(1, node.leaves);
     const { leaves } = at(tree, 0);
     const rings = Math.max(...tree.map(({ depth }) => depth));
-    const radiusOf = (depth) => round((depth / Math.max(1, rings)) ** 0.7);
+    const radiusOf = (depth) => depth === 0 ? 0 : round(exp(0.7 * ln(depth / rings)));
     const indexes = new Map(tree.map((node, index) => [node, index]));
     const nodes = tree.map((node) => {
       const { name, time, parent, isTold, depth } = node;
@@ -40,8 +71,8 @@
       const angle = 2 * Math.PI * (node.nextLeaf + width / 2) / Math.max(1, leaves);
       const radius = time === null && parent !== void 0 ? 1 : radiusOf(depth);
       const toldBy = isTold && parent !== void 0 ? indexes.get(parent) ?? null : null;
-      const [x, y] = [round(radius * Math.sin(angle)), round(-radius * Math.cos(angle))];
-      return { name, x, y, time, toldBy };
+      const position = { x: round(radius * Math.sin(angle)), y: round(-radius * Math.cos(angle)) };
+      return { name, ...position, time, toldBy };
     });
     return { title, colour, nodes, rings: Array.from({ length: rings }, (_, i) => radiusOf(i + 1)) };
   }
@@ -113,19 +144,19 @@
     return player;
   }
   function listFrameTimes(spreads) {
-    const ends = spreads.map(({ nodes }) => Math.max(0, ...nodes.map(({ time }) => time ?? 0)));
-    const times = [0];
-    let start = 0;
-    for (const end of ends.sort((a, b) => a - b)) {
-      if (end === start) continue;
-      const steps = Math.ceil(50 * (end - start) / end);
-      for (let left = steps - 1; left >= 0; left--) times.push(end - (end - start) * left / steps);
-      start = end;
-    }
-    return times;
+    const steps = 30;
+    const times = spreads.flatMap(({ nodes }) => {
+      const latestFirst = nodes.flatMap(({ time }) => time ?? []).sort((a, b) => b - a);
+      return latestFirst.filter((_, i) => i % Math.ceil(latestFirst.length / steps) === 0);
+    });
+    const end = Math.max(0, ...times);
+    for (let step = 0; step < steps; step++) times.push(end * step / steps);
+    return [...new Set(times)].sort((a, b) => a - b);
   }
   function renderSpreads(spreads, times, columns, timed) {
-    const [panelWidth, panelHeight, clockHeight] = [340, 372, 30];
+    const panelWidth = 340;
+    const panelHeight = 372;
+    const clockHeight = 30;
     const width = panelWidth * columns;
     const height = clockHeight + panelHeight * Math.ceil(spreads.length / columns) + 24;
     const panels = spreads.map((spread, i) => {
@@ -147,7 +178,7 @@
         times[frame + 1] ?? Infinity
       )
     );
-    const legend = `<g transform="translate(${width / 2 - 150} ${height - 12})" text-anchor="start" font-size="13"><circle cx="4" r="4"/><text x="14" y="4">knows</text><circle cx="78" r="4" fill="none" stroke="currentColor"/><text x="88" y="4">does not</text><path d="M162 0h18" stroke="currentColor"/><text x="186" y="4">told, from inside</text></g>`;
+    const legend = `<g transform="translate(${width / 2 - 150} ${height - 12})" text-anchor="start" font-size="13"><circle cx="4" r="4"/><text x="14" y="4">knows</text><circle cx="78" r="4" fill="none" stroke="currentColor"/><text x="88" y="4">does not</text><path d="M162 0h18" stroke="currentColor"/><text x="186" y="4">who told whom</text></g>`;
     return `<svg xmlns="http://www.w3.org/2000/svg" role="img" aria-label="Who told whom, as a tree for each protocol" width="${width}" height="${height}" viewBox="0 0 ${width} ${height}" fill="currentColor" font-family="Inter, system-ui, sans-serif" font-size="14" text-anchor="middle">${clock.join("")}${panels.join("")}${legend}</svg>`;
   }
   function renderTree({ colour, nodes, rings }, timed) {
@@ -597,37 +628,6 @@
       if (this.backupDisk.size === 0) this.backupDisk = new Map(this.disk);
     }
   };
-
-  // src/base/math.ts
-  var LN2 = 0.6931471805599453;
-  function ln(x) {
-    assert(x > 0 && Number.isFinite(x), "ln(x) needs x > 0");
-    let power = 0;
-    let mantissa = x;
-    while (mantissa > 1.4142135623730951) {
-      mantissa /= 2;
-      power++;
-    }
-    while (mantissa < 0.7071067811865476) {
-      mantissa *= 2;
-      power--;
-    }
-    const z = (mantissa - 1) / (mantissa + 1);
-    const square = z * z;
-    let sum = 0;
-    for (let odd = 25; odd >= 1; odd -= 2) sum = sum * square + 1 / odd;
-    return power * LN2 + 2 * z * sum;
-  }
-  function exp(x) {
-    assert(x >= -700 && x <= 700, "exp(x) needs -700..700");
-    const power = Math.round(x / LN2);
-    const rest = x - power * LN2;
-    let sum = 1;
-    for (let n = 16; n >= 1; n--) sum = 1 + rest * sum / n;
-    const step = power < 0 ? 0.5 : 2;
-    for (let i = Math.abs(power); i > 0; i--) sum *= step;
-    return sum;
-  }
 
   // simulations/delay.ts
   function drawDelay(delay, random) {

@@ -3,6 +3,7 @@
  * at the centre, and each hop leads one ring further out.
  */
 import { at } from '../../../src/base/assert.js'
+import { exp, ln } from '../../../src/base/math.js'
 import type { Propagation } from '../../measures/propagation.js'
 import type { Spread, SpreadNode } from './spread-player.js'
 
@@ -26,7 +27,8 @@ export function layOutSpread(title: string, colour: string, propagation: Propaga
   const { leaves } = at(tree, 0)
   const rings = Math.max(...tree.map(({ depth }) => depth))
   // Inner rings are further apart, so that they have room for their nodes.
-  const radiusOf = (depth: number): number => round((depth / Math.max(1, rings)) ** 0.7)
+  const radiusOf = (depth: number): number =>
+    depth === 0 ? 0 : round(exp(0.7 * ln(depth / rings)))
   const indexes = new Map(tree.map((node, index) => [node, index]))
   const nodes = tree.map((node): SpreadNode => {
     const { name, time, parent, isTold, depth } = node
@@ -38,8 +40,9 @@ export function layOutSpread(title: string, colour: string, propagation: Propaga
     const angle = (2 * Math.PI * (node.nextLeaf + width / 2)) / Math.max(1, leaves)
     const radius = time === null && parent !== undefined ? 1 : radiusOf(depth)
     const toldBy = isTold && parent !== undefined ? (indexes.get(parent) ?? null) : null
-    const [x, y] = [round(radius * Math.sin(angle)), round(-radius * Math.cos(angle))]
-    return { name, x, y, time, toldBy }
+    // oxlint-disable-next-line murmur/same-everywhere -- rounding removes the digits that may differ
+    const position = { x: round(radius * Math.sin(angle)), y: round(-radius * Math.cos(angle)) }
+    return { name, ...position, time, toldBy }
   })
   return { title, colour, nodes, rings: Array.from({ length: rings }, (_, i) => radiusOf(i + 1)) }
 }

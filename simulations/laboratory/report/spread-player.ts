@@ -135,7 +135,9 @@ export function renderSpreads(
   columns: number,
   timed: TimedRenderer,
 ): string {
-  const [panelWidth, panelHeight, clockHeight] = [340, 372, 30]
+  const panelWidth = 340
+  const panelHeight = 372
+  const clockHeight = 30
   const width = panelWidth * columns
   const height = clockHeight + panelHeight * Math.ceil(spreads.length / columns) + 24
   const panels = spreads.map((spread, i) => {

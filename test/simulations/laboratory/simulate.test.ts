@@ -351,7 +351,7 @@ test('reports and figures are self-contained and include their command', async (
     // The animation has a time for both nodes that detect the crash, and its script parses.
     const [, animation = ''] = /<script type="application\/json">(.*?)<\/script>/.exec(page) ?? []
     const detected = { time: expect.any(Number) }
-    expect(JSON.parse(animation)[0]).toMatchObject([
+    expect(v.parse(v.array(v.unknown()), JSON.parse(animation))[0]).toMatchObject([
       { title: 'murmur', nodes: [{ name: 'n3', time: null }, detected, detected] },
       { title: 'swim', nodes: [{ name: 'n3', time: null }, detected, detected] },
     ])

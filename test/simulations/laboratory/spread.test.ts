@@ -1,6 +1,6 @@
 /** Tests the animation of who told whom, on hand-made traces. */
 import { runInNewContext } from 'node:vm'
-import { describe, expect, test } from '@jest/globals'
+import { describe, expect, jest, test } from '@jest/globals'
 import { layOutSpread } from '../../../simulations/laboratory/report/spread-layout.js'
 import {
   createPlayerScript,
@@ -69,7 +69,7 @@ describe("the player in a report's script", () => {
     const listeners = new Map<string, () => void>()
     const addEventListener = listeners.set.bind(listeners)
     const picture = { innerHTML: '', clientWidth: 800 }
-    const slider = { value: '', max: '', addEventListener, setAttribute: () => {} }
+    const slider = { value: '', max: '', addEventListener, setAttribute: jest.fn() }
     const timers = new Set<() => void>()
     runInNewContext(`${createPlayerScript()}createSpreadPlayer(elements).load(spreads)`, {
       elements: { picture, slider, button: { addEventListener } },
