@@ -112,8 +112,7 @@ export function row(...elements: readonly HTMLElement[]): HTMLElement {
 
 export interface Said {
   readonly element: HTMLElement
-  /** @param aloud the text for screen readers */
-  say(text: string, aloud?: boolean): void
+  say(text: string): void
 }
 
 export function said(): Said {
@@ -127,9 +126,9 @@ export function said(): Said {
   element.append(seen, heard)
   return {
     element,
-    say(text, aloud = true) {
+    say(text) {
       seen.textContent = text
-      if (aloud) heard.textContent = text
+      heard.textContent = text
     },
   }
 }

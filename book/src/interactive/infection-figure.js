@@ -2429,9 +2429,9 @@
     element.append(seen, heard);
     return {
       element,
-      say(text2, aloud = true) {
+      say(text2) {
         seen.textContent = text2;
-        if (aloud) heard.textContent = text2;
+        heard.textContent = text2;
       }
     };
   }

@@ -848,9 +848,9 @@ ${formatTextTable(rows)}${end}`;
     element.append(seen, heard);
     return {
       element,
-      say(text, aloud = true) {
+      say(text) {
         seen.textContent = text;
-        if (aloud) heard.textContent = text;
+        heard.textContent = text;
       }
     };
   }
