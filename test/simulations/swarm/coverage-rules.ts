@@ -33,6 +33,7 @@ const UNREACHED_FILES: Readonly<Record<string, readonly string[]>> = {
     'cluster/changes/lost-ring.ts',
     'cluster/new-identity.ts',
   ],
+  'Only simulated baselines run it': ['gossip/dissemination/periodic-sync.ts'],
   'The swarm forms its clusters by gossip': ['gossip/membership/preset-members.ts'],
   'Drawn rings are not at feature levels 1 to 4': ['cluster/record/legacy-reason-text.ts'],
   'A full simulated disk has no reserve': [`${KV}/space-freeing-writes.ts`],

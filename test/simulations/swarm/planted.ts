@@ -74,8 +74,8 @@ export const gossipBugs: readonly PlantedBug[] = [
     bug: 'a member known only from gossip is admitted unverified',
     seed: 99,
     file: 'gossip/detector/failure-detector.ts',
-    right: `if (isPresent(state) && isFirstHand) return this.admit(introduction, now)`,
-    wrong: `if (isPresent(state)) return this.admit(introduction, now)`,
+    right: `if (isPresent(state) && (isFirstHand || this.settings.trustsRumors))`,
+    wrong: `if (isPresent(state))`,
   },
   {
     bug: 'a member tombstone is dropped before all members have it',
@@ -238,7 +238,7 @@ export const gossipBugs: readonly PlantedBug[] = [
   {
     bug: 'a node that misses its own deadlines still trusts its timeouts',
     file: 'gossip/detector/pause-detector.ts',
-    right: `if (lateness < pauseThreshold * TOLERATED_LATENESS_FRACTION) return`,
+    right: `if (lateness < pauseThreshold * TOLERATED_LATENESS_FRACTION || noPauseDetection) return`,
     wrong: `if (lateness < pauseThreshold) return`,
     also: [
       {
