@@ -10,6 +10,7 @@ folder, whose name is printed. After Ctrl-C, the same command resumes the sweep.
 import argparse
 import collections
 import csv
+import math
 import pathlib
 import shlex
 import statistics
@@ -33,8 +34,9 @@ with open(FOLDER / "runs.csv", newline="", encoding="utf-8") as file:
 
 seconds = collections.defaultdict(lambda: collections.defaultdict(list))
 for run in runs:
-    if run["detectionLastMs"]:
-        seconds[run["protocol"]][int(run["nodes"])].append(float(run["detectionLastMs"]) / 1000)
+    # The cell is empty if some node never learned of the crash. Omitting the run would flatter the protocol.
+    milliseconds = float(run["detectionLastMs"] or math.inf)
+    seconds[run["protocol"]][int(run["nodes"])].append(milliseconds / 1000)
 
 print(f"{'protocol':12}{'nodes':>8}{'median':>9}{'worst':>9}")
 for protocol, sizes in seconds.items():
