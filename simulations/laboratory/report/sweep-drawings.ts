@@ -1,6 +1,7 @@
 /** Selects the plots of a sweep. The first is the one that `--figure` writes. */
 import { findKey, type SettingDeclarations } from '../../../src/base/settings.js'
 import { gossipSettings } from '../../../src/gossip/settings.js'
+import { getCoverageMeasure } from '../../measures/labels.js'
 import type { Theory } from '../../measures/theory.js'
 import { INFORMED_CURVE } from '../measure-option.js'
 import type { SimulationPlan } from '../plan.js'
@@ -26,9 +27,11 @@ export function createSweepPlots(
   const { parameters, measure, against } = sweep
   const [axis] = parameters
   const getTheory = (group: RunGroup): Theory | undefined => findGroupTheory(sweep, group)
-  const selected = selectMeasures(plan, sweep, groups)
+  const requested = selectMeasures(plan, sweep, groups)
+  const selected = [...new Set(requested.map((name) => pickPlottableMeasure(name, groups)))]
+  const main = measure === undefined ? undefined : pickPlottableMeasure(measure, groups)
   // A measure that is always 0 is drawn only on request, or if there is no other.
-  const positive = selected.filter((name) => name === measure || isEverPositive(name, groups))
+  const positive = selected.filter((name) => name === main || isEverPositive(name, groups))
   const plots = (positive.length > 0 ? positive : selected).flatMap((name) => {
     const input = createPlotInput(name, groups)
     if (input.points.length === 0) return []
@@ -43,13 +46,27 @@ export function createSweepPlots(
     }
     return [plotTrend(input, trend), ...distribution]
   })
-  if (measure !== undefined && against !== undefined)
+  if (
+    measure !== undefined &&
+    against !== undefined &&
+    !isAlwaysUnfinished([measure, against], groups)
+  )
     plots.unshift(
       plotTradeOff(createPlotInput(against, groups), createPlotInput(measure, groups), sweep),
     )
   const informed = plotInformed(groups, parameters, getTheory)
   if (informed === undefined) return plots
   return measure === INFORMED_CURVE ? [informed, ...plots] : [...plots, informed]
+}
+
+/** A time that no group reached has no point, so its coverage takes its place. */
+function pickPlottableMeasure(name: string, groups: readonly RunGroup[]): string {
+  return isAlwaysUnfinished([name], groups) ? (getCoverageMeasure(name) ?? name) : name
+}
+
+/** Whether every group has a run that did not reach one of these times. */
+function isAlwaysUnfinished(names: readonly string[], groups: readonly RunGroup[]): boolean {
+  return groups.every(({ unfinished }) => names.some((name) => name in unfinished))
 }
 
 function getParameterUnit(name: string, { units }: SimulationPlan): string {

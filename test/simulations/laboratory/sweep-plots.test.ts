@@ -3,6 +3,8 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
+import { capitalize } from '../../../simulations/laboratory/conclusion.js'
+import { getMeasureLabel } from '../../../simulations/measures/labels.js'
 import { runCli } from '../../../src/cli/run.js'
 import { FakeContext } from '../../cli/fake-context.js'
 
@@ -27,8 +29,13 @@ async function plot(commandLine: string) {
     xTicks: [...axis.matchAll(/>([^<]+)<\/text>/g)].map(([, text]) => text),
     solid: lines.length - dashed,
     dashed,
+    title: /aria-label="([^"]*)"/.exec(svg)?.[1],
     command: /<desc>(.*)<\/desc>/.exec(svg)?.[1],
   }
+}
+
+function getTitle(measure: string): string {
+  return capitalize(getMeasureLabel(measure).description)
 }
 
 // The data folder lets all plots of this sweep share its runs.
@@ -39,6 +46,7 @@ test('a sweep of size and fan-out plots one curve per fan-out, from five seeds',
     xTicks: ['3', '6'],
     solid: 2,
     dashed: 0,
+    title: expect.stringContaining(getTitle('factLastMs')),
     command: 'murmur simulate convergence --nodes 3,6 --seeds 1-5 --set gossipFanout=1,2',
   })
 })
@@ -76,3 +84,11 @@ test('the option that is typed first is the x axis, even if it is not a number',
     solid: 3,
   })
 })
+
+test.each(['--seed 1', '--seed 1 --measure rounds', '--seed 1 --measure rounds --against hops'])(
+  'with %s, a time that no protocol reached is replaced by its coverage',
+  async (flags) => {
+    const { title } = await plot(`convergence --nodes 12 --protocols push:rounds=1 ${flags}`)
+    expect(title).toContain(getTitle('factCoverage'))
+  },
+)
