@@ -1,21 +1,34 @@
 /**
  * The protocol variants with which any scenario can run, to measure what each feature contributes:
  * the default protocol, SWIM as published, SWIM with each part of Lifeguard, and the default
- * protocol without liveness connections or without one use of phi. All are settings of the same
- * code.
+ * protocol with one feature off. All run the same code.
  */
 import type { SimulatedProtocol } from '../src/base/simulated-protocol.js'
-import type { ProtocolSettings } from '../src/gossip/protocol-settings.js'
-import { lifeguardParts, plainSwim } from './variants.js'
+import { protocolSettings, type ProtocolSettings } from '../src/gossip/protocol-settings.js'
+import { getDocumentedName } from '../src/gossip/settings.js'
+import type { Scenario } from './scenario.js'
+import {
+  lifeguardParts,
+  MONITORING_SETTINGS,
+  plainSwim,
+  swimSwitches,
+  UNUSED_BY_SWIM,
+} from './variants.js'
 
 export interface ProtocolVariant {
   readonly name: string
   readonly description: string
-  /** Whether the variant is SWIM or builds on it, so that memberlist's setting names apply. */
+  /** The name in earlier releases. It is still accepted, and is what `all` means to a script. */
+  readonly releasedName?: string
+  /** Set if `name` is the released one. */
+  readonly currentName?: string
+  /** Whether the variant is a baseline, with its switches and memberlist's setting names. */
   readonly isSwim?: boolean
   readonly settings: Partial<ProtocolSettings>
   /** Set for a protocol with a separate implementation, to which `settings` does not apply. */
   readonly implementation?: CustomProtocolSource
+  /** The implementation's settings that follow a gossip setting, by that setting's name. */
+  readonly inherits?: Readonly<Partial<Record<keyof ProtocolSettings, string>>>
   /** The path of a custom protocol's module, as it was given on the command line. */
   readonly file?: string
   /** Set if the variant is one of several that a list of values produced. */
@@ -51,7 +64,7 @@ export const protocolVariants: readonly ProtocolVariant[] = [
   DEFAULT_VARIANT,
   {
     name: 'swim',
-    description: 'plain SWIM with fixed timeouts',
+    description: 'plain SWIM with fixed timeouts, gossiping in rounds',
     isSwim: true,
     settings: plainSwim,
   },
@@ -80,23 +93,81 @@ export const protocolVariants: readonly ProtocolVariant[] = [
     settings: { ...plainSwim, ...probe, ...suspicion, ...buddy },
   },
   {
-    name: 'no-lines',
+    name: 'no-liveness-connections',
+    releasedName: 'no-lines',
     description: 'murmur without TCP connections that reveal a crash',
     settings: { crashTimeout: 0 },
   },
   {
-    name: 'no-phi-timeout',
+    name: 'no-adaptive-timeout',
+    releasedName: 'no-phi-timeout',
     description: 'murmur with a fixed probe timeout of 0.5 s',
     settings: { minProbeTimeout: 500, initialProbeTimeout: 500, maxProbeTimeout: 500 },
   },
   {
-    name: 'no-phi-accusation',
+    name: 'no-phi-suspicion',
+    releasedName: 'no-phi-accusation',
     description: 'murmur, but a late heartbeat raises no suspicion',
     settings: { phiSuspicion: false },
   },
   {
-    name: 'no-edges',
+    name: 'no-monitored-peers',
+    releasedName: 'no-edges',
     description: 'murmur without monitored peers, and so without heartbeats',
     settings: { monitoredPeers: 0 },
   },
 ]
+
+/** The same variants under the names that they were released with. */
+export const releasedVariants: readonly ProtocolVariant[] = protocolVariants.map((variant) =>
+  variant.releasedName === undefined
+    ? variant
+    : { ...variant, name: variant.releasedName, currentName: variant.name },
+)
+
+/** Finds a variant by either name. Its results appear under the name that was given. */
+export function findVariant(name: string): ProtocolVariant | undefined {
+  return [...protocolVariants, ...releasedVariants].find((each) => each.name === name)
+}
+
+/** Returns the scenario with nodes that run this variant. */
+export function applyVariant(scenario: Scenario, { settings, isSwim }: ProtocolVariant): Scenario {
+  return {
+    ...scenario,
+    settings: { ...scenario.settings, ...settings },
+    ...(isSwim === true && { baseline: swimSwitches }),
+  }
+}
+
+/** Returns a variant's separate implementation, with the settings that it inherits from a scenario. */
+export function configureImplementation(
+  { implementation, inherits = {} }: ProtocolVariant,
+  { settings }: Scenario,
+): CustomProtocolSource | undefined {
+  const inherited = Object.entries(inherits).flatMap(([from, to]): [string, unknown][] =>
+    from in settings ? [[to, Reflect.get(settings, from)]] : [],
+  )
+  return (
+    implementation && {
+      ...implementation,
+      settings: { ...implementation.settings, ...Object.fromEntries(inherited) },
+    }
+  )
+}
+
+/**
+ * Whether a variant ignores or overrides a gossip setting that is given for all protocols. False
+ * for a name that is no gossip setting.
+ */
+export function ignoresSetting(
+  { settings, implementation, inherits = {}, isSwim }: ProtocolVariant,
+  name: string,
+  value?: string,
+): boolean {
+  const key = getDocumentedName(name)
+  if (!Object.hasOwn(protocolSettings, key)) return false
+  if (implementation !== undefined) return !(key in inherits)
+  if (isSwim === true && UNUSED_BY_SWIM.includes(key)) return true
+  if (settings.monitoredPeers === 0 && MONITORING_SETTINGS.includes(key)) return true
+  return key in settings && String(Reflect.get(settings, key)) !== value
+}

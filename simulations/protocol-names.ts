@@ -5,13 +5,9 @@
  */
 import { findKey, resolveSettings, suggestName } from '../src/base/settings.js'
 import type { SettingDeclarations, SettingProblem, SettingValues } from '../src/base/settings.js'
-import type { ProtocolSettings } from '../src/gossip/protocol-settings.js'
+import { protocolSettings, type ProtocolSettings } from '../src/gossip/protocol-settings.js'
 import { gossipSettings, resolveProtocolOverrides } from '../src/gossip/settings.js'
-import {
-  protocolVariants,
-  type CustomProtocolCode,
-  type ProtocolVariant,
-} from './configurations.js'
+import { findVariant, type CustomProtocolCode, type ProtocolVariant } from './configurations.js'
 import type { BuiltInProtocol } from './protocols/built-in.js'
 import { findBuiltInProtocol } from './protocols/catalogue.js'
 
@@ -129,7 +125,11 @@ const TO_GOSSIP_SETTINGS: Readonly<
     suspicionMaxFactor: memberlist.suspicionMaxTimeoutMult,
   }),
   awarenessMaxMultiplier: (memberlist) => ({ maxHealthScore: memberlist.awarenessMaxMultiplier }),
-  gossipInterval: (memberlist) => ({ gossipPeriod: memberlist.gossipInterval }),
+  gossipInterval: (memberlist) => ({
+    gossipPeriod: memberlist.gossipInterval,
+    // A departure spreads by gossip alone, so the node stays for two rounds.
+    leaveTimeout: Math.min(protocolSettings.leaveTimeout.max, 2 * memberlist.gossipInterval),
+  }),
   gossipNodes: (memberlist) => ({ gossipFanout: memberlist.gossipNodes }),
   retransmitMult: (memberlist) => ({ retransmitFactor: memberlist.retransmitMult }),
 }
@@ -186,7 +186,13 @@ function applyVariantSettings(protocol: ProtocolVariant, given: RawSettings): Va
  * Validates the given values against the settings that a separately implemented protocol declares.
  */
 export function configureCustomProtocol(
-  { name, description, settings: declared, conflicts }: Omit<BuiltInProtocol, 'start'>,
+  {
+    name,
+    description,
+    settings: declared,
+    conflicts,
+    inherits = {},
+  }: Omit<BuiltInProtocol, 'start'>,
   code: CustomProtocolCode,
   given: RawSettings,
 ): VariantOrProblems {
@@ -196,9 +202,16 @@ export function configureCustomProtocol(
   const assignments = Object.entries(given).map(([key, value]) => `${key}=${value}`)
   const fullName = assignments.length === 0 ? name : `${name}:${assignments.join()}`
   const implementation = { ...code, settings: resolved.values }
+  const notGiven = Object.entries(inherits).filter(([, own]) => !(own in given))
   return {
     kind: 'variant',
-    variant: { name: fullName, description, settings: {}, implementation },
+    variant: {
+      name: fullName,
+      description,
+      settings: {},
+      implementation,
+      inherits: Object.fromEntries(notGiven),
+    },
   }
 }
 
@@ -206,7 +219,7 @@ export function configureCustomProtocol(
 export function resolveProtocol(name: string, given: RawSettings): VariantOrProblems | undefined {
   const builtIn = findBuiltInProtocol(name)
   if (builtIn !== undefined) return configureCustomProtocol(builtIn, { builtIn: name }, given)
-  const builtInVariant = protocolVariants.find((each) => each.name === name)
+  const builtInVariant = findVariant(name)
   if (builtInVariant === undefined) return undefined
   return Object.keys(given).length > 0
     ? applyVariantSettings(builtInVariant, given)

@@ -72,6 +72,28 @@ export function slider(
   }
 }
 
+export function menu<T extends string>(
+  label: string,
+  choices: readonly T[],
+  initial: T,
+  onChange: () => void,
+): { readonly element: HTMLElement; readonly value: T } {
+  const element = document.createElement('label')
+  const name = document.createElement('span')
+  const select = document.createElement('select')
+  name.textContent = label
+  select.append(...choices.map((choice) => new Option(choice, choice)))
+  select.value = initial
+  select.addEventListener('change', onChange)
+  element.append(name, select)
+  return {
+    element,
+    get value() {
+      return choices.find((choice) => choice === select.value) ?? initial
+    },
+  }
+}
+
 export function button(label: string, act: () => void): HTMLButtonElement {
   const element = document.createElement('button')
   element.type = 'button'
@@ -90,8 +112,7 @@ export function row(...elements: readonly HTMLElement[]): HTMLElement {
 
 export interface Said {
   readonly element: HTMLElement
-  /** @param aloud the text for screen readers */
-  say(text: string, aloud?: boolean): void
+  say(text: string): void
 }
 
 export function said(): Said {
@@ -105,9 +126,9 @@ export function said(): Said {
   element.append(seen, heard)
   return {
     element,
-    say(text, aloud = true) {
+    say(text) {
       seen.textContent = text
-      if (aloud) heard.textContent = text
+      heard.textContent = text
     },
   }
 }

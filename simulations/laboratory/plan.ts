@@ -1,14 +1,12 @@
 /** What to simulate: a scenario with its settings, and the protocol variants to run it with. */
-import { formatList } from '../../src/base/format-list.js'
 import { findClosestName } from '../../src/base/closest-name.js'
 import type { SettingProblem } from '../../src/base/settings.js'
 import {
   createProtocolSettings,
-  getDocumentedName,
   resolveProtocolOverrides,
   type Profile,
 } from '../../src/gossip/settings.js'
-import { protocolVariants, DEFAULT_VARIANT } from '../configurations.js'
+import { protocolVariants, releasedVariants, DEFAULT_VARIANT } from '../configurations.js'
 import type { ProtocolVariant } from '../configurations.js'
 import { resolveProtocol, type VariantOrProblems } from '../protocol-names.js'
 import { builtInProtocols } from '../protocols/catalogue.js'
@@ -47,12 +45,6 @@ export type ProtocolModules = ReadonlyMap<
   string,
   (settings: ComparedProtocol['settings']) => VariantOrProblems
 >
-
-/**
- * Without `--compare`, all variants are run up to this cluster size. Larger runs would take too
- * long.
- */
-const MAX_NODES_FOR_DEFAULT_COMPARISON = 128
 
 /** Returns the scenario with `--profile` and `--set` applied. */
 export function applySettingOptions(scenario: Scenario, options: SimulateOptions): Scenario {
@@ -96,18 +88,21 @@ export type ProtocolFlag = '--compare' | '--protocols'
  *
  * @param text the value of the flag
  * @param modules the custom protocols that it names
+ * @param isForScript whether `all` stands for the variants under their released names
  */
 export function selectVariants(
-  text: string | undefined,
-  nodes: number,
+  text: string,
   modules: ProtocolModules = new Map(),
   flag: ProtocolFlag = '--compare',
+  isForScript = false,
 ): ProtocolVariant[] {
   const isComparison = flag === '--compare'
-  const isTooLarge = text === undefined && nodes > MAX_NODES_FOR_DEFAULT_COMPARISON
-  if (isComparison && (text === 'none' || isTooLarge)) return [DEFAULT_VARIANT]
-  const named = parseComparedProtocols(text ?? 'all', flag).flatMap((each) =>
-    resolveVariants(each, flag, modules),
+  if (isComparison && text === 'none') return [DEFAULT_VARIANT]
+  const all = isForScript ? releasedVariants : protocolVariants
+  const named = parseComparedProtocols(text, flag).flatMap((each) =>
+    each.name === 'all' && Object.keys(each.settings).length === 0
+      ? all
+      : resolveVariants(each, flag, modules),
   )
   if (!isComparison && named.length === 0) throw usageError(`${flag}: expected a protocol.`)
   return [...new Set(isComparison ? [DEFAULT_VARIANT, ...named] : named)]
@@ -118,7 +113,6 @@ function resolveVariants(
   flag: string,
   modules: ProtocolModules,
 ): ProtocolVariant[] {
-  if (name === 'all' && Object.keys(settings).length === 0) return [...protocolVariants]
   const configure = (given: ComparedProtocol['settings']): VariantOrProblems =>
     modules.get(name)?.(given) ?? resolveProtocol(name, given) ?? throwUnknownProtocol(name, flag)
   const resolved = configure(settings)
@@ -146,20 +140,4 @@ function throwUnknownProtocol(name: string, flag: string): never {
       ? `expected ${keywords.join(', ')} or some of ${names.join(', ')}`
       : `did you mean ${closest}?`
   throw usageError(`${flag}: unknown protocol ${name}: ${hint}`)
-}
-
-/** Returns a warning for each `--set` that some compared protocol ignores or overrides. */
-export function listIgnoredSettingWarnings(
-  set: readonly string[],
-  compared: readonly ProtocolVariant[],
-): string[] {
-  return set.flatMap((text) => {
-    const [rawKey = '', value] = text.split('=')
-    const key = getDocumentedName(rawKey)
-    const isOther = ({ settings, implementation }: ProtocolVariant): boolean =>
-      implementation !== undefined ||
-      (key in settings && String(Reflect.get(settings, key)) !== value)
-    const names = compared.filter(isOther).map(({ name }) => name)
-    return names.length === 0 ? [] : [`--set ${text} does not apply to ${formatList(names)}`]
-  })
 }

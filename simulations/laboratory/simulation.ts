@@ -8,17 +8,12 @@ import type { Scenario } from '../scenario.js'
 import type { NamedScenario } from '../scenarios/named.js'
 import { CommandFailure, usageError } from '../../src/cli/failure.js'
 import { createColours, type CommandContext } from '../../src/cli/command-context.js'
+import { listOptionWarnings, listSettingWarnings, warn } from './ignored-input.js'
 import { INFORMED_CURVE, resolveMeasure } from './measure-option.js'
 import { writeReport, type SimulateOptions } from './options.js'
 import { createJsonOutcome } from './outcome.js'
 import { loadComparedModules } from './custom-protocols.js'
-import {
-  selectVariants,
-  formatProblems,
-  listIgnoredSettingWarnings,
-  applySettingOptions,
-  type SimulationPlan,
-} from './plan.js'
+import { selectVariants, formatProblems, applySettingOptions, type SimulationPlan } from './plan.js'
 import { formatProtocolArgument, parseComparedProtocols } from './protocol-list.js'
 import { expandCombinations, type Combination } from './sweep/combinations.js'
 import { parseSeeds, singleSeed } from './sweep/seeds.js'
@@ -35,6 +30,11 @@ type ProtocolSelection = Pick<SimulateOptions, 'compare' | 'protocols'>
 
 /** A plot needs several runs per point for its confidence intervals. */
 const DEFAULT_PLOT_SEEDS = parseSeeds('1-5')
+
+/** Above this cluster size, other protocols run only on request, because they would take too long. */
+const MAX_NODES_FOR_DEFAULT_COMPARISON = 128
+
+const FILE_COMPARISON = ['swim', 'lifeguard']
 
 /** The main measures of a scenario file. Those that its steps do not produce are skipped. */
 const FILE_MEASURES = [
@@ -66,7 +66,12 @@ export async function simulateNamed(
     const { name, question, figure, measures } = named
     const optionValues = Object.entries(named.options).map(
       ([key, setting]) =>
-        [key, formatOptionValue(combination.given[key] ?? setting.default)] as const,
+        [
+          key,
+          formatOptionValue(
+            named.findLimits(combination.given)[key] ?? combination.given[key] ?? setting.default,
+          ),
+        ] as const,
     )
     const units = Object.entries(named.options).flatMap(([key, setting]) =>
       setting.kind === 'number' ? [[key, setting.unit] as const] : [],
@@ -86,13 +91,19 @@ export async function simulateNamed(
     )
   }
   const combinations = expandCombinations(named.options, given, options.set ?? [])
+  const limits = combinations.flatMap((combination) => {
+    return Object.entries(named.findLimits(combination.given)).flatMap(([key, value]) =>
+      key in given ? [`${flagName(key)} is limited to ${value} in a cluster of this size.`] : [],
+    )
+  })
+  warn([...new Set(limits)], context)
   // The order of runs follows the declarations, but the axes of a plot follow the command line.
   const givenInTypedOrder = pickDefined(
     options,
     Object.keys(options).filter((key) => key in given),
   )
   await simulateAll(
-    { name: named.name, given, givenInTypedOrder, combinations, buildPlan },
+    { name: named.name, compare: named.compare, given, givenInTypedOrder, combinations, buildPlan },
     options,
     context,
   )
@@ -144,7 +155,14 @@ export async function simulateFile(
     )
   const combinations = expandCombinations({}, {}, options.set ?? [])
   await simulateAll(
-    { name: file, given: {}, givenInTypedOrder: {}, combinations, buildPlan },
+    {
+      name: file,
+      compare: FILE_COMPARISON,
+      given: {},
+      givenInTypedOrder: {},
+      combinations,
+      buildPlan,
+    },
     options,
     context,
   )
@@ -177,6 +195,8 @@ function createPlan(
 interface RunSet extends Pick<Sweep, 'combinations'> {
   /** The name of the scenario or its file. */
   readonly name: string
+  /** The protocols that a single run compares by default. */
+  readonly compare: readonly string[]
   /** The scenario's options in the order of their declaration, and in the order typed. */
   readonly given: Combination['given']
   readonly givenInTypedOrder: Combination['given']
@@ -204,13 +224,16 @@ async function simulateAll(
   const effectiveCompare = compare ?? (isSweep ? 'none' : undefined)
   const firstPlan = buildPlan(first, seeds?.at(0) ?? seed, { compare: effectiveCompare })
   const flag = protocols === undefined ? '--compare' : '--protocols'
-  const selection = protocols ?? effectiveCompare
-  const modules = await loadComparedModules(selection ?? '', flag, context.cwd)
-  const variants = selectVariants(selection, firstPlan.scenario.nodes.length, modules, flag)
+  // Scripts get the protocols and names of earlier releases.
+  const isForScript = (options.json ?? options.csv ?? options.data) !== undefined
+  const selection =
+    protocols ?? effectiveCompare ?? getDefaultComparison(runs, firstPlan, isForScript)
+  const modules = await loadComparedModules(selection, flag, context.cwd)
+  const variants = selectVariants(selection, modules, flag, isForScript)
   const plan = { ...firstPlan, variants }
   const measures = selectMeasures(options, plan, isPlotted)
-  for (const text of listIgnoredSettingWarnings(options.set ?? [], plan.variants))
-    context.err.write(`murmur: ${text}. Set it with ${flag} NAME:KEY=VALUE.\n`)
+  warn(listOptionWarnings(options, variants, isSweep), context)
+  warn(listSettingWarnings(options, variants, flag), context)
   if (options.dryRun === true) {
     const { formatDryRun } = await import('./dry-run.js')
     const extent = { combinations: combinations.length, seeds: seeds?.count ?? 1 }
@@ -222,6 +245,15 @@ async function simulateAll(
     return simulateOnce(plan, options, context)
   }
   await simulateSweep(runs, { variants, ...measures }, { ...options, seeds }, context)
+}
+
+function getDefaultComparison(
+  { compare }: RunSet,
+  { scenario }: SimulationPlan,
+  isForScript: boolean,
+): string {
+  if (scenario.nodes.length > MAX_NODES_FOR_DEFAULT_COMPARISON) return 'none'
+  return isForScript ? 'all' : compare.join()
 }
 
 async function simulateSweep(

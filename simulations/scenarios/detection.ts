@@ -9,7 +9,8 @@ export const detectionScenario = defineScenario({
   name: 'detection',
   question: 'how fast does every survivor detect a crash?',
   figure: 'detection',
-  measures: ['detectionLastMs', 'detectionMedianMs', 'falseAlarms', 'steadyBytesPerSecond'],
+  measures: ['detectionLastMs', 'detectionMedianMs', 'falseAlarms'],
+  compare: ['swim', 'lifeguard', 'no-liveness-connections'],
   settings: ['crashTimeout', 'probePeriod', 'monitoredPeers', 'phiThreshold', 'confirmations'],
   options: {
     nodes: nodesOption(100),
@@ -43,6 +44,8 @@ function selectVictims(nodes: Scenario['nodes'], crash: 'one' | 'tenth' | 'rack'
         (_, index) => index % 10 === 9 || index === nodes.length - 1,
       )
     case 'rack':
-      return listNodeNames(nodes.filter(({ rack }) => rack === `rack${RACK_COUNT}`))
+      return listNodeNames(
+        nodes.filter(({ rack }) => rack === `rack${Math.min(RACK_COUNT, nodes.length)}`),
+      )
   }
 }

@@ -1,10 +1,14 @@
 /** Shared parts of the time-series plots: the time axis, and markers for faults. */
 import * as Plot from '@observablehq/plot'
 import { getFaultPhaseEnd, getFaultDuration, type Scenario } from '../../scenario.js'
+import type { VariantResult } from '../run-plan.js'
 import { palette } from './drawing.js'
 
 /** More bands would cover the plot. */
 const MAX_FAULT_BANDS = 60
+
+/** The fraction of the time axis that a label may take. */
+const LABEL_WIDTH_FRACTION = 0.2
 
 interface Band {
   readonly from: number
@@ -20,12 +24,13 @@ export function createFaultMarks(scenario: Scenario): Plot.Markish[] {
       return { from: at / 1000, to: (at + getFaultDuration(fault)) / 1000, what }
     })
     .slice(0, MAX_FAULT_BANDS)
+  const seconds = (getFaultPhaseEnd(scenario) + scenario.recoveryPhase) / 1000
   const periods = bands.filter(({ from, to }) => to > from)
   const instants = bands.filter(({ from, to }) => to === from)
   return [
     Plot.rectX(periods, { x1: 'from', x2: 'to', fill: palette.fault, fillOpacity: 0.14 }),
-    Plot.ruleX(instants, { x: 'from', stroke: palette.fault, strokeWidth: 1.5 }),
-    Plot.text(selectLabelledBands(bands), {
+    Plot.ruleX(instants, { x: 'from', stroke: palette.muted, strokeOpacity: 0.3 }),
+    Plot.text(selectLabelledBands(bands, LABEL_WIDTH_FRACTION * seconds), {
       x: 'from',
       text: 'what',
       frameAnchor: 'top',
@@ -39,20 +44,29 @@ export function createFaultMarks(scenario: Scenario): Plot.Markish[] {
 }
 
 /**
- * The bands that get a label: the first of each kind, at most four, so that labels do not overlap.
+ * The bands that get a label: the first of each kind, at most four. Those that begin close together
+ * share one, so that labels do not overlap.
+ *
+ * @param minGap the time between two labels, in seconds
  */
-function selectLabelledBands(bands: readonly Band[]): Band[] {
-  const seen = new Set<string>()
-  return bands.filter(({ what }) => {
-    if (seen.has(what) || seen.size >= 4) return false
-    seen.add(what)
-    return true
-  })
+function selectLabelledBands(bands: readonly Band[], minGap: number): Band[] {
+  const firsts = bands.filter((band) => bands.find(({ what }) => what === band.what) === band)
+  const labelled: Band[] = []
+  for (const band of firsts.slice(0, 4).sort((one, other) => one.from - other.from)) {
+    const last = labelled.at(-1)
+    if (last === undefined || band.from - last.from >= minGap) labelled.push(band)
+    else labelled.splice(-1, 1, { ...last, what: `${last.what}, ${band.what}` })
+  }
+  return labelled
 }
 
 /** Spans the whole run, so that all plots line up. */
-export function secondsAxis(scenario: Scenario): Plot.ScaleOptions {
-  const end = getFaultPhaseEnd(scenario) + scenario.recoveryPhase
+export function secondsAxis(
+  scenario: Scenario,
+  results: readonly VariantResult[],
+): Plot.ScaleOptions {
+  const plannedEnd = getFaultPhaseEnd(scenario) + scenario.recoveryPhase
+  const end = Math.max(plannedEnd, ...results.map(({ measured }) => measured.until))
   return { label: 'simulated seconds', labelArrow: 'none', domain: [0, end / 1000] }
 }
 
