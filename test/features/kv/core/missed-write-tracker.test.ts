@@ -39,6 +39,7 @@ const NO_OUTAGES: Outage = {
   rejectingWrites: NONE,
   impairedReplicas: new Map(),
   staleDisks: NONE,
+  blockedRemovals: [],
   availableVoters: 4,
   quorumLoss: 'nothing',
   steps: [],
