@@ -192,10 +192,16 @@ export const DIRECTLY_TESTED_FUNCTIONS: Readonly<
   [`${KV}/requests/consistency.ts`]: {
     addGlobalQuorum: [`${KV}/datacenter-fencing.test.ts`, 'only to rows that were never fenced'],
   },
-  [`${KV}/repair/repair-replica.ts`]: {
-    leaveRounds: [
-      `${KV}/catch-up.test.ts`,
-      'a repair round that started before data loss does not raise the purge watermark',
+  [`${KV}/requests/steps.ts`]: {
+    createReadAtAll: [
+      `${KV}/write-steps.test.ts`,
+      'gets a new timestamp only if no replica has it',
+    ],
+  },
+  'cluster/changes/online-recovery.ts': {
+    sendReport: [
+      'cluster/simulated/datacenter-removal.test.ts',
+      'lends the returning side no quorum',
     ],
   },
 }
