@@ -138,8 +138,7 @@ test('a change that would exceed the record size limit is blocked without blocki
   const create = { kind: 'create', name: 'long'.repeat(16), replication } as const
   const proposals = createProposals([create, { kind: 'drop', name: 'shop' }], [], outbox)
   const localAcks = { hostId: hostIdFor('n1'), clusterId: full.digest, epoch: 2, streamedMoves: [] }
-  // Each tick encodes a record of the maximum size, so the ticks are few.
-  for (let now = HOUR; now < HOUR + 20_000; now += 4000) proposals.tick(full, localAcks, true, now)
+  for (let now = HOUR; now < HOUR + 20_000; now += 250) proposals.tick(full, localAcks, true, now)
   const events = outbox.drain().flatMap((task) => (task.kind === 'event' ? [task.event] : []))
   expect(events).toMatchObject([{ kind: 'ring.proposed', why: ['keyspace shop dropped'] }])
   expect(proposals.blocked).toMatchObject([
