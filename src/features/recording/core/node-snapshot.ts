@@ -22,6 +22,7 @@ import { NodeMetadata } from '../../../gossip/dissemination/node-metadata.js'
 import { MessageSender, RumorWriter } from '../../../gossip/dissemination/message-sender.js'
 import { TokenBucket, GossipRounds, RumorQueue } from '../../../gossip/dissemination/rumors.js'
 import { AntiEntropy } from '../../../gossip/dissemination/anti-entropy.js'
+import { PeriodicSync } from '../../../gossip/dissemination/periodic-sync.js'
 import { Gossip } from '../../../gossip/gossip.js'
 import { Discovery } from '../../../gossip/membership/discovery.js'
 import { FullTables } from '../../../gossip/membership/full-tables.js'
@@ -124,6 +125,7 @@ import { RingOutbox, DurableMetadata } from '../../../cluster/ring-outbox.js'
 export const nodeClasses: SnapshotClasses = {
   AcceptorStorage,
   AntiEntropy,
+  PeriodicSync,
   AutomaticRules,
   BoundedMap,
   BrokenLinks,
