@@ -1,0 +1,110 @@
+/**
+ * Tests the chart's pre-upgrade hook with real agents, in cases that the life cycle test does not
+ * reach. Without `RACKS`, the hook needs no Kubernetes.
+ */
+import { afterAll, beforeAll, expect, test } from '@jest/globals'
+import { spawn, type ChildProcess } from 'node:child_process'
+import { symlinkSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { Client } from '../../src/client/index.js'
+import { ensureBuilt, LiveCluster, waitForExit } from '../harness/live-cluster.js'
+import type { CommandResult } from '../harness/live-cluster.js'
+import { freeAddress } from '../harness/ports.js'
+import { until } from '../harness/until.js'
+
+const REJECTED = 2
+const cluster = new LiveCluster()
+const agents = new Map<string, ChildProcess>()
+/** No agent listens here. */
+let unusedApi = ''
+
+beforeAll(async () => {
+  await ensureBuilt()
+  symlinkSync(cluster.program, join(cluster.folder, 'murmur'))
+  unusedApi = `http://${await freeAddress()}`
+})
+
+afterAll(async () => {
+  for (const name of agents.keys()) await killAgent(name)
+  await cluster.close()
+})
+
+/** Starts agents that bootstrap one ring, and returns the API URL of the first. */
+async function startAgents(names: readonly string[]): Promise<string> {
+  const seed = await freeAddress()
+  const api = await freeAddress()
+  for (const [i, name] of names.entries()) {
+    const addresses =
+      i === 0 ? ['--bind', seed, '--api', api] : ['--bind', await freeAddress(), '--api', 'off']
+    const ring = ['--seeds', seed, '--expect', String(names.length)]
+    const agent = cluster.start('agent', '--name', name, '--data-dir', name, ...addresses, ...ring)
+    agent.stdout?.resume()
+    agent.stderr?.resume()
+    agents.set(name, agent)
+  }
+  return `http://${api}`
+}
+
+async function killAgent(name: string): Promise<void> {
+  const agent = agents.get(name)
+  if (agent?.kill('SIGKILL') === true) await waitForExit(agent)
+}
+
+/** Runs the hook for an upgrade of the release `it` that keeps only the pod it-r1-0. */
+function runHook(running: { RUNNING_API: string; RUNNING_PODS: string }): Promise<CommandResult> {
+  const PATH = `${cluster.folder}:${dirname(process.execPath)}`
+  // MURMUR_API is the URL after the upgrade, which differs if the upgrade enables TLS.
+  const env = { PATH, HOME: cluster.folder, MURMUR_API: unusedApi, ...running }
+  const args = ['deploy/helm/ring.mjs', 'shrink', 'it-', 'it-r1-0']
+  return waitForExit(spawn(process.execPath, args, { env }))
+}
+
+test.concurrent(
+  'without a reachable agent, the Helm hook allows an upgrade unless it removes pods',
+  async () => {
+    const [keeping, removing] = await Promise.all([
+      runHook({ RUNNING_API: unusedApi, RUNNING_PODS: 'it-r1-0' }),
+      runHook({ RUNNING_API: unusedApi, RUNNING_PODS: 'it-r1-0 it-r1-1' }),
+    ])
+    expect(keeping).toMatchObject({ code: 0 })
+    expect(removing).toMatchObject({
+      code: REJECTED,
+      err: expect.stringMatching(/it-r1-1: .* --no-hooks/),
+    })
+  },
+)
+
+test.concurrent(
+  'the Helm hook decommissions no node while a departing one is down, and never one of another release',
+  async () => {
+    // The last node belongs to the release `it-west`, whose name has the same prefix.
+    const names = ['it-r1-0', 'it-r1-1', 'it-r2-0', 'it-west-r1-0']
+    const api = await startAgents(names)
+    const client = new Client({ agents: [api] })
+    const listMembers = async (liveness?: string): Promise<string[]> => {
+      const { epoch, nodes } = await client.status()
+      // Before the ring exists, every node counts as normal.
+      if (epoch === null) return []
+      return nodes
+        .filter((node) => node.state === 'normal' && node.liveness === (liveness ?? node.liveness))
+        .map(({ name }) => name)
+        .sort()
+    }
+    await until(async () => (await listMembers('up').catch(() => [])).length === names.length)
+    await killAgent('it-r2-0')
+    await until(async () => (await listMembers('down')).join() === 'it-r2-0')
+    // The pod it-r1-1 was added by `kubectl scale`, so the running release does not list it.
+    const running = { RUNNING_API: api, RUNNING_PODS: 'it-r1-0 it-r2-0' }
+
+    const advice = ['remove', 'it-r2-0', '--wait']
+    expect(await runHook(running)).toMatchObject({
+      code: REJECTED,
+      err: expect.stringContaining(`murmur ${advice.join(' ')}`),
+    })
+    expect(await listMembers()).toEqual(names)
+
+    expect(await cluster.murmur(...advice, '--api', api)).toMatchObject({ code: 0 })
+    expect(await runHook(running)).toMatchObject({ code: 0 })
+    expect(await listMembers()).toEqual(['it-r1-0', 'it-west-r1-0'])
+  },
+)
