@@ -3,6 +3,7 @@
  * each tier.
  */
 export const LONG_FILES = [
+  'test/deploy/chart.slow.test.ts',
   'test/simulations/swarm/seeds.slow.test.ts',
   'test/simulations/swarm/planted.slow.test.ts',
   'test/linearizability/judge.slow.test.ts',

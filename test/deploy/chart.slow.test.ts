@@ -17,6 +17,7 @@ import { TEST_TIMEOUT_MS } from '../harness/until.js'
 
 const CONTROL_PLANE = ['kube-apiserver', 'kube-controller-manager', 'kube-scheduler', 'etcd']
 const TOOLS = ['helm', 'kubectl', ...CONTROL_PLANE, 'ip', 'nsenter', 'openssl']
+const SCRIPTS_TIMEOUT_MS = 5 * TEST_TIMEOUT_MS
 const PATH = `${process.env['PATH']}:/usr/sbin:/sbin`
 const missingPrerequisites = [
   ...(spawnSync('unshare', ['--net', '--pid', '--fork', 'true']).status === 0
@@ -50,9 +51,11 @@ testWithKubernetes(
       unshare --mount --mount-proc "$0" --import tsx test/deploy/chart/life-cycle.ts`
     const args = ['test/deploy/cluster.sh', 'api', 'bash', '-c', scripts, process.execPath]
     const env = { ...process.env, PATH, WORK, HOME: WORK }
-    const { code, out, err } = await waitForExit(spawn('bash', args, { env }))
+    // Ending the scripts before Jest gives up reports their output and leaves no server running.
+    const child = spawn('bash', args, { env, timeout: SCRIPTS_TIMEOUT_MS, killSignal: 'SIGKILL' })
+    const { code, out, err } = await waitForExit(child)
     rmSync(WORK, { recursive: true })
     expect(code === 0 ? '' : `exit code ${code}\n${out}${err}`).toBe('')
   },
-  4 * TEST_TIMEOUT_MS,
+  SCRIPTS_TIMEOUT_MS + 2 * TEST_TIMEOUT_MS,
 )

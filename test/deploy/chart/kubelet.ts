@@ -32,7 +32,7 @@ export class Kubelet {
   async run(): Promise<never> {
     for (;;) {
       const pods = await listObjects<Pod>(`${NAMESPACE}/pods`)
-      if (pods.some(({ spec }) => spec.nodeName === undefined)) await provisionVolumes()
+      if (pods.some(({ spec }) => spec.nodeName === undefined)) await provisionVolumes('default')
       const services = await listObjects<Service>(`${NAMESPACE}/services`)
       const added = pods
         .filter(({ spec, metadata }) => spec.nodeName && !this.workers.has(metadata.uid))
@@ -62,8 +62,10 @@ export class Kubelet {
   }
 }
 
-async function provisionVolumes(): Promise<void> {
-  for (const { metadata, spec } of await listObjects<Claim>(`${NAMESPACE}/persistentvolumeclaims`))
+/** Creates a volume for each unbound claim in the namespace. */
+export async function provisionVolumes(namespace: string): Promise<void> {
+  const claims = await listObjects<Claim>(`/api/v1/namespaces/${namespace}/persistentvolumeclaims`)
+  for (const { metadata, spec } of claims)
     if (spec.volumeName === undefined)
       await callKubernetes('POST', '/api/v1/persistentvolumes', {
         metadata: { name: metadata.uid },
@@ -71,7 +73,7 @@ async function provisionVolumes(): Promise<void> {
           storageClassName: STORAGE_CLASS,
           capacity: spec.resources.requests,
           accessModes: ['ReadWriteOnce'],
-          claimRef: { namespace: 'default', name: metadata.name, uid: metadata.uid },
+          claimRef: { namespace, name: metadata.name, uid: metadata.uid },
           hostPath: { path: '/unused' },
         },
       })
@@ -87,6 +89,7 @@ class PodWorker {
   private readonly deletion = new AbortController()
   private main: ContainerProcess | undefined
   private isReady = false
+  private isLost = false
 
   constructor(pod: Pod, sandbox: PodSandbox, logs: string[]) {
     this.pod = pod
@@ -121,8 +124,9 @@ class PodWorker {
     return this.sandbox.start(this.container, command).exit
   }
 
-  /** Ends the main container at once, like the loss of its host. */
+  /** Ends the main container at once and for good, like the loss of its host. */
   async kill(): Promise<void> {
+    this.isLost = true
     this.main?.kill('SIGKILL')
     await this.main?.exit
   }
@@ -156,25 +160,30 @@ class PodWorker {
         () => (this.main = undefined),
       )
       await this.updateStatus({ phase: 'Running', podIP: this.sandbox.address })
-      await this.probeUntilExit()
+      await this.probeUntilExit(exit)
       exitCode = await exit
       if (this.pod.spec.restartPolicy === 'Never') break
       await Promise.race([sleep(RESTART_BACKOFF_MS), deleted])
+      if (this.isLost) await deleted
     }
     return exitCode
   }
 
-  private async probeUntilExit(): Promise<void> {
+  /** Follows the pod's readiness probe, but probes an unready pod more often, to save time. */
+  private async probeUntilExit(exit: Promise<unknown>): Promise<void> {
     const { readinessProbe, ports = [] } = this.container
     if (readinessProbe === undefined) return
-    const { path, port } = readinessProbe.httpGet
-    const number = ports.find(({ name }) => name === port)?.containerPort
+    const { httpGet, periodSeconds, timeoutSeconds, failureThreshold } = readinessProbe
+    const port = ports.find(({ name }) => name === httpGet.port)?.containerPort
+    const url = `http://${this.sandbox.address}:${port}${httpGet.path}`
+    let failures = 0
     while (this.main !== undefined) {
-      const response = fetch(`http://${this.sandbox.address}:${number}${path}`)
-      await this.setReady(
-        await response.then(async (it) => (await it.text(), it.ok)).catch(() => false),
-      )
-      await sleep(POLL_INTERVAL_MS)
+      const hasPassed = await fetch(url, { signal: AbortSignal.timeout(timeoutSeconds * 1000) })
+        .then(async (response) => (await response.text(), response.ok))
+        .catch(() => false)
+      failures = hasPassed ? 0 : failures + 1
+      if (hasPassed || failures >= failureThreshold) await this.setReady(hasPassed)
+      await Promise.race([sleep(this.isReady ? periodSeconds * 1000 : POLL_INTERVAL_MS), exit])
     }
     await this.setReady(false)
   }

@@ -33,7 +33,12 @@ export interface Container {
   }[]
   readonly ports?: readonly { readonly name: string; readonly containerPort: number }[]
   readonly volumeMounts?: readonly { name: string; mountPath: string; subPath?: string }[]
-  readonly readinessProbe?: { readonly httpGet: { readonly path: string; readonly port: string } }
+  readonly readinessProbe?: {
+    readonly httpGet: { readonly path: string; readonly port: string }
+    readonly periodSeconds: number
+    readonly timeoutSeconds: number
+    readonly failureThreshold: number
+  }
   readonly lifecycle?: { readonly preStop: { readonly exec: { command: readonly string[] } } }
 }
 

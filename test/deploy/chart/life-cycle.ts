@@ -13,7 +13,7 @@ import { Client } from '../../../src/client/index.js'
 import { waitForExit } from '../../harness/live-cluster.js'
 import { buildCommit, LAST_RELEASE } from '../../harness/release-builds.js'
 import { until } from '../../harness/until.js'
-import { Kubelet, STORAGE_CLASS } from './kubelet.js'
+import { Kubelet, STORAGE_CLASS, provisionVolumes } from './kubelet.js'
 import { NAMESPACE, callKubernetes, listObjects } from './kubernetes.js'
 import type { Claim, Pod, StatefulSet } from './kubernetes.js'
 import { ROOT, createPodNetwork, loadImage } from './pod-sandbox.js'
@@ -79,13 +79,16 @@ async function listPartitions(): Promise<number[]> {
   return sets.map(({ spec }) => spec.updateStrategy.rollingUpdate.partition)
 }
 
+/** A failed observation is repeated, because a request to a busy agent may time out. */
 async function waitUntilEqual(observe: () => unknown, expected: unknown): Promise<void> {
-  const matches = async (): Promise<boolean> =>
-    isDeepStrictEqual((lastObservation = await observe()), expected)
+  const matches = async (): Promise<boolean> => {
+    lastObservation = await Promise.resolve().then(observe).catch(String)
+    return isDeepStrictEqual(lastObservation, expected)
+  }
   await until(matches, JSON.stringify(expected))
 }
 
-/** Waits until the ring consists of the wanted pods and the doctor finds nothing. */
+/** Waits until the ring has converged on the wanted pods and the doctor finds nothing. */
 async function waitUntilHealthy(): Promise<void> {
   const names = listPodNames()
   await waitUntilEqual(
@@ -94,16 +97,17 @@ async function waitUntilHealthy(): Promise<void> {
   )
   await waitUntilEqual(
     async () => {
-      const { nodes } = await connect().status()
+      const { nodes, settled } = await connect().status()
       const { findings } = await connect().doctor()
       const members = nodes.filter(({ state }) => state !== 'left')
       return {
+        settled,
         nodes: members.map(({ name, state, liveness }) => `${name} ${state} ${liveness}`).sort(),
         // node.stalled reports the load of the test machine.
         findings: findings.filter(({ code }) => code !== 'node.stalled'),
       }
     },
-    { nodes: names.map((name) => `${name} normal up`), findings: [] },
+    { settled: true, nodes: names.map((name) => `${name} normal up`), findings: [] },
   )
   assert.deepEqual(await listPartitions(), [0, 0, 0])
 }
@@ -165,7 +169,6 @@ async function startCluster(): Promise<void> {
   ]
   spawn('kube-controller-manager', [...flags, '--controllers', CONTROLLERS], { stdio: 'ignore' })
   spawn('kube-scheduler', flags, { stdio: 'ignore' })
-  for (const zone of ZONES) for (const host of [1, 2]) await addHost(zone, `${zone}-${host}`)
   const annotations = { 'storageclass.kubernetes.io/is-default-class': 'true' }
   await callKubernetes('POST', '/apis/storage.k8s.io/v1/storageclasses', {
     metadata: { name: STORAGE_CLASS, annotations },
@@ -176,15 +179,33 @@ async function startCluster(): Promise<void> {
   void kubelet.run()
 }
 
-async function addHost(zone: string, name: string): Promise<void> {
+async function addHost(name: string, memory: string, zone?: string): Promise<void> {
   const labels = { 'kubernetes.io/hostname': name, 'topology.kubernetes.io/zone': zone }
-  const capacity = { cpu: '4', memory: '16Gi', pods: '110' }
+  const capacity = { cpu: '4', memory, pods: '110' }
   const status = { capacity, allocatable: capacity }
   await callKubernetes('POST', '/api/v1/nodes', { metadata: { name, labels }, status })
   await callKubernetes('PATCH', `/api/v1/nodes/${name}`, { spec: { taints: null } })
 }
 
+/** The pods are only scheduled: the kubelet does not watch their namespace. */
+async function scheduleTrialOnOneHost(): Promise<void> {
+  await addHost('trial', '4Gi')
+  await runScript(
+    'helm install trial deploy/helm --namespace trial --create-namespace --set secret=keys --no-hooks',
+  )
+  await waitUntilEqual(
+    async () => {
+      await provisionVolumes('trial')
+      const pods = await listObjects<Pod>('/api/v1/namespaces/trial/pods')
+      return pods.map(({ metadata, spec }) => `${metadata.name} on ${spec.nodeName}`)
+    },
+    ['r1-0', 'r1-1', 'r2-0', 'r2-1', 'r3-0'].map((pod) => `trial-${pod} on trial`),
+  )
+  await callKubernetes('PATCH', '/api/v1/nodes/trial', { spec: { unschedulable: true } })
+}
+
 async function installPreviousRelease(): Promise<void> {
+  for (const zone of ZONES) for (const i of [1, 2]) await addHost(`${zone}-${i}`, '16Gi', zone)
   await runScript(`${docCommand('murmur key new')}; ${docCommand('murmur access new')}
     ${docCommand('kubectl create secret')}
     helm install orders ${previous}/deploy/helm --set image=previous,secret=orders-keys ${racksFlag([1, 1, 1])} --timeout 10m`)
@@ -216,8 +237,12 @@ async function rejectUnsafeUpgrades(): Promise<void> {
     `${shrink} --set storage.size=20Gi`,
     racksFlag([1, 2, 0]),
   ]) {
+    const logCount = kubelet.logs.length
     await upgrade(flags, 1)
-    assert.match(kubelet.logs.at(-1) ?? '', /^== orders-shrink-\w+ ring: exit code 2\n/)
+    assert.match(
+      kubelet.logs.slice(logCount).join('\n'),
+      /^== orders-shrink-\w+ ring: exit code 2$/m,
+    )
     assert.deepEqual(await observe(), before, flags)
   }
 }
@@ -283,6 +308,7 @@ async function runStep(step: () => Promise<void>, check?: () => Promise<void>): 
 
 try {
   await runStep(startCluster)
+  await runStep(scheduleTrialOnOneHost)
   for (const step of [
     installPreviousRelease,
     upgradeUnderMemoryQuota,
