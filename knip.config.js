@@ -79,6 +79,7 @@ const config = {
     'debootstrap',
     'dnsperf',
     'haproxy',
+    'helm',
     'redis-server',
     'prometheus',
   ],
