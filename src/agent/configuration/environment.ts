@@ -8,6 +8,7 @@ import {
 } from '../../base/settings.js'
 import { TOKEN_VARIABLE } from '../../client/user-token.js'
 import { agentSettings, coreAgentSettings } from './settings.js'
+import { STRICT_VARIABLES } from './strict-variables.js'
 
 type Variables = Readonly<Record<string, string | undefined>>
 
@@ -74,17 +75,6 @@ const SERVICE_LINK_PATTERN =
  */
 const CLI_VARIABLES: readonly string[] = ['MURMUR_TOKEN', TOKEN_VARIABLE, CLI_API_VARIABLE]
 
-/**
- * Variables that older versions do not know. Those versions start despite near misses of these
- * names, so a near miss is only a warning.
- */
-const WARN_ONLY_VARIABLES: readonly string[] = [
-  ...['service', 'dns', 'dnsZone', 'ephemeral', 'keepLocks', 'skipSuspects'],
-  ...['logFile', 'logSize', 'logAge', 'logKeep', 'checkNetworks', 'advertiseInternal'],
-  ...['streamInterDcThroughput', 'uniqueName'],
-  ...Object.values<Setting>(agentSettings).flatMap(({ name }) => name ?? []),
-].map(getVariableName)
-
 /** Reports variables whose name is close to a setting's. Other unknown variables are ignored. */
 export function findMisspelledVariables(
   variables: Variables,
@@ -100,7 +90,7 @@ export function findMisspelledVariables(
       names.map((known) => known.slice(PREFIX.length)),
     )
     if (closest === undefined) continue
-    const messages = WARN_ONLY_VARIABLES.includes(PREFIX + closest) ? warned : refused
+    const messages = STRICT_VARIABLES.includes(closest) ? refused : warned
     messages.push(`${name}: unknown variable, did you mean ${PREFIX}${closest}?`)
   }
   return { refused, warned }

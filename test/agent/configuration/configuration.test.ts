@@ -11,8 +11,10 @@ import {
   loadConfiguration,
   type ConfigurationResult,
 } from '../../../src/agent/configuration/configuration.js'
+import { findMisspelledVariables } from '../../../src/agent/configuration/environment.js'
 import { agentSettings } from '../../../src/agent/configuration/settings.js'
-import { getEnvironmentVariable, type Setting } from '../../../src/base/settings.js'
+import { STRICT_VARIABLES } from '../../../src/agent/configuration/strict-variables.js'
+import { acceptedNames, getEnvironmentVariable, type Setting } from '../../../src/base/settings.js'
 
 interface ConfigSources {
   readonly flags?: Record<string, unknown>
@@ -108,15 +110,22 @@ test('a variable that released builds ignored gives only a warning if it resembl
     kind: 'settled',
     warnings: ['MURMUR_NS: unknown variable, did you mean MURMUR_DNS?'],
   })
-  // Released builds had 93 settings. A near miss of a newer setting must not prevent startup.
-  const nearMisses = Object.entries<Setting>(agentSettings).map(
-    ([key, setting]): [string, string] => [
-      getEnvironmentVariable(key, setting).replace(/.$/, '9'),
-      '1',
-    ],
+})
+
+test('a misspelled variable stops the agent only if it resembles one of the 93 frozen names', () => {
+  const names = Object.entries<Setting>(agentSettings).flatMap(([key, setting]) =>
+    acceptedNames(key, setting).map((name) =>
+      getEnvironmentVariable(name, setting).replace('MURMUR_', ''),
+    ),
   )
-  const problems = await loadProblems({ env: Object.fromEntries(nearMisses) })
-  expect(problems).toHaveLength(93)
+  const strict = names.filter((name) => {
+    // In lower case, a name is closest to its own variable, whichever other settings exist.
+    const { refused, warned } = findMisspelledVariables({ [`MURMUR_${name.toLowerCase()}`]: '1' })
+    expect([...refused, ...warned]).toEqual([expect.stringContaining(`MURMUR_${name}`)])
+    return refused.length > 0
+  })
+  expect(new Set(strict)).toEqual(new Set(STRICT_VARIABLES))
+  expect(STRICT_VARIABLES).toHaveLength(93)
 })
 
 test('an unknown flag is rejected with a suggestion', async () => {

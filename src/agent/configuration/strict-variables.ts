@@ -1,0 +1,22 @@
+/**
+ * The environment variables, without `MURMUR_`, whose misspellings stop the agent, as they did in
+ * earlier releases. The list is frozen. A misspelling of any other variable is only a warning: it
+ * may be an unrelated variable, with which the agent started before that setting existed.
+ */
+// prettier-ignore
+export const STRICT_VARIABLES: readonly string[] = [
+  'ACK_CAP', 'ACK_FLOOR', 'ACK_PRIOR', 'ADVERTISE', 'AGENT_API', 'API_CERT', 'API_HOSTS', 'API_KEY',
+  'API_OPEN', 'API_STREAMS', 'ASK_PATIENCE', 'BALLOT_PATIENCE', 'BANDWIDTH', 'BIND', 'BUDDY',
+  'CHECK_GAP', 'CLUSTER', 'CONFIG', 'CONFIRMATIONS', 'CONSUL', 'COPY_LINK_RATE', 'COPY_PARALLEL',
+  'COPY_RATE', 'CRASH_WAIT', 'CUT_QUIET', 'DATAGRAM', 'DATA_DIR', 'DATA_RESERVE', 'DC',
+  'DROP_GRACE', 'EDGES', 'EDGES_THIN', 'EDGE_PERIOD', 'ENCRYPTION', 'EXPECT', 'FACT_INLINE',
+  'FACT_QUOTA', 'GOSSIP_FANOUT', 'GOSSIP_PERIOD', 'HEALTH_FILE', 'HEALTH_MAX', 'HISTORY_BYTES',
+  'HISTORY_RECORDS', 'ISOLATION_CAP', 'JOIN', 'JOINER_PATIENCE', 'KEYRING', 'KV', 'LAG_CAP',
+  'LEAVE_WAIT', 'LIFE_PROOF', 'LOCK_TTL', 'LOG_FORMAT', 'LOG_LEVEL', 'MEMBERS_MAX', 'NACKS', 'NAME',
+  'NEW', 'OWN_DATA', 'PHI_ACCUSES', 'PHI_FLOOR', 'PHI_PAUSE', 'PHI_THRESHOLD', 'PHI_WINDOW',
+  'PROBE_PERIOD', 'PROFILE', 'PROGRAM', 'QUIET_ROUNDS', 'QUIET_WINDOWS', 'RACK', 'RANK_DELAY',
+  'RECONNECT_PACE', 'RECORD', 'RECORD_KEEP', 'RECORD_SIZE', 'RELAYS', 'RELAY_WAIT', 'REPLACE',
+  'RETRANSMITS', 'SECOND_CHANCE', 'SEEDS', 'SILENT_FOR', 'STALL', 'STORAGE', 'STREAM_PING',
+  'SUSPICION_FACTOR', 'SUSPICION_RANGE', 'SUSPICION_STRETCH', 'SYNC_WAIT', 'TOKENS', 'TOKENS_FILE',
+  'TOMBSTONE_FLOOR', 'VIEW_QUIET',
+]
