@@ -5,6 +5,7 @@
 import { Command, type ParseOptions } from 'commander'
 import { command as commandPart, msg, remoteCommand, type MessageText } from '../base/message.js'
 import { joinAddress } from '../base/address.js'
+import { acceptsApiFlag, findCommand } from './client/command-lookup.js'
 import { usageError } from './failure.js'
 import { checkMissingGroup } from './missing-group.js'
 
@@ -265,8 +266,7 @@ function checkLeadingHostFlags(args: readonly string[], program: Command): Messa
   if (api === undefined || isCommand) return undefined
   const rest = args.slice(next)
   const words = findEquivalent(rest)?.words.split(' ') ?? rest
-  const acceptsApiFlag = findCommand(program, words).options.some(({ long }) => long === '--api')
-  if (!acceptsApiFlag) return undefined
+  if (!acceptsApiFlag(findCommand(program, words))) return undefined
   return msg`Name the agent after the command: ${commandLine(withFlags(words, ['--api', api]))}.`
 }
 
@@ -298,15 +298,4 @@ export function buildApiAddress(
   if (port !== undefined && !/^\d{1,5}$/.test(port)) return undefined
   if (port !== undefined) return joinAddress(host ?? '127.0.0.1', Number(port))
   return host?.includes(':') === true ? `[${host}]` : host
-}
-
-/** Returns the subcommand that the words name, or the root command if there is no match. */
-function findCommand(program: Command, words: readonly string[]): Command {
-  let command = program
-  for (const word of words) {
-    const next = command.commands.find((each) => [each.name(), ...each.aliases()].includes(word))
-    if (next === undefined) break
-    command = next
-  }
-  return command
 }

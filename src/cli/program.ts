@@ -32,8 +32,8 @@ const KERNEL_COMMANDS: CommandGroups = {
   Other: [addOtherCommands],
 }
 
-export function buildProgram(context: CommandContext): Command {
-  const program = createBaseProgram(context, new MurmurProgram('murmur'))
+export function buildProgram(context: CommandContext, root = new MurmurProgram('murmur')): Command {
+  const program = createBaseProgram(context, root)
   program.description(
     'A leaderless cluster manager: membership, failure detection, a ring and locks.',
   )

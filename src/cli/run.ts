@@ -1,6 +1,7 @@
 /** Runs one invocation of the CLI, from arguments to exit code. */
 import { runToExitCode } from './command-outcome.js'
 import { withCommandStyle } from './client/command-style.js'
+import { MurmurProgram } from './foreign-commands.js'
 import { hasSubcommand } from './missing-group.js'
 import { buildProgram } from './program.js'
 import { createProcessContext } from './command-context.js'
@@ -13,9 +14,10 @@ export function runCli(
   args: readonly string[],
   baseContext = createProcessContext(),
 ): Promise<number> {
-  const context = withCommandStyle(baseContext, args)
+  const root = new MurmurProgram('murmur')
+  const context = withCommandStyle(baseContext, root, args)
   return runToExitCode(async () => {
-    const program = buildProgram(context)
+    const program = buildProgram(context, root)
     const completing = args[0] === 'complete' || args[0] === 'completion'
     // An unknown word may be the name of a simulation, typed without `simulate`.
     const [word] = args[0] === 'help' ? args.slice(1) : args

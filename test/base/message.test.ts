@@ -12,6 +12,10 @@ import {
 } from '../../src/base/message.js'
 import { decodeAdviceSteps, encodeAdviceSteps } from '../../src/base/advice-json.js'
 import { createCommandStyle } from '../../src/cli/client/command-style.js'
+import { buildProgram } from '../../src/cli/program.js'
+import { FakeContext } from '../cli/fake-context.js'
+
+const cliStyle = createCommandStyle(buildProgram(new FakeContext()), 'h:1')
 
 test('a message keeps nested commands and settings as values', () => {
   const inner = msg`run ${command('remove', 'n 3')}`
@@ -40,7 +44,7 @@ test.each([
   [command('agent --new'), '`murmur agent --new`'],
   [command('status --api', 'other:2'), '`murmur status --api other:2`'],
 ])('the CLI adds its --api only to commands for the same agent: %s', (message, expected) => {
-  expect(renderMessage(message, createCommandStyle('h:1'))).toBe(expected)
+  expect(renderMessage(message, cliStyle)).toBe(expected)
 })
 
 test.each([
@@ -55,7 +59,7 @@ test.each([
 
 test('text from a user that looks like a command or a flag is never rewritten', () => {
   const name = '`murmur status` --data-dir'
-  expect(renderMessage(msg`${name}`, createCommandStyle('h:1'))).toBe(name)
+  expect(renderMessage(msg`${name}`, cliStyle)).toBe(name)
   expect(renderMessage(msg`${name}`, createMessageStyle({ usual: 'program', of: {} }))).toBe(name)
 })
 

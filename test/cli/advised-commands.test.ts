@@ -9,6 +9,7 @@ import {
   renderReceivedAdvice,
   createCommandStyle,
 } from '../../src/cli/client/command-style.js'
+import { apiOption } from '../../src/cli/query-options.js'
 import { createAdvice, formatSteps, toApiStep } from '../../src/base/advice.js'
 import { resolveTargetUrl } from '../../src/cli/client/target.js'
 import { buildProgram } from '../../src/cli/program.js'
@@ -23,8 +24,9 @@ import {
   withServer,
 } from './fake-context.js'
 
+const program = buildProgram(new FakeContext())
 const renderAdvice = (text: string, api?: string): string =>
-  renderReceivedAdvice(text, createCommandStyle(api))
+  renderReceivedAdvice(text, createCommandStyle(program, api))
 
 /** Lists all leaf commands, each with whether it accepts `--api`. */
 function listLeafCommands(
@@ -39,7 +41,7 @@ function listLeafCommands(
   return leaves.length > 0 ? leaves : [[path.join(' '), takesApiFlag]]
 }
 
-test.each(listLeafCommands(buildProgram(new FakeContext())))(
+test.each(listLeafCommands(program))(
   'advice for murmur %s gets --api only if the command contacts an agent (%s)',
   (name, takesApiFlag) => {
     expect(renderAdvice(`Run \`murmur ${name}\`.`, '10.0.0.1:7980').includes('--api')).toBe(
@@ -47,6 +49,35 @@ test.each(listLeafCommands(buildProgram(new FakeContext())))(
     )
   },
 )
+
+test.each([
+  ['cluster code', true],
+  ['cluster recover', false],
+  ['kv', true],
+  ['local', false],
+  ['snapshot status FILE', false],
+  ['plan ownership', true],
+  ['plan ownership --topology ring.json', false],
+  ['kv help', false],
+  ['status --help', false],
+  ['remove help', true],
+  ['lock a -- true', false],
+  ['command-of-a-newer-version', true],
+])('advice for murmur %s gets --api: %s', (line, getsApiFlag) => {
+  expect(renderAdvice(`\`murmur ${line}\``, 'n1')).toBe(
+    `\`murmur ${line}${getsApiFlag ? ' --api n1' : ''}\``,
+  )
+})
+
+test("a new command's declaration alone decides whether advice for it gets --api", () => {
+  const extended = buildProgram(new FakeContext())
+  const style = createCommandStyle(extended, 'n1')
+  extended.command('offline')
+  extended.command('online').addOption(apiOption())
+  expect(renderReceivedAdvice('`murmur offline`, `murmur online`', style)).toBe(
+    '`murmur offline`, `murmur online --api n1`',
+  )
+})
 
 test('commands meant for another host get no --api', () => {
   const { steps } = createAdvice(

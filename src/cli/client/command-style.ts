@@ -1,27 +1,61 @@
 /**
  * How the CLI spells the commands that it suggests. It adds the `--api` of the current invocation:
  * without it, the user would run them against the default agent, which may be in another cluster.
+ * A command's own declaration decides whether it takes the flag.
  */
+import type { Command, Option } from 'commander'
 import { parseLegacyMessage } from '../../base/legacy-text.js'
 import { formatCommandLine, renderMessage, type MessageStyle } from '../../base/message.js'
 import type { CommandContext } from '../command-context.js'
+import { acceptsApiFlag, findCommand } from './command-lookup.js'
 
-/** Commands that contact no agent, or work on local files. */
-const OFFLINE_COMMANDS =
-  /^(agent|local|contract|access|simulate|replay|version|token|completion|settings|cluster recover|key (new|check)|snapshot (list|status))\b/
-/** Commands that already name an agent or a ring, only print help, or run another program. */
-const NO_API_FLAG_NEEDED = /^-|(^| )(help|--(api|topology|help|version|))( |$)/
-
-/** Adds `api`, the `--api` of this invocation, to each command that would contact an agent. */
-export function createCommandStyle(api: string | undefined): MessageStyle {
+/**
+ * Adds `--api` to each command that would contact an agent.
+ *
+ * @param program the root command. It is read only when a message is rendered, so its subcommands
+ *   may be added later.
+ */
+export function createCommandStyle(program: Command, api: string | undefined): MessageStyle {
   return {
-    formatCommand: ({ command, remote }) => {
-      const line = command.join(' ')
-      if (!api || remote || OFFLINE_COMMANDS.test(line) || NO_API_FLAG_NEEDED.test(line))
-        return undefined
-      return formatCommandLine([...command, '--api', api])
-    },
+    formatCommand: ({ command: words, remote }) =>
+      api && !remote && needsApiFlag(program, words)
+        ? formatCommandLine([...words, '--api', api])
+        : undefined,
   }
+}
+
+function needsApiFlag(program: Command, words: readonly string[]): boolean {
+  // The --api of `murmur agent` is the address to listen on.
+  if (words[0] === 'agent') return false
+  // A flag after `--` would be an argument, or belong to another program.
+  if (words.includes('--') || words.includes('--api')) return false
+  const command = findCommand(program, words)
+  const hasConflictingFlag = command.options.some(
+    (option) => conflictsWithApiFlag(option) && words.includes(option.long ?? ''),
+  )
+  return mayContactAgent(command) && !hasConflictingFlag && !onlyPrintsHelp(command, words)
+}
+
+/**
+ * A group counts if any command in it does. A newer agent may advise a command that this version
+ * does not know, and it is safer to name the agent than to omit it.
+ */
+function mayContactAgent(command: Command): boolean {
+  return acceptsApiFlag(command) || command.commands.some(mayContactAgent)
+}
+
+/** Commander stores the argument of `Option.conflicts` in a field that its types omit. */
+function conflictsWithApiFlag(option: Option): boolean {
+  const names = 'conflictsWith' in option ? option.conflictsWith : undefined
+  return Array.isArray(names) && names.includes('api')
+}
+
+/** `help` is a subcommand of every group. After any other command, it is an ordinary argument. */
+function onlyPrintsHelp(command: Command, words: readonly string[]): boolean {
+  const isGroup = command.commands.length > 0
+  return (
+    words.includes('--help') || words.includes('--version') || (isGroup && words.includes('help'))
+  )
 }
 
 /** Renders advice that an agent sent as a plain string. */
@@ -32,19 +66,23 @@ export function renderReceivedAdvice(text: string, style: MessageStyle | undefin
 /** Renders the advice in an event. Its other fields may quote users, and stay as they are. */
 export function renderEventAdvice<Event extends Readonly<Record<string, unknown>>>(
   event: Event,
-  api: string | undefined,
+  style: MessageStyle | undefined,
 ): Event {
   const { reason } = event
   return typeof reason === 'string'
-    ? { ...event, reason: renderReceivedAdvice(reason, createCommandStyle(api)) }
+    ? { ...event, reason: renderReceivedAdvice(reason, style) }
     : event
 }
 
 /** Returns the context with the style for this invocation on both outputs. */
-export function withCommandStyle(context: CommandContext, args: readonly string[]): CommandContext {
+export function withCommandStyle(
+  context: CommandContext,
+  program: Command,
+  args: readonly string[],
+): CommandContext {
   const api = findApiFlag(args)
   if (!api) return context
-  const style = createCommandStyle(api)
+  const style = createCommandStyle(program, api)
   return withOverrides(context, {
     out: withOverrides(context.out, { style }),
     err: withOverrides(context.err, { style }),

@@ -15,7 +15,7 @@ export interface LiveView {
   readonly showNames: boolean
   /** Which nodes are shown, if not all. */
   readonly selection?: Pick<StatusOptions, 'filter' | 'showTags' | 'showVersions'>
-  readonly api?: StatusOptions['api']
+  readonly style?: StatusOptions['style']
   /** Shown in place of the table while there is no status. */
   readonly placeholder?: string
   /** Lines below the table. */
@@ -60,7 +60,7 @@ function renderStatusTable(
 ): string[] {
   const { status } = view.cluster
   if (status === undefined) return [view.placeholder ?? 'Connecting ...']
-  const options = { ...view.selection, showNames: view.showNames, api: view.api, colours }
+  const options = { ...view.selection, showNames: view.showNames, style: view.style, colours }
   return formatFittedStatus(status, options, space.columns, space.rows)
 }
 
@@ -77,10 +77,14 @@ function renderFooter(view: LiveView, space: number): readonly string[] {
   return fits ? ['', ...view.footer] : view.footer.slice(-1)
 }
 
-function renderRecentEvents({ cluster, api }: LiveView, space: number, colours: Colours): string[] {
+function renderRecentEvents(
+  { cluster, style }: LiveView,
+  space: number,
+  colours: Colours,
+): string[] {
   if (cluster.events.length === 0) return []
   const lines = cluster.events
     .slice(-space)
-    .map((event) => formatEventLine({ ...renderEventAdvice(event, api), ...NO_HASHES }, colours))
+    .map((event) => formatEventLine({ ...renderEventAdvice(event, style), ...NO_HASHES }, colours))
   return ['', colours.bold('Recent events'), ...lines]
 }

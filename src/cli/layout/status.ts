@@ -3,9 +3,8 @@
  * summary, and `murmur nodetool status`, which adds nothing.
  */
 import { splitAddress } from '../../base/address.js'
-import { command, msg, renderMessage } from '../../base/message.js'
+import { command, msg, renderMessage, type MessageStyle } from '../../base/message.js'
 import type { ClusterStatus, NodeState, NodeStatus } from '../../cluster/reports/status.js'
-import { createCommandStyle } from '../client/command-style.js'
 import type { Colours } from '../command-context.js'
 import { NO_COLOURS } from '../command-context.js'
 import { compareNatural } from '../../base/natural-order.js'
@@ -37,8 +36,8 @@ export interface StatusOptions {
   readonly showTags?: boolean
   /** A column with the version of each agent. */
   readonly showVersions?: boolean
-  /** The value of --api, to include in suggested commands. */
-  readonly api?: string | undefined
+  /** How suggested commands are spelled. */
+  readonly style?: MessageStyle | undefined
   readonly colours?: Colours
 }
 
@@ -225,7 +224,7 @@ export function colourStateLetters(row: string, colours: Colours): string {
  */
 export function formatStatusSummary(
   status: ClusterStatus,
-  { colours = NO_COLOURS, api }: StatusOptions = {},
+  { colours = NO_COLOURS, style }: StatusOptions = {},
 ): string {
   const counts = [
     `${status.nodes.filter(isUp).length} up`,
@@ -236,7 +235,7 @@ export function formatStatusSummary(
   ]
   const hasProblem =
     (status.grave ?? 0) > 0 || status.nodes.some((node) => isDown(node) || hasStoreDown(node))
-  const seeDoctor = renderMessage(msg`run ${command('doctor')}`, createCommandStyle(api))
+  const seeDoctor = renderMessage(msg`run ${command('doctor')}`, style)
   const parts = [
     counts.join(', '),
     ...(status.settled ? [] : [colours.yellow(formatWaiting(status))]),

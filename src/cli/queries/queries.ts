@@ -53,7 +53,7 @@ export async function printStatus(
   // same way.
   const filter = createNodeFilter(options.json ? options : escapeDeep(options))
   const layout = {
-    api,
+    style: context.out.style,
     filter,
     showNames: options.resolveIp === true,
     showTags: options.tag !== undefined,
@@ -63,7 +63,7 @@ export async function printStatus(
   }
   if (options.watch && !options.json && context.out.terminal) {
     const { watchStatus } = await import('./status-watch.js')
-    const view = { showNames: layout.showNames, api, selection: layout }
+    const view = { showNames: layout.showNames, style: layout.style, selection: layout }
     return watchStatus(createTargetChooser(api, context), view, context)
   }
   const url = resolveTargetUrl(api, context)
@@ -206,7 +206,7 @@ export async function streamEvents(options: EventOptions, context: CommandContex
       printLine(
         context.out,
         formatEventLine(
-          renderEventAdvice(names.resolve(event), options.api),
+          renderEventAdvice(names.resolve(event), context.out.style),
           createColours(context),
         ),
       )

@@ -15,7 +15,7 @@ import { createColours, type CommandContext } from '../command-context.js'
  */
 export async function watchStatus(
   chooseAgent: () => string,
-  options: Pick<LiveView, 'showNames' | 'selection' | 'api'>,
+  options: Pick<LiveView, 'showNames' | 'selection' | 'style'>,
   context: CommandContext,
 ): Promise<void> {
   await callAgent(chooseAgent(), 'GET /v1/status', {})

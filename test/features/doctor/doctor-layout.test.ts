@@ -5,10 +5,13 @@ import { toApiStep, type AdvisedStep } from '../../../src/base/advice.js'
 import { createCommandStyle } from '../../../src/cli/client/command-style.js'
 import { formatDoctorReport } from '../../../src/features/common/cli/findings-layout.js'
 import { formatExplanation } from '../../../src/cli/layout/explanation.js'
+import { buildProgram } from '../../../src/cli/program.js'
 import { wrapParagraph } from '../../../src/cli/terminal/clip.js'
 import { createFinding, type Finding } from '../../../src/cluster/reports/finding.js'
 import { PHI_CRASH_PROOF } from '../../../src/gossip/accusation.js'
+import { FakeContext } from '../../cli/fake-context.js'
 
+const program = buildProgram(new FakeContext())
 const URL = 'http://127.0.0.1:7980'
 const STEPS: readonly AdvisedStep[] = [
   { do: 'start', nodes: ['n5'] },
@@ -34,7 +37,7 @@ function renderFindings(reported: readonly Finding[], columns: number, api?: str
       .map(({ says, saysParts, when }) => ({ do: 'mend', says, saysParts, when })),
   }))
   const response = { well: true, findings, mayFail: 0, needed: [] }
-  return formatDoctorReport(response, URL, { columns, style: createCommandStyle(api) })
+  return formatDoctorReport(response, URL, { columns, style: createCommandStyle(program, api) })
 }
 
 test('doctor shows causes, impact, numbered steps and the runbook link within 80 columns', () => {
@@ -83,7 +86,7 @@ test('doctor shows a finding of version 0.1.0, and adds --api only to its local 
   const findings = [{ code: 'node.down', grave: false, what: 'n3 is down', next }]
   const response = { well: true, findings, mayFail: null, needed: [] }
   expect(
-    formatDoctorReport(response, URL, { columns: 80, style: createCommandStyle('n1') }),
+    formatDoctorReport(response, URL, { columns: 80, style: createCommandStyle(program, 'n1') }),
   ).toEqual([
     'Problem:',
     ' - n3 is down (node.down)',

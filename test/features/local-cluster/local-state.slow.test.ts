@@ -18,6 +18,7 @@ import {
 } from '../../../src/features/local-cluster/cli/cluster.js'
 import { findRequiredApi, startCluster } from '../../../src/features/local-cluster/cli/cluster.js'
 import { listLocalAgents } from '../../../src/cli/client/local-agents.js'
+import { buildProgram } from '../../../src/cli/program.js'
 import { waitForOwnership } from '../../../src/features/local-cluster/cli/join-wait.js'
 import {
   findFreeBasePort,
@@ -511,7 +512,8 @@ test('the advice for a rejected new agent includes the API address of its cluste
     async (api) => {
       const added = { ...agent(1, spawnFakeAgent()), api }
       writeLocalState(dir, stateWith(added))
-      const options = { stop: new AbortController().signal, print: () => undefined }
+      const program = buildProgram(new FakeContext())
+      const options = { stop: new AbortController().signal, print: () => undefined, program }
       await expect(waitForOwnership(dir, added, 1, options)).rejects.toThrow(
         `murmur status --api ${api}`,
       )

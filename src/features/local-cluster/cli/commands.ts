@@ -1,5 +1,6 @@
 /** Implements the `murmur local` commands other than `up`. */
 import { relative, resolve } from 'node:path'
+import type { Command } from 'commander'
 import { withFileLock } from '../../common/cli/file-lock.js'
 import { formatTable } from '../../../cli/layout/table.js'
 import { wrapParagraph } from '../../../cli/terminal/clip.js'
@@ -22,9 +23,11 @@ import { waitForConvergence } from './convergence.js'
 export class LocalCommands {
   private readonly dir: string
   private readonly context: CommandContext
+  private readonly program: Command
 
-  constructor(dir: string, context: CommandContext) {
+  constructor(dir: string, context: CommandContext, program: Command) {
     this.context = context
+    this.program = program
     this.dir = resolve(context.cwd, dir)
   }
 
@@ -88,7 +91,11 @@ export class LocalCommands {
       throw error
     })
     await runAbortable(this.context, (stop) =>
-      waitForOwnership(this.dir, agent, since, { stop, print: this.printSentence }),
+      waitForOwnership(this.dir, agent, since, {
+        stop,
+        program: this.program,
+        print: this.printSentence,
+      }),
     )
   }
 

@@ -38,10 +38,10 @@ function addLocalCommand(program: Command, context: CommandContext): void {
     .command('local')
     .description('run a development cluster on this machine')
     .addHelpText('after', NOTES)
-  defineUpCommand(local, context)
+  defineUpCommand(local, context, program)
   const load = async ({ dir }: LocalOptions): Promise<LocalCommands> => {
     const { LocalCommands } = await import('./commands.js')
-    return new LocalCommands(dir, context)
+    return new LocalCommands(dir, context, program)
   }
   addSubcommand(local, 'down', 'stop all agents and keep their data').action(
     async (options: LocalOptions) => (await load(options)).down(),
@@ -64,7 +64,7 @@ function addLocalCommand(program: Command, context: CommandContext): void {
     )
 }
 
-function defineUpCommand(local: Command, context: CommandContext): void {
+function defineUpCommand(local: Command, context: CommandContext, program: Command): void {
   addSubcommand(local, 'up', 'run a trial cluster on this machine until Ctrl-C')
     .option('-n, --nodes <N>', 'number of agents (default: as last time, or 5)', parseAgentCount)
     .option('--base-port <P>', 'gossip port of n1 (default: as last time, or 7946)', parseBasePort)
@@ -83,7 +83,7 @@ function defineUpCommand(local: Command, context: CommandContext): void {
     .addHelpText('after', UP_EXAMPLES)
     .action(async (flags: string[], options: LocalOptions & UpOptions) => {
       const { LocalUp } = await import('./up.js')
-      await new LocalUp(options.dir, context).run(options, flags)
+      await new LocalUp(options.dir, context, program).run(options, flags)
     })
 }
 

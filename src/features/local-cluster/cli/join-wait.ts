@@ -1,6 +1,7 @@
 /**
  * For `murmur local add`: waits until the new agent owns part of the ring, printing each new epoch.
  */
+import type { Command } from 'commander'
 import { command, msg } from '../../../base/message.js'
 import { escapeText } from '../../../base/escape-text.js'
 import type { ClusterStatus } from '../../../cluster/reports/status.js'
@@ -8,7 +9,7 @@ import { parseApiUrl, callAgent } from '../../../cli/client/api.js'
 import { CommandFailure } from '../../../cli/failure.js'
 import { buildHttpRequest } from '../../../client/route-types.js'
 import { followAgent } from '../../../cli/client/follow.js'
-import { renderReceivedAdvice, createCommandStyle } from '../../../cli/client/command-style.js'
+import { createCommandStyle, renderReceivedAdvice } from '../../../cli/client/command-style.js'
 import { abortableSleep } from '../../../client/when-aborted.js'
 import { parseDisplayEvent } from '../../../cli/layout/event-text.js'
 import { formatWaitReasons } from '../../../cli/layout/names.js'
@@ -24,6 +25,13 @@ const POLL_MS = 100
 /** The reason for waiting is printed only after this many polls, since most waits end sooner. */
 const POLLS_BEFORE_NOTICE = 20
 
+interface JoinWaitOptions {
+  readonly stop: AbortSignal
+  readonly print: (line: string) => void
+  /** The root command, which knows the suggested commands that need `--api`. */
+  readonly program: Command
+}
+
 /**
  * Waits until an agent owns tokens. Returns at once if there is no ring.
  *
@@ -34,7 +42,7 @@ export async function waitForOwnership(
   dir: string,
   agent: LocalAgent,
   initialEpoch: number,
-  { stop, print }: { readonly stop: AbortSignal; readonly print: (line: string) => void },
+  { stop, print, program }: JoinWaitOptions,
 ): Promise<void> {
   let lastEpoch = initialEpoch
   let wait = { reason: '', polls: 0 }
@@ -46,7 +54,7 @@ export async function waitForOwnership(
   )
   try {
     while (!stop.aborted) {
-      if (rejection !== undefined) throw joinRejectedError(dir, agent, rejection)
+      if (rejection !== undefined) throw joinRejectedError(dir, agent, rejection, program)
       const queried = listRunningAgents(dir).find(({ name }) => name !== agent.name) ?? agent
       const status = await tryFetchStatus(queried)
       if (status?.epoch === null) return
@@ -111,10 +119,15 @@ function formatOwnership(status: ClusterStatus, name: string): string | undefine
  * The reason may suggest other flags. No `murmur local` command changes the flags of an existing
  * agent, so the message points to the state file.
  */
-function joinRejectedError(dir: string, { name }: LocalAgent, why: string): CommandFailure {
+function joinRejectedError(
+  dir: string,
+  { name }: LocalAgent,
+  why: string,
+  program: Command,
+): CommandFailure {
+  const reason = renderReceivedAdvice(why, createCommandStyle(program, findRequiredApi(dir)))
   return new CommandFailure(
-    msg`${name} was not allowed to join: ${renderReceivedAdvice(why, createCommandStyle(findRequiredApi(dir)))} To change its
-      flags, edit ${statePath(dir)} and run
+    msg`${name} was not allowed to join: ${reason} To change its flags, edit ${statePath(dir)} and run
       ${command('local restart', name, ...getDirArguments(dir))}.`,
   )
 }

@@ -3,10 +3,12 @@
  * until Ctrl-C or the time limit. It then prints the final status and stops the agents.
  */
 import { resolve } from 'node:path'
+import type { Command } from 'commander'
+import type { MessageStyle } from '../../../base/message.js'
 import type { ClusterStatus } from '../../../cluster/reports/status.js'
 import { withFileLock } from '../../common/cli/file-lock.js'
 import { parseApiUrl } from '../../../cli/client/api.js'
-import { renderEventAdvice } from '../../../cli/client/command-style.js'
+import { createCommandStyle, renderEventAdvice } from '../../../cli/client/command-style.js'
 import { ensureKeyring } from '../../security/cli/keyring-commands.js'
 import { formatEventLine } from '../../../cli/layout/event.js'
 import { renderLiveView } from '../../../cli/layout/live-view.js'
@@ -59,6 +61,7 @@ const RING_FLAGS = /^--(expect|new|join|seeds)(=|$)/
 export class LocalUp {
   private readonly dir: string
   private readonly context: CommandContext
+  private readonly program: Command
   private readonly colours: Colours
   /** Aborts at the first Ctrl-C or when the time is over. */
   private readonly stop = new AbortController()
@@ -74,9 +77,10 @@ export class LocalUp {
     for (const agent of listRunningAgents(this.dir)) signalAgent(agent, this.dir, 'SIGTERM')
   }
 
-  constructor(dir: string, context: CommandContext) {
+  constructor(dir: string, context: CommandContext, program: Command) {
     this.dir = resolve(context.cwd, dir)
     this.context = context
+    this.program = program
     this.colours = createColours(context)
   }
 
@@ -197,7 +201,7 @@ export class LocalUp {
       placeholder: `Starting ${agents.map((agent) => agent.name).join(', ')} ...`,
       cluster,
       showNames: true,
-      api: this.requiredApi,
+      style: this.style,
       notes: formatProvisionalNote(status),
       footer: [...(status ? this.formatHints(status) : []), 'Press Ctrl-C to stop all agents.'],
     }
@@ -219,7 +223,7 @@ export class LocalUp {
     await watchCluster({
       ...this.createWatchOptions((cluster) => void (last = cluster)),
       onEvent: (event) =>
-        this.print(formatEventLine(renderEventAdvice(event, this.requiredApi), this.colours)),
+        this.print(formatEventLine(renderEventAdvice(event, this.style), this.colours)),
     })
     return last
   }
@@ -255,7 +259,7 @@ export class LocalUp {
   }
 
   private renderStatus(status: ClusterStatus): string {
-    const statusOptions = { showNames: true, api: this.requiredApi, colours: this.colours }
+    const statusOptions = { showNames: true, style: this.style, colours: this.colours }
     const table = formatStatusForOutput(this.context.out, status, statusOptions)
     return [...table, ...formatProvisionalNote(status)].join('\n')
   }
@@ -264,8 +268,9 @@ export class LocalUp {
     return formatHints(status, this.dir, this.context.cwd)
   }
 
-  private get requiredApi(): string | undefined {
-    return findRequiredApi(this.dir, this.context.cwd)
+  /** Suggested commands name an agent of this cluster, unless they would reach it by default. */
+  private get style(): MessageStyle {
+    return createCommandStyle(this.program, findRequiredApi(this.dir, this.context.cwd))
   }
 
   private dirFlag(): string {

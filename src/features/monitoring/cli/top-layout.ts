@@ -13,7 +13,6 @@ import {
 import { formatBytes, formatSeconds } from '../../../base/quantity.js'
 import type { DoctorResponse, MovesResponse } from '../../../client/change-schemas.js'
 import type { HeldLockEntry } from '../../../client/lock-schemas.js'
-import { createCommandStyle } from '../../../cli/client/command-style.js'
 import type { Colours } from '../../../cli/command-context.js'
 import { clip, wrap, wrapParagraph } from '../../../cli/terminal/clip.js'
 import {
@@ -50,8 +49,8 @@ export interface TopDetails {
 export interface TopView extends Pick<NodeTableOptions, 'order' | 'isReversed' | 'scrollOffset'> {
   readonly cluster: WatchedCluster
   readonly details: TopDetails | undefined
-  /** The value of --api, to include in suggested commands. */
-  readonly api?: string | undefined
+  /** How suggested commands are spelled. */
+  readonly style?: MessageStyle | undefined
   /** Epoch milliseconds. */
   readonly now: number
 }
@@ -88,8 +87,7 @@ export function renderTop(
     return [cluster.error ?? 'Connecting ...']
   const { status } = cluster
   const headline =
-    renderStaleNotice(cluster, colours) ??
-    renderHeadline(status, details, colours, createCommandStyle(view.api))
+    renderStaleNotice(cluster, colours) ?? renderHeadline(status, details, colours, view.style)
   const maxHeadlineRows = Math.ceil(rows / SCREEN_ROWS_PER_HEADLINE_ROW)
   const header = [
     ...headline.flatMap((line) => wrap(line, columns)).slice(0, maxHeadlineRows),
@@ -151,7 +149,7 @@ function renderHeadline(
   status: ClusterStatus,
   { doctor, moves }: TopDetails,
   colours: Colours,
-  style: MessageStyle,
+  style: MessageStyle = {},
 ): string[] {
   const { cause, impact, steps, code, isCritical, findings } = createHeadline(doctor, moves, style)
   const paint = isCritical ? colours.red : code === '' ? colours.green : colours.yellow

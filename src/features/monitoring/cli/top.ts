@@ -34,8 +34,7 @@ const SCROLL_STEPS: Readonly<Record<string, number>> = {
  * Shows the cluster until q or Ctrl-C, or prints it once if the output is not a terminal.
  */
 export async function showTop(options: QueryOptions, context: CommandContext): Promise<void> {
-  const { api } = options
-  const choose = createTargetChooser(api, context)
+  const choose = createTargetChooser(options.api, context)
   const url = choose()
   if (options.json) {
     printResult(await fetchRawResponses(url), [], options, context)
@@ -45,7 +44,7 @@ export async function showTop(options: QueryOptions, context: CommandContext): P
   const order = { order: 's', isReversed: false, scrollOffset: 0 } as const
   const view = {
     ...order,
-    api,
+    style: context.out.style,
     cluster: UNKNOWN_CLUSTER,
     details: undefined,
     now: context.wallTime(),
