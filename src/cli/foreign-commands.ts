@@ -140,6 +140,8 @@ export function addForeignCommands(program: Command): void {
     // `snapshot status` needs its own hidden subcommand.
     if (second !== undefined && FOREIGN_COMMANDS.has(first)) continue
     const parent = second === undefined ? program : findCommand(program, [first])
+    // The group belongs to a feature, which this build may lack.
+    if (second !== undefined && parent === program) continue
     parent
       .command(second ?? first, { hidden: true })
       .argument('[any...]')

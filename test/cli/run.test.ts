@@ -5,7 +5,7 @@
 import { describe, expect, jest, test } from '@jest/globals'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
-import { FOREIGN_COMMANDS } from '../../src/cli/foreign-commands.js'
+import { addForeignCommands, FOREIGN_COMMANDS, MurmurProgram } from '../../src/cli/foreign-commands.js'
 import { buildProgram } from '../../src/cli/program.js'
 import { runCli } from '../../src/cli/run.js'
 import { until } from '../harness/until.js'
@@ -356,6 +356,13 @@ describe('commands and flags from nodetool, Serf, Consul and etcdctl', () => {
     const quoted = await runCommand(['--json', 'kv', 'put', 'shop', "it's", 'a -- b'])
     expect(quoted.err).toContain(`shop 'it'\\''s' 'a -- b' --json`)
     expect((await runCommand(['--jsn', 'status'])).err).toContain("unknown option '--jsn'")
+  })
+
+  test('a build without a group of commands gets no hints in place of its subcommands', () => {
+    const program = new MurmurProgram('murmur')
+    addForeignCommands(program)
+    const names = program.commands.map((command) => command.name())
+    expect(names).toEqual([...FOREIGN_COMMANDS.keys()].filter((name) => !name.includes(' ')))
   })
 
   test('foreign commands are not listed in the help', async () => {
