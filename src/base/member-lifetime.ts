@@ -1,6 +1,6 @@
 /**
  * Per-member state that needs no cleanup code. A component creates its map or set from the lifetime
- * that the entries should have, such as "until the member restarts". Whoever owns that lifetime
+ * that the entries should have, such as "until the member restarts". The lifetime's owner
  * ends it for a member, which deletes the member's entry from all those collections.
  *
  * The collections are plain maps and sets, so access costs nothing extra and snapshots can hold

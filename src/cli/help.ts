@@ -1,5 +1,5 @@
 /**
- * The two help pages of the root command: a short one for newcomers, and `murmur help --all`.
+ * The two help pages of the root command: a short one for new users, and `murmur help --all`.
  */
 import type { Command } from 'commander'
 import { command, msg } from '../base/message.js'

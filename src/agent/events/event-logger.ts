@@ -9,7 +9,7 @@ import type { Scope } from '../system/scope.js'
 import type { EmittedEvent } from './event-types.js'
 import type { Log } from './log.js'
 
-/** So many members are logged one by one, because scripts wait for these lines in small clusters. */
+/** The most members that are logged one by one. Scripts wait for these lines in small clusters. */
 export const MAX_LISTED_MEMBERS = 100
 
 /**

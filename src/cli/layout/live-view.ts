@@ -47,7 +47,7 @@ export function renderLiveView(
   return [...head, ...table, ...notes, ...events, ...foot]
 }
 
-/** The table gives up its legend for the footer and an event, but none of its nodes. */
+/** The table drops its legend to make space for the footer and an event, but never a node. */
 function getTableHeight({ cluster, footer }: LiveView, space: number): number {
   const compact = (cluster.status?.nodes.length ?? 0) + COMPACT_TABLE_LINES
   return Math.min(space - 1, Math.max(compact, space - footer.length - 1 - MIN_EVENTS_HEIGHT))

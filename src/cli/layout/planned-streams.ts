@@ -4,8 +4,8 @@ import { compareNatural } from '../../base/natural-order.js'
 import type { PreviewResponse } from '../../client/change-schemas.js'
 import { formatNameList } from './names.js'
 
-export type PlannedCopies = NonNullable<PreviewResponse['plan']>['copies']
-type Flow = PlannedCopies[number]['flows'][number]
+export type PlannedStreams = NonNullable<PreviewResponse['plan']>['copies']
+type Flow = PlannedStreams[number]['flows'][number]
 
 interface IncomingStream {
   readonly keyspace: string
@@ -23,8 +23,8 @@ interface StreamSummary {
   readonly comparisons: readonly string[]
 }
 
-export function summarizeStreams(copies: PlannedCopies): StreamSummary {
-  const streams = copies.flatMap(({ keyspace, flows }) => {
+export function summarizeStreams(planned: PlannedStreams): StreamSummary {
+  const streams = planned.flatMap(({ keyspace, flows }) => {
     const transfers = flows.filter((flow) => !isComparison(flow))
     return [...groupBy(transfers, ({ to }) => to)]
       .sort(([a], [b]) => compareNatural(a, b))
@@ -36,7 +36,7 @@ export function summarizeStreams(copies: PlannedCopies): StreamSummary {
         bytes: sumBytes(incoming),
       }))
   })
-  const comparisons = copies.flatMap(({ keyspace, flows }) => {
+  const comparisons = planned.flatMap(({ keyspace, flows }) => {
     const names = formatNameList(flows.filter(isComparison).map(({ to }) => to))
     return names === ''
       ? []
@@ -57,8 +57,8 @@ function sumBytes(all: readonly Pick<Flow, 'bytes'>[]): number | null {
 }
 
 /** Says why a plan has no streams. Without a keyspace, ranges change owners but hold no data. */
-export function explainNoStreams(copies: PlannedCopies): string {
-  return copies.length === 0
+export function explainNoStreams(planned: PlannedStreams): string {
+  return planned.length === 0
     ? 'Without a keyspace, there is no data to stream.'
     : 'No range gets a new replica.'
 }

@@ -120,7 +120,7 @@ export class LockClient {
       const why: unknown = lock.signal.reason
       // Ignore a release by the client itself.
       if (!this.held.has(toLockKey(lock)) || !(why instanceof LockError)) return
-      // A lock that a stopping agent gives up stays with the client until the client confirms that
+      // A lock that a stopping agent releases stays with the client until the client confirms that
       // it has stopped.
       if (why.code === 'lock.lost') this.held.delete(toLockKey(lock))
       this.onLost(lock, why)

@@ -94,7 +94,7 @@ async function createClusterInvitation(
   context: CommandContext,
 ): Promise<Invitation> {
   const url = resolveTargetUrl(options.api, context)
-  // Whoever can read the keyring in the data directory can read the local token too.
+  // A user who can read the keyring in the data directory can read the local token too.
   const query = <R extends 'GET /v1/info' | 'GET /v1/gossip' | 'GET /v1/status'>(
     route: R,
     input: RouteInput<R>,

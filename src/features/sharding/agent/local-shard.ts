@@ -84,7 +84,7 @@ export class LocalShard {
     this.ownershipLoop ??= this.runOwnershipLoop()
   }
 
-  /** Gives up the shard. Resolves once all local work on it has ended. */
+  /** Releases the shard. Resolves once all local work on it has ended. */
   async unassign(): Promise<void> {
     this.assignment?.abort()
     this.assignment = undefined

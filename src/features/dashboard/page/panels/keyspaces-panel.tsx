@@ -26,8 +26,8 @@ export function KeyspacesPanel({ view }: { readonly view: DashboardView }) {
   const dcs = listDataDatacenters(status.nodes)
   const repairs = new Map(repair.keyspaces.map((each) => [each.keyspace, each]))
   return (
-    <section aria-labelledby="copies-title" class="card">
-      <h2 id="copies-title">Keyspaces</h2>
+    <section aria-labelledby="keyspaces-title" class="card">
+      <h2 id="keyspaces-title">Keyspaces</h2>
       {cluster.keyspaces.length === 0 && <p class="soft">No keyspaces yet.</p>}
       {cluster.keyspaces.length > 0 && (
         <Table columns={['Keyspace', 'Replication factor', 'Last full repair', '']}>
