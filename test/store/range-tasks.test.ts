@@ -1,0 +1,67 @@
+/** A range that moves back to a store while that store deletes it. `go/store/tasks_test.go` does the same. */
+import { expect, test } from '@jest/globals'
+import { setImmediate as nextTick } from 'node:timers/promises'
+import type { DataPlaneTask } from '../../src/client/client.js'
+import { LocalRows } from '../../src/store/local-rows.js'
+import { PageTransfer } from '../../src/store/page-transfer.js'
+import { decodeReply, encodeMessage, type PeerCall } from '../../src/store/peer-messages.js'
+import { RangeTasks } from '../../src/store/range-tasks.js'
+import { computeKeyToken } from '../../src/store/token-intervals.js'
+import { createServedStore, PEER } from './served-store.js'
+
+type TaskOf<Kind> = Extract<DataPlaneTask, { kind: Kind }>
+
+const { keyspace, epoch } = PEER
+const { signal } = new AbortController()
+const range = ['0', '0']
+const peer = { hostId: PEER.to }
+const DROP = { epoch, ranges: [{ keyspace, range, owners: [peer] }], keyspaces: [keyspace] }
+const MOVE_BACK = {
+  move: 'back',
+  epoch: epoch + 1,
+  tasks: [{ keyspace, range, source: peer, others: [], quorums: [] }],
+}
+const ROWS = Array.from({ length: 200 }, (_, i) => `key ${i}`).map((key) => {
+  return { token: computeKeyToken(key), key, version: '1', value: Buffer.from(key) }
+})
+
+/**
+ * Stalls one storage call of a cleanup. Meanwhile, the range moves back as far as the library lets it.
+ * @returns undefined if the cleanup has fewer calls
+ */
+async function moveBackDuringCall(stalledIndex: number) {
+  const self = createServedStore()
+  const owner = createServedStore()
+  for (const { storage } of [self, owner]) storage.merge(keyspace, ROWS)
+  let callCount = 0
+  let stalled: { method: string; stream: Promise<void> } | undefined
+  const stall = async (method: string): Promise<void> => {
+    if (callCount++ !== stalledIndex) return
+    self.agent.epoch = owner.agent.epoch = MOVE_BACK.epoch
+    const status = { rangesDone: 0, bytes: 0 }
+    stalled = {
+      method,
+      stream: tasks.stream(MOVE_BACK as unknown as TaskOf<'copy'>, status, signal),
+    }
+    // The stream does no I/O, so by then it has ended or waits for this call.
+    await nextTick()
+  }
+  const local = new LocalRows({
+    scan: (...args) => stall('scan').then(() => self.storage.scan(...args)),
+    merge: (...args) => stall('merge').then(() => self.storage.merge(...args)),
+    delete: (...args) => stall('delete').then(() => self.storage.delete(...args)),
+  })
+  const call: PeerCall = async (request) => decodeReply(await owner.handle(encodeMessage(request)))
+  const tasks = new RangeTasks(self.routing, local, new PageTransfer(local, call, self.throttle))
+  // The cleanup fails once it sees the new epoch.
+  await tasks.drop(DROP as unknown as TaskOf<'drop'>, signal).catch(() => undefined)
+  await stalled?.stream
+  return stalled && { method: stalled.method, rowCount: self.storage.getRows(keyspace).size }
+}
+
+test('a range that moves back keeps all rows, whichever storage call of its cleanup is slow', async () => {
+  const outcomes = []
+  for (let outcome; (outcome = await moveBackDuringCall(outcomes.length));) outcomes.push(outcome)
+  expect(outcomes.filter(({ rowCount }) => rowCount !== ROWS.length)).toEqual([])
+  expect(outcomes.filter(({ method }) => method === 'delete').length).toBeGreaterThan(2)
+})
