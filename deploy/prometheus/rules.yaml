@@ -113,7 +113,7 @@ groups:
         labels:
           severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}the gossip settings of a node contradict each other'
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}the settings of a node contradict each other'
           runbook: docs/runbook.md#settingsconflict
           agents: '{{ $value }}'
 

@@ -34,7 +34,7 @@ import { encodeFindings } from '../cluster/reports/findings-metadata.js'
 import { addClusterFlags, isStartAgentStep } from '../cluster/reports/start-flags.js'
 import { checkUpgradePath } from '../cluster/reports/upgrade-path.js'
 import type { HostId } from '../gossip/identity.js'
-import { findSettingConflicts } from '../gossip/setting-conflicts.js'
+import { describeConflicts } from './configuration/conflicts.js'
 import type { Ring } from '../ring/ring.js'
 import type { AgentCore, AgentOptions } from './agent-interface.js'
 import { encodeApiAddress } from './api/api-metadata.js'
@@ -243,7 +243,7 @@ export class RunningAgent implements AgentCore, Host {
     // Older versions allowed an open API without `apiOpen`.
     if (isUnauthenticatedApi(this.api, configuration) && !configuration.apiOpen)
       this.findings.report(createFinding('api.open', { address: this.api }))
-    const conflicts = findSettingConflicts(configuration.gossip).map((each) => each.description)
+    const conflicts = describeConflicts(configuration)
     if (conflicts.length > 0)
       this.findings.report(createFinding('settings.conflict', { conflicts }))
     if (bootstrapObstacle !== undefined) this.findings.report(bootstrapObstacle)

@@ -12,10 +12,10 @@ import { acceptedNames, flagName, indexByKey } from '../../base/settings.js'
 import { resolveSettings, resolveOverrides } from '../../base/settings.js'
 import type { SettingProblem, Setting, SettingValues } from '../../base/settings.js'
 import { ringSettings, type RingSettings } from '../../cluster/ring-settings.js'
-import { findSettingConflicts } from '../../gossip/setting-conflicts.js'
 import { gossipSettings, createGossipSettings, type GossipSettings } from '../../gossip/settings.js'
 import type { AgentSettings, RuntimeKeys, RuntimeText, UsualSettings } from './agent-settings.js'
 import { readConfigurationFile, type FileContent, type ReadFile } from './configuration-file.js'
+import { describeConflicts } from './conflicts.js'
 import { assignOrigin, type Origins } from './origins.js'
 import { agentSettings, coreAgentSettings } from './settings.js'
 import {
@@ -102,7 +102,7 @@ export async function loadConfiguration(
   const configuration = buildConfiguration(settings, findOrigins(layers), getFallbackApi(layers))
   warnings.push(
     ...warnOfWildcardAddress(configuration),
-    ...findSettingConflicts(configuration.gossip).map(({ description }) => `${description}.`),
+    ...describeConflicts(configuration).map((description) => `${description}.`),
     ...warnOfMisplacedTokens(settings),
   )
   return { kind: 'settled', configuration, warnings, misread: findMisreadValues(layers) }

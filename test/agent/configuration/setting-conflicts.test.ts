@@ -1,4 +1,4 @@
-/** Tests that contradicting gossip settings are reported, and never stop an agent. */
+/** Tests that contradicting settings are reported, and never stop an agent. */
 import { expect, test } from '@jest/globals'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -9,15 +9,27 @@ import { collectSelfReportedFindings } from '../../../src/cluster/reports/findin
 import { runAgent } from '../../../src/compose/agent.js'
 import { until } from '../../harness/until.js'
 
-test('an agent with contradicting settings starts, with a warning and a finding', async () => {
+const load = (flags: Record<string, unknown>) =>
+  loadConfiguration({ flags, env: {}, readFile: () => Promise.resolve('') })
+
+test.each([
+  [{ maxProbeTimeout: 100 }, ['minProbeTimeout (150)', 'initialProbeTimeout (200)']],
+  [
+    {
+      externalData: true,
+      streamThroughput: 1,
+      streamPeerThroughput: 1,
+      streamInterDcThroughput: 1,
+      copyParallel: 4,
+      minFreeDisk: 1,
+    },
+    ['streamPeerThroughput', 'streamInterDcThroughput', 'streamConcurrency', 'minFreeDisk'],
+  ],
+])('an agent with %j starts, with warnings and a finding', async (settings, names) => {
   const dataDir = await mkdtemp(join(tmpdir(), 'murmur-conflict-'))
-  const flags = { dataDir, bind: '127.0.0.1:0', api: '127.0.0.1:0', maxProbeTimeout: 100 }
-  const loaded = await loadConfiguration({ flags, env: {}, readFile: () => Promise.resolve('') })
+  const loaded = await load({ dataDir, bind: '127.0.0.1:0', api: '127.0.0.1:0', ...settings })
   if (loaded.kind !== 'settled') throw new Error('the settings were rejected')
-  expect(loaded.warnings).toEqual([
-    expect.stringContaining('minProbeTimeout (150)'),
-    expect.stringContaining('initialProbeTimeout (200)'),
-  ])
+  expect(loaded.warnings).toEqual(names.map((name) => expect.stringContaining(name)))
 
   const agent = await runAgent(loaded.configuration, { log: silentLog })
   try {
@@ -28,4 +40,8 @@ test('an agent with contradicting settings starts, with a warning and a finding'
     await agent.stop('now')
     await rm(dataDir, { recursive: true, force: true })
   }
+})
+
+test('the settings of the built-in store give no warning with kv', async () => {
+  expect(await load({ kv: true, streamConcurrency: 2 })).toMatchObject({ warnings: [] })
 })

@@ -141,7 +141,7 @@ export const NODE_FINDINGS = {
   }),
 
   'settings.conflict': defineFinding<{ readonly conflicts: readonly string[] }>({
-    summary: 'the gossip settings of a node contradict each other',
+    summary: 'the settings of a node contradict each other',
     critical: false,
     cause: ({ conflicts }) => `Settings contradict each other: ${conflicts.join('; ')}`,
     impact: 'At least one of these settings does not have its documented effect.',

@@ -1,0 +1,26 @@
+/** Finds settings that contradict each other. Released versions start with them, so they only warn. */
+import { findSettingConflicts } from '../../gossip/setting-conflicts.js'
+import type { GossipSettings } from '../../gossip/settings.js'
+import { isExplicitlySet, type Origins } from './origins.js'
+
+/** Only the built-in key-value store applies these. */
+const KV_ONLY_SETTINGS = [
+  'streamPeerThroughput',
+  'streamInterDcThroughput',
+  'streamConcurrency',
+  'minFreeDisk',
+]
+
+interface CheckedSettings {
+  readonly gossip: GossipSettings
+  readonly ownData: boolean
+  readonly origins: Origins
+}
+
+export function describeConflicts({ gossip, ownData, origins }: CheckedSettings): string[] {
+  const ignored = ownData ? KV_ONLY_SETTINGS.filter((name) => isExplicitlySet(origins, name)) : []
+  return [
+    ...findSettingConflicts(gossip).map(({ description }) => description),
+    ...ignored.map((name) => `${name} applies only to kv, and has no effect with externalData`),
+  ]
+}
