@@ -209,14 +209,17 @@ func (s *Store) followRecords(ctx context.Context, id string) error {
 
 func (s *Store) reportPeriodically(ctx context.Context, id string) error {
 	for lastReport := time.Now(); sleep(ctx, retryDelay); {
-		isDue := s.isAddressInDoubt.Swap(false) || time.Since(lastReport) >= reportInterval
-		if !isDue || s.routing.servingHostID.Load() == nil {
-			continue
+		var err error
+		isAddressInDoubt := s.isAddressInDoubt.Swap(false)
+		if time.Since(lastReport) >= reportInterval && s.routing.hostID() != "" {
+			err = s.adoptEpoch(ctx, id)
+			lastReport = time.Now()
+		} else if isAddressInDoubt {
+			err = s.routing.refresh()
 		}
-		if err := s.adoptEpoch(ctx, id); err != nil {
+		if err != nil {
 			return err
 		}
-		lastReport = time.Now()
 	}
 	return nil
 }

@@ -232,13 +232,14 @@ export class ReplicatedStore implements StoreKeyspace {
   }
 
   private async reportPeriodically(id: string, signal: AbortSignal): Promise<void> {
+    const { routing } = this.replica
     for (let waitedMs = 0; !signal.aborted; waitedMs += RETRY_DELAY_MS) {
-      const isDue = this.isAddressInDoubt || waitedMs >= REPORT_INTERVAL_MS
-      if (isDue && this.replica.routing.servingHostId !== undefined) {
-        this.isAddressInDoubt = false
+      const { isAddressInDoubt } = this
+      this.isAddressInDoubt = false
+      if (waitedMs >= REPORT_INTERVAL_MS && routing.servingHostId !== undefined) {
         waitedMs = 0
         await this.adoptEpoch(id)
-      }
+      } else if (isAddressInDoubt) await routing.refresh()
       await abortableSleep(RETRY_DELAY_MS, signal)
     }
   }
