@@ -3,7 +3,7 @@
  * test can keep the cluster in a state that normally lasts for milliseconds.
  */
 import { once } from 'node:events'
-import { createServer, request as httpRequest } from 'node:http'
+import { Agent as HttpAgent, createServer, request as httpRequest } from 'node:http'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import * as v from 'valibot'
 import { tryParseJson } from '../../../../base/json.js'
@@ -12,6 +12,8 @@ import { EventParser } from '../../../../client/event-parser.js'
 const TASKS_PATH = '/v1/moves/events'
 const RECORDS_PATH = '/v1/watch'
 const ROUTE_PATHS = ['/v1/ranges', '/v1/endpoints']
+/** Far below the agent's own limit, so that no request is sent on a connection that it is closing. */
+const IDLE_TIMEOUT_MS = 2000
 const RecordEvent = v.object({ epoch: v.number() })
 
 export class AgentProxy {
@@ -26,6 +28,7 @@ export class AgentProxy {
 
   private readonly agentAddress: string
   private readonly server = createServer((request, response) => this.handle(request, response))
+  private readonly connections = new HttpAgent({ keepAlive: true, timeout: IDLE_TIMEOUT_MS })
   /** The open event streams, with their paths. */
   private readonly streams = new Map<ServerResponse, string>()
   private pinnedEpoch: number | undefined
@@ -52,6 +55,7 @@ export class AgentProxy {
   close(): void {
     this.server.close()
     this.server.closeAllConnections()
+    this.connections.destroy()
   }
 
   /** Shows the store the routes of this epoch and no later ones, as a partitioned agent would. */
@@ -134,10 +138,11 @@ export class AgentProxy {
 
   private forward(url: URL, request: IncomingMessage, response: ServerResponse): void {
     if (response.destroyed) return
-    const headers = { ...request.headers, host: url.host }
+    // On loopback, compression only costs CPU time.
+    const headers = { ...request.headers, host: url.host, 'accept-encoding': 'identity' }
     const upstream = httpRequest(
       url,
-      { method: request.method, headers, agent: false },
+      { method: request.method, headers, agent: this.connections },
       (reply) => {
         const status = reply.statusCode ?? 502
         if (isEpochReport(request) && status < 300) this.reports.accepted++
