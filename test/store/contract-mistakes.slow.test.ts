@@ -17,6 +17,7 @@ const CONCURRENT_RUNS = 3
 const PREPARING_RULES: Readonly<Record<string, readonly string[]>> = {
   keyspaces: ['rows'],
   stream: ['epoch.stale-write', 'epoch.later'],
+  drop: ['epoch.stale-write', 'epoch.later', 'join'],
 }
 
 const { buildNodeStore, startContract, withStores } = setUpContractRuns()

@@ -59,8 +59,11 @@ testWithGo(
 
       const changeWithRepair = async (): Promise<void> => {
         for (const { proxy } of cluster.nodes) proxy.allowRepair()
-        for (const name of ['n2', 'n3'])
-          await cluster.whileKilled(cluster.node(name), () => cluster.sleep(1000))
+        for (const node of [cluster.node('n2'), cluster.node('n3')]) {
+          await cluster.killStore(node)
+          await cluster.sleep(1000)
+          await cluster.startStore(node)
+        }
         await joinAndLeave(cluster, 'n6')
       }
       await runUnderLoad(cluster, 'with-repair', changeWithRepair, load)

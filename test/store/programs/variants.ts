@@ -43,6 +43,14 @@ const isUserKeyspace = (keyspace: string): boolean => /@[1-9]/.test(keyspace)
 
 /** Each needs a cluster of its own, on which it must break its rule. */
 export const PLANTED_MISTAKES: Readonly<Record<string, PlantedMistake>> = {
+  'cleanup leaves out tombstones': {
+    rule: 'drop',
+    request(message) {
+      if (message['kind'] !== 'handover') return message
+      const rows = message['rows'] as Message[]
+      return { ...message, rows: rows.filter((row) => row['value'] !== null) }
+    },
+  },
   'only the first page is streamed': {
     rule: 'stream',
     reply: (message) => ({ ...message, next: null }),

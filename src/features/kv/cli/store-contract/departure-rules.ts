@@ -224,7 +224,7 @@ async function testReplacement(cluster: TestCluster): Promise<void> {
   const keys: string[] = []
   for (const survivor of survivors) {
     const key = await cluster.rows.findKeyOn(`not-on-${survivor.name}`, [dead, ...survivors])
-    await cluster.whileKilled(survivor, () => cluster.rows.write(dead, key, 'on one survivor'))
+    await cluster.writeWithout(survivor, dead, [[key, 'on one survivor']])
     keys.push(key)
   }
   await runUnderLoad(cluster, 'replace', async () => {

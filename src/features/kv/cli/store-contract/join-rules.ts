@@ -21,9 +21,16 @@ const LAGGING_KEYS = numberKeys('lagging', 40)
 /** With these tokens, n5 gains every range, and each other node is the source of some. */
 const JOINING_FLAGS = ['--tokens', '3']
 
+/** Two rows that the stale node has, and whose last changes `owner` has missed. */
+interface Handover {
+  readonly owner: TestNode
+  readonly writtenKey: string
+  readonly deletedKey: string
+}
+
 /** Returns the rules of one run, which share what they have prepared. */
 export function createJoinRules(): StoreRule[] {
-  const prepared: { epochBeforeJoin?: number; staleRead?: MovingKey } = {}
+  const prepared: { epochBeforeJoin?: number; staleRead?: MovingKey; handover?: Handover } = {}
   return [
     {
       code: 'epoch.stale-write',
@@ -92,7 +99,7 @@ export function createJoinRules(): StoreRule[] {
         prepared.staleRead = await findKeyOfStaleNode(cluster, 'stale-read')
         const { key, source, staying } = prepared.staleRead
         await cluster.whilePaused([staying[0]], () => cluster.rows.write(source, key, 'outdated'))
-        await writeRowForHandover(cluster)
+        prepared.handover = await prepareHandover(cluster)
         await runUnderLoad(cluster, 'join', async () => {
           const { proxy } = cluster.node('n5')
           proxy.releaseConfirmations()
@@ -121,7 +128,7 @@ export function createJoinRules(): StoreRule[] {
         'The store deletes other ranges or keyspaces than the event names, or deletes before the owners have the rows.',
       section: 'drop',
       affectsAllRows: true,
-      run: testDrop,
+      run: (cluster) => testDrop(cluster, assertDefined(prepared.handover, 'rows to hand over')),
     },
     {
       code: 'keyspace.dropped',
@@ -136,10 +143,11 @@ export function createJoinRules(): StoreRule[] {
 
 /** @returns the epoch before the join, at which the stale node's store stays */
 async function startJoin(cluster: TestCluster): Promise<number> {
-  await cluster.whileKilled(cluster.node(LAGGING_NODE), async () => {
-    for (const key of LAGGING_KEYS)
-      await cluster.rows.write(cluster.node('n1'), key, 'on two replicas')
-  })
+  await cluster.writeWithout(
+    cluster.node(LAGGING_NODE),
+    cluster.node('n1'),
+    LAGGING_KEYS.map((key) => [key, 'on two replicas']),
+  )
   const epoch = await cluster.awaitServing()
   const stale = cluster.node(STALE_NODE)
   stale.proxy.pinRoutes(epoch)
@@ -174,10 +182,21 @@ async function testWriteBack(cluster: TestCluster): Promise<void> {
   )
 }
 
-/** Writes a row that one of its future owners lacks, so that the stale node must hand it over. */
-async function writeRowForHandover(cluster: TestCluster): Promise<void> {
-  const { key, staying, source } = await findKeyOfStaleNode(cluster, 'handover')
-  await cluster.whileKilled(staying[0], () => cluster.rows.write(source, key, 'handed over'))
+/** Writes a value and a tombstone that one owner lacks, so that the stale node must hand them over. */
+async function prepareHandover(cluster: TestCluster): Promise<Handover> {
+  const { rows } = cluster
+  const { key: writtenKey, staying, source } = await findKeyOfStaleNode(cluster, 'handover')
+  const [owner, other] = staying
+  const { key: deletedKey } = await rows.findMovingKey(
+    'handover-deleted',
+    (moving) => moving.source === source && moving.staying[0] === owner,
+  )
+  await cluster.whilePaused([other], () => rows.write(source, deletedKey, 'deleted later'))
+  await cluster.writeWithout(owner, source, [
+    [writtenKey, 'handed over'],
+    [deletedKey, null],
+  ])
+  return { owner, writtenKey, deletedKey }
 }
 
 /** Lets a former replica read with its old routes, from old replicas that missed the last write. */
@@ -187,7 +206,7 @@ async function testStaleRead(
   oldEpoch: number,
 ): Promise<void> {
   const [current, outdated] = staying
-  await cluster.whileKilled(outdated, () => cluster.rows.write(target, key, 'current'))
+  await cluster.writeWithout(outdated, target, [[key, 'current']])
   await cluster.killStore(source)
   source.proxy.pinRoutes(oldEpoch)
   await cluster.startStore(source)
@@ -204,7 +223,7 @@ async function testStaleRead(
 }
 
 /** The check of the replicas that follows every rule finds the rows that were deleted although owned. */
-async function testDrop(cluster: TestCluster): Promise<void> {
+async function testDrop(cluster: TestCluster, handover: Handover): Promise<void> {
   const { rows } = cluster
   const node = cluster.node(STALE_NODE)
   const routes = await rows.fetchRoutes()
@@ -218,6 +237,13 @@ async function testDrop(cluster: TestCluster): Promise<void> {
   for (const key of obsolete.filter((each) => !kept.includes(each)))
     for (const owner of routes.find(key).reads)
       await rows.expectRowOn(owner, key, `after ${node.name} dropped its copy`)
+  // A read cannot tell a tombstone from no row, so the other row shows whether the store has cleaned up.
+  const { owner, writtenKey, deletedKey } = handover
+  if (kept.includes(writtenKey) || (await rows.isCurrentOn(owner, deletedKey))) return
+  throw new RuleViolation(`${owner.name} still has a deleted row after ${node.name} cleaned up`, {
+    key: deletedKey,
+    likelyCause: 'Cleanup leaves out tombstones.',
+  })
 }
 
 /** Only one store is told to delete the old keyspace, so the others still have its rows. */

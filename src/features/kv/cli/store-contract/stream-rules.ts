@@ -144,7 +144,7 @@ async function writeNewerVersionToTarget(cluster: TestCluster): Promise<string[]
     (moving) => moving.source.name !== DEAD_SOURCE,
   )
   await cluster.whilePaused([staying[0]], () => rows.write(source, key, 'older'))
-  await cluster.whileKilled(source, () => rows.write(target, key, 'newer'))
+  await cluster.writeWithout(source, target, [[key, 'newer']])
   return rows.filterCurrent([key], () => target)
 }
 

@@ -10,7 +10,7 @@ import { PROGRESS_TIMEOUT_MS } from './limits.js'
 import { isPortFree, reservePortBlock } from './port-block.js'
 import { TestKeyspace, type CheckScope } from './test-keyspace.js'
 import { MAIN_KEYSPACE, SECOND_KEYSPACE, TestNode, type TestEnvironment } from './test-node.js'
-import { RuleViolation, type ViolationDetails } from './violation.js'
+import { RuleViolation, type Value, type ViolationDetails } from './violation.js'
 
 const POLL_INTERVAL_MS = 100
 /** One more node than replicas, so that a wrong token puts a row on a wrong node. */
@@ -143,11 +143,19 @@ export class TestCluster {
     )
   }
 
-  /** Runs `work` while a store is dead, so that it misses all writes. */
-  async whileKilled(node: TestNode, work: () => Promise<unknown>): Promise<void> {
-    await this.killStore(node)
-    await work()
-    await this.startStore(node)
+  /**
+   * Writes rows while a store is dead, so that it misses them. The coordinator restarts too, because
+   * it could remember the failed writes, and have them made up for.
+   */
+  async writeWithout(
+    absent: TestNode,
+    via: TestNode,
+    rows: Iterable<readonly [string, Value]>,
+  ): Promise<void> {
+    await this.killStore(absent)
+    for (const [key, value] of rows) await this.rows.write(via, key, value)
+    await this.killStore(via)
+    await Promise.all([this.startStore(absent), this.startStore(via)])
   }
 
   /** Runs `work` while some stores are suspended, so that they cannot be part of a quorum. */

@@ -10,6 +10,9 @@ const SMALL_RANGE_ROWS = 40
 /** Bounds the search for keys, because one end of the range that wraps around can be tiny. */
 const MAX_BULK_CANDIDATES = 50_000
 const KIB = 1024
+/** Two of these values exceed a page of the libraries, so a few give a small range many pages. */
+const PAGE_FILLING_BYTES = 200 * KIB
+const PAGE_FILLING_ROWS = 3
 
 /** Groups of keys that a careless encoding, collation or index takes for one. */
 export const SIMILAR_KEYS: readonly (readonly string[])[] = [
@@ -45,7 +48,10 @@ export function createUnusualValues(): Map<string, string> {
   ])
 }
 
-/** Returns rows for every range, and many for `large` and for the range that wraps around. */
+/**
+ * Returns several pages of rows for every range. `large` and the range that wraps around get many
+ * rows, and the others some long values.
+ */
 export function createBulkRows(routes: TestRoutes, large: RouteSpan): Map<string, string> {
   const random = Random.from(SEED).fork('bulk')
   const countRows = (span: RouteSpan): number => {
@@ -61,7 +67,8 @@ export function createBulkRows(routes: TestRoutes, large: RouteSpan): Map<string
     if (count === undefined) continue
     if (count > 1) missing.set(span, count - 1)
     else missing.delete(span)
-    rows.set(key, drawBytes(random, random.int(100) === 0 ? 64 * KIB : random.int(40)))
+    const isLong = countRows(span) === SMALL_RANGE_ROWS && count <= PAGE_FILLING_ROWS
+    rows.set(key, drawBytes(random, isLong ? PAGE_FILLING_BYTES : random.int(40)))
   }
   return rows
 }

@@ -24,7 +24,7 @@ interface StoreRuleResult extends RuleResult {
 }
 
 const UNTESTED = [
-  'repair and catching up, which the test switches off',
+  'repair and catching up',
   'whether rows survive a power loss',
   'clocks that differ: versions from the clock alone pass',
   'the second epoch check of a write, unless storage is slow enough to expose it',
