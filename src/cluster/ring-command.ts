@@ -1,9 +1,7 @@
 /** The commands that a `Node` accepts for ring consensus. Their names are public, and so frozen. */
 import type { AdvisedStep } from '../base/advice.js'
-import type { Millis } from '../base/machine.js'
 import type { HostId } from '../gossip/identity.js'
 import type { RingChange } from './change-request.js'
-import type { RingConsensus } from './changes/ring-consensus.js'
 
 export type RingCommand =
   | ChangeCommand
@@ -56,40 +54,4 @@ export function getRequestedChange(command: ChangeCommand): RingChange {
 export interface CommandRejection {
   readonly why: string
   readonly steps?: readonly AdvisedStep[] | undefined
-}
-
-/** A command that ring consensus handles alone, and that emits no event of its own. */
-type ConsensusCommand = Exclude<RingCommand, { readonly kind: 'intend' }>
-
-/** @returns the reason if the command is rejected */
-export function executeRingCommand(
-  consensus: RingConsensus,
-  command: ConsensusCommand,
-  now: Millis,
-): CommandRejection | undefined {
-  switch (command.kind) {
-    case 'recover':
-      return toRejection(consensus.startRecovery(command.lost, command.datacenters))
-    case 'omitDatacenters':
-      consensus.keyspaceFollowUp.add(command.datacenters)
-      return undefined
-    case 'withdraw':
-      if (consensus.withdrawRequest(command.id)) return undefined
-      return { why: `this node has no pending request ${command.id}` }
-    case 'copied':
-      consensus.acknowledgeStreamed(command.move)
-      return undefined
-    case 'served':
-      return toRejection(consensus.reportStoreEpoch(command.epoch))
-    case 'found':
-      if (consensus.current !== undefined) return { why: 'this node already belongs to a ring' }
-      return consensus.forceBootstrap()
-    case 'behind':
-      consensus.observeEpoch(command.epoch, command.by, now)
-      return undefined
-  }
-}
-
-function toRejection(why: string | undefined): CommandRejection | undefined {
-  return why === undefined ? undefined : { why }
 }

@@ -118,6 +118,12 @@ interface PendingReply {
  */
 const MAX_STALE_CHECK_ROUNDS = 3
 
+/**
+ * A stale-disk check is `answered` once enough members have replied, and `caught-up` once this node
+ * has also had the latest known record on disk. It never goes back.
+ */
+type StaleCheckStage = 'waiting' | 'answered' | 'caught-up'
+
 export class RingAcceptor {
   private readonly self: HostId
   private readonly outbox: RingOutbox
@@ -135,14 +141,10 @@ export class RingAcceptor {
   /** The members that have answered the stale-disk check since startup. */
   private readonly staleCheckResponders = new Set<HostId>()
   private staleCheckRounds = 0
-  /** Whether enough voters have answered the stale-disk check at startup. */
-  isStaleCheckDone: boolean
-  /** Whether this node has had the latest known record on disk at some point since that check. */
-  hasCaughtUp = false
-  /** Whether a majority of this datacenter has answered instead; see `datacenter-check.ts`. */
-  isDatacenterCheckDone = false
-  /** Like `hasCaughtUp`, but since the check in this datacenter. */
-  hasCaughtUpInDatacenter = false
+  /** The stale-disk check among the ring voters. */
+  private voterCheck: StaleCheckStage
+  /** The check among the members of this datacenter; see `datacenter-check.ts`. */
+  private datacenterCheck: StaleCheckStage = 'waiting'
 
   constructor(
     self: HostId,
@@ -157,7 +159,7 @@ export class RingAcceptor {
     this.persistedVoteCount = vote.voteCount
     this.hasStaleDisk = hasStaleDisk
     // A node that never had a record cannot have lost a vote.
-    this.isStaleCheckDone = record === null
+    this.voterCheck = record === null ? 'answered' : 'waiting'
     this.staleCheckTimer = new RetryTimer(timeout, this.isStaleCheckDone ? NEVER : 0)
   }
 
@@ -168,6 +170,21 @@ export class RingAcceptor {
 
   get isDiskStale(): boolean {
     return this.hasStaleDisk
+  }
+
+  /** Whether enough voters have answered the stale-disk check at startup. */
+  get isStaleCheckDone(): boolean {
+    return this.voterCheck !== 'waiting'
+  }
+
+  /** Whether this node has had the latest known record on disk at some point since that check. */
+  get hasCaughtUp(): boolean {
+    return this.voterCheck === 'caught-up'
+  }
+
+  /** Like `hasCaughtUp`, but since the check in this datacenter. */
+  get hasCaughtUpInDatacenter(): boolean {
+    return this.datacenterCheck === 'caught-up'
   }
 
   /** Whether this node has run long enough to have heard from the voters that it can reach. */
@@ -296,6 +313,12 @@ export class RingAcceptor {
     if (!this.isStaleCheckDone) this.staleCheckResponders.add(from)
   }
 
+  /** Notes that this node knows of no record later than the one on its disk. */
+  handleLatestRecordOnDisk(): void {
+    if (this.voterCheck === 'answered') this.voterCheck = 'caught-up'
+    if (this.datacenterCheck === 'answered') this.datacenterCheck = 'caught-up'
+  }
+
   /**
    * After startup, queries the other voters until a majority (including this node) has replied.
    * Waits up to `MAX_STALE_CHECK_ROUNDS` rounds for the remaining voters that are up. From the
@@ -311,13 +334,17 @@ export class RingAcceptor {
       others.length === 0 ||
       (enough && (!isAwaited || this.staleCheckRounds > MAX_STALE_CHECK_ROUNDS))
     ) {
-      this.isStaleCheckDone = true
+      this.voterCheck = 'answered'
       this.staleCheckTimer.stop()
       return
     }
     const hasReplied = (hostId: HostId): boolean => this.staleCheckResponders.has(hostId)
-    this.isDatacenterCheckDone ||=
-      this.hasWaitedForVoters && hasDatacenterMajority(record, this.self, hasReplied)
+    if (
+      this.datacenterCheck === 'waiting' &&
+      this.hasWaitedForVoters &&
+      hasDatacenterMajority(record, this.self, hasReplied)
+    )
+      this.datacenterCheck = 'answered'
     if (!this.staleCheckTimer.isDue(now)) return
     this.staleCheckTimer.restart(now)
     this.staleCheckRounds++

@@ -1,0 +1,116 @@
+/** Executes the commands of `ring-command.ts` on the components of ring consensus. */
+import type { Millis } from '../../base/machine.js'
+import type { HostId } from '../../gossip/identity.js'
+import type { Peers } from '../peers.js'
+import { hasFeature } from '../record/features.js'
+import { findRingMember, type RingRecord } from '../record/record.js'
+import type { CommandRejection, RingCommand } from '../ring-command.js'
+import type { RingBootstrap } from './bootstrap.js'
+import type { KeyspaceFollowUp } from './keyspace-follow-up.js'
+import type { Learner } from './learner.js'
+import type { RecordLog } from './log.js'
+import { listSurvivors, type OnlineRecovery } from './online-recovery.js'
+import type { RangeStreaming } from './range-streaming.js'
+import type { ChangeRequests } from './requests.js'
+import type { RingAcceptor } from './ring-acceptor.js'
+
+/** A command that ring consensus handles alone, and that emits no event of its own. */
+export type ConsensusCommand = Exclude<RingCommand, { readonly kind: 'intend' }>
+type RecoverCommand = Extract<RingCommand, { readonly kind: 'recover' }>
+
+interface CommandDeps {
+  readonly self: HostId
+  readonly peers: Peers
+  readonly log: RecordLog
+  readonly learner: Learner
+  readonly bootstrap: RingBootstrap
+  readonly acceptor: RingAcceptor
+  readonly recovery: OnlineRecovery
+  readonly keyspaceFollowUp: KeyspaceFollowUp
+  readonly requests: ChangeRequests
+  readonly streaming: RangeStreaming
+  readonly isStateCurrent: boolean
+}
+
+interface CommandOutcome {
+  /** Whether the command may have changed something that the next tick acts on. */
+  readonly needsTick: boolean
+  readonly rejection?: CommandRejection | undefined
+}
+
+export const NO_RING_YET = 'this node has not joined a ring yet'
+
+export function executeCommand(
+  deps: CommandDeps,
+  command: ConsensusCommand,
+  now: Millis,
+): CommandOutcome {
+  const { log, streaming } = deps
+  switch (command.kind) {
+    case 'recover':
+      return startRecovery(deps, command)
+    case 'omitDatacenters':
+      // The node advances the follow-up itself, outside the tick.
+      deps.keyspaceFollowUp.add(command.datacenters)
+      return { needsTick: false }
+    case 'withdraw':
+      if (deps.requests.local.withdraw(command.id)) return { needsTick: true }
+      return {
+        needsTick: true,
+        rejection: { why: `this node has no pending request ${command.id}` },
+      }
+    case 'copied':
+      streaming.acknowledge(command.move)
+      return { needsTick: true }
+    case 'served': {
+      // A stale disk may have lost a later epoch that the store reported before.
+      const why = deps.isStateCurrent
+        ? streaming.reportStoreEpoch(command.epoch, log.epoch)
+        : 'this node has not yet confirmed that its disk is not stale'
+      return { needsTick: true, rejection: why === undefined ? undefined : { why } }
+    }
+    case 'found':
+      if (log.current !== undefined) return reject('this node already belongs to a ring')
+      return { needsTick: true, rejection: deps.bootstrap.force() }
+    case 'behind':
+      if (log.current === undefined || deps.recovery.isFenced) return { needsTick: false }
+      deps.learner.observeEpoch(command.epoch, command.by, now)
+      return { needsTick: true }
+  }
+}
+
+function startRecovery(deps: CommandDeps, command: RecoverCommand): CommandOutcome {
+  const record = deps.log.current?.record
+  if (record === undefined) return reject(NO_RING_YET)
+  const why = findRecoveryObstacle(deps, record, command)
+  if (why !== undefined) return reject(why)
+  if (!hasFeature(record.features, 'datacenterRemoval'))
+    deps.keyspaceFollowUp.add(command.datacenters)
+  deps.recovery.start(command.lost)
+  return { needsTick: true }
+}
+
+/** Returns the reason why this node cannot start the recovery, if there is one. */
+function findRecoveryObstacle(
+  { self, peers, log, acceptor, recovery }: CommandDeps,
+  record: RingRecord,
+  { lost, datacenters }: RecoverCommand,
+): string | undefined {
+  if (lost.length === 0 || lost.some((hostId) => !findRingMember(record, hostId)))
+    return 'the lost nodes must be members of the ring'
+  if (!recovery.isSurvivor(self, lost) || acceptor.isDiskStale)
+    return 'only a surviving full member with an intact disk can start a recovery'
+  // Just after a start, members that are up still appear to be down.
+  if (!acceptor.hasWaitedForVoters || log.isWriting)
+    return 'this node is still checking the state of the ring; retry in a few seconds'
+  if (lost.some((hostId) => peers.isPresent(hostId) && !recovery.isExcluded(hostId)))
+    return 'a lost node is up'
+  if (listSurvivors(record, lost).some(({ dc }) => datacenters.includes(dc)))
+    return 'a member of these datacenters is not among the lost nodes'
+  return undefined
+}
+
+/** The outcome of a command that was rejected before it reached any component. */
+function reject(why: string): CommandOutcome {
+  return { needsTick: false, rejection: { why } }
+}
