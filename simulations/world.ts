@@ -118,7 +118,7 @@ export class World extends Kernel<Node, NodeCommand, NodeEvent> {
     const first = hosts[0]?.node
     for (const host of hosts) {
       const source = host.node === first || first === undefined ? members : first
-      this.drive(host, (node, now) => node.settle(source, now))
+      this.drive(host, (node, now) => node.preloadMembers(source, now))
       advance()
     }
   }

@@ -161,7 +161,7 @@ export class DataNode extends Node {
       ...(ok ? [] : this.publishDiskStatus(true, now)),
       ...super.stored(ticket, ok, now),
     ]
-    if (ok && !this.isVoteRefused) step.push(...this.publishDiskStatus(false, now))
+    if (ok && !this.hasVoteWriteFailed) step.push(...this.publishDiskStatus(false, now))
     return this.forwardEffects(step)
   }
 

@@ -57,7 +57,7 @@ export function checkHealthAfterFailover(world: World, checks: RingChecks): void
   for (const host of world.hosts) {
     if (isHealthy(host) || !newest?.members.some(({ hostId }) => hostId === host.hostId)) continue
     const reportsStaleDisk =
-      host.disk.has(ringKeys.staleDiskReason) || host.node?.lockStanding?.muted === true
+      host.disk.has(ringKeys.staleDiskReason) || host.node?.lockVoterStatus?.muted === true
     if (hadStaleDisk && reportsStaleDisk)
       exemptions.allow('a member with a stale disk is not healthy after a failover')
     else

@@ -63,7 +63,7 @@ export function removeDatacenters(
   const plan = planDatacenterRemoval(request, {
     record,
     isUp: (hostId) => node.isPresent(hostId),
-    hasUnusableDisk: (hostId) => node.isMute(hostId),
+    hasUnusableDisk: (hostId) => node.hasUnusableDisk(hostId),
     fenced: node.ringView().recovery?.lost ?? [],
   })
   if (plan.kind === 'rejected') return undefined
@@ -89,7 +89,7 @@ function cancelRemovals(world: World, host: VirtualHost): void {
 
 /** Whether a host is running, has had its disk confirmed as current, and may vote on locks. */
 export function isHealthy({ node }: VirtualHost): boolean {
-  return node?.trusted === true && !node.lockStanding?.muted
+  return node?.trusted === true && !node.lockVoterStatus?.muted
 }
 
 /**

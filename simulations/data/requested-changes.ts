@@ -112,7 +112,7 @@ function mayRemoveAutomatically(
   return (
     isRollingBack ||
     (autoReplace && isLongAgo(getDowntime(hostId), autoReplaceAfter)) ||
-    (!isAlive && hosts.some(({ node }) => node?.isForgetful() === true))
+    (!isAlive && hosts.some(({ node }) => node?.hasEphemeralMembers() === true))
   )
 }
 

@@ -193,11 +193,11 @@ async function loseWrites(agent: Agent): Promise<void> {
 
 test('a voter whose state log lost writes starts, reports state.lost, and stops voting', async () => {
   const [a, b] = await startCluster()
-  await until(() => (b.node as Node).lockStanding?.votes === true)
+  await until(() => (b.node as Node).lockVoterStatus?.votes === true)
   await loseWrites(b)
   const say = jest.fn<Log['say']>()
   const restarted = await start('b', { bind: b.address }, { log: { ...silentLog, say } })
-  expect((restarted.node as Node).lockStanding).toEqual({ votes: false, muted: true })
+  expect((restarted.node as Node).lockVoterStatus).toEqual({ votes: false, muted: true })
   const warnings = say.mock.calls.flatMap(([level, text]) => (level === 'warn' ? [text] : []))
   expect(warnings).toContainEqual(expect.stringContaining(join(base, 'b')))
   await until(() =>

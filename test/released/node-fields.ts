@@ -135,7 +135,6 @@ export function listNodeFields(build: Build): string[] {
     },
     { kind: 'configure', name: 'app.schema', value: '7' },
   ] as const
-  // oxlint-disable-next-line typescript/no-deprecated -- the released build knows only this name
   for (const wish of changes) cluster.command(1, { kind: 'intend', wish })
   cluster.command(1, { kind: 'lock.acquire', claims: [{ claim: 1, name: 'nightly', note: '' }] })
   cluster.run()

@@ -90,7 +90,7 @@ export class JoinStatus {
       seedProblems: this.listSeedProblems(),
       ringSize: isMember ? record.members.length : 0,
       uptimeMs: this.deps.getUptimeMs(),
-      isInLockGrace: node.hasQuietLocks(monotonic()),
+      isInLockGrace: node.isInLockGrace(monotonic()),
       isTakingItsPlace: this.isJoining || node.isTakingOver,
       replicaState: this.replicaState && (this.deps.isStalled() ? 'stalled' : this.replicaState),
     })

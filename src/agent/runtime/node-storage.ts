@@ -56,7 +56,7 @@ export class NodeStorage {
   private handleWriteResult(ticket: Ticket, ok: boolean): void {
     if (!ok) this.reportFailedWrite()
     this.deps.onStored(ticket, ok)
-    if (ok && !this.components.node.isVoteRefused) this.deps.findings.clear('disk.failing')
+    if (ok && !this.components.node.hasVoteWriteFailed) this.deps.findings.clear('disk.failing')
   }
 
   private reportFailedWrite(): void {

@@ -87,7 +87,7 @@ function openLocks(host: Host): LocksState {
   })
   const releaseOnExit = new ReleaseOnExit(() =>
     node
-      .lastWords()
+      .createExitMessages()
       .flatMap(
         ({ to, bytes }) => host.transport.datagrams.prepareDetachedDatagram(to, bytes) ?? [],
       ),

@@ -30,6 +30,29 @@ test('`said` returns the metadata that each member publishes', () => {
   expect(node.said(RING_METADATA_KEY)).toEqual(node.getMetadata(RING_METADATA_KEY))
 })
 
+test('the released names of the queries return what their successors return', () => {
+  const { hosts } = bootstrapCluster(3, { seed: 1 })
+  const node = assertDefined(at(hosts, 0).node, 'a node')
+  const { hostId } = at(hosts, 1)
+  const marker = Symbol('result')
+  const methods = [
+    ['settle', 'preloadMembers', [[], 7]],
+    ['isForgetful', 'hasEphemeralMembers', []],
+    ['isMute', 'hasUnusableDisk', [hostId]],
+    ['isCurrent', 'isUpToDate', [hostId]],
+    ['keeps', 'getStoreKind', [hostId]],
+    ['hasQuietLocks', 'isInLockGrace', [7]],
+    ['lastWords', 'createExitMessages', []],
+  ] as const
+
+  for (const [released, current, args] of methods) {
+    const receiver = { [current]: (...received: unknown[]) => [marker, ...received] }
+    expect(Reflect.apply(node[released], receiver, args)).toEqual([marker, ...args])
+  }
+  expect(Reflect.get(node, 'isVoteRefused', { hasVoteWriteFailed: marker })).toBe(marker)
+  expect(Reflect.get(node, 'lockStanding', { lockVoterStatus: marker })).toBe(marker)
+})
+
 test('`clashes` lists the tokens that two members claim', () => {
   const tokens = [{ hi: 0, lo: 8 }]
   const ring = Ring.of(['a', 'b'].map((id) => ({ id, dc: 'dc1', rack: 'rack1', tokens })))

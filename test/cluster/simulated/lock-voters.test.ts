@@ -117,7 +117,7 @@ test.each([
       locks?.voters.length === (count === 2 ? 1 : 3) && locks.before.length === 0
     waitForRingRecord(world, hosts, isReconfigured, 60_000)
     const voter = assertDefined(
-      hosts.find(({ node }) => node?.lockStanding?.votes),
+      hosts.find(({ node }) => node?.lockVoterStatus?.votes),
       'a voter of the locks',
     )
     const other = assertDefined(
@@ -140,9 +140,10 @@ test.each([
     // If this node was the only voter, lock state is reset after all earlier leases have expired.
     expect(acquireAndRelease(count === 2 ? 90_000 : 15_000)).toBeGreaterThan(before)
     waitForRingRecord(world, hosts, isReconfigured, 10_000)
-    const countVoters = (): number => hosts.filter(({ node }) => node?.lockStanding?.votes).length
+    const countVoters = (): number =>
+      hosts.filter(({ node }) => node?.lockVoterStatus?.votes).length
     expect(world.until(() => countVoters() === (count === 2 ? 1 : 3), 10_000)).toBeDefined()
-    const hasStaleDisk = hosts.some(({ node }) => node?.lockStanding?.muted === true)
+    const hasStaleDisk = hosts.some(({ node }) => node?.lockVoterStatus?.muted === true)
     const {
       voters,
       before: previousVoters,
@@ -182,7 +183,7 @@ test("a replacement at a lock voter's address is not mistaken for that voter wit
     acquireAndRelease()
   expect(isReconfigured()).toBe(true)
   world.run(5000)
-  expect(replacement.node?.lockStanding).toEqual({ votes: true, muted: false })
+  expect(replacement.node?.lockVoterStatus).toEqual({ votes: true, muted: false })
   // Agents of older releases keep sending requests for the former voter to this address, with its
   // last known write count.
   const { record, digest } = assertDefined(replacement.node?.record, 'a record')
@@ -198,9 +199,9 @@ test("a replacement at a lock voter's address is not mistaken for that voter wit
     'a message',
   )
   world.drive(replacement, (node, now) => node.receive(requester.address, request, 'stream', now))
-  expect(replacement.node?.lockStanding).toEqual({ votes: true, muted: false })
+  expect(replacement.node?.lockVoterStatus).toEqual({ votes: true, muted: false })
   world.crash(replacement)
   world.start(replacement, [requester.address])
   world.drive(replacement, (node, now) => node.receive(requester.address, request, 'stream', now))
-  expect(replacement.node?.lockStanding).toMatchObject({ muted: true })
+  expect(replacement.node?.lockVoterStatus).toMatchObject({ muted: true })
 })

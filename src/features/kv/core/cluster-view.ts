@@ -2,6 +2,7 @@
  * The data plane's read-only view of its node: the ring records, member liveness, and whether this
  * node may stream rows out or accept rows that are handed over.
  */
+/* oxlint-disable typescript/no-deprecated -- nodes that users supply have the released names */
 import { MemberLifetime } from '../../../base/member-lifetime.js'
 import type { Address, Millis } from '../../../base/machine.js'
 import type { HostId } from '../../../gossip/identity.js'
@@ -238,7 +239,6 @@ export class ClusterView implements RingAccess, RingReader {
    * node.
    */
   getMetadata(key: string): ReadonlyMap<HostId, Uint8Array> {
-    // oxlint-disable-next-line typescript/no-deprecated -- views that users supply have this name
     return this.node.said?.(key) ?? new Map<HostId, Uint8Array>()
   }
 
