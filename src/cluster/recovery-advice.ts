@@ -22,9 +22,9 @@ import {
 
 /**
  * What is unavailable while the members are down: nothing, a majority of some range's replicas, a
- * replica of ranges that have only one or two ('last copies'), or a majority of the voters.
+ * replica of ranges that have only one or two ('last replicas'), or a majority of the voters.
  */
-export type QuorumLoss = 'nothing' | 'majority' | 'last copies' | 'voters'
+export type QuorumLoss = 'nothing' | 'majority' | 'last replicas' | 'voters'
 
 type NamedNode = Pick<RecordMember, 'name' | 'hostId'>
 

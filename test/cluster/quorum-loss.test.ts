@@ -13,8 +13,8 @@ const { record } = applyChanges(bootstrapRing('n1', 'n2', 'n3', ...dc2, ...dc3),
 
 test.each<[readonly string[], QuorumLoss]>([
   [['n1'], 'nothing'],
-  [['n4'], 'last copies'],
-  [['n1', 'n4'], 'last copies'],
+  [['n4'], 'last replicas'],
+  [['n1', 'n4'], 'last replicas'],
   [['n1', 'n2'], 'majority'],
   [['n1', 'n2', 'n4'], 'majority'],
 ])('without %j, the worst loss is %s', (names, expected) => {

@@ -16,7 +16,7 @@ test.each<[QuorumLoss, readonly string[], string]>([
   ['nothing', ['n3'], 'start,reconnect,replace,remove'],
   ['nothing', ['n3', 'n4'], 'start,reconnect,replace,remove'],
   ['majority', ['n3', 'n4'], 'start,reconnect,remove'],
-  ['last copies', ['n3'], 'start,reconnect,replace,replace,remove'],
+  ['last replicas', ['n3'], 'start,reconnect,replace,replace,remove'],
   ['voters', ['n2', 'n3', 'n4'], 'start,reconnect,join,read'],
 ])('with %s lost and %j down, the steps are %s', (quorumLoss, names, expected) => {
   const steps = listRecoverySteps(record, names.map(hostIdFor), quorumLoss)
@@ -28,7 +28,7 @@ test.each<[QuorumLoss, readonly string[], string]>([
     const isRemoval = step.do === 'run' && step.argv.includes('remove')
     expect(step.loses !== undefined).toBe(risksData || isRemoval)
   }
-  const isLoss = quorumLoss === 'majority' || quorumLoss === 'last copies'
+  const isLoss = quorumLoss === 'majority' || quorumLoss === 'last replicas'
   expect(JSON.stringify(steps).includes('--accept-data-loss')).toBe(isLoss)
 })
 
@@ -76,7 +76,7 @@ test('the advice does not replace or remove a node that is already being removed
     return listActions(listRecoverySteps({ ...record, moves }, lost.map(hostIdFor), quorumLoss))
   }
   expect(listActionsDuringRemoval({}, ['n3'])).toBe('wait')
-  expect(listActionsDuringRemoval({}, ['n3'], 'last copies')).toBe('wait')
+  expect(listActionsDuringRemoval({}, ['n3'], 'last replicas')).toBe('wait')
   // If the removal is being rolled back or cannot finish, its node is treated like any other down
   // node.
   expect(listActionsDuringRemoval({ stage: 'back' }, ['n3'])).toBe('start,reconnect,replace,remove')

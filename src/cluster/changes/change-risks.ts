@@ -1,7 +1,7 @@
 /**
  * The risks of a change that the planner accepts: too few nodes or racks afterwards, and rows that
  * do not fit on a disk. An operator's change goes ahead with a warning. An automatic one does not
- * start, because nobody would read that warning.
+ * start, because no operator would read that warning.
  */
 import { BoundedMap } from '../../base/bounded-map.js'
 import { getOrCompute } from '../../base/cache.js'

@@ -120,7 +120,7 @@ export function listChanges(commands: readonly RemovalCommand[]): RingChange[] {
   return commands.flatMap((each) => (each.kind === 'intend' ? each.change : []))
 }
 
-/** Returns the commands that remove the members and the datacenters, unless that is under way. */
+/** Returns the commands that remove the members and the datacenters, unless that is in progress. */
 function listRemovalCommands(
   record: RingRecord,
   members: readonly HostId[],
@@ -136,10 +136,12 @@ function listRemovalCommands(
     return hostIds.length === 0 ? [followUp] : [{ kind: 'intend', change }, followUp]
   }
   if (hostIds.length > 0) return [{ kind: 'intend', change: { ...change, datacenters } }]
-  const isUnderWay = datacenters.every((dc) => removals.some((it) => it.datacenters?.includes(dc)))
+  const isInProgress = datacenters.every((dc) =>
+    removals.some((it) => it.datacenters?.includes(dc)),
+  )
   const isLeft = members.length > 0 || listKeyspacesWithout(record, datacenters).length > 0
   // With its members, the request waits until their removal has ended.
-  return isUnderWay || !isLeft
+  return isInProgress || !isLeft
     ? []
     : [{ kind: 'intend', change: { ...change, hostIds: members, datacenters } }]
 }

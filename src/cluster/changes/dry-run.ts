@@ -108,7 +108,7 @@ export function createChangePreview(
   const plans = planKeyspaces(before, after)
   const { estimates, isComplete } = estimateKeyspaceBytes(plans, loads)
   const sizes = isComplete ? estimates : null
-  const copies = plans.map((plan) => {
+  const streams = plans.map((plan) => {
     const flows = listStreamFlows(plan, after, newMoves, sizes)
     return { keyspace: plan.keyspace.name, moved: sumShares(flows), flows }
   })
@@ -127,7 +127,7 @@ export function createChangePreview(
       fairShare: fairShares.get(member.id) ?? null,
     })),
     ownershipBasis: { before: ownedBefore.basis, after: ownedAfter.basis },
-    copies,
+    copies: streams,
     bytes: sizes && sumBytes(plans, sizes, () => true),
     interDcBytes: sizes && sumBytes(plans, sizes, crossesDatacenters),
   }
@@ -139,7 +139,7 @@ export function listNewMoves(before: RingRecord, after: RingRecord): Move[] {
 }
 
 /**
- * Estimates the bytes that each node receives. What a node gives up does not count against that,
+ * Estimates the bytes that each node receives. What a node releases does not count against that,
  * because it is deleted only after the movement.
  */
 export function estimateIncomingBytes(

@@ -1,6 +1,6 @@
 /**
  * What a node without a ring record knows about an existing ring. A node with `expect` 1 needs
- * nobody else to bootstrap, so only this keeps it from starting a second ring while the first is
+ * no other node to bootstrap, so only this keeps it from starting a second ring while the first is
  * unreachable. The knowledge is persisted, so that a restart does not erase it.
  *
  * A ring of which only ephemeral members were seen does not count: it ends with their processes,
@@ -31,7 +31,7 @@ export class RingEvidence {
   }
 
   /** Whether gossip has had a message from a member of any ring. */
-  get hasHeardOfRing(): boolean {
+  get hasSeenRing(): boolean {
     return this.gossip?.hasSeenRing ?? false
   }
 
@@ -44,7 +44,7 @@ export class RingEvidence {
     // Every message names the sender's ring, but its metadata may not arrive before a partition.
     // Until it does, this node assumes that the ring is of its own kind.
     const isAssumed =
-      this.hasHeardOfRing && !this.hasSeenEphemeralMember && !peers.isEphemeral(this.self)
+      this.hasSeenRing && !this.hasSeenEphemeralMember && !peers.isEphemeral(this.self)
     const isRingDurable = this.hasSeenDurableMember || isAssumed
     if (isRingDurable === this.isRingDurable) return
     this.isRingDurable = isRingDurable

@@ -375,8 +375,8 @@ export class ValueRegisters {
     )
     const write = this.writeQueues.get(reply.name)?.[0]
     if (write === undefined) {
-      // This agent got its turn but has nothing left to write, so it gives up the turn.
-      if (reply.kind === 'promise') this.giveUpTurn(reply.name, [from])
+      // This agent got its turn but has nothing left to write, so it yields the turn.
+      if (reply.kind === 'promise') this.yieldTurn(reply.name, [from])
       return
     }
     // Ballot 0 marks a write that is between two ballots.
@@ -458,7 +458,7 @@ export class ValueRegisters {
       // have it. This shortcut is unsafe if the write was proposed before: a voter may still have
       // it and another agent may complete it. In that case this ballot first commits the other
       // agent's value.
-      this.giveUpTurn(name, write.prepareReplies.keys())
+      this.yieldTurn(name, write.prepareReplies.keys())
       this.startRead({ query, name, knownToken: 0, minBallot: acceptedBallot, longPollEnd: 0 }, now)
       return this.finishWrite(write, now)
     }
@@ -515,13 +515,13 @@ export class ValueRegisters {
   }
 
   /** Passes the turn to the next writer, because this agent has nothing to write. */
-  private giveUpTurn(name: string, voters: Iterable<HostId>): void {
+  private yieldTurn(name: string, voters: Iterable<HostId>): void {
     for (const voter of voters) this.sendRequest(voter, { kind: 'leave', name })
   }
 
   private abandon(write: PendingWrite, now: Millis): void {
     this.failOperation(write)
-    this.giveUpTurn(write.name, write.prepareReplies.keys())
+    this.yieldTurn(write.name, write.prepareReplies.keys())
     this.finishWrite(write, now)
   }
 

@@ -74,7 +74,7 @@ export function computeMoveTransfers(
 /**
  * Whether each new replica must merge a quorum of the old ones, instead of copying the one that it
  * replaces. A batch of leaves can move a range and also leave it with fewer replicas: if one node
- * takes over from three, the one that it copies may be the one that missed a write.
+ * takes over from three, the one that it streams from may be the one that missed a write.
  */
 export function mustMergeSources(
   record: RingRecord,

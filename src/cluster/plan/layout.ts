@@ -123,7 +123,7 @@ export function listReplications(record: RingRecord): Replication[] {
  */
 export function listReplicaCounts(
   replication: Replication,
-): (readonly [dc: string, copies: number])[] {
+): (readonly [dc: string, replicas: number])[] {
   return listReplicationFactors(replication).map(([dc, { all }]) => [dc, all] as const)
 }
 

@@ -151,7 +151,7 @@ export function resetLockVoters(
   return { record: { ...record, locks: next }, reason }
 }
 
-/** Whether a member is a lock voter, or a previous one that the handover still copies from. */
+/** Whether a member is a lock voter, or a previous one whose state is still being transferred. */
 export function isNeededForLocks({ locks }: RingRecord, hostId: HostId): boolean {
   return locks !== null && [...locks.voters, ...locks.before].includes(hostId)
 }

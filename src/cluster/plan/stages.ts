@@ -114,7 +114,7 @@ export function beginMove(
       { code: 'move.no-quorum', replicas: listNodeNames(record, first) },
       ...(move.kind === 'replace'
         ? listStepsForBlockedReplacement(record, move)
-        : listRecoverySteps(record, move.nodes, mayLoseLastReplica ? 'last copies' : 'majority')),
+        : listRecoverySteps(record, move.nodes, mayLoseLastReplica ? 'last replicas' : 'majority')),
     )
   }
   if (targets.length === 0 && oldGroups.length === 0) {

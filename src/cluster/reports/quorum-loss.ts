@@ -51,7 +51,7 @@ export function countAvailableVoters(
 
 /**
  * Returns the worst loss across the ring voters and all ranges. Replicas are counted per
- * datacenter, as when a removal is validated. 'majority' is worse than 'last copies', because a
+ * datacenter, as when a removal is validated. 'majority' is worse than 'last replicas', because a
  * replacement then waits for the other members that are down.
  */
 export function computeQuorumLoss(
@@ -76,7 +76,7 @@ export function computeQuorumLoss(
         const available = group.filter((member) => isAvailable[member]).length
         if (available >= majority(group.length)) return
         if (group.length - 1 >= majority(group.length)) quorumLoss = 'majority'
-        else if (quorumLoss === 'nothing') quorumLoss = 'last copies'
+        else if (quorumLoss === 'nothing') quorumLoss = 'last replicas'
       })
     })
   }
@@ -114,7 +114,7 @@ export function adviseReplacement(
   // confirmation before it admits the new agent.
   const bestCase = computeBestCaseQuorumLoss(record, hostId)
   const isOnlyFailure = withoutMember(down).size + impaired.rejectingWrites.size === 0
-  return loss === 'last copies' && bestCase === loss && isOnlyFailure
+  return loss === 'last replicas' && bestCase === loss && isOnlyFailure
     ? (finishLeaving ?? listReplaceStepsWithDataLoss(record, member))
     : undefined
 }

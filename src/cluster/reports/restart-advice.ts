@@ -68,7 +68,7 @@ export function adviseRestartOrReplace(
   )
   const absent = others.filter((hostId) => redeployed.every((each) => each.hostId !== hostId))
   // A further new agent would only wait too.
-  const isReplacementFutile = quorumLoss === 'last copies' && hasBlockedReplacement(ring)
+  const isReplacementFutile = quorumLoss === 'last replicas' && hasBlockedReplacement(ring)
   return [
     ...lost.flatMap((each) => {
       const successor = successors.get(each.hostId)

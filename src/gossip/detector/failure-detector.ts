@@ -416,7 +416,7 @@ export class FailureDetector {
     const { rtt, health, silences } = this.deps
     const extraTime = Math.max(rtt.timeBeyondCap(index), silences.extraTolerance(index, now))
     const responseTime = rtt.probeTimeout(index) * health.multiplier + extraTime
-    // The reporter may accept shorter pauses than this node. If nobody suspects the member, the
+    // The reporter may accept shorter pauses than this node. If no node suspects the member, the
     // report passes on its announced shutdown or an old verdict, and is not about a pause.
     const isAboutSilence = accusers.length > 0 || this.suspicions.has(index)
     const pause = isAboutSilence ? this.suspicions.remainingAcceptablePause(index, now) : 0

@@ -1,6 +1,7 @@
 /**
  * Passes each part of an accepted message to the component that handles it, in the order that the
- * protocol requires. Messages from strangers (`membership/strangers.ts`) get only a minimal reply.
+ * protocol requires. A sender that `membership/unknown-senders.ts` rejects gets only a minimal
+ * reply.
  */
 import { assert } from '../../base/assert.js'
 import type { Address, Channel, Millis } from '../../base/machine.js'
@@ -16,7 +17,7 @@ import type { InitialSync } from '../membership/initial-sync.js'
 import type { LocalMember } from '../membership/local-member.js'
 import type { MemberTransitions } from '../membership/member-transitions.js'
 import type { SeedList } from '../membership/seeds.js'
-import type { StrangerFilter } from '../membership/strangers.js'
+import type { UnknownSenderFilter } from '../membership/unknown-senders.js'
 import { isBanned, isGone } from '../precedence.js'
 import type { BrokenLinks } from '../probes/broken-links.js'
 import type { PendingPings } from '../probes/pending-pings.js'
@@ -39,7 +40,7 @@ interface MessageHandlerDeps {
   readonly transitions: MemberTransitions
   readonly seeds: SeedList
   readonly localMember: LocalMember
-  readonly strangers: StrangerFilter
+  readonly unknownSenders: UnknownSenderFilter
   readonly fullTables: FullTables
   readonly initialSync: InitialSync | undefined
   readonly detector: FailureDetector
@@ -59,11 +60,11 @@ export class MessageHandler {
   }
 
   dispatch(message: Message, from: Address, via: Channel, now: Millis): void {
-    const { members, strangers } = this.deps
+    const { members, unknownSenders } = this.deps
     assert(message.sender !== members.ownInstanceId, 'the filter has dropped echoes')
     if (members.indexOfInstance(message.sender) === NO_MEMBER) {
-      if (!strangers.accept(message)) return this.handleStranger(message, from, via, now)
-      const departure = strangers.takeDeparture(message.sender)
+      if (!unknownSenders.accept(message)) return this.handleRejectedSender(message, from, via, now)
+      const departure = unknownSenders.takeDeparture(message.sender)
       if (departure !== undefined) this.handleMessage(departure, from, via, now)
     }
     this.handleMessage(message, from, via, now)
@@ -106,10 +107,10 @@ export class MessageHandler {
   }
 
   /**
-   * A stranger learns only that its ping reached the wrong instance, and this node learns only the
-   * same from a stranger's reply.
+   * A rejected sender learns only that its ping reached the wrong instance, and this node learns
+   * only the same from such a sender's reply.
    */
-  private handleStranger(message: Message, to: Address, via: Channel, now: Millis): void {
+  private handleRejectedSender(message: Message, to: Address, via: Channel, now: Millis): void {
     const { messageSender, counters, prober, members, replyHandler, seeds } = this.deps
     const { discovery } = this.deps
     const { body } = message

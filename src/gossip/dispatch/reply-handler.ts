@@ -98,8 +98,8 @@ export class ReplyHandler {
   }
 
   /**
-   * Handles a reply from a different instance than the one that was pinged. Unless this node is a
-   * stranger to it, that instance introduces itself in the same message.
+   * Handles a reply from a different instance than the one that was pinged. If that instance accepts
+   * this node as a sender, it introduces itself in the same message.
    */
   handleWrongTarget(seq: number, now: Millis): void {
     const { isolation, counters, prober, detector, pendingPings, unverifiedMembers } = this.deps

@@ -75,7 +75,7 @@ export class RumorHandler {
 
   /**
    * A node without a ring, such as a gossip-only member, may have picked up gossip from other rings.
-   * So it introduces and bans nobody, and does not speak for an agent, whose metadata and leave can
+   * So it introduces and bans no member, and does not speak for an agent, whose metadata and leave can
    * change the ring. It may report an agent as alive, suspect or down, which this node checks
    * itself. Such nodes may be all the observers that the agent has.
    */

@@ -32,7 +32,7 @@ import { LocalMember } from '../../../gossip/membership/local-member.js'
 import { Reconnector } from '../../../gossip/membership/reconnect.js'
 import { MemberTransitions } from '../../../gossip/membership/member-transitions.js'
 import { SeedList } from '../../../gossip/membership/seeds.js'
-import { StrangerFilter } from '../../../gossip/membership/strangers.js'
+import { UnknownSenderFilter } from '../../../gossip/membership/unknown-senders.js'
 import { Outbox } from '../../../gossip/outbox.js'
 import { BrokenLinks } from '../../../gossip/probes/broken-links.js'
 import { PendingPings } from '../../../gossip/probes/pending-pings.js'
@@ -236,7 +236,7 @@ export const nodeClasses: SnapshotClasses = {
   SessionTable,
   Slots,
   SilenceHistory,
-  StrangerFilter,
+  UnknownSenderFilter,
   Suspicions,
   TagIndex,
   TokenBucket,

@@ -1,7 +1,7 @@
 /**
  * Recognizes messages that were meant for the previous user of this node's address. Their sender
- * may belong to another cluster with the same name, so they must not introduce anybody. A stranger
- * is an unknown sender whose message does not show that it meant this node.
+ * may belong to another cluster with the same name, so they must not introduce any member. An
+ * unknown sender is accepted only once a message shows that it meant this node.
  */
 import { BoundedMap } from '../../base/bounded-map.js'
 import type { BaselineSwitches } from '../baseline.js'
@@ -18,22 +18,22 @@ import type { SeedList } from './seeds.js'
 const MAX_ACCEPTED_SENDERS = 256
 const MAX_DEPARTURES = 16
 
-interface StrangerFilterDeps {
+interface UnknownSenderFilterDeps {
   readonly members: MemberTable
   readonly missing: Pick<MissingMembers, 'has'>
   readonly seeds: Pick<SeedList, 'isFallbackHost'>
   readonly pendingPings: Pick<PendingPings, 'wasSent'>
 }
 
-export class StrangerFilter {
-  private readonly deps: StrangerFilterDeps
+export class UnknownSenderFilter {
+  private readonly deps: UnknownSenderFilterDeps
   private readonly baseline: BaselineSwitches
   /** The unknown senders from which a message was accepted. */
   private readonly accepted = new BoundedMap<InstanceId, true>(MAX_ACCEPTED_SENDERS)
-  /** The leaves and drains that strangers have announced, which may have overtaken a first ping. */
+  /** The leaves and drains of rejected senders, which may have overtaken a first ping. */
   private readonly departures = new BoundedMap<InstanceId, Message>(MAX_DEPARTURES)
 
-  constructor(deps: StrangerFilterDeps, baseline: BaselineSwitches = {}) {
+  constructor(deps: UnknownSenderFilterDeps, baseline: BaselineSwitches = {}) {
     this.baseline = baseline
     this.deps = deps
   }
@@ -51,7 +51,7 @@ export class StrangerFilter {
     return isAccepted
   }
 
-  /** Returns the departure that a sender announced while it was still a stranger. */
+  /** Returns the departure that a sender announced before it was accepted. */
   takeDeparture(sender: InstanceId): Message | undefined {
     const departure = this.departures.get(sender)
     this.departures.delete(sender)
