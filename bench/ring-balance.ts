@@ -14,7 +14,7 @@ import type { JoiningNode, RingChange } from '../src/cluster/change-request.js'
 import {
   AUTO_REBALANCE_MAX_IMBALANCE,
   isWorthRebalancing,
-} from '../src/cluster/changes/auto-rebalance.js'
+} from '../src/cluster/changes/rules/auto-rebalance.js'
 import { createFirstRecord } from '../src/cluster/plan/first-record.js'
 import { getTokenRing, toRingMember } from '../src/cluster/plan/layout.js'
 import { createJoiningMember } from '../src/cluster/plan/membership.js'

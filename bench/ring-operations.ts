@@ -17,14 +17,14 @@ import {
   type JoiningNode,
   type RingChange,
 } from '../src/cluster/change-request.js'
-import { createChangePreview } from '../src/cluster/changes/dry-run.js'
+import { createChangePreview } from '../src/cluster/changes/preview/dry-run.js'
 import { createFirstRecord } from '../src/cluster/plan/first-record.js'
 import { EMPTY_PLANNER_INPUTS, getPlan } from '../src/cluster/plan/plan.js'
 import type { PlannerResult } from '../src/cluster/plan/planner-result.js'
-import { findObsoleteRanges } from '../src/cluster/changes/range-cleanup.js'
-import { planStreamTasks } from '../src/cluster/changes/stream-tasks.js'
-import { findSafelyRemovable } from '../src/cluster/changes/safe-removal.js'
-import { isWorthRebalancing } from '../src/cluster/changes/auto-rebalance.js'
+import { findObsoleteRanges } from '../src/cluster/changes/streaming/range-cleanup.js'
+import { planStreamTasks } from '../src/cluster/changes/streaming/stream-tasks.js'
+import { findSafelyRemovable } from '../src/cluster/changes/rules/safe-removal.js'
+import { isWorthRebalancing } from '../src/cluster/changes/rules/auto-rebalance.js'
 import { setSha256Implementation } from '../src/cluster/record/digest.js'
 import { MAX_FEATURE_LEVEL } from '../src/cluster/record/features.js'
 import {

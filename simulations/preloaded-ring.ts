@@ -3,7 +3,7 @@
  * record on disk. Discovery and bootstrap would take far longer than the change under test.
  */
 import { assertDefined } from '../src/base/assert.js'
-import { ringKeys } from '../src/cluster/durable-ring.js'
+import { ringKeys } from '../src/cluster/changes/wire/durable-ring.js'
 import type { JoiningNode } from '../src/cluster/change-request.js'
 import { MAX_FEATURE_LEVEL } from '../src/cluster/record/features.js'
 import { createFirstRecord } from '../src/cluster/plan/first-record.js'

@@ -9,7 +9,7 @@ import {
   encodeStreamProgress,
   STREAMING_REPORT_INTERVAL_MS,
   type StreamProgress,
-} from '../src/cluster/changes/streaming-metadata.js'
+} from '../src/cluster/changes/wire/streaming-metadata.js'
 import type { PendingStream } from '../src/cluster/ring-event.js'
 import type { VirtualHost } from './host.js'
 import type { World } from './world.js'

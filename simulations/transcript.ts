@@ -1,6 +1,6 @@
 /** Records the messages of a run as text, one per line, in the format of the golden scripts. */
 import type { Channel, Millis } from '../src/base/machine.js'
-import { formatTaggedObject, formatWireMessage } from '../src/cluster/message-format.js'
+import { formatTaggedObject, formatWireMessage } from '../src/cluster/reports/message-format.js'
 import { Node } from '../src/cluster/node.js'
 import type { HostId, InstanceId } from '../src/gossip/identity.js'
 import type { MessageLabels } from '../src/gossip/wire/format-message.js'

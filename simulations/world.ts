@@ -2,7 +2,7 @@
 import { assertDefined } from '../src/base/assert.js'
 import type { Address, Millis } from '../src/base/machine.js'
 import type { Random } from '../src/base/random.js'
-import { NOTHING_RESTORED, restoreRing } from '../src/cluster/durable-ring.js'
+import { NOTHING_RESTORED, restoreRing } from '../src/cluster/changes/wire/durable-ring.js'
 import { Node } from '../src/cluster/node.js'
 import type { NodeCommand, NodeEvent } from '../src/cluster/node.js'
 import type { NodeOptions } from '../src/cluster/node-components.js'

@@ -19,7 +19,7 @@ import { createWorldWithRing, rackForIndex } from '../../simulations/preloaded-r
 import { runTimedStreams } from '../../simulations/timed-streams.js'
 import type { World } from '../../simulations/world.js'
 import { assertDefined } from '../../src/base/assert.js'
-import { decodeRingMessage, isRingMessage } from '../../src/cluster/changes/message.js'
+import { decodeRingMessage, isRingMessage } from '../../src/cluster/changes/wire/message.js'
 import { setSha256Implementation } from '../../src/cluster/record/digest.js'
 import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'

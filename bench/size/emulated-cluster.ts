@@ -25,13 +25,13 @@ import {
   isRingMessage,
   encodeRingMessage,
   decodeRingMessage,
-} from '../../src/cluster/changes/message.js'
+} from '../../src/cluster/changes/wire/message.js'
 import { hashTokens, generateInitialTokens } from '../../src/cluster/initial-tokens.js'
 import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import { encodeServices } from '../../src/cluster/reports/service-metadata.js'
-import { hashRequestIds, encodeRingState } from '../../src/cluster/ring-metadata.js'
-import { encodeBootstrapOffer } from '../../src/cluster/ring-metadata.js'
+import { hashRequestIds, encodeRingState } from '../../src/cluster/changes/wire/ring-metadata.js'
+import { encodeBootstrapOffer } from '../../src/cluster/changes/wire/ring-metadata.js'
 import { Counters } from '../../src/gossip/counters.js'
 import { NodeMetadata } from '../../src/gossip/dissemination/node-metadata.js'
 import { MessageSender, RumorWriter } from '../../src/gossip/dissemination/message-sender.js'

@@ -2,7 +2,7 @@
  * Drives a simulated operator who knows only the doctor's findings at one agent, and follows them
  * one at a time.
  */
-import { AUTO_REBALANCE_MAX_IMBALANCE } from '../../src/cluster/changes/auto-rebalance.js'
+import { AUTO_REBALANCE_MAX_IMBALANCE } from '../../src/cluster/changes/rules/auto-rebalance.js'
 import { diagnose } from '../../src/features/doctor/core/doctor.js'
 import type { Finding } from '../../src/cluster/reports/finding.js'
 import type { RingChange } from '../../src/cluster/change-request.js'

@@ -7,7 +7,7 @@
  * - A node whose join an operator cancels is banned. `removal-checks.ts` judges all other bans.
  */
 import { getRemovedHosts, NO_AUTHOR, type ChangeRequest } from '../../src/cluster/change-request.js'
-import { previewChange, type PreviewResult } from '../../src/cluster/changes/preview.js'
+import { previewChange, type PreviewResult } from '../../src/cluster/changes/preview/preview.js'
 import { listMoveParts } from '../../src/cluster/record/batch.js'
 import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import type { RecordedDecision, RingRecord } from '../../src/cluster/record/record.js'

@@ -4,7 +4,7 @@
  */
 import { groupBy } from '../../src/base/group-by.js'
 import type { Millis } from '../../src/base/machine.js'
-import { ringKeys } from '../../src/cluster/durable-ring.js'
+import { ringKeys } from '../../src/cluster/changes/wire/durable-ring.js'
 import { getRingVoters, type RingRecord } from '../../src/cluster/record/record.js'
 import type { VirtualHost } from '../host.js'
 import type { World } from '../world.js'

@@ -3,7 +3,7 @@
  * command, so it must neither undo that change nor supersede its request.
  */
 import type { Random } from '../../src/base/random.js'
-import { isSameChange } from '../../src/cluster/changes/request-predicates.js'
+import { isSameChange } from '../../src/cluster/changes/requests/request-predicates.js'
 import type { NodeEvent } from '../../src/cluster/node.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
 import {

@@ -8,7 +8,7 @@ import type { HostId } from '../../src/gossip/identity.js'
 import { getJoiningHosts } from '../../src/cluster/plan/move-effects.js'
 import { getAffectedReplicas } from '../../src/cluster/plan/affected-ranges.js'
 import { listReplications, getTokenRing } from '../../src/cluster/plan/layout.js'
-import { ringKeys } from '../../src/cluster/durable-ring.js'
+import { ringKeys } from '../../src/cluster/changes/wire/durable-ring.js'
 import { listMoveParts } from '../../src/cluster/record/batch.js'
 import {
   findRingMember,

@@ -13,7 +13,11 @@
  * A recovery starts a second chain. The lost nodes may continue the first, which must stay a chain.
  */
 import type { Millis } from '../../src/base/machine.js'
-import { restoreRing, ringKeys, type RestoredRing } from '../../src/cluster/durable-ring.js'
+import {
+  restoreRing,
+  ringKeys,
+  type RestoredRing,
+} from '../../src/cluster/changes/wire/durable-ring.js'
 import { getAffectedReplicas } from '../../src/cluster/plan/affected-ranges.js'
 import { findMoveParts, getLastStreamId, listMoveParts } from '../../src/cluster/record/batch.js'
 import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'

@@ -10,9 +10,9 @@ import type { RingChange } from '../../src/cluster/change-request.js'
 import {
   planDatacenterRemoval,
   type DatacenterRemovalRequest,
-} from '../../src/cluster/changes/datacenter-removal.js'
-import { previewDatacenterRemoval } from '../../src/cluster/changes/datacenter-removal-preview.js'
-import { ringKeys } from '../../src/cluster/durable-ring.js'
+} from '../../src/cluster/changes/recovery/datacenter-removal.js'
+import { previewDatacenterRemoval } from '../../src/cluster/changes/recovery/datacenter-removal-preview.js'
+import { ringKeys } from '../../src/cluster/changes/wire/durable-ring.js'
 import { findBannedNode, findRingMember, type RingRecord } from '../../src/cluster/record/record.js'
 import { listReplicationFactors, networkTopologyStrategy } from '../../src/ring/replication.js'
 import { Exemptions } from '../checks/exemptions.js'

@@ -1,5 +1,5 @@
 /** Compares the ring after a datacenter removal with what the operator's dry run said. */
-import type { DatacenterRemovalPreview } from '../../src/cluster/changes/datacenter-removal-preview.js'
+import type { DatacenterRemovalPreview } from '../../src/cluster/changes/recovery/datacenter-removal-preview.js'
 import { findBannedNode, findRingMember, type RingRecord } from '../../src/cluster/record/record.js'
 import { formatReplicationOption, listReplicationFactors } from '../../src/ring/replication.js'
 

@@ -4,7 +4,7 @@
  * themselves, because they share a plan cache.
  */
 import { computePlan, type PlannerInputs } from '../../src/cluster/plan/plan.js'
-import type { RingMessage } from '../../src/cluster/changes/message.js'
+import type { RingMessage } from '../../src/cluster/changes/wire/message.js'
 import { digestHex } from '../../src/cluster/record/digest.js'
 import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
 

@@ -4,7 +4,7 @@
  * its agent. The order of requests comes from the simulator's clock, not from their timestamps.
  */
 import type { Millis } from '../../src/base/machine.js'
-import { createVoterRollback } from '../../src/cluster/changes/cancel-requests.js'
+import { createVoterRollback } from '../../src/cluster/changes/requests/cancel-requests.js'
 import {
   formatChangeLabel,
   type ChangeRequest,

@@ -8,7 +8,7 @@ import type { ChangeRequest } from '../../src/cluster/change-request.js'
 import { findRingMember, getRingVoters, type RingRecord } from '../../src/cluster/record/record.js'
 import { majority } from '../checks/quorums.js'
 import type { VirtualHost } from '../host.js'
-import type { RequestEndCode } from '../../src/cluster/changes/request-texts.js'
+import type { RequestEndCode } from '../../src/cluster/changes/requests/request-texts.js'
 
 /**
  * A value that an operator requested for a setting. `since` is when a quorum of voters became

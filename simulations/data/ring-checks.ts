@@ -8,15 +8,15 @@ import { encodeUtf8, readUtf8 } from '../../src/base/utf8.js'
 import { decodeRowEntry, encodeRowKey } from '../../src/features/kv/core/row.js'
 import type { Entry } from '../../src/base/storage.js'
 import type { NodeEvent } from '../../src/cluster/node.js'
-import { expandPaxosMessage } from '../../src/cluster/changes/delta-messages.js'
-import { isRingMessage, decodeRingMessage } from '../../src/cluster/changes/message.js'
+import { expandPaxosMessage } from '../../src/cluster/changes/paxos/delta-messages.js'
+import { isRingMessage, decodeRingMessage } from '../../src/cluster/changes/wire/message.js'
 import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import {
   findBannedNode,
   getKeyspaceLabel,
   type RingRecord,
 } from '../../src/cluster/record/record.js'
-import { createRequestCancellation } from '../../src/cluster/changes/cancel-requests.js'
+import { createRequestCancellation } from '../../src/cluster/changes/requests/cancel-requests.js'
 import { getRemovedHosts } from '../../src/cluster/change-request.js'
 import type { HostId } from '../../src/gossip/identity.js'
 import type { Violation } from '../checks/check.js'

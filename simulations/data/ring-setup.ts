@@ -1,7 +1,7 @@
 /** Brings the cluster of a ring-change run into the state in which clients and faults start. */
 import { assertDefined } from '../../src/base/assert.js'
 import type { Millis } from '../../src/base/machine.js'
-import { ringKeys } from '../../src/cluster/durable-ring.js'
+import { ringKeys } from '../../src/cluster/changes/wire/durable-ring.js'
 import { updateCommittee } from '../../src/cluster/plan/committee.js'
 import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import { getClusterId, type ConfigEntry } from '../../src/cluster/record/record.js'

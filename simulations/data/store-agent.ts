@@ -16,7 +16,7 @@ import { ServiceRouter } from '../../src/features/common/core/rpc/service-router
 import type { ClusterView } from '../../src/features/kv/core/cluster-view.js'
 import { RpcError } from '../../src/base/rpc.js'
 import type { Entry } from '../../src/base/storage.js'
-import { MoveNotifier } from '../../src/cluster/changes/move-notifier.js'
+import { MoveNotifier } from '../../src/cluster/changes/streaming/move-notifier.js'
 import type { Node, NodeCommand, NodeEvent } from '../../src/cluster/node.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
 import {

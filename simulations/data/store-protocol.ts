@@ -1,7 +1,7 @@
 /** The messages that a simulated external store exchanges with its agent and with other stores. */
 import type { Millis } from '../../src/base/machine.js'
 import type { Entry } from '../../src/base/storage.js'
-import type { MoveNotification } from '../../src/cluster/changes/move-notifier.js'
+import type { MoveNotification } from '../../src/cluster/changes/streaming/move-notifier.js'
 import type { StoreRepairOrder } from '../../src/features/kv/core/repair/store-replica.js'
 import type { RepairWatermarks } from '../../src/features/kv/core/store/repair-watermarks.js'
 import type { HostId } from '../../src/gossip/identity.js'

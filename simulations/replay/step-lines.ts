@@ -4,7 +4,7 @@ import type { StepOutcome, EffectFingerprint } from '../../src/features/recordin
 import type { ReplayedStep } from './replayer.js'
 import type { Effect, Millis } from '../../src/base/machine.js'
 import { isLockEvent, type LockEvent } from '../../src/cluster/locks/lock-event.js'
-import { formatWireMessage } from '../../src/cluster/message-format.js'
+import { formatWireMessage } from '../../src/cluster/reports/message-format.js'
 import type { Node, NodeCommand, NodeEvent } from '../../src/cluster/node.js'
 import { getRequestedChange } from '../../src/cluster/ring-command.js'
 import { computeInstanceId, type HostId, type InstanceId } from '../../src/gossip/identity.js'

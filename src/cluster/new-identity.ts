@@ -13,7 +13,7 @@ import {
 } from '../base/metadata-keys.js'
 import type { Gossip } from '../gossip/gossip.js'
 import { hostIdFromWords } from '../gossip/identity.js'
-import { NOTHING_RESTORED } from './durable-ring.js'
+import { NOTHING_RESTORED } from './changes/wire/durable-ring.js'
 import type { NodeOptions } from './node-components.js'
 
 /**

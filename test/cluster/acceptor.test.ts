@@ -5,9 +5,9 @@
 import { expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { Bug, assertDefined } from '../../src/base/assert.js'
-import { assertTransition, RingAcceptor } from '../../src/cluster/changes/ring-acceptor.js'
-import { NOTHING_RESTORED } from '../../src/cluster/durable-ring.js'
-import { RingOutbox } from '../../src/cluster/ring-outbox.js'
+import { assertTransition, RingAcceptor } from '../../src/cluster/changes/paxos/ring-acceptor.js'
+import { NOTHING_RESTORED } from '../../src/cluster/changes/wire/durable-ring.js'
+import { RingOutbox } from '../../src/cluster/changes/state/ring-outbox.js'
 import { hostIdFor, createPeers } from './fixture.js'
 
 const proposer = hostIdFor('n1')

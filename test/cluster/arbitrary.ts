@@ -11,7 +11,7 @@ import {
   type RingChange,
 } from '../../src/cluster/change-request.js'
 import type { PlannerInputs } from '../../src/cluster/plan/plan.js'
-import type { RingMessageBody, RingMessage } from '../../src/cluster/changes/message.js'
+import type { RingMessageBody, RingMessage } from '../../src/cluster/changes/wire/message.js'
 import { hasFeature } from '../../src/cluster/record/features.js'
 import {
   type BannedNode,

@@ -9,7 +9,7 @@ import {
 import { judgeBalance } from '../../simulations/data/ring-balance.js'
 import { at } from '../../src/base/assert.js'
 import { Random } from '../../src/base/random.js'
-import { isWorthRebalancing } from '../../src/cluster/changes/auto-rebalance.js'
+import { isWorthRebalancing } from '../../src/cluster/changes/rules/auto-rebalance.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { getAllocationReplication, getTokenRing } from '../../src/cluster/plan/layout.js'
 import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'

@@ -10,8 +10,8 @@
  * no further step, so every death is covered too.
  */
 import { assertDefined, at } from '../../src/base/assert.js'
-import { planStreams } from '../../src/cluster/changes/batch-streams.js'
-import { planStreamTasks } from '../../src/cluster/changes/stream-tasks.js'
+import { planStreams } from '../../src/cluster/changes/streaming/batch-streams.js'
+import { planStreamTasks } from '../../src/cluster/changes/streaming/stream-tasks.js'
 import { getReplicaPlan, type ReplicaSet } from '../../src/cluster/plan/replica-plan.js'
 import { checkBarrier } from '../../src/cluster/plan/barriers.js'
 import { NO_ABANDONED_NODES } from '../../src/cluster/plan/step.js'

@@ -9,7 +9,7 @@ import {
   encodeRingMessage,
   decodeRingMessage,
   type RingMessageBody,
-} from '../../src/cluster/changes/message.js'
+} from '../../src/cluster/changes/wire/message.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import type { VirtualHost } from '../../simulations/host.js'

@@ -1,13 +1,13 @@
 /** Tests the transfer of ring messages that exceed one frame. */
 import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
-import { ChunkedMessages } from '../../src/cluster/changes/chunked-messages.js'
+import { ChunkedMessages } from '../../src/cluster/changes/paxos/chunked-messages.js'
 import {
   CHUNK_BYTES,
   type ReceivedMessage,
   type RingMessageOf,
-} from '../../src/cluster/changes/message.js'
-import { RingOutbox } from '../../src/cluster/ring-outbox.js'
+} from '../../src/cluster/changes/wire/message.js'
+import { RingOutbox } from '../../src/cluster/changes/state/ring-outbox.js'
 import { hostIdFor } from './fixture.js'
 
 const STALL_TIMEOUT_MS = 1000

@@ -7,7 +7,7 @@ import { assertDefined } from '../../src/base/assert.js'
 import { withDefaults } from '../../src/base/settings.js'
 import { Random } from '../../src/base/random.js'
 import { RingConsensus } from '../../src/cluster/changes/ring-consensus.js'
-import { NOTHING_RESTORED, ringKeys } from '../../src/cluster/durable-ring.js'
+import { NOTHING_RESTORED, ringKeys } from '../../src/cluster/changes/wire/durable-ring.js'
 import {
   createChangeRequest,
   encodeChangeRequests,
@@ -19,15 +19,15 @@ import {
   createVoterRollback,
   isExemptFromAutoReplace,
   createAutoReplaceExemption,
-} from '../../src/cluster/changes/cancel-requests.js'
-import { ChangeRequests } from '../../src/cluster/changes/requests.js'
+} from '../../src/cluster/changes/requests/cancel-requests.js'
+import { ChangeRequests } from '../../src/cluster/changes/requests/requests.js'
 import { EMPTY_PLANNER_INPUTS, computePlan } from '../../src/cluster/plan/plan.js'
 import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import { MAX_RECORDED_DECISIONS } from '../../src/cluster/record/record.js'
-import { RingOutbox, type RingTask } from '../../src/cluster/ring-outbox.js'
+import { RingOutbox, type RingTask } from '../../src/cluster/changes/state/ring-outbox.js'
 import { ringSettings } from '../../src/cluster/ring-settings.js'
-import { VoterHighWaterMarks } from '../../src/cluster/changes/ring-acceptor.js'
+import { VoterHighWaterMarks } from '../../src/cluster/changes/paxos/ring-acceptor.js'
 import type { HostId } from '../../src/gossip/identity.js'
 import { networkTopologyStrategy } from '../../src/ring/replication.js'
 import {

@@ -11,15 +11,15 @@ import {
   encodeShareRequest,
   encodeShareReply,
 } from '../../src/features/sharding/agent/share-messages.js'
-import { encodeCaughtUpGeneration } from '../../src/cluster/reports/caught-up-metadata.js'
+import { encodeCaughtUpGeneration } from '../../src/cluster/changes/wire/caught-up-metadata.js'
 import {
   encodeReplicaReply,
   encodeReplicaRequest,
 } from '../../src/features/kv/core/requests/request-codec.js'
 import { encodeRowVersion } from '../../src/features/kv/core/version.js'
 import { encodeGroupMemberships } from '../../src/features/sharding/agent/shard-assignment.js'
-import { encodeStreamProgress } from '../../src/cluster/changes/streaming-metadata.js'
-import { encodeLoad } from '../../src/cluster/changes/load-metadata.js'
+import { encodeStreamProgress } from '../../src/cluster/changes/wire/streaming-metadata.js'
+import { encodeLoad } from '../../src/cluster/changes/wire/load-metadata.js'
 import { encodeNumberMetadata } from '../../src/features/kv/core/repair/cleanup-metadata.js'
 import { encodeHintTotals } from '../../src/features/kv/core/repair/hint-codec.js'
 import {
@@ -29,7 +29,7 @@ import {
 import { encodeRepairMetadata } from '../../src/cluster/reports/repair-metadata.js'
 import { encodeFindings } from '../../src/cluster/reports/findings-metadata.js'
 import { encodeMissedWrites } from '../../src/cluster/reports/missed-writes-metadata.js'
-import * as facts from '../../src/cluster/ring-metadata.js'
+import * as facts from '../../src/cluster/changes/wire/ring-metadata.js'
 
 const hostA = '11111111-2222-4333-8444-555555555555'
 const hostB = 'aaaaaaaa-bbbb-4ccc-8ddd-eeeeeeeeeeee'

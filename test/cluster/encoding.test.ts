@@ -6,13 +6,17 @@
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { assertDefined } from '../../src/base/assert.js'
-import { restoreRing, ringKeys, encodeHighWaterMarks } from '../../src/cluster/durable-ring.js'
+import {
+  restoreRing,
+  ringKeys,
+  encodeHighWaterMarks,
+} from '../../src/cluster/changes/wire/durable-ring.js'
 import { encodeChangeRequests, decodeChangeRequests } from '../../src/cluster/change-request.js'
 import {
   isRingMessage,
   encodeRingMessage,
   decodeRingMessage,
-} from '../../src/cluster/changes/message.js'
+} from '../../src/cluster/changes/wire/message.js'
 import { encodeOrThrow } from '../../src/cluster/record/fields.js'
 import { RingRecord } from '../../src/cluster/record/record.js'
 import { encodeRecord, decodeRecord } from '../../src/cluster/record/record-codec.js'

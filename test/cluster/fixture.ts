@@ -9,7 +9,7 @@ import {
   type JoiningNode,
   type RingChange,
 } from '../../src/cluster/change-request.js'
-import { Peers } from '../../src/cluster/peers.js'
+import { Peers } from '../../src/cluster/changes/state/peers.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { getLockHandoverId } from '../../src/cluster/plan/lock-voter-reports.js'
 import {

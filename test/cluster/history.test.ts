@@ -4,10 +4,10 @@
  */
 import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
-import { restoreRing, ringKeys } from '../../src/cluster/durable-ring.js'
-import { RecordLog } from '../../src/cluster/changes/log.js'
+import { restoreRing, ringKeys } from '../../src/cluster/changes/wire/durable-ring.js'
+import { RecordLog } from '../../src/cluster/changes/state/log.js'
 import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
-import { RingOutbox } from '../../src/cluster/ring-outbox.js'
+import { RingOutbox } from '../../src/cluster/changes/state/ring-outbox.js'
 import { applyChanges, bootstrapRing } from './fixture.js'
 
 const LARGE_LIMITS = { historyRecords: 100, historyBytes: 1_000_000 }

@@ -2,7 +2,10 @@
 import { describe, expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
 import { createChangeRequest, type ChangeRequest } from '../../src/cluster/change-request.js'
-import { createMoveAbort, createVoterRollback } from '../../src/cluster/changes/cancel-requests.js'
+import {
+  createMoveAbort,
+  createVoterRollback,
+} from '../../src/cluster/changes/requests/cancel-requests.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { createVoterPostponement } from '../../src/cluster/plan/join-retry.js'
 import { computePlan, EMPTY_PLANNER_INPUTS } from '../../src/cluster/plan/plan.js'

@@ -5,7 +5,7 @@ import {
   shouldPublishLoad,
   encodeLoad,
   getMemberLoad,
-} from '../../src/cluster/changes/load-metadata.js'
+} from '../../src/cluster/changes/wire/load-metadata.js'
 
 test('the load is published initially, and again after it changes by more than 10%', () => {
   expect(shouldPublishLoad(undefined, 0)).toBe(true)

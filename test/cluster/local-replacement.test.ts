@@ -6,7 +6,7 @@
 import { describe, expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
 import type { ConsistencyLevel } from '../../src/base/consistency-level.js'
-import { planStreamTasks } from '../../src/cluster/changes/stream-tasks.js'
+import { planStreamTasks } from '../../src/cluster/changes/streaming/stream-tasks.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { getReplicaPlan, type ReplicaSet } from '../../src/cluster/plan/replica-plan.js'
 import { checkBarrier } from '../../src/cluster/plan/barriers.js'

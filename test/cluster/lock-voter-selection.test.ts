@@ -4,7 +4,7 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import { readReasons } from '../../src/cluster/record/record-reasons.js'
-import { recoverRing } from '../../src/cluster/changes/recovery.js'
+import { recoverRing } from '../../src/cluster/changes/recovery/recovery.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import { findRingMember, getNodeName, type LockVoters } from '../../src/cluster/record/record.js'

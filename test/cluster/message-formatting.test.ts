@@ -1,9 +1,9 @@
 /** Tests the human-readable form of ring and lock messages in replays and simulation traces. */
 import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
-import { encodeRingMessage, type RingMessageBody } from '../../src/cluster/changes/message.js'
+import { encodeRingMessage, type RingMessageBody } from '../../src/cluster/changes/wire/message.js'
 import { encodeLockMessage, type LockBody } from '../../src/cluster/locks/lock-message.js'
-import { formatWireMessage } from '../../src/cluster/message-format.js'
+import { formatWireMessage } from '../../src/cluster/reports/message-format.js'
 import { bootstrapRing, hostIdFor } from './fixture.js'
 
 const names = new Map(['n1', 'n2', 'n3'].map((name) => [hostIdFor(name), name]))

@@ -4,8 +4,11 @@
  */
 import { expect, test } from '@jest/globals'
 import type { RingChange } from '../../src/cluster/change-request.js'
-import { createChangePreview, type ChangePreview } from '../../src/cluster/changes/dry-run.js'
-import { previewChange } from '../../src/cluster/changes/preview.js'
+import {
+  createChangePreview,
+  type ChangePreview,
+} from '../../src/cluster/changes/preview/dry-run.js'
+import { previewChange } from '../../src/cluster/changes/preview/preview.js'
 import { networkTopologyStrategy } from '../../src/ring/replication.js'
 import {
   applyChanges,

@@ -8,39 +8,42 @@ import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import { MemberLifetime } from '../../src/base/member-lifetime.js'
 import { withDefaults } from '../../src/base/settings.js'
 import { Random } from '../../src/base/random.js'
-import { ChangeRequests } from '../../src/cluster/changes/requests.js'
+import { ChangeRequests } from '../../src/cluster/changes/requests/requests.js'
 import {
   createChangeRequest,
   NO_AUTHOR,
   type ChangeRequest,
   type RingChange,
 } from '../../src/cluster/change-request.js'
-import { Peers, type GossipMembers } from '../../src/cluster/peers.js'
+import { Peers, type GossipMembers } from '../../src/cluster/changes/state/peers.js'
 import { EMPTY_PLANNER_INPUTS, computePlan } from '../../src/cluster/plan/plan.js'
-import type { RingMessageBody } from '../../src/cluster/changes/message.js'
-import { Proposals } from '../../src/cluster/changes/proposals.js'
+import type { RingMessageBody } from '../../src/cluster/changes/wire/message.js'
+import { Proposals } from '../../src/cluster/changes/proposals/proposals.js'
 import {
   RingProposer,
   type BallotOutcome,
   type Proposal,
-} from '../../src/cluster/changes/ring-proposer.js'
-import { ProposalValidator } from '../../src/cluster/changes/proposal-validator.js'
+} from '../../src/cluster/changes/paxos/ring-proposer.js'
+import { ProposalValidator } from '../../src/cluster/changes/proposals/proposal-validator.js'
 import { MAX_RECORD_BYTES } from '../../src/cluster/record/fields.js'
 import { getRingVoters } from '../../src/cluster/record/record.js'
-import { createRequestCancellation } from '../../src/cluster/changes/cancel-requests.js'
+import { createRequestCancellation } from '../../src/cluster/changes/requests/cancel-requests.js'
 import {
   encodeRecord,
   measureRecord,
   type EncodedRecord,
 } from '../../src/cluster/record/record-codec.js'
-import { RingOutbox } from '../../src/cluster/ring-outbox.js'
+import { RingOutbox } from '../../src/cluster/changes/state/ring-outbox.js'
 import { ringSettings } from '../../src/cluster/ring-settings.js'
 import {
   applyAccept,
   applyPrepare,
   VoterHighWaterMarks,
-} from '../../src/cluster/changes/ring-acceptor.js'
-import { createEmptyAcceptorState, type RingAcceptorState } from '../../src/cluster/durable-ring.js'
+} from '../../src/cluster/changes/paxos/ring-acceptor.js'
+import {
+  createEmptyAcceptorState,
+  type RingAcceptorState,
+} from '../../src/cluster/changes/wire/durable-ring.js'
 import { assertDefined } from '../../src/base/assert.js'
 import type { Identity } from '../../src/gossip/identity.js'
 import {

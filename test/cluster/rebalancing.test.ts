@@ -1,7 +1,7 @@
 /** Tests rebalancing with very unequal node weights, and with keyspaces that ignore datacenters. */
 import { describe, expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
-import { isWorthRebalancing } from '../../src/cluster/changes/auto-rebalance.js'
+import { isWorthRebalancing } from '../../src/cluster/changes/rules/auto-rebalance.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { getTokenRing } from '../../src/cluster/plan/layout.js'
 import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'

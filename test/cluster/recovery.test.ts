@@ -8,7 +8,7 @@ import {
   computeKeyspaceLosses,
   findAdoptionObstacle,
   recoverRing,
-} from '../../src/cluster/changes/recovery.js'
+} from '../../src/cluster/changes/recovery/recovery.js'
 import { createChangeRequest } from '../../src/cluster/change-request.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { getAffectedReplicas } from '../../src/cluster/plan/affected-ranges.js'

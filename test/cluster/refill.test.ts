@@ -6,7 +6,7 @@
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { assertDefined } from '../../src/base/assert.js'
-import { planStreamTasks } from '../../src/cluster/changes/stream-tasks.js'
+import { planStreamTasks } from '../../src/cluster/changes/streaming/stream-tasks.js'
 import { getReplicaPlan } from '../../src/cluster/plan/replica-plan.js'
 import { getKeyspaceLabel, majority } from '../../src/cluster/record/record.js'
 import { computeRequiredRefills } from '../../src/cluster/plan/affected-ranges.js'

@@ -19,7 +19,7 @@ import {
   type ReplicaState,
 } from '../../src/cluster/reports/replica-state.js'
 import { checkOverdueRepairs } from '../../src/features/doctor/core/doctor.js'
-import { encodeCaughtUpGeneration } from '../../src/cluster/reports/caught-up-metadata.js'
+import { encodeCaughtUpGeneration } from '../../src/cluster/changes/wire/caught-up-metadata.js'
 import {
   encodeRepairMetadata,
   type RepairMetadata,

@@ -10,14 +10,14 @@ import {
   MAX_REQUESTS_PER_NODE,
   type ChangeRequest,
 } from '../../src/cluster/change-request.js'
-import { createVoterRollback } from '../../src/cluster/changes/cancel-requests.js'
-import { ChangeRequests } from '../../src/cluster/changes/requests.js'
-import type { RingPeer } from '../../src/cluster/peers.js'
+import { createVoterRollback } from '../../src/cluster/changes/requests/cancel-requests.js'
+import { ChangeRequests } from '../../src/cluster/changes/requests/requests.js'
+import type { RingPeer } from '../../src/cluster/changes/state/peers.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { EMPTY_PLANNER_INPUTS, computePlan } from '../../src/cluster/plan/plan.js'
 import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import { SETTING_VALUE_BYTES } from '../../src/cluster/record/fields.js'
-import { RingOutbox } from '../../src/cluster/ring-outbox.js'
+import { RingOutbox } from '../../src/cluster/changes/state/ring-outbox.js'
 import { MAX_METADATA_VALUE_BYTES } from '../../src/gossip/wire/member-update.js'
 import { networkTopologyStrategy } from '../../src/ring/replication.js'
 import {

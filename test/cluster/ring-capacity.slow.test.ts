@@ -12,13 +12,17 @@ import { streamText } from '../../src/client/response-stream.js'
 import {
   compressPaxosMessage,
   expandPaxosMessage,
-} from '../../src/cluster/changes/delta-messages.js'
+} from '../../src/cluster/changes/paxos/delta-messages.js'
 import {
   decodeRingMessageBody,
   encodeRingMessageBody,
   isProposalWithinLimit,
-} from '../../src/cluster/changes/message.js'
-import { encodeAcceptorState, restoreRing, ringKeys } from '../../src/cluster/durable-ring.js'
+} from '../../src/cluster/changes/wire/message.js'
+import {
+  encodeAcceptorState,
+  restoreRing,
+  ringKeys,
+} from '../../src/cluster/changes/wire/durable-ring.js'
 import { createEmptyRecord } from '../../src/cluster/plan/first-record.js'
 import { withDownMembers } from '../../src/cluster/plan/plan.js'
 import {

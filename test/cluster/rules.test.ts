@@ -5,12 +5,16 @@
 import { expect, test } from '@jest/globals'
 import { MemberLifetime } from '../../src/base/member-lifetime.js'
 import { assertDefined } from '../../src/base/assert.js'
-import { createAutoReplaceExemption } from '../../src/cluster/changes/cancel-requests.js'
-import { ChangeRequests } from '../../src/cluster/changes/requests.js'
-import { AutomaticRules } from '../../src/cluster/changes/rules.js'
-import { Peers, type MemberEntry, type GossipMembers } from '../../src/cluster/peers.js'
-import { RingOutbox } from '../../src/cluster/ring-outbox.js'
-import { VoterHighWaterMarks } from '../../src/cluster/changes/ring-acceptor.js'
+import { createAutoReplaceExemption } from '../../src/cluster/changes/requests/cancel-requests.js'
+import { ChangeRequests } from '../../src/cluster/changes/requests/requests.js'
+import { AutomaticRules } from '../../src/cluster/changes/rules/rules.js'
+import {
+  Peers,
+  type MemberEntry,
+  type GossipMembers,
+} from '../../src/cluster/changes/state/peers.js'
+import { RingOutbox } from '../../src/cluster/changes/state/ring-outbox.js'
+import { VoterHighWaterMarks } from '../../src/cluster/changes/paxos/ring-acceptor.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { EMPTY_PLANNER_INPUTS, computePlan } from '../../src/cluster/plan/plan.js'
 import type { BlockedChange } from '../../src/cluster/plan/planner-result.js'

@@ -4,14 +4,14 @@
  */
 import { expect, jest, test } from '@jest/globals'
 import { at } from '../../src/base/assert.js'
-import { RangeCleanup } from '../../src/cluster/changes/range-cleanup.js'
-import { RangeStreaming } from '../../src/cluster/changes/range-streaming.js'
-import { MoveNotifier } from '../../src/cluster/changes/move-notifier.js'
-import { ringKeys } from '../../src/cluster/durable-ring.js'
+import { RangeCleanup } from '../../src/cluster/changes/streaming/range-cleanup.js'
+import { RangeStreaming } from '../../src/cluster/changes/streaming/range-streaming.js'
+import { MoveNotifier } from '../../src/cluster/changes/streaming/move-notifier.js'
+import { ringKeys } from '../../src/cluster/changes/wire/durable-ring.js'
 import type { RingChange } from '../../src/cluster/change-request.js'
-import type { RingPeer } from '../../src/cluster/peers.js'
+import type { RingPeer } from '../../src/cluster/changes/state/peers.js'
 import { getLastStreamId, listMoveParts } from '../../src/cluster/record/batch.js'
-import { RingOutbox } from '../../src/cluster/ring-outbox.js'
+import { RingOutbox } from '../../src/cluster/changes/state/ring-outbox.js'
 import {
   applyChanges,
   createAllAcks,

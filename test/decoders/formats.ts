@@ -8,8 +8,8 @@ import {
 } from '../../src/features/common/agent/rpc/rpc-handshake.js'
 import * as shares from '../../src/features/sharding/agent/share-messages.js'
 import * as channels from '../../src/features/channels/agent/channel-codec.js'
-import { encodeRingMessage, decodeRingMessage } from '../../src/cluster/changes/message.js'
-import * as durable from '../../src/cluster/durable-ring.js'
+import { encodeRingMessage, decodeRingMessage } from '../../src/cluster/changes/wire/message.js'
+import * as durable from '../../src/cluster/changes/wire/durable-ring.js'
 import { encodeChangeRequests, decodeChangeRequests } from '../../src/cluster/change-request.js'
 import { encodeLockMessage, decodeLockMessage } from '../../src/cluster/locks/lock-message.js'
 import {
@@ -20,8 +20,11 @@ import { createRegisterWrite, restoreLocks } from '../../src/cluster/locks/store
 import {
   encodeStreamProgress,
   decodeStreamProgress,
-} from '../../src/cluster/changes/streaming-metadata.js'
-import { decodeProgressSummary, encodeProgressSummary } from '../../src/cluster/progress-summary.js'
+} from '../../src/cluster/changes/wire/streaming-metadata.js'
+import {
+  decodeProgressSummary,
+  encodeProgressSummary,
+} from '../../src/cluster/changes/wire/progress-summary.js'
 import { decodeRecord, encodeRecord } from '../../src/cluster/record/record-codec.js'
 import { encodeFindings, decodeFindings } from '../../src/cluster/reports/findings-metadata.js'
 import {
@@ -33,7 +36,7 @@ import {
   encodeRepairMetadata,
 } from '../../src/cluster/reports/repair-metadata.js'
 import * as services from '../../src/cluster/reports/service-metadata.js'
-import * as ringMetadata from '../../src/cluster/ring-metadata.js'
+import * as ringMetadata from '../../src/cluster/changes/wire/ring-metadata.js'
 import { decodeGossipMessage } from '../../src/gossip/wire/codec.js'
 import { createIdentity } from '../../src/gossip/identity.js'
 import {

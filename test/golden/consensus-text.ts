@@ -1,7 +1,7 @@
 /** Describes the messages and events of ring consensus and of the locks, in the terms of Paxos. */
 import { NO_AUTHOR } from '../../src/cluster/change-request.js'
-import { expandPaxosMessage } from '../../src/cluster/changes/delta-messages.js'
-import type { Ballot, RingMessage } from '../../src/cluster/changes/message.js'
+import { expandPaxosMessage } from '../../src/cluster/changes/paxos/delta-messages.js'
+import type { Ballot, RingMessage } from '../../src/cluster/changes/wire/message.js'
 import type { LockBody, LockReply, LockRequest } from '../../src/cluster/locks/lock-message.js'
 import type { LockValue } from '../../src/cluster/locks/lock.js'
 import type { NodeEvent } from '../../src/cluster/node.js'

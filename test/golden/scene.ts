@@ -4,7 +4,7 @@
  */
 import { toEventPayload } from '../../src/agent/events/events.js'
 import { formatEventSummary } from '../../src/cli/layout/event-text.js'
-import { decodeRingMessage } from '../../src/cluster/changes/message.js'
+import { decodeRingMessage } from '../../src/cluster/changes/wire/message.js'
 import { isLockEvent } from '../../src/cluster/locks/lock-event.js'
 import { decodeLockMessage } from '../../src/cluster/locks/lock-message.js'
 import { Node, type NodeEvent } from '../../src/cluster/node.js'

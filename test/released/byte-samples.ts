@@ -6,8 +6,12 @@ import { encodeJoinToken } from '../../src/agent/keys/join-token.js'
 import { createKey } from '../../src/agent/keys/keyring.js'
 import { RESERVED_METADATA_KEYS } from '../../src/base/metadata-keys.js'
 import { createChangeRequest, encodeChangeRequests } from '../../src/cluster/change-request.js'
-import { createVoterRollback } from '../../src/cluster/changes/cancel-requests.js'
-import { encodeDatacenters, encodeRecoveryFence, ringKeys } from '../../src/cluster/durable-ring.js'
+import { createVoterRollback } from '../../src/cluster/changes/requests/cancel-requests.js'
+import {
+  encodeDatacenters,
+  encodeRecoveryFence,
+  ringKeys,
+} from '../../src/cluster/changes/wire/durable-ring.js'
 import { createVoterPostponement } from '../../src/cluster/plan/join-retry.js'
 import { MAX_RECORD_BYTES } from '../../src/cluster/record/fields.js'
 import { REASON_VALUES } from '../../src/cluster/record/reason.js'

@@ -1,13 +1,13 @@
 /** This build decodes the messages and stored values of released builds, and encodes the same bytes. */
 import { describe, expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
-import { decodeRingMessage } from '../../src/cluster/changes/message.js'
+import { decodeRingMessage } from '../../src/cluster/changes/wire/message.js'
 import { decodeLockMessage } from '../../src/cluster/locks/lock-message.js'
 import {
   applyReleasedLabels,
   LOCK_MESSAGE_LABELS,
   RING_MESSAGE_LABELS,
-} from '../../src/cluster/released-labels.js'
+} from '../../src/cluster/reports/released-labels.js'
 import { formats } from '../decoders/formats.js'
 import { fromHex, readJsonLines, toHex, toPlainJson, type MessageSample } from './fixtures.js'
 

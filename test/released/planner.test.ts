@@ -5,7 +5,7 @@
 import { expect, jest, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
 import { decodeBytes } from '../../src/base/codec.js'
-import { recoverRing } from '../../src/cluster/changes/recovery.js'
+import { recoverRing } from '../../src/cluster/changes/recovery/recovery.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { PlannerInputs, computePlan } from '../../src/cluster/plan/plan.js'
 import { FEATURE_LEVELS, type RingFeature } from '../../src/cluster/record/features.js'

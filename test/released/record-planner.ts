@@ -1,8 +1,8 @@
 /** Prints random histories of this checkout's planner at its highest feature level. See README.md. */
 import { encodeToBytes } from '../../src/base/codec.js'
 import { Random } from '../../src/base/random.js'
-import { recoverRing } from '../../src/cluster/changes/recovery.js'
-import { createVoterRollback } from '../../src/cluster/changes/cancel-requests.js'
+import { recoverRing } from '../../src/cluster/changes/recovery/recovery.js'
+import { createVoterRollback } from '../../src/cluster/changes/requests/cancel-requests.js'
 import {
   NO_AUTHOR,
   getRemovedHosts,

@@ -137,7 +137,7 @@ describe('src/README.md', () => {
         /readonly kind: '(?!decode-failure)([\w-]+)'/g,
       ),
       ...[
-        ...['cluster/changes/message', 'cluster/locks/lock-message'],
+        ...['cluster/changes/wire/message', 'cluster/locks/lock-message'],
         'features/kv/core/requests/request-codec',
       ].flatMap((path) => [...read(`src/${path}.ts`).matchAll(/\b(\w+): \{/g)]),
       ...readSources(join(root, 'src/features/kv/core')).flatMap(({ text }) => [

@@ -33,6 +33,11 @@ const planted: readonly (readonly [file: string, line: string, rules: readonly s
   ['src/agent/aside.ts', "import '../../simulations/leaf.js'", ['layer src/agent']],
   ['src/agent/up.ts', "import type { X } from '../cli/leaf.js'", ['layer src/agent']],
   ['src/gossip/wire/up.ts', "import '../detector/leaf.js'", ['sublayer src/gossip/wire']],
+  [
+    'src/cluster/changes/paxos/up.ts',
+    "import '../rules/leaf.js'",
+    ['sublayer src/cluster/changes/paxos'],
+  ],
   ['simulations/aside.ts', "import '../src/agent/leaf.js'", ['layer simulations']],
   ['simulations/up.ts', "import './laboratory/leaf.js'", ['layer simulations']],
   [
@@ -91,6 +96,7 @@ const leaves = [
 ]
   .map((folder) => `src/${folder}/leaf.ts`)
   .concat('src/gossip/detector/leaf.ts', 'src/cluster/record/leaf.ts')
+  .concat('src/cluster/changes/rules/leaf.ts')
   .concat('src/index.ts', 'src/cli/layout/leaf.ts', 'test/leaf.ts')
   .concat('simulations/leaf.ts', 'simulations/laboratory/leaf.ts')
   .map((file) => [file, 'export type X = number'] as const)

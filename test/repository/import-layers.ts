@@ -19,11 +19,9 @@ const clusterModulesForStore: readonly string[] = [
   ...['affected-ranges', 'layout', 'replica-plan', 'refill'].map(
     (file) => `src/cluster/plan/${file}.ts`,
   ),
-  ...['node', 'ring-event', 'locks/lock', 'changes/streaming-metadata'].map(
-    (file) => `src/cluster/${file}.ts`,
-  ),
+  ...['node', 'ring-event', 'locks/lock'].map((file) => `src/cluster/${file}.ts`),
+  ...['caught-up', 'streaming'].map((kind) => `src/cluster/changes/wire/${kind}-metadata.ts`),
   ...[
-    'caught-up-metadata',
     'finding',
     'missed-writes-metadata',
     'repair-progress',
@@ -101,6 +99,10 @@ const allowedImportsByLayer: Readonly<Record<string, readonly string[]>> = {
 const sublayers: Readonly<Record<string, readonly string[]>> = {
   'src/gossip': ['wire', 'table', 'dissemination', 'probes', 'membership', 'detector', 'dispatch'],
   'src/cluster': ['record', 'plan', 'locks', 'changes', 'reports'],
+  'src/cluster/changes': [
+    ...['wire', 'state', 'streaming', 'paxos', 'preview'],
+    ...['requests', 'rules', 'proposals', 'recovery'],
+  ],
   'src/features/kv/core': ['store', 'requests', 'streaming', 'repair', 'contract'],
   'src/agent': [
     ...['system', 'events', 'keys', 'configuration', 'disk', 'net', 'health'],

@@ -1,6 +1,6 @@
 /** Acts on the doctor's verdicts: how many ranges are unavailable, and that nothing is wrong. */
 import { at } from '../../../src/base/assert.js'
-import { ringKeys } from '../../../src/cluster/durable-ring.js'
+import { ringKeys } from '../../../src/cluster/changes/wire/durable-ring.js'
 import { getTokenRing } from '../../../src/cluster/plan/layout.js'
 import { getNodeName, getRingVoters, type RingRecord } from '../../../src/cluster/record/record.js'
 import type { Finding } from '../../../src/cluster/reports/finding.js'

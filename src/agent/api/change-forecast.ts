@@ -2,20 +2,20 @@
 import { isLiveMember } from '../../gossip/member-status.js'
 import type { AdvisedStep } from '../../base/advice.js'
 import { formatList } from '../../base/format-list.js'
-import { adviseDatacenterRemoval } from '../../cluster/changes/datacenter-removal.js'
-import { getMemberLoads } from '../../cluster/changes/load-metadata.js'
+import { adviseDatacenterRemoval } from '../../cluster/changes/recovery/datacenter-removal.js'
+import { getMemberLoads } from '../../cluster/changes/wire/load-metadata.js'
 import {
   findChangeRisks,
   predictChangeRisks,
   type ChangeRisk,
-} from '../../cluster/changes/change-risks.js'
-import { listNewMoves } from '../../cluster/changes/dry-run.js'
-import { findRemovalCycle } from '../../cluster/changes/removal-cycles.js'
+} from '../../cluster/changes/preview/change-risks.js'
+import { listNewMoves } from '../../cluster/changes/preview/dry-run.js'
+import { findRemovalCycle } from '../../cluster/changes/preview/removal-cycles.js'
 import {
   explainBlockedRemoval,
   findBlockedRemovals,
 } from '../../cluster/reports/blocked-removals.js'
-import { previewChange, type PreviewResult } from '../../cluster/changes/preview.js'
+import { previewChange, type PreviewResult } from '../../cluster/changes/preview/preview.js'
 import { describeChange, type RingChange } from '../../cluster/change-request.js'
 import { adviseOnBlockedChange, assessOutage } from '../../cluster/reports/outage.js'
 import { findNonVotingMembers } from '../../cluster/reports/quorum-loss.js'

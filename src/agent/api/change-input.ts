@@ -8,7 +8,7 @@ import {
   adviseStoreChange,
   describeStoreKind,
   getStoreKinds,
-} from '../../cluster/changes/streaming-metadata.js'
+} from '../../cluster/changes/wire/streaming-metadata.js'
 import { createReplaceStep } from '../../cluster/recovery-advice.js'
 import type { JoiningNode, RingChange } from '../../cluster/change-request.js'
 import { MAX_FEATURE_LEVEL } from '../../cluster/record/features.js'

@@ -5,19 +5,19 @@ import { formatList } from '../../base/format-list.js'
 import { command, msg } from '../../base/message.js'
 import { toSentence } from '../../base/sentence.js'
 import type { requestSchemas } from '../../client/request-schemas.js'
-import { findChangeRisks, type ChangeRisk } from '../../cluster/changes/change-risks.js'
+import { findChangeRisks, type ChangeRisk } from '../../cluster/changes/preview/change-risks.js'
 import {
   listChanges,
   planDatacenterRemoval,
   type DatacenterRemovalPlan,
-} from '../../cluster/changes/datacenter-removal.js'
+} from '../../cluster/changes/recovery/datacenter-removal.js'
 import {
   previewDatacenterRemoval,
   type DatacenterRemovalPreview,
-} from '../../cluster/changes/datacenter-removal-preview.js'
-import { getMemberLoads } from '../../cluster/changes/load-metadata.js'
-import { listSurvivors } from '../../cluster/changes/online-recovery.js'
-import { buildRecovery } from '../../cluster/changes/recovery.js'
+} from '../../cluster/changes/recovery/datacenter-removal-preview.js'
+import { getMemberLoads } from '../../cluster/changes/wire/load-metadata.js'
+import { listSurvivors } from '../../cluster/changes/recovery/online-recovery.js'
+import { buildRecovery } from '../../cluster/changes/recovery/recovery.js'
 import { createCommandStep } from '../../cluster/plan/step.js'
 import type { EncodedRecord } from '../../cluster/record/record-codec.js'
 import { findNonVotingMembers } from '../../cluster/reports/quorum-loss.js'

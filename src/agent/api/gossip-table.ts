@@ -1,6 +1,6 @@
 /** `GET /v1/gossip`: the gossip state and metadata of every member. */
 import { RING_METADATA_KEY, findMetadataValue } from '../../base/metadata-keys.js'
-import { decodeRingState } from '../../cluster/ring-metadata.js'
+import { decodeRingState } from '../../cluster/changes/wire/ring-metadata.js'
 import type { PeerView } from '../../cluster/reports/ring-view.js'
 import { readUtf8 } from '../../base/utf8.js'
 import type { HostId } from '../../gossip/identity.js'

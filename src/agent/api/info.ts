@@ -1,7 +1,7 @@
 /** `GET /v1/info`: information about this agent, like `nodetool info`. */
 import { getMemberStatus } from '../../gossip/member-status.js'
 import { assertDefined } from '../../base/assert.js'
-import { getMemberLoad } from '../../cluster/changes/load-metadata.js'
+import { getMemberLoad } from '../../cluster/changes/wire/load-metadata.js'
 import { findBannedNode } from '../../cluster/record/record.js'
 import { describeBannedNode } from '../../cluster/reports/start-flags.js'
 import { getLocalBuild } from '../system/release.js'

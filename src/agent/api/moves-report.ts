@@ -11,9 +11,12 @@ import {
   getStoreKinds,
   listStreamProgress,
   type NodeStreamProgress,
-} from '../../cluster/changes/streaming-metadata.js'
-import { getStreamingGossipInterval } from '../../cluster/changes/streaming-throttle.js'
-import { REQUEST_STATE_TEXTS, type RequestState } from '../../cluster/changes/request-texts.js'
+} from '../../cluster/changes/wire/streaming-metadata.js'
+import { getStreamingGossipInterval } from '../../cluster/changes/streaming/streaming-throttle.js'
+import {
+  REQUEST_STATE_TEXTS,
+  type RequestState,
+} from '../../cluster/changes/requests/request-texts.js'
 import { adviseOnBlockedChange } from '../../cluster/reports/outage.js'
 import type { RingView } from '../../cluster/reports/ring-view.js'
 import { formatMoveLabel } from '../../cluster/plan/stages.js'

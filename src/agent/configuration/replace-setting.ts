@@ -1,7 +1,7 @@
 /** Checks at startup whether `--replace` can take effect, given the state in the data directory. */
 import { manualStep, type AdvisedStep } from '../../base/advice.js'
 import { msg, setting, type MessageText } from '../../base/message.js'
-import type { RestoredRing } from '../../cluster/durable-ring.js'
+import type { RestoredRing } from '../../cluster/changes/wire/durable-ring.js'
 import { findRingMember, type RecordMember, type RingRecord } from '../../cluster/record/record.js'
 import type { HostId } from '../../gossip/identity.js'
 import { OperatorError } from '../failure.js'

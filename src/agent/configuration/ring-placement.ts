@@ -5,7 +5,7 @@
 import { hostname } from 'node:os'
 import * as v from 'valibot'
 import { command, joinMessages, msg, setting, type MessageText } from '../../base/message.js'
-import type { RestoredRing } from '../../cluster/durable-ring.js'
+import type { RestoredRing } from '../../cluster/changes/wire/durable-ring.js'
 import {
   findRingMember,
   isTieBreaker,

@@ -10,7 +10,11 @@ import { join, resolve } from 'node:path'
 import { command, msg, setting, type MessageText } from '../../base/message.js'
 import { formatStep } from '../../base/advice.js'
 import { StorageError, type StorageErrorCode } from '../../base/storage.js'
-import { NOTHING_RESTORED, restoreRing, type RestoredRing } from '../../cluster/durable-ring.js'
+import {
+  NOTHING_RESTORED,
+  restoreRing,
+  type RestoredRing,
+} from '../../cluster/changes/wire/durable-ring.js'
 import { describeFinding } from '../../cluster/reports/finding.js'
 import { MAX_FEATURE_LEVEL } from '../../cluster/record/features.js'
 import {

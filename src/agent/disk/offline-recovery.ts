@@ -2,7 +2,7 @@
  * Disk access for cluster recovery while the agent is stopped. Reads the node's ring record and
  * replaces it, clearing the state that belonged to the old ring, or undoes the node's own removal.
  */
-import { encodeRecoveryFence, ringKeys } from '../../cluster/durable-ring.js'
+import { encodeRecoveryFence, ringKeys } from '../../cluster/changes/wire/durable-ring.js'
 import type { EncodedRecord } from '../../cluster/record/record-codec.js'
 import { getClusterId } from '../../cluster/record/record.js'
 import type { HostId } from '../../gossip/identity.js'

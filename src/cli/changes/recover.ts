@@ -16,7 +16,7 @@ import {
   computeKeyspaceLosses,
   findAdoptionObstacle,
   recoverRing,
-} from '../../cluster/changes/recovery.js'
+} from '../../cluster/changes/recovery/recovery.js'
 import { decodeRecord, type EncodedRecord } from '../../cluster/record/record-codec.js'
 import { getClusterId, getNodeName, formatNodeNames } from '../../cluster/record/record.js'
 import { CommandFailure, usageError } from '../failure.js'

@@ -1,18 +1,18 @@
 /** Executes the commands of `ring-command.ts` on the components of ring consensus. */
 import type { Millis } from '../../base/machine.js'
 import type { HostId } from '../../gossip/identity.js'
-import type { Peers } from '../peers.js'
+import type { Peers } from './state/peers.js'
 import { hasFeature } from '../record/features.js'
 import { findRingMember, type RingRecord } from '../record/record.js'
 import type { CommandRejection, RingCommand } from '../ring-command.js'
-import type { RingBootstrap } from './bootstrap.js'
-import type { KeyspaceFollowUp } from './keyspace-follow-up.js'
-import type { Learner } from './learner.js'
-import type { RecordLog } from './log.js'
-import { listSurvivors, type OnlineRecovery } from './online-recovery.js'
-import type { RangeStreaming } from './range-streaming.js'
-import type { ChangeRequests } from './requests.js'
-import type { RingAcceptor } from './ring-acceptor.js'
+import type { RingBootstrap } from './paxos/bootstrap.js'
+import type { KeyspaceFollowUp } from './recovery/keyspace-follow-up.js'
+import type { Learner } from './paxos/learner.js'
+import type { RecordLog } from './state/log.js'
+import { listSurvivors, type OnlineRecovery } from './recovery/online-recovery.js'
+import type { RangeStreaming } from './streaming/range-streaming.js'
+import type { ChangeRequests } from './requests/requests.js'
+import type { RingAcceptor } from './paxos/ring-acceptor.js'
 
 /** A command that ring consensus handles alone, and that emits no event of its own. */
 export type ConsensusCommand = Exclude<RingCommand, { readonly kind: 'intend' }>

@@ -4,7 +4,7 @@
  * A movement that affects no data completes immediately. One that shares a range with a running
  * movement waits for that to end. If some parts of a batch are cancelled, the batch rolls back like
  * any other movement, and at once starts again without them. Its targets keep what they have
- * streamed (see `changes/batch-streams.ts`).
+ * streamed (see `changes/streaming/batch-streams.ts`).
  *
  * Each step from one stage to the next waits at a barrier (`barriers.ts`).
  */

@@ -18,7 +18,7 @@ import {
   type RingRecord,
 } from '../record/record.js'
 import { hasFeature } from '../record/features.js'
-import { decodeCaughtUpGeneration } from './caught-up-metadata.js'
+import { decodeCaughtUpGeneration } from '../changes/wire/caught-up-metadata.js'
 import { findImpairedReplicas } from './replica-state.js'
 import type { RepairProgress } from './repair-progress.js'
 import { MAX_REPORTED_KEYSPACES, decodeRepairMetadata } from './repair-metadata.js'

@@ -22,7 +22,7 @@ import {
   type OwnershipBasis,
 } from '../plan/balanced-ownership.js'
 import { listReplications } from '../plan/layout.js'
-import { getMemberLoad } from '../changes/load-metadata.js'
+import { getMemberLoad } from '../changes/wire/load-metadata.js'
 import {
   findBannedNode,
   findRingMember,

@@ -18,8 +18,8 @@ import { assertDefined } from '../../../src/base/assert.js'
 import {
   listStreamProgress,
   encodeStreamProgress,
-} from '../../../src/cluster/changes/streaming-metadata.js'
-import { encodeLoad } from '../../../src/cluster/changes/load-metadata.js'
+} from '../../../src/cluster/changes/wire/streaming-metadata.js'
+import { encodeLoad } from '../../../src/cluster/changes/wire/load-metadata.js'
 import type { RangeStreamTask } from '../../../src/cluster/ring-event.js'
 import { computeRepairSegments } from '../../../src/features/kv/core/repair/segment.js'
 import { StoreReplica } from '../../../src/features/kv/core/repair/store-replica.js'
@@ -36,7 +36,7 @@ import type { MetadataEntryView, GossipView, MemberView } from '../../../src/gos
 import { bootstrapRing, hostIdFor, withKeyspace } from '../../cluster/fixture.js'
 import { FakeVoters } from '../../features/locks/fake-voters.js'
 import { until } from '../../harness/until.js'
-import { REQUEST_STATE_TEXTS } from '../../../src/cluster/changes/request-texts.js'
+import { REQUEST_STATE_TEXTS } from '../../../src/cluster/changes/requests/request-texts.js'
 import { RESERVED_METADATA_KEYS } from '../../../src/base/metadata-keys.js'
 
 const START_TIME_MS = Date.UTC(2026, 10, 23, 12, 0, 0)

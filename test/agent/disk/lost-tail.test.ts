@@ -17,7 +17,7 @@ import {
 } from '../../../src/agent/disk/state-database.js'
 import { writeNodeManifest } from '../../../src/agent/disk/node-manifest.js'
 import { at, assertDefined } from '../../../src/base/assert.js'
-import { ringKeys } from '../../../src/cluster/durable-ring.js'
+import { ringKeys } from '../../../src/cluster/changes/wire/durable-ring.js'
 import {
   GOSSIP_STORAGE_KEYS,
   encodeNodeHeader,

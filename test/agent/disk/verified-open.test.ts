@@ -12,7 +12,7 @@ import { LevelFile } from '../../../src/agent/disk/level-file.js'
 import { writeNodeManifest } from '../../../src/agent/disk/node-manifest.js'
 import { StateLostError } from '../../../src/agent/disk/state-database.js'
 import { at } from '../../../src/base/assert.js'
-import { ringKeys } from '../../../src/cluster/durable-ring.js'
+import { ringKeys } from '../../../src/cluster/changes/wire/durable-ring.js'
 import {
   GOSSIP_STORAGE_KEYS,
   encodeNodeHeader,

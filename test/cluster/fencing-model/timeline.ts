@@ -3,7 +3,7 @@
  */
 import { assert, assertDefined } from '../../../src/base/assert.js'
 import { encodeUtf8 } from '../../../src/base/utf8.js'
-import { planStreamTasks } from '../../../src/cluster/changes/stream-tasks.js'
+import { planStreamTasks } from '../../../src/cluster/changes/streaming/stream-tasks.js'
 import type { RingChange } from '../../../src/cluster/change-request.js'
 import { createFirstRecord } from '../../../src/cluster/plan/first-record.js'
 import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'

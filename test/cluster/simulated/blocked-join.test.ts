@@ -3,7 +3,7 @@
  * is removed.
  */
 import { expect, test } from '@jest/globals'
-import { ringKeys } from '../../../src/cluster/durable-ring.js'
+import { ringKeys } from '../../../src/cluster/changes/wire/durable-ring.js'
 import {
   bootstrapCluster,
   startJoiningHost,

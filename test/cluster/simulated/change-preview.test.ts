@@ -9,7 +9,7 @@ import {
   REPLICA_STATE_METADATA_KEY,
   STORE_KIND_METADATA_KEY,
 } from '../../../src/base/metadata-keys.js'
-import { encodeLoad } from '../../../src/cluster/changes/load-metadata.js'
+import { encodeLoad } from '../../../src/cluster/changes/wire/load-metadata.js'
 import { encodeReplicaState } from '../../../src/cluster/reports/replica-state.js'
 import { formatReplicationOption, networkTopologyStrategy } from '../../../src/ring/replication.js'
 import { createVirtualAgentSources } from '../../agent/virtual-agent.js'

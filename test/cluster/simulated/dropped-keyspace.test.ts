@@ -1,6 +1,6 @@
 /** Tests that a range movement does not wait for the data of a dropped keyspace. */
 import { expect, test } from '@jest/globals'
-import { MoveNotifier } from '../../../src/cluster/changes/move-notifier.js'
+import { MoveNotifier } from '../../../src/cluster/changes/streaming/move-notifier.js'
 import { networkTopologyStrategy } from '../../../src/ring/replication.js'
 import {
   bootstrapCluster,

@@ -5,12 +5,12 @@
 import { describe, expect, test } from '@jest/globals'
 import { assertDefined } from '../../../src/base/assert.js'
 import { encodeUtf8 } from '../../../src/base/utf8.js'
-import { encodeRingMessage } from '../../../src/cluster/changes/message.js'
+import { encodeRingMessage } from '../../../src/cluster/changes/wire/message.js'
 import {
   NOTHING_RESTORED,
   ringKeys,
   encodeAcceptorState,
-} from '../../../src/cluster/durable-ring.js'
+} from '../../../src/cluster/changes/wire/durable-ring.js'
 import { getClusterId, type RingRecord } from '../../../src/cluster/record/record.js'
 import {
   decodeRecord,

@@ -3,8 +3,8 @@
  */
 import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../../src/base/assert.js'
-import { recoverRing } from '../../../src/cluster/changes/recovery.js'
-import { ringKeys } from '../../../src/cluster/durable-ring.js'
+import { recoverRing } from '../../../src/cluster/changes/recovery/recovery.js'
+import { ringKeys } from '../../../src/cluster/changes/wire/durable-ring.js'
 import { encodeLockMessage } from '../../../src/cluster/locks/lock-message.js'
 import { getClusterId, type RingRecord } from '../../../src/cluster/record/record.js'
 import type { VirtualHost } from '../../../simulations/host.js'

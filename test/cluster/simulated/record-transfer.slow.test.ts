@@ -8,7 +8,7 @@ import {
   decodeRingMessage,
   encodeRingMessage,
   isRingMessage,
-} from '../../../src/cluster/changes/message.js'
+} from '../../../src/cluster/changes/wire/message.js'
 import { setSha256Implementation } from '../../../src/cluster/record/digest.js'
 import { MAX_RECORD_BYTES, MAX_RING_MESSAGE_BYTES } from '../../../src/cluster/record/fields.js'
 import { nth } from '../../gossip/simulated/cluster-helpers.js'

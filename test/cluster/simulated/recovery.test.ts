@@ -4,8 +4,8 @@
  */
 import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../../src/base/assert.js'
-import { ringKeys } from '../../../src/cluster/durable-ring.js'
-import { recoverRing } from '../../../src/cluster/changes/recovery.js'
+import { ringKeys } from '../../../src/cluster/changes/wire/durable-ring.js'
+import { recoverRing } from '../../../src/cluster/changes/recovery/recovery.js'
 import { seeds } from '../../harness/soak.js'
 import { nth } from '../../gossip/simulated/cluster-helpers.js'
 import {

@@ -4,7 +4,7 @@
  */
 import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../../src/base/assert.js'
-import { restoreRing } from '../../../src/cluster/durable-ring.js'
+import { restoreRing } from '../../../src/cluster/changes/wire/durable-ring.js'
 import { MAX_REQUESTS_PER_NODE } from '../../../src/cluster/change-request.js'
 import type { RingChange } from '../../../src/cluster/change-request.js'
 import { networkTopologyStrategy } from '../../../src/ring/replication.js'

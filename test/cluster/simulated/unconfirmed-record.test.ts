@@ -5,7 +5,7 @@
 import { describe, expect, test } from '@jest/globals'
 import { assertDefined } from '../../../src/base/assert.js'
 import { diagnose } from '../../../src/features/doctor/core/doctor.js'
-import { ringKeys } from '../../../src/cluster/durable-ring.js'
+import { ringKeys } from '../../../src/cluster/changes/wire/durable-ring.js'
 import { getClusterId, type RingRecord } from '../../../src/cluster/record/record.js'
 import { encodeRecord, type EncodedRecord } from '../../../src/cluster/record/record-codec.js'
 import type { VirtualHost } from '../../../simulations/host.js'

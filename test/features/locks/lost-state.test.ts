@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { stopVotingAfterLoss, writeStateLossMarker } from '../../../src/agent/disk/lost-state.js'
 import type { Database, StateEntry } from '../../../src/agent/disk/state-store.js'
 import type { NodeManifest } from '../../../src/agent/disk/node-manifest.js'
-import { NOTHING_RESTORED } from '../../../src/cluster/durable-ring.js'
+import { NOTHING_RESTORED } from '../../../src/cluster/changes/wire/durable-ring.js'
 import { LockCluster } from '../../cluster/locks/lock-cluster.js'
 
 /** Returns what an agent stores after a loss, if no record on its disk makes it a lock voter. */

@@ -10,11 +10,11 @@ const KV = 'features/kv/core'
 const UNREACHED_FILES: Readonly<Record<string, readonly string[]>> = {
   'They format messages for people': [
     'gossip/wire/format-message.ts',
-    'cluster/message-format.ts',
-    'cluster/released-labels.ts',
+    'cluster/reports/message-format.ts',
+    'cluster/reports/released-labels.ts',
   ],
   'They report to operators through the API, and decide nothing': [
-    'cluster/changes/dry-run.ts',
+    'cluster/changes/preview/dry-run.ts',
     'cluster/reports/findings/lock-findings.ts',
     'cluster/reports/findings/network-findings.ts',
     'cluster/reports/findings/security-findings.ts',
@@ -31,7 +31,7 @@ const UNREACHED_FILES: Readonly<Record<string, readonly string[]>> = {
     `${KV}/requests/hosted-plane.ts`,
   ],
   'No ring scenario makes an ephemeral node start over': [
-    'cluster/changes/lost-ring.ts',
+    'cluster/changes/rules/lost-ring.ts',
     'cluster/new-identity.ts',
   ],
   'Only simulated baselines run it': ['gossip/dissemination/periodic-sync.ts'],
@@ -39,17 +39,18 @@ const UNREACHED_FILES: Readonly<Record<string, readonly string[]>> = {
   'Drawn rings are not at feature levels 1 to 4': ['cluster/record/legacy-reason-text.ts'],
   'A full simulated disk has no reserve': [
     `${KV}/space-freeing-writes.ts`,
-    'cluster/changes/streaming-space.ts',
+    'cluster/changes/streaming/streaming-space.ts',
   ],
 }
 
 /** The files that decide votes, quorums, timestamps or deletions. All their functions count. */
 const DECIDING_FILES: readonly string[] = [
   // Votes.
-  ...inFolder('cluster/changes', 'bootstrap learner online-recovery proposals recovery'),
-  ...inFolder('cluster/changes', 'datacenter-check ring-acceptor ring-proposer'),
-  ...inFolder('cluster/changes', 'proposal-validator request-selector voter-agreement'),
-  'cluster/changes/candidate-records.ts',
+  ...inFolder('cluster/changes/paxos', 'bootstrap candidate-records datacenter-check learner'),
+  ...inFolder('cluster/changes/paxos', 'ring-acceptor ring-proposer'),
+  ...inFolder('cluster/changes/proposals', 'proposals proposal-validator'),
+  ...inFolder('cluster/changes/proposals', 'request-selector voter-agreement'),
+  ...inFolder('cluster/changes/recovery', 'online-recovery recovery'),
   'cluster/locks/value-operations.ts',
   ...inFolder(
     'cluster/locks',
@@ -81,8 +82,8 @@ const DECIDING_FILES: readonly string[] = [
 
 /** The functions of those files that no seed needs to reach, because they only report, measure or shut down. */
 const NON_DECIDING_FUNCTIONS: Readonly<Record<string, readonly string[]>> = {
-  'cluster/changes/learner.ts': ['reportUnreadable', 'reportUnsupportedLevel'],
-  'cluster/changes/proposals.ts': ['blockOversizedMove'],
+  'cluster/changes/paxos/learner.ts': ['reportUnreadable', 'reportUnsupportedLevel'],
+  'cluster/changes/proposals/proposals.ts': ['blockOversizedMove'],
   'cluster/locks/acceptor-reports.ts': ['inspectLock'],
   'cluster/locks/session-table.ts': ['timeSinceRenewal'],
   'cluster/locks/configuration-probe.ts': ['get isPending'],
@@ -135,7 +136,7 @@ export const DIRECTLY_TESTED_FUNCTIONS: Readonly<
   [`${KV}/requests/data-plane.ts`]: { canServe: CAN_SERVE, put: HOSTED_PLANE, get: HOSTED_PLANE },
   [`${KV}/requests/replica.ts`]: { canServe: CAN_SERVE },
   // No scenario has a forced or contested bootstrap, or an offline recovery.
-  'cluster/changes/bootstrap.ts': {
+  'cluster/changes/paxos/bootstrap.ts': {
     force: ['cluster/simulated/bootstrap.test.ts', 'succeeds with fewer nodes than expected'],
     handleRejection: [
       'cluster/simulated/bootstrap.test.ts',
@@ -143,7 +144,7 @@ export const DIRECTLY_TESTED_FUNCTIONS: Readonly<
     ],
     rejectRecord: ['cluster/bootstrap-votes.test.ts', 'is sent only after it is persisted'],
   },
-  'cluster/changes/recovery.ts': {
+  'cluster/changes/recovery/recovery.ts': {
     recoverRing: RECOVERY,
     checkQuorumIsLost: RECOVERY,
     computeKeyspaceLosses: ['cluster/recovery.test.ts', 'the loss report counts ranges'],
@@ -165,7 +166,7 @@ export const DIRECTLY_TESTED_FUNCTIONS: Readonly<
     evictOldSamples: ['gossip/clocks.test.ts', 'skewed clocks are tracked longer'],
     adjustSample: ['gossip/clocks.test.ts', 'jumps after a suspend keeps the new time'],
   },
-  'cluster/changes/request-selector.ts': {
+  'cluster/changes/proposals/request-selector.ts': {
     shrinkOversizedProposal: OVERSIZED_CHANGE,
     restrictToFirstHalf: OVERSIZED_CHANGE,
   },
@@ -194,7 +195,7 @@ export const DIRECTLY_TESTED_FUNCTIONS: Readonly<
       'whose disk writes failed is written again',
     ],
   },
-  'cluster/changes/ring-acceptor.ts': {
+  'cluster/changes/paxos/ring-acceptor.ts': {
     discardAcceptedValue: UNDECODABLE_VALUE,
     discardAccepted: UNDECODABLE_VALUE,
   },
@@ -207,7 +208,7 @@ export const DIRECTLY_TESTED_FUNCTIONS: Readonly<
       'gets a new timestamp only if no replica has it',
     ],
   },
-  'cluster/changes/online-recovery.ts': {
+  'cluster/changes/recovery/online-recovery.ts': {
     sendReport: [
       'cluster/simulated/datacenter-removal.test.ts',
       'lends the returning side no quorum',

@@ -52,14 +52,14 @@ export const ringBugs: readonly PlantedBug[] = [
     bug: 'an online recovery does not wait for the other survivors',
     seed: 121,
     scenarioFilter: ({ removesDatacenter }) => removesDatacenter === true,
-    file: 'cluster/changes/online-recovery.ts',
+    file: 'cluster/changes/recovery/online-recovery.ts',
     right: `unconfirmed.length === 0 && this.isSurvivor(this.self)`,
     wrong: `this.isSurvivor(this.self)`,
   },
   {
     bug: 'a vote is sent before it is persisted',
     seed: 7,
-    file: 'cluster/changes/ring-acceptor.ts',
+    file: 'cluster/changes/paxos/ring-acceptor.ts',
     right: `    this.pendingReplies.set(ticket, { to, body, vote })`,
     wrong: `    this.pendingReplies.set(ticket, { to, body, vote })
     this.outbox.send(to, body)`,
@@ -94,7 +94,7 @@ export const ringBugs: readonly PlantedBug[] = [
   {
     bug: 'the ranges that a withdrawal from a batch affects are not streamed',
     scenarioFilter: movesInBatches,
-    file: 'cluster/changes/batch-streams.ts',
+    file: 'cluster/changes/streaming/batch-streams.ts',
     right: `taskLists.unshift(tasks.filter(isAffected))`,
     wrong: `taskLists.unshift([])`,
   },
@@ -124,7 +124,7 @@ export const ringBugs: readonly PlantedBug[] = [
   {
     bug: 'obsolete ranges are handed over and deleted before all nodes confirm the record',
     scenarioFilter: movesPastSlowDisks,
-    file: 'cluster/changes/range-cleanup.ts',
+    file: 'cluster/changes/streaming/range-cleanup.ts',
     right: `getAppliedEpoch(id, this.peers, localAcks) < record.epoch`,
     wrong: `getAppliedEpoch(id, this.peers, localAcks) < 0`,
     also: [
@@ -160,7 +160,7 @@ export const ringBugs: readonly PlantedBug[] = [
     // test/cluster/range-movement-model.test.ts finds this bug by exhaustive search.
     bug: 'neither side of a stream checks that the source has applied the movement',
     scenarioFilter: streamsFromLaggingSource,
-    file: 'cluster/changes/range-streaming.ts',
+    file: 'cluster/changes/streaming/range-streaming.ts',
     right: `return ready.length >= majority(replicas.length)`,
     wrong: `return ready.length >= 0`,
     also: [
@@ -189,7 +189,7 @@ export const ringBugs: readonly PlantedBug[] = [
   {
     bug: 'a proposer ignores previously accepted values',
     scenarioFilter: hasSlowBootstrap,
-    file: 'cluster/changes/ring-proposer.ts',
+    file: 'cluster/changes/paxos/ring-proposer.ts',
     right: `if (findPossiblyChosenValue(promises, voters.length) !== undefined)`,
     wrong: `if (findPossiblyChosenValue(new Map(), voters.length) !== undefined)`,
   },
@@ -212,7 +212,7 @@ export const ringBugs: readonly PlantedBug[] = [
   {
     bug: 'a proposal skips validation, and any accepted value is adopted',
     scenarioFilter: hasReturnAndProposerCrash,
-    file: 'cluster/changes/ring-proposer.ts',
+    file: 'cluster/changes/paxos/ring-proposer.ts',
     right: `    attempt.stage = 'validate'
     for (const voter of promises.keys()) this.sendValidationRequest(attempt, voter)`,
     wrong: `    attempt.stage = 'accept'
@@ -222,7 +222,7 @@ export const ringBugs: readonly PlantedBug[] = [
     this.sendToOtherVoters(attempt, body)`,
     also: [
       {
-        file: 'cluster/changes/ring-proposer.ts',
+        file: 'cluster/changes/paxos/ring-proposer.ts',
         right: `return holders + silentCount >= majority(voters) ? value : undefined`,
         wrong: `return holders + silentCount >= 0 ? value : undefined`,
       },
@@ -232,7 +232,7 @@ export const ringBugs: readonly PlantedBug[] = [
     bug: 'voters do not report their objections to a proposal',
     seed: 1640,
     scenarioFilter: hasReturningNode,
-    file: 'cluster/changes/paxos-instance.ts',
+    file: 'cluster/changes/proposals/paxos-instance.ts',
     right: `inputs === null ? undefined : validator`,
     wrong: `inputs !== undefined ? undefined : validator`,
   },
@@ -246,7 +246,7 @@ export const ringBugs: readonly PlantedBug[] = [
   {
     bug: 'a removal outlives the return of its node',
     seed: 26,
-    file: 'cluster/changes/removal-requests.ts',
+    file: 'cluster/changes/requests/removal-requests.ts',
     right: 'if (!this.idsWithAbsentTargets.has(id) && !isGraceOver) return',
     wrong: `if (!this.idsWithAbsentTargets.has('')) return`,
   },
@@ -262,7 +262,7 @@ export const ringBugs: readonly PlantedBug[] = [
     bug: 'voters do not resubmit the request of a dead agent',
     seed: 10,
     scenarioFilter: revises('a decommission whose agent dies'),
-    file: 'cluster/changes/request-outcomes.ts',
+    file: 'cluster/changes/requests/request-outcomes.ts',
     right: 'if (author !== self && !canStandIn) return',
     wrong: 'if (author !== self) return',
   },
@@ -275,7 +275,7 @@ export const ringBugs: readonly PlantedBug[] = [
   {
     bug: 'a change starts although it needs a dead node',
     seed: 76,
-    file: 'cluster/changes/absence-checks.ts',
+    file: 'cluster/changes/preview/absence-checks.ts',
     right: 'if (missing.length === 0) return []',
     wrong: 'if (missing.length >= 0) return []',
   },
@@ -283,19 +283,19 @@ export const ringBugs: readonly PlantedBug[] = [
     bug: 'a failed write of ring state counts as persisted',
     seed: 188,
     scenarioFilter: changesDuringDiskFailure,
-    file: 'cluster/ring-outbox.ts',
+    file: 'cluster/changes/state/ring-outbox.ts',
     right: `    if (ok) return this.completeWrites(key, write, ticket)`,
     wrong: `    return this.completeWrites(key, write, ticket)`,
   },
   {
     bug: 'the agent of a decommissioned node is not notified',
-    file: 'cluster/changes/departure.ts',
+    file: 'cluster/changes/paxos/departure.ts',
     right: `if (left?.as === 'left' &&`,
     wrong: `if (left?.as === 'removed' &&`,
   },
   {
     bug: 'a failed ballot is retried without backoff',
-    file: 'cluster/changes/proposals.ts',
+    file: 'cluster/changes/proposals/proposals.ts',
     right: `const wait = this.settings.rankDelay * this.failures`,
     wrong: `const wait = 0 * this.failures`,
   },
@@ -310,12 +310,12 @@ export const ringBugs: readonly PlantedBug[] = [
     bug: 'autoReplace removes a down node without waiting',
     seed: 190,
     scenarioFilter: hasLongDeadNode,
-    file: 'cluster/changes/rules.ts',
+    file: 'cluster/changes/rules/rules.ts',
     right: `wait: autoReplaceAfter * SECOND_MS - downFor }]`,
     wrong: `wait: -downFor }]`,
     also: [
       {
-        file: 'cluster/changes/policy-objections.ts',
+        file: 'cluster/changes/rules/policy-objections.ts',
         right: `(peers.downtime.downFor(id, now) ?? 0) < minDowntime)`,
         wrong: `(peers.downtime.downFor(id, now) ?? 0) < 0)`,
       },
@@ -356,7 +356,7 @@ export const ringBugs: readonly PlantedBug[] = [
   {
     bug: 'downtime includes the time during which the voters were off',
     scenarioFilter: isUnattended,
-    file: 'cluster/downtime.ts',
+    file: 'cluster/changes/state/downtime.ts',
     right: `return Math.max(since ?? this.observedFrom, this.observedFrom)`,
     wrong: `return since ?? this.observedFrom`,
   },
@@ -371,7 +371,7 @@ export const ringBugs: readonly PlantedBug[] = [
     bug: 'a dead replacement blocks autoReplace for ever',
     seed: 100,
     scenarioFilter: isUnattended,
-    file: 'cluster/changes/rules.ts',
+    file: 'cluster/changes/rules/rules.ts',
     right: `if (!autoReplace || move.loseData ||`,
     wrong: `if (autoReplace || move.loseData ||`,
   },
@@ -379,7 +379,7 @@ export const ringBugs: readonly PlantedBug[] = [
     bug: 'a node with an empty disk looks for its predecessor at an outdated address',
     seed: 129,
     scenarioFilter: isUnattended,
-    file: 'cluster/changes/join-rule.ts',
+    file: 'cluster/changes/rules/join-rule.ts',
     right: `= peers.identity(member.hostId) ?? member`,
     wrong: `= member`,
   },

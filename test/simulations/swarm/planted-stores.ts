@@ -43,7 +43,7 @@ export const externalStoreBugs: readonly PlantedBug[] = [
   {
     bug: 'barriers wait for agents but not for their external stores',
     scenarioFilter: movesExternalStore,
-    file: 'cluster/peers.ts',
+    file: 'cluster/changes/state/peers.ts',
     right: `Math.min(ringState?.epoch ?? 0, storeEpoch ?? Infinity)`,
     wrong: `Math.min(ringState?.epoch ?? 0, Infinity)`,
   },

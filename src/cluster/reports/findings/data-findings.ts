@@ -2,7 +2,7 @@
 import { formatCount } from '../../../base/quantity.js'
 import { formatList } from '../../../base/format-list.js'
 import { command, msg, remoteCommand } from '../../../base/message.js'
-import { describeStoreKind } from '../../changes/streaming-metadata.js'
+import { describeStoreKind } from '../../changes/wire/streaming-metadata.js'
 import {
   defineFinding,
   formatDuration,

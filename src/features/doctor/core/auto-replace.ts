@@ -1,15 +1,18 @@
 /** Findings about what autoReplace will do with the members that are down. */
 import type { WallMillis } from '../../../base/machine.js'
 import { EPHEMERAL_METADATA_KEY } from '../../../base/metadata-keys.js'
-import { isExemptFromAutoReplace } from '../../../cluster/changes/cancel-requests.js'
-import { predictChangeRisks, type ChangeRisk } from '../../../cluster/changes/change-risks.js'
-import { getMemberLoads } from '../../../cluster/changes/load-metadata.js'
+import { isExemptFromAutoReplace } from '../../../cluster/changes/requests/cancel-requests.js'
+import {
+  predictChangeRisks,
+  type ChangeRisk,
+} from '../../../cluster/changes/preview/change-risks.js'
+import { getMemberLoads } from '../../../cluster/changes/wire/load-metadata.js'
 import {
   CORRELATED_FAILURE_WINDOW_MS,
   SECOND_MS,
-} from '../../../cluster/changes/policy-objections.js'
-import { findAwaitedNodes } from '../../../cluster/changes/preview.js'
-import { findSafelyRemovable } from '../../../cluster/changes/safe-removal.js'
+} from '../../../cluster/changes/rules/policy-objections.js'
+import { findAwaitedNodes } from '../../../cluster/changes/preview/preview.js'
+import { findSafelyRemovable } from '../../../cluster/changes/rules/safe-removal.js'
 import { parseClusterSettings } from '../../../cluster/cluster-settings.js'
 import { getNodeName, type RingRecord } from '../../../cluster/record/record.js'
 import { createFinding, type Finding } from '../../../cluster/reports/finding.js'

@@ -20,7 +20,7 @@ import { checkRingBalance } from './ring-balance.js'
 import { adviseQuorumRecovery } from '../../common/core/diagnosis/member-advice.js'
 import { collectMissedWrites } from '../../../cluster/reports/missed-writes-metadata.js'
 import { listReplicaCounts, getTokenRing } from '../../../cluster/plan/layout.js'
-import { getMemberLoads } from '../../../cluster/changes/load-metadata.js'
+import { getMemberLoads } from '../../../cluster/changes/wire/load-metadata.js'
 import {
   findRingMember,
   getNodeName,

@@ -1,5 +1,5 @@
 /** Findings about external stores that are disconnected, rejected, at an old epoch, or stale. */
-import { getStoreKinds } from '../../../cluster/changes/streaming-metadata.js'
+import { getStoreKinds } from '../../../cluster/changes/wire/streaming-metadata.js'
 import { findRingMember, type RingRecord } from '../../../cluster/record/record.js'
 import { createFinding, type Finding } from '../../../cluster/reports/finding.js'
 import { adviseOnChangedStore } from '../../common/core/diagnosis/member-advice.js'

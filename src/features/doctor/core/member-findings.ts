@@ -6,7 +6,7 @@ import { groupBy } from '../../../base/group-by.js'
 import { compareNatural } from '../../../base/natural-order.js'
 import { findInternalAddressUsedBy } from '../../../gossip/internal-address.js'
 import type { MemberView } from '../../../gossip/view.js'
-import { getStoreKinds } from '../../../cluster/changes/streaming-metadata.js'
+import { getStoreKinds } from '../../../cluster/changes/wire/streaming-metadata.js'
 import { listReplicaCounts } from '../../../cluster/plan/layout.js'
 import type { EncodedRecord } from '../../../cluster/record/record-codec.js'
 import {

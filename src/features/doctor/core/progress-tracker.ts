@@ -3,8 +3,11 @@
  * progress. Every healthy change passes through these states, so only their duration tells a fault.
  */
 import type { Millis, MonotonicMillis } from '../../../base/machine.js'
-import { getStoreKinds, listStreamProgress } from '../../../cluster/changes/streaming-metadata.js'
-import { getStreamingGossipInterval } from '../../../cluster/changes/streaming-throttle.js'
+import {
+  getStoreKinds,
+  listStreamProgress,
+} from '../../../cluster/changes/wire/streaming-metadata.js'
+import { getStreamingGossipInterval } from '../../../cluster/changes/streaming/streaming-throttle.js'
 import { toMoveId } from '../../../cluster/record/batch.js'
 import { findBannedNode } from '../../../cluster/record/record.js'
 import type { RingView } from '../../../cluster/reports/ring-view.js'

@@ -2,9 +2,9 @@
 import {
   AUTO_REBALANCE_MAX_IMBALANCE,
   isWorthRebalancing,
-} from '../../../cluster/changes/auto-rebalance.js'
-import { predictChangeRisks } from '../../../cluster/changes/change-risks.js'
-import type { MemberLoad } from '../../../cluster/changes/load-metadata.js'
+} from '../../../cluster/changes/rules/auto-rebalance.js'
+import { predictChangeRisks } from '../../../cluster/changes/preview/change-risks.js'
+import type { MemberLoad } from '../../../cluster/changes/wire/load-metadata.js'
 import { parseClusterSettings } from '../../../cluster/cluster-settings.js'
 import { getAllocationReplication, getTokenRing } from '../../../cluster/plan/layout.js'
 import { predictRebalance } from '../../../cluster/plan/rebalancing.js'

@@ -11,7 +11,7 @@
 import type { ServerResponse } from 'node:http'
 import type { Millis } from '../../../base/machine.js'
 import { msg, setting } from '../../../base/message.js'
-import { MoveNotifier } from '../../../cluster/changes/move-notifier.js'
+import { MoveNotifier } from '../../../cluster/changes/streaming/move-notifier.js'
 import { monotonic } from '../../../agent/system/clock.js'
 import { deferred, within } from '../../../agent/system/deferred.js'
 import { HttpResponse, ALREADY_SENT } from '../../../agent/api/http-response.js'

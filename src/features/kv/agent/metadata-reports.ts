@@ -15,14 +15,14 @@ import {
   encodeStreamProgress,
   STREAMING_REPORT_INTERVAL_MS,
   type StreamProgress,
-} from '../../../cluster/changes/streaming-metadata.js'
+} from '../../../cluster/changes/wire/streaming-metadata.js'
 import {
   divideLoad,
   encodeLoad,
   hashKeyspace,
   shouldPublishLoad,
   type KeyspaceSizes,
-} from '../../../cluster/changes/load-metadata.js'
+} from '../../../cluster/changes/wire/load-metadata.js'
 import { getKeyspaceLabel, type RecordKeyspace } from '../../../cluster/record/record.js'
 import {
   encodeRepairMetadata,

@@ -5,8 +5,8 @@
  */
 import { createFinding } from '../../../cluster/reports/finding.js'
 import { getFreeBytes } from '../../../agent/disk/free-space.js'
-import { getStreamingReserve } from '../../../cluster/changes/streaming-space.js'
-import { getStreamingGossipInterval } from '../../../cluster/changes/streaming-throttle.js'
+import { getStreamingReserve } from '../../../cluster/changes/streaming/streaming-space.js'
+import { getStreamingGossipInterval } from '../../../cluster/changes/streaming/streaming-throttle.js'
 import { errorMessage } from '../../../base/error-details.js'
 import { type Advice, type AdvisedStep } from '../../../base/advice.js'
 import { join } from 'node:path'

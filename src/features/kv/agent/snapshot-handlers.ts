@@ -6,7 +6,7 @@ import { command, msg, setting } from '../../../base/message.js'
 import { isWritten } from '../core/store/row-fence.js'
 import { decodeRowEntry } from '../core/row.js'
 import type { Entry } from '../../../base/storage.js'
-import { getStoreKinds } from '../../../cluster/changes/streaming-metadata.js'
+import { getStoreKinds } from '../../../cluster/changes/wire/streaming-metadata.js'
 import {
   findKeyspaceByLabel,
   getNodeName,

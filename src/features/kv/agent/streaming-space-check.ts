@@ -1,7 +1,7 @@
-/** Enforces the limit of `cluster/changes/streaming-space.ts` on the disk of the row store. */
+/** Enforces the limit of `cluster/changes/streaming/streaming-space.ts` on the disk of the row store. */
 import { DiskReserve, getFreeBytes } from '../../../agent/disk/free-space.js'
 import { StorageError } from '../../../base/storage.js'
-import { getStreamingReserve } from '../../../cluster/changes/streaming-space.js'
+import { getStreamingReserve } from '../../../cluster/changes/streaming/streaming-space.js'
 import type { SpaceCheck } from '../core/streaming/span-transfer.js'
 
 /** @param minFreeBytes the free space below which the store rejects all writes */

@@ -4,7 +4,7 @@
  */
 import { escapeDeep } from '../../../base/escape-text.js'
 import { Counter, Gauge, Registry } from 'prom-client'
-import { listStreamProgress } from '../../../cluster/changes/streaming-metadata.js'
+import { listStreamProgress } from '../../../cluster/changes/wire/streaming-metadata.js'
 import { FINDINGS } from '../../../cluster/reports/finding.js'
 import { collectMissedWrites } from '../../../cluster/reports/missed-writes-metadata.js'
 import { createRepairStatus } from '../../../cluster/reports/repair-status.js'

@@ -54,7 +54,7 @@ import {
   type Entry,
   type Span,
 } from '../../../../src/base/storage.js'
-import { encodeStreamProgress } from '../../../../src/cluster/changes/streaming-metadata.js'
+import { encodeStreamProgress } from '../../../../src/cluster/changes/wire/streaming-metadata.js'
 import type { EncodedRecord } from '../../../../src/cluster/record/record-codec.js'
 import { diagnose } from '../../../../src/features/doctor/core/doctor.js'
 import { MIN_TOKEN } from '../../../../src/ring/token.js'

@@ -14,8 +14,8 @@ import {
   encodeLoad,
   getMemberLoads,
   hashKeyspace,
-} from '../../../../src/cluster/changes/load-metadata.js'
-import { createChangePreview } from '../../../../src/cluster/changes/dry-run.js'
+} from '../../../../src/cluster/changes/wire/load-metadata.js'
+import { createChangePreview } from '../../../../src/cluster/changes/preview/dry-run.js'
 import type { EncodedRecord } from '../../../../src/cluster/record/record-codec.js'
 import { getKeyspaceLabel, type RecordKeyspace } from '../../../../src/cluster/record/record.js'
 import { LevelStorage } from '../../../../src/features/kv/agent/level-storage.js'

@@ -13,7 +13,7 @@ import { encodeNumberMetadata } from '../../../../src/features/kv/core/repair/cl
 import { RpcError, type Rpc, type Service } from '../../../../src/base/rpc.js'
 import type { Entry } from '../../../../src/base/storage.js'
 import type { ServiceClock } from '../../../../src/base/timers.js'
-import { planStreamTasks } from '../../../../src/cluster/changes/stream-tasks.js'
+import { planStreamTasks } from '../../../../src/cluster/changes/streaming/stream-tasks.js'
 import { createFirstRecord } from '../../../../src/cluster/plan/first-record.js'
 import { getReplicaPlan, includesReplica } from '../../../../src/cluster/plan/replica-plan.js'
 import { MAX_FEATURE_LEVEL } from '../../../../src/cluster/record/features.js'

@@ -2,7 +2,7 @@
 import { expect, jest, test } from '@jest/globals'
 import type { Entry } from '../../../../src/base/storage.js'
 import { encodeUtf8 } from '../../../../src/base/utf8.js'
-import { findObsoleteRanges } from '../../../../src/cluster/changes/range-cleanup.js'
+import { findObsoleteRanges } from '../../../../src/cluster/changes/streaming/range-cleanup.js'
 import type { NodeEvent } from '../../../../src/cluster/node.js'
 import { REPLICA_RULES } from '../../../../src/cluster/reports/replica-state.js'
 import { deferred } from '../../../../src/agent/system/deferred.js'

@@ -2,7 +2,7 @@
 import { expect, test } from '@jest/globals'
 import { compareBytes } from '../../../../src/base/byte-order.js'
 import { countEntryBytes, StorageError, type Entry } from '../../../../src/base/storage.js'
-import { createChangePreview } from '../../../../src/cluster/changes/dry-run.js'
+import { createChangePreview } from '../../../../src/cluster/changes/preview/dry-run.js'
 import { ALL_ROWS } from '../../../../src/features/kv/core/row.js'
 import { raiseWatermarksTo } from '../../../../src/features/kv/core/store/repair-watermarks.js'
 import { createRow, createRows } from '../agent/streaming-fixtures.js'

@@ -22,7 +22,7 @@ import {
   type Service,
 } from '../../../../base/rpc.js'
 import { hostId as hostIdCodec } from '../../../../cluster/record/fields.js'
-import { encodeCaughtUpGeneration } from '../../../../cluster/reports/caught-up-metadata.js'
+import { encodeCaughtUpGeneration } from '../../../../cluster/changes/wire/caught-up-metadata.js'
 import { decodeRepairMetadata } from '../../../../cluster/reports/repair-metadata.js'
 import { computeRepairSegments } from './segment.js'
 import type { Hints } from './hints.js'

@@ -9,7 +9,7 @@ import {
   EXTERNAL_STORE_METADATA_KEY,
 } from '../../../../base/metadata-keys.js'
 import type { HostId } from '../../../../gossip/identity.js'
-import { encodeCaughtUpGeneration } from '../../../../cluster/reports/caught-up-metadata.js'
+import { encodeCaughtUpGeneration } from '../../../../cluster/changes/wire/caught-up-metadata.js'
 import type { ReplicaState } from '../../../../cluster/reports/replica-state.js'
 import { getLocalState, StatePublisher } from '../local-state.js'
 import { ClusterView } from '../cluster-view.js'

@@ -7,7 +7,7 @@
 import type { Millis } from '../../../../base/machine.js'
 import { unknownMethodError, type Service } from '../../../../base/rpc.js'
 import { StopSignal } from '../../../../base/timers.js'
-import type { StreamProgress } from '../../../../cluster/changes/streaming-metadata.js'
+import type { StreamProgress } from '../../../../cluster/changes/wire/streaming-metadata.js'
 import {
   getTaskKey,
   type RangeStreamTask,

@@ -1,0 +1,349 @@
+/**
+ * Bootstraps a new cluster. The first ring record lists exactly the expected nodes (the initial
+ * members), and is chosen once every initial member has persisted a vote for it. A node votes for
+ * one record at a time, and withdraws its vote only if another initial member has permanently
+ * rejected that record. Two partitions therefore cannot bootstrap two clusters that share a node.
+ */
+import { NEVER, type Millis, type Ticket } from '../../../base/machine.js'
+import { type HostId } from '../../../gossip/identity.js'
+import {
+  encodeBootstrapVote,
+  MAX_REJECTED_BOOTSTRAPS,
+  ringKeys,
+  type BootstrapVote,
+} from '../wire/durable-ring.js'
+import { createJoiningNode, type JoiningNode } from '../../change-request.js'
+import type { Peers } from '../state/peers.js'
+import { rankHash } from '../../plan/member-rank.js'
+import { checkFirstRecordSize, createFirstRecord } from '../../plan/first-record.js'
+import { rejectOperation, type OperationRejection } from '../../plan/step.js'
+import type { RecordMember } from '../../record/record.js'
+import { decodeRecord, type EncodedRecord } from '../../record/record-codec.js'
+import type { RecordDigest } from '../../record/digest.js'
+import type { RingOutbox } from '../state/ring-outbox.js'
+import type { RingEvidence } from './ring-evidence.js'
+
+interface BootstrapTimings {
+  /** How long all expected nodes must have been up before one of them requests votes. */
+  readonly debounce: Millis
+  /**
+   * Additional delay per rank in the order of initial members, so that usually only one node
+   * requests votes.
+   */
+  readonly rankDelay: Millis
+  readonly timeout: Millis
+}
+
+/** A reply that is held back until the vote is on disk. */
+interface PendingReply {
+  readonly to: HostId
+  readonly digest: RecordDigest
+  readonly isGranted: boolean
+}
+
+export class RingBootstrap {
+  private readonly self: HostId
+  private readonly outbox: RingOutbox
+  private readonly peers: Peers
+  private readonly timings: BootstrapTimings
+  /** How many nodes bootstrap the cluster; 0 if this node is not configured to bootstrap. */
+  private expectedNodes: number
+  /** Whether an operator has forced a bootstrap with the nodes that are up. */
+  private isForced = false
+  readonly evidence: RingEvidence
+  private vote: BootstrapVote
+  /**
+   * Nodes that have voted for the same record as this node. Bounded by the members of that record.
+   */
+  private votesReceived = new Set<HostId>()
+  /**
+   * Replies by the write that they wait for. At most one per message received while writes are in
+   * flight.
+   */
+  private readonly pendingReplies = new Map<Ticket, PendingReply>()
+  /** Fingerprint of the initial members at the last tick; see `fingerprintMembers`. */
+  private membersFingerprint = ''
+  /**
+   * Set if the initial members cannot bootstrap because their tokens do not fit into one record.
+   */
+  obstacle: OperationRejection | undefined
+  private requestVotesAt: Millis = NEVER
+
+  constructor(
+    self: HostId,
+    deps: { readonly outbox: RingOutbox; readonly peers: Peers; readonly evidence: RingEvidence },
+    timings: BootstrapTimings,
+    expectedNodes: number,
+    restored: BootstrapVote,
+  ) {
+    this.self = self
+    this.outbox = deps.outbox
+    this.peers = deps.peers
+    this.evidence = deps.evidence
+    this.timings = timings
+    this.expectedNodes = expectedNodes
+    this.vote = restored
+  }
+
+  /** The only first record that this node will accept, or null if it has not voted. */
+  get votedRecord(): EncodedRecord | null {
+    return this.vote.value
+  }
+
+  get wakeAt(): Millis {
+    return this.requestVotesAt
+  }
+
+  /**
+   * Whether this node is ephemeral and has voted for a record that lists a lost ephemeral initial
+   * member. That record can never be chosen.
+   */
+  canNeverComplete(now: Millis): boolean {
+    const { peers, self } = this
+    if (this.vote.value === null || !peers.isEphemeral(self)) return false
+    const isLost = ({ hostId }: RecordMember): boolean =>
+      (peers.getEphemeralDeadline(hostId) ?? NEVER) <= now
+    return this.vote.value.record.members.some(isLost)
+  }
+
+  /**
+   * Bootstraps with all nodes that are up and have no record, on an operator's command.
+   * @returns the reason if that is not possible
+   */
+  force(): OperationRejection | undefined {
+    if (this.peers.identity(this.self)?.tokenCount === 0)
+      return rejectOperation('a tie-breaker cannot bootstrap a ring', 'Use a node with tokens.')
+    const initialMembers = this.listPresentNodes().filter(
+      (id) => this.peers.get(id)?.ring === undefined,
+    )
+    const sizeRejection = checkFirstRecordSize(this.toJoiningNodes(initialMembers))
+    if (sizeRejection !== undefined) return sizeRejection
+    this.isForced = true
+    this.expectedNodes = initialMembers.length
+    return undefined
+  }
+
+  /**
+   * Checks whether all initial members are up, and requests their votes when it is this node's
+   * turn.
+   */
+  tick(now: Millis): void {
+    if (this.expectedNodes === 1) this.evidence.update()
+    const initialMembers = this.selectInitialMembers()
+    const fingerprint = this.fingerprintMembers(initialMembers)
+    if (fingerprint !== this.membersFingerprint) {
+      this.membersFingerprint = fingerprint
+      this.obstacle = this.checkRecordSize(initialMembers)
+      const shouldRequest = initialMembers.includes(this.self) && this.obstacle === undefined
+      const { debounce, rankDelay } = this.timings
+      this.requestVotesAt = shouldRequest
+        ? now + debounce + rankDelay * this.computeRank(initialMembers)
+        : NEVER
+    }
+    if (initialMembers.length === 0) this.requestVotesAt = NEVER
+    if (now < this.requestVotesAt) return
+    this.requestVotesAt =
+      now + this.timings.timeout + this.timings.rankDelay * this.computeRank(initialMembers)
+    const value =
+      this.vote.value ?? createFirstRecord(this.toJoiningNodes(initialMembers), this.vote.attempt)
+    for (const hostId of initialMembers)
+      this.outbox.send(hostId, { kind: 'bootstrapRequest', value: value.bytes })
+  }
+
+  /**
+   * Handles a request from node `from` to vote for a first record.
+   * @param hasRecord whether this node already has a record
+   * @param isPersistingRecord whether this node is currently persisting its first record
+   */
+  handleVoteRequest(
+    from: HostId,
+    bytes: Uint8Array,
+    hasRecord: boolean,
+    isPersistingRecord: boolean,
+  ): void {
+    const value = decodeRecord(bytes)
+    if (value?.record.epoch !== 1) return
+    const { digest } = value
+    const votedRecord = this.vote.value
+    if (votedRecord?.digest === digest)
+      return this.persistThenReply({ to: from, digest, isGranted: true })
+    if (hasRecord) return this.outbox.send(from, { kind: 'bootstrapRejection', digest })
+    // The rejection may not be durable yet, and a crash would undo it, so reply only after a write.
+    if (this.vote.rejected.includes(digest))
+      return this.persistThenReply({ to: from, digest, isGranted: false })
+    if (isPersistingRecord || votedRecord !== null || !this.isListedIn(value))
+      return this.rejectRecord(digest, votedRecord, { to: from, digest, isGranted: false })
+    this.votesReceived = new Set()
+    this.vote = { ...this.vote, value }
+    this.persistThenReply({ to: from, digest, isGranted: true })
+  }
+
+  /**
+   * Counts the vote of node `from`.
+   * @returns the record, once all its members have voted for it
+   */
+  handleVote(from: HostId, digest: RecordDigest): EncodedRecord | undefined {
+    const { value } = this.vote
+    if (value?.digest !== digest) return undefined
+    this.votesReceived.add(from)
+    const { members } = value.record
+    return members.every(({ hostId }) => this.votesReceived.has(hostId)) ? value : undefined
+  }
+
+  /**
+   * Handles a permanent rejection by node `from`. If the record lists that node it can never be
+   * chosen, so this node withdraws its vote and starts a new attempt.
+   */
+  handleRejection(from: HostId, digest: RecordDigest, now: Millis): void {
+    const { value } = this.vote
+    if (value?.digest !== digest) return
+    if (!value.record.members.some(({ hostId }) => hostId === from)) return
+    this.vote = {
+      ...this.vote,
+      attempt: Math.max(this.vote.attempt, value.record.attempt) + 1,
+    }
+    this.rejectRecord(digest, null)
+    this.membersFingerprint = ''
+    this.requestVotesAt = now
+  }
+
+  /** Sends the replies that waited for writes up to `upTo`. */
+  handlePersisted(upTo: Ticket): void {
+    for (const [ticket, { to, digest, isGranted }] of this.pendingReplies) {
+      if (ticket > upTo) return
+      this.pendingReplies.delete(ticket)
+      this.outbox.send(to, { kind: isGranted ? 'bootstrapVote' : 'bootstrapRejection', digest })
+    }
+  }
+
+  private rejectRecord(
+    digest: RecordDigest,
+    value: EncodedRecord | null,
+    reply?: PendingReply,
+  ): void {
+    const rejected = [...this.vote.rejected, digest].slice(-MAX_REJECTED_BOOTSTRAPS)
+    this.vote = { ...this.vote, value, rejected }
+    this.persistThenReply(reply)
+  }
+
+  private persistThenReply(reply?: PendingReply): void {
+    const ticket = this.outbox.persist(ringKeys.bootstrapVote, encodeBootstrapVote(this.vote))
+    if (reply !== undefined) this.pendingReplies.set(ticket, reply)
+  }
+
+  /**
+   * Whether a first record lists this node. The member count is not checked: initial members
+   * normally list only nodes that expect the same count, so a different count means that an
+   * operator forced the bootstrap.
+   */
+  private isListedIn({ record }: EncodedRecord): boolean {
+    return record.members.some(({ hostId }) => hostId === this.self)
+  }
+
+  /** How many nodes are to bootstrap the ring, and how many are ready; null without `expect`. */
+  get progress(): { readonly expected: number; readonly present: number } | null {
+    if (this.expectedNodes === 0) return null
+    const others = this.listPresentNodes().filter(
+      (hostId) => hostId !== this.self && this.isReadyToBootstrap(hostId),
+    )
+    return { expected: this.expectedNodes, present: others.length + 1 }
+  }
+
+  /**
+   * Returns the members of the record that this node voted for, or else the first ready nodes by
+   * host ID. Empty if the bootstrap cannot start yet.
+   */
+  private selectInitialMembers(): HostId[] {
+    const { value } = this.vote
+    if (value !== null) return value.record.members.map(({ hostId }) => hostId)
+    // Fast path while nodes are still starting: too few initial members, so skip the lookups.
+    if (
+      this.expectedNodes === 0 ||
+      (!this.isForced && this.peers.getBootstrapCandidates().size < this.expectedNodes)
+    )
+      return []
+    const candidates = this.isForced
+      ? this.listPresentNodes()
+      : [...this.peers.getBootstrapCandidates().keys()]
+    const waiting = candidates.filter((hostId) => this.isReadyToBootstrap(hostId))
+    if (waiting.length < this.expectedNodes || (!this.isForced && this.knowsExistingRing()))
+      return []
+    const first = waiting.sort().slice(0, this.expectedNodes)
+    if (!this.isForced || first.includes(this.self)) return first
+    // More nodes may have appeared since the operator's command. Only this node received the
+    // command, so it must be included.
+    return [...first.slice(0, -1), this.self]
+  }
+
+  /**
+   * Whether this node knows of an existing ring, which it must join however long that takes. With
+   * `expect` 1 it would otherwise bootstrap a second ring next to one that has lost its majority,
+   * and grant locks there.
+   */
+  private knowsExistingRing(): boolean {
+    // With several initial members, a remembered ring is ignored: they must be able to bootstrap
+    // again after the members with disks were reset.
+    return (
+      (this.evidence.isRingDurable && this.expectedNodes === 1) ||
+      this.listPresentRecordHolders().length > 0
+    )
+  }
+
+  private listPresentRecordHolders(): HostId[] {
+    const { peers } = this
+    return [...peers.listRecordHolders()].flatMap(({ hostId }) =>
+      peers.isPresent(hostId) ? hostId : [],
+    )
+  }
+
+  /** Omits gossip-only members and tie-breakers, because only nodes with tokens bootstrap. */
+  private listPresentNodes(): HostId[] {
+    const agents = [...this.peers.present()].filter(({ tokenCount }) => tokenCount > 0)
+    return agents.map(({ hostId }) => hostId)
+  }
+
+  private isReadyToBootstrap(hostId: HostId): boolean {
+    const peer = this.peers.get(hostId)
+    if (!this.peers.isPresent(hostId) || peer?.ring !== undefined) return false
+    return this.isForced || peer?.bootstrapOffer?.expect === this.expectedNodes
+  }
+
+  private computeRank(initialMembers: readonly HostId[]): number {
+    const ranksBefore = (hostId: HostId): boolean => rankHash(hostId, '') < rankHash(this.self, '')
+    return initialMembers.filter(ranksBefore).length
+  }
+
+  private toJoiningNodes(hostIds: readonly HostId[]): JoiningNode[] {
+    return hostIds.flatMap((hostId) => {
+      const identity = this.peers.identity(hostId)
+      if (identity === undefined) return []
+      // Agents at feature level 1 do not publish their level.
+      return [createJoiningNode(identity, this.peers.get(hostId)?.bootstrapOffer?.features ?? 1)]
+    })
+  }
+
+  /**
+   * Returns a string that changes if the initial members change, or if one restarts with another
+   * token count.
+   */
+  private fingerprintMembers(initialMembers: readonly HostId[]): string {
+    const tokens = initialMembers.reduce(
+      (sum, hostId) => sum + (this.peers.identity(hostId)?.tokenCount ?? 0),
+      0,
+    )
+    return `${tokens} ${initialMembers.join()}`
+  }
+
+  /**
+   * Returns and emits a rejection if the initial members' tokens do not fit into one record. Called
+   * once per set of initial members.
+   */
+  private checkRecordSize(initialMembers: readonly HostId[]): OperationRejection | undefined {
+    if (this.vote.value !== null) return undefined
+    const sizeRejection = checkFirstRecordSize(this.toJoiningNodes(initialMembers))
+    if (sizeRejection === undefined) return undefined
+    const { why: reason, steps } = sizeRejection
+    this.outbox.emit({ kind: 'ring.refused', wish: 'found', reason, steps })
+    return sizeRejection
+  }
+}

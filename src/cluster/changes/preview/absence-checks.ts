@@ -1,0 +1,175 @@
+/** Finds the changes that must not start while some nodes are absent, and advises on them. */
+import { createAdvice, type Advice, type AdvisedStep } from '../../../base/advice.js'
+import type { HostId } from '../../../gossip/identity.js'
+import type { RingChange } from '../../change-request.js'
+import { indexAcks, EMPTY_PLANNER_INPUTS } from '../../plan/plan.js'
+import type { BlockedChange, PlannerResult } from '../../plan/planner-result.js'
+import { findRequiredAbsentNodes, isIrrevocable } from '../../plan/barriers.js'
+import { createCommandStep } from '../../plan/step.js'
+import { selectPartsOf } from '../../record/batch.js'
+import {
+  isEligibleVoter,
+  majority,
+  listNodeNames,
+  getNodeName,
+  type RecordMember,
+  type RingRecord,
+  getRingVoters,
+} from '../../record/record.js'
+import { listRecoverySteps, listStepsForBlockedDatacenterRemoval } from '../../recovery-advice.js'
+import { describeWait } from '../../plan/wait-reasons.js'
+
+export type HostPredicate = (hostId: HostId) => boolean
+
+type NextRecord = Extract<PlannerResult, { kind: 'next' }>
+
+/**
+ * Returns the changes in a plan that must wait for absent nodes, with advice. The planner ignores
+ * liveness, so proposers and voters also run this check and start none of these changes.
+ *
+ * @param isNonVoting whether a member has stopped voting; see `findRequiredAbsentNodes`
+ */
+export function findChangesBlockedByAbsence(
+  record: RingRecord,
+  plan: PlannerResult,
+  isAbsent: HostPredicate,
+  isNonVoting: HostPredicate = () => false,
+): BlockedChange[] {
+  if (plan.kind === 'nothing') return []
+  const unfinishable = findUnfinishableMoves(record, plan, isAbsent, isNonVoting)
+  return unfinishable.length > 0
+    ? unfinishable
+    : findChangesLosingQuorum(record, plan, isAbsent, isNonVoting)
+}
+
+/**
+ * Returns the changes after which fewer than a majority of the voters would be up. The ring could
+ * then not even remove its dead members.
+ */
+function findChangesLosingQuorum(
+  record: RingRecord,
+  plan: NextRecord,
+  isAbsent: HostPredicate,
+  isNonVoting: HostPredicate,
+): BlockedChange[] {
+  const findMissingForQuorum = (voters: readonly RecordMember[]): HostId[] => {
+    const unable = voters
+      .map(({ hostId }) => hostId)
+      .filter((id) => isAbsent(id) || isNonVoting(id))
+    return voters.length - unable.length < majority(voters.length) ? unable : []
+  }
+  return plan.decided.flatMap(({ request: { id, change }, decision }): BlockedChange[] => {
+    if (decision.kind !== 'done') return []
+    const missing = findMissingForQuorum(predictVoters(change, record, plan.record, isAbsent))
+    // A ring that has already lost its quorum reports that separately.
+    if (missing.length === 0 || findMissingForQuorum(getRingVoters(record)).length > 0) return []
+    const down = missing.filter(isAbsent)
+    const nodes = listNodeNames(plan.record, missing)
+    const reason = {
+      code: 'wait.voter-quorum',
+      nodes,
+      areDown: down.length === missing.length,
+    } as const
+    const advice = down.length === 0 ? DISK_ADVICE : adviseOnAbsentNodes(record, down, plan.record)
+    return [{ id, why: describeWait(reason), reason, missing, ...advice }]
+  })
+}
+
+/**
+ * Returns the voters after a change has completed, or none if the change cannot cost the majority.
+ * Those that can are a leave, the join of a node that is down, and a switch between a voter
+ * committee and all members voting.
+ */
+function predictVoters(
+  change: RingChange,
+  before: RingRecord,
+  after: RingRecord,
+  isAbsent: HostPredicate,
+): readonly RecordMember[] {
+  const hadCommittee = before.committee.length > 0
+  const createsCommittee = !hadCommittee && after.committee.length > 0
+  if (change.kind === 'join')
+    return createsCommittee || isAbsent(change.who.hostId) ? getRingVoters(after) : []
+  const { kind } = change
+  if (kind !== 'leave' && !(kind === 'remove' && hadCommittee)) return []
+  // The planner itself keeps a live majority when it changes a committee.
+  if (after.committee.length > 0) return getRingVoters(after)
+  const departing = new Set(
+    after.moves.flatMap((move) => (['leave', 'remove'].includes(move.kind) ? move.nodes : [])),
+  )
+  // A leave may complete before the removal of dead members does.
+  return after.members
+    .filter(isEligibleVoter)
+    .filter(({ hostId }) => !departing.has(hostId) || (kind === 'leave' && isAbsent(hostId)))
+}
+
+/** Returns the movements that a plan starts but that could not complete because of absent nodes. */
+function findUnfinishableMoves(
+  record: RingRecord,
+  plan: NextRecord,
+  isAbsent: HostPredicate,
+  isNonVoting: HostPredicate,
+): BlockedChange[] {
+  const known = new Set(record.moves.map(({ id }) => id))
+  return plan.record.moves.flatMap((move): BlockedChange[] => {
+    if (known.has(move.id)) return []
+    const missing = findRequiredAbsentNodes(
+      plan.record,
+      move,
+      isAbsent,
+      indexAcks(EMPTY_PLANNER_INPUTS),
+      isNonVoting,
+    )
+    if (missing.length === 0) return []
+    const nonVoting = missing.filter((hostId) => !isAbsent(hostId))
+    const hasNonVoting = nonVoting.length > 0
+    const reason = {
+      code: hasNonVoting ? 'wait.unusable-disks' : 'wait.nodes-down',
+      nodes: listNodeNames(plan.record, hasNonVoting ? nonVoting : missing),
+    } as const
+    const advice = hasNonVoting
+      ? DISK_ADVICE
+      : move.datacenters === undefined
+        ? adviseOnAbsentNodes(record, missing, plan.record)
+        : createAdvice(
+            ...listStepsForBlockedDatacenterRemoval(record, move.datacenters, move.nodes, missing),
+          )
+    const why = describeWait(reason)
+    return selectPartsOf(move, missing).map(({ id }) => ({ id, why, reason, missing, ...advice }))
+  })
+}
+
+/** Adds advice to a blocked change that waits for absent nodes. */
+export function addRecoveryAdvice(
+  blocked: BlockedChange,
+  record: RingRecord,
+  isAbsent: HostPredicate,
+): BlockedChange {
+  const missing = blocked.missing.filter(isAbsent)
+  if (missing.length === 0 || blocked.steps !== undefined) return blocked
+  const isFinal = record.moves.some((move) => move.id === blocked.id && isIrrevocable(record, move))
+  return {
+    ...blocked,
+    ...createAdvice(...listRecoverySteps(record, missing, isFinal ? 'majority' : 'nothing')),
+  }
+}
+
+/** Refers to `doctor`, because a full disk and a stale disk need different fixes. */
+const DISK_ADVICE = createAdvice(createCommandStep('for the cause and the fix', 'doctor'))
+
+/**
+ * Returns advice about absent nodes. A node that the change itself adds is not a member yet, so the
+ * only advice is to start it.
+ */
+function adviseOnAbsentNodes(
+  record: RingRecord,
+  missing: readonly HostId[],
+  plannedRecord: RingRecord,
+): Advice {
+  const steps = listRecoverySteps(record, missing)
+  const start: AdvisedStep = {
+    do: 'start',
+    nodes: missing.map((hostId) => getNodeName(plannedRecord, hostId)),
+  }
+  return createAdvice(...(steps.length === 0 ? [start] : steps))
+}

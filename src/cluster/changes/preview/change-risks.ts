@@ -1,0 +1,85 @@
+/**
+ * The risks of a change that the planner accepts: too few nodes or racks afterwards, and rows that
+ * do not fit on a disk. An operator's change goes ahead with a warning. An automatic one does not
+ * start, because no operator would read that warning.
+ */
+import { BoundedMap } from '../../../base/bounded-map.js'
+import { getOrCompute } from '../../../base/cache.js'
+import { compareNatural } from '../../../base/natural-order.js'
+import { formatBytes } from '../../../base/quantity.js'
+import type { HostId } from '../../../gossip/identity.js'
+import { createChangeRequest, NO_AUTHOR, type RingChange } from '../../change-request.js'
+import { listShortages } from '../../plan/shortages.js'
+import { describeReason } from '../../record/reason-text.js'
+import { getNodeName, type RingRecord } from '../../record/record.js'
+import { estimateIncomingBytes, listNewMoves } from './dry-run.js'
+import type { MemberLoad } from '../wire/load-metadata.js'
+import { previewAfterMoves } from './preview.js'
+
+/** The API returns this as JSON, so the field names and codes are frozen. */
+export type ChangeRisk = { readonly what: string } & (
+  | {
+      readonly code: 'too-few-nodes' | 'too-few-racks'
+      readonly keyspace: string
+      /** Empty for SimpleStrategy. */
+      readonly dc: string
+    }
+  | {
+      readonly code: 'too-little-space'
+      readonly node: string
+      /** The estimated bytes that the node would receive, and those that streaming may use there. */
+      readonly bytes: number
+      readonly available: number
+    }
+)
+
+type Loads = ReadonlyMap<HostId, MemberLoad>
+
+/** Returns the risks of the movements that `after` starts. */
+export function findChangeRisks(before: RingRecord, after: RingRecord, loads: Loads): ChangeRisk[] {
+  const moves = listNewMoves(before, after)
+  if (moves.length === 0) return []
+  const departing = moves.flatMap(({ kind, nodes }) =>
+    kind === 'leave' || kind === 'remove' ? nodes : [],
+  )
+  const shortages = listShortages(before, departing).map((shortage): ChangeRisk => {
+    const { keyspace, dc } = shortage
+    const code = shortage.code === 'leave.too-few-nodes' ? 'too-few-nodes' : 'too-few-racks'
+    return { code, what: describeReason(shortage), keyspace, dc }
+  })
+  return [...shortages, ...findSpaceRisks(before, after, loads)]
+}
+
+function findSpaceRisks(before: RingRecord, after: RingRecord, loads: Loads): ChangeRisk[] {
+  if ([...loads.values()].every(({ streamingSpace }) => streamingSpace === undefined)) return []
+  return [...estimateIncomingBytes(before, after, loads)]
+    .flatMap(([hostId, bytes]) => {
+      const available = loads.get(hostId)?.streamingSpace ?? Infinity
+      return bytes > available ? { node: getNodeName(after, hostId), bytes, available } : []
+    })
+    .sort((a, b) => compareNatural(a.node, b.node))
+    .map((risk) => {
+      const what =
+        `${risk.node} would receive about ${formatBytes(risk.bytes)}, but its disk has only ` +
+        `${formatBytes(risk.available)} free for streaming, so the change would pause`
+      return { code: 'too-little-space', what, ...risk }
+    })
+}
+
+/** One entry for each rule, and some for the requests of voters that see other nodes as down. */
+const MAX_CACHED_PREVIEWS = 8
+
+/** By record, then by change. The voters ask again whenever gossip changes. */
+const previews = new WeakMap<RingRecord, BoundedMap<string, ReturnType<typeof previewAfterMoves>>>()
+
+/** Returns the risks of a change once the movements in progress have ended, if all nodes are up. */
+export function predictChangeRisks(
+  record: RingRecord,
+  changes: readonly RingChange[],
+  loads: Loads,
+): ChangeRisk[] {
+  const key = changes.map((change) => createChangeRequest(NO_AUTHOR, 0, 0, change).id).join()
+  const byChange = getOrCompute(previews, record, () => new BoundedMap(MAX_CACHED_PREVIEWS))
+  const { before, result } = getOrCompute(byChange, key, () => previewAfterMoves(record, changes))
+  return result?.kind === 'done' ? findChangeRisks(before, result.record, loads) : []
+}

@@ -1,0 +1,320 @@
+/** Computes the figures of a dry run: the resulting ownership, and the data to be streamed. */
+import { getOrCompute } from '../../../base/cache.js'
+import { groupBy } from '../../../base/group-by.js'
+import type { HostId } from '../../../gossip/identity.js'
+import { getOwnership } from '../../../ring/ownership.js'
+import { getPlacement, type Placement } from '../../../ring/placement.js'
+import { aggregateFlows, buildNodePlans, type Flow } from '../../../ring/plan.js'
+import { listImportedRanges } from '../../../ring/prefill.js'
+import { rangeFraction } from '../../../ring/range.js'
+import { simpleStrategy, type Replication } from '../../../ring/replication.js'
+import { Ring } from '../../../ring/ring.js'
+import { computeTransfers, type Transfer } from '../../../ring/transfer.js'
+import { computeMoveRefills } from '../../plan/affected-ranges.js'
+import {
+  getBalancedOwnership,
+  getBalancedFairShares,
+  type OwnershipBasis,
+} from '../../plan/balanced-ownership.js'
+import {
+  getRingChanges,
+  listReplications,
+  replicationAfter,
+  applyRingChanges,
+  ringAfterMove,
+  getTokenRing,
+} from '../../plan/layout.js'
+import {
+  getNodeName,
+  type Move,
+  type RecordKeyspace,
+  type RingRecord,
+} from '../../record/record.js'
+import { hashKeyspace, type MemberLoad } from '../wire/load-metadata.js'
+
+/** The result of a dry run. The API returns it as JSON, so the field names are frozen. */
+export interface ChangePreview {
+  readonly epoch: number
+  /** How many records the change takes: one, or three if data moves. */
+  readonly commits: number
+  readonly nodes: readonly {
+    readonly name: string
+    readonly hostId: string
+    /** Primary ownership of the ring, 0..1; null if the node is not in the ring. */
+    readonly before: number | null
+    readonly after: number | null
+    /** The ownership that `status` shows now, and will show; null if not in the ring. */
+    readonly ownership: BeforeAndAfter<number | null>
+    /** The ownership that a perfect balance would give the node after the change. */
+    readonly fairShare: number | null
+  }[]
+  /** The replication that `ownership` assumes. A change of a keyspace may change it. */
+  readonly ownershipBasis: BeforeAndAfter<OwnershipBasis>
+  /** The data to be streamed, for each keyspace. */
+  readonly copies: readonly {
+    readonly keyspace: string
+    /** Data streamed, as a fraction of the keyspace: 1 is one full replica. */
+    readonly moved: number
+    readonly flows: readonly StreamFlow[]
+  }[]
+  /** Total bytes streamed, estimated from the nodes' loads; null if a node publishes no load. */
+  readonly bytes: number | null
+  /** The part of `bytes` that crosses between datacenters. */
+  readonly interDcBytes: number | null
+}
+
+interface BeforeAndAfter<T> {
+  readonly before: T
+  readonly after: T
+}
+
+export interface StreamFlow {
+  /**
+   * The source node's name; `nobody` if no replica is left; `replicas` for a refill, which is
+   * compared with several. A refill fetches only the rows that differ, and counts as 0 bytes.
+   */
+  readonly from: string
+  readonly to: string
+  readonly share: number
+  readonly bytes: number | null
+}
+
+type UnsizedFlow = Omit<StreamFlow, 'bytes'>
+
+interface KeyspacePlan {
+  readonly keyspace: RecordKeyspace
+  /** The placement before the change. */
+  readonly old: Placement
+  readonly flows: readonly Flow[]
+}
+
+/** The bytes in one full replica of each keyspace. */
+type KeyspaceSizes = ReadonlyMap<RecordKeyspace, number>
+
+/**
+ * Computes the ownership and streaming figures for a dry run.
+ * @param loads the data sizes that the nodes publish
+ */
+export function createChangePreview(
+  before: RingRecord,
+  after: RingRecord,
+  loads: ReadonlyMap<HostId, MemberLoad>,
+): ChangePreview {
+  const newMoves = listNewMoves(before, after)
+  const ring = applyMovesToRing(after, newMoves)
+  const nodes = buildNodePlans(
+    getPlacement(getTokenRing(before), simpleStrategy(1)),
+    getPlacement(ring, simpleStrategy(1)),
+  )
+  const ownedBefore = getBalancedOwnership(getTokenRing(before), listReplications(before))
+  const replications = after.keyspaces.map((keyspace) => getFinalReplication(keyspace, newMoves))
+  const ownedAfter = getBalancedOwnership(ring, replications)
+  const fairShares = getBalancedFairShares(applyNewWeight(ring, newMoves), replications)
+  const plans = planKeyspaces(before, after)
+  const { estimates, isComplete } = estimateKeyspaceBytes(plans, loads)
+  const sizes = isComplete ? estimates : null
+  const streams = plans.map((plan) => {
+    const flows = listStreamFlows(plan, after, newMoves, sizes)
+    return { keyspace: plan.keyspace.name, moved: sumShares(flows), flows }
+  })
+  return {
+    epoch: after.epoch,
+    commits: newMoves.length > 0 ? 3 : 1,
+    nodes: nodes.map(({ member, before: old, after: next }) => ({
+      name: getNodeName(after, member.id),
+      hostId: member.id,
+      before: old?.primary ?? null,
+      after: next?.primary ?? null,
+      ownership: {
+        before: ownedBefore.shares.get(member.id) ?? null,
+        after: ownedAfter.shares.get(member.id) ?? null,
+      },
+      fairShare: fairShares.get(member.id) ?? null,
+    })),
+    ownershipBasis: { before: ownedBefore.basis, after: ownedAfter.basis },
+    copies: streams,
+    bytes: sizes && sumBytes(plans, sizes, () => true),
+    interDcBytes: sizes && sumBytes(plans, sizes, crossesDatacenters),
+  }
+}
+
+/** Returns the movements that `after` starts. */
+export function listNewMoves(before: RingRecord, after: RingRecord): Move[] {
+  return after.moves.filter(({ id }) => before.moves.every((move) => move.id !== id))
+}
+
+/**
+ * Estimates the bytes that each node receives. What a node releases does not count against that,
+ * because it is deleted only after the movement.
+ */
+export function estimateIncomingBytes(
+  before: RingRecord,
+  after: RingRecord,
+  loads: ReadonlyMap<HostId, MemberLoad>,
+): Map<HostId, number> {
+  const plans = planKeyspaces(before, after)
+  const { estimates } = estimateKeyspaceBytes(plans, loads)
+  const incoming = new Map<HostId, number>()
+  for (const { keyspace, flows } of plans)
+    for (const { to, share } of flows) {
+      const bytes = Math.round(share * (estimates.get(keyspace) ?? 0))
+      incoming.set(to.id, (incoming.get(to.id) ?? 0) + bytes)
+    }
+  return incoming
+}
+
+/** By the record after a change, and then by the one before it. The loads change more often. */
+const planCache = new WeakMap<RingRecord, WeakMap<RingRecord, readonly KeyspacePlan[]>>()
+
+function planKeyspaces(before: RingRecord, after: RingRecord): readonly KeyspacePlan[] {
+  const byParent = getOrCompute(planCache, after, () => new WeakMap())
+  return getOrCompute(byParent, before, () => {
+    const newMoves = listNewMoves(before, after)
+    const ring = applyMovesToRing(after, newMoves)
+    return after.keyspaces.map((keyspace): KeyspacePlan => {
+      const replication = getFinalReplication(keyspace, newMoves)
+      const old = getPlacement(getTokenRing(before), keyspace.replication)
+      return { keyspace, old, flows: predictFlows(old, getPlacement(ring, replication)) }
+    })
+  })
+}
+
+function getFinalReplication(keyspace: RecordKeyspace, moves: readonly Move[]): Replication {
+  return moves.reduce(
+    (accumulated, move) => replicationAfter(move, { ...keyspace, replication: accumulated }),
+    keyspace.replication,
+  )
+}
+
+/** Lists the transfers of a keyspace, and then its refills. */
+function listStreamFlows(
+  { keyspace, flows }: KeyspacePlan,
+  after: RingRecord,
+  newMoves: readonly Move[],
+  sizes: KeyspaceSizes | null,
+): StreamFlow[] {
+  const getName = (hostId: HostId): string => getNodeName(after, hostId)
+  const transfers = flows.map((flow) => ({
+    ...toNamedFlow(flow, getName),
+    bytes: sizes && Math.round(flow.share * (sizes.get(keyspace) ?? 0)),
+  }))
+  const refills = computeRefillFlows(after, newMoves, keyspace, getName)
+  return [...transfers, ...refills.map((flow) => ({ ...flow, bytes: sizes && 0 }))]
+}
+
+function sumBytes(
+  plans: readonly KeyspacePlan[],
+  sizes: KeyspaceSizes,
+  isCounted: (flow: Flow) => boolean,
+): number {
+  let bytes = 0
+  for (const { keyspace, flows } of plans)
+    bytes += sumShares(flows.filter(isCounted)) * (sizes.get(keyspace) ?? 0)
+  return Math.round(bytes)
+}
+
+function crossesDatacenters({ from, to }: Flow): boolean {
+  return from !== undefined && from.dc !== to.dc
+}
+
+function sumShares(flows: readonly { readonly share: number }[]): number {
+  return flows.reduce((sum, { share }) => sum + share, 0)
+}
+
+/** Returns the flows from the nodes that the new replicas copy their rows from, if all are up. */
+function predictFlows(before: Placement, after: Placement): Flow[] {
+  const transfers = computeTransfers(before, after)
+  const hasLocalSource = ({ source, others, target }: Transfer): boolean =>
+    source?.dc === target.dc || others.some(({ dc }) => dc === target.dc)
+  const imports = listImportedRanges(before, after).flatMap(({ range, oldReplicas, targets }) =>
+    targets.map((target, i) => {
+      const source = i === 0 ? undefined : targets[0]
+      return { source, others: oldReplicas, target, share: rangeFraction(range) }
+    }),
+  )
+  const isImport = (transfer: Transfer): boolean => before.width > 0 && !hasLocalSource(transfer)
+  return aggregateFlows([...transfers.filter((transfer) => !isImport(transfer)), ...imports])
+}
+
+function applyMovesToRing(record: RingRecord, moves: readonly Move[]): Ring {
+  const [first, ...others] = moves
+  if (first === undefined) return getTokenRing(record)
+  const ring = ringAfterMove(record, first)
+  return others.reduce(
+    (accumulated, move) => applyRingChanges(accumulated, getRingChanges(record, move)),
+    ring,
+  )
+}
+
+/** A member gets its new weight only when the movement completes. */
+function applyNewWeight(ring: Ring, moves: readonly Move[]): Ring {
+  const [change] = moves.flatMap(({ reweights }) => reweights ?? [])
+  if (change === undefined) return ring
+  const weight = change.weight / 1000
+  return Ring.of(
+    ring.claims().map((each) => (each.id === change.hostId ? { ...each, weight } : each)),
+  )
+}
+
+function toNamedFlow({ from, to, share }: Flow, getName: (hostId: HostId) => string): UnsizedFlow {
+  return { from: from === undefined ? 'nobody' : getName(from.id), to: getName(to.id), share }
+}
+
+/**
+ * Returns one flow per replica that keeps its range but streams the writes that it may have missed.
+ */
+function computeRefillFlows(
+  after: RingRecord,
+  newMoves: readonly Move[],
+  keyspace: RecordKeyspace,
+  getName: (hostId: HostId) => string,
+): UnsizedFlow[] {
+  const shares = new Map<HostId, number>()
+  for (const move of newMoves)
+    for (const { target, share } of computeMoveRefills(after, move, keyspace))
+      shares.set(target.id, (shares.get(target.id) ?? 0) + share)
+  return [...shares].map(([to, share]) => ({ from: 'replicas', to: getName(to), share }))
+}
+
+/**
+ * Estimates the bytes in one full replica of each keyspace. Where a node publishes no size for some
+ * keyspaces, they are assumed to be equally large. An owner that publishes no load, such as one
+ * that has long been down, is assumed to be like the others, and the estimate is not complete.
+ */
+function estimateKeyspaceBytes(
+  plans: readonly KeyspacePlan[],
+  loads: ReadonlyMap<HostId, MemberLoad>,
+): { readonly estimates: KeyspaceSizes; readonly isComplete: boolean } {
+  const holdings = plans.flatMap(({ keyspace, old }) => {
+    const { effective } = getOwnership(old)
+    const hash = hashKeyspace(keyspace)
+    return old.ring.members
+      .map(({ id }, i) => ({
+        hostId: id,
+        keyspace,
+        hash,
+        share: effective[i] ?? 0,
+      }))
+      .filter(({ share }) => share > 0)
+  })
+  const known = holdings.filter(({ hostId }) => loads.has(hostId))
+  const knownShares = new Map<RecordKeyspace, number>()
+  for (const { keyspace, share } of known)
+    knownShares.set(keyspace, (knownShares.get(keyspace) ?? 0) + share)
+  const estimates = new Map<RecordKeyspace, number>()
+  for (const [hostId, held] of groupBy(known, (holding) => holding.hostId)) {
+    const load = loads.get(hostId)
+    if (load === undefined) continue
+    const listedBytes = [...(load.keyspaces?.values() ?? [])].reduce((sum, size) => sum + size, 0)
+    const unlistedShare = sumShares(held.filter(({ hash }) => load.keyspaces?.has(hash) !== true))
+    for (const { keyspace, hash, share } of held) {
+      const bytes =
+        load.keyspaces?.get(hash) ?? ((load.bytes - listedBytes) * share) / unlistedShare
+      estimates.set(
+        keyspace,
+        (estimates.get(keyspace) ?? 0) + bytes / (knownShares.get(keyspace) ?? 1),
+      )
+    }
+  }
+  return { estimates, isComplete: known.length > 0 && known.length === holdings.length }
+}

@@ -1,0 +1,432 @@
+/**
+ * Decides when this node proposes the next ring record. There is no leader: voters take turns in an
+ * order given by a hash of host ID and current record.
+ *
+ * It plans the next record from the requests (`request-selector.ts`) and acknowledgements, and
+ * starts a ballot (`paxos/ring-proposer.ts`) once gossip has converged and it is this node's turn.
+ * Waiting only avoids failed ballots; safety comes from the majority of voters. (Agreement among
+ * all live members would not be safe in a partition: F could join through D and E while G joins
+ * through A, B and C.)
+ */
+import { createAdvice } from '../../../base/advice.js'
+import { assert } from '../../../base/assert.js'
+import { NEVER, type Millis } from '../../../base/machine.js'
+import type { Random } from '../../../base/random.js'
+import type { HostId } from '../../../gossip/identity.js'
+import type { ChangeRequest } from '../../change-request.js'
+import { canImproveVoters } from '../../plan/plan.js'
+import { getPlan, withDownMembers, type PlannerInputs } from '../../plan/plan.js'
+import type { BlockedChange } from '../../plan/planner-result.js'
+import { createCommandStep } from '../../plan/step.js'
+import { encodeRecord, type EncodedRecord } from '../../record/record-codec.js'
+import { describeReasons } from '../../record/record-reasons.js'
+import {
+  isVoter,
+  findRingMember,
+  getRingVoters,
+  type Move,
+  type RingRecord,
+} from '../../record/record.js'
+import type { RingSettings } from '../../ring-settings.js'
+import { collectAcksWithinLimit, hasMovesInFlight, type LocalAcks } from '../streaming/acks.js'
+import { isNonVoterInLargeRing, usesMemberGroups } from '../state/member-groups.js'
+import { isProposalWithinLimit, type Ballot } from '../wire/message.js'
+import type { ProposalValidator } from './proposal-validator.js'
+import { RequestSelector, withoutBlocked, type PlannerAcks } from './request-selector.js'
+import type { ChangeRequests } from '../requests/requests.js'
+import type { RingAcceptor } from '../paxos/ring-acceptor.js'
+import type { RingDeps } from '../state/ring-deps.js'
+import type { RingProposer } from '../paxos/ring-proposer.js'
+import { type Proposal, type LostBallot } from '../paxos/ring-proposer.js'
+import {
+  getQuorumStatus,
+  measureAgreement,
+  countVotersAhead,
+  estimateGossipRounds,
+  type QuorumStatus,
+  type VoterAgreement,
+} from './voter-agreement.js'
+
+interface ProposalsDeps extends RingDeps {
+  readonly requests: ChangeRequests
+  readonly acceptor: Pick<RingAcceptor, 'hasAccepted'>
+  readonly proposer: RingProposer
+  readonly validator: ProposalValidator
+  readonly random: Random
+}
+
+interface ProposalContext {
+  readonly current: EncodedRecord
+  readonly acks: PlannerAcks
+  /** The requests that this node has no objection to. */
+  readonly proposable: readonly ChangeRequest[]
+  readonly agreement: VoterAgreement
+}
+
+/**
+ * How often blocked requests are re-evaluated, since a node to be removed may have gone silent
+ * meanwhile.
+ */
+const RECHECK_INTERVAL_MS: Millis = 1000
+/**
+ * A non-voter plans only to report why a change is blocked. In a large ring it first waits this
+ * long, because most epochs are decided sooner.
+ */
+const NON_VOTER_PLAN_DELAY_MS: Millis = 5000
+/**
+ * A plan takes time for each member, so a voter of a large ring does not plan again for every
+ * acknowledgement. With 10,000 members it plans twice a second.
+ */
+const PLAN_INTERVAL_PER_MEMBER_MS: Millis = 0.05
+/** Delay before planning again after infeasible requests were set aside. */
+const REPLAN_DELAY_MS: Millis = 20
+/** The backoff between ballots stops growing after this many consecutive failures. */
+const MAX_BACKOFF_STEPS = 6
+
+export class Proposals {
+  private readonly self: HostId
+  private readonly deps: ProposalsDeps
+  private readonly settings: RingSettings
+  private readonly gossipPeriod: Millis
+  private readonly selector: RequestSelector
+  /** The last `VoterAgreement.fingerprint` seen. */
+  private agreementFingerprint = ''
+  /** When the voters' states last changed. */
+  private stableSince: Millis = 0
+  /** Since when there has been something to propose. */
+  private neededSince: Millis = NEVER
+  /**
+   * Earliest start of this node's next ballot. Set after a lost ballot and during another node's
+   * ballot.
+   */
+  private notBefore: Millis = 0
+  private quorumLost = false
+  private lastReportedLaggards = ''
+  private dueAt: Millis = NEVER
+  /** Consecutive lost ballots, capped at `MAX_BACKOFF_STEPS`. */
+  private failures = 0
+  /** Since when the local acceptor has held an accepted but undecided value. */
+  private undecidedSince: Millis = NEVER
+  /**
+   * When a non-voting node next re-evaluates. It only reports blocked changes, so it need not run
+   * on every message.
+   */
+  private recheckAt: Millis = 0
+  /** Since when there have been requests or movements in this epoch. */
+  private busySince: Millis = NEVER
+  /** Until this time only a deadline causes a new plan, not a message. */
+  private throttledUntil: Millis = 0
+  /** Blocked changes with their reasons; at most one for each movement and each request. */
+  blocked: readonly BlockedChange[] = []
+
+  constructor(self: HostId, deps: ProposalsDeps, settings: RingSettings, gossipPeriod: Millis) {
+    this.self = self
+    this.selector = new RequestSelector(self, deps)
+    this.deps = deps
+    this.settings = settings
+    this.gossipPeriod = gossipPeriod
+  }
+
+  get wakeAt(): Millis {
+    return Math.min(this.dueAt, this.deps.proposer.wakeAt)
+  }
+
+  get hasLostQuorum(): boolean {
+    return this.quorumLost
+  }
+
+  /** Plans the next record, and proposes it once gossip has converged. */
+  tick(current: EncodedRecord, localAcks: LocalAcks, canVote: boolean, now: Millis): void {
+    if (now < Math.min(this.throttledUntil, this.dueAt)) {
+      this.dueAt = Math.min(this.throttledUntil, this.dueAt)
+      return
+    }
+    this.dueAt = NEVER
+    const mayPropose = canVote && isVoter(current.record, this.self)
+    if (!mayPropose && now < this.recheckAt) {
+      this.dueAt = this.recheckAt
+      return
+    }
+    this.recheckAt = now + RECHECK_INTERVAL_MS
+    const pending = this.deps.requests.refreshPending(current.record, now)
+    this.blocked = []
+    const { peers } = this.deps
+    const { acks: received, omittedMoves } = collectAcksWithinLimit(current, peers, localAcks)
+    const hasWork =
+      pending.length + received.streamed.length > 0 ||
+      hasMovesInFlight(current.record) ||
+      canImproveVoters(current.record)
+    this.busySince = hasWork ? Math.min(this.busySince, now) : NEVER
+    if (!hasWork) return this.tickIdle(current, mayPropose, now)
+    if (this.shouldDelayPlan(current.record, now)) {
+      this.dueAt = this.recheckAt
+      return
+    }
+    if (usesMemberGroups(current.record))
+      this.throttledUntil = now + current.record.members.length * PLAN_INTERVAL_PER_MEMBER_MS
+    const acks = withDownMembers(
+      received,
+      current.record,
+      (hostId) =>
+        hostId !== this.self && (!peers.isPresent(hostId) || peers.hasUnusableDisk(hostId)),
+    )
+    const agreement = measureAgreement(current, pending, this.self, peers)
+    if (agreement.fingerprint !== this.agreementFingerprint) {
+      this.agreementFingerprint = agreement.fingerprint
+      this.stableSince = now
+    }
+    const selection = this.selector.select(current, pending, acks, now)
+    if (selection.kind === 'retry') return this.scheduleReplan(now)
+    const { proposable } = selection
+    this.blocked = [...omittedMoves.map(blockOversizedMove), ...selection.blocked]
+    if (proposable.length < pending.length) this.dueAt = now + RECHECK_INTERVAL_MS
+    if (getPlan(current, { ...acks, requests: proposable }).kind === 'nothing')
+      return this.tickIdle(current, mayPropose, now)
+    if (this.neededSince === NEVER) this.neededSince = now
+    const { present, needed, agreeing } = agreement
+    const isQuorumLost = present.length < needed
+    this.updateQuorumState(isQuorumLost, current, agreement)
+    if (isQuorumLost)
+      this.blocked = [...this.blocked, ...blockForLostQuorum(proposable, this.blocked)]
+    if (mayPropose && !this.deps.proposer.isBallotInFlight && agreeing >= needed)
+      this.proposeInTurn({ current, acks, proposable, agreement }, now)
+  }
+
+  /** A node with requests of its own never delays, because an operator may be waiting on it. */
+  private shouldDelayPlan(record: RingRecord, now: Millis): boolean {
+    return (
+      now < this.busySince + NON_VOTER_PLAN_DELAY_MS &&
+      isNonVoterInLargeRing(record, this.self) &&
+      this.deps.requests.local.undecided.length === 0
+    )
+  }
+
+  /** Proposes when it is this voter's turn. A majority of the voters must have the same record. */
+  private proposeInTurn(context: ProposalContext, now: Millis): void {
+    const { current, acks, proposable, agreement } = context
+    const ownLeave = this.findOwnEphemeralLeave(proposable)
+    const isLeavingEphemeral = ownLeave.length > 0 || this.isLeavingEphemeral(current.record)
+    const turn = isLeavingEphemeral ? 0 : this.computeTurnDelay(current, agreement.present)
+    // Advancing a movement needs no debounce window, because the movement was already agreed.
+    const withoutRequests = { ...acks, requests: [] }
+    if (getPlan(current, withoutRequests).kind === 'next') {
+      if (this.checkDue(this.neededSince + turn, now)) this.propose(current, withoutRequests, now)
+    } else if (ownLeave.length > 0) {
+      if (this.checkDue(now, now)) this.propose(current, { ...acks, requests: ownLeave }, now)
+    } else {
+      this.proposeWhenStable(context, turn, now)
+    }
+  }
+
+  /** Proposes the requests once the voters' states have not changed for one debounce window. */
+  private proposeWhenStable(
+    { current, acks, proposable, agreement: { laggards } }: ProposalContext,
+    turn: Millis,
+    now: Millis,
+  ): void {
+    const { quietRounds, quietWindows } = this.settings
+    const window =
+      this.gossipPeriod * quietRounds * estimateGossipRounds(getRingVoters(current.record).length)
+    // Neither a stuck voter nor a steady stream of requests may block the ring. At the deadline, an
+    // agreeing majority proceeds.
+    const deadline = this.neededSince + window * quietWindows
+    const allAgree = laggards.length === 0
+    const ready = allAgree
+      ? Math.max(Math.min(this.stableSince + window, deadline), this.neededSince)
+      : deadline
+    if (!this.checkDue(ready + turn, now)) return
+    if (!allAgree) this.reportLaggards(current, laggards)
+    const requests = allAgree ? proposable : this.filterDisseminated(proposable, window, now)
+    // One window later the remaining requests are old enough, so schedule a tick for them.
+    if (requests.length < proposable.length) this.dueAt = Math.min(this.dueAt, now + window)
+    this.propose(current, { ...acks, requests }, now)
+  }
+
+  /**
+   * An ephemeral voter leaves the ring on shutdown and has only a second to do so. It therefore
+   * proposes its own leave immediately, ahead of other requests.
+   */
+  private findOwnEphemeralLeave(proposable: readonly ChangeRequest[]): readonly ChangeRequest[] {
+    if (!this.deps.peers.isEphemeral(this.self)) return []
+    return proposable.filter(({ change }) => change.kind === 'leave' && change.hostId === this.self)
+  }
+
+  private isLeavingEphemeral(record: RingRecord): boolean {
+    return (
+      this.deps.peers.isEphemeral(this.self) &&
+      findRingMember(record, this.self)?.state === 'leaving'
+    )
+  }
+
+  /** Returns how long this voter waits for the voters ranked before it. */
+  private computeTurnDelay(current: EncodedRecord, present: readonly HostId[]): Millis {
+    return countVotersAhead(current, present, this.self, this.deps.peers) * this.settings.rankDelay
+  }
+
+  /** Returns the requests that gossip has had time to spread. */
+  private filterDisseminated(
+    pending: readonly ChangeRequest[],
+    window: Millis,
+    now: Millis,
+  ): readonly ChangeRequest[] {
+    const known = this.deps.requests.pending
+    return pending.filter(({ id }) => now - (known.getFirstSeenAt(id) ?? Infinity) >= window)
+  }
+
+  /**
+   * Schedules a tick for a ballot that may start at `due`, unless it may start now.
+   * @returns whether it may start now
+   */
+  private checkDue(due: Millis, now: Millis): boolean {
+    const from = Math.max(due, this.notBefore)
+    if (now >= from) return true
+    this.dueAt = Math.min(this.dueAt, from)
+    return false
+  }
+
+  private propose(current: EncodedRecord, inputs: PlannerInputs, now: Millis): void {
+    const next = getPlan(current, inputs)
+    if (next.kind === 'nothing') return
+    const encoded = encodeRecord(next.record)
+    const fits = encoded !== undefined && isProposalWithinLimit(encoded.bytes, inputs)
+    if (!fits && next.decided.length > 0) {
+      this.selector.shrinkOversizedProposal(next.decided, inputs)
+      return this.scheduleReplan(now)
+    }
+    if (encoded === undefined) {
+      const lost = { cause: 'undecodable', reason: 'the record would be too large' } as const
+      return this.handleLostBallot(lost, current.record.epoch, now)
+    }
+    assert(next.record.epoch === current.record.epoch + 1, 'a proposal is for the next epoch')
+    this.selector.handleProposed(inputs.requests, next)
+    const { round } = this.startBallot(current.record, { value: encoded.bytes, inputs }, now)
+    const { epoch } = next.record
+    const why = describeReasons(next.record)
+    this.deps.outbox.emit({ kind: 'ring.proposed', epoch, round, why })
+  }
+
+  private startBallot(record: RingRecord, proposal: Proposal | null, now: Millis): Ballot {
+    const { proposer } = this.deps
+    assert(!proposer.isBallotInFlight, 'a node runs one ballot at a time')
+    const voters = getRingVoters(record).map(({ hostId }) => hostId)
+    const { ballotPatience } = this.settings
+    const deadlines = { extraPromises: now + ballotPatience / 2, timeout: now + ballotPatience }
+    return proposer.startBallot(proposal, voters, deadlines)
+  }
+
+  /** Schedules a new plan after some requests were set aside. */
+  private scheduleReplan(now: Millis): void {
+    this.recheckAt = now
+    this.dueAt = now + REPLAN_DELAY_MS
+  }
+
+  /** Stops proposing while this node is fetching or writing records. */
+  pause(): void {
+    this.dueAt = NEVER
+  }
+
+  // ANCHOR: yield
+  /**
+   * Delays this node's next ballot, which would only preempt the one that another node has in
+   * flight.
+   */
+  yieldToOtherProposer(now: Millis): void {
+    this.notBefore = Math.max(this.notBefore, now + this.settings.ballotPatience)
+  }
+  // ANCHOR_END: yield
+
+  /** Schedules a retry with growing backoff after this node's ballot has failed. */
+  handleLostBallot({ cause, reason }: LostBallot, epoch: number, now: Millis): void {
+    if (cause === 'objection') this.selector.handleObjection(reason, now)
+    this.failures = Math.min(this.failures + 1, MAX_BACKOFF_STEPS)
+    const wait = this.settings.rankDelay * this.failures
+    this.notBefore = now + this.deps.random.between(wait / 2, wait * 2)
+    this.deps.outbox.emit({ kind: 'ring.lost', epoch: epoch + 1, reason })
+  }
+
+  /** Clears the per-epoch state when a new record is applied. */
+  reset(): void {
+    this.deps.proposer.reset()
+    this.neededSince = NEVER
+    this.notBefore = 0
+    this.failures = 0
+    this.undecidedSince = NEVER
+    this.lastReportedLaggards = ''
+    this.dueAt = NEVER
+    this.recheckAt = 0
+    this.busySince = NEVER
+    this.throttledUntil = 0
+    this.selector.reset()
+    this.blocked = []
+  }
+
+  /**
+   * Runs when no change is needed. A value accepted in an earlier ballot may still have to be
+   * resolved.
+   */
+  private tickIdle(current: EncodedRecord, mayPropose: boolean, now: Millis): void {
+    this.neededSince = NEVER
+    this.selector.allowAll()
+    if (this.notBefore <= now) this.notBefore = 0
+    const hasUndecidedValue = this.deps.acceptor.hasAccepted(current.record.epoch + 1)
+    if (!hasUndecidedValue) this.undecidedSince = NEVER
+    if (!hasUndecidedValue && !this.quorumLost) return
+    const agreement = getQuorumStatus(current.record, this.self, this.deps.peers)
+    if (agreement.present.length < agreement.needed) return
+    this.updateQuorumState(false, current, agreement)
+    if (hasUndecidedValue && mayPropose && !this.deps.proposer.isBallotInFlight)
+      this.resolveAcceptedValue(current, agreement.present, now)
+  }
+
+  /**
+   * Runs a ballot without a proposal, so that a value held by the local acceptor is either chosen
+   * now or discarded. A majority validated it at the time, but a day later it may be wrong.
+   */
+  private resolveAcceptedValue(
+    current: EncodedRecord,
+    present: readonly HostId[],
+    now: Millis,
+  ): void {
+    if (this.undecidedSince === NEVER) this.undecidedSince = now
+    const due =
+      this.undecidedSince + this.settings.ballotPatience + this.computeTurnDelay(current, present)
+    if (this.checkDue(due, now)) this.startBallot(current.record, null, now)
+  }
+
+  private updateQuorumState(
+    isQuorumLost: boolean,
+    { record }: EncodedRecord,
+    { present, needed }: QuorumStatus,
+  ): void {
+    if (isQuorumLost === this.quorumLost) return
+    this.quorumLost = isQuorumLost
+    const { epoch } = record
+    this.deps.outbox.emit(
+      isQuorumLost
+        ? { kind: 'ring.frozen', epoch, present: present.length, needed }
+        : { kind: 'ring.thawed', epoch },
+    )
+  }
+
+  private reportLaggards({ record }: EncodedRecord, hostIds: readonly HostId[]): void {
+    const fingerprint = `${record.epoch} ${hostIds.join()}`
+    if (fingerprint === this.lastReportedLaggards) return
+    this.lastReportedLaggards = fingerprint
+    this.deps.outbox.emit({ kind: 'ring.laggards', epoch: record.epoch, hostIds })
+  }
+}
+
+/** Reports a movement as blocked because its acknowledgements do not fit in a proposal. */
+function blockOversizedMove({ id }: Move): BlockedChange {
+  const why = 'the acknowledgements of its nodes exceed the size limit of a proposal'
+  return { id, why, missing: [], ...createAdvice(createCommandStep('to undo it', 'cancel', id)) }
+}
+
+/** Reports the requests that are not blocked otherwise as waiting for a majority of the voters. */
+function blockForLostQuorum(
+  proposable: readonly ChangeRequest[],
+  blocked: readonly BlockedChange[],
+): readonly BlockedChange[] {
+  const unblocked = withoutBlocked(proposable, blocked)
+  return unblocked.map(({ id }) => ({ id, why: 'waits for a majority of the voters', missing: [] }))
+}

@@ -1,0 +1,87 @@
+/**
+ * What gossip says about the ring voters: which are up, whether they agree, and whose turn it is to
+ * propose. This only decides when to start a ballot. Safety does not depend on it.
+ */
+import type { HostId } from '../../../gossip/identity.js'
+import type { ChangeRequest } from '../../change-request.js'
+import type { Peers } from '../state/peers.js'
+import { rankHash } from '../../plan/member-rank.js'
+import type { EncodedRecord } from '../../record/record-codec.js'
+import { majority, findRingMember, getRingVoters, type RingRecord } from '../../record/record.js'
+import { hashRequestIds } from '../wire/ring-metadata.js'
+
+export interface QuorumStatus {
+  /** The voters that are up. */
+  readonly present: readonly HostId[]
+  /** The size of a majority of all voters, including those that are down. */
+  readonly needed: number
+}
+
+/** How far the voters agree on the record and the pending requests, according to gossip. */
+export interface VoterAgreement extends QuorumStatus {
+  /** How many present voters have the same record as this node. */
+  readonly agreeing: number
+  /** Present voters that have a different record or different pending requests. */
+  readonly laggards: readonly HostId[]
+  /** Summarizes the voters' states. A change restarts the debounce window. */
+  readonly fingerprint: string
+}
+
+export function getQuorumStatus(record: RingRecord, self: HostId, peers: Peers): QuorumStatus {
+  const voters = getRingVoters(record).map(({ hostId }) => hostId)
+  const present = voters.filter((id) => id === self || peers.isPresent(id))
+  return { present, needed: majority(voters.length) }
+}
+
+export function measureAgreement(
+  { record, digest }: EncodedRecord,
+  pending: readonly ChangeRequest[],
+  self: HostId,
+  peers: Peers,
+): VoterAgreement {
+  const requestsHash = hashRequestIds(pending.map(({ id }) => id))
+  const localState = { epoch: record.epoch, digest, requestsHash }
+  const { present, needed } = getQuorumStatus(record, self, peers)
+  const states = present.map((hostId) => {
+    const other = peers.get(hostId)?.ring ?? { epoch: 0, digest: '', requestsHash: 0 }
+    return { ...(hostId === self ? localState : other), hostId }
+  })
+  const agreeing = states.filter((each) => each.digest === digest)
+  const fullyAgreeing = agreeing.filter((each) => each.requestsHash === requestsHash)
+  const summaries = states.map(
+    ({ hostId, epoch, requestsHash: known }) => `${hostId} ${epoch} ${known}`,
+  )
+  return {
+    present,
+    needed,
+    agreeing: agreeing.length,
+    laggards: states.filter((each) => !fullyAgreeing.includes(each)).map(({ hostId }) => hostId),
+    fingerprint: `${digest} ${requestsHash} ${summaries.join()}`,
+  }
+}
+
+/**
+ * Counts the present voters whose turn comes before this node's. The order depends on the record.
+ */
+export function countVotersAhead(
+  { record, digest }: EncodedRecord,
+  present: readonly HostId[],
+  self: HostId,
+  peers: Peers,
+): number {
+  const localRank = rankHash(self, digest)
+  // A leaving ephemeral voter goes first, because it has only a second to leave.
+  const isEphemeralLeaver = (hostId: HostId): boolean =>
+    findRingMember(record, hostId)?.state === 'leaving' && peers.isEphemeral(hostId)
+  return present.filter((id) => rankHash(id, digest) < localRank || isEphemeralLeaver(id)).length
+}
+
+/**
+ * Rounds that gossip needs to reach this many members: the base-2 logarithm, rounded up, at least
+ * 1.
+ */
+export function estimateGossipRounds(members: number): number {
+  let rounds = 1
+  for (let reached = 2; reached < members; reached *= 2) rounds++
+  return rounds
+}

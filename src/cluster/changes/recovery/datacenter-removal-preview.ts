@@ -1,0 +1,64 @@
+/** Predicts the outcome of a planned datacenter removal, for its dry run. */
+import { compareNatural } from '../../../base/natural-order.js'
+import type { HostId } from '../../../gossip/identity.js'
+import { formatReplicationOption } from '../../../ring/replication.js'
+import { replicationAfter } from '../../plan/layout.js'
+import { EMPTY_PLANNER_INPUTS, indexAcks } from '../../plan/plan.js'
+import { cannotCompleteWithout } from '../../plan/barriers.js'
+import { getJoiningHosts } from '../../plan/move-effects.js'
+import { omitDatacenters } from '../../plan/omitted-datacenters.js'
+import { formatMoveLabel } from '../../plan/stages.js'
+import { splitMove } from '../../record/batch.js'
+import { listNodeNames, type Move, type RingRecord } from '../../record/record.js'
+import type { DatacenterRemovalPlan } from './datacenter-removal.js'
+import { isPostponable } from '../rules/join-cancellation.js'
+import { listSurvivors } from './online-recovery.js'
+import { computeKeyspaceLosses } from './recovery.js'
+
+/** The fields are those of the API's response. */
+export type DatacenterRemovalPreview = ReturnType<typeof previewDatacenterRemoval>
+
+export function previewDatacenterRemoval(
+  { isRecovery, lost, omitted }: DatacenterRemovalPlan,
+  datacenters: readonly string[],
+  record: RingRecord,
+) {
+  const getNames = (hostIds: readonly HostId[]): string[] =>
+    listNodeNames(record, hostIds).sort(compareNatural)
+  const survivors = listSurvivors(record, lost)
+  const losses = computeKeyspaceLosses(record, lost)
+  const gone = new Set(lost)
+  const rolledBack = record.moves.filter((move) => isRecovery || isInTheWay(record, move, gone))
+  const alteration = record.moves.find(
+    (move) => move.alters !== null && move.stage !== 'back' && !rolledBack.includes(move),
+  )
+  const keyspaces = record.keyspaces.map((keyspace, index) => {
+    const { replication } = keyspace
+    const altered = alteration ? replicationAfter(alteration, keyspace) : replication
+    const after = omitDatacenters(altered, [...datacenters, ...omitted], survivors)
+    return {
+      ...losses[index],
+      before: formatReplicationOption(replication),
+      after: after === undefined ? null : formatReplicationOption(after),
+    }
+  })
+  const banned = rolledBack
+    .flatMap(splitMove)
+    .filter((part) => isRecovery || !isPostponable(record, part, gone))
+    .flatMap(getJoiningHosts)
+  return {
+    datacenters,
+    recovery: isRecovery,
+    nodes: getNames(lost),
+    keyspaces,
+    rolledBack: rolledBack.map((move) => formatMoveLabel(record, move)),
+    cancelledJoins: getNames(banned.filter((hostId) => !gone.has(hostId))),
+  }
+}
+
+/** Whether the voters roll a movement back, so that these nodes can be removed. */
+function isInTheWay(record: RingRecord, move: Move, gone: ReadonlySet<HostId>): boolean {
+  if (move.stage === 'back') return false
+  // A node that had acknowledged this stage before it was lost may let the movement complete.
+  return cannotCompleteWithout(record, move, gone, indexAcks(EMPTY_PLANNER_INPUTS))
+}

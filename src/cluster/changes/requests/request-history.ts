@@ -1,0 +1,89 @@
+/** Remembers cancelled change requests, and reports requests that end without a decision. */
+import type { Millis, MonotonicMillis } from '../../../base/machine.js'
+import type { HostId } from '../../../gossip/identity.js'
+import { describeChange, type ChangeRequest } from '../../change-request.js'
+import type { Peers } from '../state/peers.js'
+import { copyWithCurrentNames } from '../../record/current-names.js'
+import { getNodeName, type RingRecord } from '../../record/record.js'
+import type { RingOutbox } from '../state/ring-outbox.js'
+import { createRequestCancellation, isCancelled } from './cancel-requests.js'
+import { containsRequest, isFinished } from './request-predicates.js'
+import { REQUEST_END_TEXTS, type RequestEndCode } from './request-texts.js'
+
+const MAX_CANCELLED_HISTORY = 64
+/** How many of the latest requests that ended without a decision are kept for status reports. */
+const MAX_ENDED_HISTORY = 16
+
+/** A request of this agent that ended without a decision. */
+export interface EndedRequest {
+  readonly id: string
+  readonly code: RequestEndCode
+  readonly why: string
+  readonly at: MonotonicMillis
+}
+
+export class RequestHistory {
+  private readonly outbox: RingOutbox
+  private readonly peers: Peers
+  /** The latest record seen. Reports take the names of nodes from it. */
+  latestRecord: RingRecord | undefined
+  /** Bounded by `MAX_CANCELLED_HISTORY`. */
+  private cancelledRequests: readonly ChangeRequest[] = []
+  /** Bounded by `MAX_ENDED_HISTORY`. */
+  private endedRequests: readonly EndedRequest[] = []
+  /** Cancelled requests that are not reported yet. Bounded by `MAX_REQUESTS_PER_NODE`. */
+  private awaitingConfirmation: readonly ChangeRequest[] = []
+
+  constructor(outbox: RingOutbox, peers: Peers) {
+    this.outbox = outbox
+    this.peers = peers
+  }
+
+  /** The latest requests of any agent that were cancelled. Automatic rules do not repeat them. */
+  get cancelled(): readonly ChangeRequest[] {
+    return this.cancelledRequests
+  }
+
+  /** This agent's latest requests that ended without a decision. */
+  get ended(): readonly EndedRequest[] {
+    return this.endedRequests
+  }
+
+  wasCancelled(request: ChangeRequest): boolean {
+    return containsRequest(this.cancelledRequests, request)
+  }
+
+  rememberCancelled(requests: readonly ChangeRequest[]): void {
+    const added = requests.filter((request) => !this.wasCancelled(request))
+    if (added.length > 0)
+      this.cancelledRequests = [...this.cancelledRequests, ...added].slice(-MAX_CANCELLED_HISTORY)
+  }
+
+  /** Defers the report of a cancelled request, because a ballot in flight may still apply it. */
+  reportOnceConfirmed(request: ChangeRequest): void {
+    this.awaitingConfirmation = [...this.awaitingConfirmation, request]
+  }
+
+  /** Makes the deferred reports that the record confirms, and drops those that it never will. */
+  reportConfirmed(record: RingRecord, now: Millis): void {
+    for (const request of this.awaitingConfirmation)
+      if (isCancelled(request, record)) this.reportEnded(request, 'cancelled', now)
+    this.awaitingConfirmation = this.awaitingConfirmation.filter(
+      (request) => !isFinished(createRequestCancellation(request), record),
+    )
+  }
+
+  /** @param upNode the node whose being up ended the request, if any */
+  reportEnded(
+    { id, change }: ChangeRequest,
+    code: RequestEndCode,
+    at: Millis,
+    upNode?: HostId,
+  ): void {
+    const record = this.latestRecord && copyWithCurrentNames(this.latestRecord, this.peers)
+    const nodeName = upNode === undefined ? '' : getNodeName(record, upNode)
+    const why = REQUEST_END_TEXTS[code](describeChange(change, record), nodeName)
+    this.endedRequests = [...this.endedRequests, { id, code, why, at }].slice(-MAX_ENDED_HISTORY)
+    this.outbox.emit({ kind: 'ring.withdrawn', wish: change.kind, code, reason: why })
+  }
+}

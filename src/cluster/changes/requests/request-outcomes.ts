@@ -1,0 +1,229 @@
+/**
+ * Applies a new ring record to this agent's change requests: ends those that it decides, resubmits
+ * those that the voters rolled back, and reverts those that were applied despite a cancellation.
+ *
+ * The states are 'asked' (being persisted), 'stored' (on disk), 'told' (gossiped), 'moves' (its
+ * range movement is running) and 'turned' (the voters are rolling that back). The API reports these
+ * names, so they are frozen.
+ */
+import { findSupersedingEpoch } from '../../plan/supersession.js'
+import type { Millis } from '../../../base/machine.js'
+import {
+  createChangeRequest,
+  getRemovedHosts,
+  NO_AUTHOR,
+  type ChangeRequest,
+  type RingChange,
+} from '../../change-request.js'
+import { findMoveParts, listMoveParts } from '../../record/batch.js'
+import { isVoter, type RingRecord } from '../../record/record.js'
+import {
+  createRequestCancellation,
+  createVoterRollback,
+  isCancelled,
+  isMoveAbort,
+  isRolledBackByVoters,
+} from './cancel-requests.js'
+import { hasStartedMoving, withState, type TrackedRequest } from './local-requests.js'
+import type { RequestContext } from './request-context.js'
+import {
+  containsRequest,
+  isAutomatic,
+  isDecided,
+  isFinished,
+  isOverwrittenBy,
+  wasApplied,
+} from './request-predicates.js'
+
+/**
+ * The kinds of request that an agent resubmits after the voters rolled them back. Joins and
+ * replacements are repeated by the join rule instead.
+ */
+const RESUBMITTABLE_KINDS: ReadonlySet<string> = new Set<RingChange['kind']>([
+  'leave',
+  'remove',
+  'rebalance',
+  'reweight',
+  'alter',
+])
+
+interface RecordTransition {
+  readonly record: RingRecord
+  /** The record that this agent saw before, which may be several epochs older, or the same. */
+  readonly previous: RingRecord | undefined
+  /** The requests of all agents that were pending under `previous`. */
+  readonly pendingBefore: readonly ChangeRequest[]
+  readonly now: Millis
+}
+
+export function applyOutcomes(
+  context: RequestContext,
+  record: RingRecord,
+  previous: RingRecord | undefined,
+  now: Millis,
+): void {
+  const { self, local, pending, history } = context
+  const localBefore = local.undecided
+  const pendingBefore = [...pending.all, ...localBefore]
+  const transition = { record, previous, pendingBefore, now }
+  history.rememberCancelled(pendingBefore.filter((request) => isCancelled(request, record)))
+  for (const ended of advanceTracked(context, transition)) handleEnded(context, ended, transition)
+  history.reportConfirmed(record, now)
+  for (const request of history.cancelled)
+    if (request.author === self || containsRequest(localBefore, createRequestCancellation(request)))
+      revertIfApplied(context, request, transition)
+}
+
+/** Reports a request that ended by a cancellation, which may have been made because it is stale. */
+export function reportCancelled(
+  { history }: RequestContext,
+  request: ChangeRequest,
+  record: RingRecord,
+  now: Millis,
+): void {
+  const code = isSuperseded(request, record) ? 'superseded' : 'cancelled'
+  history.reportEnded(request, code, now)
+}
+
+/**
+ * Moves each tracked request to the state that the record implies.
+ *
+ * @returns the requests that have ended and are no longer tracked, each in its last state
+ */
+function advanceTracked(
+  context: RequestContext,
+  { record, pendingBefore, now }: RecordTransition,
+): readonly TrackedRequest[] {
+  const { local, history } = context
+  const kept: TrackedRequest[] = []
+  const ended: TrackedRequest[] = []
+  for (const entry of [...local.tracked, ...findRequestsToMirror(context, record, now)]) {
+    const { request, state } = entry
+    // The record may drop the voters' rollback from its history before the movement has ended.
+    const isRolledBack = state === 'turned' || isRolledBackByVoters(record, request.id)
+    if (isRolledBack && pendingBefore.some((other) => isMoveAbort(other, request.id)))
+      history.rememberCancelled([request])
+    if (containsRequest(listMoveParts(record), request) && request.author !== NO_AUTHOR)
+      kept.push(withState(entry, isRolledBack ? 'turned' : 'moves', now))
+    else if (!hasStartedMoving(entry) && !isFinished(request, record)) kept.push(entry)
+    else ended.push(isRolledBack ? { ...entry, state: 'turned' } : entry)
+  }
+  if (ended.length > 0 || kept.some((entry, i) => entry !== local.tracked[i]))
+    local.replaceTracked(kept)
+  return ended
+}
+
+/**
+ * Returns other agents' requests whose movements have just started. A voter stores these too, to
+ * resubmit them if their agent is down, since that agent may be the node being removed.
+ */
+function findRequestsToMirror(
+  { self, local, pending }: RequestContext,
+  record: RingRecord,
+  now: Millis,
+): TrackedRequest[] {
+  if (record.moves.length === 0 || !isVoter(record, self)) return []
+  return pending.all
+    .filter(
+      (request) =>
+        containsRequest(listMoveParts(record), request) &&
+        RESUBMITTABLE_KINDS.has(request.change.kind) &&
+        !isAutomatic(request) &&
+        local.tracked.every((entry) => entry.request.id !== request.id),
+    )
+    .map((request) => ({ request, state: 'moves', since: now }))
+}
+
+/** Reports or resubmits a tracked request that has ended. */
+function handleEnded(
+  context: RequestContext,
+  { request, state }: TrackedRequest,
+  transition: RecordTransition,
+): void {
+  const { record, previous, now } = transition
+  if (request.author === NO_AUTHOR) return
+  if (state === 'turned') return handleRollback(context, request, transition)
+  if (state === 'moves') return
+  if (isCancelled(request, record)) return reportCancelled(context, request, record, now)
+  if (isDecided(request, record) || !shouldReportExpiry(request, record)) return
+  // The record lists every decision after its `horizon`. It therefore shows the outcome of a
+  // request that was still pending at or after that epoch, but not if this agent missed more
+  // records than that.
+  const isKnown =
+    previous !== undefined && previous.epoch >= record.horizon && !isFinished(request, previous)
+  context.history.reportEnded(request, isKnown ? 'expired' : 'outcome-unknown', now)
+}
+
+/** Resubmits a request whose movement the voters have rolled back, if it is still wanted. */
+function handleRollback(
+  { self, peers, local, history }: RequestContext,
+  request: ChangeRequest,
+  { record, previous, now }: RecordTransition,
+): void {
+  const { id, author, stamp: timestamp, change } = request
+  // A voter that missed records may have missed why the request is no longer wanted.
+  const canStandIn = !peers.isPresent(author) && previous?.epoch === record.epoch - 1
+  if (author !== self && !canStandIn) return
+  if (history.wasCancelled(request)) return history.reportEnded(request, 'cancelled', now)
+  if (!RESUBMITTABLE_KINDS.has(change.kind)) return history.reportEnded(request, 'rolled-back', now)
+  // A node may come back while it is being removed. A resubmitted removal would then take effect at
+  // the node's next restart.
+  const up = getRemovedHosts(change).find((hostId) => peers.isUp(hostId))
+  if (up !== undefined) return history.reportEnded(request, 'rolled-back-node-up', now, up)
+  const isRevised = local.undecided.some((later) => isOverwrittenBy(change, later.change))
+  if (isRevised || isSuperseded(request, record))
+    return history.reportEnded(request, 'rolled-back-superseded', now)
+  // With the epoch of the rollback as its base, every agent forms the same request.
+  const rollback = record.settled.find((each) => each.id === createVoterRollback(id).id)
+  const base = rollback?.epoch ?? record.epoch
+  const resubmitted = createChangeRequest(author, base, timestamp, change)
+  if (!isDecided(resubmitted, record) && !isCancelled(resubmitted, record))
+    local.addAndAnnounce(resubmitted, now)
+  history.reportEnded(request, 'rolled-back-resubmitted', now)
+}
+
+/**
+ * Handles a cancelled request that a ballot in flight may have applied anyway. Its movement is
+ * rolled back, or its setting is restored unless another value has been requested since. All agents
+ * derive the same request for this.
+ */
+function revertIfApplied(
+  { local, history }: RequestContext,
+  request: ChangeRequest,
+  { record, previous, pendingBefore, now }: RecordTransition,
+): void {
+  const { id, author, stamp: timestamp, change } = request
+  const move = listMoveParts(record).find((each) => each.id === id)
+  if (isCancelled(request, record) || move?.stage === 'back') return
+  if (move !== undefined) return local.add(createRequestCancellation(request), now)
+  if (previous === undefined || isDecided(request, previous) || !wasApplied(id, record)) return
+  const conflicting = pendingBefore.filter(
+    (other) => other.id !== id && isOverwrittenBy(change, other.change),
+  )
+  const mayBeOverwritten =
+    previous.epoch + 1 < record.epoch || conflicting.some((other) => wasApplied(other.id, record))
+  if (change.kind !== 'configure' || mayBeOverwritten)
+    return history.reportEnded(request, 'cancel-too-late', now)
+  if (conflicting.length > 0) return
+  const revert = { ...change, value: getSettingValue(change, previous) }
+  local.addAndAnnounce(createChangeRequest(author, record.epoch, timestamp, revert), now)
+}
+
+/**
+ * Whether the operator should be notified that a request has expired. Not for automatic requests,
+ * or for cancellations whose movement has ended or never started.
+ */
+function shouldReportExpiry(request: ChangeRequest, record: RingRecord): boolean {
+  const { change } = request
+  if (change.kind === 'cancel') return findMoveParts(record, change.move).length > 0
+  return !isAutomatic(request)
+}
+
+/** Returns a setting's value in the record; '' means the default. */
+function getSettingValue({ name }: { readonly name: string }, { config }: RingRecord): string {
+  return config.find((entry) => entry.name === name)?.value ?? ''
+}
+
+function isSuperseded(request: ChangeRequest, record: RingRecord): boolean {
+  return findSupersedingEpoch(request, record, record.settled) !== undefined
+}

@@ -1,8 +1,0 @@
-import type { Peers } from '../peers.js'
-import type { RingOutbox } from '../ring-outbox.js'
-
-/** How the components of ring consensus reach other nodes, and what they know about them. */
-export interface RingDeps {
-  readonly outbox: RingOutbox
-  readonly peers: Peers
-}

@@ -1,0 +1,43 @@
+/** The conditions under which the voters rebalance the ring automatically. */
+import { memoize } from '../../../base/cache.js'
+import { encodeUtf8 } from '../../../base/utf8.js'
+import { DEFAULT_MAX_IMBALANCE } from '../../../ring/rebalance.js'
+import { parseClusterSettings } from '../../cluster-settings.js'
+import { planRebalanceMove, computeRebalancePass } from '../../plan/rebalancing.js'
+import { digestHex } from '../../record/digest.js'
+import type { RecordMember, RingRecord } from '../../record/record.js'
+
+/**
+ * The highest ownership that autoRebalance aims to leave on a node, in thousandths of its fair
+ * share.
+ */
+export const AUTO_REBALANCE_MAX_IMBALANCE = Math.round(DEFAULT_MAX_IMBALANCE * 1000)
+
+/**
+ * Whether the ring is unbalanced enough for autoRebalance, and one pass would improve it enough.
+ * Cached, because the proposer and each acceptor need the result, and a pass is slow.
+ */
+export const isWorthRebalancing = memoize((record: RingRecord): boolean => {
+  const { rebalanceAbove, rebalanceGain } = parseClusterSettings(record.config)
+  const pass = computeRebalancePass(record, AUTO_REBALANCE_MAX_IMBALANCE)
+  const isWorth = pass.evened.some(
+    ({ before, after }) => before > rebalanceAbove && before - after >= rebalanceGain,
+  )
+  if (pass.moves.length === 0 || !isWorth) return false
+  // A pass that does not fit in the record would be rejected, and the rule would request it again
+  // forever.
+  return planRebalanceMove(record, 'autoRebalance', AUTO_REBALANCE_MAX_IMBALANCE).kind !== 'refused'
+})
+
+/** Returns a digest of everything that a rebalance pass depends on. */
+export function fingerprintOwnership({ epoch, members, moves }: RingRecord): string {
+  if (moves.length > 0) return `moves at ${epoch}`
+  return fingerprintMembers(members)
+}
+
+/** Cached, because a voter needs the digest whenever any member goes up or down. */
+const fingerprintMembers = memoize((members: RingRecord['members']): string => {
+  const describeMember = ({ hostId, state, tokens }: RecordMember): string =>
+    `${hostId} ${state} ${tokens.length} ${tokens[0]?.hi ?? 0} ${tokens[0]?.lo ?? 0}`
+  return digestHex(encodeUtf8(members.map(describeMember).join()))
+})

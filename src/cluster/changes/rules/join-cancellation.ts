@@ -1,0 +1,91 @@
+/**
+ * Cancelling a join bans the joining node. When a node requests that by itself, each voter checks
+ * the reason against its own view, so that one node's view is never enough for a ban.
+ */
+import type { Millis } from '../../../base/machine.js'
+import type { HostId } from '../../../gossip/identity.js'
+import { getRemovedHosts, NO_AUTHOR, type ChangeRequest } from '../../change-request.js'
+import type { Peers } from '../state/peers.js'
+import { indexAcks, EMPTY_PLANNER_INPUTS } from '../../plan/plan.js'
+import { cannotCompleteWithout } from '../../plan/barriers.js'
+import { getJoiningHosts } from '../../plan/move-effects.js'
+import { listMoveParts } from '../../record/batch.js'
+import { hasFeature } from '../../record/features.js'
+import { findNamedNode, getNodeName, type Move, type RingRecord } from '../../record/record.js'
+import type { RingSettings } from '../../ring-settings.js'
+import { createVoterRollback } from '../requests/cancel-requests.js'
+import { predictRemovalRejection } from '../preview/removal-prediction.js'
+
+/** Upper bound on how far apart two voters detect the same failure. */
+export const DETECTION_SPREAD_MS: Millis = 30_000
+
+interface VoterView {
+  readonly peers: Peers
+  readonly pending: readonly ChangeRequest[]
+  readonly settings: Pick<RingSettings, 'silentFor' | 'joinerPatience'>
+}
+
+/** The absent members that pending requests will remove or replace. */
+export function findMembersPendingRemoval(
+  record: RingRecord,
+  pending: readonly ChangeRequest[],
+  peers: Peers,
+): Set<HostId> {
+  const hostIds = pending
+    .filter((request) => predictRemovalRejection(record, request) === undefined)
+    .flatMap(({ change }) => getRemovedHosts(change))
+  return new Set(hostIds.filter((hostId) => !peers.isPresent(hostId)))
+}
+
+/** Whether a movement adds a node that may ask again, if it is rolled back for these removals. */
+export function isPostponable(record: RingRecord, move: Move, gone: ReadonlySet<HostId>): boolean {
+  const [joiner] = getJoiningHosts(move)
+  return hasFeature(record.features, 'joinRetry') && joiner !== undefined && !gone.has(joiner)
+}
+
+/**
+ * Why this voter objects to the automatic cancellation of a join; undefined for any other request.
+ */
+export function findObjectionToCancel(
+  request: ChangeRequest,
+  record: RingRecord,
+  { peers, pending, settings }: VoterView,
+  now: Millis,
+): string | undefined {
+  const { change } = request
+  const move =
+    change.kind === 'cancel'
+      ? listMoveParts(record).find(({ id }) => id === change.move)
+      : undefined
+  if (move === undefined || move.stage === 'back') return undefined
+  const isByVoters = request.id === createVoterRollback(move.id).id
+  if (!isByVoters && !isBySuccessor(request, record)) return undefined
+
+  const { silentFor, joinerPatience } = settings
+  const timeout = Math.max(joinerPatience - DETECTION_SPREAD_MS, joinerPatience / 2)
+  const required = isByVoters ? timeout : silentFor
+  const joiner = getJoiningHosts(move).find((hostId) => {
+    const absentFor = peers.downtime.absentFor(hostId, now)
+    return absentFor === undefined || absentFor < required
+  })
+  if (joiner === undefined) return undefined
+
+  // The join may also be in the way of a removal. The requester may lack acknowledgements that this
+  // voter has, so none are assumed.
+  const pendingRemoval = findMembersPendingRemoval(record, pending, peers)
+  if (
+    isByVoters &&
+    !isPostponable(record, move, pendingRemoval) &&
+    cannotCompleteWithout(record, move.whole, pendingRemoval, indexAcks(EMPTY_PLANNER_INPUTS))
+  )
+    return undefined
+  return `${getNodeName(record, joiner)} has not been down long enough to cancel its join`
+}
+
+/**
+ * Whether a cancellation comes from a node that was started to replace the joining node. Such a
+ * node is not in the ring, and its request, unlike an operator's, has no timestamp.
+ */
+function isBySuccessor({ author, stamp }: ChangeRequest, record: RingRecord): boolean {
+  return stamp === 0 && author !== NO_AUTHOR && findNamedNode(record, author) === undefined
+}

@@ -1,0 +1,79 @@
+/** Checks automatic requests against the cluster's settings and this node's own observations. */
+import type { Millis } from '../../../base/machine.js'
+import { LOAD_METADATA_KEY } from '../../../base/metadata-keys.js'
+import type { HostId } from '../../../gossip/identity.js'
+import { NO_AUTHOR, type ChangeRequest, type RingChange } from '../../change-request.js'
+import { parseClusterSettings } from '../../cluster-settings.js'
+import type { Peers } from '../state/peers.js'
+import { getNodeName, type RingRecord } from '../../record/record.js'
+import { isWorthRebalancing } from './auto-rebalance.js'
+import { isExemptFromAutoReplace } from '../requests/cancel-requests.js'
+import { predictChangeRisks } from '../preview/change-risks.js'
+import { DETECTION_SPREAD_MS } from './join-cancellation.js'
+import { decodeLoad } from '../wire/load-metadata.js'
+import { findJoinMove } from '../preview/preview.js'
+
+/** Nodes that went down within this window are removed together. */
+export const CORRELATED_FAILURE_WINDOW_MS: Millis = DETECTION_SPREAD_MS
+export const SECOND_MS: Millis = 1000
+
+/**
+ * Returns why this node sees no grounds for an automatic request of the voters. Undefined if it
+ * does, or if the request has an author. Used both to withdraw requests and to object to proposals.
+ */
+export function findPolicyObjection(
+  { author, change }: ChangeRequest,
+  record: RingRecord,
+  peers: Peers,
+  now: Millis,
+): string | undefined {
+  if (author !== NO_AUTHOR) return undefined
+  const { autoReplace, autoReplaceAfter, autoRebalance } = parseClusterSettings(record.config)
+  switch (change.kind) {
+    case 'remove': {
+      const { hostIds } = change
+      // Joining nodes whose movement is rolling back are removed even without autoReplace.
+      if (hostIds.every((hostId) => findJoinMove(record, hostId)?.stage === 'back'))
+        return undefined
+      if (!autoReplace) return 'autoReplace is off'
+      const exempt = hostIds.find((hostId) =>
+        isExemptFromAutoReplace(record, hostId, getGeneration(hostId, peers)),
+      )
+      if (exempt !== undefined) return `the removal of ${getNodeName(record, exempt)} was cancelled`
+      const minDowntime = autoReplaceAfter * SECOND_MS - CORRELATED_FAILURE_WINDOW_MS
+      const recentlyUp = hostIds.find((id) => (peers.downtime.downFor(id, now) ?? 0) < minDowntime)
+      return recentlyUp === undefined
+        ? findRiskObjection(change, record, peers)
+        : `${getNodeName(record, recentlyUp)} has not been down long enough, as seen by this voter`
+    }
+    case 'rebalance':
+      if (!autoRebalance) return 'autoRebalance is off'
+      return isWorthRebalancing(record)
+        ? findRiskObjection(change, record, peers)
+        : 'the ring is already balanced'
+    case 'replaceVoters':
+    case 'cancel':
+      // An operator's cancellation of an automatic request has no author either.
+      return undefined
+    default:
+      return `the request has no author, and no automatic policy requests ${change.kind}`
+  }
+}
+
+/** Describes the first risk of an automatic change, which then must not start. */
+export function findRiskObjection(
+  change: RingChange,
+  record: RingRecord,
+  peers: Peers,
+): string | undefined {
+  const loads = [...peers.getPublishedValues(LOAD_METADATA_KEY)].flatMap(([hostId, value]) => {
+    const load = decodeLoad(value)
+    return load === undefined ? [] : [[hostId, load] as const]
+  })
+  return predictChangeRisks(record, [change], new Map(loads))[0]?.what
+}
+
+/** The generation distinguishes a failure from one before the node's last restart. */
+export function getGeneration(hostId: HostId, peers: Peers): number {
+  return peers.identity(hostId)?.generation ?? 0
+}

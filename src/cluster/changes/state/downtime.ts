@@ -1,0 +1,145 @@
+/**
+ * Measures for how long this node has observed each member to be absent. Every decision that bans
+ * a member is based on this, not on the time at which gossip last changed the member's state.
+ *
+ * Time counts only while this process runs and sees a quorum of the ring's voters. A node that was
+ * off, paused or partitioned cannot tell whether a member was down, so that time is no evidence.
+ * The measurements are not persisted: after a restart they begin at zero.
+ */
+import type { Millis, MonotonicMillis } from '../../../base/machine.js'
+import type { HostId } from '../../../gossip/identity.js'
+import { isGone, isPresent, type MemberState } from '../../../gossip/precedence.js'
+import { majority, findRingMember, getRingVoters, type RingRecord } from '../../record/record.js'
+
+/** The gossiped state of each member, and when it last changed. Unknown members give undefined. */
+interface MemberStates {
+  state(hostId: HostId): MemberState | undefined
+  member(hostId: HostId): { readonly since: Millis } | undefined
+}
+
+/** Shorter process pauses count as observed: they are frequent on a busy host, and hide little. */
+const MIN_PAUSE_MS: Millis = 5000
+/** When there are more gaps, everything up to the oldest one counts as unobserved. */
+const MAX_GAPS = 64
+
+/** A period in which this node observed nothing. `to` is Infinity while it lasts. */
+interface Gap {
+  readonly from: Millis
+  to: Millis
+}
+
+export class DowntimeTracker {
+  private readonly members: MemberStates
+  private observedFrom: Millis
+  private ringMembers: RingRecord['members'] | undefined
+  /** In order of time, without overlaps; at most MAX_GAPS. */
+  private readonly gaps: Gap[] = []
+  /** Ring members that gossip has no entry for, and since when. */
+  private readonly unknownSince = new Map<HostId, Millis>()
+  /**
+   * The unknown members that an earlier run knew as up or down. They count as down. Any other
+   * unknown member may have left on purpose so long ago that gossip has dropped its tombstone.
+   */
+  private readonly presumedDown: Set<HostId>
+
+  /** @param expected the members that an earlier run of this node knew, and that had not left */
+  constructor(members: MemberStates, startedAt: Millis, expected: readonly HostId[]) {
+    this.members = members
+    this.observedFrom = startedAt
+    this.presumedDown = new Set(expected.filter((hostId) => members.state(hostId) === undefined))
+    for (const hostId of this.presumedDown) this.unknownSince.set(hostId, startedAt)
+  }
+
+  /** Whether downtime is accumulating, because this node sees a quorum of the voters. */
+  get isObserving(): boolean {
+    return this.gaps.at(-1)?.to !== Infinity
+  }
+
+  /**
+   * Must be called whenever the record or the presence of a member has changed.
+   *
+   * @param findsUnknownMembers false skips the search for members that gossip has no entry for. A
+   *   node that votes later then counts their absence from that time.
+   */
+  update(record: RingRecord, now: Millis, findsUnknownMembers = true): void {
+    if (findsUnknownMembers && record.members !== this.ringMembers) {
+      this.ringMembers = record.members
+      for (const hostId of this.unknownSince.keys())
+        if (findRingMember(record, hostId) === undefined) this.markKnown(hostId)
+      for (const { hostId } of record.members)
+        if (this.members.state(hostId) === undefined && !this.unknownSince.has(hostId))
+          this.unknownSince.set(hostId, now)
+    }
+
+    const voters = getRingVoters(record)
+    const present = voters.filter(({ hostId }) => isPresent(this.members.state(hostId) ?? 'down'))
+    const hasQuorum = present.length >= majority(voters.length)
+    const lastGap = this.gaps.at(-1)
+    if (!hasQuorum) this.addGap(now, Infinity)
+    else if (lastGap?.to === Infinity) lastGap.to = now
+  }
+
+  /**
+   * Called once gossip has an entry for the member, which from then on provides the start of its
+   * absence.
+   */
+  markKnown(hostId: HostId): void {
+    this.unknownSince.delete(hostId)
+    this.presumedDown.delete(hostId)
+  }
+
+  /** Stops presuming that members are down which gossip has found to have left. */
+  forgetDeparted(): void {
+    for (const hostId of this.presumedDown)
+      if (isGone(this.members.state(hostId) ?? 'down')) this.markKnown(hostId)
+  }
+
+  /** Excludes a pause of this process that has just ended. */
+  excludePause(duration: Millis, now: Millis): void {
+    if (duration >= MIN_PAUSE_MS) this.addGap(now - duration, now)
+  }
+
+  private addGap(from: Millis, to: Millis): void {
+    if (!this.isObserving) return
+    this.gaps.push({ from: Math.max(from, this.gaps.at(-1)?.to ?? from), to })
+    if (this.gaps.length > MAX_GAPS) this.observedFrom = this.gaps.shift()?.to ?? to
+  }
+
+  /**
+   * For how long a member was observed to be absent, for any reason; undefined if it is present.
+   */
+  absentFor(hostId: HostId, now: Millis): Millis | undefined {
+    if (isPresent(this.members.state(hostId) ?? 'down')) return undefined
+    const from = this.findStart(hostId)
+    let observed = now - from
+    for (const gap of this.gaps)
+      observed -= Math.max(0, Math.min(gap.to, now) - Math.max(gap.from, from))
+    return observed
+  }
+
+  /** Like `absentFor`, but also undefined if the member has left on purpose, or may have. */
+  downFor(hostId: HostId, now: Millis): Millis | undefined {
+    const isDown = this.members.state(hostId) === 'down' || this.isPresumedDown(hostId)
+    return isDown ? this.absentFor(hostId, now) : undefined
+  }
+
+  /** When a member would have gone down if all its downtime had been observed without a gap. */
+  findEffectiveDownSince(hostId: HostId): MonotonicMillis | undefined {
+    // Any time after the last closed gap gives the same result.
+    const lastGap = this.gaps.at(-1)
+    const end = lastGap?.to === Infinity ? lastGap.from : (lastGap?.to ?? 0)
+    const at = Math.max(end, this.findStart(hostId))
+    const downFor = this.downFor(hostId, at)
+    return downFor === undefined ? undefined : at - downFor
+  }
+
+  private findStart(hostId: HostId): Millis {
+    const since = this.unknownSince.get(hostId) ?? this.members.member(hostId)?.since
+    return Math.max(since ?? this.observedFrom, this.observedFrom)
+  }
+
+  /** Whether a member counts as down although gossip has no entry for it. */
+  isPresumedDown(hostId: HostId): boolean {
+    return this.presumedDown.has(hostId) && this.members.state(hostId) === undefined
+  }
+}
