@@ -17,9 +17,8 @@ const config = {
     'scripts/jest/{environment,framework,reporter,runner,sequencer,stalls}.mjs',
     'examples/**/*.ts',
     'examples/{engines,protocols}/*.mjs',
-    'bench/requests/node-client.ts',
     'bench/{,large-rings/}*.ts',
-    'bench/datacenters/{procedures,run-*}.ts',
+    'bench/datacenters/{,run-}procedures.ts',
     'test/end-to-end/*.ts',
     'test/simulations/swarm/{thread,coverage-thread,record-call}.ts',
     'test/deploy/chart/life-cycle.ts',
@@ -48,7 +47,6 @@ const config = {
   // consul, markdown-it, istanbul and jest-circus are loaded through `createRequire`, axe-core is read as files, and
   // oxfmt is run by path. Users of the socket.io adapter already have socket.io-adapter.
   ignoreDependencies: [
-    'swim',
     'consistent-hash',
     'hashring',
     'cassandra-driver',
@@ -78,7 +76,6 @@ const config = {
     'umount',
     'pgrep',
     'debootstrap',
-    'dnsperf',
     'haproxy',
     'helm',
     'redis-server',

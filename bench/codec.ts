@@ -1,7 +1,9 @@
 /**
  * Measures encode, copy and decode round trips per second of CPU time for a ping with six member
  * updates. JSON with the same content is measured in the same run, as a baseline for the speed of
- * the machine. Started by `bench/main.ts`.
+ * the machine.
+ *
+ *   node --import tsx bench/codec.ts
  */
 import { Writer } from '../src/base/bytes.js'
 import {

@@ -1,7 +1,6 @@
 /**
  * Drives the lab (bench/lab), a Python program that runs clusters of real agents in separate
- * network namespaces. Murmuration and HashiCorp Serf run alternately, so that both see the same
- * machine load.
+ * network namespaces.
  */
 import { execFile } from 'node:child_process'
 import { resolve } from 'node:path'
@@ -58,7 +57,7 @@ export async function runLabExperiment<S extends System | 'memberlist'>(
     return line === undefined ? undefined : parseMeasurement(JSON.parse(line), system)
   } catch (error) {
     process.stderr.write(
-      `${system} ${experiment} ${args.join(' ')}: ${String(error).slice(0, 300)}\n`,
+      `${system} ${experiment} ${args.join(' ')}: ${String(error).slice(-600)}\n`,
     )
     return undefined
   }
@@ -73,12 +72,12 @@ function parseMeasurement<S extends string>(
   return { system, version: String(version), at: String(at), result }
 }
 
-export function isRecord(value: unknown): value is Readonly<Record<string, unknown>> {
+function isRecord(value: unknown): value is Readonly<Record<string, unknown>> {
   return typeof value === 'object' && value !== null && !Array.isArray(value)
 }
 
 /** The number at a dotted path of the result, such as `false.events`, or undefined. */
-export function getNumberAtPath(measured: LabMeasurement, path: string): number | undefined {
+function getNumberAtPath(measured: LabMeasurement, path: string): number | undefined {
   let value: unknown = measured.result
   for (const key of path.split('.')) value = isRecord(value) ? value[key] : undefined
   return typeof value === 'number' ? value : undefined

@@ -3,11 +3,12 @@
  * requests to shard owners, and the leader runs a timer. Reports how long the timer and the shards
  * were unavailable after each exit, and whether either ever had two owners.
  *
- *   npm run build && node --import tsx bench/redeploy.ts [SIGTERM | SIGKILL] [rounds] [redlock-instance.ts]
+ *   npm run build && node --import tsx bench/redeploy.ts [SIGTERM | SIGKILL] [rounds]
  */
 import { fork, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { median } from './statistics.js'
 
 interface InstanceReport {
   /** The event, such as `lead`, `tick`, `start` or `answered`. */
@@ -17,14 +18,11 @@ interface InstanceReport {
   readonly at: number
 }
 
-const [signal = 'SIGTERM', rounds = '10', program = 'redeploy-instance.mjs'] = process.argv.slice(2)
+const [signal = 'SIGTERM', rounds = '10'] = process.argv.slice(2)
 const BASE_PORT = 20_000 + (process.pid % 20_000)
 const seeds = [0, 1, 2].map((number) => `127.0.0.1:${BASE_PORT + number}`).join()
-/**
- * Delay between one instance joining and the next being stopped. With Redlock it must exceed the
- * lease.
- */
-const RESTART_INTERVAL_MS = program === 'redeploy-instance.mjs' ? 2000 : 7000
+/** Delay between one instance joining and the next being stopped. */
+const RESTART_INTERVAL_MS = 2000
 
 let lastTick = 0
 let tickGap = 0
@@ -60,7 +58,7 @@ function handleReport(instance: ChildProcess, { what, of, at }: InstanceReport):
 }
 
 function startInstance(number: number): ChildProcess {
-  const instance = fork(`bench/${program}`, [
+  const instance = fork('bench/redeploy-instance.mjs', [
     `copy-${number}`,
     `127.0.0.1:${BASE_PORT + number}`,
     seeds,
@@ -72,18 +70,17 @@ function startInstance(number: number): ChildProcess {
   return instance
 }
 
-async function waitUntilJoined(instance: ChildProcess): Promise<void> {
-  for (;;) {
-    const [report] = (await once(instance, 'message')) as [InstanceReport]
-    if (report.what === 'in') return
-  }
+function waitUntilJoined(instance: ChildProcess): Promise<void> {
+  return new Promise((resolve) => {
+    instance.on('message', ({ what }: InstanceReport) => {
+      if (what === 'in') resolve()
+    })
+  })
 }
 
 /** Formats the median, maximum and count. */
 function formatGaps(gaps: readonly number[]): string {
-  const ordered = [...gaps].sort((a, b) => a - b)
-  const median = ordered[Math.floor(ordered.length / 2)] ?? 0
-  return `${median} ms, at most ${ordered.at(-1) ?? 0} ms (${gaps.length})`
+  return `${Math.round(median(gaps))} ms, at most ${Math.max(...gaps)} ms (${gaps.length})`
 }
 
 const instances = [0, 1, 2].map(startInstance)

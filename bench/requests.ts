@@ -1,87 +1,46 @@
 /**
- * Request benchmarks: an empty request against a bare HTTP server; rows, value registers and locks
- * against etcd; rows during faults, under overload and in a growing store; import time; the cost of many held locks; and handover time for locks and shards.
- * Prints each figure with its target, or all figures as one line with --json.
+ * Measures requests to real agents, and prints one table row for each figure.
  *
- *   node --import tsx bench/requests.ts [empty] [rows] [large-rows] [sizes] [faults] [overload]
- *     [growth] [imports] [locks] [keys] [many] [hand-over] [sharing]
- *     [--rounds 5] [--etcd-only] [--released CHECKOUT] [--json]
+ *   node --import tsx bench/requests.ts [STEP...] [--rounds 3] [--released CHECKOUT]
  *
- * With --etcd-only, `rows` runs only the comparisons of rows with etcd. With --released, it
- * compares with that built checkout instead, and `sizes` with it as well.
+ * - rates: rows and memory beside etcd. With --released, also beside that built checkout.
+ * - locks: uncontended locks beside etcd.
+ * - join: the write rate while a node joins.
+ * - faults: the write rate with a slow replica, and with a replica down.
+ * - six-agents: CPU time per write with six agents, beside three.
+ * - counts: requests between nodes and disk syncs, in virtual time.
  */
 import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
-import { ensureBuilt } from '../test/harness/live-cluster.js'
 import { benchLocksAgainstEtcd } from './requests/beside-etcd.js'
-import { benchClusterSizes } from './requests/cluster-sizes.js'
+import { benchRates, benchSixAgents, countInVirtualTime } from './requests/cluster-sizes.js'
 import { checkEtcdPrerequisites } from './requests/etcd.js'
 import { benchWritesDuringFaults } from './requests/faults.js'
-import type { Figure } from './requests/figure.js'
-import { benchGrowth } from './requests/growth.js'
-import { benchLockHandover } from './requests/hand-over.js'
-import { benchImport } from './requests/imports.js'
-import { benchKeysAgainstEtcd } from './requests/keys.js'
-import { benchAgainstBuild, benchEmptyRequests, benchRowsAgainstEtcd } from './requests/load.js'
-import { benchManyLocks } from './requests/many.js'
-import { benchOverload } from './requests/overload.js'
-import { formatFigureRow } from './requests/report.js'
-import { runShardWorker, benchShardRebalance } from './requests/sharing.js'
+import { FIGURE_TABLE_HEADER, formatFigureRow, type Figure } from './requests/figure.js'
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
-  options: {
-    rounds: { type: 'string', default: '5' },
-    'etcd-only': { type: 'boolean', default: false },
-    released: { type: 'string' },
-    json: { type: 'boolean', default: false },
-    sharer: { type: 'boolean', default: false },
-  },
+  options: { rounds: { type: 'string', default: '3' }, released: { type: 'string' } },
 })
 const rounds = Number(values.rounds)
 const otherBuild = values.released && resolve(values.released, 'dist/murmur.js')
 const steps: Readonly<Record<string, () => Promise<Figure[]>>> = {
-  empty: () => benchEmptyRequests(rounds),
-  rows: () =>
-    otherBuild === undefined
-      ? benchRowsAgainstEtcd(rounds, 100, !values['etcd-only'])
-      : benchAgainstBuild(rounds, otherBuild),
-  'large-rows': () => benchRowsAgainstEtcd(rounds, 1000, false),
-  sizes: () => benchClusterSizes(rounds, otherBuild),
-  faults: () => benchWritesDuringFaults(rounds),
-  overload: () => benchOverload(),
-  growth: () => benchGrowth(),
-  imports: () => benchImport(Math.min(rounds, 3)),
+  rates: () => benchRates(rounds, otherBuild),
   locks: () => benchLocksAgainstEtcd(rounds),
-  keys: () => benchKeysAgainstEtcd(rounds),
-  many: () => benchManyLocks(),
-  'hand-over': () => benchLockHandover(),
-  sharing: () => benchShardRebalance(rounds),
+  join: () => benchWritesDuringFaults(['during a join'], rounds),
+  faults: () => benchWritesDuringFaults(['with a slow replica', 'with a replica down'], rounds),
+  'six-agents': () => benchSixAgents(rounds),
+  counts: countInVirtualTime,
 }
 
-async function main(): Promise<void> {
-  const wanted = positionals.length === 0 ? Object.keys(steps) : positionals
-  const missingTools = wanted.some((step) =>
-    ['empty', 'rows', 'large-rows', 'sizes', 'faults', 'locks', 'keys'].includes(step),
-  )
-    ? await checkEtcdPrerequisites()
-    : undefined
-  if (missingTools !== undefined) {
-    console.error(missingTools)
-    process.exitCode = 1
-    return
-  }
-  await ensureBuilt()
-  const figures: Figure[] = []
-  for (const step of wanted) {
-    const stepFigures = await steps[step]?.()
-    if (stepFigures === undefined) throw new RangeError(`there is no step ${step}`)
-    for (const figure of stepFigures) console.error(formatFigureRow(figure))
-    figures.push(...stepFigures)
-  }
-  if (values.json) console.log(JSON.stringify({ figures }))
+const missingTools = await checkEtcdPrerequisites()
+if (missingTools !== undefined) {
+  console.error(missingTools)
+  process.exit(1)
 }
-
-const [dataDir = '', seed = '', expect = ''] = positionals
-if (values.sharer) await runShardWorker(dataDir, seed, Number(expect))
-else await main()
+console.log(FIGURE_TABLE_HEADER)
+for (const step of positionals.length === 0 ? Object.keys(steps) : positionals) {
+  const figures = await steps[step]?.()
+  if (figures === undefined) throw new RangeError(`there is no step ${step}`)
+  for (const figure of figures) console.log(formatFigureRow(figure))
+}

@@ -4,7 +4,7 @@
  */
 import { execFileSync, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
@@ -107,13 +107,6 @@ export function cutLink(datacenter: number): void {
 
 export function restoreLink(datacenter: number): void {
   runIp([`link set far${datacenter} master core`])
-}
-
-/** Returns the bytes that have entered and left a datacenter, including Ethernet headers. */
-export function readLinkBytes(datacenter: number): number {
-  const counters = new RegExp(`near${datacenter}:\\s*(\\d+)(?:\\s+\\d+){7}\\s+(\\d+)`)
-  const [, received, sent] = counters.exec(readFileSync('/proc/self/net/dev', 'utf8')) ?? []
-  return Number(received) + Number(sent)
 }
 
 function runIp(commands: readonly string[], namespace?: string): void {

@@ -1,6 +1,7 @@
 /**
  * Follows the procedures of docs/datacenters.md with real agents under load, and exits with 1 if a
- * command fails or an acknowledged row is lost. It needs the same packages as the benchmark.
+ * command fails or an acknowledged row is lost. It needs Linux, root, and Debian's iproute2,
+ * vde-switch and vde-wirefilter.
  *
  *   npm run soak -- datacenters
  *   node --import tsx bench/datacenters/procedures.ts [retire] [tie-breaker] [lose-quorum]

@@ -5,10 +5,10 @@
  * The change is one join, or with `--alter` a higher replication factor, for which every member
  * streams for 30 to 60 s.
  *
- *     npm run bench:large-rings                      # 100 and 1,000 members
- *     npm run bench:large-rings -- 10000 --after 0   # without the time after the change
- *     npm run bench:large-rings -- 300 --level 5     # at an earlier feature level
- *     npm run bench:large-rings -- 100 200 --alter
+ *     node --import tsx bench/large-rings/join.ts [MEMBERS...] [--alter] [--level N] [--after SECONDS]
+ *
+ * `--level` selects an earlier feature level. `--after` is the time after the change whose traffic is
+ * counted too. 10,000 members need a larger heap, such as `--max-old-space-size=16000`.
  *
  * All nodes run in one process, and share what is immutable: decoded records by digest, the token
  * rings and plans derived from them, and unchanged pages of the member table.

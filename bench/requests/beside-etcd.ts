@@ -35,35 +35,24 @@ export async function benchLocksAgainstEtcd(rounds: number): Promise<Figure[]> {
   }
 }
 
-/** @param idlePeriod awaited between the warm-up and the measurement */
-export async function measureEtcdLocks(
-  folder: string,
-  client: string,
-  counts = COUNTS,
-  idlePeriod?: Promise<unknown>,
-): Promise<LockMeasurement> {
+async function measureEtcdLocks(folder: string, client: string): Promise<LockMeasurement> {
   const etcd = new Etcd(folder)
   try {
     await etcd.start()
-    return await etcd.measureLocks(client, counts, idlePeriod)
+    return await etcd.measureLocks(client, COUNTS)
   } finally {
     await etcd.close()
   }
 }
 
-/** @param idlePeriod called and awaited between the warm-up and the measurement */
-export async function measureAgentLocks(
-  counts = COUNTS,
-  idlePeriod?: () => Promise<unknown>,
-): Promise<LockMeasurement> {
+async function measureAgentLocks(): Promise<LockMeasurement> {
   const voters = new VoterCluster()
   try {
     await voters.start()
     return await measureLocks(
       await voters.addClientAgent('program'),
-      counts,
+      COUNTS,
       () => voters.cpuMillis,
-      idlePeriod,
     )
   } finally {
     await voters.close()

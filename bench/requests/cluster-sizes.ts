@@ -1,7 +1,6 @@
 /**
- * Measures whether a request costs the same in a large cluster as in a small one: requests between
- * nodes in virtual time, CPU time per write with three and six agents, and the write rate during a
- * join. The rates of three agents are compared with etcd's and, optionally, with another build's.
+ * Measures reads and writes of rows: the rates of three agents beside etcd's, and whether a request
+ * costs the same in a large cluster as in a small one.
  */
 import { join } from 'node:path'
 import { countRequests } from '../../test/features/kv/core/request-counts.js'
@@ -15,12 +14,11 @@ import {
 } from './comparison.js'
 import type { Load, Servers } from './comparison.js'
 import { Etcd } from './etcd.js'
-import { compareWithHealthy, prepareFaults } from './faults.js'
 import type { Figure } from './figure.js'
-import { createBenchKeyspace } from './load.js'
+import { createBenchKeyspace } from './keyspace.js'
 import { VoterCluster } from './voters.js'
 
-/** Smaller than in `large-rows`, so that four clusters are measured within minutes. */
+/** Small enough that several clusters are loaded and measured within minutes. */
 const DATA_SET = { rows: 20_000, valueBytes: 1000 }
 const PATH = '/v1/kv/bench/'
 /** Each run takes one or two seconds. */
@@ -35,31 +33,33 @@ const WORKLOADS = (['write', 'read'] as const).flatMap((operation) =>
 )
 type Workload = (typeof WORKLOADS)[number]
 
-/** @param otherBuild the path of that build's `murmur.js` */
-export async function benchClusterSizes(rounds: number, otherBuild?: string): Promise<Figure[]> {
-  const counts = await countInVirtualTime()
+/** @param otherBuild the path of another build's `murmur.js`, whose rates are compared too */
+export function benchRates(rounds: number, otherBuild?: string): Promise<Figure[]> {
+  return withThreeAgents((client, folder, ours) =>
+    compareRates(client, folder, rounds, ours, otherBuild),
+  )
+}
+
+/** Compares the CPU time per write of six agents with that of three. */
+export function benchSixAgents(rounds: number): Promise<Figure[]> {
+  return withThreeAgents((client, _, ours) => compareWithSixAgents(client, rounds, ours))
+}
+
+function withThreeAgents(
+  work: (client: string, folder: string, ours: Servers) => Promise<Figure[]>,
+): Promise<Figure[]> {
   return withClient(async (client, folder) => {
     const three = new VoterCluster(['--kv'])
     try {
-      const ours = await startLoaded(client, three)
-      return [
-        ...counts,
-        ...(await compareRates(client, folder, rounds, ours, otherBuild)),
-        ...(await compareWithSixAgents(client, rounds, ours)),
-        await compareWithHealthy(
-          'during a join',
-          three,
-          await prepareFaults(client, three),
-          rounds,
-        ),
-      ]
+      return await work(client, folder, await startLoaded(client, three))
     } finally {
       await three.close()
     }
   })
 }
 
-async function countInVirtualTime(): Promise<Figure[]> {
+/** Counts the requests between nodes, and the disk syncs. */
+export async function countInVirtualTime(): Promise<Figure[]> {
   const figures: Figure[] = []
   for (const [name, cluster, bar] of [
     ['3 nodes', { nodes: 3 }, { none: true }],

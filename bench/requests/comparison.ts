@@ -4,7 +4,6 @@ import { randomInt } from 'node:crypto'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import * as v from 'valibot'
 import { buildGoClient } from './etcd.js'
@@ -26,37 +25,25 @@ const Load = v.object({
 export type Load = v.InferOutput<typeof Load>
 
 export interface Servers {
-  /** `node` is the Node client; the Go client drives all others. */
-  readonly kind: 'http' | 'etcd' | 'gateway' | 'node'
+  readonly kind: 'http' | 'etcd'
   readonly urls: readonly string[]
   readonly pids: readonly number[]
 }
 
-/** One workload, run against both Murmuration and a baseline. */
-export interface Comparison {
-  readonly label: string
-  readonly operation: 'read' | 'write' | 'get'
+interface Workload {
+  readonly operation: 'read' | 'write'
   readonly clients: number
-  readonly ours: Servers
-  readonly baseline: Servers
-  /** Fraction of the baseline's request rate to reach. If absent, the rate has no target. */
-  readonly minRateFraction?: number
-  /** Highest allowed latency, as a multiple of the baseline's. */
-  readonly maxLatencyRatio?: number
   readonly rows: number
-  /** The size of a value. Defaults to 100 bytes. */
-  readonly valueBytes?: number
-  /** The flags with the numbers of requests, if not the default for this many clients. */
-  readonly countFlags?: readonly string[]
+  readonly valueBytes: number
+  /** The client's flags for the numbers of warm-up requests and measured requests. */
+  readonly countFlags: readonly string[]
 }
 
-/** A single client is slower, so it sends fewer requests. */
-const SINGLE_CLIENT_FLAGS = ['-before', '300', '-count', '500']
-const MULTI_CLIENT_FLAGS = ['-before', '3000', '-count', '5000']
-
-const NODE_CLIENT_SCRIPT = fileURLToPath(
-  new URL('../../bench/requests/node-client.ts', import.meta.url),
-)
+interface Comparison {
+  readonly label: string
+  /** Fraction of the baseline's request rate to reach. If absent, the rate has no target. */
+  readonly minRateFraction?: number
+}
 
 export function describeServers(voters: VoterCluster, path: string): Servers {
   return {
@@ -77,30 +64,8 @@ export async function withClient<T>(
   }
 }
 
-export async function runComparisons(
-  client: string,
-  comparisons: readonly Comparison[],
-  rounds: number,
-): Promise<Figure[]> {
-  const figures: Figure[] = []
-  for (const comparison of comparisons) {
-    const ours: Load[] = []
-    const baseline: Load[] = []
-    for (let round = 0; round < rounds; round++) {
-      baseline.push(await runLoad(client, comparison, comparison.baseline))
-      ours.push(await runLoad(client, comparison, comparison.ours))
-    }
-    figures.push(...buildFigures(comparison, ours, baseline))
-  }
-  return figures
-}
-
-export async function runLoad(
-  client: string,
-  comparison: Pick<Comparison, 'operation' | 'clients' | 'rows' | 'valueBytes' | 'countFlags'>,
-  servers: Servers,
-): Promise<Load> {
-  const { operation, clients, rows, valueBytes = 100 } = comparison
+export async function runLoad(client: string, workload: Workload, servers: Servers): Promise<Load> {
+  const { operation, clients, rows, valueBytes, countFlags } = workload
   const { kind, urls, pids } = servers
   const workloadFlags = [
     '-kind',
@@ -117,22 +82,18 @@ export async function runLoad(
     '-first',
     String(randomInt(rows)),
   ]
-  const counts = comparison.countFlags ?? (clients === 1 ? SINGLE_CLIENT_FLAGS : MULTI_CLIENT_FLAGS)
-  const targetFlags = ['-endpoints', urls.join(), '-pids', pids.join(), ...counts]
-  const flags = [...workloadFlags, ...targetFlags]
-  const { stdout } = await (kind === 'node'
-    ? run(process.execPath, ['--import', 'tsx', NODE_CLIENT_SCRIPT, ...flags])
-    : run(client, ['load', ...flags]))
+  const targetFlags = ['-endpoints', urls.join(), '-pids', pids.join()]
+  const { stdout } = await run(client, ['load', ...workloadFlags, ...targetFlags, ...countFlags])
   return v.parse(Load, JSON.parse(stdout))
 }
 
 /** Returns the rate, the median latency, the p99, and the CPU time of servers and of clients. */
 export function buildFigures(
-  comparison: Pick<Comparison, 'label' | 'minRateFraction' | 'maxLatencyRatio'>,
+  comparison: Comparison,
   ours: readonly Load[],
   baseline: readonly Load[],
 ): Figure[] {
-  const { label: what, minRateFraction, maxLatencyRatio } = comparison
+  const { label: what, minRateFraction } = comparison
   const figure = (name: keyof Load, label: string, unit: string, bar: object): Figure => {
     const select = (load: Load): number => load[name]
     return {
@@ -143,11 +104,10 @@ export function buildFigures(
     }
   }
   const none = { none: true }
-  const latency = maxLatencyRatio === undefined ? none : { times: maxLatencyRatio }
   return [
     figure('rate', 'rate', '/s', minRateFraction === undefined ? none : { share: minRateFraction }),
-    figure('p50', 'median', 'ms', minRateFraction === undefined ? latency : none),
-    figure('p99', 'p99', 'ms', latency),
+    figure('p50', 'median', 'ms', none),
+    figure('p99', 'p99', 'ms', none),
     figure('spent', 'processor time of the servers', 'ms', none),
     figure('clients', 'processors that the clients took', 'of all', none),
   ]
@@ -156,7 +116,7 @@ export function buildFigures(
 /** Writes each row once. */
 export async function loadRows(
   client: string,
-  dataSet: Pick<Comparison, 'rows' | 'valueBytes'>,
+  dataSet: Pick<Workload, 'rows' | 'valueBytes'>,
   servers: Servers,
 ): Promise<void> {
   const countFlags = ['-count', String(dataSet.rows)]

@@ -1,13 +1,14 @@
 /** Runs a three-member etcd cluster on loopback, and the Go client that benchmarks it. */
-import { execFile, execFileSync, spawn } from 'node:child_process'
-import { openSync } from 'node:fs'
+import { execFile, execFileSync, spawn, type ChildProcess } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdirSync, openSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import * as v from 'valibot'
+import { assertDefined } from '../../src/base/assert.js'
 import { freeBasePort } from '../../test/harness/live-cluster.js'
 import { until } from '../../test/harness/until.js'
-import { BaselineCluster } from './members.js'
 import type { LockCounts, LockMeasurement } from './taking.js'
 
 const run = promisify(execFile)
@@ -35,7 +36,31 @@ export function buildGoClient(folder: string): string {
   return file
 }
 
-export class Etcd extends BaselineCluster {
+export class Etcd {
+  private readonly folder: string
+  private readonly processes: ChildProcess[] = []
+  private urls: readonly string[] = []
+
+  /** @param folder a new directory for the processes' data */
+  constructor(folder: string) {
+    this.folder = folder
+    mkdirSync(folder)
+  }
+
+  get pids(): readonly number[] {
+    return this.processes.map(({ pid }) => assertDefined(pid, 'process of a member'))
+  }
+
+  async close(): Promise<void> {
+    const live = this.processes.filter(
+      ({ exitCode, signalCode, pid }) =>
+        exitCode === null && signalCode === null && pid !== undefined,
+    )
+    const exits = live.map((member) => once(member, 'exit'))
+    for (const member of live) member.kill()
+    await Promise.all(exits)
+  }
+
   /** Resolves when all members accept writes. */
   async start(): Promise<void> {
     const port = await freeBasePort()
@@ -59,46 +84,12 @@ export class Etcd extends BaselineCluster {
     await until(areHealthy, 'three healthy members of etcd')
   }
 
-  /**
-   * @param client the path of the Go client
-   * @param idlePeriod awaited between the warm-up and the measurement
-   */
-  async measureLocks(
-    client: string,
-    counts: LockCounts,
-    idlePeriod?: Promise<unknown>,
-  ): Promise<LockMeasurement> {
+  /** @param client the path of the Go client */
+  async measureLocks(client: string, counts: LockCounts): Promise<LockMeasurement> {
     const numbers = Object.entries(counts).flatMap(([name, count]) => [`-${name}`, String(count)])
     const targetFlags = ['-endpoints', this.urls.join(), '-pids', this.pids.join()]
-    const running = run(client, [
-      'locks',
-      ...targetFlags,
-      ...numbers,
-      ...(idlePeriod ? ['-rest'] : []),
-    ])
-    void idlePeriod?.then(() => running.child.stdin?.end())
-    const { stdout } = await running
+    const { stdout } = await run(client, ['locks', ...targetFlags, ...numbers])
     return v.parse(ClientOutput, JSON.parse(stdout))
-  }
-
-  /**
-   * Writes through the JSON gateway.
-   * @returns whether the write was acknowledged
-   */
-  async write(member: number, value: string): Promise<boolean> {
-    const body = JSON.stringify({ key: btoa('key'), value: btoa(value) })
-    const response = await this.post(member, 'kv/put', body).catch(() => undefined)
-    return response?.ok ?? false
-  }
-
-  /**
-   * Kills the leader.
-   * @returns the index of a surviving member
-   */
-  async kill(): Promise<number> {
-    const leader = await this.findLeader()
-    this.processes[leader]?.kill('SIGKILL')
-    return (leader + 1) % MEMBERS.length
   }
 
   /**

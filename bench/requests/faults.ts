@@ -9,10 +9,11 @@ import { callAgent } from '../../src/cli/client/api.js'
 import { until } from '../../test/harness/until.js'
 import { describeServers, loadRows, runLoad, withClient } from './comparison.js'
 import type { Figure } from './figure.js'
-import { createBenchKeyspace, ROWS } from './load.js'
+import { createBenchKeyspace } from './keyspace.js'
 import { VoterCluster } from './voters.js'
 
-const DATA_SET = { rows: ROWS, valueBytes: 1000 }
+/** Far more than the caches hold. */
+const DATA_SET = { rows: 200_000, valueBytes: 1000 }
 const CLIENTS = 128
 const COUNT_FLAGS = ['-before', '1000', '-count', '10000']
 
@@ -33,7 +34,12 @@ const FAULTS = {
   'during a join': { share: 0.7, measureFault: measureDuringJoin },
 }
 
-export async function benchWritesDuringFaults(rounds: number): Promise<Figure[]> {
+type Fault = keyof typeof FAULTS
+
+export async function benchWritesDuringFaults(
+  faults: readonly Fault[],
+  rounds: number,
+): Promise<Figure[]> {
   return withClient(async (client) => {
     const voters = new VoterCluster(['--kv'])
     try {
@@ -41,11 +47,7 @@ export async function benchWritesDuringFaults(rounds: number): Promise<Figure[]>
       await createBenchKeyspace(voters)
       const measure = await prepareFaults(client, voters)
       const figures: Figure[] = []
-      for (const fault of [
-        'with a slow replica',
-        'with a replica down',
-        'during a join',
-      ] as const) {
+      for (const fault of faults) {
         await waitForHints(voters)
         figures.push(await compareWithHealthy(fault, voters, measure, rounds))
       }
@@ -57,7 +59,7 @@ export async function benchWritesDuringFaults(rounds: number): Promise<Figure[]>
 }
 
 /** Loads the rows, and returns the measurement. */
-export async function prepareFaults(client: string, voters: VoterCluster): Promise<MeasureRate> {
+async function prepareFaults(client: string, voters: VoterCluster): Promise<MeasureRate> {
   const all = describeServers(voters, '/v1/kv/bench/')
   await loadRows(client, DATA_SET, all)
   const servers = { ...all, urls: all.urls.slice(0, 2), pids: all.pids.slice(0, 2) }
@@ -65,8 +67,8 @@ export async function prepareFaults(client: string, voters: VoterCluster): Promi
   return async () => (await runLoad(client, { ...load, operation: 'write' }, servers)).rate
 }
 
-export async function compareWithHealthy(
-  fault: keyof typeof FAULTS,
+async function compareWithHealthy(
+  fault: Fault,
   voters: VoterCluster,
   measure: MeasureRate,
   rounds: number,

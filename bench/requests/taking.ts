@@ -10,9 +10,6 @@ export interface LockCounts {
   readonly together: number
 }
 
-/** Warm-up count for clusters that then sit idle: enough for V8 to optimize the hot code. */
-export const IDLE_WARMUP_LOCKS = 5000
-
 /** In milliseconds. Concurrent operations are measured from their common start. */
 export interface LockLatencies {
   readonly lock: readonly number[]
@@ -26,19 +23,14 @@ export interface LockMeasurement {
   readonly spent: number
 }
 
-/**
- * @param getCpuMillis returns the voters' total CPU time so far, in milliseconds
- * @param idlePeriod called and awaited between the warm-up and the measurement
- */
+/** @param getCpuMillis returns the voters' total CPU time so far, in milliseconds */
 export async function measureLocks(
   agent: Agent,
   { before, alone, together }: LockCounts,
   getCpuMillis: () => number,
-  idlePeriod?: () => Promise<unknown>,
 ): Promise<LockMeasurement> {
   await lockSequentially(agent, 'before', before)
   await lockConcurrently(agent, 'before', together)
-  await idlePeriod?.()
   const spentBefore = getCpuMillis()
   const sequential = await lockSequentially(agent, 'alone', alone)
   const cpuPerLock = (getCpuMillis() - spentBefore) / alone
@@ -75,7 +67,7 @@ async function lockConcurrently(
   const lock = await timeConcurrently(createLockNames(prefix, count), async (name) => {
     locks.push(await agent.lock(name))
   })
-  return { lock, release: await timeConcurrently(locks, (cpuPerLock) => cpuPerLock.release()) }
+  return { lock, release: await timeConcurrently(locks, (held) => held.release()) }
 }
 
 /**
@@ -84,12 +76,12 @@ async function lockConcurrently(
  */
 async function timeConcurrently<T>(
   all: readonly T[],
-  work: (cpuPerLock: T) => Promise<void>,
+  work: (item: T) => Promise<void>,
 ): Promise<number[]> {
   const startedAt = performance.now()
   return Promise.all(
-    all.map(async (cpuPerLock) => {
-      await work(cpuPerLock)
+    all.map(async (item) => {
+      await work(item)
       return performance.now() - startedAt
     }),
   )

@@ -13,7 +13,6 @@ import { configurationOf, runAgent, type Agent } from '../../src/index.js'
 import { freeBasePort } from '../../test/harness/live-cluster.js'
 import { until } from '../../test/harness/until.js'
 
-export const VOTERS = ['n1', 'n2', 'n3'] as const
 export type VoterName = `n${number}`
 
 const CLI_PATH = fileURLToPath(new URL('../../dist/murmur.js', import.meta.url))
@@ -32,7 +31,7 @@ export class VoterCluster {
    * @param flags extra flags for the voters
    * @param command the path of the CLI build to run
    */
-  constructor(flags: readonly string[] = [], command = CLI_PATH, size: number = VOTERS.length) {
+  constructor(flags: readonly string[] = [], command = CLI_PATH, size = 3) {
     this.names = Array.from({ length: size }, (_, i) => `n${i + 1}` as const)
     this.flags = flags
     this.command = command
@@ -78,28 +77,8 @@ export class VoterCluster {
   }
 
   /** HOST:PORT of the voter's Consul-compatible API. */
-  consulAddress(name: VoterName): string {
+  private consulAddress(name: VoterName): string {
     return `127.0.0.1:${this.port + 2 * this.names.length + this.names.indexOf(name)}`
-  }
-
-  /**
-   * Writes a key through the Consul API, as Patroni does.
-   * @returns whether the write was acknowledged
-   */
-  async write(voter: number, value: string): Promise<boolean> {
-    const url = `http://${this.consulAddress(this.names[voter] ?? 'n1')}/v1/kv/key`
-    const signal = AbortSignal.timeout(15_000)
-    const response = await fetch(url, { method: 'PUT', body: value, signal }).catch(() => undefined)
-    return response?.ok ?? false
-  }
-
-  /**
-   * Kills n1, which coordinated the writes.
-   * @returns the index of a surviving voter
-   */
-  async kill(): Promise<number> {
-    await this.stopVoter('n1', 'SIGKILL')
-    return 1
   }
 
   /** Total CPU time of the voters so far. proc(5) reports it in ticks of 10 ms. */

@@ -61,9 +61,8 @@ describe.each(PAGES)('%s', (page) => {
   test('has no broken links to files', () => {
     const links = [...text.matchAll(/\]\(([^)#\s]+)[^)]*\)/g)].map((match) => match[1] ?? '')
     const local = links.filter((link) => !link.startsWith('http'))
-    // Benchmark result pages are generated, so they may be missing.
     const missing = local.filter((link) => !existsSync(join(root, dirname(page), link)))
-    expect(missing.filter((link) => !/bench\/[\w-]+\.md$/.test(link))).toEqual([])
+    expect(missing).toEqual([])
   })
 
   test('has no broken links to headings', () => {

@@ -5,10 +5,8 @@ MURMUR names the command (default: `murmur` on the PATH; for a checkout, use `no
 import json
 import os
 import shlex
-import signal
 import subprocess
 
-LEAVE = signal.SIGINT  # a graceful leave; SIGTERM only drains
 MURMUR = shlex.split(os.environ.get("MURMUR", "murmur"))
 KIND = {"member.up": "alive", "member.down": "failed", "member.left": "left", "member.removed": "gone"}
 
@@ -46,10 +44,3 @@ def parse(line):
         return "updated", said["node"]
     kind = KIND.get(said.get("event"))
     return (kind, said.get("node")) if kind else None
-
-
-def members(addr, run):
-    """One agent's current members, as name -> status. run(argv) runs inside the agent's namespace."""
-    nodes = json.loads(run([*MURMUR, "status", "--api", f"http://{addr}:7980", "--json"]))["nodes"]
-    return {n["name"]: "left" if n["state"] == "left" else {"up": "alive", "suspect": "alive", "down": "failed"}[n["liveness"]]
-            for n in nodes}

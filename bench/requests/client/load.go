@@ -27,11 +27,10 @@ type request func(member int, row int)
 // with times in milliseconds.
 func load(args []string) {
 	flags := flag.NewFlagSet("load", flag.ExitOnError)
-	kind := flags.String("kind", "http", "http, etcd, or gateway (etcd's JSON gateway)")
-	what := flags.String("what", "", "read, write, or get (fetch the endpoint URL itself)")
+	kind := flags.String("kind", "http", "http or etcd")
+	what := flags.String("what", "", "read or write")
 	endpoints := flags.String("endpoints", "", "comma-separated URLs, to which row keys are appended")
 	pids := flags.String("pids", "", "comma-separated PIDs of the servers")
-	query := flags.String("query", "", "query string for -kind http")
 	clients := flags.Int("clients", 1, "number of concurrent requests")
 	rows := flags.Int("rows", 1, "number of distinct rows")
 	valueBytes := flags.Int("bytes", 100, "size of a value")
@@ -42,11 +41,9 @@ func load(args []string) {
 
 	urls := strings.Split(*endpoints, ",")
 	value := newValues(*valueBytes)
-	send := newHTTPRequest(urls, *what, *query, *clients, value)
+	send := newHTTPRequest(urls, *what, *clients, value)
 	if *kind == "etcd" {
 		send = newEtcdRequest(urls, *what, value)
-	} else if *kind == "gateway" {
-		send = newGatewayRequest(urls, *clients, value)
 	}
 	// The stride is a prime, so consecutive requests visit every row once before any is repeated.
 	run := func(first int, count int) []time.Duration {
@@ -123,27 +120,14 @@ func newEtcdRequest(urls []string, what string, value func(row int) []byte) requ
 	return func(member int, row int) { senders[member](row) }
 }
 
-func newHTTPRequest(urls []string, what string, query string, clients int, value func(row int) []byte) request {
+func newHTTPRequest(urls []string, what string, clients int, value func(row int) []byte) request {
 	send := newHTTPSender(clients)
 	return func(member int, row int) {
-		switch what {
-		case "get":
-			send(http.MethodGet, urls[member], nil)
-		case "read":
-			send(http.MethodGet, urls[member]+rowKey(row)+query, nil)
-		default:
-			send(http.MethodPut, urls[member]+rowKey(row)+query, value(row))
+		if what == "read" {
+			send(http.MethodGet, urls[member]+rowKey(row), nil)
+		} else {
+			send(http.MethodPut, urls[member]+rowKey(row), value(row))
 		}
-	}
-}
-
-func newGatewayRequest(urls []string, clients int, value func(row int) []byte) request {
-	send := newHTTPSender(clients)
-	return func(member int, row int) {
-		// json.Marshal encodes byte slices as base64, which the gateway expects.
-		body, err := json.Marshal(map[string][]byte{"key": []byte(rowKey(row)), "value": value(row)})
-		check(err)
-		send(http.MethodPost, urls[member]+"/v3/kv/put", body)
 	}
 }
 

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"flag"
 	"fmt"
-	"io"
 	"os"
 	"sync"
 	"time"
@@ -27,7 +26,6 @@ func locks(args []string) {
 	warm := flags.Int("before", 0, "number of warm-up locks")
 	alone := flags.Int("alone", 0, "number of locks to acquire and release sequentially")
 	together := flags.Int("together", 0, "number of locks to acquire concurrently, then release")
-	rest := flags.Bool("rest", false, "wait for standard input to close before measuring")
 	check(flags.Parse(args))
 
 	client := newEtcdClient(*endpoints)
@@ -38,10 +36,6 @@ func locks(args []string) {
 
 	lockSequentially(session, "before", *warm)
 	lockConcurrently(session, "before", *together)
-	if *rest {
-		_, err := io.Copy(io.Discard, os.Stdin)
-		check(err)
-	}
 	before := processCPUTime(*pids)
 	one := lockSequentially(session, "alone", *alone)
 	spent := processCPUTime(*pids) - before
