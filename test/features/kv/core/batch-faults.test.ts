@@ -6,37 +6,29 @@ import { getWriteCost } from '../../../../src/features/kv/agent/write-admission.
 import { MAX_IN_FLIGHT_ROW_BYTES } from '../../../../src/features/kv/core/byte-semaphore.js'
 import { MIN_HLC_TIME } from '../../../../src/features/kv/core/hybrid-clock.js'
 import type { PutResult } from '../../../../src/features/kv/core/requests/key-value.js'
-import { encodeRowVersion, type Version } from '../../../../src/features/kv/core/version.js'
 import { hostIdFor } from '../../../cluster/fixture.js'
-import { DatacenterCluster } from './datacenter-cluster.js'
+import { describeResult } from './data-cluster/clients.js'
+import { type DataCluster, TIMESTAMP } from './data-cluster/data-cluster.js'
+import { START_TIME } from './data-cluster/gossip.js'
+import { startDatacenters } from './data-cluster/layouts.js'
 
 const KEYS = Array.from({ length: 500 }, (_, i) => `row ${i}`)
 const TIMEOUT_MS = 5000
 const MAX_REQUESTS = 30
 const DAY_MS = 86_400_000
 
-async function storeEverywhere(
-  cluster: DatacenterCluster,
-  key: string,
-  version: Partial<Version>,
-): Promise<void> {
-  const value = encodeRowVersion({ stamp: cluster.timestamp, value: encodeUtf8('old'), ...version })
-  for (const name of cluster.names)
-    await cluster.getNode(name).store.put({ key: cluster.getStorageKey(key), value })
+function storeFromFuture(cluster: DataCluster, key: string): Promise<void> {
+  const stamp = { ...TIMESTAMP, millis: START_TIME + DAY_MS }
+  return cluster.storeVersion(cluster.names, key, 'old', { stamp })
 }
 
-function storeFromFuture(cluster: DatacenterCluster, key: string): Promise<void> {
-  const stamp = { ...cluster.timestamp, millis: cluster.timestamp.millis + DAY_MS }
-  return storeEverywhere(cluster, key, { stamp })
-}
-
-function fillDisk(cluster: DatacenterCluster, name: string): void {
+function fillDisk(cluster: DataCluster, name: string): void {
   cluster.getNode(name).storage.write = () =>
     Promise.reject(new StorageError('full', 'The disk is full.', 'Free disk space.'))
 }
 
 /** Writes all keys through n11, and returns each row's outcome or error code. */
-async function writeAll(cluster: DatacenterCluster, method: 'putAll' | 'putMerged') {
+async function writeAll(cluster: DataCluster, method: 'putAll' | 'putMerged') {
   const { kv } = cluster.getNode('n11')
   const common = { keyspace: 'shop', value: encodeUtf8('new'), seen: MIN_HLC_TIME }
   const puts = KEYS.map((key) => ({ ...common, key: encodeUtf8(key), level: 'QUORUM' as const }))
@@ -46,17 +38,12 @@ async function writeAll(cluster: DatacenterCluster, method: 'putAll' | 'putMerge
       : Promise.all(puts.map((put) => kv.putMerged(put, TIMEOUT_MS)))
   // Long enough to count the requests that follow the responses, too.
   await cluster.advance(60_000)
-  return (await writing).map(describeWrite)
-}
-
-function describeWrite(result: PutResult): string {
-  if (result.kind !== 'ended') return result.kind
-  return result.outcome.kind === 'failed' ? result.outcome.trouble : result.outcome.kind
+  return (await writing).map(describeResult)
 }
 
 interface Situation {
   readonly name: string
-  readonly prepare: (cluster: DatacenterCluster) => unknown
+  readonly prepare: (cluster: DataCluster) => unknown
   /** The replicas that must get a hint for every row. */
   readonly hinted?: readonly string[]
 }
@@ -66,21 +53,21 @@ const SITUATIONS: readonly Situation[] = [
   { name: 'a replica is down', prepare: (cluster) => cluster.markDown('n12'), hinted: ['n12'] },
   {
     name: 'a replica takes 2.5 s to respond',
-    prepare: (cluster) => (cluster.getExtraDelay = (name) => (name === 'n12' ? 2500 : 0)),
+    prepare: (cluster) => (cluster.network.getExtraDelay = (name) => (name === 'n12' ? 2500 : 0)),
   },
   {
     name: 'a replica is silent',
-    prepare: (cluster) => (cluster.drops = (_, to) => to === 'n12'),
+    prepare: (cluster) => (cluster.network.drops = (_, to) => to === 'n12'),
     hinted: ['n12'],
   },
   {
     name: 'a replica refuses connections',
-    prepare: (cluster) => (cluster.refuses = (_, to) => to === 'n12'),
+    prepare: (cluster) => (cluster.network.refuses = (_, to) => to === 'n12'),
     hinted: ['n12'],
   },
   {
     name: "a replica's disk is unconfirmed",
-    prepare: (cluster) => (cluster.getNode('n12').ring.trusted = false),
+    prepare: (cluster) => (cluster.getNode('n12').membership.trusted = false),
     hinted: ['n12'],
   },
   {
@@ -103,10 +90,10 @@ const METHODS = ['putAll', 'putMerged'] as const
 test.each(SITUATIONS.flatMap((each) => METHODS.map((method) => ({ ...each, method }))))(
   `$method writes 500 rows with at most ${MAX_REQUESTS} requests if $name`,
   async ({ prepare, method, hinted = [] }) => {
-    const cluster = await DatacenterCluster.start([3])
+    const cluster = await startDatacenters([3])
     await prepare(cluster)
     expect(await writeAll(cluster, method)).toEqual(KEYS.map(() => 'written'))
-    expect(cluster.calls.length).toBeLessThanOrEqual(MAX_REQUESTS)
+    expect(cluster.network.calls.length).toBeLessThanOrEqual(MAX_REQUESTS)
     expect(cluster.hints.size).toBe(hinted.length * KEYS.length)
     expect(cluster.listHinted('row 7')).toEqual(hinted)
     expect(await cluster.request('get', 'QUORUM', 'row 7')).toMatchObject({ outcome: 'new' })
@@ -115,7 +102,7 @@ test.each(SITUATIONS.flatMap((each) => METHODS.map((method) => ({ ...each, metho
 
 /** Imports 60 large rows one after another, and returns the virtual time that this took. */
 async function measureImport(prepare?: Situation['prepare']): Promise<number> {
-  const cluster = await DatacenterCluster.start([3])
+  const cluster = await startDatacenters([3])
   await prepare?.(cluster)
   const value = new Uint8Array(400_000)
   const row = { keyspace: 'shop', value, level: 'QUORUM', seen: MIN_HLC_TIME } as const
@@ -131,7 +118,7 @@ async function measureImport(prepare?: Situation['prepare']): Promise<number> {
   }
   let hasEnded = false
   const importing = importRows().finally(() => (hasEnded = true))
-  await cluster.time.until(() => hasEnded, Infinity)
+  await cluster.runUntil(() => hasEnded, Infinity)
   await importing
   return cluster.time.now - startedAt
 }
@@ -157,17 +144,17 @@ test.each([
 ])(
   `500 rows are refused with at most ${MAX_REQUESTS} requests if $full are full and $down down`,
   async ({ full, down }) => {
-    const cluster = await DatacenterCluster.start([3])
+    const cluster = await startDatacenters([3])
     for (const name of full) fillDisk(cluster, name)
     cluster.markDown(...down)
     expect(await writeAll(cluster, 'putAll')).toEqual(KEYS.map(() => 'refused'))
     expect(cluster.listHinted('row 7')).toEqual(full)
-    expect(cluster.calls.length).toBeLessThanOrEqual(MAX_REQUESTS)
+    expect(cluster.network.calls.length).toBeLessThanOrEqual(MAX_REQUESTS)
   },
 )
 
 test('a replica that refuses a batch for another reason than a full disk gets each row alone', async () => {
-  const cluster = await DatacenterCluster.start([3])
+  const cluster = await startDatacenters([3])
   fillDisk(cluster, 'n12')
   cluster.getNode('n13').store.putAll = () => Promise.reject(new Error('one row is unreadable'))
   expect(await writeAll(cluster, 'putAll')).toEqual(KEYS.map(() => 'written'))
@@ -176,43 +163,42 @@ test('a replica that refuses a batch for another reason than a full disk gets ea
 test.each(['QUORUM', 'ALL'] as const)(
   'healthy replicas take all the large rows that the API admits at once, at %s',
   async (level) => {
-    const cluster = await DatacenterCluster.start([3])
+    const cluster = await startDatacenters([3])
     const value = new Uint8Array(500_000)
     const keys = KEYS.slice(0, Math.floor(MAX_IN_FLIGHT_ROW_BYTES / getWriteCost(value.length, 1)))
     const row = { keyspace: 'shop', value, level, seen: MIN_HLC_TIME }
     const puts = keys.map((key) => ({ ...row, key: encodeUtf8(key) }))
-    cluster.getExtraDelay = () => 100
+    cluster.network.getExtraDelay = () => 100
     const writing = cluster.getNode('n11').kv.putAll(puts, TIMEOUT_MS)
     await cluster.advance(TIMEOUT_MS)
-    expect((await writing).map(describeWrite)).toEqual(keys.map(() => 'written'))
+    expect((await writing).map(describeResult)).toEqual(keys.map(() => 'written'))
     expect(cluster.hints.size).toBe(0)
   },
 )
 
 test.each(METHODS)('with %s, only the fenced row of a batch is sent again', async (method) => {
-  const cluster = await DatacenterCluster.start([3])
-  await storeEverywhere(cluster, 'row 7', {
+  const cluster = await startDatacenters([3])
+  await cluster.storeVersion(cluster.names, 'row 7', 'old', {
     guard: { lock: 'till', token: 7, own: true, free: false },
   })
   const expected = KEYS.map((key) => (key === 'row 7' ? 'guarded' : 'written'))
   expect(await writeAll(cluster, method)).toEqual(expected)
-  expect(cluster.calls.length).toBeLessThanOrEqual(MAX_REQUESTS)
+  expect(cluster.network.calls.length).toBeLessThanOrEqual(MAX_REQUESTS)
   expect(cluster.hints.size).toBe(0)
 })
 
 test('a replica that rejects one row after the batch is acknowledged gets a hint for only that row', async () => {
-  const cluster = await DatacenterCluster.start([3])
+  const cluster = await startDatacenters([3])
   const guard = { lock: 'till', token: 7, own: true, free: false }
-  const value = encodeRowVersion({ stamp: cluster.timestamp, value: encodeUtf8('old'), guard })
-  await cluster.getNode('n13').store.put({ key: cluster.getStorageKey('row 7'), value })
-  cluster.getExtraDelay = (name) => (name === 'n13' ? 200 : 0)
+  await cluster.storeVersion(['n13'], 'row 7', 'old', { guard })
+  cluster.network.getExtraDelay = (name) => (name === 'n13' ? 200 : 0)
   expect(await writeAll(cluster, 'putMerged')).toEqual(KEYS.map(() => 'written'))
   expect([cluster.hints.size, cluster.listHinted('row 7')]).toEqual([1, ['n13']])
 })
 
 test('a coordinator that stops stores hints for the acknowledged rows that are still in flight', async () => {
-  const cluster = await DatacenterCluster.start([3])
-  cluster.drops = (_, to) => to === 'n13'
+  const cluster = await startDatacenters([3])
+  cluster.network.drops = (_, to) => to === 'n13'
   const { kv } = cluster.getNode('n11')
   const row = { keyspace: 'shop', value: null, level: 'QUORUM', seen: MIN_HLC_TIME } as const
   const writes = ['apple', 'pear'].map((key) =>
@@ -226,7 +212,7 @@ test('a coordinator that stops stores hints for the acknowledged rows that are s
 test.each([1, 3])(
   'a coordinator whose disk fails after the quorum is reached reports that it missed each of %i rows',
   async (count) => {
-    const cluster = await DatacenterCluster.start([3])
+    const cluster = await startDatacenters([3])
     const { kv, storage } = cluster.getNode('n11')
     const row = { keyspace: 'shop', value: null, level: 'QUORUM', seen: MIN_HLC_TIME } as const
     await cluster.run(kv.putMerged({ ...row, key: encodeUtf8('first') }, TIMEOUT_MS))

@@ -6,27 +6,22 @@ import type { ConsistencyLevel } from '../../../../src/base/consistency-level.js
 import { MAX_RPC_PAYLOAD_BYTES } from '../../../../src/base/rpc.js'
 import { encodeUtf8 } from '../../../../src/base/utf8.js'
 import { HEDGE_DELAY_MS } from '../../../../src/features/kv/core/requests/attempt-targets.js'
-import type { GetResult } from '../../../../src/features/kv/core/requests/key-value.js'
 import { MAX_KEYS_PER_READ_BATCH } from '../../../../src/features/kv/core/requests/request-codec.js'
 import { MAX_ROW_KEY_BYTES, MAX_ROW_VALUE_BYTES } from '../../../../src/features/kv/core/row.js'
-import { encodeRowVersion } from '../../../../src/features/kv/core/version.js'
-import { DatacenterCluster, LOCAL_ROUND_TRIP_MS } from './datacenter-cluster.js'
+import { LOCAL_ROUND_TRIP_MS } from './data-cluster/conditions.js'
+import type { DataCluster } from './data-cluster/data-cluster.js'
+import { startDatacenters } from './data-cluster/layouts.js'
 
 const TIMEOUT_MS = 2000
 
 /** Starts a read through n11. */
-function getMerged(
-  cluster: DatacenterCluster,
-  key: string,
-  level: ConsistencyLevel = 'QUORUM',
-): Promise<GetResult> {
-  const request = { keyspace: 'shop', key: encodeUtf8(key), level }
-  return cluster.getNode('n11').kv.getMerged(request, TIMEOUT_MS)
+function getMerged(cluster: DataCluster, key: string, level: ConsistencyLevel = 'QUORUM') {
+  return cluster.clients.start({ key, level }, TIMEOUT_MS)
 }
 
 /** Reads the keys concurrently, and returns their values or error codes. */
 async function readAll(
-  cluster: DatacenterCluster,
+  cluster: DataCluster,
   keys: readonly string[],
   level?: ConsistencyLevel,
 ): Promise<(string | null)[]> {
@@ -37,15 +32,13 @@ async function readAll(
 }
 
 /** Stores a version directly. Of two versions, the one with the greater text is the newer. */
-async function store(
-  cluster: DatacenterCluster,
+function store(
+  cluster: DataCluster,
   key: string,
   text: string,
   names = cluster.names,
 ): Promise<void> {
-  const value = encodeRowVersion({ stamp: cluster.timestamp, value: encodeUtf8(text) })
-  for (const name of names)
-    await cluster.getNode(name).store.put({ key: cluster.getStorageKey(key), value })
+  return cluster.storeVersion(names, key, text)
 }
 
 function createKeys(count: number): string[] {
@@ -56,22 +49,22 @@ test.each([
   { rows: 20, requests: 1 },
   { rows: MAX_KEYS_PER_READ_BATCH + 1, requests: 2 },
 ])('$rows concurrent QUORUM reads take $requests requests', async ({ rows, requests }) => {
-  const cluster = await DatacenterCluster.start([3])
+  const cluster = await startDatacenters([3])
   const keys = createKeys(rows)
   for (const key of keys.slice(1)) await store(cluster, key, key)
   expect(await readAll(cluster, keys)).toEqual([null, ...keys.slice(1)])
-  expect(cluster.calls).toHaveLength(requests)
+  expect(cluster.network.calls).toHaveLength(requests)
 })
 
 test('a lone client never waits for more reads', async () => {
-  const cluster = await DatacenterCluster.start([3])
+  const cluster = await startDatacenters([3])
   const readTwice = getMerged(cluster, 'apple').then(() => getMerged(cluster, 'pear'))
   expect(await cluster.run(readTwice)).toEqual({ outcome: null, millis: 2 * LOCAL_ROUND_TRIP_MS })
 })
 
 test('a read returns a write that completed before it, at whatever stage the previous batch is', async () => {
   for (let arrival = 0; arrival <= LOCAL_ROUND_TRIP_MS + 0.5; arrival += 0.25) {
-    const cluster = await DatacenterCluster.start([3])
+    const cluster = await startDatacenters([3])
     await store(cluster, 'apple', 'v1')
     void getMerged(cluster, 'apple')
     await cluster.advance(arrival)
@@ -84,7 +77,7 @@ test('whatever the replicas hold, a read returns at least the version of a major
   // For each row, the version on each replica; 0 if the replica lacks the row.
   const rows = fc.array(fc.tuple(fc.nat(2), fc.nat(2), fc.nat(2)), { minLength: 1, maxLength: 5 })
   const check = fc.asyncProperty(rows, fc.nat(2), async (stored, downIndex) => {
-    const cluster = await DatacenterCluster.start([3])
+    const cluster = await startDatacenters([3])
     const keys = createKeys(stored.length)
     for (const [row, versions] of stored.entries())
       for (const [i, version] of versions.entries())
@@ -104,31 +97,31 @@ test('whatever the replicas hold, a read returns at least the version of a major
 })
 
 test('a row that fails to load is read singly, and the rest of its batch is not', async () => {
-  const cluster = await DatacenterCluster.start([3])
+  const cluster = await startDatacenters([3])
   await store(cluster, 'apple', 'red')
   await store(cluster, 'pear', 'green')
   const get = jest.spyOn(cluster.getNode('n11').storage, 'get')
   get.mockRejectedValueOnce(new Error('I/O error'))
   expect(await readAll(cluster, ['apple', 'pear'])).toEqual(['red', 'green'])
   // Only the local replica is asked again.
-  expect([get.mock.calls.length, cluster.calls.length]).toEqual([3, 1])
+  expect([get.mock.calls.length, cluster.network.calls.length]).toEqual([3, 1])
 })
 
 test('rows that exceed one RPC message together are all returned', async () => {
-  const cluster = await DatacenterCluster.start([3])
+  const cluster = await startDatacenters([3])
   const keys = createKeys(3)
   for (const key of keys) await store(cluster, key, key.padEnd(MAX_ROW_VALUE_BYTES))
   const values = await readAll(cluster, keys)
   expect(values.map((value) => value?.trimEnd())).toEqual(keys)
   const longKeys = createKeys(40).map((key) => key.padEnd(MAX_ROW_KEY_BYTES))
   expect(await readAll(cluster, longKeys)).toEqual(longKeys.map(() => null))
-  for (const { bytes } of cluster.calls) expect(bytes).toBeLessThan(MAX_RPC_PAYLOAD_BYTES)
+  for (const { bytes } of cluster.network.calls) expect(bytes).toBeLessThan(MAX_RPC_PAYLOAD_BYTES)
 })
 
 test('a silent replica delays one batch, and later batches avoid it', async () => {
-  const cluster = await DatacenterCluster.start([3])
+  const cluster = await startDatacenters([3])
   await store(cluster, 'apple', 'red')
-  cluster.drops = (_, to) => to === cluster.calls[0]?.to
+  cluster.network.drops = (_, to) => to === cluster.network.calls[0]?.to
   expect(await cluster.run(getMerged(cluster, 'apple'))).toEqual({
     outcome: 'red',
     millis: HEDGE_DELAY_MS + LOCAL_ROUND_TRIP_MS,
@@ -147,10 +140,10 @@ test.each([
   'however slow the replicas are, a merged $level read ends like a single one and no later (latency known: $isMeasured)',
   async ({ level, isMeasured }) => {
     const read = async (method: 'get' | 'getMerged', delays: Record<string, number>) => {
-      const cluster = await DatacenterCluster.start([3])
+      const cluster = await startDatacenters([3])
       await store(cluster, 'apple', 'red')
       if (isMeasured) await cluster.request('get', 'ALL', 'apple')
-      cluster.getExtraDelay = (name) => delays[name] ?? 0
+      cluster.network.getExtraDelay = (name) => delays[name] ?? 0
       const request = { keyspace: 'shop', key: encodeUtf8('apple'), level }
       return cluster.run(cluster.getNode('n11').kv[method](request, TIMEOUT_MS))
     }
@@ -166,15 +159,15 @@ test.each([
 )
 
 test('reads keep succeeding while all replicas need more than half of the timeout', async () => {
-  const cluster = await DatacenterCluster.start([3])
+  const cluster = await startDatacenters([3])
   await store(cluster, 'apple', 'red')
-  cluster.getExtraDelay = () => 0.6 * TIMEOUT_MS
+  cluster.network.getExtraDelay = () => 0.6 * TIMEOUT_MS
   for (let i = 0; i < 4; i++) expect(await readAll(cluster, ['apple'])).toEqual(['red'])
 })
 
 test('a read without a quorum fails as a single read would, within its timeout', async () => {
-  const cluster = await DatacenterCluster.start([3])
-  cluster.drops = () => true
+  const cluster = await startDatacenters([3])
+  cluster.network.drops = () => true
   expect(await cluster.run(getMerged(cluster, 'apple'))).toEqual({
     outcome: 'timeout',
     millis: TIMEOUT_MS,
@@ -192,14 +185,14 @@ test.each([
 ])(
   'the unconfirmed disk of $unconfirmed does not count towards the quorum of a batch',
   async ({ unconfirmed, errorCode }) => {
-    const cluster = await DatacenterCluster.start([3])
+    const cluster = await startDatacenters([3])
     await store(cluster, 'apple', 'v1')
     // The unconfirmed node acknowledged this write too, before its disk was restored from a backup.
     await store(cluster, 'apple', 'v2', ['n13'])
-    cluster.getNode(unconfirmed).ring.trusted = false
+    cluster.getNode(unconfirmed).membership.trusted = false
     cluster.markDown('n13')
     expect(await readAll(cluster, ['apple'])).toEqual([errorCode])
-    cluster.down.clear()
+    cluster.gossip.down.clear()
     expect(await readAll(cluster, ['apple'])).toEqual(['v2'])
   },
 )
@@ -207,7 +200,7 @@ test.each([
 test.each(['before', 'during'])(
   'a replica that learns of the ban of the coordinator %s its disk read returns no row',
   async (when) => {
-    const cluster = await DatacenterCluster.start([3])
+    const cluster = await startDatacenters([3])
     if (when === 'before') cluster.banAt('n12', 'n11')
     else
       jest.spyOn(cluster.getNode('n12').storage, 'get').mockImplementationOnce(() => {
@@ -219,21 +212,21 @@ test.each(['before', 'during'])(
 )
 
 test('each row of a slow batch gets its own version, or is repaired if the replicas disagree', async () => {
-  const cluster = await DatacenterCluster.start([3])
+  const cluster = await startDatacenters([3])
   const keys = createKeys(3)
   for (const key of keys) await store(cluster, key, key)
   await store(cluster, 'row 1', 'updated', ['n12', 'n13'])
-  cluster.getExtraDelay = () => 2 * HEDGE_DELAY_MS
+  cluster.network.getExtraDelay = () => 2 * HEDGE_DELAY_MS
   expect(await readAll(cluster, keys)).toEqual(['row 0', 'updated', 'row 2'])
 })
 
 test('reads share their requests within a datacenter, and send digests to the others', async () => {
-  const cluster = await DatacenterCluster.start([3, 3])
+  const cluster = await startDatacenters([3, 3])
   const value = 'x'.repeat(1000)
   const keys = createKeys(2)
   for (const key of keys) await store(cluster, key, value)
   expect(await readAll(cluster, keys, 'LOCAL_QUORUM')).toEqual([value, value])
-  expect(cluster.calls).toHaveLength(1)
+  expect(cluster.network.calls).toHaveLength(1)
   expect(await readAll(cluster, keys)).toEqual([value, value])
-  expect(cluster.linkBytes).toBeLessThan(value.length)
+  expect(cluster.network.linkBytes).toBeLessThan(value.length)
 })

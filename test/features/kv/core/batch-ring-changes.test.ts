@@ -1,12 +1,12 @@
 /** Tests batches whose rows have the same replicas until a node joins and takes over some of them. */
 import { expect, test } from '@jest/globals'
 import { assertDefined, at } from '../../../../src/base/assert.js'
-import { encodeUtf8 } from '../../../../src/base/utf8.js'
 import { getReplicaPlan } from '../../../../src/cluster/plan/replica-plan.js'
-import { MIN_HLC_TIME } from '../../../../src/features/kv/core/hybrid-clock.js'
 import { decodeRowLocation } from '../../../../src/features/kv/core/row.js'
 import { applyChanges, createJoiningNode, hostIdFor } from '../../../cluster/fixture.js'
-import { DatacenterCluster, LOCAL_ROUND_TRIP_MS } from './datacenter-cluster.js'
+import { LOCAL_ROUND_TRIP_MS } from './data-cluster/conditions.js'
+import type { DataCluster } from './data-cluster/data-cluster.js'
+import { startDatacenters } from './data-cluster/layouts.js'
 
 const KEYS = Array.from({ length: 100 }, (_, i) => `row ${i}`)
 const TIMEOUT_MS = 2000
@@ -16,9 +16,8 @@ const TIMEOUT_MS = 2000
  * do not move.
  */
 async function prepareJoin() {
-  const cluster = await DatacenterCluster.start([3])
-  const { records } = cluster.getNode('n11').ring
-  const current = assertDefined(records.at(-1), 'a record')
+  const cluster = await startDatacenters([3])
+  const { records, ring: current } = cluster
   const who = createJoiningNode('n14', 8, current.record.features)
   const joining = applyChanges(current, [{ kind: 'join', who }])
   const isMoving = (key: string): boolean => {
@@ -26,18 +25,17 @@ async function prepareJoin() {
     return getReplicaPlan(joining.record, location)?.writes.length === 2
   }
   const startJoin = (informed = cluster.names): void => {
-    for (const name of informed) cluster.getNode(name).ring.records = [...records, joining]
+    for (const name of informed) cluster.getNode(name).membership.records = [...records, joining]
   }
-  cluster.refuses = (_, to) => to === 'n14'
+  cluster.network.refuses = (_, to) => to === 'n14'
   // The first row stays in place, so that a check of only that row misses the join.
   const keys = [...KEYS.filter((key) => !isMoving(key)), ...KEYS.filter(isMoving)]
   expect(new Set(keys.map(isMoving))).toEqual(new Set([false, true]))
   return { cluster, keys, isMoving, startJoin, epoch: joining.record.epoch }
 }
 
-function write(cluster: DatacenterCluster, key: string, level: 'QUORUM' | 'ALL') {
-  const row = { keyspace: 'shop', key: encodeUtf8(key), value: encodeUtf8(key), level }
-  return cluster.getNode('n11').kv.putMerged({ ...row, seen: MIN_HLC_TIME }, TIMEOUT_MS)
+function write(cluster: DataCluster, key: string, level: 'QUORUM' | 'ALL') {
+  return cluster.clients.start({ key, value: key, level }, TIMEOUT_MS)
 }
 
 /** Before the batch, and on the way to the replicas and back, in its query and in its write. */
@@ -63,7 +61,7 @@ test.each(JOIN_TIMES)(
     for (const each of keys.map((key) => write(cluster, key, 'QUORUM')))
       expect(await cluster.run(each)).toMatchObject({ outcome: 'written' })
     await cluster.advance(TIMEOUT_MS)
-    expect(cluster.calls.length).toBeLessThanOrEqual(30)
+    expect(cluster.network.calls.length).toBeLessThanOrEqual(30)
     for (const key of keys) expect(cluster.listHinted(key)).toEqual(isMoving(key) ? ['n14'] : [])
   },
 )
@@ -100,10 +98,7 @@ test('a row that was sent before a join split its batch is not reported as uncha
 test('exactly those reads of a batch whose rows a join moves are repeated under the new record', async () => {
   const { cluster, keys, isMoving, startJoin, epoch } = await prepareJoin()
   cluster.time.after(0.75 * LOCAL_ROUND_TRIP_MS, startJoin)
-  const { kv } = cluster.getNode('n11')
-  const reads = keys.map((key) =>
-    kv.getMerged({ keyspace: 'shop', key: encodeUtf8(key), level: 'QUORUM' }, TIMEOUT_MS),
-  )
+  const reads = keys.map((key) => cluster.clients.start({ key }, TIMEOUT_MS))
   await cluster.advance(TIMEOUT_MS)
   expect(await Promise.all(reads)).toMatchObject(
     keys.map((key) => ({ outcome: { kind: 'row', epoch: isMoving(key) ? epoch : epoch - 1 } })),

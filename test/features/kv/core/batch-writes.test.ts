@@ -4,51 +4,38 @@ import { assertDefined } from '../../../../src/base/assert.js'
 import { encodeUtf8 } from '../../../../src/base/utf8.js'
 import { MIN_HLC_TIME } from '../../../../src/features/kv/core/hybrid-clock.js'
 import type { PutResult } from '../../../../src/features/kv/core/requests/key-value.js'
-import {
-  decodeRowVersion,
-  encodeRowVersion,
-  type Version,
-} from '../../../../src/features/kv/core/version.js'
-import { DatacenterCluster, LOCAL_ROUND_TRIP_MS } from './datacenter-cluster.js'
+import { decodeRowVersion } from '../../../../src/features/kv/core/version.js'
+import { LOCAL_ROUND_TRIP_MS } from './data-cluster/conditions.js'
+import { type DataCluster, TIMESTAMP } from './data-cluster/data-cluster.js'
+import { START_TIME } from './data-cluster/gossip.js'
+import { startDatacenters } from './data-cluster/layouts.js'
 
 const KEYS = Array.from({ length: 20 }, (_, i) => `row ${i}`)
+/** The replicas other than the coordinator. */
+const OTHERS = ['n12', 'n13']
 /** A timestamp query and a write. */
 const WRITE_MS = 2 * LOCAL_ROUND_TRIP_MS
 
 /** Starts a QUORUM write through n11. */
-function putMerged(cluster: DatacenterCluster, key: string, timeoutMs = 2000): Promise<PutResult> {
-  const row = { keyspace: 'shop', key: encodeUtf8(key), value: encodeUtf8('new') }
-  return cluster
-    .getNode('n11')
-    .kv.putMerged({ ...row, level: 'QUORUM', seen: MIN_HLC_TIME }, timeoutMs)
-}
-
-/** Stores a version on n12 and n13, as if another coordinator had written it. */
-async function storeOnOthers(
-  cluster: DatacenterCluster,
-  key: string,
-  version: Partial<Version>,
-): Promise<void> {
-  const value = encodeRowVersion({ stamp: cluster.timestamp, value: encodeUtf8('old'), ...version })
-  for (const name of ['n12', 'n13'])
-    await cluster.getNode(name).store.put({ key: cluster.getStorageKey(key), value })
+function putMerged(cluster: DataCluster, key: string, timeoutMs = 2000): Promise<PutResult> {
+  return cluster.clients.start({ key, value: 'new' }, timeoutMs)
 }
 
 test('concurrent writes need no more requests than one write', async () => {
   const countRequests = async (keys: readonly string[]): Promise<number> => {
-    const cluster = await DatacenterCluster.start([3])
+    const cluster = await startDatacenters([3])
     const writes = keys.map((key) => putMerged(cluster, key))
     await cluster.advance(WRITE_MS)
     for (const write of writes) expect(await write).toMatchObject({ outcome: { kind: 'written' } })
     for (const key of keys) expect(await cluster.listHolders(key)).toEqual(cluster.names)
-    return cluster.calls.length
+    return cluster.network.calls.length
   }
   expect(await countRequests(KEYS)).toBe(await countRequests(['apple']))
 })
 
 test('clients that start at different times end up sharing their batches', async () => {
   const writesPerClient = 10
-  const cluster = await DatacenterCluster.start([3])
+  const cluster = await startDatacenters([3])
   const writeRepeatedly = async (key: string): Promise<void> => {
     for (let i = 0; i < writesPerClient; i++) {
       expect(await putMerged(cluster, key)).toMatchObject({ outcome: { kind: 'written' } })
@@ -61,11 +48,11 @@ test('clients that start at different times end up sharing their batches', async
   await cluster.advance(3 * writesPerClient * WRITE_MS)
   await Promise.all([first, second])
   // Each client writes once alone. A batch takes a timestamp query and two write requests.
-  expect(cluster.calls).toHaveLength(3 * (writesPerClient + 1))
+  expect(cluster.network.calls).toHaveLength(3 * (writesPerClient + 1))
 })
 
 test('a lone client never waits for more rows', async () => {
-  const cluster = await DatacenterCluster.start([3])
+  const cluster = await startDatacenters([3])
   const writeTwice = putMerged(cluster, 'apple').then(() => putMerged(cluster, 'pear'))
   expect(await cluster.run(writeTwice)).toEqual({ outcome: 'written', millis: 2 * WRITE_MS })
 })
@@ -74,13 +61,13 @@ test.each([3, 4, 5])(
   'at feature level %i, a write supersedes one from a fast clock at whatever stage the previous batch is',
   async (features) => {
     for (let arrival = 0; arrival <= WRITE_MS + 1; arrival += 0.5) {
-      const cluster = await DatacenterCluster.start([3], features)
+      const cluster = await startDatacenters([3], features)
       void putMerged(cluster, 'pear')
       await cluster.advance(arrival)
-      const stamp = { ...cluster.timestamp, millis: cluster.timestamp.millis + 30_000 }
-      await storeOnOthers(cluster, 'apple', { stamp })
+      const stamp = { ...TIMESTAMP, millis: START_TIME + 30_000 }
+      await cluster.storeVersion(OTHERS, 'apple', 'old', { stamp })
       // A lost reply keeps the coordinator's clock from learning the timestamp by chance.
-      cluster.losesReply = (method) => method === 'kv/batch'
+      cluster.network.losesReply = (method) => method === 'kv/batch'
       expect(await cluster.run(putMerged(cluster, 'apple'))).toMatchObject({ outcome: 'written' })
       expect(await cluster.request('get', 'ALL', 'apple')).toMatchObject({ outcome: 'new' })
     }
@@ -88,8 +75,8 @@ test.each([3, 4, 5])(
 )
 
 test('a batch does not wait for a silent replica, which gets hints once it is down', async () => {
-  const cluster = await DatacenterCluster.start([3])
-  cluster.drops = (_, to) => to === 'n13'
+  const cluster = await startDatacenters([3])
+  cluster.network.drops = (_, to) => to === 'n13'
   const { outcome, millis } = await cluster.run(putMerged(cluster, 'apple'))
   expect([outcome, millis < 100, cluster.listHinted('apple')]).toEqual(['written', true, []])
   cluster.markDown('n13')
@@ -97,9 +84,9 @@ test('a batch does not wait for a silent replica, which gets hints once it is do
 })
 
 test('a write with a short timeout does not spend it waiting for the previous batch', async () => {
-  const cluster = await DatacenterCluster.start([3])
+  const cluster = await startDatacenters([3])
   const timeoutMs = 2 * WRITE_MS
-  cluster.drops = () => true
+  cluster.network.drops = () => true
   void putMerged(cluster, 'pear', timeoutMs)
   await cluster.advance(0.1)
   const startedAt = cluster.time.now
@@ -108,17 +95,17 @@ test('a write with a short timeout does not spend it waiting for the previous ba
 })
 
 test('a batch without a quorum fails with an unknown outcome', async () => {
-  const cluster = await DatacenterCluster.start([3])
+  const cluster = await startDatacenters([3])
   const write = putMerged(cluster, 'apple')
   await cluster.advance(LOCAL_ROUND_TRIP_MS - 0.5)
-  cluster.drops = (from) => from === 'n11'
+  cluster.network.drops = (from) => from === 'n11'
   expect(await cluster.run(write)).toMatchObject({ outcome: 'timeout' })
   expect(await write).toHaveProperty('stamp')
 })
 
 test('a fenced row fails alone, and the rest of its batch is written', async () => {
-  const cluster = await DatacenterCluster.start([3])
-  await storeOnOthers(cluster, 'apple', {
+  const cluster = await startDatacenters([3])
+  await cluster.storeVersion(OTHERS, 'apple', 'old', {
     guard: { lock: 'till', token: 7, own: true, free: false },
   })
   const fenced = putMerged(cluster, 'apple')
@@ -128,16 +115,18 @@ test('a fenced row fails alone, and the rest of its batch is written', async () 
 })
 
 test('a replica that lacks the ring record of an acknowledged write stores it once it has the record', async () => {
-  const cluster = await DatacenterCluster.start([3])
-  const { ring } = cluster.getNode('n13')
-  const { records } = ring
+  const cluster = await startDatacenters([3])
+  const { membership } = cluster.getNode('n13')
+  const { records } = membership
   const current = assertDefined(records.at(-1), 'a record')
-  ring.records = [{ ...current, record: { ...current.record, epoch: current.record.epoch - 1 } }]
-  cluster.getExtraDelay = (name) => (name === 'n13' ? 200 : 0)
+  membership.records = [
+    { ...current, record: { ...current.record, epoch: current.record.epoch - 1 } },
+  ]
+  cluster.network.getExtraDelay = (name) => (name === 'n13' ? 200 : 0)
   expect(await cluster.run(putMerged(cluster, 'apple'))).toMatchObject({ outcome: 'written' })
   await cluster.advance(10)
   expect(await cluster.listHolders('apple')).toEqual(['n11', 'n12'])
-  ring.records = records
+  membership.records = records
   await cluster.advance(1000)
   expect(await cluster.listHolders('apple')).toEqual(cluster.names)
   expect(cluster.listHinted('apple')).toEqual([])
@@ -145,7 +134,7 @@ test('a replica that lacks the ring record of an acknowledged write stores it on
 
 test('each write of a batch waits for a hanging local disk until its own timeout', async () => {
   const timeoutMs = 2000
-  const cluster = await DatacenterCluster.start([3])
+  const cluster = await startDatacenters([3])
   cluster.getNode('n11').storage.write = () => new Promise(() => undefined)
   const measureWrite = async (key: string): Promise<number> => {
     const startedAt = cluster.time.now
@@ -165,9 +154,11 @@ test('each write of a batch waits for a hanging local disk until its own timeout
 test.each([0, 1, 2, 3, 50])(
   "a lock holder's write waits for a local disk that takes %i ms and lacks the row's fence",
   async (diskMs) => {
-    const cluster = await DatacenterCluster.start([3])
+    const cluster = await startDatacenters([3])
     const fence = { lock: 'till', token: 7 }
-    await storeOnOthers(cluster, 'apple', { guard: { ...fence, own: true, free: false } })
+    await cluster.storeVersion(OTHERS, 'apple', 'old', {
+      guard: { ...fence, own: true, free: false },
+    })
     const { kv, storage } = cluster.getNode('n11')
     const write = storage.write.bind(storage)
     storage.write = async (changes) => {

@@ -4,7 +4,6 @@
  */
 import { expect, test } from '@jest/globals'
 import { encodeUtf8, readUtf8 } from '../../../../src/base/utf8.js'
-import { networkTopologyStrategy } from '../../../../src/ring/replication.js'
 import { MAX_CLOCK_AHEAD_MS, MAX_HLC_TIME } from '../../../../src/features/kv/core/hybrid-clock.js'
 import { ALL_ROWS } from '../../../../src/features/kv/core/row.js'
 import { CorruptRowError } from '../../../../src/base/storage.js'
@@ -14,8 +13,10 @@ import {
   decodeRowVersion,
   encodeRowVersion,
 } from '../../../../src/features/kv/core/version.js'
-import { applyChanges, bootstrapRing, hostIdFor, withKeyspace } from '../../../cluster/fixture.js'
-import { NOON, createThreeReplicas, createRow } from './three-replicas.js'
+import { bootstrapRing, withKeyspace } from '../../../cluster/fixture.js'
+import { START_TIME } from './data-cluster/gossip.js'
+import { withReplication } from './data-cluster/layouts.js'
+import { corruptRow, createRow, createThreeReplicas } from './data-cluster/single-row.js'
 
 const fence = { lock: 'till', token: 7 }
 
@@ -26,11 +27,11 @@ test.each([
   'a fenced read does not return a deleted row from a stale disk if $name',
   async ({ hasTombstone }) => {
     const { a, b, c, get } = createThreeReplicas()
-    await c.store.put(createRow(NOON - 9000, 'deleted'))
-    if (hasTombstone) await b.store.put(createRow(NOON - 8000, null))
+    await c.store.put(createRow(START_TIME - 9000, 'deleted'))
+    if (hasTombstone) await b.store.put(createRow(START_TIME - 8000, null))
     const raiseWatermarks = raiseWatermarksTo({
-      writeBarrier: NOON - 5000,
-      purgeWatermark: NOON - 5000,
+      writeBarrier: START_TIME - 5000,
+      purgeWatermark: START_TIME - 5000,
     })
     for (const { store } of [a, b]) await store.updateWatermarks([ALL_ROWS], raiseWatermarks)
     expect([await get({ fence }), await get()]).toEqual([null, null])
@@ -39,7 +40,7 @@ test.each([
 
 test('a fenced read returns a partial write stored only on the replica that is read last', async () => {
   const { c, get } = createThreeReplicas()
-  await c.store.put(createRow(NOON - 9000, 'partial write'))
+  await c.store.put(createRow(START_TIME - 9000, 'partial write'))
   expect([await get({ fence }), await get()]).toEqual(['partial write', 'partial write'])
 })
 
@@ -50,9 +51,9 @@ test.each([
   'writes succeed when two replicas have write barriers far in the future and $name',
   async ({ isDown }) => {
     const { a, b, down, put, get } = createThreeReplicas()
-    const raiseBarrier = raiseWatermarksTo({ writeBarrier: NOON + 24 * MAX_CLOCK_AHEAD_MS })
+    const raiseBarrier = raiseWatermarksTo({ writeBarrier: START_TIME + 24 * MAX_CLOCK_AHEAD_MS })
     for (const { store } of [a, b]) await store.updateWatermarks([ALL_ROWS], raiseBarrier)
-    if (isDown) down.add(b.id)
+    if (isDown) down.add(b.name)
     expect([await put('0.80'), await put('0.95'), await get()]).toEqual([
       'written',
       'written',
@@ -78,10 +79,10 @@ test.each([
     const { a, b, c, down, put, get } = createThreeReplicas()
     if (!knowsLatestTimestamp) c.store.getLatestTimestamp = () => MAX_HLC_TIME
     for (const { store } of [a, b])
-      await store.put(createRow(NOON + 24 * MAX_CLOCK_AHEAD_MS, '0.80'))
+      await store.put(createRow(START_TIME + 24 * MAX_CLOCK_AHEAD_MS, '0.80'))
     await a.store.getLatestTimestamp()
-    a.storage.isCorrupt = true
-    down.add(b.id)
+    corruptRow(a)
+    down.add(b.name)
     await put('0.90')
     const writeResult = await put('0.95')
     down.clear()
@@ -92,21 +93,21 @@ test.each([
 
 test('a rejected write of another lock is not stored on a replica that has just started', async () => {
   const { c, down, put, get } = createThreeReplicas()
-  down.add(c.id)
+  down.add(c.name)
   expect(await put('0.80', { fence })).toBe('written')
   down.clear()
-  c.node.trusted = false
+  c.membership.trusted = false
   expect(await put('0.95', { fence: { lock: 'other', token: 9 } })).toBe('guarded')
-  c.node.trusted = true
+  c.membership.trusted = true
   expect(await get({ level: 'ALL' })).toBe('0.80')
 })
 
 test('a coordinator that has just started stores a fenced write before acknowledging it', async () => {
   const { a, down, put } = createThreeReplicas()
-  down.add(a.id)
+  down.add(a.name)
   await put('0.80', { fence })
   down.clear()
-  a.node.trusted = false
+  a.membership.trusted = false
   expect(await put('0.95', { fence })).toBe('written')
   const stored = await a.storage.get(createRow(0, null).key)
   expect(stored && decodeRowVersion(stored)?.value).toEqual(encodeUtf8('0.95'))
@@ -117,36 +118,36 @@ test('a late response to one step does not count for the next step', async () =>
     delay: (to, command) => {
       if (command.kind !== 'write') return undefined
       if (isUnderLock(command.entry.value)) return 1000
-      return to === hostIdFor('n3') ? 30 : undefined
+      return to === 'n3' ? 30 : undefined
     },
   })
-  await c.store.put(createRow(NOON - 9000, 'partial write'))
+  await c.store.put(createRow(START_TIME - 9000, 'partial write'))
   expect(await get({ fence })).toBe('timeout')
 })
 
 test('at feature level 3, writes succeed when two replicas have write barriers minutes ahead', async () => {
   const { a, b, put, get } = createThreeReplicas({ features: 3 })
-  const raiseBarrier = raiseWatermarksTo({ writeBarrier: NOON + MAX_CLOCK_AHEAD_MS / 2 })
+  const raiseBarrier = raiseWatermarksTo({ writeBarrier: START_TIME + MAX_CLOCK_AHEAD_MS / 2 })
   for (const { store } of [a, b]) await store.updateWatermarks([ALL_ROWS], raiseBarrier)
   expect([await put('0.80'), await get()]).toEqual(['written', '0.80'])
 })
 
 test('a write supersedes a future timestamp that is readable only on a slow replica', async () => {
   const { a, b, c, put, get } = createThreeReplicas({
-    delay: (to) => (to === hostIdFor('n3') ? 20 : undefined),
+    delay: (to) => (to === 'n3' ? 20 : undefined),
   })
   for (const { store } of [a, b, c]) {
-    await store.put(createRow(NOON + 24 * MAX_CLOCK_AHEAD_MS, '0.80'))
+    await store.put(createRow(START_TIME + 24 * MAX_CLOCK_AHEAD_MS, '0.80'))
     await store.getLatestTimestamp()
   }
-  a.storage.isCorrupt = b.storage.isCorrupt = true
+  corruptRow(a, b)
   expect([await put('0.95'), await get({ level: 'ALL' })]).toEqual(['written', '0.95'])
 })
 
 test('a read with a new token succeeds although the previous token has a timestamp far in the future', async () => {
   const { a, b, put, get } = createThreeReplicas()
   await put('0.80')
-  const stamp = { millis: NOON + 24 * MAX_CLOCK_AHEAD_MS, counter: 0, hostId: a.id }
+  const stamp = { millis: START_TIME + 24 * MAX_CLOCK_AHEAD_MS, counter: 0, hostId: a.hostId }
   for (const { store } of [a, b])
     await store.presentToken(createRow(0, null).key, { ...fence, stamp })
   expect(await get({ fence: { ...fence, token: 8 } })).toBe('0.80')
@@ -163,11 +164,9 @@ test.each([
       delay: (_to, command) =>
         command.kind === 'write' && command.repairs !== true ? writeDelayMs : undefined,
     })
-    await a.store.put(createRow(NOON - 9000, 'deleted'))
-    for (const { store, storage } of [b, c]) {
-      await store.put(createRow(NOON - 8000, null))
-      storage.isCorrupt = true
-    }
+    await a.store.put(createRow(START_TIME - 9000, 'deleted'))
+    for (const { store } of [b, c]) await store.put(createRow(START_TIME - 8000, null))
+    corruptRow(b, c)
     if (writeDelayMs > 2) a.store.put = () => new Promise(() => undefined)
     expect([await put('0.95', { fence }), await get()]).toEqual(expected)
   },
@@ -175,15 +174,15 @@ test.each([
 
 test('a read keeps a row that a majority has, even if only one of them stored a fencing token', async () => {
   const { a, b, c, get } = createThreeReplicas()
-  const kept = createRow(NOON - 9000, 'kept')
+  const kept = createRow(START_TIME - 9000, 'kept')
   for (const { store } of [a, b]) await store.put(kept)
   await a.store.presentToken(kept.key, {
     ...fence,
-    stamp: { millis: NOON, counter: 0, hostId: a.id },
+    stamp: { millis: START_TIME, counter: 0, hostId: a.hostId },
   })
   await c.store.updateWatermarks(
     [ALL_ROWS],
-    raiseWatermarksTo({ writeBarrier: NOON - 5000, purgeWatermark: NOON - 5000 }),
+    raiseWatermarksTo({ writeBarrier: START_TIME - 5000, purgeWatermark: START_TIME - 5000 }),
   )
   expect([await get({ level: 'ALL' }), await get()]).toEqual(['refused', 'kept'])
 })
@@ -194,20 +193,17 @@ test.each([
 ])(
   "a datacenter's only replica does not lose its token to corruption while the other up-to-date replica is $name",
   async ({ isDown, expected }) => {
-    const replication = networkTopologyStrategy({ dc1: 2, dc2: 1 })
-    const layout = applyChanges(bootstrapRing('n1', 'n2', 'n3@dc2/r'), [
-      { kind: 'create', name: 'shop', replication },
-    ])
-    const delay = (to: string) => (to === hostIdFor('n2') ? 10 : undefined)
+    const layout = withReplication(bootstrapRing('n1', 'n2', 'n3@dc2/r'), { dc1: 2, dc2: 1 })
+    const delay = (to: string) => (to === 'n2' ? 10 : undefined)
     const { b, c, down, put, get } = createThreeReplicas({ layout, delay })
     await put('0.70', { fence })
     // The next lock holder's write reaches a majority.
-    const stamp = { millis: NOON + 100, counter: 0, hostId: b.id }
+    const stamp = { millis: START_TIME + 100, counter: 0, hostId: b.hostId }
     const guard = { ...fence, token: 9, own: true, free: false }
     const value = encodeRowVersion({ stamp, guard, value: encodeUtf8('0.90') })
     for (const { store } of [b, c]) await store.put({ ...createRow(0, null), value })
-    c.storage.isCorrupt = true
-    if (isDown) down.add(b.id)
+    corruptRow(c)
+    if (isDown) down.add(b.name)
     expect(await put('former holder', { fence })).toBe(expected)
     down.clear()
     expect(await get()).toBe('0.90')
@@ -219,9 +215,9 @@ test('a write replaces a corrupt row on its only replica, even if the guarded-ro
     layout: withKeyspace(bootstrapRing('n1', 'n2', 'n3'), 1),
   })
   await put('0.70')
+  corruptRow(a, b, c)
   for (const { storage } of [a, b, c]) {
     const read = storage.get.bind(storage)
-    storage.isCorrupt = true
     storage.get = (key) =>
       readUtf8(key) === '!g' ? Promise.reject(new CorruptRowError(key, 'wrong')) : read(key)
   }

@@ -13,7 +13,10 @@ import {
 import { encodeWriteBatch } from '../../../../src/features/kv/core/requests/request-codec.js'
 import { hostIdFor } from '../../../cluster/fixture.js'
 import { VirtualTime } from '../../../harness/virtual-time.js'
-import { DatacenterCluster, REMOTE_ROUND_TRIP_MS } from './datacenter-cluster.js'
+import { REMOTE_ROUND_TRIP_MS } from './data-cluster/conditions.js'
+import type { DataCluster } from './data-cluster/data-cluster.js'
+import { START_TIME } from './data-cluster/gossip.js'
+import { startDatacenters } from './data-cluster/layouts.js'
 
 const VALUE = 'x'.repeat(1000)
 const REMOTE_NODES = ['n21', 'n22', 'n23']
@@ -24,12 +27,14 @@ describe.each(['put', 'batch'] as const)('a %s', (kind) => {
   test.each(['LOCAL_QUORUM', 'QUORUM', 'ALL'] as const)(
     'at %s sends its value once to each other datacenter',
     async (level) => {
-      const cluster = await DatacenterCluster.start([3, 3, 3])
+      const cluster = await startDatacenters([3, 3, 3])
       expect(await cluster.request(kind, level, 'a', VALUE)).toMatchObject({ outcome: 'written' })
       await cluster.advance(SETTLE_MS)
       expect(await cluster.listHolders('a')).toEqual(cluster.names)
       expect(cluster.hints.size).toBe(0)
-      const crossings = cluster.calls.filter(({ isRemote, bytes }) => isRemote && bytes > 1000)
+      const crossings = cluster.network.calls.filter(
+        ({ isRemote, bytes }) => isRemote && bytes > 1000,
+      )
       expect(crossings.map(({ to }) => to.slice(0, 2)).sort()).toEqual(['n2', 'n3'])
       for (const { bytes } of crossings) expect(bytes).toBeLessThan(VALUE.length + 250)
     },
@@ -44,9 +49,10 @@ describe.each(['put', 'batch'] as const)('a %s', (kind) => {
   test.each(faults)(
     'at $level reaches the other replicas if $node is $fault, and only it gets a hint',
     async ({ node, fault, level }) => {
-      const cluster = await DatacenterCluster.start([3, 3])
-      if (fault === 'refusing') cluster.refuses = (_, to) => to === node
-      else cluster.drops = (from, to) => from === node || (fault === 'silent' && to === node)
+      const cluster = await startDatacenters([3, 3])
+      if (fault === 'refusing') cluster.network.refuses = (_, to) => to === node
+      else
+        cluster.network.drops = (from, to) => from === node || (fault === 'silent' && to === node)
       const { outcome, millis } = await cluster.request(kind, level, 'a', VALUE)
       expect(outcome).toBe('written')
       // A batch waits for all replicas that count, until it is retried row by row.
@@ -61,7 +67,7 @@ describe.each(['put', 'batch'] as const)('a %s', (kind) => {
 
   test('at ALL is not acknowledged on the word of the forwarder alone', async () => {
     for (const node of REMOTE_NODES) {
-      const cluster = await DatacenterCluster.start([3, 3])
+      const cluster = await startDatacenters([3, 3])
       cluster.getNode(node).store.put = () => Promise.reject(new Error('disk failure'))
       cluster.getNode(node).store.putAll = () => Promise.reject(new Error('disk failure'))
       expect(await cluster.request(kind, 'ALL', 'a', VALUE)).toMatchObject({ outcome: 'refused' })
@@ -70,7 +76,7 @@ describe.each(['put', 'batch'] as const)('a %s', (kind) => {
 
   test('is rejected by a replica whose ring record has banned the coordinator', async () => {
     for (const node of REMOTE_NODES) {
-      const cluster = await DatacenterCluster.start([3, 3])
+      const cluster = await startDatacenters([3, 3])
       cluster.banAt(node, 'n11')
       await cluster.request(kind, 'LOCAL_QUORUM', 'a', VALUE)
       await cluster.advance(SETTLE_MS)
@@ -82,8 +88,8 @@ describe.each(['put', 'batch'] as const)('a %s', (kind) => {
 
 test('later writes avoid a forwarder that has been silent', async () => {
   for (const node of REMOTE_NODES) {
-    const cluster = await DatacenterCluster.start([3, 3])
-    cluster.drops = (_, to) => to === node
+    const cluster = await startDatacenters([3, 3])
+    cluster.network.drops = (_, to) => to === node
     // Each of the three replicas is tried as the forwarder at most once.
     for (let i = 0; i < 3; i++) await cluster.request('put', 'QUORUM', 'a', VALUE)
     const { millis } = await cluster.request('put', 'QUORUM', 'a', VALUE)
@@ -93,7 +99,7 @@ test('later writes avoid a forwarder that has been silent', async () => {
 
 test('a write keeps its timestamp if replicas store it once and reject it the second time', async () => {
   // With a new timestamp, it could overwrite what a client has written after reading the first.
-  const cluster = await DatacenterCluster.start([1, 2])
+  const cluster = await startDatacenters([1, 2])
   const versions = new Set<string>()
   for (const name of cluster.names) {
     const { store } = cluster.getNode(name)
@@ -104,22 +110,21 @@ test('a write keeps its timestamp if replicas store it once and reject it the se
       const isLate = isBelowBarrier && origin === 'client' && versions.size === 1
       isBelowBarrier = true
       return isLate
-        ? Promise.resolve({ kind: 'late', upTo: cluster.timestamp.millis + 1000 })
+        ? Promise.resolve({ kind: 'late', upTo: START_TIME + 1000 })
         : put(entry, origin)
     }
   }
-  cluster.losesReply = (method) => method === 'kv/forward'
+  cluster.network.losesReply = (method) => method === 'kv/forward'
   await cluster.request('put', 'QUORUM', 'a', VALUE)
   expect(versions.size).toBe(1)
 })
 
 describe('with the link between n11 and n13 broken', () => {
-  const startCluster = async (size: number, features?: number): Promise<DatacenterCluster> => {
-    const cluster = await DatacenterCluster.start([size], features)
+  const startCluster = async (size: number, features?: number): Promise<DataCluster> => {
+    const cluster = await startDatacenters([size], features)
     const isBroken = (from: string, to: string): boolean => [from, to].sort().join() === 'n11,n13'
-    cluster.drops = isBroken
-    cluster.findRelays = (from, to) =>
-      isBroken(from, to) ? cluster.names.filter((name) => name !== from && name !== to) : undefined
+    cluster.network.drops = isBroken
+    cluster.gossip.usesRelays = isBroken
     return cluster
   }
 
@@ -135,8 +140,8 @@ describe('with the link between n11 and n13 broken', () => {
 
   test('a write goes through the next relay if the first is silent', async () => {
     const cluster = await startCluster(4)
-    const { drops } = cluster
-    cluster.drops = (from, to) => drops(from, to) || to === 'n12'
+    const { drops } = cluster.network
+    cluster.network.drops = (from, to) => drops(from, to) || to === 'n12'
     expect(await cluster.request('put', 'QUORUM', 'a')).toMatchObject({ outcome: 'written' })
     expect(await cluster.listHolders('a')).toEqual(['n11', 'n13', 'n14'])
   })
@@ -172,7 +177,7 @@ test('a forwarder limits the bytes in flight to a silent replica, and still serv
 })
 
 test('a node rejects a malformed request to forward', async () => {
-  const cluster = await DatacenterCluster.start([1])
+  const cluster = await startDatacenters([1])
   const body = Uint8Array.of(9, 9, 9)
   expect(decodeForwardRequest(body)).toBeUndefined()
   await expect(cluster.getNode('n11').kv.answer('kv/forward', body)).rejects.toThrow()

@@ -5,7 +5,6 @@
 import { expect, test } from '@jest/globals'
 import { Random } from '../../../../src/base/random.js'
 import { encodeUtf8 } from '../../../../src/base/utf8.js'
-import { MAX_FEATURE_LEVEL } from '../../../../src/cluster/record/features.js'
 import { MAX_CLOCK_AHEAD_MS } from '../../../../src/features/kv/core/hybrid-clock.js'
 import { DataPlane } from '../../../../src/features/kv/core/requests/data-plane.js'
 import {
@@ -16,7 +15,11 @@ import {
 import { ClientHistory } from '../../../../simulations/data/history.js'
 import { sample } from '../../../harness/soak.js'
 import { bootstrapRing, hostIdFor, withKeyspace } from '../../../cluster/fixture.js'
-import { LossyCluster, START_TIME, type ClientOperation } from './lossy-cluster.js'
+import type { ClientOperation } from './data-cluster/clients.js'
+import { NO_LOSS, RandomConditions } from './data-cluster/conditions.js'
+import { DataCluster } from './data-cluster/data-cluster.js'
+import { START_TIME } from './data-cluster/gossip.js'
+import { atLevel } from './data-cluster/layouts.js'
 
 const NAMES = ['n1', 'n2', 'n3'] as const
 const ring = withKeyspace(bootstrapRing(...NAMES))
@@ -24,12 +27,8 @@ const { record } = ring
 const key = encodeUtf8('row')
 const RUNS = sample(300, 30)
 
-function createCluster(seed: number, lossOneIn?: number): LossyCluster {
-  return new LossyCluster(
-    seed,
-    { ...ring, record: { ...record, features: MAX_FEATURE_LEVEL } },
-    lossOneIn === undefined ? {} : { lossOneIn },
-  )
+function createCluster(seed: number, options?: typeof NO_LOSS): DataCluster {
+  return new DataCluster(atLevel(ring), new RandomConditions(seed, options))
 }
 
 /** Returns a description of the first fencing violation in the client history, or undefined. */
@@ -62,7 +61,7 @@ function getToken(operation: ClientOperation | undefined): number {
   return operation?.fence?.token ?? 0
 }
 
-async function runRandomWorkload(seed: number): Promise<LossyCluster> {
+async function runRandomWorkload(seed: number): Promise<DataCluster> {
   const cluster = createCluster(seed)
   const random = Random.from(seed).fork('clients')
   let token = 1
@@ -71,18 +70,18 @@ async function runRandomWorkload(seed: number): Promise<LossyCluster> {
     if (random.int(5) === 0) token++
     const presentedToken = random.int(3) === 0 ? Math.max(1, token - 1) : token
     const fence = random.int(8) === 0 ? undefined : { lock: 'a', token: presentedToken }
-    cluster.submit(random.int(2) === 0 ? { fence } : { fence, value: `v${++values}` })
+    cluster.clients.submit(random.int(2) === 0 ? { fence } : { fence, value: `v${++values}` })
     await cluster.advance(random.between(0, 20))
   }
-  await cluster.runUntilIdle()
-  await cluster.run()
+  await cluster.clients.runUntilIdle()
+  await cluster.clients.run()
   return cluster
 }
 
 test("a former holder's write never becomes visible after its successor's operation completes", async () => {
   const counts = { succeeded: 0, failed: 0 }
   for (let seed = 1; seed <= RUNS; seed++) {
-    const { operations } = await runRandomWorkload(seed)
+    const { operations } = (await runRandomWorkload(seed)).clients
     expect([seed, findFencingViolation(operations)]).toEqual([seed, undefined])
     for (const { outcome } of operations)
       counts[outcome?.kind === 'failed' ? 'failed' : 'succeeded'] += 1
@@ -92,8 +91,9 @@ test("a former holder's write never becomes visible after its successor's operat
 })
 
 test('a guarded row accepts only the current token until a holder deletes it', async () => {
-  const cluster = createCluster(1, 2 ** 30)
-  const run = (fence: Fence | undefined, value?: string | null) => cluster.run({ fence, value })
+  const cluster = createCluster(1, NO_LOSS)
+  const run = (fence: Fence | undefined, value?: string | null) =>
+    cluster.clients.run({ fence, value })
   /** Returns the guard that rejected the operation, or else the kind of its outcome. */
   const getOutcome = async (fence: Fence | undefined, value?: string | null): Promise<unknown> => {
     const { outcome } = await run(fence, value)
@@ -119,9 +119,9 @@ test('a guarded row accepts only the current token until a holder deletes it', a
 })
 
 test("an unfenced write inherits the row's guard, so a write with an older token cannot supersede it", async () => {
-  const cluster = createCluster(1, 2 ** 30)
-  await cluster.run({ fence: { lock: 'a', token: 6 }, value: null })
-  const { outcome } = await cluster.run({ value: 'anybody' })
+  const cluster = createCluster(1, NO_LOSS)
+  await cluster.clients.run({ fence: { lock: 'a', token: 6 }, value: null })
+  const { outcome } = await cluster.clients.run({ value: 'anybody' })
   const storedVersion = outcome?.kind === 'written' ? outcome.version : new Uint8Array()
   const guard = { lock: 'a', token: 6, own: true, free: true }
   expect(decodeRowVersion(storedVersion)).toMatchObject({ value: encodeUtf8('anybody'), guard })

@@ -2,7 +2,7 @@
 import { expect, test } from '@jest/globals'
 import { encodeUtf8 } from '../../../../src/base/utf8.js'
 import { MIN_HLC_TIME } from '../../../../src/features/kv/core/hybrid-clock.js'
-import { DatacenterCluster } from './datacenter-cluster.js'
+import { startDatacenters } from './data-cluster/layouts.js'
 
 const TIMEOUT_MS = 2000
 const ROUNDS = 6
@@ -13,7 +13,7 @@ test.each([
 ])(
   'a coordinator queues at most $maxQueuedRows rows of $valueBytes bytes for its hanging disk, and stores hints for the rest',
   async ({ rowCount, valueBytes, maxQueuedRows }) => {
-    const cluster = await DatacenterCluster.start([3])
+    const cluster = await startDatacenters([3])
     const { kv, store } = cluster.getNode('n11')
     const putAll = store.putAll.bind(store)
     const stalled: (() => void)[] = []

@@ -6,19 +6,21 @@ import { raiseWatermarksTo } from '../../../../src/features/kv/core/store/repair
 import { decodeRowVersion } from '../../../../src/features/kv/core/version.js'
 import { createRow, createRows } from '../agent/streaming-fixtures.js'
 import { hostIdFor } from '../../../cluster/fixture.js'
-import { LinkedDatacenters } from './linked-datacenters.js'
+import type { DataCluster } from './data-cluster/data-cluster.js'
+import { startWithRowServices } from './data-cluster/layouts.js'
+import { storeRows } from './data-cluster/movements.js'
 
 const DC1 = ['n1', 'n2', 'n3']
 const target = hostIdFor('n4')
 
-const startRing = (): Promise<LinkedDatacenters> =>
-  new LinkedDatacenters({ dc1: 3, dc2: 3 }, { dc1: 3, dc2: 3 }).start()
+const startCluster = (): Promise<DataCluster> =>
+  startWithRowServices({ dc1: 3, dc2: 3 }, { dc1: 3, dc2: 3 })
 
 /** Stores hints for n4 on n1. Returns whether they were all delivered. */
-function replayHints(ring: LinkedDatacenters, rows: readonly Entry[]): Promise<boolean> {
-  const { hints } = ring.getNode('n1')
+function replayHints(cluster: DataCluster, rows: readonly Entry[]): Promise<boolean> {
+  const { hints } = cluster.getNode('n1')
   for (const { key } of rows) hints.add(target, key)
-  return ring.runUntil(() => hints.getPending(target).count === 0)
+  return cluster.runUntil(() => hints.getPending(target).count === 0)
 }
 
 test.each([
@@ -27,68 +29,68 @@ test.each([
 ])(
   '$count hinted rows of $valueBytes bytes take few round trips and cross the link once',
   async ({ count, valueBytes, minRowsPerSecond, maxOverhead }) => {
-    const ring = await startRing()
-    const rows = createRows(count, valueBytes, 20, ring.keyspace)
-    await ring.write(DC1, rows)
-    expect(await replayHints(ring, rows)).toBe(true)
-    expect(await ring.readRows('n4')).toHaveLength(count)
-    expect(count / (ring.time.now / 1000)).toBeGreaterThan(minRowsPerSecond)
-    expect(ring.bytes.link / countEntryBytes(rows)).toBeLessThan(maxOverhead)
+    const cluster = await startCluster()
+    const rows = createRows(count, valueBytes, 20, cluster.keyspace)
+    await storeRows(cluster, DC1, rows)
+    expect(await replayHints(cluster, rows)).toBe(true)
+    expect(await cluster.getNode('n4').readRows()).toHaveLength(count)
+    expect(count / (cluster.time.now / 1000)).toBeGreaterThan(minRowsPerSecond)
+    expect(cluster.network.linkBytes / countEntryBytes(rows)).toBeLessThan(maxOverhead)
   },
 )
 
 test('storing and replaying hints reads the store in large batches', async () => {
-  const ring = await startRing()
-  const rows = createRows(300, 10, 20, ring.keyspace)
-  await ring.write(DC1, rows)
-  const { mock } = jest.spyOn(ring.getNode('n1').storage, 'getEach')
-  expect(await replayHints(ring, rows)).toBe(true)
+  const cluster = await startCluster()
+  const rows = createRows(300, 10, 20, cluster.keyspace)
+  await storeRows(cluster, DC1, rows)
+  const { mock } = jest.spyOn(cluster.getNode('n1').storage, 'getEach')
+  expect(await replayHints(cluster, rows)).toBe(true)
   // One lookup each for the hint, the summary and the value.
   expect(mock.calls.flatMap(([keys]) => keys)).toHaveLength(3 * rows.length)
   expect(mock.calls.length).toBeLessThan(rows.length / 16)
 })
 
 test('the hinted replica gets the newest version, whichever replicas have which', async () => {
-  const ring = await startRing()
+  const cluster = await startCluster()
   const names = ['n1', 'n2', 'n4', 'n5']
   const rows: Entry[] = []
   // Each replica lacks the row (0), has a value (1) or has a later tombstone (2).
   for (let combination = 1; combination < 3 ** names.length; combination++) {
     const versions = names.map((_, i) => Math.floor(combination / 3 ** i) % 3)
     const create = (version: number): Entry =>
-      createRow(`key ${combination}`, version, version === 1 ? 'value' : null, ring.keyspace)
+      createRow(`key ${combination}`, version, version === 1 ? 'value' : null, cluster.keyspace)
     for (const [i, name] of names.entries())
-      if (versions[i] !== 0) await ring.write([name], [create(versions[i] ?? 0)])
+      if (versions[i] !== 0) await storeRows(cluster, [name], [create(versions[i] ?? 0)])
     rows.push(create(Math.max(...versions)))
   }
-  expect(await replayHints(ring, rows)).toBe(true)
-  expect(ring.time.now).toBeLessThan(1000)
+  expect(await replayHints(cluster, rows)).toBe(true)
+  expect(cluster.time.now).toBeLessThan(1000)
   for (const { key, value } of rows)
-    expect(await ring.getNode('n4').storage.get(key)).toEqual(value)
+    expect(await cluster.getNode('n4').storage.get(key)).toEqual(value)
 })
 
 test('a hint does not spread a deleted row from a stale disk to a replica without watermarks', async () => {
-  const ring = await startRing()
+  const cluster = await startCluster()
   const repaired = raiseWatermarksTo({ writeBarrier: 25, purgeWatermark: 25 })
   for (const name of ['n1', 'n3', 'n5', 'n6'])
-    await ring.getNode(name).store.updateWatermarks([ALL_ROWS], repaired)
-  const deleted = createRow('deleted', 5, 'value', ring.keyspace)
-  await ring.write(['n2'], [deleted])
-  expect(await replayHints(ring, [deleted])).toBe(true)
-  const stored = await ring.getNode('n4').storage.get(deleted.key)
+    await cluster.getNode(name).store.updateWatermarks([ALL_ROWS], repaired)
+  const deleted = createRow('deleted', 5, 'value', cluster.keyspace)
+  await storeRows(cluster, ['n2'], [deleted])
+  expect(await replayHints(cluster, [deleted])).toBe(true)
+  const stored = await cluster.getNode('n4').storage.get(deleted.key)
   expect((stored && decodeRowVersion(stored)?.value) ?? null).toBeNull()
 })
 
 test('hints are kept while no quorum of the replicas is up', async () => {
-  const ring = await startRing()
-  const rows = createRows(3, 10, 20, ring.keyspace)
-  await ring.write(['n2'], rows)
-  for (const name of ['n2', 'n3', 'n5']) ring.down.add(hostIdFor(name))
-  const { hints } = ring.getNode('n1')
+  const cluster = await startCluster()
+  const rows = createRows(3, 10, 20, cluster.keyspace)
+  await storeRows(cluster, ['n2'], rows)
+  for (const name of ['n2', 'n3', 'n5']) cluster.gossip.down.add(name)
+  const { hints } = cluster.getNode('n1')
   for (const { key } of rows) hints.add(target, key)
-  await ring.time.until(() => false, 10_000)
+  await cluster.advance(10_000)
   expect(hints.getPending(target).count).toBe(rows.length)
-  ring.down.clear()
-  expect(await replayHints(ring, [])).toBe(true)
-  expect(await ring.readRows('n4')).toHaveLength(rows.length)
+  cluster.gossip.down.clear()
+  expect(await replayHints(cluster, [])).toBe(true)
+  expect(await cluster.getNode('n4').readRows()).toHaveLength(rows.length)
 })

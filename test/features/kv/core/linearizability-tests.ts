@@ -1,7 +1,5 @@
 /** The test of random histories, which both tiers run with different numbers of seeds. */
 import { expect, test } from '@jest/globals'
-import { MAX_FEATURE_LEVEL } from '../../../../src/cluster/record/features.js'
-import type { EncodedRecord } from '../../../../src/cluster/record/record-codec.js'
 import { FORWARD_METHOD } from '../../../../src/features/kv/core/requests/forwarding-codec.js'
 import {
   BATCH_READ_METHOD,
@@ -9,32 +7,28 @@ import {
   DIGEST_READ_METHOD,
   REPLICA_REQUEST_METHOD,
 } from '../../../../src/features/kv/core/requests/request-codec.js'
-import { networkTopologyStrategy } from '../../../../src/ring/replication.js'
 import {
   applyChanges,
   bootstrapRing,
   createJoiningNode,
   withKeyspace,
 } from '../../../cluster/fixture.js'
+import { atLevel, withReplication } from './data-cluster/layouts.js'
 import { findViolation, runBurstHistory, runRandomHistory } from './random-history.js'
 
 // With three replicas, two nodes only coordinate.
 export const fiveNodes = withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4', 'n5'), 3)
 const singleReplica = withKeyspace(bootstrapRing('n1', 'n2', 'n3'), 1)
-const twoDatacenters = applyChanges(
+const twoDatacenters = withReplication(
   bootstrapRing('n1@dc1/rack1', 'n2@dc1/rack1', 'n3@dc2/rack1', 'n4@dc2/rack1', 'n5@dc2/rack1'),
-  [{ kind: 'create', name: 'shop', replication: networkTopologyStrategy({ dc1: 2, dc2: 3 }) }],
+  { dc1: 2, dc2: 3 },
 )
 
 /** Each datacenter has more nodes than replicas. */
-const largeDatacenters = applyChanges(
+const largeDatacenters = withReplication(
   bootstrapRing(...[1, 2, 3, 4, 5, 6, 7].map((i) => `n${i}@dc${i <= 3 ? 1 : 2}/rack1`)),
-  [{ kind: 'create', name: 'shop', replication: networkTopologyStrategy({ dc1: 1, dc2: 2 }) }],
+  { dc1: 1, dc2: 2 },
 )
-
-export function atLevel(ring: EncodedRecord, features = MAX_FEATURE_LEVEL): EncodedRecord {
-  return { ...ring, record: { ...ring.record, features } }
-}
 
 const BATCH_METHODS = [BATCH_READ_METHOD, BATCH_WRITE_METHOD]
 
@@ -50,16 +44,16 @@ export function testRandomHistories(runs: number): void {
     ['in two datacenters', atLevel(twoDatacenters), [FORWARD_METHOD, DIGEST_READ_METHOD]],
   ])('random histories are linearizable %s', async (_, ring, expectedMethods) => {
     let completedCount = 0
-    const methods: string[] = []
+    const methods = new Set<string>()
     for (let seed = 1; seed <= runs; seed++) {
-      const cluster = await runRandomHistory(seed, ring)
-      const { operations } = cluster
+      const { clients, network } = await runRandomHistory(seed, ring)
+      const { operations } = clients
       expect([seed, findViolation(operations)]).toEqual([seed, undefined])
       completedCount += operations.filter(({ completedAt }) => completedAt !== undefined).length
-      methods.push(...cluster.methods)
+      for (const { method } of network.calls) methods.add(method)
     }
     expect(completedCount).toBeGreaterThan(30 * runs)
-    expect(methods).toEqual(expect.arrayContaining(expectedMethods))
+    expect([...methods]).toEqual(expect.arrayContaining(expectedMethods))
   })
 
   test.each([
@@ -72,7 +66,7 @@ export function testRandomHistories(runs: number): void {
       const burstRuns = Math.ceil(runs / 4)
       let completedCount = 0
       for (let seed = 1; seed <= burstRuns; seed++) {
-        const { operations } = await runBurstHistory(seed, atLevel(ring), atLevel(joining))
+        const operations = await runBurstHistory(seed, atLevel(ring), atLevel(joining))
         expect([seed, findViolation(operations)]).toEqual([seed, undefined])
         completedCount += operations.filter(({ completedAt }) => completedAt !== undefined).length
       }

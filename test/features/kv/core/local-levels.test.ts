@@ -1,11 +1,8 @@
 /** LOCAL_QUORUM and LOCAL_ONE neither wait for another datacenter nor are answered by one. */
 import { describe, expect, test } from '@jest/globals'
 import { MAX_IN_FLIGHT_BYTES_PER_REPLICA } from '../../../../src/features/kv/core/requests/key-value.js'
-import {
-  DatacenterCluster,
-  LOCAL_ROUND_TRIP_MS,
-  REMOTE_ROUND_TRIP_MS,
-} from './datacenter-cluster.js'
+import { LOCAL_ROUND_TRIP_MS, REMOTE_ROUND_TRIP_MS } from './data-cluster/conditions.js'
+import { startDatacenters } from './data-cluster/layouts.js'
 
 const LARGE_VALUE = 'x'.repeat(400_000)
 /** Enough large writes to fill the queue of a silent replica, and two more. */
@@ -16,7 +13,7 @@ describe.each(['LOCAL_QUORUM', 'LOCAL_ONE'] as const)('%s', (level) => {
   test.each([{ kind: 'put' }, { kind: 'batch' }] as const)(
     'a $kind is as fast with a silent datacenter and full queues',
     async ({ kind }) => {
-      const cluster = await DatacenterCluster.start([3, 3])
+      const cluster = await startDatacenters([3, 3])
       const calm = await cluster.request(kind, level, 'calm', LARGE_VALUE)
       expect(calm.outcome).toBe('written')
       expect(calm.millis).toBeLessThan(REMOTE_ROUND_TRIP_MS / 10)
@@ -24,7 +21,8 @@ describe.each(['LOCAL_QUORUM', 'LOCAL_ONE'] as const)('%s', (level) => {
       expect(await cluster.listHolders('calm')).toEqual(cluster.names)
       expect(cluster.hints.size).toBe(0)
 
-      cluster.cutLink()
+      // The link between the datacenters fails, and gossip does not notice.
+      cluster.network.drops = cluster.network.isRemote
       const keys = Array.from({ length: WRITES_TO_OVERFLOW }, (_, i) => `row${i}`)
       for (const key of keys) {
         await cluster.advance(10)
@@ -39,7 +37,7 @@ describe.each(['LOCAL_QUORUM', 'LOCAL_ONE'] as const)('%s', (level) => {
   )
 
   test('a batch stores hints for a datacenter that is down', async () => {
-    const cluster = await DatacenterCluster.start([3, 3])
+    const cluster = await startDatacenters([3, 3])
     cluster.markDown(...REMOTE_NODES)
     expect(await cluster.request('batch', level, 'apple')).toMatchObject({ outcome: 'written' })
     await cluster.advance(LOCAL_ROUND_TRIP_MS)
@@ -50,29 +48,29 @@ describe.each(['LOCAL_QUORUM', 'LOCAL_ONE'] as const)('%s', (level) => {
   test.each(['put', 'batch'] as const)(
     'a %s sends only the write itself to a remote replica',
     async (kind) => {
-      const cluster = await DatacenterCluster.start([3, 1])
+      const cluster = await startDatacenters([3, 1])
       await cluster.request(kind, level, 'apple')
       await cluster.advance(1000)
-      expect(cluster.calls.filter(({ isRemote }) => isRemote)).toHaveLength(1)
+      expect(cluster.network.calls.filter(({ isRemote }) => isRemote)).toHaveLength(1)
     },
   )
 
   test('a read contacts no other datacenter, however slow the local replicas are', async () => {
-    const cluster = await DatacenterCluster.start([3, 3])
+    const cluster = await startDatacenters([3, 3])
     await cluster.request('put', 'ALL', 'apple', 'red')
-    cluster.calls.length = 0
-    cluster.getExtraDelay = (name) => (name.startsWith('n1') ? 1000 : 0)
+    cluster.network.calls.length = 0
+    cluster.network.getExtraDelay = (name) => (name.startsWith('n1') ? 1000 : 0)
     expect(await cluster.request('get', level, 'apple')).toMatchObject({ outcome: 'red' })
-    expect(cluster.calls.filter(({ isRemote }) => isRemote)).toEqual([])
+    expect(cluster.network.calls.filter(({ isRemote }) => isRemote)).toEqual([])
   })
 
   test.each(['put', 'batch', 'get'] as const)(
     'a %s is unavailable if all local replicas are down',
     async (kind) => {
-      const cluster = await DatacenterCluster.start([3, 3])
+      const cluster = await startDatacenters([3, 3])
       cluster.markDown('n11', 'n12', 'n13')
       expect(await cluster.request(kind, level, 'apple')).toMatchObject({ outcome: 'unavailable' })
-      expect(cluster.calls).toEqual([])
+      expect(cluster.network.calls).toEqual([])
     },
   )
 })

@@ -7,8 +7,6 @@ import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { compareBytes } from '../../../../src/base/byte-order.js'
 import { encodeUtf8 } from '../../../../src/base/utf8.js'
-import { MAX_FEATURE_LEVEL } from '../../../../src/cluster/record/features.js'
-import type { EncodedRecord } from '../../../../src/cluster/record/record-codec.js'
 import {
   Coordinator,
   type CoordinatorEffect,
@@ -29,7 +27,10 @@ import {
   createJoiningNode,
   withKeyspace,
 } from '../../../cluster/fixture.js'
-import { LossyCluster } from './lossy-cluster.js'
+import { DEFAULT_KEY } from './data-cluster/clients.js'
+import { NO_LOSS, RandomConditions } from './data-cluster/conditions.js'
+import { DataCluster } from './data-cluster/data-cluster.js'
+import { atLevel } from './data-cluster/layouts.js'
 import { sample } from '../../../harness/soak.js'
 
 const NAMES = ['n1', 'n2', 'n3', 'n4'] as const
@@ -179,23 +180,18 @@ const STAGE_PAIRS: readonly (readonly [Stage, Stage])[] = [
   ),
 ]
 
-function getRing(stage: Stage): EncodedRecord {
-  return { ...records[stage], record: { ...records[stage].record, features: MAX_FEATURE_LEVEL } }
-}
-
 /** Reads through the client's entry at n1. Returns the version's number; undefined on failure. */
 async function readVersion(
-  cluster: LossyCluster,
+  cluster: DataCluster,
+  { disks }: RandomConditions,
   stage: Stage,
   readLevel: ConsistencyLevel,
   behaviors: Readonly<Record<string, ReplicaBehavior>>,
 ): Promise<number | undefined> {
-  cluster.setRing(getRing(stage))
-  cluster.getDelay = (_, to) =>
-    behaviors[to] === 'silent' && to !== 'n1' ? Infinity : cluster.drawDelay()
-  for (const [name, disk] of cluster.disks)
-    disk.diskFullFaults = behaviors[name] === 'healthy' ? 0 : 1
-  const { valueRead } = await cluster.run({ via: 'n1', level: readLevel })
+  cluster.setRecords(atLevel(records[stage]))
+  cluster.network.drops = (_, to) => behaviors[to] === 'silent' && to !== 'n1'
+  for (const [name, disk] of disks) disk.diskFullFaults = behaviors[name] === 'healthy' ? 0 : 1
+  const { valueRead } = await cluster.clients.run({ via: 'n1', level: readLevel })
   return valueRead === undefined ? undefined : Number(valueRead)
 }
 
@@ -210,12 +206,15 @@ test('a read never returns an older version than the previous read, at any movem
         [seed, stored, firstBehaviors, secondBehaviors],
         [stages, firstLevel, secondLevel],
       ) => {
-        const cluster = new LossyCluster(seed, getRing('prepared'), { lossOneIn: 2 ** 30 })
-        for (const [name, n] of Object.entries(stored))
-          cluster.storeVersion(name, `${n}`, { millis: 1 + n, counter: 0, hostId: hostIdFor('n1') })
+        const conditions = new RandomConditions(seed, NO_LOSS)
+        const cluster = new DataCluster(atLevel(records.prepared), conditions)
+        for (const [name, n] of Object.entries(stored)) {
+          const stamp = { millis: 1 + n, counter: 0, hostId: hostIdFor('n1') }
+          void cluster.storeVersion([name], DEFAULT_KEY, `${n}`, { stamp })
+        }
         await cluster.advance(100)
-        const before = await readVersion(cluster, stages[0], firstLevel, firstBehaviors)
-        const now = await readVersion(cluster, stages[1], secondLevel, secondBehaviors)
+        const before = await readVersion(cluster, conditions, stages[0], firstLevel, firstBehaviors)
+        const now = await readVersion(cluster, conditions, stages[1], secondLevel, secondBehaviors)
         if (before === undefined || now === undefined) return
         comparedCount++
         expect(now).toBeGreaterThanOrEqual(before)

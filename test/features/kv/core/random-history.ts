@@ -1,10 +1,16 @@
-/** Runs random clients and faults on a `LossyCluster`, and judges what the clients saw. */
+/** Runs random clients and faults on a `DataCluster`, and judges what the clients saw. */
 import { findLinearizabilityViolation } from '../../../../simulations/checks/linearizability.js'
 import type { Millis } from '../../../../src/base/machine.js'
 import { Random } from '../../../../src/base/random.js'
 import type { EncodedRecord } from '../../../../src/cluster/record/record-codec.js'
 import { MIN_DIGESTED_VERSION_BYTES } from '../../../../src/features/kv/core/requests/digest-reads.js'
-import { LossyCluster, START_TIME, type ClientOperation } from './lossy-cluster.js'
+import { ALL_ROWS } from '../../../../src/features/kv/core/row.js'
+import { raiseWatermarksTo } from '../../../../src/features/kv/core/store/repair-watermarks.js'
+import type { ClientOperation } from './data-cluster/clients.js'
+import { RandomConditions } from './data-cluster/conditions.js'
+import { DataCluster } from './data-cluster/data-cluster.js'
+import type { DataNode } from './data-cluster/data-node.js'
+import { START_TIME } from './data-cluster/gossip.js'
 
 const OPERATIONS = 60
 const FAULT_KINDS = ['restart', 'down', 'relay', 'slow', 'clock', 'barrier'] as const
@@ -37,14 +43,15 @@ function mayHaveTakenEffect({ value, completedAt, outcome }: ClientOperation): b
 }
 
 /** As in swarm testing, each seed enables only some kinds of fault. */
-export async function runRandomHistory(seed: number, ring: EncodedRecord): Promise<LossyCluster> {
+export async function runRandomHistory(seed: number, ring: EncodedRecord): Promise<DataCluster> {
   const random = Random.from(seed).fork('clients')
-  const cluster = new LossyCluster(seed, ring, {
+  const conditions = new RandomConditions(seed, {
     maxClockSkew: random.pick([1, 40, 5000]),
     lossOneIn: random.pick([12, 1000, 1000]),
     maxEngineDelay: random.pick([0.5, 10, 30]),
     lookupsPerEviction: random.pick([3, 8, 1000]),
   })
+  const cluster = new DataCluster(ring, conditions)
   const faults = new RandomFaults(cluster, random.fork('faults'))
   // The first operations on a row find it in no cache.
   const operationsPerKey = random.pick([8, 8, 40])
@@ -54,17 +61,17 @@ export async function runRandomHistory(seed: number, ring: EncodedRecord): Promi
     const text = `v${i}`.padEnd(random.pick([0, MIN_DIGESTED_VERSION_BYTES]), '.')
     const value = random.int(8) === 0 ? null : text
     const isBulk = random.int(4) === 0
-    cluster.submit(random.int(3) === 0 ? { key, value, isBulk } : { key })
-    const failed = cluster.operations.find(({ outcome, stamp }) => {
+    cluster.clients.submit(random.int(3) === 0 ? { key, value, isBulk } : { key })
+    const failed = cluster.clients.operations.find(({ outcome, stamp }) => {
       return outcome?.kind === 'failed' && stamp !== undefined
     })
-    if (failed !== undefined && random.int(4) === 0) cluster.retry(failed)
+    if (failed !== undefined && random.int(4) === 0) cluster.clients.retry(failed)
     faults.injectSometimes()
     await cluster.advance(random.between(0, maxPause))
   }
-  await cluster.runUntilIdle()
-  for (const key of listKeys(cluster.operations)) cluster.submit({ key })
-  await cluster.runUntilIdle()
+  await cluster.clients.runUntilIdle()
+  for (const key of listKeys(cluster.clients.operations)) cluster.clients.submit({ key })
+  await cluster.clients.runUntilIdle()
   return cluster
 }
 
@@ -76,41 +83,50 @@ export async function runBurstHistory(
   seed: number,
   stable: EncodedRecord,
   joining: EncodedRecord,
-): Promise<LossyCluster> {
+): Promise<ClientOperation[]> {
   const random = Random.from(seed).fork('clients')
   const lossOneIn = random.pick([12, 1000])
-  const cluster = new LossyCluster(seed, joining, { maxClockSkew: 5000, lossOneIn })
-  cluster.setRing(stable)
-  cluster.time.after(random.between(0, 150), () => cluster.setRing(joining))
+  const cluster = new DataCluster(
+    joining,
+    new RandomConditions(seed, { maxClockSkew: 5000, lossOneIn }),
+  )
+  cluster.setRecords(stable)
+  cluster.time.after(random.between(0, 150), () => cluster.setRecords(joining))
   const faults = new RandomFaults(cluster, random.fork('faults'))
   const keys = Array.from({ length: 12 }, (_, i) => `k${i}`)
   for (let burst = 0; burst < 10; burst++) {
     const via = random.pick(cluster.names)
     const isWrite = random.int(2) === 0
     for (const key of random.sample(keys, 8))
-      cluster.submit({ key, via, value: isWrite ? `${key} v${burst}` : undefined })
+      cluster.clients.submit({ key, via, value: isWrite ? `${key} v${burst}` : undefined })
     faults.injectSometimes()
     await cluster.advance(random.between(0, 40))
   }
-  await cluster.runUntilIdle()
-  return cluster
+  await cluster.clients.runUntilIdle()
+  return cluster.clients.operations
+}
+
+/** Performs the first step of a repair round on one replica. */
+export function raiseWriteBarrier({ store }: DataNode, upTo: Millis): void {
+  void store.updateWatermarks([ALL_ROWS], raiseWatermarksTo({ writeBarrier: Math.round(upTo) }))
 }
 
 class RandomFaults {
-  private readonly cluster: LossyCluster
+  private readonly cluster: DataCluster
   private readonly random: Random
   private readonly kinds: readonly FaultKind[]
   /** The active faults of links and nodes, such as `down n1 n2`. */
   private readonly active = new Set<string>()
 
-  constructor(cluster: LossyCluster, random: Random) {
+  constructor(cluster: DataCluster, random: Random) {
     this.cluster = cluster
     this.random = random
     this.kinds = FAULT_KINDS.filter((kind) => random.int(3) < (kind === 'restart' ? 1 : 2))
     const { active } = this
-    cluster.isDown = (observer, name) => active.has(`down ${observer} ${name}`)
-    cluster.usesRelays = (from, to) => active.has(`relay ${from} ${to}`)
-    cluster.getDelay = (from) => cluster.drawDelay() + (active.has(`slow ${from}`) ? 30 : 0)
+    cluster.gossip.isDown = (observer, name) => active.has(`down ${observer} ${name}`)
+    cluster.gossip.usesRelays = (from, to) => active.has(`relay ${from} ${to}`)
+    cluster.network.getDelay = (from) =>
+      cluster.conditions.getDelay() + (active.has(`slow ${from}`) ? 30 : 0)
   }
 
   injectSometimes(): void {
@@ -121,10 +137,10 @@ class RandomFaults {
   private inject(kind: FaultKind): void {
     const { cluster, random } = this
     const [name = '', other = ''] = random.sample(cluster.names, 2)
-    const clockOffset = cluster.clockOffsets.get(name) ?? 0
+    const clockOffset = cluster.gossip.clockOffsets.get(name) ?? 0
     switch (kind) {
       case 'restart':
-        if (random.int(4) === 0) cluster.restart(random.int(2) === 0)
+        if (random.int(4) === 0) this.restart(random.int(2) === 0)
         return
       case 'down':
       case 'relay':
@@ -132,14 +148,22 @@ class RandomFaults {
       case 'slow':
         return this.activate(`slow ${name}`, random.between(0, 50))
       case 'clock':
-        return void cluster.clockOffsets.set(name, clockOffset + random.between(-2000, 5000))
+        return void cluster.gossip.clockOffsets.set(name, clockOffset + random.between(-2000, 5000))
       case 'barrier': {
         // A repair round whose leader has a fast clock reaches the replicas one by one.
         const upTo = START_TIME + cluster.time.now + clockOffset
         for (const each of cluster.names)
-          cluster.time.after(random.between(0, 10), () => cluster.raiseWriteBarrier(each, upTo))
+          cluster.time.after(random.between(0, 10), () =>
+            raiseWriteBarrier(cluster.getNode(each), upTo),
+          )
       }
     }
+  }
+
+  private restart(restartsAll: boolean): void {
+    const { names, conditions } = this.cluster
+    for (const name of restartsAll ? names : [conditions.pickNode(names)])
+      this.cluster.restart(name)
   }
 
   private activate(fault: string, duration: Millis): void {

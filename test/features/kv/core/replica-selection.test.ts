@@ -2,26 +2,19 @@
 import { expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { assertDefined } from '../../../../src/base/assert.js'
-import { encodeUtf8 } from '../../../../src/base/utf8.js'
 import { ReplicaLatencies } from '../../../../src/features/kv/core/requests/replica-latencies.js'
-import { encodeRowVersion } from '../../../../src/features/kv/core/version.js'
-import {
-  DatacenterCluster,
-  LOCAL_ROUND_TRIP_MS,
-  REMOTE_ROUND_TRIP_MS,
-} from './datacenter-cluster.js'
+import { LOCAL_ROUND_TRIP_MS, REMOTE_ROUND_TRIP_MS } from './data-cluster/conditions.js'
+import { type DataCluster, TIMESTAMP } from './data-cluster/data-cluster.js'
+import { startDatacenters } from './data-cluster/layouts.js'
 
 const VALUE = 'x'.repeat(1000)
 
 /** Starts a cluster in which all replicas have the row `a`, and n11 has measured them. */
-async function startWarmCluster(
-  sizes: readonly number[],
-  features?: number,
-): Promise<DatacenterCluster> {
-  const cluster = await DatacenterCluster.start(sizes, features)
+async function startWarmCluster(sizes: readonly number[], features?: number): Promise<DataCluster> {
+  const cluster = await startDatacenters(sizes, features)
   await cluster.request('put', 'ALL', 'a', VALUE)
   await cluster.request('get', 'ALL', 'a')
-  cluster.calls.length = 0
+  cluster.network.calls.length = 0
   return cluster
 }
 
@@ -30,8 +23,8 @@ test('a QUORUM read sends one digest to another datacenter, and no value crosses
   const { outcome, millis } = await cluster.request('get', 'QUORUM', 'a')
   expect(outcome).toBe(VALUE)
   expect(millis).toBeLessThanOrEqual(REMOTE_ROUND_TRIP_MS + LOCAL_ROUND_TRIP_MS)
-  expect(cluster.calls.filter(({ isRemote }) => isRemote)).toHaveLength(1)
-  expect(cluster.linkBytes).toBeLessThan(150)
+  expect(cluster.network.calls.filter(({ isRemote }) => isRemote)).toHaveLength(1)
+  expect(cluster.network.linkBytes).toBeLessThan(150)
 })
 
 test('a read with digests returns and repairs the newest version, wherever it is', async () => {
@@ -39,13 +32,13 @@ test('a read with digests returns and repairs the newest version, wherever it is
   const version = fc.option(fc.record({ counter: fc.nat(1), last: fc.constantFrom('a', 'b') }))
   const versions = fc.array(version, { minLength: 4, maxLength: 4 })
   const check = fc.asyncProperty(versions, async (stored) => {
-    const cluster = await DatacenterCluster.start([2, 2])
+    const cluster = await startDatacenters([2, 2])
     const key = cluster.getStorageKey('a')
     for (const [i, each] of stored.entries()) {
       if (each === null) continue
-      const stamp = { ...cluster.timestamp, counter: each.counter }
-      const value = encodeRowVersion({ stamp, value: encodeUtf8(VALUE + each.last) })
-      await cluster.getNode(assertDefined(cluster.names[i], 'a node')).store.put({ key, value })
+      const stamp = { ...TIMESTAMP, counter: each.counter }
+      const name = assertDefined(cluster.names[i], 'a node')
+      await cluster.storeVersion([name], 'a', VALUE + each.last, { stamp })
     }
     const newest = stored
       .flatMap((each) => (each ? [`${each.counter}${each.last}`] : []))
@@ -64,7 +57,7 @@ test('a read with digests returns and repairs the newest version, wherever it is
 test('a read goes on to the remote replicas if the local ones are silent', async () => {
   const cluster = await startWarmCluster([2, 3])
   cluster.getNode('n11').storage.get = () => new Promise(() => undefined)
-  cluster.drops = (_, to) => to === 'n12'
+  cluster.network.drops = (_, to) => to === 'n12'
   const { outcome, millis } = await cluster.request('get', 'QUORUM', 'a')
   expect(outcome).toBe(VALUE)
   expect(millis).toBeLessThan(3 * REMOTE_ROUND_TRIP_MS)
@@ -72,12 +65,12 @@ test('a read goes on to the remote replicas if the local ones are silent', async
 
 test('reads settle on the nearer of two remote datacenters', async () => {
   for (const far of ['n2', 'n3']) {
-    const cluster = await DatacenterCluster.start([3, 3, 3])
-    cluster.getExtraDelay = (name) => (name.startsWith(far) ? 80 : 0)
+    const cluster = await startDatacenters([3, 3, 3])
+    cluster.network.getExtraDelay = (name) => (name.startsWith(far) ? 80 : 0)
     for (let i = 0; i < 8; i++) await cluster.request('get', 'QUORUM', `row${i}`)
-    cluster.calls.length = 0
+    cluster.network.calls.length = 0
     for (let i = 0; i < 8; i++) await cluster.request('get', 'QUORUM', `row${i}`)
-    const remote = cluster.calls.filter(({ isRemote }) => isRemote)
+    const remote = cluster.network.calls.filter(({ isRemote }) => isRemote)
     expect(remote.filter(({ to }) => to.startsWith(far))).toEqual([])
     expect(remote).toHaveLength(2 * 8)
   }
@@ -89,7 +82,7 @@ test.each(['get', 'put'] as const)(
     for (const silent of ['n12', 'n13']) {
       const cluster = await startWarmCluster([3])
       const calm = await cluster.request(kind, 'QUORUM', 'a', VALUE)
-      cluster.drops = (_, to) => to === silent
+      cluster.network.drops = (_, to) => to === silent
       const latencies: number[] = []
       for (let i = 0; i < 4; i++)
         latencies.push((await cluster.request(kind, 'QUORUM', 'a', VALUE)).millis)
@@ -100,16 +93,16 @@ test.each(['get', 'put'] as const)(
 )
 
 test('a replica that was avoided is tried again later', async () => {
-  const cluster = await DatacenterCluster.start([3])
+  const cluster = await startDatacenters([3])
   await cluster.request('get', 'QUORUM', 'a')
-  const preferred = cluster.calls[0]?.to
-  cluster.getExtraDelay = (name) => (name === preferred ? 1000 : 0)
+  const preferred = cluster.network.calls[0]?.to
+  cluster.network.getExtraDelay = (name) => (name === preferred ? 1000 : 0)
   for (let i = 0; i < 4; i++) await cluster.request('get', 'QUORUM', 'a')
-  expect(cluster.calls.at(-1)?.to).not.toBe(preferred)
-  cluster.getExtraDelay = () => 0
+  expect(cluster.network.calls.at(-1)?.to).not.toBe(preferred)
+  cluster.network.getExtraDelay = () => 0
   await cluster.advance(20_000)
   await cluster.request('get', 'QUORUM', 'a')
-  expect(cluster.calls.at(-1)?.to).toBe(preferred)
+  expect(cluster.network.calls.at(-1)?.to).toBe(preferred)
 })
 
 test('the percentile ignores one outlier in a full window, but not three', () => {

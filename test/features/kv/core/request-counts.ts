@@ -10,7 +10,8 @@ import {
   createJoiningNode,
   withKeyspace,
 } from '../../../cluster/fixture.js'
-import { LossyCluster } from './lossy-cluster.js'
+import { NO_LOSS, RandomConditions } from './data-cluster/conditions.js'
+import { DataCluster } from './data-cluster/data-cluster.js'
 
 const CLIENTS = 128
 const COORDINATORS = 2
@@ -42,23 +43,27 @@ export async function countRequests(
   )
   const who = createJoiningNode(`n${nodes + 1}`, 8, stable.record.features)
   const ring = isJoining ? applyChanges(stable, [{ kind: 'join', who }]) : stable
-  const cluster = new LossyCluster(1, ring, { lossOneIn: 2 ** 30, maxEngineDelay: 0.5 })
+  const conditions = new RandomConditions(1, { ...NO_LOSS, maxEngineDelay: 0.5 })
+  const cluster = new DataCluster(ring, conditions)
   const random = Random.from(1)
   const drawDelay = (): number => random.between(0.2, 0.6)
-  cluster.getDelay = drawDelay
+  cluster.network.getDelay = drawDelay
   const runClient = async (client: number): Promise<void> => {
     for (let i = 0; i < REQUESTS_PER_CLIENT; i++) {
       await new Promise<void>((resolve) => void cluster.time.after(drawDelay(), resolve))
-      const { outcome } = await cluster.complete({
+      const result = await cluster.clients.start({
         key: `row ${client} ${i}`,
         value: operation === 'write' ? 'value' : undefined,
         via: `n${(client % COORDINATORS) + 1}`,
       })
-      assert(outcome?.kind !== 'failed', 'every request succeeds')
+      assert(result.kind === 'ended' && result.outcome.kind !== 'failed', 'every request succeeds')
     }
   }
   const clients = Promise.all(Array.from({ length: CLIENTS }, (_, client) => runClient(client)))
   await Promise.all([clients, cluster.advance(10_000)])
   const hundreds = (CLIENTS * REQUESTS_PER_CLIENT) / 100
-  return { requests: cluster.calls.length / hundreds, syncs: cluster.syncCount / hundreds }
+  return {
+    requests: cluster.network.calls.length / hundreds,
+    syncs: conditions.syncCount / hundreds,
+  }
 }

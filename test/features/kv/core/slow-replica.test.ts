@@ -9,18 +9,26 @@ import {
 import { WaitingClients } from '../../../../src/features/kv/core/requests/waiting-clients.js'
 import { simpleStrategy } from '../../../../src/ring/replication.js'
 import { applyChanges, bootstrapRing, withKeyspace } from '../../../cluster/fixture.js'
-import { LossyCluster, type ClientOperation } from './lossy-cluster.js'
+import type { ClientOperation } from './data-cluster/clients.js'
+import { NO_LOSS, RandomConditions } from './data-cluster/conditions.js'
+import { DataCluster } from './data-cluster/data-cluster.js'
 
 const RING = withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4', 'n5', 'n6'))
 
-function createCluster(): LossyCluster {
-  const cluster = new LossyCluster(1, RING, { lossOneIn: 2 ** 30, maxEngineDelay: 0.1 })
-  cluster.getDelay = (_, to) => (to === 'n2' ? Infinity : 2)
+function createCluster(): DataCluster {
+  const cluster = new DataCluster(
+    RING,
+    new RandomConditions(1, { ...NO_LOSS, maxEngineDelay: 0.1 }),
+  )
+  cluster.network.getDelay = () => 2
+  cluster.network.drops = (_, to) => to === 'n2'
   return cluster
 }
 
-function submitBatch(cluster: LossyCluster, value?: string): ClientOperation[] {
-  return Array.from({ length: 50 }, (_, i) => cluster.submit({ key: `row ${i}`, value, via: 'n1' }))
+function submitBatch(cluster: DataCluster, value?: string): ClientOperation[] {
+  return Array.from({ length: 50 }, (_, i) =>
+    cluster.clients.submit({ key: `row ${i}`, value, via: 'n1' }),
+  )
 }
 
 /** Collects garbage first. */
@@ -33,8 +41,8 @@ test('a row whose batch is refused for its epoch is retried without waiting for 
   const reads = submitBatch(cluster)
   await cluster.advance(1)
   const change = { kind: 'create', name: 'other', replication: simpleStrategy(1) } as const
-  cluster.setRing(applyChanges(RING, [change]))
-  await cluster.runUntilIdle()
+  cluster.setRecords(applyChanges(RING, [change]))
+  await cluster.clients.runUntilIdle()
   expect(reads.filter(({ outcome }) => outcome?.kind !== 'row')).toEqual([])
 })
 
@@ -42,10 +50,10 @@ test('a message to a hanging replica keeps no step of its batch in memory', asyn
   const before = countCoordinators()
   const cluster = createCluster()
   const writes = submitBatch(cluster, 'value')
-  await cluster.runUntilIdle()
+  await cluster.clients.runUntilIdle()
   expect(countCoordinators()).toBeLessThanOrEqual(before)
   expect(writes.map(({ outcome }) => outcome?.kind)).toEqual(writes.map(() => 'written'))
-  expect(cluster.calls).toContainEqual(expect.objectContaining({ to: 'n2' }))
+  expect(cluster.network.calls).toContainEqual(expect.objectContaining({ to: 'n2' }))
 })
 
 test('a hanging local disk keeps no request in memory whose client has its response', async () => {

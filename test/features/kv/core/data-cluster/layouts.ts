@@ -1,0 +1,58 @@
+/** The layouts of a `DataCluster` that several test files use. */
+import { createFirstRecord } from '../../../../../src/cluster/plan/first-record.js'
+import { MAX_FEATURE_LEVEL } from '../../../../../src/cluster/record/features.js'
+import type { EncodedRecord } from '../../../../../src/cluster/record/record-codec.js'
+import type { RangeStreamerSettings } from '../../../../../src/features/kv/core/streaming/range-streamer.js'
+import { networkTopologyStrategy } from '../../../../../src/ring/replication.js'
+import { applyChanges, bootstrapRing, createJoiningNode } from '../../../../cluster/fixture.js'
+import { DataCluster } from './data-cluster.js'
+
+/** Few, so that a movement has few ranges. */
+export const TOKENS_PER_NODE = 2
+
+export type CountByDatacenter = Readonly<Record<string, number>>
+
+export function atLevel(ring: EncodedRecord, features = MAX_FEATURE_LEVEL): EncodedRecord {
+  return { ...ring, record: { ...ring.record, features } }
+}
+
+export function withReplication(ring: EncodedRecord, factors: CountByDatacenter): EncodedRecord {
+  const replication = networkTopologyStrategy(factors)
+  return applyChanges(ring, [{ kind: 'create', name: 'shop', replication }])
+}
+
+/**
+ * Starts datacenters in which every node is a replica of every row, and every store knows its
+ * latest timestamp. Node n23 is the third node of dc2. Requests go through n11 by default.
+ * @param sizes the number of nodes in each datacenter
+ */
+export async function startDatacenters(
+  sizes: readonly number[],
+  features?: number,
+): Promise<DataCluster> {
+  const specs = sizes.flatMap((size, dc) =>
+    Array.from({ length: size }, (_, i) => `n${dc + 1}${i + 1}@dc${dc + 1}/rack1`),
+  )
+  const factors = Object.fromEntries(sizes.map((size, dc) => [`dc${dc + 1}`, size]))
+  const cluster = new DataCluster(
+    atLevel(withReplication(bootstrapRing(...specs), factors), features),
+  )
+  for (const name of cluster.names) await cluster.getNode(name).store.getLatestTimestamp()
+  await cluster.advance(0)
+  return cluster
+}
+
+/** Starts n1, n2 and so on with all row services. A node that is down refuses connections. */
+export async function startWithRowServices(
+  sizes: CountByDatacenter,
+  factors: CountByDatacenter,
+  settings?: Partial<RangeStreamerSettings>,
+): Promise<DataCluster> {
+  const members = Object.entries(sizes)
+    .flatMap(([dc, size]) => Array.from({ length: size }, () => dc))
+    .map((dc, i) => createJoiningNode(`n${i + 1}@${dc}/rack1`, TOKENS_PER_NODE, MAX_FEATURE_LEVEL))
+  const cluster = new DataCluster(withReplication(createFirstRecord(members, 0), factors))
+  cluster.network.refuses = (_, to) => cluster.gossip.down.has(to)
+  for (const name of cluster.names) await cluster.getNode(name).startRowServices(settings)
+  return cluster
+}

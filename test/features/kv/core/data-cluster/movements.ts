@@ -1,0 +1,66 @@
+/** Changes the ring of a `DataCluster` whose nodes run all row services, and streams its rows. */
+import { assertDefined } from '../../../../../src/base/assert.js'
+import type { Entry } from '../../../../../src/base/storage.js'
+import type { RingChange } from '../../../../../src/cluster/change-request.js'
+import { planStreamTasks } from '../../../../../src/cluster/changes/streaming/stream-tasks.js'
+import { getReplicaPlan, includesReplica } from '../../../../../src/cluster/plan/replica-plan.js'
+import { decodeRowLocation } from '../../../../../src/features/kv/core/row.js'
+import { networkTopologyStrategy } from '../../../../../src/ring/replication.js'
+import { applyChanges, createJoiningNode, hostIdFor } from '../../../../cluster/fixture.js'
+import type { DataCluster } from './data-cluster.js'
+import { TOKENS_PER_NODE, type CountByDatacenter } from './layouts.js'
+
+export function changeRing(cluster: DataCluster, ...changes: RingChange[]): void {
+  cluster.setRecords(...cluster.records, applyChanges(cluster.ring, changes))
+}
+
+export function alterReplication(cluster: DataCluster, factors: CountByDatacenter): void {
+  changeRing(cluster, {
+    kind: 'alter',
+    name: 'shop',
+    replication: networkTopologyStrategy(factors),
+  })
+}
+
+/** Starts a movement in which all these nodes join. Each is given as in `n7@dc1/rack1`. */
+export async function joinNodes(cluster: DataCluster, specs: readonly string[]): Promise<void> {
+  const { features } = cluster.ring.record
+  const joiners = specs.map((spec) => createJoiningNode(spec, TOKENS_PER_NODE, features))
+  changeRing(cluster, ...joiners.map((who) => ({ kind: 'join', who }) as const))
+  for (const node of cluster.startNewMembers()) await node.startRowServices()
+}
+
+/** Streams the current movement to the given nodes. Returns whether all of them finished. */
+export function streamTo(cluster: DataCluster, names: readonly string[]): Promise<boolean> {
+  const { record } = cluster.ring
+  const move = assertDefined(record.moves[0], 'a movement')
+  const nodes = names.map((name) => cluster.getNode(name))
+  for (const { hostId, services } of nodes) {
+    const tasks = planStreamTasks(record, move, hostId)
+    services.streamer.startMove({ move: move.id, epoch: move.since, tasks })
+  }
+  return cluster.runUntil(() => nodes.every(({ hasStreamed }) => hasStreamed))
+}
+
+/** Returns the rows of which a node is a replica, before or after any current movement. */
+export function filterReplicated(
+  { ring }: DataCluster,
+  name: string,
+  rows: readonly Entry[],
+): Entry[] {
+  return rows.filter(({ key }) => {
+    const location = assertDefined(decodeRowLocation(key), 'a row key')
+    const sets = getReplicaPlan(ring.record, location)?.writes ?? []
+    return sets.some((replicas) => includesReplica(replicas, hostIdFor(name)))
+  })
+}
+
+/** Stores each row on those of the given nodes that replicate it. */
+export async function storeRows(
+  cluster: DataCluster,
+  names: readonly string[],
+  rows: readonly Entry[],
+): Promise<void> {
+  for (const name of names)
+    await cluster.getNode(name).store.merge(filterReplicated(cluster, name, rows))
+}
