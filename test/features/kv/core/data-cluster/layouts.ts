@@ -21,6 +21,17 @@ export function withReplication(ring: EncodedRecord, factors: CountByDatacenter)
   return applyChanges(ring, [{ kind: 'create', name: 'shop', replication }])
 }
 
+/** By the sizes of the datacenters. Planning a ring takes longer than many tests. */
+const fullyReplicatedRings = new Map<string, EncodedRecord>()
+
+function createFullyReplicatedRing(sizes: readonly number[]): EncodedRecord {
+  const specs = sizes.flatMap((size, dc) =>
+    Array.from({ length: size }, (_, i) => `n${dc + 1}${i + 1}@dc${dc + 1}/rack1`),
+  )
+  const factors = Object.fromEntries(sizes.map((size, dc) => [`dc${dc + 1}`, size]))
+  return withReplication(bootstrapRing(...specs), factors)
+}
+
 /**
  * Starts datacenters in which every node is a replica of every row, and every store knows its
  * latest timestamp. Node n23 is the third node of dc2. Requests go through n11 by default.
@@ -30,13 +41,9 @@ export async function startDatacenters(
   sizes: readonly number[],
   features?: number,
 ): Promise<DataCluster> {
-  const specs = sizes.flatMap((size, dc) =>
-    Array.from({ length: size }, (_, i) => `n${dc + 1}${i + 1}@dc${dc + 1}/rack1`),
-  )
-  const factors = Object.fromEntries(sizes.map((size, dc) => [`dc${dc + 1}`, size]))
-  const cluster = new DataCluster(
-    atLevel(withReplication(bootstrapRing(...specs), factors), features),
-  )
+  const ring = fullyReplicatedRings.get(sizes.join()) ?? createFullyReplicatedRing(sizes)
+  fullyReplicatedRings.set(sizes.join(), ring)
+  const cluster = new DataCluster(atLevel(ring, features))
   for (const name of cluster.names) await cluster.getNode(name).store.getLatestTimestamp()
   await cluster.advance(0)
   return cluster
