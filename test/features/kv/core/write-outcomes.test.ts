@@ -2,28 +2,21 @@
  * Checks that the outcome reported for a write is accurate: written, definitely not written, or
  * unknown.
  */
-import { expect, test } from '@jest/globals'
+import { expect, jest, test } from '@jest/globals'
 import { assertDefined } from '../../../../src/base/assert.js'
 import { encodeRecord } from '../../../../src/cluster/record/record-codec.js'
 import { encodeUtf8 } from '../../../../src/base/utf8.js'
-import type { Rpc } from '../../../../src/base/rpc.js'
-import type { ServiceClock } from '../../../../src/base/timers.js'
-import { machineClock } from '../../../../src/agent/system/clock.js'
 import { getKeyspaceLabel } from '../../../../src/cluster/record/record.js'
 import { getReplicaPlan } from '../../../../src/cluster/plan/replica-plan.js'
 import { networkTopologyStrategy } from '../../../../src/ring/replication.js'
 import { compareHlcTimes, MIN_HLC_TIME } from '../../../../src/features/kv/core/hybrid-clock.js'
-import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.js'
-import { ClusterView } from '../../../../src/features/kv/core/cluster-view.js'
+import type { PutRequest } from '../../../../src/features/kv/core/requests/client-request.js'
 import {
   Coordinator,
   type CoordinatorEffect,
 } from '../../../../src/features/kv/core/requests/coordinator.js'
-import { KeyValue, type PutResult } from '../../../../src/features/kv/core/requests/key-value.js'
-import { encodeReplicaReply } from '../../../../src/features/kv/core/requests/request-codec.js'
+import type { PutResult } from '../../../../src/features/kv/core/requests/key-value.js'
 import { encodeRowEntry, decodeRowLocation } from '../../../../src/features/kv/core/row.js'
-import { VersionedStore } from '../../../../src/features/kv/core/store/versioned-store.js'
-import type { EncodedRecord } from '../../../../src/cluster/record/record-codec.js'
 import {
   applyChanges,
   bootstrapRing,
@@ -31,63 +24,41 @@ import {
   createJoiningNode,
   withKeyspace,
 } from '../../../cluster/fixture.js'
-import { VirtualTime } from '../../../harness/virtual-time.js'
+import { describeResult } from './data-cluster/clients.js'
+import { LOCAL_ROUND_TRIP_MS } from './data-cluster/conditions.js'
+import { DataCluster } from './data-cluster/data-cluster.js'
+import { START_TIME } from './data-cluster/gossip.js'
+import { atLevel, startWithRowServices } from './data-cluster/layouts.js'
 
-const APPLE = { key: encodeUtf8('apple'), value: encodeUtf8('0.80'), seen: MIN_HLC_TIME }
+const APPLE = {
+  keyspace: 'shop',
+  key: encodeUtf8('apple'),
+  value: encodeUtf8('0.80'),
+  level: 'QUORUM',
+  seen: MIN_HLC_TIME,
+} as const
 
-interface NodeOptions {
-  readonly name?: string
-  readonly storage?: MemoryStorage
-  readonly onMissWhileDown?: () => void
-  readonly time?: ServiceClock
-}
-
-/** Creates a node's key-value service on an in-memory store. */
-function createNode(
-  ring: EncodedRecord,
-  ask: Rpc['ask'],
-  {
-    name = 'n1',
-    storage = new MemoryStorage(),
-    onMissWhileDown = () => undefined,
-    time = machineClock,
-  }: NodeOptions = {},
-) {
-  const down = new Set<string>()
-  const record = { ...ring.record, features: 4 }
-  const node = {
-    records: [{ ...ring, record }],
-    trusted: true,
-    isPresent: (hostId: string) => !down.has(hostId),
-    addressOf: (hostId: string) => hostId,
-    time: (now: number) => now + 1_000_000_000,
+/** Creates a cluster at feature level 4, and returns it with the parts of its coordinator. */
+function createCluster(ring = withKeyspace(bootstrapRing('n1', 'n2', 'n3'))) {
+  const cluster = new DataCluster(atLevel(ring, 4))
+  const { kv, storage } = cluster.getNode('n1')
+  const countRows = async () => (await storage.digest({ from: encodeUtf8('0'), to: null })).entries
+  /** Returns each row's outcome 100 ms after the 2000 ms timeout. */
+  const putAll = async (puts: readonly PutRequest[]) => {
+    let results: readonly PutResult[] = []
+    void kv.putAll(puts, 2000).then((all) => (results = all))
+    await cluster.advance(2100)
+    return results.map(describeResult)
   }
-  const noop = (): void => undefined
-  const kv = new KeyValue({
-    storage,
-    store: new VersionedStore(storage),
-    rpc: { ask },
-    time,
-    sendCommand: noop,
-    cluster: new ClusterView(node, hostIdFor(name), 'dc1'),
-    missedLog: {
-      recordMissWhileDown: onMissWhileDown,
-      recordMissWhileUp: noop,
-      onWriteAccepted: noop,
-    },
-    startupGraceMs: 0,
-  })
-  return { kv, storage, down, node }
+  return { cluster, kv, storage, countRows, putAll }
 }
 
-function getOutcomeCode(writeResult: PutResult | undefined): string | undefined {
-  if (writeResult?.kind !== 'ended') return writeResult?.kind
-  return writeResult.outcome.kind === 'failed'
-    ? writeResult.outcome.trouble
-    : writeResult.outcome.kind
+/** An initial write makes each store learn its latest timestamp. */
+async function createWarmCluster() {
+  const fixture = createCluster()
+  await fixture.putAll([{ ...APPLE, key: encodeUtf8('first'), level: 'ALL' }])
+  return fixture
 }
-
-const rejectAllCalls: Rpc['ask'] = () => Promise.reject(new Error('unexpected request'))
 
 test.each([
   { name: 'whose datacenter has no nodes left', keyspace: 'eu', level: 'QUORUM' },
@@ -103,15 +74,11 @@ test.each([
     const shop = applyChanges(afterLeave, [
       { kind: 'create', name: 'shop', replication: networkTopologyStrategy({ dc1: 1 }) },
     ])
-    const { kv, storage } = createNode(shop, rejectAllCalls)
+    const { cluster, kv, countRows, putAll } = createCluster(shop)
     const put = { ...APPLE, keyspace, level }
-    const [batchResult] = await kv.putAll([put], 1000)
-    expect([getOutcomeCode(await kv.put(put, 1000)), getOutcomeCode(batchResult)]).toEqual([
-      'unavailable',
-      'unavailable',
-    ])
-    expect((await storage.digest({ from: encodeUtf8('0'), to: null })).entries).toBe(0)
-    kv.close()
+    expect(await putAll([put])).toEqual(['unavailable'])
+    expect(await cluster.run(kv.put(put, 1000))).toMatchObject({ outcome: 'unavailable' })
+    expect(await countRows()).toBe(0)
   },
 )
 
@@ -154,143 +121,88 @@ test('a write that may have reached a replica fails with an unknown outcome', ()
 })
 
 test('a batched write that reached a replica is not reported as unavailable', async () => {
-  const timestampReply = encodeReplicaReply({
-    answer: { kind: 'moment', latest: MIN_HLC_TIME },
-    moment: MIN_HLC_TIME,
-  })
-  const shop = withKeyspace(bootstrapRing('n1', 'n2', 'n3'))
-  const { kv, storage, down } = createNode(shop, (to, method) => {
-    if (method === 'kv/ask') return Promise.resolve(timestampReply)
-    // The other replicas go down while the batch is in flight.
-    down.add(to)
-    return Promise.reject(new Error('broken'))
-  })
-  // Warm up: the store must scan its rows to learn its latest timestamp.
-  await kv.putAll([{ ...APPLE, keyspace: 'shop', level: 'ONE' }], 1000)
-  down.clear()
-  const [writeResult] = await kv.putAll([{ ...APPLE, keyspace: 'shop', level: 'QUORUM' }], 1000)
-  expect(getOutcomeCode(writeResult)).toBe('refused')
-  expect(writeResult).toHaveProperty('stamp')
-  expect((await storage.digest({ from: encodeUtf8('0'), to: null })).entries).toBe(1)
-  kv.close()
+  const { cluster, kv } = await createWarmCluster()
+  const keys = ['apple', 'pear']
+  const writing = kv.putAll(
+    keys.map((key) => ({ ...APPLE, key: encodeUtf8(key) })),
+    1000,
+  )
+  // The other replicas go down after the timestamp query, while the batch is in flight.
+  await cluster.advance(1.25 * LOCAL_ROUND_TRIP_MS)
+  cluster.network.refuses = () => true
+  cluster.markDown('n2', 'n3')
+  await cluster.advance(1000)
+  const refused = { outcome: { trouble: 'refused' }, stamp: expect.anything() }
+  expect(await writing).toMatchObject([refused, refused])
+  for (const key of keys) expect(await cluster.listHolders(key)).toContain('n1')
 })
 
 test.each([undefined, { lock: 'till', token: 7 }])(
   'a coordinator that is a replica stores a write before acknowledging it (fence: %j)',
   async (fence) => {
-    class SlowStorage extends MemoryStorage {
-      override async write(...args: Parameters<MemoryStorage['write']>): Promise<void> {
-        await machineClock.sleep(30)
-        await super.write(...args)
-      }
-    }
-    const shop = withKeyspace(bootstrapRing('n1', 'n2', 'n3'))
-    const services = new Map<string, KeyValue>()
-    const ask: Rpc['ask'] = (to, method, body) =>
-      services.get(to)?.answer(method, body) ?? Promise.reject(new Error('unknown node'))
-    const { kv, storage } = createNode(shop, ask, { storage: new SlowStorage() })
-    for (const name of ['n2', 'n3'])
-      services.set(hostIdFor(name), createNode(shop, ask, { name }).kv)
-    const put = { ...APPLE, keyspace: 'shop', level: 'QUORUM', ...(fence && { fence }) } as const
-    expect(getOutcomeCode(await kv.put(put, 5000))).toBe('written')
-    expect((await storage.digest({ from: encodeUtf8('0'), to: null })).entries).toBe(1)
-    for (const each of [kv, ...services.values()]) each.close()
+    const { cluster, kv, storage, countRows } = createCluster()
+    const write = storage.write.bind(storage)
+    const clock = cluster.time.clock()
+    storage.write = (changes) => clock.sleep(30).then(() => write(changes))
+    const put = kv.put({ ...APPLE, ...(fence && { fence }) }, 5000)
+    expect(await cluster.run(put)).toMatchObject({ outcome: 'written' })
+    expect(await countRows()).toBe(1)
   },
 )
 
 test('an error in one missed-write callback does not skip the remaining ones', async () => {
-  const shop = withKeyspace(bootstrapRing('n1', 'n2', 'n3'))
-  let callbackCount = 0
-  const throwingCallback = (): void => {
-    callbackCount++
+  const cluster = await startWithRowServices({ dc1: 3 }, { dc1: 3 })
+  const callback = jest.spyOn(cluster.getNode('n1').missedLog, 'recordMissWhileDown')
+  callback.mockImplementation(() => {
     throw new Error('callback failed')
-  }
-  const other = createNode(shop, rejectAllCalls, { name: 'n2' })
-  const ask: Rpc['ask'] = (to, method, body) =>
-    to === hostIdFor('n2') ? other.kv.answer(method, body) : new Promise(() => undefined)
-  const { kv, down } = createNode(shop, ask, { onMissWhileDown: throwingCallback })
-  for (const key of ['apple', 'pear', 'plum']) {
-    const put = { ...APPLE, key: encodeUtf8(key), keyspace: 'shop', level: 'QUORUM' } as const
-    expect(getOutcomeCode(await kv.put(put, 5000))).toBe('written')
-  }
-  down.add(hostIdFor('n3'))
-  expect(() => kv.tick()).toThrow('callback failed')
-  expect(callbackCount).toBe(3)
-  for (const each of [kv, other.kv]) each.close()
+  })
+  cluster.network.drops = (_, to) => to === 'n3'
+  for (const key of ['apple', 'pear', 'plum'])
+    expect(await cluster.request('put', 'QUORUM', key)).toMatchObject({ outcome: 'written' })
+  expect(() => cluster.markDown('n3')).toThrow('callback failed')
+  expect(callback).toHaveBeenCalledTimes(3)
 })
 
-/**
- * Creates three nodes in virtual time, with n1 as coordinator. An initial write makes each store
- * learn its latest timestamp.
- */
-async function createThreeNodeFixture() {
-  const time = new VirtualTime()
-  const clock: ServiceClock = { ...time.clock(), after: (span, act) => time.after(span, act) }
-  const shop = withKeyspace(bootstrapRing('n1', 'n2', 'n3'))
-  const services = new Map<string, KeyValue>()
-  const ask: Rpc['ask'] = (to, method, body, options) =>
-    services.get(to)?.answer(method, body) ??
-    clock.sleep(options.timeout).then(() => Promise.reject(new Error('silent')))
-  const createNamedNode = (name: string) => createNode(shop, ask, { name, time: clock })
-  const { kv, storage } = createNamedNode('n1')
-  for (const name of ['n2', 'n3']) services.set(hostIdFor(name), createNamedNode(name).kv)
-  const put = { ...APPLE, keyspace: 'shop', level: 'QUORUM' } as const
-  /** Returns each row's outcome 100 ms after the 2000 ms timeout. */
-  const putAll = async (puts: Parameters<KeyValue['putAll']>[0]) => {
-    const end = time.now + 2100
-    let writeResult: readonly PutResult[] = []
-    void kv.putAll(puts, 2000).then((all) => (writeResult = all))
-    void clock.sleep(2100)
-    await time.until(() => time.now >= end, end + 60_000)
-    return writeResult.map(getOutcomeCode)
-  }
-  await putAll([{ ...put, key: encodeUtf8('first'), level: 'ALL' }])
-  return { kv, time, storage, services, put, putAll }
-}
-
 test('a batch completes by its deadline even if the local disk hangs', async () => {
-  const { storage, put, putAll } = await createThreeNodeFixture()
+  const { storage, putAll } = await createWarmCluster()
   storage.write = () => new Promise(() => undefined)
-  expect(await putAll([put])).toEqual(['written'])
+  expect(await putAll([APPLE])).toEqual(['written'])
 })
 
 test('an unresponsive replica does not fail a QUORUM batch that spans several requests', async () => {
-  const { services, put, putAll } = await createThreeNodeFixture()
-  services.delete(hostIdFor('n3'))
+  const { cluster, putAll } = await createWarmCluster()
+  cluster.network.drops = (_, to) => to === 'n3'
   const value = new Uint8Array(300 * 1024)
-  const puts = ['a', 'b', 'c'].map((key) => ({ ...put, key: encodeUtf8(key), value }))
+  const puts = ['a', 'b', 'c'].map((key) => ({ ...APPLE, key: encodeUtf8(key), value }))
   expect(await putAll(puts)).toEqual(['written', 'written', 'written'])
 })
 
 test("listing a row's replicas completes by the deadline even if the local disk hangs", async () => {
-  const { kv, time, storage, put } = await createThreeNodeFixture()
+  const { cluster, kv, storage } = await createWarmCluster()
   storage.get = () => new Promise(() => undefined)
   let unresponsive: readonly string[] | undefined
-  void kv.readFromEachReplica(put, 2000).then((all = []) => {
+  void kv.readFromEachReplica(APPLE, 2000).then((all = []) => {
     unresponsive = all.filter(({ response }) => response === undefined).map(({ hostId }) => hostId)
   })
-  await time.until(() => unresponsive !== undefined, time.now + 2100)
+  await cluster.runUntil(() => unresponsive !== undefined, 2100)
   expect(unresponsive).toEqual([hostIdFor('n1')])
 })
 
 test('timestamps returned to clients stay usable after a clock that was a day ahead is corrected', async () => {
-  const { kv, node } = createNode(withKeyspace(bootstrapRing('n1'), 1), rejectAllCalls)
-  const put = { ...APPLE, keyspace: 'shop', level: 'QUORUM' } as const
-  const correctTime = node.time
-  node.time = (now) => correctTime(now) + 86_400_000
-  const futureWrite = await kv.put(put, 1000)
-  node.time = correctTime
+  const { cluster, kv } = createCluster(withKeyspace(bootstrapRing('n1'), 1))
+  cluster.gossip.clockOffsets.set('n1', 86_400_000)
+  const futureWrite = await kv.put(APPLE, 1000)
+  cluster.gossip.clockOffsets.set('n1', 0)
   const stamp = futureWrite.kind === 'ended' ? futureWrite.stamp : undefined
   for (const seen of [kv.getSessionTimestamp(stamp ?? MIN_HLC_TIME), kv.clockTime])
-    expect(getOutcomeCode(await kv.put({ ...put, seen }, 1000))).toBe('written')
+    expect(describeResult(await kv.put({ ...APPLE, seen }, 1000))).toBe('written')
   // Other rows get correct timestamps again, and the row with the future timestamp can still be
   // overwritten.
-  const pear = await kv.put({ ...put, key: encodeUtf8('pear') }, 1000)
-  const again = await kv.put(put, 1000)
+  const pear = await kv.put({ ...APPLE, key: encodeUtf8('pear') }, 1000)
+  const again = await kv.put(APPLE, 1000)
   const [other, same] = [pear, again].map((each) =>
     each.kind === 'ended' ? each.stamp : undefined,
   )
-  expect(other?.millis).toBeLessThan(correctTime(machineClock.now()) + 1000)
+  expect(other?.millis).toBeLessThan(START_TIME + 1000)
   expect(compareHlcTimes(same ?? MIN_HLC_TIME, stamp ?? MIN_HLC_TIME)).toBeGreaterThan(0)
-  kv.close()
 })
