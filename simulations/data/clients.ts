@@ -1,7 +1,7 @@
 /**
  * Simulated clients that read and write rows through random coordinators. Each has one operation in
- * flight at a time. `WorkloadGenerator` chooses the operations, and `ClientChecks` checks the
- * responses.
+ * flight at a time, apart from retried writes. `WorkloadGenerator` chooses the operations, and
+ * `ClientChecks` checks the responses.
  */
 import { assertDefined } from '../../src/base/assert.js'
 import type { ConsistencyLevel } from '../../src/base/consistency-level.js'
@@ -72,6 +72,8 @@ export class SimulatedClients {
   private mayCoordinate: (host: VirtualHost) => boolean = () => true
   /** Sessions with an operation in flight; bounded by the clients. */
   private readonly busySessions = new Set<Session>()
+  /** All operations in flight. A retried write may overlap the next operation of its session. */
+  private readonly operations = new Set<ClientCall>()
 
   constructor(world: World, observer: ClientObserver, random: Random, load: Workload) {
     this.world = world
@@ -103,7 +105,7 @@ export class SimulatedClients {
 
   /** Whether no operation is in flight. After `stop`, no further write is then acknowledged. */
   get isIdle(): boolean {
-    return this.busySessions.size === 0
+    return this.operations.size === 0
   }
 
   /**
@@ -330,12 +332,15 @@ export class SimulatedClients {
   /** The session stays busy until the operation ends or `CLIENT_TIMEOUT_MS` elapses. */
   private runOnCoordinator(
     session: Session,
-    { host, node }: ClientCall,
+    call: ClientCall,
     operate: (keyValue: KeyValue) => Promise<RowOperationOutcome | undefined>,
   ): void {
+    const { host, node } = call
     const operationNumber = ++session.operationNumber
     this.busySessions.add(session)
+    this.operations.add(call)
     const release = (): void => {
+      this.operations.delete(call)
       if (session.operationNumber === operationNumber) this.busySessions.delete(session)
     }
     this.world.after(CLIENT_TIMEOUT_MS, release)

@@ -14,6 +14,7 @@ import {
   findRingMember,
   getNodeName,
   getRingVoters,
+  type RecordMember,
   type RingRecord,
 } from '../../src/cluster/record/record.js'
 import type { HostId } from '../../src/gossip/identity.js'
@@ -121,10 +122,10 @@ export class PolicyChecks {
     }
   }
 
-  /** What the policies have yet to do. A dead member stays only if it is the last of its rack. */
+  /** What the policies have yet to do. A dead member stays only if a keyspace needs its rack. */
   findUnfinished(record: RingRecord): string[] {
     const live = this.hosts().filter(({ node }) => node !== undefined)
-    const dead = record.members.filter((member) => live.every((it) => it.hostId !== member.hostId))
+    const dead = this.listDeadMembers(record)
     const outside = live.filter(({ hostId }) => {
       const isKnown =
         (findRingMember(record, hostId) ?? findBannedNode(record, hostId)) !== undefined
@@ -132,7 +133,7 @@ export class PolicyChecks {
     })
     const unfinished = [
       ...dead
-        .filter((member) => record.members.some((it) => it !== member && it.rack === member.rack))
+        .filter((member) => !isLastOfNeededRack(record, member))
         .map(({ name }) => `${name} is dead and still a member`),
       ...outside.map(({ name }) => `${name} has not joined`),
       ...record.moves.map(({ kind }) => `a ${kind} is in progress`),
@@ -142,8 +143,27 @@ export class PolicyChecks {
     return getBalance(record) === 'due' ? ['the ring is not rebalanced'] : []
   }
 
+  listDeadMembers({ members }: RingRecord): RecordMember[] {
+    const live = this.hosts().filter(({ node }) => node !== undefined)
+    return members.filter((member) => live.every(({ hostId }) => hostId !== member.hostId))
+  }
+
   /** Whether the ring stays above `rebalanceAbove`, because no pass is known that gains enough. */
   staysUneven(record: RingRecord): boolean {
     return getBalance(record) === 'no gain'
   }
+}
+
+/** Whether, without the member, its datacenter would have fewer racks than a keyspace has replicas. */
+function isLastOfNeededRack({ members, keyspaces }: RingRecord, member: RecordMember): boolean {
+  const others = members.filter((it) => it !== member && it.dc === member.dc)
+  const racks = new Set(others.map(({ rack }) => rack))
+  return (
+    !racks.has(member.rack) &&
+    keyspaces.some(
+      ({ replication }) =>
+        replication.kind === 'network' &&
+        racks.size < (replication.factors.get(member.dc)?.all ?? 0),
+    )
+  )
 }

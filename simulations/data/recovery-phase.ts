@@ -68,7 +68,10 @@ export async function checkPoliciesFinish(
   }
   for (const unfinished of listUnfinished())
     cluster.reportViolation('policies', `${unfinished} after ${within} ms without faults`)
-  if (checks.newest !== undefined && checks.policies.staysUneven(checks.newest))
+  if (checks.newest === undefined || listUnfinished().length > 0) return
+  if (checks.policies.listDeadMembers(checks.newest).length > 0)
+    checks.exemptions.allow('a dead member stays if a keyspace needs its rack')
+  else if (checks.policies.staysUneven(checks.newest))
     checks.exemptions.allow('a ring stays uneven if no known token moves gain enough')
 }
 
