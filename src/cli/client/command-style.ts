@@ -3,7 +3,7 @@
  * without it, the user would run them against the default agent, which may be in another cluster.
  * A command's own declaration decides whether it takes the flag.
  */
-import type { Command, Option } from 'commander'
+import type { Command } from 'commander'
 import { parseLegacyMessage } from '../../base/legacy-text.js'
 import { formatCommandLine, renderMessage, type MessageStyle } from '../../base/message.js'
 import type { CommandContext } from '../command-context.js'
@@ -28,12 +28,11 @@ function needsApiFlag(program: Command, words: readonly string[]): boolean {
   // The --api of `murmur agent` is the address to listen on.
   if (words[0] === 'agent') return false
   // A flag after `--` would be an argument, or belong to another program.
-  if (words.includes('--') || words.includes('--api')) return false
+  if (words.includes('--')) return false
+  // The command already names its agent, or a file that it reads instead of asking one.
+  if (words.includes('--api') || words.includes('--topology')) return false
   const command = findCommand(program, words)
-  const hasConflictingFlag = command.options.some(
-    (option) => conflictsWithApiFlag(option) && words.includes(option.long ?? ''),
-  )
-  return mayContactAgent(command) && !hasConflictingFlag && !onlyPrintsHelp(command, words)
+  return mayContactAgent(command) && !onlyPrintsHelp(command, words)
 }
 
 /**
@@ -42,12 +41,6 @@ function needsApiFlag(program: Command, words: readonly string[]): boolean {
  */
 function mayContactAgent(command: Command): boolean {
   return acceptsApiFlag(command) || command.commands.some(mayContactAgent)
-}
-
-/** Commander stores the argument of `Option.conflicts` in a field that its types omit. */
-function conflictsWithApiFlag(option: Option): boolean {
-  const names = 'conflictsWith' in option ? option.conflictsWith : undefined
-  return Array.isArray(names) && names.includes('api')
 }
 
 /** `help` is a subcommand of every group. After any other command, it is an ordinary argument. */
