@@ -13,7 +13,7 @@ import { findKeyPerRange, type Probes } from './probes.js'
 const CLOCKS_AHEAD_MS: Millis = 600_000
 /** The time for a coordinator to record which replicas have missed its writes. */
 const RECORD_MISSES_MS: Millis = 500
-const RESTART_TIMEOUT_MS: Millis = 20_000
+export const RESTART_TIMEOUT_MS: Millis = 20_000
 
 /** The start of the keys whose rows and hints a subject loses. */
 export const LOST_KEY_PREFIX = 'lost'

@@ -4,7 +4,14 @@ import type { Random } from '../../../src/base/random.js'
 import type { VirtualHost } from '../../host.js'
 import type { RingCluster } from '../ring-cluster.js'
 import { GOSSIP_SPREAD_MS, getMayFail, isSafeToStop } from './agent-verdicts.js'
-import { describeRequest, findKeyPerRange, listRequests, type Probes } from './probes.js'
+import {
+  describeRequest,
+  findKeyPerRange,
+  listRequests,
+  type Probes,
+  type RowRequest,
+} from './probes.js'
+import { RESTART_TIMEOUT_MS } from './replica-faults.js'
 
 /** Stop safety promises nothing at TWO and ALL, which ask for more than a quorum. */
 const LEVELS: readonly ConsistencyLevel[] = ['QUORUM', 'LOCAL_QUORUM', 'EACH_QUORUM']
@@ -57,6 +64,7 @@ async function checkStop(
   const requests = coordinators.flatMap((host) =>
     levels.flatMap((level) => listRequests(host, keys, level)),
   )
+  const stagesBefore = formatMoveStages(cluster)
   const failedBefore = await probes.send(requests)
   const hadLocks = (await probes.acquireLock(client)) !== undefined
   const hadRingChanges = await probes.changeSetting(client)
@@ -68,16 +76,42 @@ async function checkStop(
   for (const host of hosts) world.crash(host)
   await cluster.advance(GOSSIP_SPREAD_MS)
 
-  const failed = await probes.send(requests.filter((request) => !failedBefore.includes(request)))
-  const failures = failed.slice(0, 1).map(describeRequest)
-  if (hadLocks && (await probes.acquireLock(client)) === undefined) failures.push('a lock')
-  if (hadRingChanges && !(await probes.changeSetting(client))) failures.push('a ring change')
-  const names = hosts.map(({ name }) => name).join(' and ')
-  for (const what of failures)
-    checks.reportViolation('stop', client, `${what} fails without ${names}, although ${verdict}`)
+  let failed = await probes.send(requests.filter((request) => !failedBefore.includes(request)))
+  const losesLocks = hadLocks && (await probes.acquireLock(client)) === undefined
+  const losesRingChanges = hadRingChanges && !(await probes.changeSetting(client))
 
   for (const host of hosts) {
     if (checks.isEphemeral) world.loseDisk(host)
     cluster.startHost(host)
   }
+  if (failed.length > 0 && formatMoveStages(cluster) !== stagesBefore)
+    failed = await selectCausedByStop(cluster, probes, failed)
+
+  const failures = failed.slice(0, 1).map(describeRequest)
+  if (losesLocks) failures.push('a lock')
+  if (losesRingChanges) failures.push('a ring change')
+  const names = hosts.map(({ name }) => name).join(' and ')
+  for (const what of failures)
+    checks.reportViolation('stop', client, `${what} fails without ${names}, although ${verdict}`)
+}
+
+/**
+ * Returns the requests that work again now that the stopped nodes are back. A movement that
+ * advances changes the replicas, and can make a request fail with or without those nodes.
+ */
+async function selectCausedByStop(
+  cluster: RingCluster,
+  probes: Probes,
+  failed: readonly RowRequest[],
+): Promise<RowRequest[]> {
+  await cluster.waitFor(() => cluster.isServing, RESTART_TIMEOUT_MS)
+  await cluster.advance(GOSSIP_SPREAD_MS)
+  const stillFailing = await probes.send(failed)
+  if (stillFailing.length > 0)
+    cluster.checks.exemptions.allow('a movement, and not the stop, makes a request fail')
+  return failed.filter((request) => !stillFailing.includes(request))
+}
+
+function formatMoveStages({ checks }: RingCluster): string {
+  return checks.newest?.moves.map(({ id, stage }) => `${id} ${stage}`).join() ?? ''
 }
