@@ -10,6 +10,8 @@ import {
   STORE_KIND_METADATA_KEY,
   UNHEALTHY_SERVICES_METADATA_KEY,
 } from '../../src/base/metadata-keys.js'
+import { getTokenRing } from '../../src/cluster/plan/layout.js'
+import { getNodeName } from '../../src/cluster/record/record.js'
 import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import type { PeerView, RingView } from '../../src/cluster/reports/ring-view.js'
 import {
@@ -23,6 +25,8 @@ import { assessOutage } from '../../src/cluster/reports/outage.js'
 import { REPLICA_STATES } from '../../src/cluster/reports/replica-state.js'
 import type { GossipView, Liveness, MemberView } from '../../src/gossip/view.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
+import { getAckRequirements } from '../../src/features/kv/core/requests/consistency.js'
+import { getPlacement } from '../../src/ring/placement.js'
 import { networkTopologyStrategy } from '../../src/ring/replication.js'
 import { encodeServices, encodeServiceHealth } from '../../src/cluster/reports/service-metadata.js'
 import {
@@ -319,6 +323,46 @@ test('replica availability is checked per datacenter', () => {
     'rows.unavailable',
   ])
 })
+
+test.each([
+  { nodes: [3, 2], factors: [3, 3] },
+  { nodes: [4, 2], factors: [3, 1] },
+  { nodes: [3, 3, 3], factors: [3, 3, 3] },
+  { nodes: [4, 2, 1], factors: [3, 2, 1] },
+])(
+  'whichever nodes are down, no safe stop ends a quorum that a range has: $factors replicas on $nodes nodes',
+  ({ nodes, factors }) => {
+    const dcs = nodes.flatMap((count, i) => Array<string>(count).fill(`dc${i + 1}`))
+    const replication = networkTopologyStrategy(
+      Object.fromEntries(factors.map((factor, i) => [`dc${i + 1}`, factor])),
+    )
+    const encoded = applyChanges(bootstrapRing(...dcs.map((dc, i) => `n${i + 1}@${dc}/r`)), [
+      { kind: 'create', name: 'shop', replication },
+    ])
+    const { record } = encoded
+    const placement = getPlacement(getTokenRing(record), replication)
+    const quorums = Array.from({ length: placement.ring.size }, (_, i) => {
+      const replicaSet = { members: placement.replicasAt(i), replication }
+      return (['QUORUM', 'EACH_QUORUM'] as const).flatMap((level) =>
+        getAckRequirements(level, replicaSet, 'dc1'),
+      )
+    }).flat()
+    const wronglySafe: string[] = []
+    for (let downBits = 0; downBits < 2 ** dcs.length; downBits++) {
+      const down = record.members.filter((_, i) => (downBits >> i) % 2 === 1)
+      const liveness = Object.fromEntries(down.map(({ name }) => [name, 'down' as const]))
+      const { needed } = computeFailureTolerance(record, ...createViews(encoded, { liveness }))
+      const essential = quorums.flatMap(({ count, from }) => {
+        const up = from.filter((id) => down.every(({ hostId }) => hostId !== id))
+        return up.length === count ? up : []
+      })
+      for (const hostId of new Set(essential))
+        if (needed.get(hostId)?.some(({ code }) => code === 'rows.unavailable') !== true)
+          wronglySafe.push(`${getNodeName(record, hostId)} without ${Object.keys(liveness).join()}`)
+    }
+    expect(wronglySafe).toEqual([])
+  },
+)
 
 test('stopping is unsafe while the node takes part in a range movement or a bootstrap', () => {
   const joining = applyChanges(fiveNodeRing, [{ kind: 'join', who: createJoiningNode('n6') }])

@@ -1,6 +1,6 @@
 /**
  * Decides whether a node can stop safely, by finding what the cluster could not do until the node
- * is back. Majorities are counted per datacenter, for LOCAL_QUORUM. A suspected member counts as
+ * is back. Majorities are counted for QUORUM and for LOCAL_QUORUM. A suspected member counts as
  * absent, and so does one that was suspected recently; otherwise a flapping member could be counted
  * at a lucky moment. A member counts as a replica only if its `ReplicaState` says so, and its
  * database is up. A lock voter that has just restarted does not count for locks. In a partial
@@ -293,7 +293,8 @@ function checkPendingBootstrap({ votedDigest }: RingView): StopObjection[] {
 }
 
 /**
- * Finds the ranges that would lose their majority without one of their replicas, per datacenter.
+ * Finds the ranges that would lose a majority without one of their replicas: that of its
+ * datacenter, or that of all replicas.
  * @param unhealthySummary explains why some nodes that are up do not count
  */
 function assessKeyspace(
@@ -306,31 +307,49 @@ function assessKeyspace(
   const { size, members } = placement.ring
   const isAvailable = Uint8Array.from(members, ({ id }) => (available.has(id) ? 1 : 0))
   const needed = new Map<HostId, StopObjection[]>()
+  const object = (criticalRanges: Uint32Array, where: string): void =>
+    members.forEach(({ id }, member) => {
+      const count = at(criticalRanges, member)
+      if (count === 0 || needed.has(id)) return
+      const what =
+        `${count} of ${size} ranges of keyspace ${name} would have no quorum${where}` +
+        (unhealthySummary && `, while ${unhealthySummary}`)
+      needed.set(id, [{ code: 'rows.unavailable', what }])
+    })
   const group: number[] = []
+  /** For each range, its replicas in all datacenters, and how many of those are available. */
+  const totalReplicas = new Uint32Array(size)
+  const totalAvailable = new Uint32Array(size)
   let mayFail = Infinity
   placement.quotas.forEach(({ dc }, quota) => {
     /** For each member, the number of ranges that would have no majority without it. */
     const criticalRanges = new Uint32Array(members.length)
     for (let i = 0; i < size; i++) {
       group.length = placement.groupInto(group, i, quota)
-      let surplus = -majority(group.length)
-      for (const member of group) surplus += at(isAvailable, member)
+      let availableCount = 0
+      for (const member of group) availableCount += at(isAvailable, member)
+      totalReplicas[i] = at(totalReplicas, i) + group.length
+      totalAvailable[i] = at(totalAvailable, i) + availableCount
+      const surplus = availableCount - majority(group.length)
       mayFail = Math.min(mayFail, surplus)
       for (const member of group)
         if (surplus < at(isAvailable, member))
           criticalRanges[member] = at(criticalRanges, member) + 1
     }
-    members.forEach(({ id }, member) => {
-      const count = at(criticalRanges, member)
-      if (count === 0) return
-      const ranges = `${count} of ${size} ranges of keyspace ${name} would have no quorum`
-      const what =
-        ranges +
-        (dc === '' ? '' : ` in ${dc}`) +
-        (unhealthySummary && `, while ${unhealthySummary}`)
-      addObjections(needed, id, [{ code: 'rows.unavailable', what }])
-    })
+    object(criticalRanges, dc === '' ? '' : ` in ${dc}`)
   })
+  // While one datacenter lacks its majority, QUORUM may need more than a majority of the others. If
+  // QUORUM fails already, that is no reason to forbid maintenance in the datacenters that work.
+  const criticalRanges = new Uint32Array(members.length)
+  for (let i = 0; i < size; i++) {
+    if (at(totalAvailable, i) !== majority(at(totalReplicas, i))) continue
+    for (const quota of placement.quotas.keys()) {
+      group.length = placement.groupInto(group, i, quota)
+      for (const member of group)
+        criticalRanges[member] = at(criticalRanges, member) + at(isAvailable, member)
+    }
+  }
+  object(criticalRanges, ' across datacenters')
   return { mayFail, needed }
 }
 
