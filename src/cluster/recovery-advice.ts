@@ -8,7 +8,7 @@
  * which it applies. See `AdvisedStep`.
  */
 import { DEFAULT_TOKENS } from '../ring/weight.js'
-import { waitStep, type AdvisedStep } from '../base/advice.js'
+import { manualStep, waitStep, type AdvisedStep } from '../base/advice.js'
 import { command, msg } from '../base/message.js'
 import { compareNatural } from '../base/natural-order.js'
 import { DEFAULT_LOCATION, type HostId } from '../gossip/identity.js'
@@ -328,4 +328,10 @@ export function describeBan(subject: string, banned: Omit<BannedNode, 'name'>): 
 /** Returns the steps for a host whose old identity can never be a member again. */
 export function listRejoinAsNewNodeSteps(node: string): AdvisedStep[] {
   return [{ do: 'stop', node }, { do: 'join' }]
+}
+
+/** Returns the steps for a node whose disk became stale before it entered the ring. */
+export function listStaleJoinerSteps(node: string, kind: 'join' | 'replace'): AdvisedStep[] {
+  if (kind === 'join') return listRejoinAsNewNodeSteps(node)
+  return [manualStep(`Restart ${node} with the same settings and an empty data directory`)]
 }

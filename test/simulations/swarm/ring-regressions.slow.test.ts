@@ -681,3 +681,32 @@ test('an ephemeral node whose join is rolled back joins under a new host ID', as
   expect(members.map(({ name }) => name).sort()).toEqual(['n1', 'n2', 'n3', 'n5', 'n6'])
   expect(banned.map(({ name }) => name).sort()).toEqual(['n4', 'n6'])
 })
+
+/** Shrunk from seed 11152: the join request outlives the disk of the node that made it. */
+test("the doctor's advice ends the pending join of a node that restarted on a stale disk, seed 11152", async () => {
+  const racks = [3, 1, 2, 3, 3, 1, 3, 3, 3]
+  const scenario: RingScenario = {
+    name: 'ring-11152',
+    initialSize: 3,
+    nodes: racks.map((rack, i) => {
+      return { name: `n${i + 1}`, dc: 'dc1', rack: `rack${rack}`, startAt: i < 3 ? 0 : null }
+    }),
+    links: [{ link: { delay: { kind: 'exponential', from: 0.2, mean: 20 }, loss: 0 } }],
+    tokens: 4,
+    replicationFactor: 3,
+    load: { clients: 6, keys: 4, pause: 100, fencing: false, bursts: true },
+    maxRowLatency: 1500,
+    maxWriteLatency: 0,
+    steps: [
+      { at: 11_264, action: { kind: 'start', nodes: ['n5'] } },
+      { at: 11_824, action: { kind: 'restart', nodes: ['n5'], disk: 'old' } },
+    ],
+    faultPhase: 12_824,
+    followsAdvice: true,
+  }
+  const run = new RingRun(scenario, 11_152)
+  const { violations, counts } = await run.run(true)
+  expect(violations).toEqual([])
+  expect(counts['stale ring voters']).toBe(1)
+  expect(run.cluster.checks.newest?.members.map(({ name }) => name)).toContain('n5')
+})

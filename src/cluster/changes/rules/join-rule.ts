@@ -26,7 +26,12 @@ import {
   type RecordMember,
   type RingRecord,
 } from '../../record/record.js'
-import { listRejoinAsNewNodeSteps, describeBan, describeDeparture } from '../../recovery-advice.js'
+import {
+  listRejoinAsNewNodeSteps,
+  listStaleJoinerSteps,
+  describeBan,
+  describeDeparture,
+} from '../../recovery-advice.js'
 import { adviseStoreChange, describeStoreKind } from '../wire/streaming-metadata.js'
 import { findJoinMove, previewChange } from '../preview/preview.js'
 
@@ -445,10 +450,8 @@ export class JoinRule {
   private reportStaleDisk(name: string): void {
     const reason =
       'its data directory is stale (restored from an earlier copy), so it can never vote'
-    if (this.settings.replaces === '')
-      return this.reportRejection('join', { reason, steps: listRejoinAsNewNodeSteps(name) })
-    const how = 'Restart it with the same settings and an empty data directory'
-    this.reportRejection('replace', { reason, steps: [manualStep(how)] })
+    const kind = this.settings.replaces === '' ? 'join' : 'replace'
+    this.reportRejection(kind, { reason, steps: listStaleJoinerSteps(name, kind) })
   }
 
   /** Emits an event with the reason why this node cannot join, unless it repeats the last one. */

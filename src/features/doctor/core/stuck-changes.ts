@@ -4,7 +4,11 @@ import { formatList } from '../../../base/format-list.js'
 import { sortUnique } from '../../../base/sort-unique.js'
 import type { GossipView } from '../../../gossip/view.js'
 import { previewChange } from '../../../cluster/changes/preview/preview.js'
-import { formatChangeLabel, type ChangeRequest } from '../../../cluster/change-request.js'
+import {
+  formatChangeLabel,
+  getJoiningNode,
+  type ChangeRequest,
+} from '../../../cluster/change-request.js'
 import { listStreamProgress } from '../../../cluster/changes/wire/streaming-metadata.js'
 import { findRequiredAbsentNodes } from '../../../cluster/plan/barriers.js'
 import { formatMoveLabel } from '../../../cluster/plan/stages.js'
@@ -12,7 +16,8 @@ import { selectPartsOf, toMoveId } from '../../../cluster/record/batch.js'
 import type { EncodedRecord } from '../../../cluster/record/record-codec.js'
 import type { Move, RingRecord } from '../../../cluster/record/record.js'
 import { createFinding, type Finding } from '../../../cluster/reports/finding.js'
-import { getCommandLineName } from '../../../cluster/recovery-advice.js'
+import { hasReported } from '../../../cluster/reports/findings-metadata.js'
+import { getCommandLineName, listStaleJoinerSteps } from '../../../cluster/recovery-advice.js'
 import type { HostId } from '../../../gossip/identity.js'
 import { NO_ABANDONED_NODES } from '../../../cluster/plan/step.js'
 import type { BlockedChange } from '../../../cluster/plan/planner-result.js'
@@ -98,8 +103,9 @@ function formatStuckChange({ move, request }: StuckChange, record: RingRecord): 
 function adviseOnStuckChange(
   change: StuckChange,
   current: EncodedRecord,
-  { view, record, outage }: RingAssessment,
+  assessment: RingAssessment,
 ): readonly (AdvisedStep | string)[] {
+  const { view, record, outage } = assessment
   const { blocked, move, request, awaited } = change
   const { id, next, steps: ownSteps = [] } = blocked
   // The change waits not for a node but for space in the ring record, which only an operator can
@@ -130,7 +136,22 @@ function adviseOnStuckChange(
   const cancelIds = mayCancel(change, current, view.self) ? listIdsToCancel(change, down) : []
   const fullNodes = listNodesWithoutSpace(view, id)
   if (downNames.length === 0 && fullNodes.length > 0) return adviseOnSpace(fullNodes, cancelIds)
-  return [...adviseResumption(change, downNames, view), ...cancelIds.map(createCancelStep)]
+  const steps = adviseOnStaleJoiner(change, assessment) ?? adviseResumption(change, downNames, view)
+  return [...steps, ...cancelIds.map(createCancelStep)]
+}
+
+/** A stale disk never recovers, and no other finding covers a node that is not a member yet. */
+function adviseOnStaleJoiner(
+  { blocked, request }: StuckChange,
+  { view, ring }: RingAssessment,
+): AdvisedStep[] | undefined {
+  const joiner = request && getJoiningNode(request.change)
+  if (joiner === undefined || blocked.reason?.code !== 'wait.unusable-disks') return undefined
+  const isStale =
+    ring.peers.some(({ hostId, votes }) => hostId === joiner.hostId && !votes) &&
+    !view.members.some((it) => it.hostId === joiner.hostId && hasReported(it, 'disk.failing'))
+  const kind = request?.change.kind === 'replace' ? 'replace' : 'join'
+  return isStale ? listStaleJoinerSteps(joiner.name, kind) : undefined
 }
 
 /** Returns the names of the nodes whose streaming for a movement waits for disk space. */
