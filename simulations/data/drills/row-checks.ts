@@ -1,6 +1,6 @@
 /** Acts on the verdicts about rows: repaired, no missed writes, and a complete snapshot. */
 import type { Millis } from '../../../src/base/machine.js'
-import { decodeVersionMillis } from '../../../src/features/kv/core/version.js'
+import { decodeRowVersion, decodeVersionMillis } from '../../../src/features/kv/core/version.js'
 import type { VirtualHost } from '../../host.js'
 import { DataNode } from '../data-node.js'
 import { listLackingReplicas } from '../lost-log-checks.js'
@@ -47,12 +47,11 @@ function findMissingWrite(
     const host = world.hosts.find(({ hostId }) => lacking.includes(hostId))
     if (host === undefined) continue
     const isAhead = decodeVersionMillis(version) > now - GOSSIP_SPREAD_MS
-    if (
-      isAhead &&
-      name.startsWith(LOST_KEY_PREFIX) &&
-      checks.exemptions.allow(FUTURE_ROW_EXEMPTION)
-    )
-      continue
+    // A hint is lost with its coordinator's log, or when that coordinator leaves the ring.
+    const coordinator = decodeRowVersion(version)?.stamp.hostId
+    const hasLeft = checks.newest?.banned.some(({ hostId }) => hostId === coordinator) === true
+    const isHintLost = name.startsWith(LOST_KEY_PREFIX) || hasLeft
+    if (isAhead && isHintLost && checks.exemptions.allow(FUTURE_ROW_EXEMPTION)) continue
     return `${host.name} lacks an acknowledged write of ${name}`
   }
   return undefined
