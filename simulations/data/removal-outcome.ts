@@ -19,11 +19,15 @@ export function findDeviations(
   wasAltered: (keyspace: string) => boolean,
 ): string[] {
   const announced = [...preview.nodes, ...preview.cancelledJoins]
-  const members = record.members.flatMap(({ hostId, name }) => {
+  const members = record.members.flatMap(({ hostId, name, state }) => {
     const isMember = findRingMember(outcome, hostId) !== undefined
     if (isMember) return preview.nodes.includes(name) ? `${name} is still a member` : []
-    const hasLeft = findBannedNode(outcome, hostId)?.as === 'left'
-    return hasLeft || announced.includes(name) ? [] : `${name} is out, but the dry run omits it`
+    const ban = findBannedNode(outcome, hostId)
+    // The episode checks separately that a postponed node joins later.
+    if (state === 'joining' && ban === undefined && !preview.recovery) return []
+    return ban?.as === 'left' || announced.includes(name)
+      ? []
+      : `${name} is out, but the dry run omits it`
   })
   const keyspaces = outcome.keyspaces.flatMap(({ name, replication }) => {
     const predicted = preview.keyspaces.find(({ keyspace }) => keyspace === name)
