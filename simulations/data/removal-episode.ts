@@ -264,7 +264,8 @@ class RemovalEpisode {
     const { world, random, dryRun, stableRecord, violations, laterAlter } = this
     if (dryRun !== undefined && stableRecord !== undefined) {
       const wasAltered = (name: string): boolean => laterAlter.isAppliedTo(name, stableRecord)
-      for (const what of findDeviations(dryRun, stableRecord, wasAltered)) violations.add(what)
+      for (const what of findDeviations(dryRun, stableRecord, wasAltered, this.exemptions))
+        violations.add(what)
     }
     if (isRecovery) await this.lock.acquire(random.pick(this.survivors), CLAIMS.afterRecovery)
     await this.lost.returnAfterRemoval((host) => this.lock.request(host, CLAIMS.ofLostSide))

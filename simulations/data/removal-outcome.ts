@@ -2,6 +2,7 @@
 import type { DatacenterRemovalPreview } from '../../src/cluster/changes/recovery/datacenter-removal-preview.js'
 import { findBannedNode, findRingMember, type RingRecord } from '../../src/cluster/record/record.js'
 import { formatReplicationOption, listReplicationFactors } from '../../src/ring/replication.js'
+import type { Exemptions } from '../checks/exemptions.js'
 
 /** A dry run, with the ring that it was made for. */
 export interface DryRun {
@@ -17,17 +18,19 @@ export function findDeviations(
   { record, preview }: DryRun,
   outcome: RingRecord,
   wasAltered: (keyspace: string) => boolean,
+  exemptions: Exemptions,
 ): string[] {
   const announced = [...preview.nodes, ...preview.cancelledJoins]
   const members = record.members.flatMap(({ hostId, name, state }) => {
     const isMember = findRingMember(outcome, hostId) !== undefined
     if (isMember) return preview.nodes.includes(name) ? `${name} is still a member` : []
     const ban = findBannedNode(outcome, hostId)
-    // The episode checks separately that a postponed node joins later.
-    if (state === 'joining' && ban === undefined && !preview.recovery) return []
-    return ban?.as === 'left' || announced.includes(name)
-      ? []
-      : `${name} is out, but the dry run omits it`
+    const isPostponed = state === 'joining' && ban === undefined && !preview.recovery
+    const isExpected =
+      ban?.as === 'left' ||
+      announced.includes(name) ||
+      (isPostponed && exemptions.allow('a join that a removal postponed has not started again'))
+    return isExpected ? [] : `${name} is out, but the dry run omits it`
   })
   const keyspaces = outcome.keyspaces.flatMap(({ name, replication }) => {
     const predicted = preview.keyspaces.find(({ keyspace }) => keyspace === name)

@@ -122,7 +122,7 @@ async function selectCausedByStop(
   probes: Probes,
   failed: readonly RowRequest[],
 ): Promise<RowRequest[]> {
-  await cluster.waitFor(() => cluster.isServing, RESTART_TIMEOUT_MS)
+  if (!(await cluster.waitFor(() => cluster.isServing, RESTART_TIMEOUT_MS))) return [...failed]
   await cluster.advance(GOSSIP_SPREAD_MS)
   const stillFailing = await probes.send(failed)
   if (stillFailing.length > 0)
