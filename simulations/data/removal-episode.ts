@@ -48,7 +48,7 @@ const RESTART_TIMEOUT_MS: Millis = 30_000
 const JOIN_START_TIMEOUT_MS: Millis = 10_000
 const REMOVAL_TIMEOUT_MS: Millis = 180_000
 /** On the slowest disks that a scenario draws, the streaming alone can take three minutes. */
-const OPERATOR_PATIENCE_MS: Millis = 360_000
+const COMPLETION_TIMEOUT_MS: Millis = 360_000
 
 /**
  * Runs the operator's dry run and then the command on a host.
@@ -189,7 +189,7 @@ class RemovalEpisode {
   private async operate(): Promise<'kept' | 'given up'> {
     const { world, random } = this
     const keepsRepeating = random.int(3) === 0
-    const deadline = world.now + OPERATOR_PATIENCE_MS
+    const deadline = world.now + COMPLETION_TIMEOUT_MS
     while (!this.isRemoved && world.now < deadline && this.violations.size === 0) {
       const { survivors, hasTakenEffect } = this
       const operatorCount = hasTakenEffect && !keepsRepeating ? 0 : random.pick([1, 2])
