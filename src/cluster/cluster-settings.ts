@@ -39,7 +39,7 @@ export const clusterSettings = {
   autoRebalance: {
     kind: 'flag',
     default: true,
-    why: 'Rebalances the ring, one pass at a time, after nodes have left.',
+    why: 'Rebalances the ring, one pass at a time, if a node owns more than rebalanceAbove.',
   },
   rebalanceAbove: {
     kind: 'number',
