@@ -18,7 +18,8 @@ import { captureTool, root } from './run.mjs'
  * @typedef {{
  *   includes: (path: string) => boolean,
  *   staticChecks: Record<string, () => Promise<ToolResult>>,
- *   allowsSkips: boolean
+ *   allowsSkips: boolean,
+ *   extraWorkers: number
  * }} Tier
  */
 
@@ -30,6 +31,7 @@ const QUICK = {
   // The linter also type-checks every file, each under its nearest tsconfig.json.
   staticChecks: { 'types and lint': () => captureTool('oxlint', LINT_FLAGS) },
   allowsSkips: false,
+  extraWorkers: 1,
 }
 
 /** @type {Tier} */
@@ -38,6 +40,7 @@ const SLOW = {
   staticChecks: { format: checkFormat, 'unused code': () => captureTool('knip', []) },
   // A test whose system package is missing skips itself. CI installs them all.
   allowsSkips: process.env['CI'] !== 'true',
+  extraWorkers: 2,
 }
 
 const { tiers, filters, jestFlags } = parseArguments(process.argv.slice(2))
@@ -105,8 +108,8 @@ async function runTests(tier, files) {
   const { buildArgv, runCLI } = await import('jest')
   const argv = await buildArgv([...jestFlags, '--runTestsByPath', ...files])
   argv.reporters ??= [join(root, 'scripts/jest/reporter.mjs')]
-  // Tests with real processes mostly wait, so one worker more than there are cores is faster.
-  argv.maxWorkers ??= availableParallelism() + 1
+  // Tests with real processes mostly wait, so more workers than cores are faster.
+  argv.maxWorkers ??= availableParallelism() + tier.extraWorkers
   const { results } = await runCLI(argv, [root])
 
   const failed = results.numFailedTests + results.numRuntimeErrorTestSuites
