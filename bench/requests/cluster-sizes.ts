@@ -3,6 +3,7 @@
  * costs the same in a large cluster as in a small one.
  */
 import { join } from 'node:path'
+import { assertDefined } from '../../src/base/assert.js'
 import { countRequests } from '../../test/features/kv/core/request-counts.js'
 import {
   buildFigures,
@@ -35,25 +36,34 @@ type Workload = (typeof WORKLOADS)[number]
 
 /** @param otherBuild the path of another build's `murmur.js`, whose rates are compared too */
 export function benchRates(rounds: number, otherBuild?: string): Promise<Figure[]> {
-  return withThreeAgents((client, folder, ours) =>
-    compareRates(client, folder, rounds, ours, otherBuild),
+  const others = otherBuild === undefined ? [] : [new VoterCluster(['--kv'], otherBuild)]
+  return withLoadedClusters([new VoterCluster(['--kv']), ...others], (client, folder, clusters) =>
+    compareRates(client, folder, rounds, clusters),
   )
 }
 
 /** Compares the CPU time per write of six agents with that of three. */
 export function benchSixAgents(rounds: number): Promise<Figure[]> {
-  return withThreeAgents((client, _, ours) => compareWithSixAgents(client, rounds, ours))
+  const clusters = [6, 3].map((size) => new VoterCluster(['--kv'], undefined, size))
+  return withLoadedClusters(clusters, (client, _, sixAndThree) =>
+    compareCpuTimes(client, rounds, sixAndThree),
+  )
 }
 
-function withThreeAgents(
-  work: (client: string, folder: string, ours: Servers) => Promise<Figure[]>,
+/**
+ * Starts and loads the clusters at the same time. Of two identical clusters that start in turn, the
+ * first is up to a quarter slower afterwards.
+ */
+function withLoadedClusters(
+  clusters: readonly VoterCluster[],
+  work: (client: string, folder: string, servers: readonly Servers[]) => Promise<Figure[]>,
 ): Promise<Figure[]> {
   return withClient(async (client, folder) => {
-    const three = new VoterCluster(['--kv'])
     try {
-      return await work(client, folder, await startLoaded(client, three))
+      const servers = await Promise.all(clusters.map((cluster) => startLoaded(client, cluster)))
+      return await work(client, folder, servers)
     } finally {
-      await three.close()
+      await Promise.all(clusters.map((cluster) => cluster.close()))
     }
   })
 }
@@ -82,11 +92,9 @@ async function compareRates(
   client: string,
   folder: string,
   rounds: number,
-  ours: Servers,
-  otherBuild: string | undefined,
+  clusters: readonly Servers[],
 ): Promise<Figure[]> {
   const etcd = new Etcd(join(folder, 'etcd'))
-  const other = otherBuild === undefined ? undefined : new VoterCluster(['--kv'], otherBuild)
   try {
     await etcd.start()
     const members: Servers = {
@@ -95,44 +103,39 @@ async function compareRates(
       pids: etcd.pids,
     }
     await loadRows(client, DATA_SET, members)
-    const systems = [ours, members, ...(other ? [await startLoaded(client, other)] : [])]
+    const systems = [members, ...clusters]
     const figures: Figure[] = []
     for (const workload of WORKLOADS) {
-      const [own = [], ofEtcd = [], ofOther] = await runInTurns(client, workload, systems, rounds)
+      const [ofEtcd = [], own = [], ofOther] = await runInTurns(client, workload, systems, rounds)
       const label = `${workload.operation}s, clients: ${workload.clients}`
       figures.push(...buildFigures({ label: `${label}, beside etcd` }, own, ofEtcd).slice(0, 1))
       const beside = { label: `${label}, beside the other build`, minRateFraction: 1 }
       if (ofOther !== undefined) figures.push(...buildFigures(beside, own, ofOther).slice(0, -1))
     }
+    const ours = assertDefined(clusters[0], 'a cluster of this build')
     return [...figures, ...compareMemory(ours, members, DATA_SET.valueBytes)]
   } finally {
-    await Promise.all([etcd.close(), other?.close()])
+    await etcd.close()
   }
 }
 
 /** With more coordinators, each has fewer clients, and so smaller batches. */
-async function compareWithSixAgents(client: string, rounds: number, three: Servers) {
-  const cluster = new VoterCluster(['--kv'], undefined, 6)
-  try {
-    const six = await startLoaded(client, cluster)
-    const figures: Figure[] = []
-    for (const [name, count, bar] of [
-      ['two coordinators', 2, { times: 1.3 }],
-      ['every agent a coordinator', 6, { none: true }],
-    ] as const) {
-      const systems = [six, three].map((each) => ({ ...each, urls: each.urls.slice(0, count) }))
-      const [large = [], small = []] = await runInTurns(client, BUSY_WRITES, systems, rounds)
-      figures.push({
-        what: `CPU time per write over six agents, beside three, ${name}`,
-        unit: 'ms',
-        ours: large.map(({ spent }) => spent),
-        bar: { etcd: small.map(({ spent }) => spent), ...bar },
-      })
-    }
-    return figures
-  } finally {
-    await cluster.close()
+async function compareCpuTimes(client: string, rounds: number, sixAndThree: readonly Servers[]) {
+  const figures: Figure[] = []
+  for (const [name, count, bar] of [
+    ['two coordinators', 2, { times: 1.3 }],
+    ['every agent a coordinator', 6, { none: true }],
+  ] as const) {
+    const systems = sixAndThree.map((each) => ({ ...each, urls: each.urls.slice(0, count) }))
+    const [large = [], small = []] = await runInTurns(client, BUSY_WRITES, systems, rounds)
+    figures.push({
+      what: `CPU time per write over six agents, beside three, ${name}`,
+      unit: 'ms',
+      ours: large.map(({ spent }) => spent),
+      bar: { etcd: small.map(({ spent }) => spent), ...bar },
+    })
   }
+  return figures
 }
 
 async function startLoaded(client: string, cluster: VoterCluster): Promise<Servers> {
