@@ -42,7 +42,7 @@ storage:
 # A lower memory limit also lowers the request.
 # Node uses half of the memory limit for its heap; docs/limits.md explains the rest.
 resources:
-  requests: { cpu: 50m, memory: 600Mi }
+  requests: { cpu: 50m, memory: 640Mi }
   limits: { memory: 1Gi }
 
 # Timeout in seconds for a terminating pod to wait until it can stop without breaking a quorum.
