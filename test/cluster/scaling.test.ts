@@ -1,7 +1,4 @@
-/**
- * Tests that handling a membership event does not scan all members. docs/benchmarks.md has the
- * timings.
- */
+/** Tests that handling a membership event does not scan all members. */
 import { afterEach, expect, jest, test } from '@jest/globals'
 import { MemberLifetime } from '../../src/base/member-lifetime.js'
 import type { VirtualHost } from '../../simulations/host.js'
