@@ -36,16 +36,15 @@ type Workload = (typeof WORKLOADS)[number]
 
 /** @param otherBuild the path of another build's `murmur.js`, whose rates are compared too */
 export function benchRates(rounds: number, otherBuild?: string): Promise<Figure[]> {
-  const others = otherBuild === undefined ? [] : [new VoterCluster(['--kv'], otherBuild)]
-  return withLoadedClusters([new VoterCluster(['--kv']), ...others], (client, folder, clusters) =>
+  const others = otherBuild === undefined ? [] : [{ command: otherBuild }]
+  return withLoadedClusters([{}, ...others], (client, folder, clusters) =>
     compareRates(client, folder, rounds, clusters),
   )
 }
 
 /** Compares the CPU time per write of six agents with that of three. */
 export function benchSixAgents(rounds: number): Promise<Figure[]> {
-  const clusters = [6, 3].map((size) => new VoterCluster(['--kv'], undefined, size))
-  return withLoadedClusters(clusters, (client, _, sixAndThree) =>
+  return withLoadedClusters([{ size: 6 }, { size: 3 }], (client, _, sixAndThree) =>
     compareCpuTimes(client, rounds, sixAndThree),
   )
 }
@@ -55,10 +54,11 @@ export function benchSixAgents(rounds: number): Promise<Figure[]> {
  * first is up to a quarter slower afterwards.
  */
 function withLoadedClusters(
-  clusters: readonly VoterCluster[],
+  specs: readonly { readonly command?: string; readonly size?: number }[],
   work: (client: string, folder: string, servers: readonly Servers[]) => Promise<Figure[]>,
 ): Promise<Figure[]> {
   return withClient(async (client, folder) => {
+    const clusters = specs.map(({ command, size }) => new VoterCluster(['--kv'], command, size))
     try {
       const servers = await Promise.all(clusters.map((cluster) => startLoaded(client, cluster)))
       return await work(client, folder, servers)
