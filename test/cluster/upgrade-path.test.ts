@@ -19,6 +19,7 @@ test.each([
   { ring: 4, peer: MAX_FEATURE_LEVEL, warns: false },
   { ring: 5, peer: 5, warns: true },
   { ring: 6, peer: 6, warns: true },
+  { ring: 6, peer: 7, warns: true },
   { ring: 7, peer: 7, warns: false },
 ])('an upgrade at level $ring beside a peer of level $peer warns: $warns', (each) => {
   const founders = ['n1', 'n2'].map((name) => createJoiningNode(name, 8, each.ring))
