@@ -40,7 +40,7 @@ export class AdviceFollower {
     if (node === undefined) return []
     const found = diagnose(node.view(world.now), node.ringView(), node.time(world.now))
     const actionable = found.filter(
-      ({ code, steps }) => !TOO_FEW_NODES_CODES.has(code) && steps.some(isActionable),
+      ({ code, steps }) => !LAYOUT_CODES.has(code) && steps.some(isActionable),
     )
     return actionable.sort((a, b) => Number(b.grave) - Number(a.grave))
   }
@@ -71,7 +71,7 @@ export class AdviceFollower {
 }
 
 /** These findings are ignored, because resolving them needs more machines than the operator has. */
-export const TOO_FEW_NODES_CODES: ReadonlySet<string | undefined> = new Set([
+export const LAYOUT_CODES: ReadonlySet<string | undefined> = new Set([
   'keyspace.few-nodes',
   'rack.small',
 ])

@@ -7,14 +7,14 @@ import type { Finding } from '../../../src/cluster/reports/finding.js'
 import { getPlacement } from '../../../src/ring/placement.js'
 import { majority } from '../../checks/quorums.js'
 import type { VirtualHost } from '../../host.js'
-import { TOO_FEW_NODES_CODES } from '../advice-follower.js'
+import { LAYOUT_CODES } from '../advice-follower.js'
 import type { RingCluster } from '../ring-cluster.js'
 import { getFindings } from './agent-verdicts.js'
 import { describeRequest, findKeyPerRange, listRequests, type Probes } from './probes.js'
 
 /** These findings say nothing about what works, so they count as none. */
 const HARMLESS_CODES = new Set([
-  ...TOO_FEW_NODES_CODES,
+  ...LAYOUT_CODES,
   'ring.uneven',
   'clock.differs',
   'upgrade.unsupported',

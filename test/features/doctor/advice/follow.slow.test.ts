@@ -9,7 +9,7 @@ import { formatSteps, type AdvisedStep } from '../../../../src/base/advice.js'
 import type { Finding } from '../../../../src/cluster/reports/finding.js'
 import { assertDefined } from '../../../../src/base/assert.js'
 import { diagnoseHost, runCliAt } from './findings.js'
-import { TOO_FEW_NODES_CODES } from '../../../../simulations/data/advice-follower.js'
+import { LAYOUT_CODES } from '../../../../simulations/data/advice-follower.js'
 import { SimulatedOperator } from '../../../../simulations/data/advised-operator.js'
 import { LockWorkload, LOCK_NAMES } from './lock-workload.js'
 import { RowModel } from './row-model.js'
@@ -24,7 +24,7 @@ const MAX_ROUNDS = 12
  * duplicates.
  */
 function listActionableAdvice(findings: readonly Finding<string>[]): readonly AdvisedStep[][] {
-  const relevant = findings.filter(({ code }) => !TOO_FEW_NODES_CODES.has(code))
+  const relevant = findings.filter(({ code }) => !LAYOUT_CODES.has(code))
   const criticalFirst = [...relevant].sort((a, b) => Number(b.grave) - Number(a.grave))
   const stepsByAdvice = new Map(criticalFirst.map(({ steps, next }) => [next, [...steps]]))
   const isDue = (step: AdvisedStep): boolean => step.do !== 'wait' && step.when !== 'late'
