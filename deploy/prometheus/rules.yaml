@@ -137,6 +137,16 @@ groups:
           runbook: docs/runbook.md#datacentercase
           agents: '{{ $value }}'
 
+      - alert: datacenter.unused
+        expr: count by (cluster, node, grave) (murmur_findings{code="datacenter.unused"})
+        for: 1h
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a datacenter has nodes with tokens, but no keyspace has replicas there'
+          runbook: docs/runbook.md#datacenterunused
+          agents: '{{ $value }}'
+
       - alert: settings.differ
         expr: count by (cluster, node, grave) (murmur_findings{code="settings.differ"})
         for: 1h

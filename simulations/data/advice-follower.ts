@@ -70,8 +70,9 @@ export class AdviceFollower {
   }
 }
 
-/** These findings are ignored, because resolving them needs more machines than the operator has. */
+/** These findings are ignored: they concern the machines and keyspaces that the scenario chose. */
 export const LAYOUT_CODES: ReadonlySet<string | undefined> = new Set([
+  'datacenter.unused',
   'keyspace.few-nodes',
   'rack.small',
 ])

@@ -35,7 +35,7 @@ import { sample } from '../harness/soak.js'
 const COLUMNS = 80
 type Shares = ReadonlyMap<string, number>
 
-/** The factor to balance in each datacenter; the key null stands for the whole ring. */
+/** The factor that ownership counts in each datacenter; the key null stands for the whole ring. */
 function listExpectedFactors({ keyspaces, members }: RingRecord): Map<string | null, number> {
   const replications = keyspaces.map(({ replication }) => replication)
   const isSimple = replications.length > 0 && replications.every(({ kind }) => kind === 'simple')
@@ -45,7 +45,7 @@ function listExpectedFactors({ keyspaces, members }: RingRecord): Map<string | n
       const factors = replications.map((each) =>
         each.kind === 'simple' ? each.factor.all : (each.factors.get(dc ?? '')?.all ?? 0),
       )
-      return [dc, Math.max(0, ...factors) || 3]
+      return [dc, factors.length === 0 ? 3 : Math.max(...factors)]
     }),
   )
 }
@@ -82,13 +82,19 @@ function computeShares(record: RingRecord): Shares {
 function computeFairShares(record: RingRecord): Shares {
   const placement = getPlacement(getTokenRing(record), getAllocationReplication(record, []))
   const shares = findIdealShares(placement)
-  return new Map(record.members.map(({ name, hostId }) => [name, shares.get(hostId) ?? NaN]))
+  const factors = listExpectedFactors(record)
+  return new Map(
+    record.members.map(({ name, hostId, dc }) => [
+      name,
+      factors.get(dc) === 0 ? 0 : (shares.get(hostId) ?? NaN),
+    ]),
+  )
 }
 
 /** The highest ratio of a node's share to its fair share. */
 function computeImbalance(record: RingRecord, shares: Shares): number {
-  const ratios = [...computeFairShares(record)].map(
-    ([name, fair]) => (shares.get(name) ?? NaN) / fair,
+  const ratios = [...computeFairShares(record)].map(([name, fair]) =>
+    fair === 0 ? 0 : (shares.get(name) ?? NaN) / fair,
   )
   return Math.max(...ratios)
 }

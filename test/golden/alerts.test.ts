@@ -57,6 +57,7 @@ const DELAYS: ReadonlyMap<string, string> = new Map(
     'keyspace.few-nodes': '1h',
     'node.down': '2m',
     'datacenter.down': '2m',
+    'datacenter.unused': '1h',
     'store.down': '2m',
     'store.changed': '0s',
     'node.outside': '1h',

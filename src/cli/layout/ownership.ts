@@ -99,6 +99,7 @@ function describeSource({ keyspace, factors }: OwnershipBasis): string {
   const assumed = factors.filter((factor) => factor.assumed).map(({ dc }) => dc)
   if (keyspace !== null) return assumed.length > 0 ? `assumed for ${keyspace}` : `as in ${keyspace}`
   if (assumed.length === factors.length) return 'assumed without a keyspace'
+  // Agents of version 0.4.0 assume a factor in a datacenter that no keyspace uses.
   const exception = `; assumed in ${assumed.join(', ')}, where none has replicas`
   return `the highest of any keyspace${assumed.length > 0 ? exception : ''}`
 }

@@ -32,7 +32,8 @@ export interface ReplicaOwnership {
 
 /**
  * Returns the replication that the planner balances: in each datacenter, the highest replication
- * factor of any keyspace, or the default. It is SimpleStrategy if all keyspaces use that.
+ * factor of any keyspace. It is SimpleStrategy if all keyspaces use that. A datacenter without
+ * replicas gets the default factor, so that its tokens suit the first keyspace that uses it.
  *
  * @param replications those of all keyspaces
  */
@@ -40,24 +41,21 @@ export function getBalancedReplication(
   replications: readonly Replication[],
   dcs: readonly string[],
 ): Replication {
-  const getFactor = (dc: string): number =>
-    findHighestFactor(replications, dc) || DEFAULT_REPLICATION_FACTOR
-  const isSimple = replications.length > 0 && replications.every(({ kind }) => kind === 'simple')
-  if (isSimple) return simpleStrategy(getFactor(''))
-  const sorted = [...new Set(dcs)].sort()
-  return {
-    kind: 'network',
-    factors: new Map(sorted.map((dc) => [dc, { all: getFactor(dc), transient: 0 }])),
-  }
+  return mergeReplications(replications, dcs, DEFAULT_REPLICATION_FACTOR)
 }
 
-/** @param replications those of all keyspaces */
+/**
+ * Counts ownership by the balanced replication, except that a datacenter owns nothing if there are
+ * keyspaces and none has replicas in it.
+ *
+ * @param replications those of all keyspaces
+ */
 export function getBalancedOwnership(
   ring: Ring,
   replications: readonly Replication[],
 ): ReplicaOwnership {
-  const placement = getBalancedPlacement(ring, replications)
-  return describeOwnership(placement, null, (dc) => findHighestFactor(replications, dc) === 0)
+  const placement = getOwnershipPlacement(ring, replications)
+  return describeOwnership(placement, null, replications.length === 0)
 }
 
 /**
@@ -69,14 +67,14 @@ export function getBalancedFairShares(
   ring: Ring,
   replications: readonly Replication[],
 ): ReadonlyMap<HostId, number> {
-  const placement = getBalancedPlacement(ring, replications)
+  const placement = getOwnershipPlacement(ring, replications)
   const shares = getFairShares(placement)
   return new Map(ring.members.map(({ id }, i) => [id, at(shares, i)]))
 }
 
 export function getKeyspaceOwnership(ring: Ring, keyspace: Keyspace): ReplicaOwnership {
   const placement = getKeyspacePlacement(ring, keyspace)
-  return describeOwnership(placement, keyspace.name, () => keyspace.from !== 'record')
+  return describeOwnership(placement, keyspace.name, keyspace.from !== 'record')
 }
 
 /** Returns the fraction of the ring that each member replicates. */
@@ -85,26 +83,43 @@ export function getReplicaShares(placement: Placement): ReadonlyMap<HostId, numb
   return new Map(placement.ring.members.map(({ id }, i) => [id, at(effective, i)]))
 }
 
-function getBalancedPlacement(ring: Ring, replications: readonly Replication[]): Placement {
+function getOwnershipPlacement(ring: Ring, replications: readonly Replication[]): Placement {
   const dcs = ring.members.map(({ dc }) => dc)
-  return getPlacement(ring, getBalancedReplication(replications, dcs))
+  const unusedFactor = replications.length === 0 ? DEFAULT_REPLICATION_FACTOR : 0
+  return getPlacement(ring, mergeReplications(replications, dcs, unusedFactor))
+}
+
+/** @param unusedFactor the factor of a datacenter in which no keyspace has replicas */
+function mergeReplications(
+  replications: readonly Replication[],
+  dcs: readonly string[],
+  unusedFactor: number,
+): Replication {
+  const getFactor = (dc: string): number => findHighestFactor(replications, dc) || unusedFactor
+  const isSimple = replications.length > 0 && replications.every(({ kind }) => kind === 'simple')
+  if (isSimple) return simpleStrategy(getFactor(''))
+  const sorted = [...new Set(dcs)].sort()
+  return {
+    kind: 'network',
+    factors: new Map(sorted.map((dc) => [dc, { all: getFactor(dc), transient: 0 }])),
+  }
 }
 
 function describeOwnership(
   placement: Placement,
   keyspace: string | null,
-  isAssumed: (dc: string) => boolean,
+  assumed: boolean,
 ): ReplicaOwnership {
   const factors = listReplicationFactors(placement.replication).map(([dc, { all }]) => ({
     dc: dc === '' ? null : dc,
     replicas: all,
-    assumed: isAssumed(dc),
+    assumed,
   }))
   return { basis: { keyspace, factors }, shares: getReplicaShares(placement) }
 }
 
 /** Returns 0 if no keyspace has replicas there. A factor of SimpleStrategy counts everywhere. */
-function findHighestFactor(replications: readonly Replication[], dc: string): number {
+export function findHighestFactor(replications: readonly Replication[], dc: string): number {
   return replications
     .flatMap(listReplicationFactors)
     .filter(([factorDc]) => factorDc === '' || factorDc === dc)

@@ -52,6 +52,31 @@ test('such nodes can bootstrap a ring, and the doctor and the planner name both 
   expect(warnings.map(({ kind }) => kind)).toContain('datacenter-case')
 })
 
+test('the doctor names a datacenter without replicas, until a keyspace uses it', () => {
+  const { world, hosts } = bootstrapCluster(1, { seed: 3 })
+  const first = nth(hosts, 0)
+  const findUnused = () =>
+    diagnoseAt(world, first).filter(({ code }) => code === 'datacenter.unused')
+  startHostIn(world, 'n2', 'dc2')
+  expect(findUnused()).toEqual([])
+
+  const name = 'shop'
+  submitChange(world, first, {
+    kind: 'create',
+    name,
+    replication: networkTopologyStrategy({ dc1: 1 }),
+  })
+  world.run(15_000)
+  expect(findUnused()).toMatchObject([
+    { grave: false, evidence: { dc: 'dc2', nodes: ['n2'], usedDatacenters: ['dc1'] } },
+  ])
+
+  const replication = networkTopologyStrategy({ dc1: 1, dc2: 1 })
+  submitChange(world, first, { kind: 'alter', name, replication })
+  world.run(15_000)
+  expect(findUnused()).toEqual([])
+})
+
 test('a factor of 0 is not stored, and may name a datacenter that no longer exists', () => {
   const { world, hosts } = bootstrapCluster(1, { seed: 3 })
   const first = nth(hosts, 0)

@@ -365,6 +365,7 @@ const CASES_BY_FINDING: Readonly<
   'node.banned': 'manual',
   'name.shared': 'manual',
   'datacenter.case': 'manual',
+  'datacenter.unused': 'manual',
   'settings.differ': 'manual',
   'clock.differs': 'manual',
   'clock.refused': 'manual',

@@ -177,6 +177,25 @@ export const NODE_FINDINGS = {
     ],
   }),
 
+  'datacenter.unused': defineFinding<{
+    readonly dc: string
+    readonly nodes: readonly string[]
+    /** The datacenters that have replicas. */
+    readonly usedDatacenters: readonly string[]
+  }>({
+    summary: 'a datacenter has nodes with tokens, but no keyspace has replicas there',
+    critical: false,
+    cause: ({ dc, nodes }) =>
+      `${withVerb(nodes)} in datacenter ${dc}, where no keyspace has replicas`,
+    impact: 'The nodes of that datacenter store no data.',
+    steps: ({ dc, nodes, usedDatacenters }) => [
+      msg`If ${dc} is a new datacenter, give it replicas with ${command('keyspace alter')}`,
+      msg`If the name is a mistake, take ${formatList(nodes)} out of the ring with
+        ${command('decommission')}, one at a time. Then start each with an empty data directory and
+        ${setting('dc', usedDatacenters.length === 1 ? usedDatacenters.join() : 'NAME')}`,
+    ],
+  }),
+
   'settings.differ': defineFinding<
     NodeEvidence & {
       readonly mismatches: readonly SettingMismatch[]

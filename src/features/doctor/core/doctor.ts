@@ -29,6 +29,7 @@ import {
   checkDatacenterNames,
   checkSettingMismatches,
   checkMixedStores,
+  checkUnusedDatacenters,
 } from './member-findings.js'
 import type { RingAssessment } from './ring-assessment.js'
 import { keepRootCauses } from './root-causes.js'
@@ -144,6 +145,7 @@ function checkRing(assessment: RingAssessment): HostFinding[] {
     ...checkUnconfirmedRecords(assessment),
     ...checkDuplicateNames(assessment),
     ...checkDatacenterNames(record),
+    ...checkUnusedDatacenters(assessment),
     ...checkSettingMismatches(assessment),
     ...checkBlockedChanges(current, stuck, assessment),
     ...checkBlockedStreams(stuck, assessment),

@@ -7,7 +7,8 @@ import { compareNatural } from '../../../base/natural-order.js'
 import { findInternalAddressUsedBy } from '../../../gossip/internal-address.js'
 import type { MemberView } from '../../../gossip/view.js'
 import { getStoreKinds } from '../../../cluster/changes/wire/streaming-metadata.js'
-import { listReplicaCounts } from '../../../cluster/plan/layout.js'
+import { findHighestFactor } from '../../../cluster/plan/balanced-ownership.js'
+import { listReplicaCounts, replicationAfter } from '../../../cluster/plan/layout.js'
 import type { EncodedRecord } from '../../../cluster/record/record-codec.js'
 import {
   findRingMember,
@@ -106,6 +107,30 @@ export function checkDatacenterNames({ members, keyspaces }: RingRecord): Findin
       }))
       .sort((a, b) => countReplicas(b.dc) - countReplicas(a.dc) || b.nodes.length - a.nodes.length)
     return createFinding('datacenter.case', { datacenters })
+  })
+}
+
+/**
+ * Reports datacenters whose running nodes have tokens but store nothing. The usual cause is a node
+ * that was started without its datacenter. A misspelled case has a finding of its own.
+ */
+export function checkUnusedDatacenters({ record, outage }: RingAssessment): Finding[] {
+  const { members, keyspaces, moves } = record
+  const replications = keyspaces.flatMap((keyspace) => [
+    keyspace.replication,
+    ...moves.map((move) => replicationAfter(move, keyspace)),
+  ])
+  if (replications.length === 0) return []
+  const dcs = [...new Set(members.map(({ dc }) => dc))].sort()
+  const usedDatacenters = dcs.filter((dc) => findHighestFactor(replications, dc) > 0)
+  const explained = new Set([...usedDatacenters, ...findCaseVariants(dcs).flat()])
+  const idle = members.filter(
+    ({ hostId, dc, state, tokens }) =>
+      state === 'normal' && tokens.length > 0 && !explained.has(dc) && !outage.down.has(hostId),
+  )
+  return [...groupBy(idle, ({ dc }) => dc)].map(([dc, inDatacenter]) => {
+    const nodes = inDatacenter.map(({ name }) => name).sort(compareNatural)
+    return createFinding('datacenter.unused', { dc, nodes, usedDatacenters })
   })
 }
 

@@ -48,7 +48,7 @@ const FINDINGS_TESTED_ELSEWHERE: Readonly<Record<string, readonly FindingCode[]>
   ],
   'test/store/replicated-store.slow.test.ts': ['store.stale'],
   'test/gossip/simulated/partial-partition.medium.test.ts': ['link.broken'],
-  'test/cluster/simulated/datacenter-names.test.ts': ['datacenter.case'],
+  'test/cluster/simulated/datacenter-names.test.ts': ['datacenter.case', 'datacenter.unused'],
   'test/cluster/simulated/datacenter-removal.medium.test.ts': [
     'ring.recovering',
     'datacenter.down',
