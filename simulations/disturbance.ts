@@ -45,14 +45,14 @@ export type Disturbance =
       readonly span: Millis
     }
   /**
-   * These hosts share `cores` cores, and each step occupies one for `step`. Permanent if `span` is
-   * absent.
+   * These hosts share `cores` cores, which may be a fraction. Work costs what it costs an agent, or
+   * else `step` for every step. Permanent if `span` is absent.
    */
   | {
       readonly kind: 'cpu contention'
       readonly nodes: readonly string[]
       readonly cores: number
-      readonly step: Millis
+      readonly step?: Millis
       readonly span?: Millis
     }
   | { readonly kind: 'clock jump'; readonly nodes: readonly string[]; readonly jump: Millis }
@@ -141,18 +141,19 @@ type LinkFault =
 
 /**
  * Injects a fault now, and ends it after its span.
- * @param start starts a host, as its operator would
+ * @param startNode starts a host, as its operator would
  */
 export function injectDisturbance<M extends Machine<C, E>, C, E extends MachineEvent>(
   kernel: Kernel<M, C, E>,
   fault: Disturbance,
-  start: (host: VirtualHost<M>) => void,
+  startNode: (host: VirtualHost<M>) => void,
 ): void {
+  const start = (host: VirtualHost<M>): void => kernel.load(host, () => startNode(host))
   const forEachHost = (names: readonly string[], apply: (host: VirtualHost<M>) => void): void =>
     names.map((name) => kernel.host(name)).forEach(apply)
   switch (fault.kind) {
     case 'start':
-      return forEachHost(fault.nodes, (host) => (host.node === undefined ? start(host) : undefined))
+      return forEachHost(fault.nodes, (host) => (host.hasProcess ? undefined : start(host)))
     case 'crash':
       return forEachHost(fault.nodes, (host) => kernel.crash(host))
     case 'outage':
@@ -181,14 +182,7 @@ export function injectDisturbance<M extends Machine<C, E>, C, E extends MachineE
       )
     case 'cpu contention': {
       const hosts = fault.nodes.map((name) => kernel.host(name))
-      const processor = kernel.shareCores(hosts, fault.cores, fault.step)
-      if (fault.span === undefined) return
-      // Skip hosts that a later fault has moved to another processor.
-      const getRemainingHosts = (): VirtualHost<M>[] =>
-        hosts.filter((host) => host.processor === processor)
-      return kernel.after(fault.span, () =>
-        getRemainingHosts().forEach((host) => (host.processor = undefined)),
-      )
+      return kernel.shareCores(hosts, fault.cores, fault.step, fault.span)
     }
     case 'drift':
       forEachHost(fault.nodes, (host) => kernel.setClockRate(host, fault.rate))
@@ -231,7 +225,7 @@ function readdress<M extends Machine<C, E>, C, E extends MachineEvent>(
   host: VirtualHost<M>,
   start: (host: VirtualHost<M>) => void,
 ): void {
-  const wasRunning = host.node !== undefined
+  const wasRunning = host.hasProcess
   kernel.crash(host)
   // After a swap, the next address may be in use. A host that finds all 16 taken keeps its own.
   let address = nextNetworkAddress(host.address)

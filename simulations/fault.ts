@@ -89,12 +89,12 @@ export function injectFault(world: World, fault: Fault): void {
 
 function swapAddresses(world: World, names: readonly string[]): void {
   const hosts = [...new Set(names)].map((name) => world.host(name))
-  const running = hosts.filter(({ node }) => node !== undefined)
+  const running = hosts.filter(({ hasProcess }) => hasProcess)
   const addresses = hosts.map(({ address }) => address)
   for (const host of hosts) world.crash(host)
   for (const [i, host] of hosts.entries()) {
     host.address = at(addresses, (i + 1) % hosts.length)
     world.network.attach(host)
   }
-  for (const host of running) world.start(host, world.seedsOf(host))
+  injectFault(world, { kind: 'start', nodes: running.map(({ name }) => name) })
 }

@@ -73,6 +73,8 @@ export class Kernel<M extends Machine<C, E>, C, E extends MachineEvent> {
   private readonly scheduler = new VirtualScheduler()
   private readonly trace = new RunTrace()
   private readonly driver: ProcessDriver<M, C, E>
+  /** The cores of the hosts that have none of their own; undefined if CPU time is unlimited. */
+  private processor: Processor | undefined
 
   constructor(options: KernelOptions<M, E>) {
     this.options = options
@@ -131,6 +133,7 @@ export class Kernel<M extends Machine<C, E>, C, E extends MachineEvent> {
     const hostId = this.drawHostId(`host ${index}`)
     const fullLocation = { ...DEFAULT_LOCATION, ...location }
     const host = new VirtualHost<M>(name, index, fullLocation, hostId, addressForIndex(index))
+    host.processor = this.processor
     this.hosts.push(host)
     this.hostsByName.set(name, host)
     this.network.attach(host)
@@ -140,6 +143,12 @@ export class Kernel<M extends Machine<C, E>, C, E extends MachineEvent> {
   /** Returns the host with this name, which must exist. */
   host(name: string): VirtualHost<M> {
     return assertDefined(this.hostsByName.get(name), `host ${name}`)
+  }
+
+  /** Calls `start` once a new process has loaded, which takes time only if CPU time is limited. */
+  load(host: VirtualHost<M>, start: () => void): void {
+    host.isPoweredOff = false
+    this.driver.load(host, start)
   }
 
   /** Creates a host's machine from its disk, and sends it the initial commands. */
@@ -214,11 +223,35 @@ export class Kernel<M extends Machine<C, E>, C, E extends MachineEvent> {
     host.timePerInput = toMicros(perInput)
   }
 
-  /** Makes hosts share `cores` cores. Each step of a machine occupies one for `stepTime`. */
-  shareCores(hosts: readonly VirtualHost<M>[], cores: number, stepTime: Millis): Processor {
-    const processor = new Processor(cores, toMicros(stepTime))
+  /** Makes all hosts, also those added later, share `cores` cores at an agent's costs. */
+  limitCpu(cores: number): void {
+    this.processor = new Processor(cores)
+    for (const host of this.hosts) host.processor = this.processor
+  }
+
+  /**
+   * Moves hosts to `cores` cores of their own.
+   *
+   * @param stepTime the cost of every step; by default, work costs what it costs an agent
+   * @param duration by default, they stay there
+   */
+  shareCores(
+    hosts: readonly VirtualHost<M>[],
+    cores: number,
+    stepTime?: Millis,
+    duration?: Millis,
+  ): void {
+    const processor = new Processor(
+      cores,
+      stepTime === undefined ? undefined : toMicros(stepTime),
+      duration === undefined ? undefined : this.timeAfter(duration),
+    )
     for (const host of hosts) host.processor = processor
-    return processor
+    if (duration === undefined) return
+    this.after(duration, () => {
+      // Skip hosts that a later fault has moved to another processor.
+      for (const host of hosts) if (host.processor === processor) host.processor = this.processor
+    })
   }
 
   /**

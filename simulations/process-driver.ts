@@ -2,6 +2,9 @@
  * The event loop of a simulated process. It passes messages, completed writes and timer expiries to
  * the host's state machine, and performs the effects that each step returns. Inputs that arrive
  * while the process is paused wait in the host's backlog.
+ *
+ * If CPU time is limited, an agent runs until its steps have cost a time slice. It then pauses until
+ * its processor has had a core free for that long.
  */
 import { assertNever } from '../src/base/assert.js'
 import { NEVER } from '../src/base/machine.js'
@@ -10,6 +13,7 @@ import type { Random } from '../src/base/random.js'
 import { toMicros, type Micros } from './clock.js'
 import type { ProcessInput, VirtualHost } from './host.js'
 import type { Network } from './network.js'
+import { TIME_SLICE_US } from './processor.js'
 import type { VirtualScheduler } from './scheduler.js'
 import type { RunTrace } from './trace.js'
 
@@ -37,6 +41,8 @@ const BASE_WRITE_LATENCY_US: Micros = 1000
 
 /** Like an event loop, a process checks its timer after this many inputs from its backlog. */
 const MAX_INPUTS_BEFORE_TIMER = 32
+/** An agent's `Driver` reads its sockets for this many iterations before it runs a late timer. */
+const MAX_TICKS_BEFORE_TIMER = 64
 
 export class ProcessDriver<M extends Machine<C, E>, C, E extends MachineEvent> {
   /** The total number of steps of all machines. */
@@ -57,11 +63,27 @@ export class ProcessDriver<M extends Machine<C, E>, C, E extends MachineEvent> {
     if (node !== undefined) this.completeStep(host, step(node, this.readClock(host)))
   }
 
+  /** Calls `onLoaded` once a new process has had the CPU time to load, unless it is stopped first. */
+  load(host: VirtualHost<M>, onLoaded: () => void): void {
+    if (!host.paysAgentCosts) return onLoaded()
+    const finish = (): void => onLoaded()
+    const continueLoading = (): void => {
+      if (host.onLoaded !== finish) return
+      const turnEnd = this.queueTurn(host)
+      if (turnEnd === undefined) finish()
+      else this.scheduler.schedule(turnEnd, continueLoading)
+    }
+    host.onLoaded = finish
+    host.cpu.chargeStart()
+    continueLoading()
+  }
+
   /** Passes a message to a host's machine. It is dropped if the process is not running. */
   deliver(host: VirtualHost<M>, from: Address, bytes: Uint8Array, via: Channel): void {
     const { node } = host
     if (node === undefined) return
     if (!this.canReceive(host)) return host.addToBacklog({ kind: 'message', from, bytes, via })
+    if (host.paysAgentCosts) host.cpu.chargeReceipt(from, bytes, via, this.scheduler.now)
     this.currentSender = from
     this.completeStep(host, node.receive(from, bytes, via, this.readClock(host)))
     this.currentSender = undefined
@@ -127,18 +149,58 @@ export class ProcessDriver<M extends Machine<C, E>, C, E extends MachineEvent> {
    * then timers. Each step may pause the process again.
    */
   private resume(host: VirtualHost<M>): void {
+    this.waitForCore(host)
     while (host.node !== undefined && this.canReceive(host)) {
-      const input =
-        host.inputsSinceTimer < MAX_INPUTS_BEFORE_TIMER ? host.takeFromBacklog() : undefined
+      const input = this.takeInputBeforeTimer(host)
       if (input === undefined) {
         host.inputsSinceTimer = 0
+        host.ticksSinceTimer = 0
         this.fireTimer(host)
         if (!host.hasBacklog) return
-      } else {
-        host.inputsSinceTimer++
-        this.handleInput(host, input)
-      }
+      } else this.handleInput(host, input)
     }
+  }
+
+  /** Returns undefined if it is the timer's turn. */
+  private takeInputBeforeTimer(host: VirtualHost<M>): ProcessInput | undefined {
+    if (!host.paysAgentCosts)
+      return host.inputsSinceTimer++ < MAX_INPUTS_BEFORE_TIMER ? host.takeFromBacklog() : undefined
+    if (host.inputsLeftInTick === 0) {
+      if (!host.hasBacklog || host.ticksSinceTimer === MAX_TICKS_BEFORE_TIMER) return undefined
+      host.ticksSinceTimer++
+      host.inputsLeftInTick = host.backlogLength
+    }
+    host.inputsLeftInTick--
+    return host.takeFromBacklog()
+  }
+
+  /** Pauses a process that has used up its turn. */
+  private waitForCore(host: VirtualHost<M>): void {
+    const turnEnd = this.queueTurn(host)
+    if (turnEnd !== undefined) this.pauseUntil(host, turnEnd)
+  }
+
+  /** @returns when the process may continue; undefined if it need not wait for a core */
+  private queueTurn(host: VirtualHost<M>): Micros | undefined {
+    const { cpu, processor } = host
+    if (!host.paysAgentCosts) cpu.owed = 0
+    if (processor === undefined || cpu.owed < TIME_SLICE_US) return undefined
+    // A process uses one core at a time. It queues again when its pause ends.
+    if (host.node !== undefined && this.isPaused(host)) return undefined
+    cpu.owed -= TIME_SLICE_US
+    return processor.work(this.scheduler.now, TIME_SLICE_US)
+  }
+
+  private chargeStep(host: VirtualHost<M>, effects: readonly Effect<E>[]): void {
+    const { processor } = host
+    const { now } = this.scheduler
+    if (host.timePerInput > 0) this.pauseUntil(host, now + host.timePerInput)
+    if (processor === undefined) return
+    if (processor.stepTime !== undefined)
+      return this.pauseUntil(host, processor.work(now, processor.stepTime))
+    if (host.node === undefined) return
+    host.cpu.chargeStep(effects, now)
+    this.waitForCore(host)
   }
 
   /** Performs the effects of a step, charges its processing time, and updates the timer. */
@@ -150,8 +212,7 @@ export class ProcessDriver<M extends Machine<C, E>, C, E extends MachineEvent> {
     trace.addNumber(host.index)
     for (const effect of effects) this.performEffect(host, effect)
     this.deps.onStep(host)
-    if (host.timePerInput > 0) this.pauseUntil(host, now + host.timePerInput)
-    if (host.processor !== undefined) this.pauseUntil(host, host.processor.work(now))
+    this.chargeStep(host, effects)
     this.updateTimer(host)
   }
 

@@ -162,6 +162,7 @@ export class GossipRun {
     const hosts = scenario.nodes.map(({ name, ...location }) => world.add(name, location))
     const initialHosts = hosts.filter((_, i) => scenario.nodes[i]?.startAt === 0)
     if (scenario.settled === true) world.settle(initialHosts, this.options.onSetup)
+    if (scenario.cores !== undefined) world.limitCpu(scenario.cores)
     for (const { name, startAt } of scenario.nodes) {
       if (startAt === null || (scenario.settled === true && startAt === 0)) continue
       this.scheduleAt(startAt, () => injectFault(world, { kind: 'start', nodes: [name] }))

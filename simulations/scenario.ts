@@ -42,6 +42,8 @@ export interface Scenario {
    * If set, each node's seeds are one DNS name, which lists a process until this long after its end.
    */
   readonly dnsLag?: Millis
+  /** If set, all nodes share this many CPU cores, and their work costs what it costs an agent. */
+  readonly cores?: number
   /** Later overrides take precedence. */
   readonly links: readonly LinkOverride[]
   readonly settings: { readonly profile: Profile } & Partial<ProtocolSettings>

@@ -29,7 +29,7 @@ export class LocalHealthCheck implements Check {
 
   constructor(context: CheckContext) {
     this.context = context
-    const { links, nodes, steps } = context.scenario
+    const { cores, links, nodes, steps } = context.scenario
     this.hasReliableLinks = links.every(
       ({ link }) => (link.loss ?? 0) === 0 && (link.late ?? 0) === 0,
     )
@@ -40,7 +40,7 @@ export class LocalHealthCheck implements Check {
         ({ at, fault }) =>
           [at, isPermanentFault(fault) ? Infinity : at + getFaultDuration(fault)] as const,
       )
-    this.faultPeriods = [...starts, ...faults]
+    this.faultPeriods = cores === undefined ? [...starts, ...faults] : [[0, Infinity]]
   }
 
   onEvent(event: NodeEvent, host: VirtualHost, now: Millis): void {

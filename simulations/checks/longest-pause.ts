@@ -4,6 +4,8 @@ import type { Fault } from '../fault.js'
 import type { Scenario } from '../scenario.js'
 
 const MAX_SOCKET_BACKLOG = 250
+/** More than an agent's mean cost of a step, with the messages that it sends. */
+const AGENT_STEP_MS: Millis = 2
 
 /**
  * Two pauses separated by less than this count as one, because the process cannot catch up between
@@ -12,7 +14,7 @@ const MAX_SOCKET_BACKLOG = 250
 const CATCH_UP_MS: Millis = 1000
 
 /** Returns the longest time for which any process may be paused. */
-export function computeLongestPause({ steps }: Scenario): Millis {
+export function computeLongestPause({ steps, nodes, cores }: Scenario): Millis {
   const pauses = steps
     .map(({ at, fault }) => ({ at, end: at + getPauseDuration(fault) }))
     .filter(({ at, end }) => end > at)
@@ -25,7 +27,9 @@ export function computeLongestPause({ steps }: Scenario): Millis {
     until = Math.max(until, end)
     longest = Math.max(longest, until - since)
   }
-  return longest
+  return (
+    longest + (cores === undefined ? 0 : computeBacklogTime(nodes.length, cores, AGENT_STEP_MS))
+  )
 }
 
 function getPauseDuration(fault: Fault): Millis {
@@ -37,10 +41,17 @@ function getPauseDuration(fault: Fault): Millis {
     case 'slow':
       return fault.perInput * MAX_SOCKET_BACKLOG
     case 'cpu contention':
-      return (fault.step * MAX_SOCKET_BACKLOG * fault.nodes.length) / fault.cores
+      return fault.step === undefined && fault.span !== undefined
+        ? fault.span
+        : computeBacklogTime(fault.nodes.length, fault.cores, fault.step ?? AGENT_STEP_MS)
     case 'clock jump':
       return Math.abs(fault.jump)
     default:
       return 0
   }
+}
+
+/** Returns the time that processes on shared cores need for a full backlog each. */
+function computeBacklogTime(processes: number, cores: number, step: Millis): Millis {
+  return (step * MAX_SOCKET_BACKLOG * processes) / cores
 }

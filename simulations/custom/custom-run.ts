@@ -146,9 +146,11 @@ export class CustomProtocolRun implements MeasurableRun {
       scenario.settled === true && nodes[i]?.startAt === 0
     const formedHosts = hosts.filter((_, i) => startsFormed(i))
     this.startFormedCluster(formedHosts, onSetup)
+    if (scenario.cores !== undefined) kernel.limitCpu(scenario.cores)
     for (const [i, host] of hosts.entries()) {
       const startAt = nodes[i]?.startAt ?? null
-      if (!startsFormed(i) && startAt !== null) kernel.after(startAt, () => this.startHost(host))
+      if (!startsFormed(i) && startAt !== null)
+        kernel.after(startAt, () => this.injectFault({ kind: 'start', nodes: [host.name] }))
     }
     // As in a murmur run, at equal times the order is: fault, its registration with the recorder,
     // sample.

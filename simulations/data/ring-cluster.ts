@@ -72,6 +72,7 @@ export class RingCluster {
       keepsData: true,
       make: (options, now, host) => this.createNode(options, now, host),
     })
+    if (scenario.cores !== undefined) world.limitCpu(scenario.cores)
     const checks = createChecks(world, scenario)
     this.world = world
     this.checks = checks

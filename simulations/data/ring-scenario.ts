@@ -136,6 +136,8 @@ export interface RingScenario {
   readonly initialSize: number
   readonly nodes: readonly PlannedNode[]
   readonly links: readonly LinkOverride[]
+  /** See `Scenario.cores`. */
+  readonly cores?: number
   readonly tokens: number
   /** The replication factor per datacenter of the clients' keyspace. */
   readonly replicationFactor: number

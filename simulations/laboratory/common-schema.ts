@@ -60,6 +60,12 @@ export const share = v.union(
 export const factor = v.pipe(v.number('must be a number'), v.minValue(0, 'cannot be negative'))
 export const rate = v.pipe(factor, v.minValue(0.01, 'must be at least 0.01'), v.maxValue(100))
 
+export const cores = v.pipe(
+  v.number('must be a number of CPU cores, such as 2 or 0.5'),
+  v.minValue(0.0001, 'must be at least 0.0001'),
+  v.maxValue(1024, 'must be at most 1024'),
+)
+
 export function integerInRange(min: number, max: number, typeMessage = 'must be a number') {
   return v.pipe(
     v.number(typeMessage),

@@ -56,6 +56,7 @@ function listConditions(
       describeByProtocol(name, scenario, variants, varied.includes(name)),
     ),
     ...(varied.includes('delay') ? [] : [describeLinkDelays(scenario)]),
+    ...(scenario.cores === undefined ? [] : [`${scenario.cores} shared CPU cores`]),
     ...(variants.some(({ implementation }) => !implementation) ? [`profile ${profile}`] : []),
     ...formatFixed(settings),
   ]

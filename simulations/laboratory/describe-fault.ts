@@ -53,8 +53,11 @@ function describeEffect(fault: Fault): string {
       )
     case 'slow':
       return `${conjugate(fault.nodes, 'takes', 'take')} ${formatScenarioTime(fault.perInput)} for each message`
-    case 'cpu contention':
-      return `${conjugate(fault.nodes, 'has', 'share')} ${fault.cores} cores, with ${formatScenarioTime(fault.step)} for each step`
+    case 'cpu contention': {
+      const cost =
+        fault.step === undefined ? '' : `, with ${formatScenarioTime(fault.step)} for each step`
+      return `${conjugate(fault.nodes, 'has', 'share')} ${fault.cores} cores${cost}`
+    }
     case 'clock jump':
       return `the clock of ${formatList(fault.nodes)} jumps by ${formatScenarioTime(fault.jump)}`
     case 'clock offset':

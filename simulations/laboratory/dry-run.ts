@@ -36,6 +36,7 @@ export function formatDryRun(plan: SimulationPlan, { combinations, seeds }: Swee
     `${scenario.name}: ${describeCluster(scenario)}, for ${formatScenarioTime(getDuration(scenario))} of virtual time, ` +
       `with seed ${seed}${protocols}.${runCountText}`,
     `The nodes have ${describeSettings(scenario)}.`,
+    ...(scenario.cores === undefined ? [] : [`They share ${scenario.cores} CPU cores.`]),
     ...scenario.links.map((link) => `${capitalize(describeLink(link))}.`),
     ...formatSteps(scenario, subject),
     `All nodes must have converged ${formatScenarioTime(scenario.recoveryPhase)} after the last fault.`,

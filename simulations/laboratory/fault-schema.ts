@@ -3,6 +3,7 @@
  */
 import * as v from 'valibot'
 import {
+  cores,
   describedVariant,
   name,
   names,
@@ -11,7 +12,6 @@ import {
   share,
   signedSpan,
   span,
-  integerInRange,
 } from './common-schema.js'
 
 const disk = v.picklist(['kept', 'lost', 'old', 'found'], 'must be kept, lost, old or found')
@@ -59,9 +59,9 @@ const processFaults = [
   }),
   describedVariant(
     'cpu contention',
-    'the nodes share `cores` CPU cores, and each step occupies one for `step` while input ' +
-      'queues up. Without `span`, this lasts until the run ends',
-    { nodes, cores: integerInRange(1, 1024), step: span, span: v.exactOptional(span) },
+    'the nodes share `cores` CPU cores, such as 0.01, while input queues up. Work costs what ' +
+      'it costs an agent, or `step` for every step. Without `span`, this lasts until the run ends',
+    { nodes, cores, step: v.exactOptional(span), span: v.exactOptional(span) },
   ),
   describedVariant('clock jump', 'the clock jumps by `jump` milliseconds', {
     nodes,

@@ -168,7 +168,7 @@ function buildScenario(
   defaultName: string,
   random: Random,
 ): Scenario {
-  const { name = defaultName, settled, dnsLag, links, recoveryPhase } = file
+  const { name = defaultName, settled, dnsLag, cores, links, recoveryPhase } = file
   const { profile = 'lan', chosen } = resolveFileSettings(file)
   const churns = file.steps.flatMap(({ at, fault }) =>
     fault.kind === 'churn' ? [{ at, churn: fault }] : [],
@@ -194,6 +194,7 @@ function buildScenario(
     nodes,
     settled,
     ...(dnsLag !== undefined && { dnsLag }),
+    ...(cores !== undefined && { cores }),
     links,
     settings,
     steps: [...steps, ...churnSteps],

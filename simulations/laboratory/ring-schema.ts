@@ -6,7 +6,7 @@ import * as v from 'valibot'
 import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import { MOVEMENTS, REPLICA_FAULTS } from '../data/drills/combinations.js'
 import { DRILL_EPISODES } from '../data/drills/drill-plan.js'
-import { links, name, names, scenarioName, span, integerInRange } from './common-schema.js'
+import { cores, links, name, names, scenarioName, span, integerInRange } from './common-schema.js'
 import { faults, FAULT_KIND_NAMES } from './fault-schema.js'
 import { plannedNode } from './scenario-schema.js'
 
@@ -125,6 +125,7 @@ export const ringScenarioSchema = v.strictObject({
     v.minLength(1, 'must not be empty'),
   ),
   links: v.optional(links, []),
+  cores: v.exactOptional(cores),
   tokens: integerInRange(1, 1024),
   replicationFactor,
   load: v.strictObject({

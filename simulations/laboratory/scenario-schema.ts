@@ -5,6 +5,7 @@
 import * as v from 'valibot'
 import { MAX_NODES } from '../scenarios/named.js'
 import {
+  cores,
   describedVariant,
   links,
   name,
@@ -98,6 +99,12 @@ export const gossipScenarioSchema = v.strictObject({
       v.description(
         'Makes the seeds a DNS name that lists a process until this long after its end.',
       ),
+    ),
+  ),
+  cores: v.exactOptional(
+    v.pipe(
+      cores,
+      v.description('The CPU cores that all nodes share. By default, CPU time is unlimited.'),
     ),
   ),
   links: v.optional(

@@ -53,6 +53,12 @@ export type StreamCloseReason = 'refused' | 'lost' | 'ended'
  */
 export type StreamHoldMode = 'own' | 'kept'
 
+/**
+ * An ordinary stream is closed after being idle for this long: longer than a push-pull exchange
+ * takes, but short enough that idle connections do not pile up.
+ */
+export const STREAM_IDLE_TIMEOUT_MS: Millis = 5000
+
 /** A held stream may be closed after being idle for this long. */
 export const HELD_STREAM_IDLE_TIMEOUT_MS: Millis = 300_000
 

@@ -1,11 +1,8 @@
 /** Counts what each node of a simulated cluster sends, for tests that bound the cost of an event. */
-import type { Millis } from '../../src/base/machine.js'
+import { STREAM_IDLE_TIMEOUT_MS, type Millis } from '../../src/base/machine.js'
 import type { VirtualHost } from '../../simulations/host.js'
 import type { SentMessage } from '../../simulations/network.js'
 import type { World } from '../../simulations/world.js'
-
-/** An agent closes a connection that has been idle for this long. */
-const CONNECTION_IDLE_MS: Millis = 5000
 
 export interface Traffic {
   /** Datagrams and stream frames. */
@@ -56,7 +53,8 @@ export class TrafficMeter {
     counts.bytes += bytes.length
     if (via !== 'stream') return
     const pair = from.address < to ? `${from.address} ${to}` : `${to} ${from.address}`
-    if (at - (this.lastFrameAt.get(pair) ?? -Infinity) >= CONNECTION_IDLE_MS) counts.connections++
+    if (at - (this.lastFrameAt.get(pair) ?? -Infinity) >= STREAM_IDLE_TIMEOUT_MS)
+      counts.connections++
     this.lastFrameAt.set(pair, at)
   }
 }

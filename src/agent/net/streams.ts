@@ -5,6 +5,7 @@
  */
 import type { Server, Socket } from 'node:net'
 import { getOrCompute } from '../../base/cache.js'
+import { STREAM_IDLE_TIMEOUT_MS } from '../../base/machine.js'
 import type { Address, StreamCloseReason, StreamHoldMode, Millis } from '../../base/machine.js'
 import { Connection } from './connection.js'
 import { formatPeerAddress, type EndpointParser } from './endpoints.js'
@@ -22,18 +23,13 @@ export const MAX_PARTIAL_FRAME_BYTES = 128 * 1024 * 1024
 export interface TcpStreamOptions {
   readonly onFrame: (from: Address, bytes: Uint8Array) => void
   readonly onClosed: (peer: Address, why: StreamCloseReason) => void
-  /** Defaults to `IDLE_TIMEOUT_MS`. */
+  /** Defaults to `STREAM_IDLE_TIMEOUT_MS`. */
   readonly idleTimeoutMs?: Millis
   /** Defaults to `MAX_CONNECTIONS`. */
   readonly maxConnections?: number
   /** Defaults to `MAX_PARTIAL_FRAME_BYTES`. */
   readonly maxPartialFrameBytes?: number
 }
-
-/**
- * Longer than a push-pull exchange takes, but short enough that idle connections do not pile up.
- */
-const IDLE_TIMEOUT_MS: Millis = 5000
 
 /**
  * Lets another protocol, such as the data plane's, share the port. Returns true if it has taken
@@ -85,7 +81,7 @@ export class StreamTransport {
   }
 
   private get idleTimeoutMs(): Millis {
-    return this.options.idleTimeoutMs ?? IDLE_TIMEOUT_MS
+    return this.options.idleTimeoutMs ?? STREAM_IDLE_TIMEOUT_MS
   }
 
   get connectionCount(): number {

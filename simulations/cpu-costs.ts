@@ -1,0 +1,75 @@
+/** The CPU time that the work of a simulated agent costs. */
+import { STREAM_IDLE_TIMEOUT_MS } from '../src/base/machine.js'
+import type { Address, Channel, Effect } from '../src/base/machine.js'
+import { toMicros, type Micros } from './clock.js'
+
+export const AGENT_CPU_COSTS_US = {
+  /** Starting the process, until it opens its sockets. */
+  start: 450_000,
+  /** Handling any input, such as a message or a timer. */
+  step: 300,
+  /** Sending a datagram or a frame. */
+  send: 100,
+  /** Each byte that is sent or received. */
+  byte: 0.05,
+  /** Opening or accepting a TCP connection, and closing it later. */
+  connection: 700,
+  write: 500,
+  /** Reacting to an event, and logging it. */
+  event: 300,
+}
+
+type Work = keyof typeof AGENT_CPU_COSTS_US
+
+/** Adds up the cost of one host's work. */
+export class CpuMeter {
+  /** The cost of all work so far. */
+  used: Micros = 0
+  /** The part of `used` for which the process has not had a core yet. */
+  owed: Micros = 0
+  /** When the connection with each peer was last used; bounded by the addresses of the run. */
+  private lastFrameAt: Map<Address, Micros> | undefined
+
+  chargeStart(): void {
+    this.charge('start')
+  }
+
+  chargeReceipt(from: Address, bytes: Uint8Array, via: Channel, now: Micros): void {
+    this.charge('byte', bytes.length)
+    if (via === 'stream') this.chargeConnection(from, now)
+  }
+
+  chargeStep(effects: readonly Effect<unknown>[], now: Micros): void {
+    this.charge('step')
+    for (const effect of effects) {
+      if (effect.kind === 'event') this.charge('event')
+      else if (effect.kind === 'persist') this.charge('write')
+      else {
+        this.charge('send')
+        this.charge('byte', effect.bytes.length)
+        if (effect.kind === 'stream') this.chargeConnection(effect.to, now)
+      }
+    }
+  }
+
+  /** Drops the work that an exited process has not done, and its connections. */
+  endProcess(): void {
+    this.used -= this.owed
+    this.owed = 0
+    this.lastFrameAt = undefined
+  }
+
+  /** Charges for a connection, unless the one with this peer is still open. */
+  private chargeConnection(peer: Address, now: Micros): void {
+    this.lastFrameAt ??= new Map()
+    const idleTime = now - (this.lastFrameAt.get(peer) ?? -Infinity)
+    if (idleTime > toMicros(STREAM_IDLE_TIMEOUT_MS)) this.charge('connection')
+    this.lastFrameAt.set(peer, now)
+  }
+
+  private charge(work: Work, amount = 1): void {
+    const cost = AGENT_CPU_COSTS_US[work] * amount
+    this.used += cost
+    this.owed += cost
+  }
+}
