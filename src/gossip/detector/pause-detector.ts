@@ -15,6 +15,7 @@ import type { PendingPings } from '../probes/pending-pings.js'
 import type { Prober } from '../probes/prober.js'
 import type { ViewDebouncer } from '../probes/view-debouncer.js'
 import type { ProtocolSettings } from '../protocol-settings.js'
+import type { AwaitedMembers } from '../table/awaited-members.js'
 import type { ClusterClock } from '../table/cluster-clock.js'
 import type { MemberTable } from '../table/members.js'
 import type { CrashDetector } from './crash-detector.js'
@@ -38,6 +39,7 @@ type PauseDetectorSettings = Pick<ProtocolSettings, 'pauseThreshold'> & Baseline
 
 interface PauseDetectorDeps {
   readonly members: MemberTable
+  readonly awaited: AwaitedMembers
   readonly clocks: ClusterClock
   readonly rounds: GossipRounds
   readonly antiEntropy: AntiEntropy
@@ -113,6 +115,7 @@ export class PauseDetector {
     this.deps.isolation.compensateForPause(duration)
     this.deps.viewDebouncer.compensateForPause(duration)
     this.deps.crashDetector.compensateForPause(duration)
+    this.deps.awaited.compensateForPause(duration)
     this.deps.clocks.compensateForPause(duration)
   }
 }

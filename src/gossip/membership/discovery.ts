@@ -5,39 +5,27 @@
 import type { Address, Millis } from '../../base/machine.js'
 import type { BaselineSwitches } from '../baseline.js'
 import type { AntiEntropy } from '../dissemination/anti-entropy.js'
-import { isGossipOnly } from '../identity.js'
 import type { PendingPings } from '../probes/pending-pings.js'
 import type { Prober } from '../probes/prober.js'
 import type { RttEstimator } from '../probes/round-trip.js'
 import type { ProtocolSettings } from '../protocol-settings.js'
 import { NO_MEMBER, type MemberTable } from '../table/members.js'
-import type { PastInstances } from '../table/past-instances.js'
 import {
   shouldUseRelay,
   type UnverifiedMembers,
   type UnverifiedMember,
 } from '../table/unverified-members.js'
-import type { MemberTransitions } from './member-transitions.js'
 import type { Reconnector } from './reconnect.js'
 import type { SeedList } from './seeds.js'
-
-/**
- * A member known from a previous run is marked down if it has not responded this long after
- * startup. While merely missing, it would be invisible to operators and would block tombstone
- * collection forever.
- */
-const MISSING_MEMBER_TIMEOUT_MS: Millis = 3_600_000
 
 type DiscoverySettings = Pick<ProtocolSettings, 'maxProbeTimeout'> & BaselineSwitches
 
 interface DiscoveryDeps {
   readonly members: MemberTable
-  readonly pastInstances: PastInstances
   readonly antiEntropy: AntiEntropy
   readonly rtt: RttEstimator
   readonly pendingPings: PendingPings
   readonly prober: Prober
-  readonly transitions: MemberTransitions
   readonly seeds: SeedList
   readonly reconnect: Reconnector
   readonly unverifiedMembers: UnverifiedMembers
@@ -46,12 +34,10 @@ interface DiscoveryDeps {
 export class Discovery {
   private readonly settings: DiscoverySettings
   private readonly deps: DiscoveryDeps
-  private readonly startedAt: Millis
 
-  constructor(settings: DiscoverySettings, deps: DiscoveryDeps, now: Millis) {
+  constructor(settings: DiscoverySettings, deps: DiscoveryDeps) {
     this.settings = settings
     this.deps = deps
-    this.startedAt = now
   }
 
   pingSeeds(now: Millis): void {
@@ -96,12 +82,7 @@ export class Discovery {
    * ago is no longer gossiped about.
    */
   private pingMissingMember(member: UnverifiedMember, now: Millis): void {
-    const { pastInstances, transitions, reconnect, members, antiEntropy } = this.deps
-    const timeout = isGossipOnly(member.identity)
-      ? pastInstances.retention
-      : MISSING_MEMBER_TIMEOUT_MS
-    if (now - this.startedAt >= timeout)
-      transitions.recordInactive({ ...member, state: 'down' }, now, now)
+    const { reconnect, members, antiEntropy } = this.deps
     this.pingUnverifiedMember(member, now)
     const index = reconnect.pickLiveMember()
     if (index === NO_MEMBER) return

@@ -13,10 +13,11 @@ import { hasCrashProof, PHI_CRASH_PROOF, toReleasedPhi, type Accusation } from '
 import type { Counters } from '../counters.js'
 import type { MonitoredPeers } from '../probes/monitored-peers.js'
 import type { Accuser } from '../event.js'
+import type { AwaitedMembers } from '../table/awaited-members.js'
 import type { ClusterClock } from '../table/cluster-clock.js'
 import type { EvidenceLog } from '../table/evidence.js'
 import type { WallTime } from '../table/wall-time.js'
-import { isGossipOnly, type Identity, type Incarnation } from '../identity.js'
+import { isGossipOnly, type HostId, type Identity, type Incarnation } from '../identity.js'
 import type { MemberStore } from '../table/member-store.js'
 import {
   NO_MEMBER,
@@ -38,7 +39,8 @@ export interface MemberTransitionsDeps {
   readonly rumors: RumorQueue
   readonly outbox: Outbox
   readonly store: MemberStore
-  readonly missing: Pick<MissingMembers, 'has' | 'forget'>
+  readonly missing: Pick<MissingMembers, 'has' | 'find' | 'forget'>
+  readonly awaited: AwaitedMembers
   readonly evidence: EvidenceLog
   readonly probeOrder: ProbeOrder
   readonly monitoredPeers: MonitoredPeers
@@ -128,6 +130,23 @@ export class MemberTransitions {
     if (wasPresent || !this.members.isPastInstance(index) || member.state !== 'down')
       this.deps.rumors.spread(index, RUMOR_CONTENT.introduction)
     return index
+  }
+
+  /**
+   * Reports a member of the previous run that has not returned. Gossip may already have recorded it
+   * as down, which emitted no event.
+   */
+  reportAbsent(hostId: HostId, now: Millis): void {
+    const { members } = this
+    const missing = this.deps.missing.find(hostId)
+    if (missing !== undefined) this.storeInstance({ ...missing, state: 'down' }, now)
+    const index = members.indexOfHost(hostId)
+    if (index === NO_MEMBER || members.state(index) !== 'down') return
+    // It has been absent for as long as this node has been running.
+    if (missing !== undefined) members.backdate(index, members.since(SELF))
+    this.persist(index, now)
+    this.logEvidence(index, 'down', 'it has not responded since this node started', now)
+    this.emitStateEvent(index, 'down', [])
   }
 
   /** Adds a member persisted by a previous run, without rumors or events. */
@@ -339,6 +358,7 @@ export class MemberTransitions {
   }
 
   private onJoined(index: MemberIndex, now: Millis): void {
+    this.deps.awaited.handleReturn(this.members.identity(index).hostId, now)
     this.deps.probeOrder.add(index)
     this.deps.monitoredPeers.handleMemberChange(index, now)
     this.deps.viewDebouncer.onJoined(this.members.identity(index), now)
@@ -362,8 +382,10 @@ export class MemberTransitions {
 
   private persist(index: MemberIndex, now: Millis): void {
     if (index === SELF) return
-    const since = this.deps.wallTime.at(this.members.since(index))
-    this.deps.store.save(this.members.member(index), since, now)
+    const member = this.members.member(index)
+    // A member on disk as down counts as reported, also in the next run.
+    if (member.state === 'down' && this.deps.awaited.has(member.identity.hostId)) return
+    this.deps.store.save(member, this.deps.wallTime.at(this.members.since(index)), now)
     this.changedAt = now
   }
 

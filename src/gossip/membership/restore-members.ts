@@ -8,6 +8,7 @@ import type { Millis } from '../../base/machine.js'
 import type { StoredMember, RestoredGossipState } from '../table/persisted-state.js'
 import type { WallTime } from '../table/wall-time.js'
 import type { HostId } from '../identity.js'
+import type { AwaitedMembers } from '../table/awaited-members.js'
 import type { MissingMembers } from '../table/missing-members.js'
 import type { MemberTransitions } from './member-transitions.js'
 import type { SeedList } from './seeds.js'
@@ -30,6 +31,7 @@ export function restoreMembers(
     readonly unverifiedMembers: UnverifiedMembers
     readonly seeds: SeedList
     readonly missing: MissingMembers
+    readonly awaited: AwaitedMembers
   },
   now: Millis,
 ): readonly HostId[] {
@@ -38,6 +40,7 @@ export function restoreMembers(
   const isStale = downtime >= minTombstoneAge || downtime < -MAX_CLOCK_SLEW_MS
   for (const member of restored.members) {
     if (member.identity.hostId === restored.hostId) continue
+    if (member.state === 'alive') deps.awaited.add(member.identity.hostId)
     if (isStale && !isBanned(member.state)) stale.push(member)
     else if (member.state === 'alive') {
       deps.unverifiedMembers.add(member.identity, member.incarnation)

@@ -1,6 +1,6 @@
 /**
- * Tests removal of a ring member that gossip does not know, because it never returned after a full
- * restart.
+ * Tests removal of a ring member that gossip does not know, because it has not returned since a
+ * full restart a few seconds ago.
  */
 import { expect, test } from '@jest/globals'
 import { nth, getGossipView } from '../../gossip/simulated/cluster-helpers.js'
@@ -19,7 +19,7 @@ test('a member that never returned after a full restart can be removed by host I
   const remainingHosts = hosts.slice(0, 3)
   for (const host of hosts) world.crash(host)
   for (const host of remainingHosts) world.start(host, world.seedsOf(host))
-  world.run(20_000)
+  world.run(10_000)
   const listGoneStates = (): (string | null | undefined)[] =>
     remainingHosts.map((host) => {
       const { members } = getGossipView(world, host)

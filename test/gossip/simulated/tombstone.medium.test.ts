@@ -180,7 +180,7 @@ describe('a node that missed a leave and restarts in a partition (seed 9)', () =
   const statesDuringPartition = listObservedStates(world, world.live, leavingNode)
 
   test('makes the other nodes keep the tombstone', () => {
-    expect(statesDuringPartition).toEqual(['left', 'unknown', 'left', 'left'])
+    expect(statesDuringPartition).toEqual(['left', 'down', 'left', 'left'])
     expect(getGossipView(world, staleNode).digest).not.toBe(
       getGossipView(world, nth(hosts, 0)).digest,
     )
