@@ -66,6 +66,14 @@ export function withTimeout<T>(
 /** Factor by which the retry interval grows once a request has gone unanswered for a while. */
 export const RETRY_SLOWDOWN_FACTOR = 10
 
+/** A backoff stops growing after this many steps, so that a peer that returns is soon asked again. */
+const MAX_BACKOFF_DOUBLINGS = 3
+
+/** Returns the factor by which a timeout has grown after this many requests went unanswered. */
+export function getBackoffFactor(timeouts: number): number {
+  return 1 << Math.min(timeouts, MAX_BACKOFF_DOUBLINGS)
+}
+
 /** The timer for a request that is resent until a response arrives. */
 export class RetryTimer {
   /** When the next retry is due, or NEVER if no request is pending. */

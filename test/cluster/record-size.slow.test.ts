@@ -72,7 +72,7 @@ function setUpBootstrap(tokens: number) {
   const outbox = new RingOutbox()
   const peers = new Peers(membership, new VoterHighWaterMarks(outbox, []))
   for (const hostId of identities.keys()) peers.refreshPeer(hostId)
-  const timings = { debounce: 100, rankDelay: 0, timeout: 1000 }
+  const timings = { debounce: 100, timeout: 1000 }
   const restored = { value: null, rejected: [], attempt: 0 }
   const evidence = new RingEvidence(hostIdFor('n1'), { outbox, peers })
   const bootstrap = new RingBootstrap(

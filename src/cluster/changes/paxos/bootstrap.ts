@@ -3,8 +3,14 @@
  * members), and is chosen once every initial member has persisted a vote for it. A node votes for
  * one record at a time, and withdraws its vote only if another initial member has permanently
  * rejected that record. Two partitions therefore cannot bootstrap two clusters that share a node.
+ *
+ * A request carries the whole record, so normally only one node computes and sends it: the first
+ * by host ID. It repeats the request only to those that have
+ * not voted. With each round that passes without a ring, one more node does the same. The other
+ * voters ask only the first node, to learn whether their record was rejected.
  */
 import { NEVER, type Millis, type Ticket } from '../../../base/machine.js'
+import { getBackoffFactor } from '../../../base/timers.js'
 import { type HostId } from '../../../gossip/identity.js'
 import {
   encodeBootstrapVote,
@@ -14,11 +20,11 @@ import {
 } from '../wire/durable-ring.js'
 import { createJoiningNode, type JoiningNode } from '../../change-request.js'
 import type { Peers } from '../state/peers.js'
-import { rankHash } from '../../plan/member-rank.js'
 import { checkFirstRecordSize, createFirstRecord } from '../../plan/first-record.js'
 import { rejectOperation, type OperationRejection } from '../../plan/step.js'
 import type { RecordMember } from '../../record/record.js'
 import { decodeRecord, type EncodedRecord } from '../../record/record-codec.js'
+import { sameBytes } from '../../record/fields.js'
 import type { RecordDigest } from '../../record/digest.js'
 import type { RingOutbox } from '../state/ring-outbox.js'
 import type { RingEvidence } from './ring-evidence.js'
@@ -26,15 +32,19 @@ import type { RingEvidence } from './ring-evidence.js'
 interface BootstrapTimings {
   /** How long all expected nodes must have been up before one of them requests votes. */
   readonly debounce: Millis
-  /**
-   * Additional delay per rank in the order of initial members, so that usually only one node
-   * requests votes.
-   */
-  readonly rankDelay: Millis
+  /** How long the first round lasts, besides `ROUND_MS_PER_MEMBER`. */
   readonly timeout: Millis
 }
 
-/** A reply that is held back until the vote is on disk. */
+/**
+ * A round involves every initial member, and they often share busy machines with each other while
+ * they start. So it lasts this much longer for each of them.
+ */
+const ROUND_MS_PER_MEMBER: Millis = 50
+/** A node that has voted stays silent while the requester repeats its request this often. */
+const REQUESTER_RETRIES = 2
+
+/** A vote or a rejection, which is held back until it is on disk. */
 interface PendingReply {
   readonly to: HostId
   readonly digest: RecordDigest
@@ -57,17 +67,21 @@ export class RingBootstrap {
    */
   private votesReceived = new Set<HostId>()
   /**
-   * Replies by the write that they wait for. At most one per message received while writes are in
-   * flight.
+   * The writes in flight, each with the replies that wait for it. At most one per message received
+   * meanwhile, and one per member of a withdrawn record.
    */
-  private readonly pendingReplies = new Map<Ticket, PendingReply>()
+  private readonly pendingReplies = new Map<Ticket, PendingReply[]>()
   /** Fingerprint of the initial members at the last tick; see `fingerprintMembers`. */
   private membersFingerprint = ''
   /**
    * Set if the initial members cannot bootstrap because their tokens do not fit into one record.
    */
   obstacle: OperationRejection | undefined
-  private requestVotesAt: Millis = NEVER
+  private nextRoundAt: Millis = NEVER
+  /** The rounds that have begun for the current initial members. */
+  private rounds = 0
+  /** When this node last looked for members to ask for their votes; NEVER if it is not its turn. */
+  private requestedAt: Millis = NEVER
 
   constructor(
     self: HostId,
@@ -91,7 +105,7 @@ export class RingBootstrap {
   }
 
   get wakeAt(): Millis {
-    return this.requestVotesAt
+    return this.nextRoundAt
   }
 
   /**
@@ -120,6 +134,7 @@ export class RingBootstrap {
     if (sizeRejection !== undefined) return sizeRejection
     this.isForced = true
     this.expectedNodes = initialMembers.length
+    this.membersFingerprint = ''
     return undefined
   }
 
@@ -130,24 +145,67 @@ export class RingBootstrap {
   tick(now: Millis): void {
     if (this.expectedNodes === 1) this.evidence.update()
     const initialMembers = this.selectInitialMembers()
+    if (this.vote.value === null) this.watchInitialMembers(initialMembers, now)
+    // The vote was restored from disk.
+    else if (this.nextRoundAt === NEVER) this.nextRoundAt = now + this.timings.debounce
+    if (now >= this.nextRoundAt) this.beginRound(initialMembers, now)
+    else if (this.requestedAt < now) this.requestFromReturnedMembers(initialMembers, now)
+  }
+
+  /** Starts the debounce over whenever the initial members change. */
+  private watchInitialMembers(initialMembers: readonly HostId[], now: Millis): void {
     const fingerprint = this.fingerprintMembers(initialMembers)
-    if (fingerprint !== this.membersFingerprint) {
-      this.membersFingerprint = fingerprint
-      this.obstacle = this.checkRecordSize(initialMembers)
-      const shouldRequest = initialMembers.includes(this.self) && this.obstacle === undefined
-      const { debounce, rankDelay } = this.timings
-      this.requestVotesAt = shouldRequest
-        ? now + debounce + rankDelay * this.computeRank(initialMembers)
-        : NEVER
+    if (fingerprint === this.membersFingerprint) return
+    this.membersFingerprint = fingerprint
+    this.obstacle = this.checkRecordSize(initialMembers)
+    const shouldRequest = initialMembers.includes(this.self) && this.obstacle === undefined
+    const delay = this.timings.debounce * getBackoffFactor(this.vote.attempt)
+    this.resetRounds(shouldRequest ? now + delay : NEVER)
+  }
+
+  private resetRounds(nextRoundAt: Millis): void {
+    this.nextRoundAt = nextRoundAt
+    this.rounds = 0
+    this.requestedAt = NEVER
+  }
+
+  private beginRound(initialMembers: readonly HostId[], now: Millis): void {
+    // Only this node has received the operator's command, so it cannot wait for another.
+    const isOwnTurn = this.isForced || initialMembers.indexOf(this.self) <= this.rounds
+    this.nextRoundAt = now + this.getRoundLength(initialMembers.length, this.rounds)
+    this.rounds++
+    const { value, attempt } = this.vote
+    if (isOwnTurn) {
+      const record = value ?? createFirstRecord(this.toJoiningNodes(initialMembers), attempt)
+      this.requestVotes(record, this.listSilent(initialMembers))
+      this.requestedAt = now
+    } else if (value !== null) {
+      const present = initialMembers.filter((hostId) => this.peers.isPresent(hostId))
+      this.requestVotes(value, present.slice(0, 1))
     }
-    if (initialMembers.length === 0) this.requestVotesAt = NEVER
-    if (now < this.requestVotesAt) return
-    this.requestVotesAt =
-      now + this.timings.timeout + this.timings.rankDelay * this.computeRank(initialMembers)
-    const value =
-      this.vote.value ?? createFirstRecord(this.toJoiningNodes(initialMembers), this.vote.attempt)
-    for (const hostId of initialMembers)
-      this.outbox.send(hostId, { kind: 'bootstrapRequest', value: value.bytes })
+  }
+
+  private getRoundLength(memberCount: number, earlierRounds: number): Millis {
+    const firstRound = this.timings.timeout + memberCount * ROUND_MS_PER_MEMBER
+    return firstRound * getBackoffFactor(earlierRounds)
+  }
+
+  /** A member that was down or unreachable has lost the request, and need not wait for a round. */
+  private requestFromReturnedMembers(initialMembers: readonly HostId[], now: Millis): void {
+    const returned = this.listSilent(initialMembers).filter((id) =>
+      this.peers.hasComeUpSince(id, this.requestedAt),
+    )
+    if (this.vote.value !== null) this.requestVotes(this.vote.value, returned)
+    this.requestedAt = now
+  }
+
+  private listSilent(initialMembers: readonly HostId[]): HostId[] {
+    return initialMembers.filter((hostId) => !this.votesReceived.has(hostId))
+  }
+
+  private requestVotes({ bytes }: EncodedRecord, members: readonly HostId[]): void {
+    const body = { kind: 'bootstrapRequest', value: bytes } as const
+    for (const hostId of members) this.outbox.send(hostId, body)
   }
 
   /**
@@ -160,22 +218,30 @@ export class RingBootstrap {
     bytes: Uint8Array,
     hasRecord: boolean,
     isPersistingRecord: boolean,
+    now: Millis,
   ): void {
+    const votedRecord = this.vote.value
+    if (votedRecord !== null && sameBytes(votedRecord.bytes, bytes))
+      return this.replyOnceDurable({ to: from, digest: votedRecord.digest, isGranted: true })
     const value = decodeRecord(bytes)
     if (value?.record.epoch !== 1) return
     const { digest } = value
-    const votedRecord = this.vote.value
-    if (votedRecord?.digest === digest)
-      return this.persistThenReply({ to: from, digest, isGranted: true })
     if (hasRecord) return this.outbox.send(from, { kind: 'bootstrapRejection', digest })
-    // The rejection may not be durable yet, and a crash would undo it, so reply only after a write.
-    if (this.vote.rejected.includes(digest))
-      return this.persistThenReply({ to: from, digest, isGranted: false })
-    if (isPersistingRecord || votedRecord !== null || !this.isListedIn(value))
-      return this.rejectRecord(digest, votedRecord, { to: from, digest, isGranted: false })
-    this.votesReceived = new Set()
-    this.vote = { ...this.vote, value }
-    this.persistThenReply({ to: from, digest, isGranted: true })
+    const wasRejected = this.vote.rejected.includes(digest)
+    const isGranted =
+      !wasRejected && !isPersistingRecord && votedRecord === null && this.isListedIn(value)
+    if (isGranted) this.voteFor(value, from, now)
+    else if (!wasRejected) this.rejectRecord(value)
+    this.replyOnceDurable({ to: from, digest, isGranted })
+  }
+
+  private voteFor(value: EncodedRecord, requester: HostId, now: Millis): void {
+    this.persistVote({ ...this.vote, value })
+    this.obstacle = undefined
+    if (requester === this.self) return
+    // The requester has taken the first round, and gets time to repeat its request.
+    this.rounds = 1
+    this.nextRoundAt = now + this.getRoundLength(value.record.members.length, REQUESTER_RETRIES)
   }
 
   /**
@@ -194,41 +260,53 @@ export class RingBootstrap {
    * Handles a permanent rejection by node `from`. If the record lists that node it can never be
    * chosen, so this node withdraws its vote and starts a new attempt.
    */
-  handleRejection(from: HostId, digest: RecordDigest, now: Millis): void {
+  handleRejection(from: HostId, digest: RecordDigest): void {
     const { value } = this.vote
     if (value?.digest !== digest) return
-    if (!value.record.members.some(({ hostId }) => hostId === from)) return
-    this.vote = {
-      ...this.vote,
-      attempt: Math.max(this.vote.attempt, value.record.attempt) + 1,
-    }
-    this.rejectRecord(digest, null)
+    const { members } = value.record
+    if (!members.some(({ hostId }) => hostId === from)) return
+    this.vote = { ...this.vote, value: null }
+    this.rejectRecord(value)
+    // The nodes that this one has asked must withdraw too, or they would reject the next record.
+    if (this.requestedAt !== NEVER)
+      for (const { hostId } of members)
+        if (hostId !== this.self) this.replyOnceDurable({ to: hostId, digest, isGranted: false })
+    this.votesReceived = new Set()
     this.membersFingerprint = ''
-    this.requestVotesAt = now
+    this.resetRounds(NEVER)
   }
 
   /** Sends the replies that waited for writes up to `upTo`. */
   handlePersisted(upTo: Ticket): void {
-    for (const [ticket, { to, digest, isGranted }] of this.pendingReplies) {
+    for (const [ticket, replies] of this.pendingReplies) {
       if (ticket > upTo) return
       this.pendingReplies.delete(ticket)
-      this.outbox.send(to, { kind: isGranted ? 'bootstrapVote' : 'bootstrapRejection', digest })
+      for (const reply of replies) this.sendReply(reply)
     }
   }
 
-  private rejectRecord(
-    digest: RecordDigest,
-    value: EncodedRecord | null,
-    reply?: PendingReply,
-  ): void {
+  /** The higher attempt number keeps this node from computing the same record itself. */
+  private rejectRecord({ digest, record }: EncodedRecord): void {
+    const attempt = Math.max(this.vote.attempt, record.attempt + 1)
     const rejected = [...this.vote.rejected, digest].slice(-MAX_REJECTED_BOOTSTRAPS)
-    this.vote = { ...this.vote, value, rejected }
-    this.persistThenReply(reply)
+    this.persistVote({ ...this.vote, rejected, attempt })
   }
 
-  private persistThenReply(reply?: PendingReply): void {
-    const ticket = this.outbox.persist(ringKeys.bootstrapVote, encodeBootstrapVote(this.vote))
-    if (reply !== undefined) this.pendingReplies.set(ticket, reply)
+  private persistVote(vote: BootstrapVote): void {
+    this.vote = vote
+    const ticket = this.outbox.persist(ringKeys.bootstrapVote, encodeBootstrapVote(vote))
+    this.pendingReplies.set(ticket, [])
+  }
+
+  /** A crash would undo a vote or a rejection whose write is still in flight. */
+  private replyOnceDurable(reply: PendingReply): void {
+    const waiting = [...this.pendingReplies.values()].at(-1)
+    if (waiting === undefined) this.sendReply(reply)
+    else waiting.push(reply)
+  }
+
+  private sendReply({ to, digest, isGranted }: PendingReply): void {
+    this.outbox.send(to, { kind: isGranted ? 'bootstrapVote' : 'bootstrapRejection', digest })
   }
 
   /**
@@ -308,11 +386,6 @@ export class RingBootstrap {
     return this.isForced || peer?.bootstrapOffer?.expect === this.expectedNodes
   }
 
-  private computeRank(initialMembers: readonly HostId[]): number {
-    const ranksBefore = (hostId: HostId): boolean => rankHash(hostId, '') < rankHash(this.self, '')
-    return initialMembers.filter(ranksBefore).length
-  }
-
   private toJoiningNodes(hostIds: readonly HostId[]): JoiningNode[] {
     return hostIds.flatMap((hostId) => {
       const identity = this.peers.identity(hostId)
@@ -339,7 +412,6 @@ export class RingBootstrap {
    * once per set of initial members.
    */
   private checkRecordSize(initialMembers: readonly HostId[]): OperationRejection | undefined {
-    if (this.vote.value !== null) return undefined
     const sizeRejection = checkFirstRecordSize(this.toJoiningNodes(initialMembers))
     if (sizeRejection === undefined) return undefined
     const { why: reason, steps } = sizeRejection

@@ -24,7 +24,7 @@ import { RetryTimer, RETRY_SLOWDOWN_FACTOR } from '../../../base/timers.js'
 import type { HostId } from '../../../gossip/identity.js'
 import type { Peers } from '../state/peers.js'
 import { listsAllBansSince } from '../../plan/move-effects.js'
-import { NO_DIGEST } from '../../record/digest.js'
+import { NO_DIGEST, type RecordDigest } from '../../record/digest.js'
 import { decodeRecord, type EncodedRecord } from '../../record/record-codec.js'
 import {
   findNamedNode,
@@ -171,11 +171,22 @@ export class Learner {
   ): void {
     const newest = records.at(-1)
     this.candidates.handleResponse(head)
+    this.learnVotedRecord(head.digest, head.sender)
     if (newest !== undefined && this.isOfOurRing(newest)) {
       if (this.extendsLog(records)) this.learnRecords(records, head.sender)
       else if (this.log.isNewer(newest)) this.addCandidate(records, newest, head.sender, now)
     }
     this.learnConfirmedCandidate()
+  }
+
+  /**
+   * Learns the first record that this node has voted for, if that is the current record of a peer.
+   * The vote holds the record, so nothing needs to be fetched.
+   */
+  learnVotedRecord(peerDigest: RecordDigest, peer: HostId): void {
+    const { votedRecord } = this.bootstrap
+    if (votedRecord?.digest === peerDigest && this.log.newestEpoch === 0)
+      this.learnRecords([votedRecord], peer)
   }
 
   /** Reports a chosen record that cannot be decoded, once per epoch. */

@@ -310,6 +310,12 @@ export class Peers {
     return this.members.state(hostId) === 'alive'
   }
 
+  /** Whether a member is up, and has started or become reachable again after `time`. */
+  hasComeUpSince(hostId: HostId, time: Millis): boolean {
+    const entry = this.members.member(hostId)
+    return entry?.state === 'alive' && entry.since > time
+  }
+
   /**
    * Whether a member is present, or was within the last `within` ms. False for an unknown member.
    */
