@@ -397,6 +397,8 @@ export class RunningAgent implements AgentCore, Host {
         this.joinStatus.resolveJoinedIfDue()
         break
       case 'member.up':
+        // The member may have restarted at another address.
+        this.manifest.update()
         this.joinStatus.handleMemberUp(event.member.hostId)
         break
       case 'node.stalled':

@@ -28,9 +28,9 @@ export const NEVER: Millis = Number.POSITIVE_INFINITY
 
 /**
  * HOST:PORT with a numeric host, such as `127.0.0.1:7946` or `[::1]:7946`. State machines never see
- * DNS names.
+ * DNS names. Any string is an `Address`, except the address at which a ring member once joined.
  */
-export type Address = string
+export type Address = string & { readonly addressKind?: 'current' }
 
 /** Identifies a `persist` effect. The host passes it back to `stored` when the write completes. */
 export type Ticket = number

@@ -51,7 +51,7 @@ export function findMatchingNodes<N extends NodeIdentifiers>(
  * Like `findMatchingNodes`, for the members of a ring record. It has only the address at which a
  * member joined, which may now be another member's, so addresses do not match.
  */
-export function findNodesByIdOrName<N extends NodeIdentifiers>(
+export function findNodesByIdOrName<N extends Pick<NodeIdentifiers, 'hostId' | 'name'>>(
   nodes: readonly N[],
   reference: string,
 ): readonly N[] {

@@ -11,6 +11,7 @@ import type { FakeSources } from './fake-sources.js'
 import { LiveSettings } from '../../src/agent/configuration/live-settings.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { encodeLoad } from '../../src/cluster/changes/wire/load-metadata.js'
+import { getLastKnownAddress } from '../../src/cluster/record/member-address.js'
 import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import type { RingView } from '../../src/cluster/reports/ring-view.js'
 import { createIdentity } from '../../src/gossip/identity.js'
@@ -18,6 +19,7 @@ import type { GossipView, MemberView } from '../../src/gossip/view.js'
 import { networkTopologyStrategy } from '../../src/ring/replication.js'
 import { applyChanges, createJoiningNode } from '../cluster/fixture.js'
 import { FakeVoters } from '../features/locks/fake-voters.js'
+import { at } from '../../src/base/assert.js'
 
 const TOKENS_PER_NODE = 8
 const HOUR = 3_600_000
@@ -47,8 +49,9 @@ export function createRingSources(
   const now = Date.now()
   const movedTokens = current.record.moves.flatMap(({ tokens }) => tokens)
   const members = current.record.members.map(
-    ({ hostId, name, address, dc, rack, tokens }, i): MemberView => ({
-      ...{ hostId, name, address, dc, rack, self: i === 0 },
+    ({ hostId, name, dc, rack, tokens }, i): MemberView => ({
+      address: getLastKnownAddress(at(current.record.members, i), () => undefined),
+      ...{ hostId, name, dc, rack, self: i === 0 },
       tokenCount: (movedTokens.find((each) => each.hostId === hostId)?.tokens ?? tokens).length,
       ...{ liveness: down.includes(name) ? 'down' : 'up', gone: null, observers: [] },
       ...{ generation: 1, incarnation: 0, phi: null, rtt: null, version: 1 },

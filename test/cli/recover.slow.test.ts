@@ -3,6 +3,7 @@ import { expect, test } from '@jest/globals'
 import { cpSync, existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { openDataDirectory } from '../../src/agent/disk/data-directory.js'
+import { readNodeManifest } from '../../src/agent/disk/node-manifest.js'
 import { openStoppedNode } from '../../src/agent/disk/offline-recovery.js'
 import { OperatorError } from '../../src/agent/failure.js'
 import { getStepCommand } from '../../src/base/advice.js'
@@ -86,6 +87,27 @@ test('a recovery is refused on each survivor while a member that it removes answ
   await returned.stop('now')
   expect(await recover('n1', '--use', recoveryFile)).toBe(0)
   expect(await readGeneration('n1')).toBe(1)
+})
+
+test('a recovery probes the address at which a member was last seen, not the one at which it joined', async () => {
+  const { n2, n3, startMember } = await startClusterAndCopy()
+  await n3.stop('now')
+  const n1 = await startMember('n1')
+  await n2.stop('now')
+  const joinedAt = n2.address
+  const bind = await freeAddress()
+  const moved = await start('n2', { seeds: [n1.address], bind, dataDir: join(base, 'n2') })
+  await until(
+    async () => (await readNodeManifest(join(base, 'n1')))?.others?.includes(bind) === true,
+  )
+  await n1.stop('now')
+  const recoverN1 = () => recover('n1', '--survivors', 'n1', '--out', recoveryFile, '--yes')
+  expect(await recoverN1()).toBe(1)
+  expect(await readGeneration('n1')).toBe(0)
+
+  await moved.stop('now')
+  await start('other', { bind: joinedAt, dataDir: join(base, 'other') })
+  expect(await recoverN1()).toBe(0)
 })
 
 test('members that a rehearsed recovery has fenced return with their rows by the advised command', async () => {

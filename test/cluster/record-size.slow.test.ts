@@ -14,6 +14,7 @@ import { createChangeRequest } from '../../src/cluster/change-request.js'
 import { collectAcksWithinLimit } from '../../src/cluster/changes/streaming/acks.js'
 import { Peers, type GossipMembers } from '../../src/cluster/changes/state/peers.js'
 import { isWorthRebalancing } from '../../src/cluster/changes/rules/auto-rebalance.js'
+import { joiningAt } from '../../src/cluster/record/member-address.js'
 import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import { MAX_BANNED_NODES } from '../../src/cluster/plan/move-effects.js'
 import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
@@ -229,7 +230,7 @@ function createLargeRing(count: number): EncodedRecord {
     const address = `10.1.${i >> 8}.${i & 255}:7946`
     return {
       ...named,
-      address,
+      ...joiningAt(address),
       weight: 1000,
       state: 'normal',
       features,

@@ -137,8 +137,8 @@ test('a reweighted node restarts with its token count or with that of its weight
   const member = getMember(record)
   const place = { dc: member.dc, rack: member.rack, tokens: 16 }
   const restart = (previous: number, tokens: number) => () =>
-    checkPlacementUnchanged({ ...place, tokens }, member.address, {
-      restored: member,
+    checkPlacementUnchanged({ ...place, tokens }, '10.0.0.1:7946', {
+      restored: { hostId: member.hostId, members: [] },
       restoredRing: { record },
       manifest: { place: { ...place, tokens: previous } },
     })

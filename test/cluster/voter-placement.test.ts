@@ -19,6 +19,7 @@ import {
   planChanges,
   planOutcome,
 } from './fixture.js'
+import { createJoiningMember } from '../../src/cluster/plan/membership.js'
 
 const LEVEL = BATCHING_LEVEL
 
@@ -33,7 +34,7 @@ function listNodeSpecs(sizes: readonly number[], racks = 1): string[] {
 
 function createMembers(sizes: readonly number[], racks: number): RecordMember[] {
   return listNodeSpecs(sizes, racks).map((spec) => ({
-    ...createJoiningNode(spec),
+    ...createJoiningMember(createJoiningNode(spec)),
     weight: 1000,
     state: 'normal',
     tokens: [],

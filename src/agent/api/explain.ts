@@ -8,6 +8,7 @@ import { resolveNode } from './resolve-node.js'
 import { collectFindings } from './ring-reports.js'
 import type { ApiSources } from './sources.js'
 import { HttpResponse } from './http-response.js'
+import { getLastKnownAddress, lookUpInView } from '../../cluster/record/member-address.js'
 
 /** Codes of doctor findings that a node is absent or, below, that its peers suspect it. */
 const ABSENCE_CODES = /^node\.(down|outside|banned)$/
@@ -62,7 +63,9 @@ function listUnseenRingMembers(
   const members = sources.record()?.record.members ?? []
   return members
     .filter(({ hostId }) => !known.has(hostId))
-    .map(({ hostId, name, address }) => {
+    .map((member) => {
+      const { hostId, name } = member
+      const address = getLastKnownAddress(member, lookUpInView(gossipMembers))
       return { hostId, name, address, gone: null, liveness: 'down', since: null }
     })
 }

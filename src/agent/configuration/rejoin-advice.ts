@@ -5,6 +5,7 @@
 import { manualStep, type AdvisedStep } from '../../base/advice.js'
 import type { Address } from '../../base/machine.js'
 import { command, joinMessages, msg, remoteCommand, setting } from '../../base/message.js'
+import { getLastKnownAddress, type AddressLookup } from '../../cluster/record/member-address.js'
 import { findRingMember, type RingRecord } from '../../cluster/record/record.js'
 import { getCommandLineName } from '../../cluster/recovery-advice.js'
 import type { HostId } from '../../gossip/identity.js'
@@ -32,12 +33,15 @@ const MAX_SUGGESTED_SEEDS = 3
 export function getPreviousMembership(
   record: RingRecord | undefined,
   hostId: HostId,
+  lookUp: AddressLookup,
 ): PreviousMembership {
   if (record === undefined) return { peerAddresses: [] }
   const self = findRingMember(record, hostId)
-  const others = record.members.filter((each) => each !== self).map(({ address }) => address)
+  const others = record.members.filter((each) => each !== self)
   return {
-    peerAddresses: others.slice(0, MAX_SUGGESTED_SEEDS),
+    peerAddresses: others
+      .slice(0, MAX_SUGGESTED_SEEDS)
+      .map((each) => getLastKnownAddress(each, lookUp)),
     ...(self && { replaces: getCommandLineName(record, self) }),
   }
 }
@@ -76,8 +80,9 @@ export function adviseStopAndFreshStart(
   settings: JoinSettings,
   record: RingRecord | undefined,
   hostId: HostId,
+  lookUp: AddressLookup,
 ): [stop: AdvisedStep, ...restart: AdvisedStep[]] {
-  const previous = getPreviousMembership(record, hostId)
+  const previous = getPreviousMembership(record, hostId, lookUp)
   const node = previous.replaces ?? hostId
   const why = msg`once ${command('drain --check')} on this host reports that it is safe`.text
   return [{ do: 'stop', node, why }, ...adviseFreshStart(settings, previous)]

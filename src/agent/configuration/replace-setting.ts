@@ -2,6 +2,7 @@
 import { manualStep, type AdvisedStep } from '../../base/advice.js'
 import { msg, setting, type MessageText } from '../../base/message.js'
 import type { RestoredRing } from '../../cluster/changes/wire/durable-ring.js'
+import { lookUpInStoredTable, type StoredMemberTable } from '../../cluster/record/member-address.js'
 import { findRingMember, type RecordMember, type RingRecord } from '../../cluster/record/record.js'
 import type { HostId } from '../../gossip/identity.js'
 import { OperatorError } from '../failure.js'
@@ -18,7 +19,7 @@ type ReplaceSettings = JoinSettings & Pick<Configuration, 'replace'>
 
 /** The node state found in the data directory. */
 interface RestoredState {
-  readonly restored: { readonly hostId: HostId } | null
+  readonly restored: ({ readonly hostId: HostId } & StoredMemberTable) | null
   readonly restoredRing: Pick<RestoredRing, 'record'>
   /** The disk is stale: its votes or rows were rolled back to an earlier state. */
   readonly isStale: boolean
@@ -52,13 +53,14 @@ export function checkReplaceSetting(
   const reason = msg`${setting('replace')} is ignored: ${cause}`
   // A sole member keeps its directory even if it is stale, because its data exists nowhere else.
   if (record.members.length === 1) return { reason, steps: [REMOVE_REPLACE_STEP] }
+  const lookUp = lookUpInStoredTable(restored)
   if (isStale)
     throw new OperatorError(
       'replace.itself',
       `This agent cannot replace ${settings.replace}: ${cause}.`,
-      adviseFreshStart(settings, getPreviousMembership(record, self.hostId)),
+      adviseFreshStart(settings, getPreviousMembership(record, self.hostId, lookUp)),
     )
-  const [stop, ...restart] = adviseStopAndFreshStart(settings, record, self.hostId)
+  const [stop, ...restart] = adviseStopAndFreshStart(settings, record, self.hostId, lookUp)
   const stopToReplace = { ...stop, why: `to replace its disk, ${stop.why}` }
   return { reason, steps: [REMOVE_REPLACE_STEP, stopToReplace, ...restart] }
 }

@@ -7,6 +7,11 @@ import * as v from 'valibot'
 import { command, joinMessages, msg, setting, type MessageText } from '../../base/message.js'
 import type { RestoredRing } from '../../cluster/changes/wire/durable-ring.js'
 import {
+  getLastKnownAddress,
+  lookUpInStoredTable,
+  type StoredMemberTable,
+} from '../../cluster/record/member-address.js'
+import {
   findRingMember,
   isTieBreaker,
   matchesTokenSetting,
@@ -29,7 +34,7 @@ export type NodePlacement = Readonly<v.InferOutput<typeof NodePlacementSchema>>
 
 interface RestoredState {
   /** Null for a new node. */
-  readonly restored: { readonly hostId: HostId } | null
+  readonly restored: ({ readonly hostId: HostId } & StoredMemberTable) | null
   readonly restoredRing: Pick<RestoredRing, 'record'>
   /** The node manifest, with the placement configured at the last start if that is known. */
   readonly manifest: { readonly place?: NodePlacement | undefined } | undefined
@@ -57,20 +62,27 @@ export function checkPlacementUnchanged(
     (key) => configured[key] !== previous[key],
   )
   if (changed.length === 0) return
+  const lookUp = lookUpInStoredTable(restored)
   const owner = record.record.members.find(
-    (other) => other.address === address && listMismatches(configured, other).length === 0,
+    (other) =>
+      getLastKnownAddress(other, lookUp) === address &&
+      listMismatches(configured, other).length === 0,
   )
   throw owner === undefined
     ? placementChangedError(configured, member, changed)
-    : swappedDirectoriesError(member, owner)
+    : swappedDirectoriesError(member, owner, address)
 }
 
 /** Running with swapped directories could put replicas that belong in two racks into one. */
-function swappedDirectoriesError({ name }: RecordMember, owner: RecordMember): OperatorError {
+function swappedDirectoriesError(
+  { name }: RecordMember,
+  owner: RecordMember,
+  address: Address,
+): OperatorError {
   return new OperatorError(
     'place.changed',
     `The data directory belongs to ${name}, but this agent was started with ` +
-      `the name and address of ${owner.name} (${owner.address}).`,
+      `the name and address of ${owner.name} (${address}).`,
     `The two data directories may have been swapped. Start ${owner.name} with its own, ` +
       `which may be on the host of ${name}, and start ${name} with this one.`,
   )

@@ -7,6 +7,7 @@ import type { Configuration } from '../configuration/configuration.js'
 import type { Log } from '../events/log.js'
 import type { Scope, Timer } from '../system/scope.js'
 import { writeLeftMarker, writeNodeManifest } from './node-manifest.js'
+import { getLastKnownAddress } from '../../cluster/record/member-address.js'
 
 /** The number of peer addresses stored in the manifest. */
 const MANIFEST_PEER_COUNT = 3
@@ -14,7 +15,7 @@ const RETRY_DELAY_MS: Millis = 1000
 
 interface ManifestWriterDeps {
   readonly configuration: Configuration
-  readonly node: Pick<Node, 'record'>
+  readonly node: Pick<Node, 'record' | 'addressOf'>
   readonly log: Log
   /** Owns the retry timer, and waits for the last write. */
   readonly scope: Scope
@@ -48,10 +49,13 @@ export class ManifestWriter {
     this.identity = identity
     const { hostId, generation, address } = identity
     const { dataDir, cluster, kv: keepsRows, dc, rack, tokens } = this.deps.configuration
-    const record = this.deps.node.record?.record
+    const { node } = this.deps
+    const record = node.record?.record
     const others = (record?.members ?? [])
-      .flatMap((member) => (member.hostId === hostId ? [] : [member.address]))
+      .slice(0, MANIFEST_PEER_COUNT + 1)
+      .filter((member) => member.hostId !== hostId)
       .slice(0, MANIFEST_PEER_COUNT)
+      .map((member) => getLastKnownAddress(member, (peer) => node.addressOf(peer)))
     const manifest = {
       cluster,
       hostId,

@@ -3,6 +3,7 @@
  * replaces it, clearing the state that belonged to the old ring, or undoes the node's own removal.
  */
 import { encodeRecoveryFence, ringKeys } from '../../cluster/changes/wire/durable-ring.js'
+import { lookUpInStoredTable, type AddressLookup } from '../../cluster/record/member-address.js'
 import type { EncodedRecord } from '../../cluster/record/record-codec.js'
 import { getClusterId } from '../../cluster/record/record.js'
 import type { HostId } from '../../gossip/identity.js'
@@ -14,6 +15,8 @@ import { readNodeManifest } from './node-manifest.js'
 export interface StoppedNode {
   readonly hostId: HostId
   readonly record: EncodedRecord
+  /** Where the node last saw the other members. */
+  readonly lookUpAddress: AddressLookup
   /**
    * Resolves when the new record is durable.
    * @throws {OperatorError} if it cannot be written
@@ -53,6 +56,7 @@ export async function openStoppedNode(directory: string): Promise<StoppedNode> {
   return {
     hostId,
     record,
+    lookUpAddress: lookUpInStoredTable(opened.restored),
     isRemoved: lost.includes(hostId),
     unfence: async () => {
       const others = lost.filter((each) => each !== hostId)

@@ -6,6 +6,7 @@ import { adviseFreshStart, getPreviousMembership } from '../configuration/rejoin
 import { OperatorError } from '../failure.js'
 import type { OpenedDataDirectory } from './data-directory.js'
 import { checkRowsDirectory } from './rows-directory.js'
+import { lookUpInStoredTable } from '../../cluster/record/member-address.js'
 
 /**
  * These checks also apply to an agent that stores no rows, because it may have stored some before.
@@ -15,7 +16,7 @@ import { checkRowsDirectory } from './rows-directory.js'
  */
 export function checkStorageSettings(
   configuration: Configuration,
-  { manifest, restoredRing }: OpenedDataDirectory,
+  { manifest, restored, restoredRing }: OpenedDataDirectory,
   hostId: HostId,
   hasCustomEngine: boolean,
 ): void {
@@ -35,7 +36,7 @@ export function checkStorageSettings(
     )
   const rebuildSteps = adviseFreshStart(
     configuration,
-    getPreviousMembership(restoredRing.record?.record, hostId),
+    getPreviousMembership(restoredRing.record?.record, hostId, lookUpInStoredTable(restored)),
   )
   checkRowsDirectory(dataDir, { kv, hadRows: manifest?.keepsRows === true, rebuildSteps })
   if (kv && ownData)

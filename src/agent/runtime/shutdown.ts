@@ -85,7 +85,9 @@ export class Shutdown {
       case 'identity.conflict':
       case 'self.banned': {
         const { node, configuration } = this.components
-        const previous = getPreviousMembership(node.namedRecord?.record, node.self)
+        const previous = getPreviousMembership(node.namedRecord?.record, node.self, (hostId) =>
+          node.addressOf(hostId),
+        )
         const isFenced = node.ringView().recovery?.lost.includes(node.self) === true
         this.stopWithError(
           isFenced

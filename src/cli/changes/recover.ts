@@ -17,6 +17,7 @@ import {
   findAdoptionObstacle,
   recoverRing,
 } from '../../cluster/changes/recovery/recovery.js'
+import { getLastKnownAddress } from '../../cluster/record/member-address.js'
 import { decodeRecord, type EncodedRecord } from '../../cluster/record/record-codec.js'
 import { getClusterId, getNodeName, formatNodeNames } from '../../cluster/record/record.js'
 import { CommandFailure, usageError } from '../failure.js'
@@ -77,7 +78,7 @@ async function createRecoveryRecord(
 ): Promise<void> {
   const { record } = node
   const named = (options.survivors ?? '').split(',')
-  const survivors = [...new Set(named.map((nameOrId) => resolveHostId(record, nameOrId)))]
+  const survivors = [...new Set(named.map((nameOrId) => resolveHostId(node, nameOrId)))]
   if (!survivors.includes(node.hostId)) {
     const name = getNodeName(record.record, node.hostId)
     throw usageError(`${options.dataDir} belongs to ${name}, which is missing from --survivors.`)
@@ -90,7 +91,7 @@ async function createRecoveryRecord(
     throw new CommandFailure(`${toSentence(recovery.why)} ${next}`)
   }
   print(formatRecoveryPlan(record, recovery.lost))
-  await requireNoAnswer(record, recovery.lost)
+  await requireNoAnswer(node, record, recovery.lost)
   if (options.yes !== true)
     throw new CommandFailure(
       'Nothing was changed. Repeat the command with --yes to accept this loss.',
@@ -113,10 +114,19 @@ async function createRecoveryRecord(
 
 /**
  * A member that runs would continue the old ring, and stop once it meets a survivor.
- * @throws {CommandFailure} if the address of a member in `lost` accepts connections
+ * @throws {CommandFailure} if the last known address of a member in `lost` accepts connections
  */
-async function requireNoAnswer({ record }: EncodedRecord, lost: readonly string[]): Promise<void> {
-  const members = record.members.filter(({ hostId }) => lost.includes(hostId))
+async function requireNoAnswer(
+  node: StoppedNode,
+  { record }: EncodedRecord,
+  lost: readonly string[],
+): Promise<void> {
+  const members = record.members
+    .filter(({ hostId }) => lost.includes(hostId))
+    .map((member) => ({
+      name: member.name,
+      address: getLastKnownAddress(member, node.lookUpAddress),
+    }))
   for (let from = 0; from < members.length; from += CONCURRENT_PROBES) {
     const probed = members.slice(from, from + CONCURRENT_PROBES)
     const results = await Promise.all(probed.map(({ address }) => probeTcpPort(address)))
@@ -172,6 +182,7 @@ async function applyRecoveryFile(
     throw new CommandFailure(`${toSentence(rejection.why)} ${rejection.next}`)
   const lost = encoded.record.members.filter(({ state }) => state === 'lost')
   await requireNoAnswer(
+    node,
     encoded,
     lost.map(({ hostId }) => hostId),
   )
@@ -198,12 +209,15 @@ function formatRecoveryPlan({ record, digest }: EncodedRecord, lost: readonly st
   ]
 }
 
-function resolveHostId({ record }: EncodedRecord, nameOrId: string): string {
+function resolveHostId(node: StoppedNode, nameOrId: string): string {
+  const { record } = node.record
   const found = findNodesByIdOrName(record.members, nameOrId.trim())
   const [only] = found
   if (only !== undefined && found.length === 1) return only.hostId
   if (only !== undefined) {
-    const ids = found.map(({ hostId, address }) => `${hostId} at ${address}`).join(', ')
+    const ids = found
+      .map((member) => `${member.hostId} at ${getLastKnownAddress(member, node.lookUpAddress)}`)
+      .join(', ')
     throw usageError(
       `${found.length} members are named ${nameOrId}. Specify one by its host ID: ${ids}.`,
     )

@@ -7,6 +7,7 @@ import { allocateTokens } from '../../ring/allocate.js'
 import type { Token } from '../../ring/token.js'
 import type { JoiningNode, NodeRemoval } from '../change-request.js'
 import { FEATURE_LEVELS, hasFeature } from '../record/features.js'
+import { joiningAt } from '../record/member-address.js'
 import {
   findBannedNode,
   findRingMember,
@@ -299,7 +300,17 @@ export function checkAdmission(
 export function createJoiningMember(joiner: JoiningNode): RecordMember {
   const { hostId, name, address, dc, rack, features } = joiner
   const weight = tokenCountToWeight(joiner.tokens)
-  return { hostId, name, address, dc, rack, weight, state: 'joining', tokens: [], features }
+  return {
+    hostId,
+    name,
+    ...joiningAt(address),
+    dc,
+    rack,
+    weight,
+    state: 'joining',
+    tokens: [],
+    features,
+  }
 }
 
 function allocateJoinTokens(

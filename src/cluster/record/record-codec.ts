@@ -14,6 +14,7 @@ import {
   tryEncode,
 } from './fields.js'
 import { RingRecord, type RecordMember } from './record.js'
+import { hasJoinedAt } from './member-address.js'
 
 /** Size of a member without its tokens, assuming names of ordinary length. */
 const TYPICAL_MEMBER_BYTES = 128
@@ -127,7 +128,7 @@ function isCanonical(record: RingRecord): boolean {
     isStrictlyAscending(committee, (hostId) => hostId) &&
     isStrictlyAscending(locks?.voters ?? [], (hostId) => hostId) &&
     isStrictlyAscending(locks?.before ?? [], (hostId) => hostId) &&
-    members.every(({ tokens, address }) => areTokensSorted(tokens) && address !== '') &&
+    members.every((member) => areTokensSorted(member.tokens) && !hasJoinedAt(member, '')) &&
     moves.every(
       ({ nodes, tokens }) =>
         isStrictlyAscending(nodes, (hostId) => hostId) &&

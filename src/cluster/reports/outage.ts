@@ -11,6 +11,7 @@ import { formatList } from '../../base/format-list.js'
 import { command, msg } from '../../base/message.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { GossipView, MemberView } from '../../gossip/view.js'
+import { getLastKnownAddress, lookUpInView } from '../record/member-address.js'
 import {
   majority,
   findRingMember,
@@ -212,11 +213,10 @@ function adviseOnKeyMismatch(
     .filter(isLiveMember)
     .flatMap((member) => decodeMemberFindings(member).filter(({ code }) => code === 'key.unknown'))
     .flatMap(getMismatchedAddresses)
-  const mismatched = record.members.filter((each) => {
-    if (!down.has(each.hostId)) return false
-    const address = members.find(({ hostId }) => hostId === each.hostId)?.address ?? each.address
-    return reported.includes(address)
-  })
+  const mismatched = record.members.filter(
+    (each) =>
+      down.has(each.hostId) && reported.includes(getLastKnownAddress(each, lookUpInView(members))),
+  )
   const live = record.members.filter(({ hostId }) => !down.has(hostId))
   const theirs = mismatched[0]
   const ours = live[0]
@@ -252,10 +252,10 @@ function adviseOnOtherRing(
 ): AdvisedStep[] | undefined {
   const addresses = ring.foreignRings.map(({ from }) => from)
   const elsewhere = findHostsInOtherRings(ring)
-  const found = record.members.find(({ hostId, address, state }) => {
-    if (!down.has(hostId) || state === 'lost') return false
-    const currentAddress = members.find((each) => each.hostId === hostId)?.address ?? address
-    return elsewhere.has(hostId) || addresses.includes(currentAddress)
+  const found = record.members.find((member) => {
+    if (!down.has(member.hostId) || member.state === 'lost') return false
+    const address = getLastKnownAddress(member, lookUpInView(members))
+    return elsewhere.has(member.hostId) || addresses.includes(address)
   })
   return found && adviseRemoteDoctor(found.name)
 }

@@ -5,6 +5,7 @@ import { splitAddress } from '../../base/address.js'
 import { formatList } from '../../base/format-list.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { MemberView } from '../../gossip/view.js'
+import { getLastKnownAddress, lookUpInView } from '../record/member-address.js'
 import {
   majority,
   findRingMember,
@@ -92,11 +93,12 @@ function isRedeployed(
   const isInMovement = record.moves.some(({ nodes }) => nodes.includes(former.hostId))
   if (former.state !== 'normal' || isInMovement) return false
   const old = members.find(({ hostId }) => hostId === former.hostId) ?? former
+  const oldHost = splitAddress(getLastKnownAddress(former, lookUpInView(members)))?.host
   return members.some((each) => {
     if (each.name !== old.name || !isLiveMember(each)) return false
     const member = findRingMember(record, each.hostId)
     const isInSameRack = member?.dc === former.dc && member.rack === former.rack
-    return isInSameRack && splitAddress(each.address)?.host !== splitAddress(old.address)?.host
+    return isInSameRack && splitAddress(each.address)?.host !== oldHost
   })
 }
 

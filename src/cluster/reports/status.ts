@@ -23,6 +23,7 @@ import {
 } from '../plan/balanced-ownership.js'
 import { listReplications } from '../plan/layout.js'
 import { getMemberLoad } from '../changes/wire/load-metadata.js'
+import { getLastKnownAddress, lookUpInView } from '../record/member-address.js'
 import {
   findBannedNode,
   findRingMember,
@@ -193,7 +194,11 @@ export function listNodeStatuses(
   const others = record?.members.filter(({ hostId }) => !gossiped.has(hostId)) ?? []
   const all = [
     ...withoutGossipOnly(view).members,
-    ...others.map((member) => ({ ...member, ...UNSEEN_MEMBER_DEFAULTS })),
+    ...others.map((member) => ({
+      ...member,
+      ...UNSEEN_MEMBER_DEFAULTS,
+      address: getLastKnownAddress(member, lookUpInView(view.members)),
+    })),
   ]
   all.sort((a, b) => (a.hostId < b.hostId ? -1 : 1))
   return all.map((member) => createNodeStatus(member, record))

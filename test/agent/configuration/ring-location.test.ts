@@ -7,6 +7,7 @@ import { runAgent, type Agent } from '../../../src/compose/agent.js'
 import { configurationOf } from '../../../src/agent/configuration/configuration.js'
 import { checkPlacementUnchanged } from '../../../src/agent/configuration/ring-placement.js'
 import { assertDefined } from '../../../src/base/assert.js'
+import { getLastKnownAddress } from '../../../src/cluster/record/member-address.js'
 import { weightToTokenCount } from '../../../src/cluster/record/record.js'
 import { ClusterView } from '../../../src/features/kv/core/cluster-view.js'
 import type { EncodedRecord } from '../../../src/cluster/record/record-codec.js'
@@ -105,20 +106,30 @@ test("an agent with another host's data directory is warned, and not advised to 
   const n2 = assertDefined(members[1], 'n2')
   const location = { dc: n1.dc, rack: n1.rack, tokens: weightToTokenCount(n1.weight) }
   const restoredRing = { record: { ...encoded, record: { ...encoded.record, members } } }
-  const checkStartAt = (address: string) => () =>
-    checkPlacementUnchanged({ ...location, rack: 'r2' }, address, {
-      ...{ restored: n1, restoredRing, manifest: { place: location } },
-    })
-  expect(checkStartAt(n2.address)).toThrow(
-    expect.objectContaining({
-      code: 'place.changed',
-      message: expect.stringContaining('belongs to n1'),
-      next: expect.not.stringContaining('--rack'),
-    }),
-  )
-  expect(checkStartAt('10.0.0.99:7946')).toThrow(
-    expect.objectContaining({ next: expect.stringContaining('Start it with --rack r1') }),
-  )
+  const joinedAt = getLastKnownAddress(n2, () => undefined)
+  const movedTo = '10.0.0.99:7946'
+  const checkStartAt =
+    (address: string, lastSeenAt = joinedAt) =>
+    () =>
+      checkPlacementUnchanged({ ...location, rack: 'r2' }, address, {
+        ...{ restoredRing, manifest: { place: location } },
+        restored: {
+          hostId: n1.hostId,
+          members: [{ identity: { hostId: n2.hostId, address: lastSeenAt } }],
+        },
+      })
+  for (const address of [joinedAt, movedTo])
+    expect(checkStartAt(address, address)).toThrow(
+      expect.objectContaining({
+        code: 'place.changed',
+        message: expect.stringContaining('belongs to n1'),
+        next: expect.not.stringContaining('--rack'),
+      }),
+    )
+  for (const check of [checkStartAt(movedTo), checkStartAt(joinedAt, movedTo)])
+    expect(check).toThrow(
+      expect.objectContaining({ next: expect.stringContaining('Start it with --rack r1') }),
+    )
 })
 
 test("a member's local datacenter comes from the ring, not from its settings", () => {

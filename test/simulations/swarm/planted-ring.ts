@@ -381,8 +381,8 @@ export const ringBugs: readonly PlantedBug[] = [
     seed: 129,
     scenarioFilter: isUnattended,
     file: 'cluster/changes/rules/join-rule.ts',
-    right: `= peers.identity(member.hostId) ?? member`,
-    wrong: `= member`,
+    right: `const address = peers.getLastKnownAddress(member)`,
+    wrong: `const { address } = member`,
   },
   {
     bug: 'all members vote although one of three datacenters has most of them',

@@ -141,7 +141,7 @@ export class CandidateRecords {
     for (const voter of this.listOtherVoters(candidate)) {
       if (this.isConfirmedBy(candidate, voter)) continue
       const body = { kind: 'fetchRecords', epoch: record.epoch, digest } as const
-      this.outbox.send(voter.hostId, body, voter.address)
+      this.outbox.send(voter.hostId, body, this.peers.getLastKnownAddress(voter))
     }
   }
 

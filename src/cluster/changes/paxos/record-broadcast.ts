@@ -72,8 +72,8 @@ function broadcastChosenRecord(
   { self, outbox, peers, log }: BroadcastContext,
 ): void {
   const body = createDeltasAfter(log, record.parent) ?? { kind: 'records', records: [bytes] }
-  for (const { hostId, address } of listRecipients(record, self, peers))
-    outbox.send(hostId, body, address)
+  for (const member of listRecipients(record, self, peers))
+    outbox.send(member.hostId, body, peers.getLastKnownAddress(member))
 }
 
 /** The voters and the members involved in a movement come first. */

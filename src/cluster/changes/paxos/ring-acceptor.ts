@@ -352,8 +352,10 @@ export class RingAcceptor {
       ({ hostId }) =>
         this.staleCheckRounds > 1 && !hasReplied(hostId) && this.peers.isPresent(hostId),
     )
-    for (const { hostId, address } of new Set([...silent, ...silentLocalPeers]))
-      this.outbox.send(hostId, { kind: 'fetchRecords', epoch: record.epoch, digest }, address)
+    for (const member of new Set([...silent, ...silentLocalPeers])) {
+      const body = { kind: 'fetchRecords', epoch: record.epoch, digest } as const
+      this.outbox.send(member.hostId, body, this.peers.getLastKnownAddress(member))
+    }
   }
 }
 

@@ -57,7 +57,7 @@ type RecoveryMessage = RingMessageOf<'recovery'>
 
 interface OnlineRecoveryDeps {
   readonly outbox: RingOutbox
-  readonly peers: Pick<Peers, 'isPresent' | 'address'>
+  readonly peers: Pick<Peers, 'getLastKnownAddress' | 'isPresent' | 'address'>
   readonly log: RecordLog
   readonly learner: Pick<Learner, 'learnRecords'>
   readonly acceptor: Pick<RingAcceptor, 'isDiskStale'>
@@ -275,8 +275,8 @@ export class OnlineRecovery {
     if (this.isFenced) return
     if (this.mustBroadcast) {
       const body = createAnnouncement(encoded)
-      for (const { hostId, address } of this.listOtherSurvivors())
-        this.deps.outbox.send(hostId, body, address)
+      for (const member of this.listOtherSurvivors())
+        this.deps.outbox.send(member.hostId, body, this.deps.peers.getLastKnownAddress(member))
     }
     this.mustBroadcast = false
     this.isInitiator = false
@@ -310,8 +310,8 @@ export class OnlineRecovery {
     if (this.pollOffset >= others.length) this.pollOffset = 0
     const next = others.slice(this.pollOffset, this.pollOffset + POLLS_PER_ROUND)
     this.pollOffset += POLLS_PER_ROUND
-    for (const { hostId, address } of new Set([...next, ...(this.isInitiator ? unconfirmed : [])]))
-      this.sendReport(hostId, address, false)
+    for (const member of new Set([...next, ...(this.isInitiator ? unconfirmed : [])]))
+      this.sendReport(member.hostId, this.deps.peers.getLastKnownAddress(member), false)
   }
 
   /** A node reports only a state that is on its disk. */

@@ -328,8 +328,9 @@ export class JoinRule {
     { record, now }: RuleContext,
   ): RingChange | undefined {
     const { peers } = this.deps
-    const mayBeFormer = ({ hostId, name, address }: RecordMember): boolean =>
-      peers.identity(hostId) === undefined && (name === node.name || address === node.address)
+    const mayBeFormer = (member: RecordMember): boolean =>
+      peers.identity(member.hostId) === undefined &&
+      (member.name === node.name || peers.getLastKnownAddress(member) === node.address)
     if (record.members.some(mayBeFormer) && this.deferForDiscovery(now)) return undefined
     const namesake = this.findNamesake(node, record)
     this.waitsForNamesake = namesake !== undefined && peers.isPresent(namesake.hostId)
@@ -364,7 +365,8 @@ export class JoinRule {
     const { peers } = this.deps
     const namesake = this.findNamesake(node, record)
     return peers.listAbsentMembers(record, this.self).find((member) => {
-      const { name, address } = peers.identity(member.hostId) ?? member
+      const name = peers.getCurrentName(member.hostId) ?? member.name
+      const address = peers.getLastKnownAddress(member)
       const isSameNode = member === namesake || (name === node.name && address === node.address)
       return isSameNode && member.state === 'normal'
     })

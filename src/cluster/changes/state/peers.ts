@@ -33,6 +33,7 @@ import {
 } from '../wire/progress-summary.js'
 import { getLastStreamId } from '../../record/batch.js'
 import type { RecordDigest } from '../../record/digest.js'
+import { getLastKnownAddress } from '../../record/member-address.js'
 import {
   findRingMember,
   getClusterId,
@@ -341,6 +342,10 @@ export class Peers {
 
   address(hostId: HostId): Address | undefined {
     return this.identity(hostId)?.address
+  }
+
+  getLastKnownAddress(member: RecordMember): Address {
+    return getLastKnownAddress(member, (hostId) => this.address(hostId))
   }
 
   /**

@@ -4,6 +4,7 @@ import { manualStep, type AdvisedStep } from '../../../base/advice.js'
 import { command, msg, setting } from '../../../base/message.js'
 import type { HostId } from '../../../gossip/identity.js'
 import type { GossipView } from '../../../gossip/view.js'
+import { getLastKnownAddress, lookUpInView } from '../../../cluster/record/member-address.js'
 import {
   findBannedNode,
   findRingMember,
@@ -44,7 +45,9 @@ export function checkForeignRings(
       .map(({ id, from }) => {
         // A member may have been started with the data directory of another cluster.
         const gossiped = members.find(({ address }) => address === from)
-        const recorded = gossiped ?? record.members.find(({ address }) => address === from)
+        const recorded =
+          gossiped ??
+          record.members.find((each) => getLastKnownAddress(each, lookUpInView(members)) === from)
         // A node that gossip has not seen is known only by its host ID or its address.
         const hostId = recorded?.hostId ?? from
         const node = findName(hostId)

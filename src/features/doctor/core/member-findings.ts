@@ -7,6 +7,7 @@ import { compareNatural } from '../../../base/natural-order.js'
 import { findInternalAddressUsedBy } from '../../../gossip/internal-address.js'
 import type { MemberView } from '../../../gossip/view.js'
 import { getStoreKinds } from '../../../cluster/changes/wire/streaming-metadata.js'
+import { hasJoinedAt } from '../../../cluster/record/member-address.js'
 import { findHighestFactor } from '../../../cluster/plan/balanced-ownership.js'
 import { listReplicaCounts, replicationAfter } from '../../../cluster/plan/layout.js'
 import type { EncodedRecord } from '../../../cluster/record/record-codec.js'
@@ -169,7 +170,7 @@ export function checkSettingMismatches({ view, record, outage }: RingAssessment)
 function isSwapped(record: RingRecord, one: MemberView, other: MemberView): boolean {
   const hasLocationOf = ({ address, dc, rack }: MemberView, { hostId }: MemberView): boolean => {
     const recorded = findRingMember(record, hostId)
-    return recorded?.address === address && recorded.dc === dc && recorded.rack === rack
+    return recorded?.dc === dc && recorded.rack === rack && hasJoinedAt(recorded, address)
   }
   return (
     one !== other &&

@@ -1,6 +1,7 @@
 /** Findings about the quorums of the ring voters and the lock voters. */
 import { manualStep, type AdvisedStep } from '../../../base/advice.js'
 import { findLostLockQuorum } from '../../../cluster/plan/lock-voters.js'
+import { getLastKnownAddress, lookUpInView } from '../../../cluster/record/member-address.js'
 import {
   majority,
   findRingMember,
@@ -77,8 +78,8 @@ export function checkRingQuorum({ view, record, outage }: RingAssessment): Findi
   const down = voters
     .filter(({ hostId }) => outage.down.has(hostId))
     .map((voter) => {
-      const gossiped = view.members.find(({ hostId }) => hostId === voter.hostId)
-      return { node: getDisplayName(record, voter), address: (gossiped ?? voter).address }
+      const address = getLastKnownAddress(voter, lookUpInView(view.members))
+      return { node: getDisplayName(record, voter), address }
     })
   const evidence = { ...count, epoch: record.epoch, down }
   return [createFinding('ring.frozen', evidence, adviseQuorumRecovery(record, outage))]

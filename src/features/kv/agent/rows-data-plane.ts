@@ -256,7 +256,9 @@ function adviseDiskReplacement(
   { configuration, node }: Host,
   { self }: ClusterView,
 ): AdvisedStep[] {
-  return adviseStopAndFreshStart(configuration, node.record?.record, self)
+  return adviseStopAndFreshStart(configuration, node.record?.record, self, (hostId) =>
+    node.addressOf(hostId),
+  )
 }
 
 /**
@@ -271,7 +273,9 @@ async function openPersistentState(
   time: () => number,
 ) {
   const { dataDir, dataReserve, storage: name } = configuration
-  const membership = getPreviousMembership(node.record?.record, node.self)
+  const membership = getPreviousMembership(node.record?.record, node.self, (hostId) =>
+    node.addressOf(hostId),
+  )
   const rebuildSteps = adviseFreshStart(configuration, membership)
   const reserve = dataReserve * MIB
   const opened: { close(): Promise<void> }[] = []

@@ -3,6 +3,7 @@ import { planLockVoters } from '../../../cluster/plan/lock-voters.js'
 import { updateCommittee } from '../../../cluster/plan/committee.js'
 import { createEmptyRecord } from '../../../cluster/plan/first-record.js'
 import { MAX_FEATURE_LEVEL } from '../../../cluster/record/features.js'
+import { joiningAt } from '../../../cluster/record/member-address.js'
 import type { RecordMember } from '../../../cluster/record/record.js'
 import {
   findHarmfulFailures,
@@ -25,7 +26,7 @@ export function predictHarmfulFailures(topology: Topology): SingleFailure[] {
     return {
       hostId: id,
       name: id,
-      address: '',
+      ...joiningAt(''),
       dc,
       rack,
       weight: DEFAULT_WEIGHT,

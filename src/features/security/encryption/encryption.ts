@@ -43,6 +43,7 @@ import {
 import type { Scope } from '../../../agent/system/scope.js'
 import type { Host, KeyProbeResult, TransportEncryption } from '../../../agent/feature.js'
 import type { Node } from '../../../cluster/node.js'
+import { getLastKnownAddress } from '../../../cluster/record/member-address.js'
 import { findSoleInitialMember } from '../../../cluster/record/record.js'
 
 type EncryptionSettings = Pick<Configuration, 'keyring' | 'encryption' | 'cluster'> & {
@@ -340,5 +341,7 @@ function isPeer(node: Node, address: Address): boolean {
   // For a node that bootstrapped alone, any sender may be from the ring that this host really
   // belongs to.
   if (record !== undefined && findSoleInitialMember(record) !== undefined) return true
-  return [...members, ...seeds, ...(record?.members ?? [])].some((peer) => peer.address === address)
+  if ([...members, ...seeds].some((peer) => peer.address === address)) return true
+  const lookUp = (hostId: HostId) => node.addressOf(hostId)
+  return record?.members.some((member) => getLastKnownAddress(member, lookUp) === address) ?? false
 }
