@@ -41,6 +41,9 @@ const PARTS: Readonly<Record<string, () => Promise<void>>> = {
     for (const signal of ['SIGKILL', 'SIGTERM']) await runScript('redeploy', signal, '3')
   },
   memory: () => runScript('memory'),
+  async 'cpu-costs'() {
+    for (const mode of ['measure', 'simulate']) await runScript('cpu-costs', mode)
+  },
 }
 
 /** The processes are idle for most of the time, so all sizes and both systems run side by side. */

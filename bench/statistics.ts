@@ -16,3 +16,31 @@ export function formatMedianAndRange(values: readonly number[], digits = 2): str
   const [a, b, c] = [median(values), low, high].map((value) => value.toFixed(digits))
   return `${a} (${b}-${c}, ${values.length})`
 }
+
+const FIT_ROUNDS = 2000
+
+/**
+ * Fits `targets` as a weighted sum of the columns, by least squares with weights that are not
+ * negative (coordinate descent).
+ *
+ * @returns the weights, and the fraction of the targets' variance that they explain
+ */
+export function fitNonNegative(
+  columns: readonly (readonly number[])[],
+  targets: readonly number[],
+): { readonly coefficients: number[]; readonly explained: number } {
+  const dot = (one: readonly number[], other: readonly number[]): number =>
+    one.reduce((sum, value, i) => sum + value * (other[i] ?? 0), 0)
+  const coefficients = columns.map(() => 0)
+  let residuals = targets
+  for (let round = 0; round < FIT_ROUNDS; round++)
+    for (const [i, column] of columns.entries()) {
+      const current = coefficients[i] ?? 0
+      const change = Math.max(-current, dot(column, residuals) / dot(column, column) || 0)
+      coefficients[i] = current + change
+      residuals = residuals.map((residual, row) => residual - change * (column[row] ?? 0))
+    }
+  const mean = targets.reduce((sum, target) => sum + target, 0) / targets.length
+  const deviations = targets.map((target) => target - mean)
+  return { coefficients, explained: 1 - dot(residuals, residuals) / dot(deviations, deviations) }
+}

@@ -3,27 +3,34 @@ import { STREAM_IDLE_TIMEOUT_MS } from '../src/base/machine.js'
 import type { Address, Channel, Effect } from '../src/base/machine.js'
 import { toMicros, type Micros } from './clock.js'
 
+/** Measured on real agents by `bench/cpu-costs.ts`. */
 export const AGENT_CPU_COSTS_US = {
   /** Starting the process, until it opens its sockets. */
-  start: 450_000,
+  start: 330_000,
   /** Handling any input, such as a message or a timer. */
-  step: 300,
+  step: 360,
   /** Sending a datagram or a frame. */
-  send: 100,
-  /** Each byte that is sent or received. */
-  byte: 0.05,
+  send: 140,
+  /** Each byte that is sent, received or written. */
+  byte: 0.092,
   /** Opening or accepting a TCP connection, and closing it later. */
-  connection: 700,
-  write: 500,
+  connection: 380,
+  /** Writing a key to disk. */
+  write: 1200,
   /** Reacting to an event, and logging it. */
-  event: 300,
+  event: 380,
+  /** Computing the first ring record, for each of its bytes. */
+  plannedByte: 2,
 }
 
-type Work = keyof typeof AGENT_CPU_COSTS_US
+export type WorkKind = keyof typeof AGENT_CPU_COSTS_US
+export type WorkAmounts = Partial<Record<WorkKind, number>>
 
 /** Adds up the cost of one host's work. */
 export class CpuMeter {
-  /** The cost of all work so far. */
+  /** All work so far. */
+  readonly amounts: WorkAmounts = {}
+  /** Its cost. */
   used: Micros = 0
   /** The part of `used` for which the process has not had a core yet. */
   owed: Micros = 0
@@ -39,14 +46,14 @@ export class CpuMeter {
     if (via === 'stream') this.chargeConnection(from, now)
   }
 
-  chargeStep(effects: readonly Effect<unknown>[], now: Micros): void {
+  chargeStep(effects: readonly Effect<unknown>[], plannedBytes: number, now: Micros): void {
     this.charge('step')
+    this.charge('plannedByte', plannedBytes)
     for (const effect of effects) {
       if (effect.kind === 'event') this.charge('event')
-      else if (effect.kind === 'persist') this.charge('write')
       else {
-        this.charge('send')
-        this.charge('byte', effect.bytes.length)
+        this.charge(effect.kind === 'persist' ? 'write' : 'send')
+        this.charge('byte', effect.bytes?.length ?? 0)
         if (effect.kind === 'stream') this.chargeConnection(effect.to, now)
       }
     }
@@ -67,8 +74,9 @@ export class CpuMeter {
     this.lastFrameAt.set(peer, now)
   }
 
-  private charge(work: Work, amount = 1): void {
-    const cost = AGENT_CPU_COSTS_US[work] * amount
+  private charge(kind: WorkKind, amount = 1): void {
+    this.amounts[kind] = (this.amounts[kind] ?? 0) + amount
+    const cost = AGENT_CPU_COSTS_US[kind] * amount
     this.used += cost
     this.owed += cost
   }

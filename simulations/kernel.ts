@@ -36,6 +36,8 @@ export interface KernelOptions<M, E> {
   readonly createMachine: (host: VirtualHost<M>, now: Millis, random: Random) => M
   /** Whether the process exits after its machine emits this event. */
   readonly isExitEvent?: (event: E) => boolean
+  /** The size of what a step that handles no message has planned, which costs CPU time. */
+  readonly countPlannedBytes?: (effects: readonly Effect<E>[]) => number
 }
 
 /** An event that a machine has emitted. */
@@ -96,6 +98,7 @@ export class Kernel<M extends Machine<C, E>, C, E extends MachineEvent> {
       network: this.network,
       trace: this.trace,
       diskRandom: this.random.fork('disks'),
+      countPlannedBytes: options.countPlannedBytes ?? (() => 0),
       onEvent: (host, event) => this.handleEvent(host, event),
       onStep: (host) => this.onStep(host),
     })

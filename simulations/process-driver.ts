@@ -28,6 +28,7 @@ export interface ProcessDriverDeps<M, E> {
   readonly trace: RunTrace
   /** Draws the latencies of disk writes. */
   readonly diskRandom: Random
+  readonly countPlannedBytes: (effects: readonly Effect<E>[]) => number
   /** Called for every event that a machine emits. */
   readonly onEvent: (host: VirtualHost<M>, event: E) => void
   /** Called after the effects of every step. */
@@ -191,16 +192,22 @@ export class ProcessDriver<M extends Machine<C, E>, C, E extends MachineEvent> {
     return processor.work(this.scheduler.now, TIME_SLICE_US)
   }
 
-  private chargeStep(host: VirtualHost<M>, effects: readonly Effect<E>[]): void {
+  /** @returns when the step's messages leave, which is later if it takes more than a turn */
+  private chargeStep(host: VirtualHost<M>, effects: readonly Effect<E>[]): Micros {
+    const { cpu, processor } = host
+    const { now } = this.scheduler
+    if (processor === undefined || !host.paysAgentCosts) return now
+    const isReply = this.currentSender !== undefined
+    cpu.chargeStep(effects, isReply ? 0 : this.deps.countPlannedBytes(effects), now)
+    return processor.estimateEnd(now, Math.floor(cpu.owed / TIME_SLICE_US))
+  }
+
+  private pauseAfterStep(host: VirtualHost<M>): void {
     const { processor } = host
     const { now } = this.scheduler
     if (host.timePerInput > 0) this.pauseUntil(host, now + host.timePerInput)
-    if (processor === undefined) return
-    if (processor.stepTime !== undefined)
-      return this.pauseUntil(host, processor.work(now, processor.stepTime))
-    if (host.node === undefined) return
-    host.cpu.chargeStep(effects, now)
-    this.waitForCore(host)
+    if (processor?.stepTime === undefined) this.waitForCore(host)
+    else this.pauseUntil(host, processor.work(now, processor.stepTime))
   }
 
   /** Performs the effects of a step, charges its processing time, and updates the timer. */
@@ -210,15 +217,15 @@ export class ProcessDriver<M extends Machine<C, E>, C, E extends MachineEvent> {
     this.steps++
     trace.addNumber(now)
     trace.addNumber(host.index)
-    for (const effect of effects) this.performEffect(host, effect)
+    const sentAt = Math.max(this.chargeStep(host, effects), host.blockedUntil)
+    for (const effect of effects) this.performEffect(host, effect, sentAt)
     this.deps.onStep(host)
-    this.chargeStep(host, effects)
+    this.pauseAfterStep(host)
     this.updateTimer(host)
   }
 
-  private performEffect(host: VirtualHost<M>, effect: Effect<E>): void {
+  private performEffect(host: VirtualHost<M>, effect: Effect<E>, sentAt: Micros): void {
     const { trace, network } = this.deps
-    const sentAt = Math.max(this.scheduler.now, host.blockedUntil)
     switch (effect.kind) {
       case 'send':
         trace.addBytes(effect.bytes)

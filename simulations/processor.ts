@@ -26,6 +26,12 @@ export class Processor {
     this.speed = cores / this.freeAt.length
   }
 
+  /** Estimates when a process will have had so many turns, if the queue keeps its length. */
+  estimateEnd(now: Micros, turns: number): Micros {
+    const wait = Math.max(0, Math.min(...this.freeAt) - now)
+    return this.cutShort(now, now + turns * (wait + Math.round(TIME_SLICE_US / this.speed)))
+  }
+
   /**
    * Queues a turn on the first core to become idle.
    * @returns when the turn ends
@@ -34,6 +40,10 @@ export class Processor {
     const core = this.freeAt.indexOf(Math.min(...this.freeAt))
     const done = Math.max(now, at(this.freeAt, core)) + Math.round(cpuTime / this.speed)
     this.freeAt[core] = done
-    return this.stepTime === undefined ? Math.min(done, Math.max(now, this.endsAt)) : done
+    return this.stepTime === undefined ? this.cutShort(now, done) : done
+  }
+
+  private cutShort(now: Micros, end: Micros): Micros {
+    return Math.min(end, Math.max(now, this.endsAt))
   }
 }

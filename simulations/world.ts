@@ -1,8 +1,12 @@
 /** A simulated cluster, whose hosts run the same `Node` class as agents do. */
 import { assertDefined } from '../src/base/assert.js'
-import type { Address, Millis } from '../src/base/machine.js'
+import type { Address, Effect, Millis } from '../src/base/machine.js'
 import type { Random } from '../src/base/random.js'
-import { NOTHING_RESTORED, restoreRing } from '../src/cluster/changes/wire/durable-ring.js'
+import {
+  NOTHING_RESTORED,
+  restoreRing,
+  ringKeys,
+} from '../src/cluster/changes/wire/durable-ring.js'
 import { Node } from '../src/cluster/node.js'
 import type { NodeCommand, NodeEvent } from '../src/cluster/node.js'
 import type { NodeOptions } from '../src/cluster/node-components.js'
@@ -66,6 +70,7 @@ export class World extends Kernel<Node, NodeCommand, NodeEvent> {
       ...options,
       createMachine: (host, now, random) => createNode(common, host, now, random),
       isExitEvent,
+      countPlannedBytes,
     })
     this.dns = options.dnsLag === undefined ? undefined : new SimulatedDns(options.dnsLag)
   }
@@ -188,4 +193,12 @@ function createNode(
 
 function isExitEvent(event: NodeEvent): boolean {
   return ['self.left', 'self.banned', 'identity.conflict'].includes(event.kind)
+}
+
+/** A node that votes for a first ring record without being asked has computed that record. */
+export function countPlannedBytes(effects: readonly Effect<NodeEvent>[]): number {
+  for (const effect of effects)
+    if (effect.kind === 'persist' && effect.key === ringKeys.bootstrapVote)
+      return effect.bytes?.length ?? 0
+  return 0
 }

@@ -99,6 +99,19 @@ test('a busy process loses datagrams but no frames, and reads them before it run
   ])
 })
 
+test('the messages of a long step leave once it has had its CPU time', () => {
+  const { kernel, inject } = createHosts('a', 'b')
+  inject({ kind: 'start', nodes: ['a', 'b'] })
+  kernel.limitCpu(0.1)
+  const bytes = new Uint8Array(1_000_000)
+  const sentAt: Millis[] = []
+  kernel.network.onSent = ({ at }) => void sentAt.push(at)
+  kernel.drive(kernel.host('a'), () => [{ kind: 'stream', to: kernel.host('b').address, bytes }])
+  const turns = Math.floor(kernel.host('a').cpu.used / TIME_SLICE_US)
+  expect(turns).toBeGreaterThan(10)
+  expect(sentAt).toEqual([(10 * turns * TIME_SLICE_US) / 1000])
+})
+
 test('starvation slows only its nodes, and ends on time', () => {
   const { kernel, inject, send, getInputs } = createHosts('a', 'b')
   inject({ kind: 'start', nodes: ['a', 'b'] })
