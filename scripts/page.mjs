@@ -52,14 +52,28 @@ export async function buildPages() {
   }
 }
 
-/** Builds the CSS of the colour theme, which is shared with the simulation reports. */
+/**
+ * Builds the CSS of the colour theme, which the simulation reports share, and of the nodes'
+ * colours, which the terminal shares.
+ */
 async function buildThemeCss() {
-  const { transform } = await import('esbuild')
-  const source = readFileSync(join(root, 'src/features/common/core/markup/theme.ts'), 'utf8')
-  const { code } = await transform(source, { loader: 'ts' })
   /** @type {typeof import('../src/features/common/core/markup/theme.ts')} */
-  const theme = await import(`data:text/javascript,${encodeURIComponent(code)}`)
-  return theme.themeVariablesCss(':root')
+  const theme = await import(await compileToUrl('src/features/common/core/markup/theme.ts'))
+  /** @type {typeof import('../src/cli/layout/node-colours.ts')} */
+  const { NODE_COLOURS } = await import(await compileToUrl('src/cli/layout/node-colours.ts'))
+  const nodeRules = NODE_COLOURS.map((colour, i) => `.colour-${i}{--owner:${colour}}`)
+  return theme.themeVariablesCss(':root') + nodeRules.join('')
+}
+
+/**
+ * Compiles a TypeScript module to a URL that this script can import.
+ * @param {string} path relative to the repository
+ */
+async function compileToUrl(path) {
+  const { build } = await import('esbuild')
+  const entryPoints = [join(root, path)]
+  const { outputFiles } = await build({ entryPoints, bundle: true, format: 'esm', write: false })
+  return `data:text/javascript,${encodeURIComponent(outputFiles[0]?.text ?? '')}`
 }
 
 /**

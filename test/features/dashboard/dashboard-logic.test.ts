@@ -32,7 +32,7 @@ import {
   getNodesAt,
   findUnavailableIntervals,
 } from '../../../src/features/dashboard/page/past/history.js'
-import { abbreviateNames } from '../../../src/features/dashboard/page/ring/short-names.js'
+import { abbreviateNames } from '../../../src/cli/layout/short-names.js'
 import { computeTicks, createTimeline } from '../../../src/features/dashboard/page/past/timeline.js'
 import {
   describeReplication,
@@ -41,7 +41,7 @@ import {
   simpleStrategy,
 } from '../../../src/ring/replication.js'
 import { FakeContext, sendJson, withServer } from '../../cli/fake-context.js'
-import { computeRangeArcs } from '../../../src/features/dashboard/page/ring/range-arcs.js'
+import { computeRangeArcs } from '../../../src/cli/layout/range-arcs.js'
 
 const finding = (code: string, what: string, grave = false): DoctorResponse['findings'][number] => {
   return { code, grave, what, next: 'Do it.' }

@@ -15,12 +15,12 @@ import {
   placeNodes,
   type DrawnNode,
 } from '../../../src/features/dashboard/page/ring/node-layout.js'
-import { assignColours } from '../../../src/features/dashboard/page/ring/node-styles.js'
+import { assignColours } from '../../../src/cli/layout/node-colours.js'
 import {
   computeMovingArcs,
   computeRangeArcs,
   findArcAt,
-} from '../../../src/features/dashboard/page/ring/range-arcs.js'
+} from '../../../src/cli/layout/range-arcs.js'
 import {
   applyChanges,
   bootstrapRing,

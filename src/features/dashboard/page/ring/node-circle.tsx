@@ -15,7 +15,7 @@ import {
   type PlacedNode,
 } from './node-layout.js'
 import { getDrawnState, type NodeStyle } from './node-styles.js'
-import type { RingArc } from './range-arcs.js'
+import type { RingArc } from '../../../../cli/layout/range-arcs.js'
 import { CHAR_WIDTH_PX, TRACK_PX } from './range-band.js'
 
 /** A range, and the position in it of a key or of the pointer. */

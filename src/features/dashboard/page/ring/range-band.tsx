@@ -6,7 +6,12 @@
 import { groupBy } from '../../../../base/group-by.js'
 import { createArcPath, createSectorPath, pointAt } from './circle.js'
 import type { NodeStyle } from './node-styles.js'
-import { mergeAdjacentArcs, type Arc, type MovingArc, type RingArc } from './range-arcs.js'
+import {
+  mergeAdjacentArcs,
+  type Arc,
+  type MovingArc,
+  type RingArc,
+} from '../../../../cli/layout/range-arcs.js'
 
 interface RangeBandProps {
   readonly arcs: readonly RingArc[]

@@ -4,7 +4,7 @@ import { formatNameList } from '../../../../cli/layout/names.js'
 import type { RangesResponse } from '../../../../client/response-schemas.js'
 import { formatShare } from '../format.js'
 import type { DrawnNode } from './node-layout.js'
-import type { MovingArc, RingArc } from './range-arcs.js'
+import type { MovingArc, RingArc } from '../../../../cli/layout/range-arcs.js'
 
 interface RingContents {
   readonly ranges: RangesResponse

@@ -5,7 +5,7 @@
 import type { ComponentChildren } from 'preact'
 import type { DrawnNode } from './node-layout.js'
 import { getDrawnState } from './node-styles.js'
-import type { RingArc } from './range-arcs.js'
+import type { RingArc } from '../../../../cli/layout/range-arcs.js'
 
 interface RingLegendProps {
   readonly nodes: readonly DrawnNode[]

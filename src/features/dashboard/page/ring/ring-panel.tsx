@@ -12,11 +12,16 @@ import { shouldShowKeyspaces } from '../panels/keyspaces-panel.js'
 import { getNodesAt, type HistoryEntry } from '../past/history.js'
 import { formatTimeOfDay } from '../format.js'
 import { KeyForm } from './key-form.js'
-import { assignColours, type NodeColours } from './node-styles.js'
+import { assignColours, type NodeColours } from '../../../../cli/layout/node-colours.js'
 import { formatRingCaption } from './ring-caption.js'
 import { RingLegend } from './ring-legend.js'
 import { RingPicture } from './ring-picture.js'
-import { findArcAt, computeMovingArcs, computeRangeArcs, tokenToTurn } from './range-arcs.js'
+import {
+  findArcAt,
+  computeMovingArcs,
+  computeRangeArcs,
+  tokenToTurn,
+} from '../../../../cli/layout/range-arcs.js'
 
 interface RingPanelProps {
   readonly view: DashboardView

@@ -7,9 +7,10 @@ import { useMemo } from 'preact/hooks'
 import { getReplicaLiveness } from '../../../../base/store-status.js'
 import { toPolar } from './circle.js'
 import { NodeCircle } from './node-circle.js'
-import { createNodeStyles, type NodeColours } from './node-styles.js'
+import type { NodeColours } from '../../../../cli/layout/node-colours.js'
+import { createNodeStyles } from './node-styles.js'
 import type { DrawnNode } from './node-layout.js'
-import type { MovingArc, RingArc } from './range-arcs.js'
+import type { MovingArc, RingArc } from '../../../../cli/layout/range-arcs.js'
 import { CHAR_WIDTH_PX, MIN_LABELLED_ARC_PX, RangeBand, TRACK_PX } from './range-band.js'
 
 interface RingProps {

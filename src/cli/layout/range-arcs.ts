@@ -1,7 +1,6 @@
 /** The token ranges as arcs of the ring diagram, with their replication state and movements. */
-import type { RangesResponse } from '../../../../client/response-schemas.js'
-import type { DrawnNode } from './node-layout.js'
-import { getReplicaLiveness } from '../../../../base/store-status.js'
+import type { RangesResponse } from '../../client/response-schemas.js'
+import { getReplicaLiveness } from '../../base/store-status.js'
 
 export interface Arc {
   /** A fraction of a turn, like `to`. The range that wraps around the ring ends above 1. */
@@ -32,7 +31,7 @@ export function tokenToTurn(token: string): number {
 /** @param response the ranges; undefined until they have been fetched */
 export function computeRangeArcs(
   response: RangesResponse | undefined,
-  nodes: readonly DrawnNode[],
+  nodes: readonly Pick<RangesResponse['nodes'][number], 'hostId' | 'liveness' | 'store'>[],
 ): RingArc[] {
   // Without a keyspace the replicas are hypothetical, so no range is under-replicated.
   const hasKeyspace = response?.replicationFrom === 'record'
