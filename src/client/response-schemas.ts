@@ -66,6 +66,9 @@ const awaitedNodes = v.array(
   v.looseObject({ name: v.string(), hostId: v.string(), for: v.string() }),
 )
 
+/** The phi at which the agent marks a suspect down. Absent from agents before 0.5.0. */
+const phiThreshold = v.optional(v.number())
+
 const status = v.looseObject({
   ...clusterFields,
   /** Whether all nodes agree and no change is pending. */
@@ -78,6 +81,7 @@ const status = v.looseObject({
   steps,
   // The number of critical findings of the doctor.
   grave: v.optional(count),
+  phiThreshold,
 })
 
 const ring = v.looseObject({
@@ -248,6 +252,8 @@ const gossipMember = v.looseObject({
   rtt: v.optional(v.nullable(v.number())),
   /** Set if the member has been irregular: how many ms longer than others it may be silent. */
   extraTolerance: v.optional(v.number()),
+  /** How many ms ago the agent last heard from the member, if it has. */
+  silence: v.optional(v.number()),
   /** Set if the agent has marked the member down: what decided that. */
   downReason: v.optional(v.string()),
   since: v.optional(timestamp),
@@ -263,6 +269,7 @@ const gossip = v.looseObject({
   /** Hash of the member table, 8 hexadecimal digits. */
   digest: v.optional(v.string()),
   health: v.optional(count),
+  phiThreshold,
   differing: v.optional(v.array(v.string())),
   seeds: v.optional(
     v.array(

@@ -4,6 +4,7 @@ import type { ClockView, GossipView, Liveness, MemberView } from './view.js'
 import type { Counters } from './counters.js'
 import type { FailureDetector } from './detector/failure-detector.js'
 import type { SilenceHistory } from './detector/silence-history.js'
+import type { ReplyHandler } from './dispatch/reply-handler.js'
 import type { AntiEntropy } from './dissemination/anti-entropy.js'
 import { isGossipOnly } from './identity.js'
 import type { FullTables } from './membership/full-tables.js'
@@ -44,9 +45,15 @@ interface ViewDeps {
   readonly rtt: RttEstimator
   readonly detector: FailureDetector
   readonly silences: SilenceHistory
+  readonly replyHandler: ReplyHandler
 }
 
-export function buildGossipView(deps: ViewDeps, cluster: string, now: Millis): GossipView {
+export function buildGossipView(
+  deps: ViewDeps,
+  cluster: string,
+  phiThreshold: number,
+  now: Millis,
+): GossipView {
   const { members, localMember, antiEntropy, health, seeds, counters } = deps
   const observers =
     members.present > MAX_MEMBERS_FOR_OBSERVERS ? undefined : deps.monitoredPeers.findAllObservers()
@@ -65,6 +72,7 @@ export function buildGossipView(deps: ViewDeps, cluster: string, now: Millis): G
     digest: members.digest,
     differing: antiEntropy.listDifferingMembers().map((index) => members.identity(index).hostId),
     health: health.score,
+    phiThreshold,
     clocks: buildClockViews(deps),
     seeds: seeds.views(),
     ...(fullTable && { fullTable }),
@@ -97,6 +105,7 @@ function buildMemberView(
 ): MemberView {
   const { members, detector, silences, rtt, wallTime } = deps
   const extraTolerance = silences.extraTolerance(index, now)
+  const silence = deps.replyHandler.getSilence(index, now)
   const identity = members.identity(index)
   const { hostId, name, address, dc, rack, generation, tokenCount } = identity
   const { liveness, gone, facts } = buildHostView(members, index)
@@ -114,6 +123,7 @@ function buildMemberView(
     ...(isGossipOnly(identity) && { gossipOnly: true }),
     phi: detector.phi(index, now),
     ...(extraTolerance > 0 && { extraTolerance }),
+    ...(silence !== undefined && { silence }),
     rtt: rtt.getMean(index),
     since: wallTime.at(deps.pastInstances.getChangeTime(index, now)),
     version: members.metadataVersion(index),

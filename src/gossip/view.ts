@@ -27,6 +27,8 @@ export interface MemberView {
   readonly phi: number | null
   /** Set if the member has been irregular: how much longer than others it may be silent. */
   readonly extraTolerance?: Millis
+  /** The time since this node last heard from the member, directly or through a relay, if it has. */
+  readonly silence?: Millis
   /** The smoothed round-trip time, or null if none has been measured. */
   readonly rtt: Millis | null
   /** Time of the last change of state, in epoch milliseconds. */
@@ -72,6 +74,8 @@ export interface GossipView {
   readonly differing: readonly HostId[]
   /** Local health score, 0..8. */
   readonly health: number
+  /** The phi at which this node marks a suspect down. */
+  readonly phiThreshold?: number
   /** Wall clocks that differ from the median by more than a minute, sorted by host ID. */
   readonly clocks: readonly ClockView[]
   readonly seeds: readonly SeedView[]

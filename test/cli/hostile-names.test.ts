@@ -11,7 +11,7 @@ import { runAgent, type Agent } from '../../src/compose/agent.js'
 import { configurationOf } from '../../src/agent/configuration/configuration.js'
 import { openLog } from '../../src/agent/events/agent-log.js'
 import { runCli } from '../../src/cli/run.js'
-import { awaitWithTimeout } from '../harness/until.js'
+import { awaitWithTimeout, until } from '../harness/until.js'
 import { FakeContext } from './fake-context.js'
 
 const HOSTILE_NAME = 'n9\u001b[31m\u009b5m\u202e\nUN  forged-row'
@@ -77,8 +77,47 @@ test.each([
 ])('%s %s escapes a hostile node name', async (...args) => {
   const text = await runForOutput(...args, '--api', getApi())
   expect(text).not.toMatch(UNESCAPED_PATTERN)
-  if (COMMANDS_LISTING_MEMBERS.includes(args[0]))
+  if (args[1] === '--draw') expect(text).toContain('n9… forged-row')
+  else if (COMMANDS_LISTING_MEMBERS.includes(args[0]))
     expect(text).toContain('n9\\u001b[31m\\u009b5m\\u202e\\u000aUN  forged-row')
+})
+
+test.each([
+  { args: ['ring', '--draw', '--watch'], shows: /\[\w\] n1 / },
+  { args: ['failuredetector', '--watch'], shows: / s ago +\[[#.]+\] [\d.]+ of 8 +n1/ },
+])(
+  '$args.0 --watch escapes the name, and restores the screen on Ctrl-C',
+  async ({ args, shows }) => {
+    const context = new FakeContext()
+    context.out.terminal = true
+    context.out.columns = 120
+    context.env = { NO_COLOR: '1' }
+    const exit = runCli([...args, '--api', getApi()], context)
+    await until(() => shows.test(context.out.text))
+    context.interrupt()
+    expect(await exit).toBe(0)
+    expect(context.out.chunks.at(-1)).toContain('\u001b[?1049l')
+    const text = context.out.text.replace(/\u001b\[[\d;?]*[HJKhl]/g, '')
+    expect(text).not.toMatch(UNESCAPED_PATTERN)
+  },
+)
+
+test.each([
+  ['ring', '--watch'],
+  ['ring', '--draw', '--watch', '--json'],
+  ['failuredetector', '--watch', '--json'],
+])('%s rejects a --watch that it cannot honour (case %#)', async (...args) => {
+  expect(await runCli([...args, '--api', getApi()], new FakeContext())).toBe(2)
+})
+
+test("without a terminal, failuredetector keeps nodetool's layout for scripts", async () => {
+  const readAddresses = async (...args: string[]) =>
+    (await runForOutput(...args, '--api', getApi()))
+      .split('\n', 2)
+      .map((line) => line.split(',')[0])
+  const expected = ['  Endpoint', agents[1]?.address]
+  expect(await readAddresses('failuredetector')).toEqual(expected)
+  expect(await readAddresses('nodetool', 'failuredetector')).toEqual(expected)
 })
 
 test('JSON preserves a hostile name, while the log and the metrics escape it', async () => {

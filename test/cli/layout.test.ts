@@ -8,11 +8,15 @@ import { formatClusterSettings, formatMoves } from '../../src/cli/layout/changes
 import type { MovesResponse } from '../../src/client/change-schemas.js'
 import { formatEventLine } from '../../src/cli/layout/event.js'
 import { NodeNames, parseDisplayEvent } from '../../src/cli/layout/event-text.js'
+import { NO_COLOURS } from '../../src/cli/command-context.js'
 import {
+  extendTrails,
   formatDetectorNotes,
-  formatFailureDetector,
-  formatGossipInfo,
-} from '../../src/cli/layout/gossip.js'
+  formatDetectorTable,
+  formatNodetoolFailureDetector,
+  type PhiTrails,
+} from '../../src/cli/layout/failure-detector.js'
+import { formatGossipInfo } from '../../src/cli/layout/gossip.js'
 import { formatInfo } from '../../src/cli/layout/info.js'
 import { formatReplicas } from '../../src/features/common/cli/replicas-layout.js'
 import { findSuspicionReports, formatExplanation } from '../../src/cli/layout/explanation.js'
@@ -94,7 +98,7 @@ describe('gossipinfo', () => {
   })
 })
 
-test('failuredetector prints fixed-width columns, eight decimals, and ? for unmonitored peers', () => {
+test('nodetool failuredetector prints fixed-width columns, eight decimals, and ? for unmonitored peers', () => {
   const members = [
     member(10, { phi: 0.25 }),
     member(9, { address: '9:1', phi: 12.123456789 }),
@@ -102,7 +106,7 @@ test('failuredetector prints fixed-width columns, eight decimals, and ? for unmo
     member(2),
     member(3, { gone: 'left', phi: 1 }),
   ]
-  expect(formatFailureDetector({ members })).toEqual([
+  expect(formatNodetoolFailureDetector({ members })).toEqual([
     '  Endpoint,             Phi',
     '       9:1,     12.12345679',
     '10.0.0.2:7946,               ?',
@@ -123,6 +127,38 @@ test('failuredetector has a note for each node that is down, suspected or irregu
     expect.stringMatching(/^n3 /),
     expect.stringMatching(/^n4 .*2\.3 s/),
   ])
+})
+
+test('failuredetector lists suspects first, with silence, phi, threshold and monitors, and no ?', () => {
+  const observers = [makeHostId('1'), makeHostId('2')]
+  const members = [
+    member(1, { self: true }),
+    member(2, { silence: 420, observers: [makeHostId('1')] }),
+    member(3, { liveness: 'down', silence: 65_000 }),
+    member(4, { liveness: 'suspect', phi: 3.6, silence: 1500, observers }),
+    member(5, { gone: 'left' }),
+  ]
+  const lines = formatDetectorTable({ members, phiThreshold: 12 }, 80, NO_COLOURS)
+  const rows = lines.map((line) => line.split(/ {2,}/)).filter((cells) => cells.length > 1)
+  expect(rows.slice(1)).toEqual([
+    ['n4', 'suspect', '1.50 s ago', '[###.......] 3.6 of 12', 'n1, n2'],
+    ['n3', 'down', '1 min 5 s ago', expect.any(String), expect.any(String)],
+    ['n2', 'up', '0.42 s ago', '[..........] 0.0 of 12', 'n1'],
+  ])
+  expect(lines.filter((line) => line.includes('?') || line.length > 80)).toEqual([])
+})
+
+test("a watch keeps a suspect's rising phi after it is down, and forgets it once it is up", () => {
+  const observe = (trails: PhiTrails, state: Partial<GossipMember>) =>
+    extendTrails(trails, { members: [member(2, state)] })
+  const rising = Array.from({ length: 100 }, (_, i) => i / 13).reduce<PhiTrails>(
+    (trails, phi) => observe(trails, { liveness: 'suspect', phi }),
+    new Map(),
+  )
+  const trail = observe(rising, { liveness: 'down' }).get(makeHostId('2')) ?? []
+  expect([trail[0], trail.at(-1)]).toEqual([0, 99 / 13])
+  expect(trail.length).toBeLessThanOrEqual(8)
+  expect(observe(rising, { phi: 0 }).size).toBe(0)
 })
 
 test('info pads its labels to 23 columns', () => {

@@ -12,7 +12,9 @@ import { formatDryRun } from '../../src/cli/layout/changes.js'
 import { formatStatusForOutput } from '../../src/cli/layout/fitted-status.js'
 import { renderLiveView } from '../../src/cli/layout/live-view.js'
 import { formatOwnershipNote } from '../../src/cli/layout/ownership.js'
-import { drawRingStrip, formatRing } from '../../src/cli/layout/ring.js'
+import { assignColours, NODE_COLOURS } from '../../src/cli/layout/node-colours.js'
+import { drawRing } from '../../src/cli/layout/ring-drawing.js'
+import { formatRing } from '../../src/cli/layout/ring.js'
 import { changeSchemas, type PreviewResponse } from '../../src/client/change-schemas.js'
 import { responseSchemas } from '../../src/client/response-schemas.js'
 import type { RingChange } from '../../src/cluster/change-request.js'
@@ -140,7 +142,16 @@ function renderSurfaces(encoded: EncodedRecord): Record<string, string[]> {
   return {
     status: formatStatusForOutput({ terminal: true, columns: COLUMNS }, status, {}),
     ring: formatRing(response, true, COLUMNS),
-    'ring --draw': drawRingStrip(response, COLUMNS),
+    'ring --draw': drawRing(
+      {
+        ring: response,
+        keyspaces: [],
+        moves: [],
+        colours: assignColours(new Map(), response.nodes),
+      },
+      COLUMNS,
+      'none',
+    ),
     top: renderTop(top, COLUMNS, 40, NO_COLOURS),
     'local up': renderLiveView(live, COLUMNS, 24, NO_COLOURS),
   }
@@ -153,13 +164,18 @@ function checkSurfaces(encoded: EncodedRecord): void {
     ...listExpectedFactors(encoded.record),
   ])
   const [note] = formatOwnershipNote(status)
-  for (const [surface, lines] of Object.entries(renderSurfaces(encoded)))
+  for (const [surface, lines] of Object.entries(renderSurfaces(encoded))) {
+    const shown = readShares(lines, surface === 'ring --draw' ? 1 : 0)
+    // The drawing of a larger ring groups some nodes; `ring-drawing.test.ts` checks their shares.
+    const hasGroups = surface === 'ring --draw' && expected.size > NODE_COLOURS.length
+    const listed = hasGroups ? new Map([...expected].filter(([name]) => shown.has(name))) : expected
     expect({
       surface,
-      differences: listDifferences(readShares(lines, surface === 'ring --draw' ? 1 : 0), expected),
+      differences: listDifferences(shown, listed),
       namesReplication: lines.join(' ').includes(assertDefined(note, 'a note')),
       tooWide: lines.filter((line) => line.length > COLUMNS),
     }).toEqual({ surface, differences: [], namesReplication: true, tooWide: [] })
+  }
 }
 
 /** Returns the shares that a reader of the dry run expects before and after the change. */

@@ -1,11 +1,10 @@
 /**
- * Checks `ring` against the exact layout of nodetool 4.x, and the output of `ring --draw`,
+ * Checks `ring` against the exact layout of nodetool 4.x, and the output of
  * `endpoints` and `describering`.
  */
 import { describe, expect, test } from '@jest/globals'
 import type { RingResponse } from '../../src/client/response-schemas.js'
 import {
-  drawRingStrip,
   formatEndpoints,
   formatEndpointsNote,
   formatRanges,
@@ -118,25 +117,6 @@ describe('ring', () => {
       '',
       'Cluster demo: 0 tokens of 0 nodes, provisional until the ring is bootstrapped',
     ])
-  })
-
-  test('--draw prints one row per node, sorted by name, at terminal width', () => {
-    const down = { ...node(10, ['9223372036854775807']), liveness: 'down', owns: 0.5 } as const
-    const lines = drawRingStrip(createRingResponse([{ ...node(2, ['0']), owns: 0.5 }, down]), 39)
-    expect(lines.slice(0, 4)).toEqual([
-      '            lowest     highest  Primary',
-      'n2         │█████████         │   50.0%',
-      'n10 (down) │         █████████│   50.0%',
-      '',
-    ])
-    expect(lines.slice(4).join(' ')).toMatch(/█.*▄.*▁/)
-    expect(lines.filter((line) => line.length > 39)).toEqual([])
-  })
-
-  test('--draw shows the effective ownership beside the share that it draws', () => {
-    const nodes = [node(1, ['0']), node(2, ['9223372036854775807'])]
-    const ring = createRingResponse(nodes.map((each) => ({ ...each, ownsEffective: 1 })))
-    expect(drawRingStrip(ring, 80)[1]).toMatch(/│ +50\.0% +100\.0%$/)
   })
 
   test('fits 80 columns without truncating tokens', () => {

@@ -14,7 +14,7 @@ export function createGossipTable(
   peers: readonly PeerView[] = [],
   getEvidence: (hostId: HostId) => readonly Evidence[] = () => [],
 ) {
-  const { cluster, self, started, health, differing, seeds, members } = view
+  const { cluster, self, started, health, phiThreshold, differing, seeds, members } = view
   const digest = view.digest.toString(16).padStart(8, '0')
   const peersById = new Map(peers.map((peer) => [peer.hostId, peer]))
   const memberJson = members.map((member) => {
@@ -28,7 +28,17 @@ export function createGossipTable(
       ...(decision && { downReason: decision.detail }),
     }
   })
-  return { cluster, self, started, digest, health, differing, seeds, members: memberJson }
+  return {
+    cluster,
+    self,
+    started,
+    digest,
+    health,
+    phiThreshold,
+    differing,
+    seeds,
+    members: memberJson,
+  }
 }
 
 function toMemberJson(member: MemberView, peer: PeerView | undefined) {

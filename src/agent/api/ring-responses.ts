@@ -45,6 +45,7 @@ export function serveStatus(
       next: formatSteps(steps) || null,
       steps: steps.map(toApiStep),
       grave: countCritical(view, ring),
+      phiThreshold: view.phiThreshold,
       nodes: nodes.map((node) => ({ ...node, ...getMemberDetails(membersById.get(node.hostId)) })),
     }
   })

@@ -1,5 +1,5 @@
 /**
- * Formats `gossipinfo` and `failuredetector` as nodetool does. Fields that are fixed for a
+ * Formats `gossipinfo` as nodetool does. Fields that are fixed for a
  * generation are shown with version 0, because they arrive with the member's identity rather than
  * as versioned metadata.
  */
@@ -73,28 +73,4 @@ function toStateName(key: string): string {
     .replace(/([a-z0-9])([A-Z])/g, '$1_$2')
     .replace(/[^A-Za-z0-9]+/g, '_')
     .toUpperCase()
-}
-
-/** One line for each other node. Phi is `?` for nodes that this agent does not monitor. */
-export function formatFailureDetector(table: GossipTable): string[] {
-  const others = sortByAddress(table).filter((member) => !member.self && member.gone === null)
-  const line = (endpoint: string, phi: string): string =>
-    `${endpoint.padStart(10)},${phi.padStart(16)}`
-  return [
-    line('Endpoint', 'Phi'),
-    ...others.map(({ address, phi }) => line(address, phi === null ? '?' : phi.toFixed(8))),
-  ]
-}
-
-/** One line for each node that is down, suspected, or tolerated for longer than the others. */
-export function formatDetectorNotes(table: GossipTable): string[] {
-  return sortByAddress(table).flatMap(({ name, gone, liveness, downReason, extraTolerance }) => {
-    if (gone !== null) return []
-    if (liveness === 'down') return [`${name} is down${downReason ? `: ${downReason}` : ''}.`]
-    if (liveness === 'suspect')
-      return [`${name} is suspected, and will be marked down if its phi reaches the threshold.`]
-    if (extraTolerance === undefined) return []
-    const seconds = (extraTolerance / 1000).toFixed(1)
-    return [`${name} has been irregular, and may be silent for ${seconds} s longer than others.`]
-  })
 }

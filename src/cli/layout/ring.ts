@@ -3,8 +3,6 @@
  * and adds a line with the cluster and its epoch. `endpoints` starts each line with the address, as
  * scripts written for nodetool getendpoints expect.
  */
-import { Ring } from '../../ring/ring.js'
-import { parseToken } from '../../ring/token.js'
 import type {
   EndpointsResponse,
   RangesResponse,
@@ -12,9 +10,8 @@ import type {
 } from '../../client/response-schemas.js'
 import { compareNatural } from '../../base/natural-order.js'
 import { formatNameList } from './names.js'
-import { formatOwnershipNote, formatShare, getShownShare, hasEffectiveShares } from './ownership.js'
+import { formatOwnershipNote, formatShare, getShownShare } from './ownership.js'
 import { formatLoad, formatStateLetters } from './status.js'
-import { renderStrip } from './strip.js'
 import { formatTable } from './table.js'
 import { padToWidth, visibleLength, wrapParagraph } from '../terminal/clip.js'
 
@@ -133,23 +130,6 @@ function formatTokenProblems({ waitingFor, clashes, nodes }: RingResponse): stri
     ...clashes.map(({ token, winner, loser }) => {
       return `Token ${token} is claimed by both ${name(winner)} and ${name(loser)}; ${name(winner)} owns it`
     }),
-  ]
-}
-
-export function drawRingStrip(ring: RingResponse, columns: number): string[] {
-  const { nodes, keyspace } = ring
-  const assignments = nodes.map(({ hostId, dc, rack, tokens }) => {
-    const parsedTokens = tokens.flatMap((text) => parseToken(text) ?? [])
-    return { id: hostId, dc, rack, tokens: parsedTokens }
-  })
-  const countsReplicas = keyspace !== null || hasEffectiveShares(nodes)
-  const details = nodes.map((node) => {
-    const label = node.liveness === 'up' ? node.name : `${node.name} (${node.liveness})`
-    return [node.hostId, { label, owns: countsReplicas ? getShownShare(node) : null }] as const
-  })
-  return [
-    ...renderStrip(Ring.of(assignments), columns, new Map(details)),
-    ...formatOwnershipNote(ring).flatMap((note) => wrapParagraph(note, columns)),
   ]
 }
 

@@ -1,4 +1,4 @@
-/** Abbreviates node names to fit around the ring diagram. */
+/** Abbreviates node names to fit a picture of the ring. */
 
 const MAX_NAME_CHARS = 7
 
@@ -7,10 +7,13 @@ const MAX_NAME_CHARS = 7
  * trailing words, such as a Helm release or a domain. A name that is still too long loses its
  * middle.
  */
-export function abbreviateNames(names: readonly string[]): ReadonlyMap<string, string> {
-  const isLong = names.some((name) => name.length > MAX_NAME_CHARS)
+export function abbreviateNames(
+  names: readonly string[],
+  maxChars = MAX_NAME_CHARS,
+): ReadonlyMap<string, string> {
+  const isLong = names.some((name) => name.length > maxChars)
   const stripped = isLong && names.length > 1 ? stripSharedAffixes(names) : names
-  return new Map(names.map((name, i) => [name, elideMiddle(stripped[i] ?? name)]))
+  return new Map(names.map((name, i) => [name, elideMiddle(stripped[i] ?? name, maxChars)]))
 }
 
 /** Removes the words that all names share at either end. Each name keeps at least one word. */
@@ -23,9 +26,9 @@ function stripSharedAffixes(names: readonly string[]): readonly string[] {
   return words.map((nameWords) => nameWords.join(''))
 }
 
-function elideMiddle(name: string): string {
+function elideMiddle(name: string, maxChars: number): string {
   // Split by code points, so that an emoji is not cut in half.
   const letters = Array.from(name)
-  if (letters.length <= MAX_NAME_CHARS) return name
-  return `${letters.slice(0, 2).join('')}…${letters.slice(3 - MAX_NAME_CHARS).join('')}`
+  if (letters.length <= maxChars) return name
+  return `${letters.slice(0, 2).join('')}…${letters.slice(3 - maxChars).join('')}`
 }

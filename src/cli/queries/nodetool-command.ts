@@ -16,6 +16,13 @@ Examples:
   murmur nodetool -h 10.0.0.2 -p 7980 status orders
 `
 
+const DETECTOR_NOTES = `
+Phi is ? for a node that is down, and for one that this agent neither suspects nor monitors.
+
+Examples:
+  murmur nodetool failuredetector
+`
+
 export function addNodetoolCommand(program: Command, context: CommandContext): void {
   const nodetool = program
     .command('nodetool')
@@ -24,17 +31,29 @@ export function addNodetoolCommand(program: Command, context: CommandContext): v
     .option('-h, --host <HOST>', 'the host of the agent')
     .addOption(new Option('-p, --port <PORT>', "the port of the agent's API").argParser(parsePort))
     .option('--print-port', 'show addresses with their ports')
+  const withTarget = <T extends QueryOptions>(options: T): T => {
+    const { host, port } = nodetool.opts<NodetoolOptions>()
+    const api = buildApiAddress(host, port)
+    if (api !== undefined && options.api !== undefined)
+      throw usageError('--api cannot be combined with --host or --port.')
+    return { ...options, ...(api !== undefined && { api }) }
+  }
   defineQueryCommand(nodetool, 'status', 'list the nodes as nodetool status does')
     .argument('[keyspace]', KEYSPACE_HELP)
     .option('-r, --resolve-ip', 'show node names instead of addresses')
     .addHelpText('after', STATUS_NOTES)
     .action(async (keyspace: string | undefined, options: QueryOptions & { resolveIp?: true }) => {
-      const { host, port, printPort } = nodetool.opts<NodetoolOptions>()
-      const api = buildApiAddress(host, port)
-      if (api !== undefined && options.api !== undefined)
-        throw usageError('--api cannot be combined with --host or --port.')
-      const merged = { ...options, ...(api !== undefined && { api }), ports: printPort === true }
+      const merged = {
+        ...withTarget(options),
+        ports: nodetool.opts<NodetoolOptions>().printPort === true,
+      }
       return (await import('./queries.js')).printNodetoolStatus(keyspace, merged, context)
+    })
+  defineQueryCommand(nodetool, 'failuredetector', 'list the values of phi as nodetool does')
+    .addHelpText('after', DETECTOR_NOTES)
+    .action(async (options: QueryOptions) => {
+      const { printNodetoolFailureDetector } = await import('./failure-detector.js')
+      await printNodetoolFailureDetector(withTarget(options), context)
     })
 }
 

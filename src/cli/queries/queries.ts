@@ -9,15 +9,9 @@ import { followUntilStopped, MISSED_EVENTS_WARNING } from '../client/follow.js'
 import { renderEventAdvice } from '../client/command-style.js'
 import { formatEventLine } from '../layout/event.js'
 import { NodeNames, parseDisplayEvent } from '../layout/event-text.js'
-import { formatDetectorNotes, formatFailureDetector, formatGossipInfo } from '../layout/gossip.js'
+import { formatGossipInfo } from '../layout/gossip.js'
 import { formatInfo } from '../layout/info.js'
-import {
-  drawRingStrip,
-  formatEndpoints,
-  formatEndpointsNote,
-  formatRanges,
-  formatRing,
-} from '../layout/ring.js'
+import { formatEndpoints, formatEndpointsNote, formatRanges, formatRing } from '../layout/ring.js'
 import { formatStatusForOutput } from '../layout/fitted-status.js'
 import { formatNodetoolStatus } from '../layout/status.js'
 import { formatExplanation } from '../layout/explanation.js'
@@ -36,7 +30,7 @@ export type EventOptions = QueryOptions & { since?: string; all?: true }
 type StatusCommandOptions = ReplicationOptions &
   NodeSelection & { resolveIp?: true; watch?: true; versions?: true }
 export type RangeOptions = ReplicationOptions & { resolveIp?: true }
-type RingOptions = RangeOptions & { draw?: true }
+type RingOptions = RangeOptions & { draw?: true; watch?: true }
 export type EndpointOptions = ReplicationOptions & { hex?: true }
 
 export async function printStatus(
@@ -96,13 +90,14 @@ export async function printRing(
   invoked: Command,
   context: CommandContext,
 ): Promise<void> {
-  await checkKeyspaceArgument(keyspace, invoked, context)
   const options = invoked.opts<RingOptions>()
+  if (options.watch && !options.draw) throw usageError('--watch needs --draw.')
+  await checkKeyspaceArgument(keyspace, invoked, context)
   const input = { keyspace, replication: options.replication }
+  if (options.watch ?? (options.draw && !options.json))
+    return (await import('./draw-ring.js')).printRingDrawing(input, options, context)
   await fetchAndPrint('GET /v1/ring', input, options, context, (response, _, { columns }) =>
-    options.draw
-      ? drawRingStrip(response, context.out.columns)
-      : formatRing(response, options.resolveIp === true, columns),
+    formatRing(response, options.resolveIp === true, columns),
   )
 }
 
@@ -181,16 +176,6 @@ export async function printGossipInfo(
   context: CommandContext,
 ): Promise<void> {
   await fetchAndPrint('GET /v1/gossip', {}, options, context, formatGossipInfo)
-}
-
-export async function printFailureDetector(
-  options: QueryOptions,
-  context: CommandContext,
-): Promise<void> {
-  const table = await fetchAndPrint('GET /v1/gossip', {}, options, context, formatFailureDetector)
-  if (options.json) return
-  // The notes go to stderr, because scripts expect only nodetool's two columns.
-  for (const note of formatDetectorNotes(escapeDeep(table))) printLine(context.err, note)
 }
 
 /** Prints events as they arrive, until Ctrl-C. */

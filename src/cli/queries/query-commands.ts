@@ -148,26 +148,25 @@ function defineInfoCommands(program: Command, context: CommandContext): void {
     .action(async (options: QueryOptions) =>
       (await loadQueries()).printGossipInfo(options, context),
     )
-  defineQueryCommand(
-    program,
-    'failuredetector',
-    'show the suspicion level (phi) of each monitored node',
-  )
+  defineQueryCommand(program, 'failuredetector', 'show the suspicion level (phi) of each member')
+    .option('-w, --watch', 'update the table continuously, until Ctrl-C')
     .addHelpText('after', PHI_NOTES)
-    .action(async (options: QueryOptions) =>
-      (await loadQueries()).printFailureDetector(options, context),
+    .action(async (options: QueryOptions & { watch?: true }) =>
+      (await import('./failure-detector.js')).printFailureDetector(options, context),
     )
 }
 
 const PHI_NOTES = `
 Phi is 0 until a node is suspected. It then grows in proportion to the node's silence, and marks it
-down at --phi-threshold. Phi is ? for a node that this agent neither suspects nor monitors. Notes on
-stderr say why a node is down, and which nodes are tolerated for longer because they have been
-irregular.
+down at --phi-threshold. A few members monitor each node with heartbeats, and all others probe it
+in turn. The monitors are listed in clusters of up to 64 members.
+
+If the output is not a terminal, the command prints the two columns of nodetool failuredetector,
+unless you add --watch. Notes on stderr then say why a node is down.
 
 Examples:
   murmur failuredetector
-  watch -n 0.5 murmur failuredetector --api n2
+  murmur failuredetector --watch --api n2
 `
 
 function defineHealthCommand(program: Command, context: CommandContext): void {

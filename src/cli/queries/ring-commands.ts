@@ -31,7 +31,8 @@ export function addRingCommands(program: Command, context: CommandContext): void
     .argument('[keyspace]', KEYSPACE_HELP)
     .addOption(replicationOption())
     .option('-r, --resolve-ip', 'show node names instead of addresses')
-    .option('-d, --draw', 'draw the token ranges, one row per node')
+    .option('-d, --draw', 'draw the ring, with its owners and the ranges that are moving')
+    .option('-w, --watch', 'with --draw: follow changes, until Ctrl-C')
     .addHelpText('after', RING_NOTES)
     .action(async (keyspace: string | undefined, _: unknown, invoked: Command) =>
       (await loadQueries()).printRing(keyspace, invoked, context),
@@ -73,11 +74,15 @@ const RING_NOTES = `
 The layout matches nodetool ring, with one line per token. In a narrow terminal the columns are
 compacted.
 
+With more than eight nodes, --draw names only those that are changing, down, fullest or emptiest,
+and groups the others by rack or datacenter. Without KEYSPACE, it marks the moving ranges of the
+keyspace of which most is moving.
+
 ${OWNERSHIP_HELP}
 ${REPLICATION_NOTES}
 Examples:
   murmur ring
-  murmur ring --draw
+  murmur ring --draw --watch
   murmur ring orders --replication dc1=3 -r
   murmur ring --json | jq -r '.nodes[] | [.name, .ownership] | @tsv'
 `

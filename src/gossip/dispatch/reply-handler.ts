@@ -44,10 +44,13 @@ export class ReplyHandler {
   private readonly deps: ReplyHandlerDeps
   /** The send time of the last acked ping of `Gossip.checkRunning`, by member. */
   private readonly seenRunningAt: Map<HostId, Millis>
+  /** The last sign of life of each member that has given one; only views read it. */
+  private readonly heardAt: Map<MemberIndex, Millis>
 
   constructor(deps: ReplyHandlerDeps) {
     this.deps = deps
     this.seenRunningAt = deps.members.untilForgotten.createMap()
+    this.heardAt = deps.members.untilRestart.createMap()
   }
 
   /** Handles a direct ack, for a probe or for a single ping. */
@@ -93,8 +96,15 @@ export class ReplyHandler {
 
   /** Handles a message from the member itself, or its ack forwarded by a relay. */
   handleSignOfLife(index: MemberIndex, incarnation: number, now: Millis): void {
+    this.heardAt.set(index, now)
     this.deps.crashDetector.handleSignOfLife(index, now)
     this.deps.detector.handleDirectMessage(index, incarnation, now)
+  }
+
+  /** The time since a member's last sign of life, or undefined if it has given none. */
+  getSilence(index: MemberIndex, now: Millis): Millis | undefined {
+    const heardAt = this.heardAt.get(index)
+    return heardAt === undefined ? undefined : now - heardAt
   }
 
   /**

@@ -116,6 +116,41 @@ describeWithBrowser(
       }
     }
 
+    test("shows a silent node's phi rising, until the node responds again", async () => {
+      const small = new LiveCluster()
+      const base = String(await freeBasePort())
+      // The long pause keeps the node suspected, however slow the browser is.
+      const up = [
+        'up',
+        '-n',
+        '3',
+        '--detach',
+        '--base-port',
+        base,
+        '--',
+        '--phi-acceptable-pause',
+        '600000',
+      ]
+      try {
+        expect((await small.murmur('local', ...up)).code).toBe(0)
+        const opened = await openPage(small.url('n1'))
+        const meter = opened.getByRole('row', { name: /^n3 / }).getByRole('progressbar')
+        const readPhi = async () => Number(await meter.getAttribute('value'))
+        process.kill(small.pid('n3'), 'SIGSTOP')
+        try {
+          const first = await readPhi()
+          await until(async () => (await readPhi()) > first)
+          expect(await meter.getAttribute('max')).toBe('8')
+        } finally {
+          process.kill(small.pid('n3'), 'SIGCONT')
+        }
+        await meter.waitFor({ state: 'detached' })
+        await opened.close()
+      } finally {
+        await small.close()
+      }
+    })
+
     // These tests share a cluster, because they leave its nodes and rows unchanged.
     describe('of a healthy cluster', () => {
       beforeAll(startCluster)

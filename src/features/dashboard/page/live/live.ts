@@ -30,6 +30,11 @@ export interface LiveState {
 const BUSY_POLL_MS = 1000
 const STABLE_POLL_MS = 4000
 /**
+ * While a node is suspected, the page waits only this many times as long as a refresh took, because
+ * phi reaches the threshold in little more than a second. A slow agent is thus asked no more often.
+ */
+const SUSPECT_IDLE_FACTOR = 4
+/**
  * The polling interval while the page is hidden (its tab still shows the state) or the agent
  * requires a token.
  */
@@ -110,16 +115,19 @@ export class LiveCluster {
       else this.update({ unreachableSince: this.state.unreachableSince ?? requestedAt })
     }
     this.isRefreshing = false
-    const { view, unreachableSince, authError } = this.state
-    const busy = unreachableSince !== undefined || view?.status.settled !== true
-    const delayMs =
-      this.isBackground || authError !== undefined
-        ? BACKGROUND_POLL_MS
-        : busy
-          ? BUSY_POLL_MS
-          : STABLE_POLL_MS
     // Keep a refresh that was scheduled meanwhile: its trigger may be newer than this view.
-    if (this.timer === 0) this.scheduleRefresh(delayMs)
+    if (this.timer === 0) this.scheduleRefresh(this.getPollDelay())
+  }
+
+  private getPollDelay(): number {
+    const { view, unreachableSince, authError } = this.state
+    if (this.isBackground || authError !== undefined) return BACKGROUND_POLL_MS
+    if (unreachableSince !== undefined || view === undefined) return BUSY_POLL_MS
+    if (view.status.nodes.some(({ liveness }) => liveness === 'suspect')) {
+      const idle = SUSPECT_IDLE_FACTOR * (performance.now() - this.lastRefreshAt)
+      return Math.min(BUSY_POLL_MS, Math.max(MIN_REFRESH_GAP_MS, idle))
+    }
+    return view.status.settled ? STABLE_POLL_MS : BUSY_POLL_MS
   }
 
   private async followEvents(stop: AbortSignal): Promise<void> {

@@ -4,6 +4,7 @@
  */
 import { useState } from 'preact/hooks'
 import { formatOwnershipNote, getShownShare } from '../../../../cli/layout/ownership.js'
+import { formatPhi } from '../../../../cli/layout/phi.js'
 import { describeBuild, formatCoarseDuration, formatOptionalBytes, formatShare } from '../format.js'
 import { storesData, type ViewNode, type DashboardView } from '../live/view.js'
 import { groupByRack, type Rack } from '../ring/node-layout.js'
@@ -211,6 +212,9 @@ function NodeRow({ node, view, isUnsafeToStop, isSelected, onSelect }: NodeRowPr
           </span>
           <span class="soft">{when}</span>
           {state !== 'normal' && `, ${state}`}
+          {liveness === 'suspect' && node.phi !== null && (
+            <PhiMeter phi={node.phi} threshold={view.status.phiThreshold} />
+          )}
         </td>
         <td class="wide">{address}</td>
         <td class="wide" title={describeBuild(node)}>
@@ -228,5 +232,22 @@ function NodeRow({ node, view, isUnsafeToStop, isSelected, onSelect }: NodeRowPr
         </tr>
       )}
     </>
+  )
+}
+
+/** A suspect's phi, against the threshold at which the agent marks it down. */
+function PhiMeter({
+  phi,
+  threshold,
+}: {
+  readonly phi: number
+  readonly threshold: number | undefined
+}) {
+  if (threshold === undefined) return null
+  return (
+    <label class="phi">
+      phi {formatPhi(phi)} of {threshold}
+      <progress value={phi} max={threshold} />
+    </label>
   )
 }

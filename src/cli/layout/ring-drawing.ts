@@ -1,0 +1,164 @@
+/**
+ * The output of `ring --draw`: the ring as a circle, with each range in the colour of its primary
+ * replica, the moving ranges on an inner track, and a legend. It fits a terminal of 80 by 24.
+ */
+import { toCommandLabel } from '../../base/change-labels.js'
+import { groupBy } from '../../base/group-by.js'
+import { formatCount } from '../../base/quantity.js'
+import { getReplicaLiveness } from '../../base/store-status.js'
+import type { MovesResponse } from '../../client/change-schemas.js'
+import type { RangesResponse, RingResponse } from '../../client/response-schemas.js'
+import { drawCircle, drawSwatch, type Band, type ColourDepth } from '../terminal/circle.js'
+import { clip, padToWidth, visibleLength, wrapParagraph } from '../terminal/clip.js'
+import { formatNameList } from './names.js'
+import type { NodeColours } from './node-colours.js'
+import { formatOwnershipNote, formatShare, getShownShare } from './ownership.js'
+import { computeMovingArcs, findArcAt, tokenToTurn, type MovingArc } from './range-arcs.js'
+import { listRingOwners, type RingOwner } from './ring-owners.js'
+import { formatTable } from './table.js'
+
+export interface RingDrawing {
+  readonly ring: RingResponse
+  /** The ranges of the keyspaces whose movements are shown. Empty while nothing moves. */
+  readonly keyspaces: readonly RangesResponse[]
+  readonly moves: MovesResponse['moves']
+  readonly colours: NodeColours
+}
+
+/** The moving ranges of one keyspace. */
+interface Movement {
+  readonly keyspace: string
+  readonly arcs: readonly MovingArc[]
+}
+
+const CIRCLE_ROWS = 17
+const RANGE_RADII = [0.76, 1] as const
+const MOVING_RADII = [0.56, 0.68] as const
+const MOVING_SYMBOL = '*'
+const GAP = '   '
+/** With less room beside the circle, the legend goes below it. */
+const MIN_LEGEND_COLUMNS = 36
+const MAX_MOVES_SHOWN = 2
+
+export function drawRing(drawing: RingDrawing, columns: number, depth: ColourDepth): string[] {
+  const { ring } = drawing
+  const owners = listRingOwners(ring.nodes, drawing.colours)
+  const ownerByHost = new Map(
+    owners.flatMap((owner) => owner.nodes.map(({ hostId }) => [hostId, owner] as const)),
+  )
+  const tokens = ring.nodes
+    .flatMap(({ hostId, tokens: own }) =>
+      own.map((token) => ({ hostId, turn: tokenToTurn(token) })),
+    )
+    .sort((a, b) => a.turn - b.turn)
+  const movement = findLargestMovement(drawing.keyspaces)
+  const ranges: Band = {
+    radii: RANGE_RADII,
+    // A range belongs to the token at its end, and the first token's range wraps around.
+    paintAt: (turn) =>
+      ownerByHost.get((tokens.find((t) => t.turn >= turn) ?? tokens[0])?.hostId ?? ''),
+  }
+  const moving: Band = {
+    radii: MOVING_RADII,
+    paintAt: (turn) => {
+      const target = ownerByHost.get(findArcAt(movement?.arcs ?? [], turn)?.target ?? '')
+      return target && { colour: target.colour, symbol: MOVING_SYMBOL }
+    },
+  }
+  const centre = [
+    formatCount(ring.nodes.length, 'node'),
+    formatCount(tokens.length, 'range'),
+    ring.epoch === null ? 'provisional' : `epoch ${ring.epoch}`,
+  ]
+  const rows = Math.min(CIRCLE_ROWS, Math.floor(columns / 2))
+  const circle = drawCircle(rows, [ranges, moving], centre, depth)
+  const room = columns - 2 * rows - GAP.length
+  const isBeside = room >= MIN_LEGEND_COLUMNS
+  const width = isBeside ? room : columns
+  const legend = [
+    ...formatLegendTable(owners, depth),
+    '',
+    ...describeMovement(movement, ring.nodes, depth).flatMap((text) => wrapParagraph(text, width)),
+    ...drawing.moves.slice(0, MAX_MOVES_SHOWN).map(formatMove),
+  ].map((line) => clip(line, width))
+  const notes = [
+    `Primary: share of the circle. Each range has its first replica's ${depth === 'none' ? 'mark' : 'colour'}.`,
+    ...formatOwnershipNote(ring),
+  ]
+  return [
+    ...(isBeside ? placeBeside(circle, legend) : [...circle, '', ...legend]),
+    '',
+    ...notes.flatMap((note) => wrapParagraph(note, columns)),
+  ].map((line) => line.trimEnd())
+}
+
+function findLargestMovement(keyspaces: readonly RangesResponse[]): Movement | undefined {
+  return keyspaces
+    .map((ranges) => ({ keyspace: ranges.keyspace, arcs: computeMovingArcs(ranges) }))
+    .filter(({ arcs }) => arcs.length > 0)
+    .sort((a, b) => sumArcs(b.arcs) - sumArcs(a.arcs))[0]
+}
+
+/** The share of the ring that the arcs cover. A range with several targets has an arc for each. */
+function sumArcs(arcs: readonly MovingArc[]): number {
+  const lengths = new Map(arcs.map(({ from, to }) => [from, to - from]))
+  return [...lengths.values()].reduce((sum, length) => sum + length, 0)
+}
+
+function formatLegendTable(owners: readonly RingOwner[], depth: ColourDepth): string[] {
+  const rows = owners.map((owner) => [
+    `${drawSwatch(owner, depth)} ${owner.label}`,
+    formatShare(owner.nodes.reduce((sum, { owns }) => sum + (owns ?? 0), 0)),
+    formatShareSpread(owner.nodes),
+    formatStates(owner.nodes),
+  ])
+  const hasGroups = owners.some(({ nodes }) => nodes.length > 1)
+  return formatTable([['    Node', 'Primary', hasGroups ? 'Each owns' : 'Owns'], ...rows])
+}
+
+/** `75.0%`, or `2.9-3.1%` for nodes that own different shares. */
+function formatShareSpread(nodes: RingOwner['nodes']): string {
+  const shares = nodes.flatMap((node) => getShownShare(node) ?? []).sort((a, b) => a - b)
+  const [least, most] = [formatShare(shares[0] ?? null), formatShare(shares.at(-1) ?? null)]
+  return least === most ? most : `${least.slice(0, -1)}-${most}`
+}
+
+/** `joining, down` for a node, `2 down` for a group, and nothing for what is up and normal. */
+function formatStates(nodes: RingOwner['nodes']): string {
+  const states = nodes
+    .flatMap((node) => [node.state, getReplicaLiveness(node)])
+    .filter((state) => state !== 'normal' && state !== 'up')
+  return [...groupBy(states, (state) => state)]
+    .map(([state, { length }]) => (nodes.length === 1 ? state : `${length} ${state}`))
+    .join(', ')
+}
+
+function describeMovement(
+  movement: Movement | undefined,
+  nodes: RingOwner['nodes'],
+  depth: ColourDepth,
+): string[] {
+  if (movement === undefined) return ['No range is moving.']
+  const targets = new Set(movement.arcs.map(({ target }) => target))
+  const names = nodes.filter(({ hostId }) => targets.has(hostId)).map(({ name }) => name)
+  const mark = depth === 'none' ? ` (${MOVING_SYMBOL})` : ''
+  const share = formatShare(sumArcs(movement.arcs))
+  return [
+    `Inner arcs${mark}: replicas of ${share} of ${movement.keyspace} are moving to ${formatNameList(names)}.`,
+  ]
+}
+
+/** `join n4: 40% streamed` */
+function formatMove({ what, copies }: MovesResponse['moves'][number]): string {
+  const fraction = copies.reduce((sum, stream) => sum + stream.fraction, 0) / copies.length
+  const progress = copies.length === 0 ? 'in progress' : `${formatShare(fraction, 0)} streamed`
+  return `${toCommandLabel(what)}: ${progress}`
+}
+
+function placeBeside(circle: readonly string[], legend: readonly string[]): string[] {
+  const width = visibleLength(circle[0] ?? '')
+  return Array.from(
+    { length: Math.max(circle.length, legend.length) },
+    (_, row) => `${padToWidth(circle[row] ?? '', width)}${GAP}${legend[row] ?? ''}`,
+  )
+}

@@ -1,0 +1,49 @@
+/** Implements `ring --draw`. */
+import { escapeDeep } from '../../base/escape-text.js'
+import { callAgent } from '../client/api.js'
+import { resolveTargetUrl } from '../client/target.js'
+import type { CommandContext } from '../command-context.js'
+import { assignColours, type NodeColours } from '../layout/node-colours.js'
+import { drawRing } from '../layout/ring-drawing.js'
+import type { QueryOptions } from '../query-options.js'
+import { detectColourDepth } from '../terminal/circle.js'
+import { watchView, type ViewLoader } from './watch-view.js'
+
+interface RingQuery {
+  readonly keyspace: string | undefined
+  readonly replication: string | undefined
+}
+
+export async function printRingDrawing(
+  query: RingQuery,
+  options: QueryOptions & { watch?: true },
+  context: CommandContext,
+): Promise<void> {
+  const depth = detectColourDepth(context)
+  let colours: NodeColours = new Map()
+  const load: ViewLoader = async (url, signal) => {
+    const responses = escapeDeep(await fetchRing(url, query, signal))
+    colours = assignColours(colours, responses.ring.nodes)
+    return (columns) => drawRing({ ...responses, colours }, columns, depth)
+  }
+  if (options.watch) return watchView(load, options, context)
+  const render = await load(resolveTargetUrl(options.api, context))
+  context.out.write(`${render(context.out.columns).join('\n')}\n`)
+}
+
+/** Fetches the ring and, only while something moves, the ranges of the keyspaces in question. */
+async function fetchRing(url: string, query: RingQuery, signal: AbortSignal | undefined) {
+  const options = signal && { signal }
+  const [ring, { moves }] = await Promise.all([
+    callAgent(url, 'GET /v1/ring', query, options),
+    callAgent(url, 'GET /v1/moves', {}, options),
+  ])
+  if (moves.length === 0) return { ring, moves, keyspaces: [] }
+  const cluster = await callAgent(url, 'GET /v1/cluster', {}, options)
+  const keyspaces = await Promise.all(
+    cluster.keyspaces
+      .filter(({ name }) => name === (query.keyspace ?? name))
+      .map(({ name }) => callAgent(url, 'GET /v1/ranges', { keyspace: name }, options)),
+  )
+  return { ring, moves, keyspaces }
+}

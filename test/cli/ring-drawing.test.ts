@@ -1,0 +1,158 @@
+/** Checks `ring --draw` by measuring its picture, for rings that the planner has made. */
+import { expect, test } from '@jest/globals'
+import * as v from 'valibot'
+import { assertDefined } from '../../src/base/assert.js'
+import { assignColours, NODE_COLOURS } from '../../src/cli/layout/node-colours.js'
+import { drawRing, type RingDrawing } from '../../src/cli/layout/ring-drawing.js'
+import type { ColourDepth } from '../../src/cli/terminal/circle.js'
+import { visibleLength } from '../../src/cli/terminal/clip.js'
+import { responseSchemas } from '../../src/client/response-schemas.js'
+import { findKeyspace } from '../../src/cluster/keyspace.js'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
+import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
+import { createRangesReport } from '../../src/cluster/reports/ranges.js'
+import { createRingStatus } from '../../src/cluster/reports/ring-status.js'
+import { applyChanges, createJoiningNode, finishMoves, withKeyspace } from '../cluster/fixture.js'
+import { createGossipView, createMember } from '../cluster/views.js'
+
+const CIRCLE_COLUMNS = 34
+const CIRCLE_ROWS = 17
+
+function createRing(size: number, tokens: number, racks = 1): EncodedRecord {
+  const nodes = Array.from({ length: size }, (_, i) =>
+    createJoiningNode(`n${i + 1}@dc1/r${i % racks}`, tokens, MAX_FEATURE_LEVEL),
+  )
+  return withKeyspace(createFirstRecord(nodes, 0), 1)
+}
+
+function join(ring: EncodedRecord, name: string): EncodedRecord {
+  const who = createJoiningNode(`${name}@dc1/r0`, 4, MAX_FEATURE_LEVEL)
+  return applyChanges(ring, [{ kind: 'join', who }])
+}
+
+function createDrawing(encoded: EncodedRecord, down: readonly string[] = []): RingDrawing {
+  const { members, keyspaces } = encoded.record
+  const view = createGossipView(
+    ...members.map(({ name }) =>
+      createMember(name, down.includes(name) ? { liveness: 'down' } : {}),
+    ),
+  )
+  const ring = v.parse(responseSchemas.ring, createRingStatus(view, undefined, encoded))
+  const ranges = keyspaces.map(({ name }) => {
+    const keyspace = assertDefined(findKeyspace(encoded.record, name), 'a keyspace')
+    return v.parse(responseSchemas.ranges, createRangesReport(view, keyspace, encoded, [encoded]))
+  })
+  return { ring, keyspaces: ranges, moves: [], colours: assignColours(new Map(), ring.nodes) }
+}
+
+/** The characters of the circle, without the text in its middle. */
+function readCircle(lines: readonly string[]): string[] {
+  return lines
+    .slice(0, CIRCLE_ROWS)
+    .flatMap((line) => [...line.slice(0, CIRCLE_COLUMNS).replace(/\d+ [a-z]+|epoch \d+/, '')])
+    .filter((character) => character !== ' ')
+}
+
+/** The cells of each row of the legend. */
+function readLegend(lines: readonly string[]): string[][] {
+  return lines.flatMap((line) => /\[\w\] .*/.exec(line) ?? []).map((row) => row.split(/ {2,}/))
+}
+
+test('a range is drawn clockwise from the top, up to the token of its owner', () => {
+  const drawing = createDrawing(createRing(2, 1))
+  const quarter = String(-(2n ** 62n))
+  const nodes = drawing.ring.nodes.map((node) => ({
+    ...node,
+    tokens: [node.name === 'n1' ? quarter : String(2n ** 63n - 1n)],
+  }))
+  const lines = drawRing({ ...drawing, ring: { ...drawing.ring, nodes } }, 80, 'none')
+  const getRowEnds = (row: number) => /(\d).*(\d)/.exec(lines[row]?.slice(0, CIRCLE_COLUMNS) ?? '')
+  expect(getRowEnds(3)?.slice(1)).toEqual(['2', '1'])
+  expect(getRowEnds(13)?.slice(1)).toEqual(['2', '2'])
+})
+
+test.each([1, 4, 16])(
+  'with %i tokens per node, the circle shows the primary shares of the legend',
+  (tokens) => {
+    const lines = drawRing(createDrawing(createRing(5, tokens)), 80, 'none')
+    const circle = readCircle(lines)
+    const legend = readLegend(lines)
+    expect(legend).toHaveLength(5)
+    for (const [label = '', primary = ''] of legend) {
+      const drawn = circle.filter((symbol) => symbol === label[1]).length / circle.length
+      expect(drawn).toBeCloseTo(parseFloat(primary) / 100, 1)
+    }
+  },
+)
+
+test('moving ranges are marked during a join, with the share that the node gets, and not afterwards', () => {
+  const moving = join(createRing(4, 4), 'n5')
+  const during = drawRing(createDrawing(moving), 80, 'none')
+  const after = drawRing(createDrawing(finishMoves(moving)), 80, 'none')
+  const [, , owns] = readLegend(after).at(-1) ?? []
+  expect(readCircle(during)).toContain('*')
+  expect(readLegend(during).at(-1)).toEqual(['[5] n5', '0.0%', '0.0%', 'joining'])
+  expect(during.find((line) => line.includes('(*)'))).toContain(owns)
+  expect(readCircle(after)).not.toContain('*')
+})
+
+test("in colour, the nodes have the dashboard's colours, in the order of their names", () => {
+  const lines = drawRing(createDrawing(createRing(3, 4)), 80, 'rgb')
+  const swatches = [1, 2, 3].map((n) => {
+    const swatch = new RegExp(`;(\\d+);(\\d+);(\\d+)m▀.\\[0m n${n} `).exec(lines[n] ?? '') ?? []
+    return `#${swatch
+      .slice(1)
+      .map((channel) => Number(channel).toString(16).padStart(2, '0'))
+      .join('')}`
+  })
+  expect(swatches).toEqual(NODE_COLOURS.slice(0, 3))
+})
+
+test('a large ring groups its nodes by rack, and names those that are joining or down', () => {
+  const legend = readLegend(
+    drawRing(createDrawing(join(createRing(60, 4, 3), 'n61'), ['n7']), 80, 'none'),
+  )
+  const labels = legend.map(([label = '']) => label.slice('[A] '.length))
+  expect(labels.slice(0, 3).map((label) => label.split(' ').at(-1))).toEqual(['r0', 'r1', 'r2'])
+  expect(labels).toEqual(expect.arrayContaining(['n7', 'n61']))
+  expect(labels.reduce((sum, label) => sum + (parseInt(label, 10) || 1), 0)).toBe(61)
+})
+
+test('a group of nodes is shown with its least and its greatest share', () => {
+  const drawing = createDrawing(createRing(12, 4))
+  const nodes = drawing.ring.nodes.map((node) => ({
+    ...node,
+    ownership: Number(node.name.slice(1)) / 100,
+  }))
+  const legend = readLegend(drawRing({ ...drawing, ring: { ...drawing.ring, nodes } }, 80, 'none'))
+  expect(legend.map(([, , owns]) => owns)).toEqual([
+    '4.0-8.0%',
+    '1.0%',
+    '2.0%',
+    '3.0%',
+    '9.0%',
+    '10.0%',
+    '11.0%',
+    '12.0%',
+  ])
+})
+
+test.each([0, 1, 8, 9, 40])(
+  'the drawing of %i nodes fits the terminal, with any colours',
+  (size) => {
+    const full = createDrawing(join(createRing(Math.max(1, size - 1), 4, 4), 'n99'), ['n1'])
+    const nodes = full.ring.nodes
+      .slice(0, size)
+      .map((node) => ({ ...node, name: `${node.name}-${'long'.repeat(20)}-${node.name}` }))
+    const drawing = { ...full, ring: { ...full.ring, nodes } }
+    for (const depth of ['none', '256', 'rgb'] satisfies ColourDepth[]) {
+      // A watch adds two lines.
+      expect(drawRing(drawing, 80, depth).length).toBeLessThanOrEqual(22)
+      for (const columns of [40, 72, 80])
+        expect(
+          drawRing(drawing, columns, depth).filter((it) => visibleLength(it) > columns),
+        ).toEqual([])
+    }
+  },
+)
