@@ -318,7 +318,7 @@ describe('starting and stopping a local cluster', () => {
     const { out } = await runUp('-n', '1', '--detach')
     expect(out).toContain('Starting 1 agent ...')
     expect(out).toContain('local add ')
-    expect(out).not.toMatch(/local kill|explain/)
+    expect(out).not.toMatch(/local pause|explain/)
     const restarted = await cluster.murmur('local', 'restart', 'n1')
     expect(restarted.out).toContain('n1 is up again (process')
   })

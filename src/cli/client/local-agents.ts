@@ -30,7 +30,9 @@ export function getAgentPaths(dir: string, name: string): AgentFiles {
 export interface ListedAgent {
   readonly name: string
   readonly pid: number | null
+  /** Also true while the agent is paused. */
   readonly running: boolean
+  readonly paused: boolean
   readonly bind: string
   readonly api: string
   readonly dataDir: string
@@ -42,7 +44,8 @@ export function listLocalAgents(dir: string): ListedAgent[] {
     const running = isRunning(agent, dir)
     const { name, bind, api } = agent
     const dataDir = getAgentPaths(dir, name).data
-    return { name, pid: running ? agent.pid : null, running, bind, api, dataDir }
+    const paused = running && isPaused(agent)
+    return { name, pid: running ? agent.pid : null, running, paused, bind, api, dataDir }
   })
 }
 
@@ -68,15 +71,31 @@ export function isRunning(
 export function readCommandLine(pid: number): readonly string[] {
   try {
     if (existsSync('/proc/self/cmdline')) return readProcCmdline(pid).split('\0').slice(0, -1)
-    const args = ['-ww', '-o', 'command=', '-p', String(pid)]
-    return [
-      execFileSync('ps', args, { stdio: ['ignore', 'pipe', 'ignore'] })
-        .toString()
-        .trim(),
-    ]
+    return [queryPs(pid, 'command')]
   } catch {
     return []
   }
+}
+
+/**
+ * Whether a signal has stopped the process of a running agent. The operating system is asked, so
+ * the result is also right after a `kill -STOP` or `kill -CONT`.
+ */
+export function isPaused({ pid }: Pick<LocalAgent, 'pid'>): boolean {
+  if (pid === null) return false
+  try {
+    if (!existsSync('/proc/self/status')) return queryPs(pid, 'state').startsWith('T')
+    return /^State:\s+T/m.test(readFileSync(`/proc/${pid}/status`, 'utf8'))
+  } catch {
+    return false
+  }
+}
+
+function queryPs(pid: number, column: 'command' | 'state'): string {
+  const args = ['-ww', '-o', `${column}=`, '-p', String(pid)]
+  return execFileSync('ps', args, { stdio: ['ignore', 'pipe', 'ignore'] })
+    .toString()
+    .trim()
 }
 
 /**

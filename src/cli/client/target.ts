@@ -64,8 +64,10 @@ export function findRestartCommand(url: string, { cwd }: CommandContext): Messag
     : undefined
 }
 
+/** A paused agent is the last choice. It still comes before the default address of another cluster. */
 function findFirstRunning({ cwd }: CommandContext): ListedAgent | undefined {
-  return listLocalAgents(join(cwd, LOCAL_DIR)).find((agent) => agent.running)
+  const running = listLocalAgents(join(cwd, LOCAL_DIR)).filter((agent) => agent.running)
+  return running.find((agent) => !agent.paused) ?? running[0]
 }
 
 function findLocalApi(name: string, context: CommandContext): string | undefined {

@@ -8,6 +8,7 @@ import { escapeDeep } from '../../base/escape-text.js'
 import type { ClusterStatus } from '../../cluster/reports/status.js'
 import { callAgent, isAgentUnavailable, shortUrl } from '../client/api.js'
 import { followAgent, type FollowAgentOptions } from '../client/follow.js'
+import { anySignal } from '../../client/any-signal.js'
 import { abortableSleep } from '../../client/when-aborted.js'
 import { NodeNames, parseDisplayEvent, type DisplayEvent } from './event-text.js'
 
@@ -69,6 +70,8 @@ class ClusterWatcher {
   private readonly names = new NodeNames()
   /** Aborted to cut the current polling delay short. */
   private pollWakeup = new AbortController()
+  /** The agent whose events are being followed. */
+  private stream: { readonly url: string; readonly abandon: AbortController } | undefined
 
   constructor(options: WatchOptions) {
     this.options = options
@@ -86,10 +89,12 @@ class ClusterWatcher {
   }
 
   private async listenTo(url: string): Promise<void> {
-    const { stop, onEvent } = this.options
+    const { onEvent } = this.options
+    this.stream = { url, abandon: new AbortController() }
+    const stop = anySignal([this.options.stop, this.stream.abandon.signal])
     try {
       const lastEventId = await this.findStartEventId(url)
-      for await (const streamed of this.followEvents(url, { lastEventId })) {
+      for await (const streamed of this.followEvents(url, { lastEventId, stop })) {
         const parsed = parseDisplayEvent(streamed.data)
         if (parsed === undefined || parsed.level === 'debug') continue
         const event = this.names.resolve(parsed)
@@ -138,6 +143,8 @@ class ClusterWatcher {
       this.update({ error: 'no agent is running' })
       return
     }
+    // The event stream of a paused agent stays open, so it does not end by itself.
+    if (this.stream?.url !== url) this.stream?.abandon.abort()
     try {
       const status = escapeDeep(
         await callAgent(url, 'GET /v1/status', {}, { signal: this.options.stop }),

@@ -15,9 +15,12 @@ import {
   requireLocalAgent,
   planAgents,
   killAgent,
+  setPaused,
 } from '../../../src/features/local-cluster/cli/cluster.js'
 import { findRequiredApi, startCluster } from '../../../src/features/local-cluster/cli/cluster.js'
 import { listLocalAgents } from '../../../src/cli/client/local-agents.js'
+import { resolveTargetUrl } from '../../../src/cli/client/target.js'
+import { watchCluster } from '../../../src/cli/layout/cluster-watcher.js'
 import { buildProgram } from '../../../src/cli/program.js'
 import { waitForOwnership } from '../../../src/features/local-cluster/cli/join-wait.js'
 import {
@@ -359,6 +362,92 @@ test('an agent gets two other agents as seeds, preferring running ones', () => {
   expect(alone.slice(-2)).toEqual(['--profile', 'calm'])
 })
 
+describe('a paused agent', () => {
+  const listPaused = (clusterDir = dir): boolean[] =>
+    listLocalAgents(clusterDir).map(({ paused }) => paused)
+  const runLocal = (...words: string[]): Promise<number> =>
+    runCli(['local', ...words, '--dir', dir], new FakeContext())
+
+  function startFakeAgents(count: number, clusterDir = dir): LocalAgent[] {
+    const agents = Array.from({ length: count }, (_, i) =>
+      agent(i + 1, spawnFakeAgent(clusterDir, `n${i + 1}`)),
+    )
+    writeLocalState(clusterDir, stateWith(...agents))
+    return agents
+  }
+
+  test('is paused and resumed once, however often that is requested', async () => {
+    startFakeAgents(2)
+    expect([await runLocal('pause', 'n2', 'n2'), await runLocal('pause', 'n2')]).toEqual([0, 0])
+    expect(listPaused()).toEqual([false, true])
+    expect(await runLocal('resume', 'n1', 'n2')).toBe(0)
+    expect(listPaused()).toEqual([false, false])
+  })
+
+  test('is not paused if another named agent is stopped or unknown', async () => {
+    writeLocalState(dir, stateWith(agent(1, spawnFakeAgent()), agent(2)))
+    expect(await runLocal('pause', 'n1', 'n2')).toBe(1)
+    expect(await runLocal('pause', 'n1', 'n3')).toBe(2)
+    expect(await runLocal('resume', 'n2')).toBe(1)
+    expect(listPaused()).toEqual([false, false])
+  })
+
+  test('is not paused on Windows', async () => {
+    await expect(setPaused(dir, startFakeAgents(1), true, 'win32')).rejects.toThrow('SIGSTOP')
+    expect(listPaused()).toEqual([false])
+  })
+
+  test.each([
+    ['down', [], 'SIGTERM'],
+    ['kill', ['n1'], 'SIGKILL'],
+  ])('is ended by local %s %j with %s', async (word, names, signal) => {
+    await setPaused(dir, startFakeAgents(1), true)
+    expect(await runLocal(word, ...names)).toBe(0)
+    await until(() => children[0]?.signalCode !== null, 'the end of the process')
+    expect(children[0]?.signalCode).toBe(signal)
+  })
+
+  test('is the last choice as the default agent and as a seed', async () => {
+    const defaultDir = join(dir, '.murmur')
+    const agents = startFakeAgents(3, defaultDir)
+    const context = new FakeContext()
+    context.cwd = dir
+    await setPaused(defaultDir, agents.slice(0, 1), true)
+    expect(resolveTargetUrl(undefined, context)).toBe(`http://${agent(2).api}`)
+    expect(resolveTargetUrl('n1', context)).toBe(`http://${agent(1).api}`)
+    expect(findRequiredApi(defaultDir, '/elsewhere', {})).toBe(agent(2).api)
+    expect(buildAgentArguments(stateWith(...agents), agent(4), defaultDir)).toContain(
+      `${agent(2).bind},${agent(3).bind}`,
+    )
+    await setPaused(defaultDir, agents, true)
+    expect(findRequiredApi(defaultDir, '/elsewhere', {})).toBe(agent(1).api)
+  })
+
+  test('is abandoned by a live view, although its event stream stays open', async () => {
+    const subscribed: string[] = []
+    const serve = (name: string, use: (api: string) => Promise<void>) =>
+      withServer(({ url = '' }, response) => {
+        if (!url.startsWith('/v1/events')) return sendJson(response, clusterStatus([]))
+        subscribed.push(name)
+        // Keepalives, so that no idle timeout ends the stream instead.
+        const timer = setInterval(() => response.write(':\n\n'), 100)
+        response.writeHead(200).on('close', () => clearInterval(timer))
+      }, use)
+    await serve('first', (first) =>
+      serve('second', async (second) => {
+        const stop = new AbortController()
+        const chooseAgent = (): string => `http://${subscribed.length === 0 ? first : second}`
+        const watching = watchCluster({ chooseAgent, stop: stop.signal, onChange: () => undefined })
+        await until(() => subscribed.length === 2, 'a second subscription').finally(() =>
+          stop.abort(),
+        )
+        await watching
+      }),
+    )
+    expect(subscribed).toEqual(['first', 'second'])
+  })
+})
+
 describe('local commands', () => {
   test('list --json has a stable shape', async () => {
     writeLocalState(dir, stateWith(agent(1, 99_999_999)))
@@ -369,6 +458,7 @@ describe('local commands', () => {
         name: 'n1',
         pid: null,
         running: false,
+        paused: false,
         bind: '127.0.0.1:7946',
         api: '127.0.0.1:7980',
         dataDir: join(dir, 'n1', 'data'),

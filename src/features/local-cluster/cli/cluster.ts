@@ -5,9 +5,9 @@ import { hasLeftMarker } from '../../../agent/disk/node-manifest.js'
 import { findClosestName } from '../../../base/closest-name.js'
 import { CommandFailure, usageError } from '../../../cli/failure.js'
 import { abortableSleep } from '../../../client/when-aborted.js'
-import { signalAgent, spawnAgent } from './process.js'
+import { signalAgent, spawnAgent, terminateAgent } from './process.js'
 import { getSelfInvocation } from '../../common/cli/self-invocation.js'
-import { isRunning, getAgentPaths } from '../../../cli/client/local-agents.js'
+import { isPaused, isRunning, getAgentPaths } from '../../../cli/client/local-agents.js'
 import { getDirArguments, formatDirFlag } from './invocation.js'
 import {
   maxBasePort,
@@ -47,6 +47,11 @@ export function listRunningAgents(dir: string): LocalAgent[] {
   return (readLocalState(dir)?.agents ?? []).filter((agent) => isRunning(agent, dir))
 }
 
+/** Returns the running agents that are not paused, and can therefore respond. */
+export function listActiveAgents(dir: string): LocalAgent[] {
+  return listRunningAgents(dir).filter((agent) => !isPaused(agent))
+}
+
 /**
  * Returns the --api value that other commands need to reach this local cluster. None is needed for
  * the default directory, unless MURMUR_API is set.
@@ -57,7 +62,7 @@ export function findRequiredApi(
   env = process.env,
 ): string | undefined {
   const isFound = formatDirFlag(dir, cwd) === '' && !env['MURMUR_API']
-  return isFound ? undefined : listRunningAgents(dir)[0]?.api
+  return isFound ? undefined : (listActiveAgents(dir)[0] ?? listRunningAgents(dir)[0])?.api
 }
 
 /** `findRequiredApi` as arguments of a command. */
@@ -250,7 +255,7 @@ export async function stopAgents(
   agents: readonly LocalAgent[],
   force?: AbortSignal,
 ): Promise<StopResult> {
-  const signalled = agents.filter((agent) => signalAgent(agent, dir, 'SIGTERM'))
+  const signalled = agents.filter((agent) => terminateAgent(agent, dir))
   const stillRunning = await waitForExit(dir, signalled, force)
   const killed = stillRunning.filter((agent) => signalAgent(agent, dir, 'SIGKILL'))
   await waitForExit(dir, killed)
@@ -276,12 +281,46 @@ async function waitForExit(
 
 /** Simulates a crash with SIGKILL, so that the agent cannot notify its peers. */
 export async function killAgent(dir: string, agent: LocalAgent): Promise<void> {
-  if (!signalAgent(agent, dir, 'SIGKILL')) {
-    throw new CommandFailure(
-      msg`${agent.name} is not running. Start it with
-      ${command('local restart', agent.name, ...getDirArguments(dir))}.`,
-    )
-  }
+  if (!signalAgent(agent, dir, 'SIGKILL')) throw notRunningError(dir, agent)
   await waitForExit(dir, [agent])
   clearAgentPid(dir, agent)
+}
+
+/**
+ * Pauses agents with SIGSTOP, or resumes them with SIGCONT. A paused agent keeps its sockets open
+ * but sends nothing, so its peers can detect it only by its silence.
+ *
+ * @returns the agents that were not in that state already
+ * @throws {CommandFailure} before any signal is sent, if an agent is not running or the platform
+ *   lacks these signals
+ */
+export async function setPaused(
+  dir: string,
+  agents: readonly LocalAgent[],
+  shouldPause: boolean,
+  platform = process.platform,
+): Promise<LocalAgent[]> {
+  if (platform === 'win32')
+    throw new CommandFailure(
+      'Agents cannot be paused or resumed on Windows, which has no SIGSTOP. Use WSL.',
+    )
+  const stopped = agents.find((agent) => !isRunning(agent, dir))
+  if (stopped !== undefined) throw notRunningError(dir, stopped)
+  const needsSignal = (agent: LocalAgent): boolean =>
+    isRunning(agent, dir) && isPaused(agent) !== shouldPause
+  const signalled = agents.filter(
+    (agent) => needsSignal(agent) && signalAgent(agent, dir, shouldPause ? 'SIGSTOP' : 'SIGCONT'),
+  )
+  // Signals are asynchronous, and the next command must already see the new state.
+  const deadline = performance.now() + GRACE_MS
+  while (signalled.some(needsSignal) && performance.now() < deadline)
+    await abortableSleep(POLL_MS, undefined)
+  return signalled
+}
+
+function notRunningError(dir: string, { name }: LocalAgent): CommandFailure {
+  return new CommandFailure(
+    msg`${name} is not running. Start it with
+    ${command('local restart', name, ...getDirArguments(dir))}.`,
+  )
 }

@@ -11,10 +11,11 @@ import {
   formatApiFlag,
   discardFailedAgent,
   killAgent,
+  setPaused,
 } from './cluster.js'
 import { listLocalAgents } from '../../../cli/client/local-agents.js'
-import { listRunningAgents, startAndRecordAgent, requireLocalState, stopAgents } from './cluster.js'
-import { getInvocationName } from './invocation.js'
+import { listActiveAgents, startAndRecordAgent, requireLocalState, stopAgents } from './cluster.js'
+import { formatDirFlag, getInvocationName } from './invocation.js'
 import type { LocalAgent } from '../../../cli/client/local-cluster-state.js'
 import { fetchLocalEpoch, waitForOwnership } from './join-wait.js'
 import { stopAll } from './stop-all.js'
@@ -54,9 +55,43 @@ export class LocalCommands {
 
   private formatKilled({ name, pid }: LocalAgent): string {
     const killed = `Killed ${name} (process ${String(pid)})`
-    if (listRunningAgents(this.dir).length === 0) return `${killed}; no agent is left.`
-    const explain = `${getInvocationName()} explain ${name}${formatApiFlag(this.dir, this.context.cwd)}`
-    return `${killed}. The other nodes detect this within seconds; see \`${explain}\`.`
+    if (listActiveAgents(this.dir).length === 0) return `${killed}; no agent is left.`
+    const explain = this.formatQuery(`explain ${name}`)
+    return `${killed}. The other nodes detect this within seconds; see ${explain}.`
+  }
+
+  async pause(names: readonly string[]): Promise<void> {
+    await this.changePaused(names, true)
+    const dirFlag = formatDirFlag(this.dir, this.context.cwd)
+    const resume = `\`${getInvocationName()} local resume ${names.join(' ')}${dirFlag}\``
+    const watch = this.formatQuery('failuredetector --watch')
+    if (listActiveAgents(this.dir).length > 0)
+      this.printSentence(`The other nodes now get no reply, so phi rises; see ${watch}.`)
+    this.printSentence(`End the pause with ${resume}.`)
+  }
+
+  async resume(names: readonly string[]): Promise<void> {
+    await this.changePaused(names, false)
+  }
+
+  private async changePaused(names: readonly string[], shouldPause: boolean): Promise<void> {
+    this.resolveAgents(names)
+    // Look the agents up again under the lock: a restart in progress changes their PIDs.
+    await withFileLock(this.dir, async () => {
+      const agents = this.resolveAgents(names)
+      const changed = await setPaused(this.dir, agents, shouldPause)
+      for (const agent of agents) {
+        const { name, pid } = agent
+        if (changed.includes(agent))
+          this.print(`${shouldPause ? 'Paused' : 'Resumed'} ${name} (process ${String(pid)}).`)
+        else this.print(`${name} is ${shouldPause ? 'already' : 'not'} paused.`)
+      }
+    })
+  }
+
+  /** Spells a command that queries this cluster, in backticks. */
+  private formatQuery(words: string): string {
+    return `\`${getInvocationName()} ${words}${formatApiFlag(this.dir, this.context.cwd)}\``
   }
 
   async restart(names: readonly string[]): Promise<void> {
@@ -107,7 +142,7 @@ export class LocalCommands {
     const rows = agents.map((agent) => [
       agent.name,
       agent.pid === null ? '-' : String(agent.pid),
-      agent.running ? 'running' : 'stopped',
+      agent.paused ? 'paused' : agent.running ? 'running' : 'stopped',
       agent.bind,
       agent.api,
       relative(this.context.cwd, agent.dataDir),
@@ -116,9 +151,9 @@ export class LocalCommands {
     this.print(lines.join('\n'))
   }
 
-  /** Waits until all running agents see the newly started ones, then prints their addresses. */
+  /** Waits until all active agents see the newly started ones, then prints their addresses. */
   private async waitUntilSeenByAll(started: readonly LocalAgent[], phrase: string): Promise<void> {
-    const running = listRunningAgents(this.dir)
+    const running = listActiveAgents(this.dir)
     const others = started.filter(({ name }) => !running.some((other) => other.name === name))
     const status = await runAbortable(this.context, (stop) =>
       waitForConvergence(this.dir, [...running, ...others], stop),

@@ -3,7 +3,7 @@ import { splitAddress } from '../../../base/address.js'
 import { compareNatural } from '../../../base/natural-order.js'
 import { formatTable } from '../../../cli/layout/table.js'
 import type { ClusterStatus } from '../../../cluster/reports/status.js'
-import { formatApiFlag, listRunningAgents } from './cluster.js'
+import { formatApiFlag, listActiveAgents, listRunningAgents } from './cluster.js'
 import { formatDirFlag, getInvocationName } from './invocation.js'
 
 /** The ownership of a cluster without a ring comes from random tokens, which a bootstrap replaces. */
@@ -12,33 +12,36 @@ export function formatProvisionalNote(status: ClusterStatus | undefined): string
 }
 
 /**
- * Returns commands that lead through the ring, a join, a crash and a simulation. They follow the
+ * Returns commands that lead through the ring, a join, a silent node and a simulation. They follow the
  * cluster's state, so that each works when it is shown.
  */
 export function formatHints(status: ClusterStatus | undefined, dir: string, cwd: string): string[] {
   const dirFlag = formatDirFlag(dir, cwd)
   const apiFlag = formatApiFlag(dir, cwd)
-  const running = listRunningAgents(dir)
-  const crashed = status?.nodes
+  const active = listActiveAgents(dir)
+  const down = status?.nodes
     .filter(({ liveness, state }) => liveness === 'down' && state !== 'left')
     .map(({ name }) => name)
     .sort(compareNatural)[0]
-  // The only agent is not killed, because none would be left to explain it.
-  const node = crashed ?? running.slice(1, 3).at(-1)?.name
-  const kill = [`local kill ${node}${dirFlag}`, 'crash a node']
+  // The only agent is not paused, because none would be left to detect it.
+  const node = down ?? active.slice(1, 3).at(-1)?.name
+  const pause = [`local pause ${node}${dirFlag}`, 'silence a node']
+  const phi = [`failuredetector${apiFlag}`, 'see the suspicion (phi) of each node']
   const explain = [`explain ${node}${apiFlag}`, 'ask the others why it is down']
-  const restart = [`local restart ${node}${dirFlag}`, 'restart it with the same identity']
+  const bringBack = listRunningAgents(dir).some(({ name }) => name === down)
+    ? [`local resume ${node}${dirFlag}`, 'let it continue']
+    : [`local restart ${node}${dirFlag}`, 'restart it with the same identity']
   const rows = [
     status?.epoch === null
       ? [`cluster bootstrap${apiFlag}`, 'agree on a ring']
       : [`ring --draw${apiFlag}`, 'see which node owns which ranges'],
-    ...(crashed === undefined
+    ...(down === undefined
       ? [[`local add${dirFlag}`, 'add a node, and watch ranges move']]
       : []),
-    ...(crashed !== undefined ? [explain, restart] : node !== undefined ? [kill, explain] : []),
+    ...(down !== undefined ? [explain, bringBack] : node !== undefined ? [pause, phi] : []),
     ['simulate convergence', 'simulate how fast gossip spreads'],
   ]
-  const api = running[0]?.api ?? ''
+  const api = active[0]?.api ?? ''
   return [
     'Try in another terminal:',
     ...formatTable(rows).map((line) => `  ${getInvocationName()} ${line}`),

@@ -24,6 +24,8 @@ Examples:
   murmur local up -n 3 --detach    three agents in the background
   murmur local kill n3             crash n3, then try: murmur explain n3
   murmur local restart n3
+  murmur local pause n3            silence n3, then try: murmur failuredetector
+  murmur local resume n3
   murmur local down
 `
 
@@ -49,6 +51,12 @@ function addLocalCommand(program: Command, context: CommandContext): void {
   addSubcommand(local, 'kill', 'kill agents with SIGKILL to simulate a crash')
     .argument('<name...>', 'n1, n2, ...')
     .action(async (names: string[], options: LocalOptions) => (await load(options)).kill(names))
+  addSubcommand(local, 'pause', 'pause agents with SIGSTOP to simulate a silent host')
+    .argument('<name...>', 'n1, n2, ...')
+    .action(async (names: string[], options: LocalOptions) => (await load(options)).pause(names))
+  addSubcommand(local, 'resume', 'let paused agents continue')
+    .argument('<name...>', 'n1, n2, ...')
+    .action(async (names: string[], options: LocalOptions) => (await load(options)).resume(names))
   addSubcommand(local, 'restart', 'start agents again, stopping them first if necessary')
     .argument('<name...>', 'n1, n2, ...')
     .action(async (names: string[], options: LocalOptions) => (await load(options)).restart(names))
@@ -58,7 +66,7 @@ function addLocalCommand(program: Command, context: CommandContext): void {
     .addHelpText('after', ADD_EXAMPLES)
     .action(async (flags: string[], options: LocalOptions) => (await load(options)).add(flags))
   addSubcommand(local, 'list', 'list the agents with their state and addresses')
-    .option('--json', 'print JSON: [ { name, pid, running, bind, api, dataDir } ]')
+    .option('--json', 'print JSON: [ { name, pid, running, paused, bind, api, dataDir } ]')
     .action(async (options: LocalOptions & { json?: true }) =>
       (await load(options)).list(options.json === true),
     )

@@ -14,7 +14,7 @@ import { abortableSleep } from '../../../client/when-aborted.js'
 import { parseDisplayEvent } from '../../../cli/layout/event-text.js'
 import { formatWaitReasons } from '../../../cli/layout/names.js'
 import { formatShare, getShownShare } from '../../../cli/layout/ownership.js'
-import { getApiArguments, findRequiredApi, listRunningAgents } from './cluster.js'
+import { getApiArguments, findRequiredApi, listActiveAgents } from './cluster.js'
 import { getDirArguments } from './invocation.js'
 import { readStderrTail } from './process.js'
 import { isRunning } from '../../../cli/client/local-agents.js'
@@ -55,7 +55,7 @@ export async function waitForOwnership(
   try {
     while (!stop.aborted) {
       if (rejection !== undefined) throw joinRejectedError(dir, agent, rejection, program)
-      const queried = listRunningAgents(dir).find(({ name }) => name !== agent.name) ?? agent
+      const queried = listActiveAgents(dir).find(({ name }) => name !== agent.name) ?? agent
       const status = await tryFetchStatus(queried)
       if (status?.epoch === null) return
       if (!isRunning(agent, dir)) throw agentExitedError(dir, agent)
@@ -87,7 +87,7 @@ export async function waitForOwnership(
 
 /** Returns the ring epoch of a local cluster, or 0 if it has no ring or no running agent. */
 export async function fetchLocalEpoch(dir: string): Promise<number> {
-  const [first] = listRunningAgents(dir)
+  const [first] = listActiveAgents(dir)
   return (first && (await tryFetchStatus(first))?.epoch) ?? 0
 }
 

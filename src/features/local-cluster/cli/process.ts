@@ -8,6 +8,7 @@ import { getEnvironmentVariable, type Setting } from '../../../base/settings.js'
 import { errorCodes, errorMessage } from '../../../base/error-details.js'
 import {
   getAgentPaths,
+  isPaused,
   isRunning,
   readCommandLine,
   type AgentFiles,
@@ -24,8 +25,8 @@ const SEEDS_PER_AGENT = 2
 const MAX_LOG_BYTES = 4 * 1024 * 1024
 
 /**
- * Builds the `murmur` arguments for one agent. Its seeds are two other agents, preferably running
- * ones.
+ * Builds the `murmur` arguments for one agent. Its seeds are two other agents, preferably ones
+ * that respond.
  */
 export function buildAgentArguments(
   state: LocalState,
@@ -34,7 +35,7 @@ export function buildAgentArguments(
   readArgs: CommandLineReader = readCommandLine,
 ): string[] {
   const others = state.agents.filter((other) => other.name !== agent.name)
-  const running = others.filter((other) => isRunning(other, dir, readArgs))
+  const running = others.filter((other) => isRunning(other, dir, readArgs) && !isPaused(other))
   const seeds = [...running, ...others.filter((other) => !running.includes(other))]
     .slice(0, SEEDS_PER_AGENT)
     .map((other) => other.bind)
@@ -128,6 +129,16 @@ export function signalAgent(agent: LocalAgent, dir: string, signal: NodeJS.Signa
         'who started it.',
     )
   }
+}
+
+/**
+ * Asks an agent to stop. A paused agent is resumed, because it cannot act on the request otherwise.
+ * @returns whether the agent was running
+ */
+export function terminateAgent(agent: LocalAgent, dir: string): boolean {
+  const wasRunning = signalAgent(agent, dir, 'SIGTERM')
+  if (isPaused(agent)) signalAgent(agent, dir, 'SIGCONT')
+  return wasRunning
 }
 
 /** The last three lines of an agent's standard error since its last start. */

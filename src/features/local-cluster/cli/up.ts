@@ -26,10 +26,10 @@ import {
   type WatchOptions,
   UNKNOWN_CLUSTER,
 } from '../../../cli/layout/cluster-watcher.js'
-import { findRequiredApi, listRunningAgents, startCluster } from './cluster.js'
+import { findRequiredApi, listActiveAgents, listRunningAgents, startCluster } from './cluster.js'
 import { formatHints, formatProvisionalNote } from './hints.js'
 import { formatDirFlag, getInvocationName } from './invocation.js'
-import { signalAgent } from './process.js'
+import { terminateAgent } from './process.js'
 import { readLocalState, type LocalAgent } from '../../../cli/client/local-cluster-state.js'
 import {
   bootstrapIfNeeded,
@@ -74,7 +74,7 @@ export class LocalUp {
    * or output pipe (`| head`) is closed.
    */
   private readonly stopAgentsOnExit = (): void => {
-    for (const agent of listRunningAgents(this.dir)) signalAgent(agent, this.dir, 'SIGTERM')
+    for (const agent of listRunningAgents(this.dir)) terminateAgent(agent, this.dir)
   }
 
   constructor(dir: string, context: CommandContext, program: Command) {
@@ -243,7 +243,7 @@ export class LocalUp {
 
   private createWatchOptions(onChange: (cluster: WatchedCluster) => void): WatchOptions {
     const choose = (): string | undefined => {
-      const [first] = listRunningAgents(this.dir)
+      const [first] = listActiveAgents(this.dir)
       return first === undefined ? undefined : parseApiUrl(first.api)
     }
     return { chooseAgent: choose, stop: this.stop.signal, onChange }
@@ -251,7 +251,7 @@ export class LocalUp {
 
   /** Prints the final status and stops all agents. */
   private async shutDown(last: WatchedCluster): Promise<void> {
-    const [first] = listRunningAgents(this.dir)
+    const [first] = listActiveAgents(this.dir)
     const status = (first === undefined ? undefined : await tryFetchStatus(first)) ?? last.status
     if (status !== undefined) this.print(this.renderStatus(status))
     process.off('exit', this.stopAgentsOnExit)
