@@ -16,6 +16,7 @@ import type { MessageText } from '../base/message.js'
 import {
   API_METADATA_KEY,
   BUILD_METADATA_KEY,
+  VOTES_METADATA_KEY,
   INTERNAL_ADDRESS_METADATA_KEY,
   SCHEME_METADATA_KEY,
   checkApplicationKey,
@@ -57,6 +58,7 @@ import {
   type EventDetails,
   type EventName,
 } from './events/events.js'
+import { addVote, encodeVotes, type ReportedVote } from '../cluster/reports/vote-metadata.js'
 import { Journal, type AgentEventListener } from './events/journal.js'
 import { silentLog, type Log } from './events/log.js'
 import type { AgentSources, DataPlaneHooks, FeatureState, Host } from './feature.js'
@@ -122,6 +124,8 @@ export class RunningAgent implements AgentCore, Host {
   private startedAt = monotonic()
   /** The range movements in the last announced ring record. Bounded by the record. */
   private lastMoveIds: readonly string[] = []
+  /** This node's part in the latest epochs. Bounded by `addVote`. */
+  private votes: readonly ReportedVote[] = []
   private hasWarnedOfUpgrade = false
 
   constructor(components: AgentComponents) {
@@ -395,6 +399,10 @@ export class RunningAgent implements AgentCore, Host {
         this.markDirectoryIfLeft()
         this.manifest.update()
         this.joinStatus.resolveJoinedIfDue()
+        break
+      case 'ring.voted':
+        this.votes = addVote(this.votes, event)
+        this.publish(VOTES_METADATA_KEY, encodeVotes(this.votes))
         break
       case 'member.up':
         // The member may have restarted at another address.

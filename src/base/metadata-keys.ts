@@ -78,6 +78,8 @@ export const STORE_STATUS_METADATA_KEY = reserveKey('murmur.store', 'agent')
 export const LOAD_METADATA_KEY = reserveKey('load', 'agent')
 /** The progress of the node's streaming. */
 export const STREAMING_METADATA_KEY = reserveKey('copying', 'agent')
+/** On a ring voter: its part in the latest epochs. */
+export const VOTES_METADATA_KEY = reserveKey('murmur.votes', 'agent')
 /** The progress of the node's repair. */
 export const REPAIR_METADATA_KEY = reserveKey('repair', 'agent')
 /** The problems that the node has found with itself. */

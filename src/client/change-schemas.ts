@@ -209,6 +209,17 @@ const changeRequest = v.looseObject({
   steps,
 })
 
+/** What the ring voters report about a chosen record. All lists but `why` hold node names. */
+const epochVotes = v.looseObject({
+  epoch: count,
+  why: v.array(v.string()),
+  voters: v.array(v.string()),
+  proposedBy: v.array(v.string()),
+  /** The voters that computed the same record, and had no objection to it. */
+  verifiedBy: v.array(v.string()),
+  acceptedBy: v.array(v.string()),
+})
+
 const moves = v.looseObject({
   epoch: v.nullable(v.number()),
   /** Whether the ring voters have no quorum. */
@@ -232,6 +243,8 @@ const moves = v.looseObject({
       }),
     ),
   ),
+  /** The latest epochs, oldest first. Absent from older agents. */
+  votes: v.optional(v.array(epochVotes)),
   /** The ranges that the responding node must stream in. */
   mine: v.optional(v.array(streamAssignment)),
   drop: v.optional(v.nullable(drop)),

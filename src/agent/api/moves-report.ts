@@ -19,6 +19,7 @@ import {
 } from '../../cluster/changes/requests/request-texts.js'
 import { adviseOnBlockedChange } from '../../cluster/reports/outage.js'
 import type { RingView } from '../../cluster/reports/ring-view.js'
+import { collectVotes } from '../../cluster/reports/vote-metadata.js'
 import { formatMoveLabel } from '../../cluster/plan/stages.js'
 import type { BlockedChange } from '../../cluster/plan/planner-result.js'
 import { getAffectedReplicas } from '../../cluster/plan/affected-ranges.js'
@@ -113,6 +114,7 @@ export function createMovesReport(sources: ApiSources) {
     ended: ring.ended
       .filter(({ at }) => monotonic() - at < ENDED_REQUEST_RETENTION_MS)
       .map(({ id, code, why, at }) => ({ id, code, why, at: formatMonotonicTime(at) })),
+    votes: collectVotes(ring.history, view.members),
   }
 }
 

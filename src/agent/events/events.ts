@@ -125,6 +125,10 @@ export const EVENT_DEFINITIONS = {
   },
   'ring.configured': { level: 'info', details: ({ epoch, names }) => ({ epoch, names }) },
   'ring.proposed': { level: 'debug', details: ({ epoch, round, why }) => ({ epoch, round, why }) },
+  'ring.voted': {
+    level: 'debug',
+    details: ({ epoch, digest, proposer, vote }) => ({ epoch, digest, proposer, vote }),
+  },
   'ring.intended': { level: 'info', details: ({ id, wish }) => ({ intent: id, wish }) },
   'ring.withdrawn': {
     level: 'warn',

@@ -76,7 +76,7 @@ export function addChangeCommands(program: Command, context: CommandContext): vo
 
 /** Adds the commands that report changes in progress and the agreed ring metadata. */
 export function addReportCommands(program: Command, context: CommandContext): void {
-  addApiCommand(program, 'moves', 'list range movements and pending ring changes').action(
+  addApiCommand(program, 'moves', 'list range movements, pending changes and recent votes').action(
     async (options: QueryOptions) => (await loadChanges()).printMoves(options, context),
   )
   addApiCommand(

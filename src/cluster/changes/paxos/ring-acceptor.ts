@@ -24,6 +24,7 @@ import {
 } from '../wire/durable-ring.js'
 import { NO_AUTHOR } from '../../change-request.js'
 import type { Peers } from '../state/peers.js'
+import { digestHex } from '../../record/digest.js'
 import { sameBytes } from '../../record/fields.js'
 import type { EncodedRecord } from '../../record/record-codec.js'
 import {
@@ -254,7 +255,14 @@ export class RingAcceptor {
       if (this.hasStaleDisk) continue
       this.persistedVoteCount = Math.max(this.persistedVoteCount, vote.voteCount)
       if (vote.epoch === openEpoch) this.outbox.send(to, body)
+      if (body.kind === 'accepted') this.emitAcceptance(to, vote)
     }
+  }
+
+  private emitAcceptance(proposer: HostId, { epoch, accepted }: RingAcceptorState): void {
+    assert(accepted !== null, 'an acceptance is persisted with its value')
+    const digest = digestHex(accepted.value)
+    this.outbox.emit({ kind: 'ring.voted', epoch, digest, proposer, vote: 'accepted' })
   }
 
   hasAccepted(epoch: number): boolean {

@@ -6,6 +6,7 @@
 import { assert } from '../../../base/assert.js'
 import type { Address, Millis } from '../../../base/machine.js'
 import type { HostId } from '../../../gossip/identity.js'
+import { digestHex } from '../../record/digest.js'
 import {
   decodeRecord,
   exceedsDecoderLimits,
@@ -130,7 +131,12 @@ export class PaxosInstance {
       inputs === null ? undefined : validator.findObjection(current, value, inputs, now)
     if (reason === undefined) acceptor.handleAccept(from, ballot, epoch, value)
     else outbox.send(from, { kind: 'objection', ballot, reason })
-    return inputs === null ? 'value-accepted' : 'handled'
+    if (inputs === null) return 'value-accepted'
+    if (reason === undefined) {
+      const digest = digestHex(value)
+      outbox.emit({ kind: 'ring.voted', epoch, digest, proposer: from, vote: 'verified' })
+    }
+    return 'handled'
   }
 
   /**

@@ -1,0 +1,29 @@
+/** Formats who proposed the latest ring epochs and who agreed to them, for `murmur moves`. */
+import { compareNatural } from '../../base/natural-order.js'
+import type { MovesResponse } from '../../client/change-schemas.js'
+import { wrapParagraph } from '../terminal/clip.js'
+
+export function formatVotes(votes: MovesResponse['votes'] = [], columns: number): string[] {
+  if (votes.length === 0) return []
+  const epochs = votes.flatMap(({ epoch, why, voters, proposedBy, verifiedBy, acceptedBy }) => {
+    const count = ({ length }: readonly string[]): string =>
+      ` (${length} of ${voters.length} voters)`
+    const rows = [
+      ['Proposed by', joinNames(proposedBy)],
+      ['Same plan computed by', joinNames(verifiedBy) + count(verifiedBy)],
+      ['Accepted by', joinNames(acceptedBy) + count(acceptedBy)],
+    ] as const
+    return [
+      ...wrapParagraph(why.join('; '), columns, `Epoch ${epoch}: `),
+      ...rows.flatMap(([label, text]) => wrapParagraph(text, columns, `  ${label.padEnd(23)}`)),
+    ]
+  })
+  const heading =
+    'The latest epochs, as each voter reports them. Any voter may propose, and a majority must ' +
+    'compute the same plan and accept it.'
+  return ['', ...wrapParagraph(heading, columns), ...epochs]
+}
+
+function joinNames(names: readonly string[]): string {
+  return [...names].sort(compareNatural).join(', ') || 'no report yet'
+}
