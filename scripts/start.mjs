@@ -1,6 +1,6 @@
 /**
- * `npm start`: runs a real cluster with an agreed ring on this machine. Installs and builds what is
- * missing, then runs `murmur local up` until it exits or is interrupted.
+ * `npm start`: runs a real cluster with a ring and sample rows on this machine. Installs and builds
+ * what is missing, then runs `murmur local up` until it exits or is interrupted.
  */
 import './node-version.mjs'
 import { spawn } from 'node:child_process'
@@ -14,7 +14,7 @@ const SIGNAL_DEBOUNCE_MS = 1_000
 
 await installRuntimePackages()
 if (await build({ library: false }))
-  runCli(['local', 'up', '--watch', '--bootstrap', '--dir', '.murmur'])
+  runCli(['local', 'up', '--watch', '--sample', '--dir', '.murmur'])
 else {
   console.error('The build failed: see above.')
   process.exitCode = 1

@@ -7,7 +7,7 @@ import { addVote, collectVotes, encodeVotes } from '../../src/cluster/reports/vo
 import { bootstrapRing, hostIdFor } from './fixture.js'
 
 const history = [bootstrapRing('n1', 'n2', 'n3')]
-for (let epoch = 2; epoch <= 5; epoch++) {
+for (let epoch = 2; epoch <= 6; epoch++) {
   const { record, digest } = getRecord(epoch - 1)
   const next = { ...record, epoch, parent: digest, clusterId: getRecord(1).digest }
   history.push(assertDefined(encodeRecord(next), 'a small record'))
@@ -52,13 +52,16 @@ test('a vote for a record that was not chosen does not count for the chosen one'
   ])
 })
 
-test('only the last three epochs are reported', () => {
-  const voter = createVoter('n1', ...[2, 3, 4, 5].map((epoch): Vote => ['accepted', epoch, 'n1']))
-  expect(collectVotes(history, [voter]).map(({ epoch }) => epoch)).toEqual([3, 4, 5])
+test('only the last four epochs are reported', () => {
+  const voter = createVoter(
+    'n1',
+    ...[2, 3, 4, 5, 6].map((epoch): Vote => ['accepted', epoch, 'n1']),
+  )
+  expect(collectVotes(history, [voter]).map(({ epoch }) => epoch)).toEqual([3, 4, 5, 6])
 })
 
 test('malformed metadata, and a record whose predecessor is unknown, give no report', () => {
   const facts = [{ key: VOTES_METADATA_KEY, version: 1, value: Uint8Array.of(9, 9) }]
   expect(collectVotes(history, [{ hostId: hostIdFor('n1'), facts }])).toEqual([])
-  expect(collectVotes(history.slice(-1), [createVoter('n1', ['accepted', 5, 'n1'])])).toEqual([])
+  expect(collectVotes(history.slice(-1), [createVoter('n1', ['accepted', 6, 'n1'])])).toEqual([])
 })

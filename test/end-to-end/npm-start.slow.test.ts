@@ -2,6 +2,10 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { spawn } from 'node:child_process'
 import { ensureBuilt, freeBasePort, LiveCluster, waitForExit } from '../harness/live-cluster.js'
+import { callAgent } from '../../src/cli/client/api.js'
+import { followJoin } from '../../src/features/local-cluster/cli/join-events.js'
+import { requireLocalAgent } from '../../src/features/local-cluster/cli/cluster.js'
+import { readLocalState } from '../../src/cli/client/local-cluster-state.js'
 import { until } from '../harness/until.js'
 
 let cluster: LiveCluster
@@ -29,8 +33,15 @@ async function waitForHealthyRing(): Promise<string | null> {
   return (await cluster.status('n1')).clusterId
 }
 
-test('npm start agrees on a ring, and a second run resumes the same one', async () => {
+async function readSampleRow(): Promise<string> {
+  const { code, out } = await cluster.runInProcess('kv', 'get', 'sample', 'row1000')
+  expect(code).toBe(0)
+  return out
+}
+
+test('npm start agrees on a ring with sample rows, and a second run resumes the same one', async () => {
   await npmStart()
+  const row = await readSampleRow()
   const clusterId = await waitForHealthyRing()
   expect(clusterId).not.toBeNull()
   expect(await cluster.runInProcess('cluster', 'bootstrap', '--wait')).toMatchObject({ code: 0 })
@@ -38,9 +49,47 @@ test('npm start agrees on a ring, and a second run resumes the same one', async 
   await cluster.runInProcess('local', 'down')
   expect(await npmStart()).toContain('ring --draw')
   expect(await waitForHealthyRing()).toBe(clusterId)
+  expect(await readSampleRow()).toBe(row)
+})
+
+test('a join after npm start reports the bytes that each node gave, and the votes for each epoch', async () => {
+  await npmStart()
+  expect(await cluster.murmur('local', 'add')).toMatchObject({ code: 0 })
+  const stop = new AbortController()
+  const received = new Map<string, number>()
+  for await (const event of followJoin(requireLocalAgent(cluster.dir, 'n4'), stop.signal)) {
+    if (event.event !== 'ring.streamed') continue
+    for (const { name, bytes } of event.sources) received.set(name, bytes)
+    break
+  }
+  stop.abort()
+
+  // With three replicas on four nodes, a row came from the one node that is no longer its replica.
+  const givenRows = new Map<string, number>()
+  for (let row = 1; row <= 1000; row++) {
+    const input = { keyspace: 'sample', key: `row${row}` }
+    const { endpoints } = await callAgent(cluster.url('n4'), 'GET /v1/endpoints', input)
+    const giver = ['n1', 'n2', 'n3'].find((name) => endpoints.every((each) => each.name !== name))
+    if (giver !== undefined) givenRows.set(giver, (givenRows.get(giver) ?? 0) + 1)
+  }
+  expect(givenRows.size).toBe(3)
+  for (const [name, rows] of givenRows) {
+    // Each row has 8 KiB, a key and a timestamp.
+    expect(received.get(name)).toBeGreaterThan(rows * 8192)
+    expect(received.get(name)).toBeLessThan(rows * 8300)
+  }
+
+  await until(async () => {
+    const { votes = [] } = await callAgent(cluster.url('n4'), 'GET /v1/moves', {})
+    const isReported = ({ proposedBy, verifiedBy, acceptedBy, voters }: (typeof votes)[number]) =>
+      proposedBy.every((name) => voters.includes(name)) &&
+      Math.min(verifiedBy.length, acceptedBy.length) > voters.length / 2
+    return votes.filter(isReported).length === 4
+  }, 'a majority reports on each of the last four epochs')
 })
 
 test('npm start leaves the bootstrap to --expect, and marks the ownership as provisional until then', async () => {
   expect(await npmStart('--', '--expect', '4')).toMatch(/provisional[^]*cluster bootstrap/)
   expect((await cluster.status('n1')).epoch).toBeNull()
+  expect(readLocalState(cluster.dir)?.sample).toBeUndefined()
 })

@@ -150,6 +150,15 @@ export const EVENT_DEFINITIONS = {
     level: 'info',
     details: ({ move, epoch, tasks }) => ({ move, epoch, ranges: tasks.map(formatKeyspaceRange) }),
   },
+  'ring.streamed': agentEvent<{
+    readonly move: string
+    /** The bytes of rows that each node has sent since this agent started. */
+    readonly sources: readonly {
+      readonly name: string
+      readonly hostId: string
+      readonly bytes: number
+    }[]
+  }>('debug'),
   'ring.drop': {
     level: 'debug',
     details: ({ epoch, spares, keyspaces }) => ({

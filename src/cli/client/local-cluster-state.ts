@@ -28,6 +28,8 @@ const stateSchema = v.object({
   basePort: portSchema,
   /** Flags of every agent, such as --profile calm. */
   flags: v.array(v.string()),
+  /** Set if the cluster was created with --sample. `pending` until all rows are written. */
+  sample: v.optional(v.picklist(['pending', 'written'])),
   agents: v.array(localAgentSchema),
 })
 

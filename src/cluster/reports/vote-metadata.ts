@@ -21,8 +21,8 @@ import { describeReasons } from '../record/record-reasons.js'
 import { getNodeName, getRingVoters } from '../record/record.js'
 import type { RingEvent } from '../ring-event.js'
 
-/** A range movement takes three epochs. */
-const REPORTED_EPOCHS = 3
+/** A range movement takes three epochs, or four if it changes the lock voters. */
+const REPORTED_EPOCHS = 4
 const MAX_ENCODED_BYTES = 128
 
 const VoteCodec = struct({
@@ -60,7 +60,7 @@ export function encodeVotes(votes: readonly ReportedVote[]): Uint8Array {
 }
 
 /** The reports about one chosen record. All lists hold node names. The API returns these fields. */
-interface EpochVotes {
+export interface EpochVotes {
   readonly epoch: number
   readonly why: readonly string[]
   /** The voters of the previous record, which decide this one. */

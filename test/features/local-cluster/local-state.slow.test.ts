@@ -13,6 +13,7 @@ import { withFileLock } from '../../../src/features/common/cli/file-lock.js'
 import {
   addAgent,
   requireLocalAgent,
+  requireLocalState,
   planAgents,
   killAgent,
   setPaused,
@@ -234,6 +235,20 @@ describe('concurrent local commands', () => {
     writeFileSync(join(getAgentPaths(dir, 'n1').data, 'left'), '')
     const started = await startCluster({ dir, count: 2, basePort, flags: [] })
     expect(started.map(({ name }) => name)).toEqual(['n2'])
+  })
+
+  test.each([
+    ['a new cluster with --sample', undefined, true, true],
+    ['a new cluster without it', undefined, false, false],
+    ['a cluster that was created with it', { sample: 'written' }, false, true],
+    ['a cluster that was created without it', {}, true, false],
+  ] as const)('the flags for sample rows in %s', async (_, previous, withSample, hasStore) => {
+    if (previous !== undefined) writeLocalState(dir, { ...stateWith(agent(1)), ...previous })
+    const basePort = (await findFreeBasePort(20_000, 1)) ?? 0
+    await startCluster({ dir, count: 1, basePort, flags: [], withSample })
+    expect(buildAgentArguments(requireLocalState(dir), agent(1), dir).includes('--kv')).toBe(
+      hasStore,
+    )
   })
 
   test('startup notices a cluster that was started while it searched for free ports', async () => {
@@ -603,8 +618,9 @@ test('the advice for a rejected new agent includes the API address of its cluste
       const added = { ...agent(1, spawnFakeAgent()), api }
       writeLocalState(dir, stateWith(added))
       const program = buildProgram(new FakeContext())
-      const options = { stop: new AbortController().signal, print: () => undefined, program }
-      await expect(waitForOwnership(dir, added, 1, options)).rejects.toThrow(
+      const print = (): void => undefined
+      const options = { stop: new AbortController().signal, print, printSentence: print, program }
+      await expect(waitForOwnership(dir, added, undefined, options)).rejects.toThrow(
         `murmur status --api ${api}`,
       )
     },

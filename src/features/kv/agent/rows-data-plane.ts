@@ -194,6 +194,12 @@ class EmbeddedDataPlane implements DataPlaneHooks {
       sendCommand: (command) => {
         if (this.isConnected) host.sources.command(command)
       },
+      onMoveStreamed: (move, bytesBySource) => {
+        const sources = [...bytesBySource].map(([hostId, bytes]) => {
+          return { name: clusterView.nameOf(hostId), hostId, bytes }
+        })
+        host.emit('ring.streamed', { move, sources })
+      },
       onLossDetected: (loss, recovery) => this.handleLoss(loss, recovery),
     })
   }

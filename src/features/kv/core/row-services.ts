@@ -24,7 +24,11 @@ import { HintReplayer } from './repair/hint-replayer.js'
 import { KeyValue, type ReplyCallback } from './requests/key-value.js'
 import { SelfRepairingStorage } from './store/self-repairing-storage.js'
 import type { MissedLog } from './requests/missed-log.js'
-import { RangeStreamer, type RangeStreamerSettings } from './streaming/range-streamer.js'
+import {
+  RangeStreamer,
+  type RangeStreamerDeps,
+  type RangeStreamerSettings,
+} from './streaming/range-streamer.js'
 import { AdaptiveRateLimiter } from './rate-limiter.js'
 import { RepairReplica, type DetectedLoss } from './repair/repair-replica.js'
 import { RepairNow } from './repair/repair-now.js'
@@ -74,6 +78,7 @@ export interface RowServicesDeps extends DiskMonitorDeps {
   readonly getStoredBytes: () => number
   /** Pauses streaming before the disk is full. */
   readonly checkStreamingSpace?: SpaceCheck
+  readonly onMoveStreamed?: RangeStreamerDeps['onMoveStreamed']
   readonly sendCommand: (command: NodeCommand) => void
   readonly log: (level: 'info' | 'warn', text: string) => void
   /**
@@ -234,8 +239,9 @@ export class RowServices {
         const error = getWriteError?.()
         return error?.kind === 'full' ? error : undefined
       },
-      onMoveStreamed: (move) => {
+      onMoveStreamed: (move, bytesBySource) => {
         log('info', `Streaming for range movement ${move} is complete on this node.`)
+        this.deps.onMoveStreamed?.(move, bytesBySource)
         sendCommand({ kind: 'copied', move })
       },
     })

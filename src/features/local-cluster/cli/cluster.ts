@@ -41,6 +41,8 @@ export interface LocalClusterOptions {
   readonly basePort?: number | undefined
   /** Further flags of `murmur agent`, for every agent. */
   readonly flags: readonly string[]
+  /** Whether a new cluster gets sample rows. A previous one stays as it was created. */
+  readonly withSample?: boolean
 }
 
 export function listRunningAgents(dir: string): LocalAgent[] {
@@ -130,7 +132,8 @@ export async function startCluster(options: LocalClusterOptions): Promise<LocalA
   // have bound their ports yet.
   checkNotRunning(dir)
   const agents = planAgents(basePort, count, previous)
-  const state = { ...createLocalState(basePort, options.flags), agents }
+  const sample = before === undefined && options.withSample === true ? 'pending' : before?.sample
+  const state: LocalState = { ...createLocalState(basePort, options.flags), sample, agents }
   writeLocalState(dir, state)
   const first = agents.slice(0, count)
   const members = first.filter(({ name }) => !hasLeftMarker(getAgentPaths(dir, name).data))

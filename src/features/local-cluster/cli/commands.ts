@@ -17,7 +17,7 @@ import { listLocalAgents } from '../../../cli/client/local-agents.js'
 import { listActiveAgents, startAndRecordAgent, requireLocalState, stopAgents } from './cluster.js'
 import { formatDirFlag, getInvocationName } from './invocation.js'
 import type { LocalAgent } from '../../../cli/client/local-cluster-state.js'
-import { fetchLocalEpoch, waitForOwnership } from './join-wait.js'
+import { fetchLocalStatus, waitForOwnership } from './join-wait.js'
 import { stopAll } from './stop-all.js'
 import { waitForConvergence } from './convergence.js'
 
@@ -116,7 +116,7 @@ export class LocalCommands {
   }
 
   async add(flags: readonly string[]): Promise<void> {
-    const since = await fetchLocalEpoch(this.dir)
+    const before = await fetchLocalStatus(this.dir)
     const agent = await withFileLock(this.dir, () => addAgent(this.dir, flags))
     await this.waitUntilSeenByAll([agent], 'is up').catch(async (error: unknown) => {
       await withFileLock(this.dir, () => {
@@ -126,10 +126,11 @@ export class LocalCommands {
       throw error
     })
     await runAbortable(this.context, (stop) =>
-      waitForOwnership(this.dir, agent, since, {
+      waitForOwnership(this.dir, agent, before, {
         stop,
         program: this.program,
-        print: this.printSentence,
+        print: this.print,
+        printSentence: this.printSentence,
       }),
     )
   }

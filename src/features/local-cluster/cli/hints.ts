@@ -1,6 +1,7 @@
 /** What `murmur local up` suggests to try next. */
 import { splitAddress } from '../../../base/address.js'
 import { compareNatural } from '../../../base/natural-order.js'
+import { readLocalState } from '../../../cli/client/local-cluster-state.js'
 import { formatTable } from '../../../cli/layout/table.js'
 import type { ClusterStatus } from '../../../cluster/reports/status.js'
 import { formatApiFlag, listActiveAgents, listRunningAgents } from './cluster.js'
@@ -31,13 +32,13 @@ export function formatHints(status: ClusterStatus | undefined, dir: string, cwd:
   const bringBack = listRunningAgents(dir).some(({ name }) => name === down)
     ? [`local resume ${node}${dirFlag}`, 'let it continue']
     : [`local restart ${node}${dirFlag}`, 'restart it with the same identity']
+  const hasRows = readLocalState(dir)?.sample !== undefined
+  const add = hasRows ? 'add a node, and watch ranges move' : 'add a node'
   const rows = [
     status?.epoch === null
       ? [`cluster bootstrap${apiFlag}`, 'agree on a ring']
       : [`ring --draw${apiFlag}`, 'see which node owns which ranges'],
-    ...(down === undefined
-      ? [[`local add${dirFlag}`, 'add a node, and watch ranges move']]
-      : []),
+    ...(down === undefined ? [[`local add${dirFlag}`, add]] : []),
     ...(down !== undefined ? [explain, bringBack] : node !== undefined ? [pause, phi] : []),
     ['simulate convergence', 'simulate how fast gossip spreads'],
   ]

@@ -84,6 +84,7 @@ function defineUpCommand(local: Command, context: CommandContext, program: Comma
       parseAgentCount,
     )
     .option('--bootstrap', 'create a ring, unless there is one or another flag says how to get one')
+    .option('--sample', 'like --bootstrap, and give a new cluster sample rows that a join streams')
     .option('--secure', 'encrypt traffic between agents, using DIR/keyring')
     .option('--for <SECONDS>', 'stop after this time and print the final status', parseRunSeconds)
     .argument('[flags...]', 'after --: flags for every agent, such as --profile calm')
@@ -96,8 +97,11 @@ function defineUpCommand(local: Command, context: CommandContext, program: Comma
 }
 
 const UP_EXAMPLES = `
+--sample starts the agents with --kv --stream-throughput 1, now and later, so that streaming is slow
+enough to watch, and writes 1,000 rows to the keyspace sample. Agent flags can set another rate.
+
 Examples:
-  murmur local up --watch
+  murmur local up --sample --watch
   murmur local up -n 3 --base-port 9000 --detach
   murmur local up --expect 5 --detach
   murmur local up --secure --detach
@@ -107,7 +111,8 @@ Examples:
 
 const ADD_EXAMPLES = `
 The agent joins automatically and inherits the agent flags of murmur local up. If there is a ring,
-the command prints each new epoch while it waits. Ctrl-C stops waiting and leaves the agent running.
+the command prints each new epoch and the progress of streaming, and then what each node owns and has
+sent. Ctrl-C stops waiting and leaves the agent running.
 
 Examples:
   murmur local add

@@ -1,109 +1,159 @@
 /**
- * For `murmur local add`: waits until the new agent owns part of the ring, printing each new epoch.
+ * For `murmur local add`: waits until the new agent owns part of the ring, and prints how it got
+ * there.
  */
 import type { Command } from 'commander'
+import { coreAgentSettings } from '../../../agent/configuration/settings.js'
 import { command, msg } from '../../../base/message.js'
 import { escapeText } from '../../../base/escape-text.js'
 import type { ClusterStatus } from '../../../cluster/reports/status.js'
 import { parseApiUrl, callAgent } from '../../../cli/client/api.js'
 import { CommandFailure } from '../../../cli/failure.js'
-import { buildHttpRequest } from '../../../client/route-types.js'
-import { followAgent } from '../../../cli/client/follow.js'
 import { createCommandStyle, renderReceivedAdvice } from '../../../cli/client/command-style.js'
 import { abortableSleep } from '../../../client/when-aborted.js'
-import { parseDisplayEvent } from '../../../cli/layout/event-text.js'
 import { formatWaitReasons } from '../../../cli/layout/names.js'
 import { formatShare, getShownShare } from '../../../cli/layout/ownership.js'
 import { getApiArguments, findRequiredApi, listActiveAgents } from './cluster.js'
 import { getDirArguments } from './invocation.js'
+import { followJoin } from './join-events.js'
+import {
+  formatJoinSummary,
+  formatProgress,
+  formatStreamingEnd,
+  type StreamSource,
+} from './join-summary.js'
 import { readStderrTail } from './process.js'
 import { isRunning } from '../../../cli/client/local-agents.js'
 import { statePath, type LocalAgent } from '../../../cli/client/local-cluster-state.js'
 import { tryFetchStatus } from './convergence.js'
 
 const POLL_MS = 100
-/** The reason for waiting is printed only after this many polls, since most waits end sooner. */
-const POLLS_BEFORE_NOTICE = 20
+/**
+ * The reason for waiting is printed only after this many polls. Most waits end sooner, and streaming
+ * reports its progress more often.
+ */
+const POLLS_BEFORE_NOTICE = 30
 
 interface JoinWaitOptions {
   readonly stop: AbortSignal
-  readonly print: (line: string) => void
+  readonly print: (text: string) => void
+  /** Like `print`, but may wrap the text. */
+  readonly printSentence: (text: string) => void
   /** The root command, which knows the suggested commands that need `--api`. */
   readonly program: Command
+}
+
+/** What the joining agent's events have said so far. */
+interface JoinState {
+  /** The last epoch that needs no printing; Infinity once no more events can be read. */
+  epoch: number
+  sources: readonly StreamSource[] | undefined
+  rejection: string | undefined
 }
 
 /**
  * Waits until an agent owns tokens. Returns at once if there is no ring.
  *
- * @param initialEpoch the epoch before the agent was started; only later epochs are printed
+ * @param before the status before the agent was started; only later epochs are printed
  * @throws {CommandFailure} if the join was rejected or the agent exited
  */
 export async function waitForOwnership(
   dir: string,
   agent: LocalAgent,
-  initialEpoch: number,
-  { stop, print, program }: JoinWaitOptions,
+  before: ClusterStatus | undefined,
+  options: JoinWaitOptions,
 ): Promise<void> {
-  let lastEpoch = initialEpoch
+  const { stop, print, printSentence, program } = options
+  const join: JoinState = { epoch: before?.epoch ?? 0, sources: undefined, rejection: undefined }
   let wait = { reason: '', polls: 0 }
-  let rejection: string | undefined
+  let lastProgress: string | undefined
   const finished = new AbortController()
-  waitForRejection(agent, finished.signal).then(
-    (why) => (rejection = why),
-    () => undefined,
-  )
+  const limit = await describeStreamingLimit(agent)
+  if (limit !== undefined) printSentence(limit)
+  void printEvents(agent, join, finished.signal, options)
   try {
     while (!stop.aborted) {
-      if (rejection !== undefined) throw joinRejectedError(dir, agent, rejection, program)
+      if (join.rejection !== undefined) throw joinRejectedError(dir, agent, join.rejection, program)
       const queried = listActiveAgents(dir).find(({ name }) => name !== agent.name) ?? agent
       const status = await tryFetchStatus(queried)
       if (status?.epoch === null) return
       if (!isRunning(agent, dir)) throw agentExitedError(dir, agent)
       const owned = status && formatOwnership(status, agent.name)
-      const cluster = await callAgent(parseApiUrl(queried.api), 'GET /v1/cluster', {}).catch(
-        () => undefined,
-      )
-      const epoch = cluster?.epoch ?? lastEpoch
-      if (cluster !== undefined && epoch > lastEpoch)
-        print(`Epoch ${epoch}: ${escapeText(cluster.why.join('; '))}.`)
-      lastEpoch = epoch
-      if (owned !== undefined) {
-        print(owned)
+      if (status !== undefined && owned !== undefined && join.epoch >= status.epoch) {
+        print(
+          ['', ...formatJoinSummary(agent.name, before, status, join.sources ?? []), ''].join('\n'),
+        )
+        printSentence(owned)
         return
       }
+      const progress = await fetchProgress(queried, agent.name)
+      if (progress !== undefined && progress !== lastProgress && join.sources === undefined)
+        print(progress)
+      // A wait in which streaming advances needs no explanation.
       const reason = escapeText(formatWaitReasons(status?.waitingFor ?? []).join(', '))
-      wait = { reason, polls: reason === wait.reason ? wait.polls + 1 : 0 }
-      if (reason !== '' && wait.polls === POLLS_BEFORE_NOTICE) print(`Waiting for ${reason}.`)
+      const isUnchanged = reason === wait.reason && progress === lastProgress
+      wait = { reason, polls: isUnchanged ? wait.polls + 1 : 0 }
+      lastProgress = progress
+      if (reason !== '' && wait.polls === POLLS_BEFORE_NOTICE)
+        printSentence(`Waiting for ${reason}.`)
       await abortableSleep(POLL_MS, stop)
     }
   } finally {
     finished.abort()
   }
-  print(
+  printSentence(
     msg`Stopped waiting; ${agent.name} is still joining. See
     ${command('moves', ...getApiArguments(dir))}.`.text,
   )
 }
 
-/** Returns the ring epoch of a local cluster, or 0 if it has no ring or no running agent. */
-export async function fetchLocalEpoch(dir: string): Promise<number> {
+/** Returns the status of a local cluster, or undefined if no agent responds. */
+export async function fetchLocalStatus(dir: string): Promise<ClusterStatus | undefined> {
   const [first] = listActiveAgents(dir)
-  return (first && (await tryFetchStatus(first))?.epoch) ?? 0
+  return first && tryFetchStatus(first)
 }
 
-/**
- * Resolves to the reason if the agent's join is rejected. Reads all events since the agent started,
- * because the rejection may precede this call.
- */
-async function waitForRejection(agent: LocalAgent, stop: AbortSignal): Promise<string | undefined> {
-  const { path } = buildHttpRequest('GET /v1/events', { types: 'ring.refused' })
-  const url = parseApiUrl(agent.api)
-  const events = followAgent({ url, path, stop, lastEventId: '0-0', onDisconnect: () => undefined })
-  for await (const { data } of events) {
-    const event = parseDisplayEvent(data)
-    if (event !== undefined) return String(event['reason'])
+/** Prints each new epoch and the end of streaming, and keeps `join` up to date. */
+async function printEvents(
+  agent: LocalAgent,
+  join: JoinState,
+  stop: AbortSignal,
+  { print, printSentence }: JoinWaitOptions,
+): Promise<void> {
+  try {
+    for await (const event of followJoin(agent, stop)) {
+      if (event.event === 'ring.refused') join.rejection = event.reason
+      else if (event.event === 'ring.streamed') {
+        join.sources = event.sources
+        print(formatStreamingEnd(event.sources))
+      } else if (event.epoch > join.epoch) {
+        join.epoch = event.epoch
+        printSentence(`Epoch ${event.epoch}: ${event.why.join('; ')}.`)
+      }
+    }
+  } catch (error) {
+    // The polls of the status notice an agent that has exited.
+    if (!(error instanceof CommandFailure)) throw error
+  } finally {
+    join.epoch = Infinity
   }
-  return undefined
+}
+
+async function fetchProgress(queried: LocalAgent, name: string): Promise<string | undefined> {
+  return callAgent(parseApiUrl(queried.api), 'GET /v1/moves', {}).then(
+    (moves) => formatProgress(moves, name),
+    () => undefined,
+  )
+}
+
+/** Says so if the agent streams more slowly than by default. */
+async function describeStreamingLimit({ api }: LocalAgent): Promise<string | undefined> {
+  const response = await callAgent(parseApiUrl(api), 'GET /v1/settings', {}).catch(() => undefined)
+  const rate = Number(response?.settings.find(({ name }) => name === 'copyRate')?.value ?? 0)
+  const { name, default: usual, unit } = coreAgentSettings.copyRate
+  return rate > 0 && rate < usual
+    ? `Streaming is slowed to ${rate} ${unit} by the setting ${name} (default ${usual}).`
+    : undefined
 }
 
 /** Describes what the agent owns. Returns undefined until it is a member with tokens. */

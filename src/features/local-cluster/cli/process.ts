@@ -21,6 +21,8 @@ import type { LocalAgent, LocalState } from '../../../cli/client/local-cluster-s
 export const LOCAL_CLUSTER_NAME = 'local'
 /** Two seeds, in case one is stopped. */
 const SEEDS_PER_AGENT = 2
+/** For a cluster with sample rows. Without the limit, a join would be over too soon to watch. */
+const SAMPLE_FLAGS = ['--kv', '--stream-throughput', '1']
 /** A log is rotated once it exceeds this size. */
 const MAX_LOG_BYTES = 4 * 1024 * 1024
 
@@ -47,6 +49,7 @@ export function buildAgentArguments(
     ...['--data-dir', getAgentPaths(dir, agent.name).data],
     ...['--cluster', LOCAL_CLUSTER_NAME],
     ...(seeds.length > 0 ? ['--seeds', seeds.join(',')] : []),
+    ...(state.sample === undefined ? [] : SAMPLE_FLAGS),
     ...state.flags,
     ...(agent.flags ?? []),
   ]

@@ -4,6 +4,7 @@
  */
 import { resolve } from 'node:path'
 import type { Command } from 'commander'
+import { errorMessage } from '../../../base/error-details.js'
 import type { MessageStyle } from '../../../base/message.js'
 import type { ClusterStatus } from '../../../cluster/reports/status.js'
 import { withFileLock } from '../../common/cli/file-lock.js'
@@ -30,13 +31,18 @@ import { findRequiredApi, listActiveAgents, listRunningAgents, startCluster } fr
 import { formatHints, formatProvisionalNote } from './hints.js'
 import { formatDirFlag, getInvocationName } from './invocation.js'
 import { terminateAgent } from './process.js'
-import { readLocalState, type LocalAgent } from '../../../cli/client/local-cluster-state.js'
+import {
+  readLocalState,
+  type LocalAgent,
+  type LocalState,
+} from '../../../cli/client/local-cluster-state.js'
 import {
   bootstrapIfNeeded,
   tryFetchStatus,
   waitForClusterStart,
   waitForStableCluster,
 } from './convergence.js'
+import { SAMPLE_DESCRIPTION, writeSampleData } from './sample-data.js'
 import { stopAll } from './stop-all.js'
 import { abortableSleep } from '../../../client/when-aborted.js'
 
@@ -53,10 +59,13 @@ export interface UpOptions {
   readonly expect?: number
   /** Whether to bootstrap a ring once the agents have met, unless they have one. */
   readonly bootstrap?: true
+  /** Like `bootstrap`. A new cluster also gets sample rows. */
+  readonly sample?: true
 }
 
 /** Agent flags with which the user decides how the ring is created, or which one is joined. */
 const RING_FLAGS = /^--(expect|new|join|seeds)(=|$)/
+const EXTERNAL_STORE_FLAGS = /^--(external|own)-data(=|$)/
 
 export class LocalUp {
   private readonly dir: string
@@ -68,6 +77,8 @@ export class LocalUp {
   /** Aborts at the second Ctrl-C. */
   private readonly force = new AbortController()
   private shouldBootstrap = false
+  /** Resolves to a line that reports the outcome. Only --detach waits for it before it goes on. */
+  private writingSample: Promise<string | undefined> = Promise.resolve(undefined)
 
   /**
    * Stops the agents if this process exits early, which happens at the next write once its terminal
@@ -97,12 +108,19 @@ export class LocalUp {
     const all = [...expectBootstrap, ...keys, ...flags]
     const removeStopHandler = this.context.onStop(() => this.handleStopSignal())
     try {
-      const clusterOptions = { dir: this.dir, count, basePort, flags: all }
+      const hasRingFlag = all.some((flag) => RING_FLAGS.test(flag))
+      const withSample =
+        options.sample === true &&
+        !hasRingFlag &&
+        !all.some((flag) => EXTERNAL_STORE_FLAGS.test(flag))
+      const clusterOptions = { dir: this.dir, count, basePort, flags: all, withSample }
       const previousFlags = readLocalState(this.dir)?.flags ?? []
       const agents = await withFileLock(this.dir, () => startCluster(clusterOptions))
       this.context.err.write(formatDroppedFlags(previousFlags, all))
-      this.shouldBootstrap =
-        options.bootstrap === true && !all.some((flag) => RING_FLAGS.test(flag))
+      if (options.sample && this.sample === undefined)
+        this.context.err.write(withSample ? formatExistingNote(this.dir) : FLAGS_NOTE)
+      const wantsRing = options.bootstrap ?? options.sample ?? this.sample === 'pending'
+      this.shouldBootstrap = wantsRing && !hasRingFlag
       if (options.detach) await this.runDetached(agents, expect !== undefined)
       else await this.runAttached(agents, options)
     } finally {
@@ -122,9 +140,13 @@ export class LocalUp {
   ): Promise<void> {
     this.print(formatStartingMessage(agents))
     const { dir, stop, print } = this
-    const status = this.shouldBootstrap
+    let status = this.shouldBootstrap
       ? await this.waitForStart(agents, print)
       : await waitForStableCluster(dir, agents, stop.signal, expectBootstrap, print)
+    // A script may read the rows as soon as this command returns.
+    if ((await this.writingSample) !== undefined)
+      status = await waitForStableCluster(dir, listActiveAgents(dir), stop.signal, true, print)
+    await this.printSampleOutcome()
     if (status === undefined) this.print('Stopped waiting; the agents keep running.')
     else this.print(this.renderStatus(status))
     const stopHint = `Stop it with:  ${getInvocationName()} local down${this.dirFlag()}`
@@ -140,7 +162,36 @@ export class LocalUp {
     const status = await waitForClusterStart(dir, agents, stop.signal, print)
     if (status === undefined || !this.shouldBootstrap) return status
     const hasRing = await bootstrapIfNeeded(dir, status)
-    return waitForStableCluster(dir, listRunningAgents(dir), stop.signal, hasRing, print)
+    const stable = await waitForStableCluster(
+      dir,
+      listRunningAgents(dir),
+      stop.signal,
+      hasRing,
+      print,
+    )
+    if (hasRing && this.sample === 'pending') this.writingSample = this.tryWriteSample()
+    return stable
+  }
+
+  private get sample(): LocalState['sample'] {
+    return readLocalState(this.dir)?.sample
+  }
+
+  /** The cluster is useful without the rows, so a failure does not stop it. */
+  private async tryWriteSample(): Promise<string | undefined> {
+    const [first] = listActiveAgents(this.dir)
+    if (first === undefined) return undefined
+    try {
+      await writeSampleData(this.dir, first, this.stop.signal)
+      return this.sample === 'written' ? SAMPLE_DESCRIPTION : undefined
+    } catch (error) {
+      return `The sample rows are incomplete until the next start. ${errorMessage(error)}`
+    }
+  }
+
+  private async printSampleOutcome(): Promise<void> {
+    const outcome = await this.writingSample
+    if (outcome !== undefined) this.print(outcome)
   }
 
   /** Without --detach: shows the cluster until it is time to stop, then stops it. */
@@ -188,6 +239,7 @@ export class LocalUp {
     } finally {
       screen.close()
     }
+    await this.printSampleOutcome()
     return last
   }
 
@@ -202,7 +254,10 @@ export class LocalUp {
       cluster,
       showNames: true,
       style: this.style,
-      notes: formatProvisionalNote(status),
+      notes: [
+        ...formatProvisionalNote(status),
+        ...(status && this.sample === 'pending' ? ['The sample rows are not written yet.'] : []),
+      ],
       footer: [...(status ? this.formatHints(status) : []), 'Press Ctrl-C to stop all agents.'],
     }
   }
@@ -220,11 +275,12 @@ export class LocalUp {
     if (status !== undefined) this.print(this.renderStatus(status))
     if (status !== undefined && showHints) this.print(['', ...this.formatHints(status)].join('\n'))
     let last = UNKNOWN_CLUSTER
-    await watchCluster({
+    const watching = watchCluster({
       ...this.createWatchOptions((cluster) => void (last = cluster)),
       onEvent: (event) =>
         this.print(formatEventLine(renderEventAdvice(event, this.style), this.colours)),
     })
+    await Promise.all([watching, this.printSampleOutcome()])
     return last
   }
 
@@ -298,6 +354,12 @@ export function formatDroppedFlags(
     ? ''
     : `Agent flags from the previous start (${dropped.join(', ')}) are not reused. Pass ` +
         'agent flags after two dashes: `local up -- FLAGS`.\n'
+}
+
+const FLAGS_NOTE = 'No sample rows are written, because flags choose the ring or the store.\n'
+
+function formatExistingNote(dir: string): string {
+  return `This cluster was created without sample rows. To get them, stop it and delete ${dir}.\n`
 }
 
 function formatStartingMessage({ length }: readonly LocalAgent[]): string {

@@ -42,8 +42,11 @@ export interface RangeStreamerDeps extends SharedTransferDeps {
   readonly settings: RangeStreamerSettings
   /** Whether client requests are being served, in which case streaming backs off. */
   readonly isBusy?: () => boolean
-  /** Called when all rows of a movement are durable on this node. */
-  readonly onMoveStreamed: (move: string) => void
+  /**
+   * Called when all rows of a movement are durable on this node, with the bytes that each source
+   * has sent since this process started.
+   */
+  readonly onMoveStreamed: (move: string, bytesBySource: ReadonlyMap<HostId, number>) => void
 }
 
 interface MoveJob {
@@ -130,7 +133,7 @@ export class RangeStreamer implements Pick<Service, 'answer'> {
     const done = await Promise.all(transfers.map((transfer) => this.streamWithRetries(transfer)))
     this.jobs.delete(move)
     if (this.shutdown.isStopped) return
-    if (done.every(Boolean)) this.deps.onMoveStreamed(move)
+    if (done.every(Boolean)) this.deps.onMoveStreamed(move, sumBytesBySource(transfers))
     await this.deps.journal
       .forgetFinishedMoves((each) => this.deps.cluster.isMoveInProgress(each))
       // If the journal cannot be pruned now, that happens after the next movement.
@@ -221,7 +224,7 @@ function computeProgress(
   now: Millis,
 ): StreamProgress {
   const fraction = computeDoneFraction(transfers)
-  const bytes = transfers.reduce((sum, transfer) => sum + transfer.bytes, 0)
+  const bytes = [...sumBytesBySource(transfers).values()].reduce((sum, each) => sum + each, 0)
   const gained = fraction - initialFraction
   const bytesLeft = gained > 0 ? Math.round((bytes * (1 - fraction)) / gained) : null
   const seconds = (now - startedAt) / 1000
@@ -242,6 +245,13 @@ function computeProgress(
     waitsFor: [...causes.keys()],
     causes: [...causes.values()],
   }
+}
+
+function sumBytesBySource(transfers: readonly RangeTransfer[]): Map<HostId, number> {
+  const sums = new Map<HostId, number>()
+  for (const { bytesBySource } of transfers)
+    for (const [source, bytes] of bytesBySource) sums.set(source, (sums.get(source) ?? 0) + bytes)
+  return sums
 }
 
 function computeDoneFraction(transfers: readonly RangeTransfer[]): number {

@@ -84,8 +84,8 @@ type TransferOutcome = { readonly kind: 'complete' } | { readonly kind: 'abandon
 
 export class RangeTransfer {
   readonly task: RangeStreamTask
-  /** Bytes of rows stored since this process started. */
-  bytes = 0
+  /** Bytes of rows stored since this process started. Bounded by the replicas of the range. */
+  readonly bytesBySource = new Map<HostId, number>()
   /** Why the transfer is blocked; undefined while it is making progress. */
   waitReason: WaitReason | undefined
   /** The pool in which `run` must hold a slot. */
@@ -344,7 +344,7 @@ export class RangeTransfer {
   private createSpanDeps({ hostId: source, hasLostRows = false }: StreamSource): SpanTransferDeps {
     const { deps, isMoveActive, timeoutMs } = this
     const countChunk = (bytes: number): void => {
-      this.bytes += bytes
+      this.bytesBySource.set(source, (this.bytesBySource.get(source) ?? 0) + bytes)
       this.waitReason = undefined
       deps.onChunk()
     }
