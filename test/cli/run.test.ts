@@ -452,7 +452,7 @@ describe('completion', () => {
 
   test('offers commands, flags and enumerated values', async () => {
     expect(await candidates('sta')).toEqual(['status'])
-    expect(await candidates('local', 're')).toEqual(['restart'])
+    expect(await candidates('local', 're')).toEqual(['resume', 'restart'])
     expect(await candidates('status', '--w')).toEqual(['--watch'])
     expect(await candidates('agent', '--profile', '')).toEqual(['lan', 'calm', 'wan'])
   })
