@@ -21,6 +21,7 @@ const UNREACHED_FILES: Readonly<Record<string, readonly string[]>> = {
     'cluster/reports/repair-metadata.ts',
     'cluster/reports/stop-safety.ts',
     'cluster/reports/suspected.ts',
+    'cluster/reports/vote-metadata.ts',
     'cluster/reports/waiting.ts',
     'gossip/setting-conflicts.ts',
   ],
