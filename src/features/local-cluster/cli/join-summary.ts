@@ -8,7 +8,7 @@ import type { MovesResponse } from '../../../client/change-schemas.js'
 import type { ClusterStatus } from '../../../cluster/reports/status.js'
 
 /** The bytes of rows that the new node has received from one node. */
-export interface StreamSource {
+export interface ReceivedBytes {
   readonly name: string
   readonly bytes: number
 }
@@ -26,7 +26,7 @@ export function formatProgress({ moves }: MovesResponse, name: string): string |
   return `  [${bar}] ${formatShare(fraction, 0)}, ${rangesDone} of ${ranges} ranges, ${formatBytes(bytes)}`
 }
 
-export function formatStreamingEnd(sources: readonly StreamSource[]): string {
+export function formatStreamingEnd(sources: readonly ReceivedBytes[]): string {
   return `  [${'#'.repeat(BAR_WIDTH)}] 100%, ${formatBytes(sumBytes(sources))}`
 }
 
@@ -35,7 +35,7 @@ export function formatJoinSummary(
   joiner: string,
   before: ClusterStatus | undefined,
   after: ClusterStatus,
-  sources: readonly StreamSource[],
+  sources: readonly ReceivedBytes[],
 ): string[] {
   const listOwners = (status: ClusterStatus | undefined) =>
     (status?.nodes ?? []).filter(({ state, tokens }) => state !== 'left' && tokens > 0)
@@ -60,6 +60,6 @@ export function formatJoinSummary(
   return formatTable([['Node', 'Owned before', 'Owns now', 'Streamed'], ...rows])
 }
 
-function sumBytes(sources: readonly StreamSource[]): number {
+function sumBytes(sources: readonly ReceivedBytes[]): number {
   return sources.reduce((sum, { bytes }) => sum + bytes, 0)
 }

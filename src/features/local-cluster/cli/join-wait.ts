@@ -20,7 +20,7 @@ import {
   formatJoinSummary,
   formatProgress,
   formatStreamingEnd,
-  type StreamSource,
+  type ReceivedBytes,
 } from './join-summary.js'
 import { readStderrTail } from './process.js'
 import { isRunning } from '../../../cli/client/local-agents.js'
@@ -47,7 +47,7 @@ interface JoinWaitOptions {
 interface JoinState {
   /** The last epoch that needs no printing; Infinity once no more events can be read. */
   epoch: number
-  sources: readonly StreamSource[] | undefined
+  sources: readonly ReceivedBytes[] | undefined
   rejection: string | undefined
 }
 
