@@ -4,16 +4,13 @@
  */
 import { randomBytes } from 'node:crypto'
 import { callAgent, parseApiUrl } from '../../../cli/client/api.js'
-import {
-  readLocalState,
-  writeLocalState,
-  type LocalAgent,
-} from '../../../cli/client/local-cluster-state.js'
+import { writeLocalState, type LocalAgent } from '../../../cli/client/local-cluster-state.js'
 import { CommandFailure } from '../../../cli/failure.js'
 import { formatBytes } from '../../../base/quantity.js'
 import { listDataDatacenters } from '../../../client/replication-factors.js'
 import { abortableSleep } from '../../../client/when-aborted.js'
 import { withFileLock } from '../../common/cli/file-lock.js'
+import { requireLocalState } from './cluster.js'
 
 const KEYSPACE = 'sample'
 const MAX_REPLICAS = 3
@@ -43,7 +40,8 @@ export async function writeSampleData(
   const retry = async (step: () => Promise<void>): Promise<void> => {
     while (!stop.aborted) {
       try {
-        return await step()
+        await step()
+        return
       } catch (error) {
         if (!(error instanceof CommandFailure) || performance.now() > deadline) throw error
       }
@@ -57,7 +55,7 @@ export async function writeSampleData(
     (_, i) => i * ROWS_PER_BATCH + 1,
   )
   await Promise.all(firstRows.map((first) => retry(() => writeBatch(url, first))))
-  if (!stop.aborted) await withFileLock(dir, () => Promise.resolve(markWritten(dir)))
+  if (!stop.aborted) await markWritten(dir)
 }
 
 async function requestKeyspace(url: string): Promise<void> {
@@ -89,7 +87,9 @@ async function writeBatch(url: string, first: number): Promise<void> {
   if (failed > 0) throw new CommandFailure(`${failed} rows were not stored by all their replicas.`)
 }
 
-function markWritten(dir: string): void {
-  const state = readLocalState(dir)
-  if (state !== undefined) writeLocalState(dir, { ...state, sample: 'written' })
+function markWritten(dir: string): Promise<void> {
+  return withFileLock(dir, () => {
+    writeLocalState(dir, { ...requireLocalState(dir), sample: 'written' })
+    return Promise.resolve()
+  })
 }
