@@ -13,6 +13,7 @@ import { withAbsence } from './draw-absence.js'
 import { withInterruptedStreaming } from './draw-interrupted-streaming.js'
 import { withEngineFault } from './draw-engine.js'
 import { withLongDeadNode } from './draw-long-dead-node.js'
+import { drawOutageScenario, findOutageOfSeed } from './draw-outage.js'
 import { withPartialPartition } from './draw-partial-partition.js'
 import { drawPolicies, isPolicySeed } from './draw-policies.js'
 import { withPrelude } from './draw-prelude.js'
@@ -45,6 +46,8 @@ export function drawRingScenario(seed: number): RingScenario {
 
 function drawWithDefaultThresholds(seed: number): RingScenario {
   if (isDrillSeed(seed)) return drawDrill(seed)
+  const outage = findOutageOfSeed(seed)
+  if (outage !== undefined) return drawOutageScenario(seed, outage)
   const random = Random.from(seed).fork('ring scenario')
   const requestScenario = pickRequestScenario(random.fork('wishes'))
   if (requestScenario !== undefined) return drawRequestScenario(seed, requestScenario)

@@ -2,6 +2,7 @@
  * Checks the requests that nodes make by themselves:
  *
  * - downtime: autoReplace removes a member only after a running quorum has missed it long enough.
+ * - way back: it removes no member that is up, nor one whose fellow victims have just begun to return.
  * - rule cache: evaluating the rules without their cache yields nothing new.
  * - own place: a node with an empty disk replaces its predecessor instead of joining beside it.
  * - policies: every automatic policy finishes once the faults have ended.
@@ -32,6 +33,11 @@ const SAMPLE_INTERVAL: Millis = 2000
  */
 const TOLERANCE: Millis = 60_000
 
+/** Members whose downtimes differ by no more than this have failed together. */
+const SAME_FAILURE: Millis = 20_000
+/** The voters must have rolled back a removal within this time of its target's return. */
+const ROLLBACK_TIME: Millis = 10_000
+
 /** Cached, because the same record is polled many times. */
 const getBalance = memoize((record: RingRecord): Balance | undefined =>
   parseClusterSettings(record.config).autoRebalance ? judgeBalance(record) : undefined,
@@ -48,6 +54,10 @@ export class PolicyChecks {
   private readonly downtimes = new Map<HostId, Millis>()
   /** When each member was last found to be due for autoReplace. */
   private readonly lastDueAt = new Map<HostId, Millis>()
+  /** Since when a quorum of voters has seen each member without a break. */
+  private readonly seenSince = new Map<HostId, Millis>()
+  /** For each member that is down, the last return of one in its datacenter that failed with it. */
+  private readonly fellowReturns = new Map<HostId, { hostId: HostId; at: Millis }>()
   private readonly operatorRequests = new Set<string>()
   /** Nodes whose join was rejected with a reason. */
   private readonly rejected = new Set<HostId>()
@@ -85,8 +95,15 @@ export class PolicyChecks {
     )
     const quorum = majority(voters.length)
     if (running.length < quorum) return
-    for (const { hostId } of record.members) {
-      const isSeen = running.filter((node) => node.isPresent(hostId)).length >= quorum
+    const seen = record.members.filter(
+      ({ hostId }) => running.filter((node) => node.isPresent(hostId)).length >= quorum,
+    )
+    for (const member of seen) this.noteReturn(member, record, now)
+    for (const member of record.members) {
+      const { hostId } = member
+      const isSeen = seen.includes(member)
+      if (isSeen) this.fellowReturns.delete(hostId)
+      else this.seenSince.delete(hostId)
       const downtime = isSeen ? 0 : (this.downtimes.get(hostId) ?? 0) + elapsed
       this.downtimes.set(hostId, downtime)
       if (autoReplace && downtime >= autoReplaceAfter * 1000 - TOLERANCE)
@@ -94,15 +111,58 @@ export class PolicyChecks {
     }
   }
 
-  /** Checks the removals that begin with a new record. */
+  private noteReturn({ hostId, dc }: RecordMember, { members }: RingRecord, now: Millis): void {
+    if (this.seenSince.has(hostId)) return
+    this.seenSince.set(hostId, now)
+    const downtime = this.downtimes.get(hostId) ?? 0
+    if (downtime < TOLERANCE) return
+    for (const other of members)
+      if (
+        other.dc === dc &&
+        Math.abs((this.downtimes.get(other.hostId) ?? 0) - downtime) <= SAME_FAILURE
+      )
+        this.fellowReturns.set(other.hostId, { hostId, at: now })
+  }
+
+  /** Whether a quorum of voters has lately missed a member for as long as autoReplace requires. */
+  wasDue(hostId: HostId, now: Millis): boolean {
+    return now - (this.lastDueAt.get(hostId) ?? -Infinity) <= TOLERANCE
+  }
+
+  /** Checks the automatic removals that begin or complete with a new record. */
   checkRemovals(parent: RingRecord, record: RingRecord, now: Millis): void {
     const [host] = this.hosts()
-    if (host === undefined || !parseClusterSettings(parent.config).autoReplace) return
+    const { autoReplace, autoReplaceAfter } = parseClusterSettings(parent.config)
+    if (host === undefined || !autoReplace) return
+    for (const { id, kind, nodes } of parent.moves) {
+      if (kind !== 'remove' || this.operatorRequests.has(id)) continue
+      for (const hostId of nodes) {
+        const upFor = Math.round(now - (this.seenSince.get(hostId) ?? now))
+        if (upFor > ROLLBACK_TIME && findRingMember(record, hostId) === undefined)
+          this.report(
+            'way back',
+            host,
+            `${getNodeName(parent, hostId)} is removed after it has been up for ${upFor} ms`,
+          )
+      }
+    }
     for (const { id, kind, nodes } of record.moves) {
       const isNew = parent.moves.every((move) => move.id !== id)
       if (kind !== 'remove' || !isNew || this.operatorRequests.has(id)) continue
       for (const hostId of nodes) {
-        if (now - (this.lastDueAt.get(hostId) ?? -Infinity) <= TOLERANCE) continue
+        const fellow = this.fellowReturns.get(hostId)
+        // A removal that includes the returned member was proposed before its return.
+        if (
+          fellow !== undefined &&
+          !nodes.includes(fellow.hostId) &&
+          now - fellow.at < autoReplaceAfter * 1000 - TOLERANCE
+        )
+          this.report(
+            'way back',
+            host,
+            `${getNodeName(parent, hostId)} is removed ${Math.round(now - fellow.at)} ms after the return of ${getNodeName(parent, fellow.hostId)}`,
+          )
+        if (this.wasDue(hostId, now)) continue
         const downtime = Math.round(this.downtimes.get(hostId) ?? 0)
         const what = `${getNodeName(parent, hostId)} is removed after ${downtime} ms of observed downtime`
         this.report('downtime', host, what)
@@ -122,10 +182,13 @@ export class PolicyChecks {
     }
   }
 
-  /** What the policies have yet to do. A dead member stays only if a keyspace needs its rack. */
-  findUnfinished(record: RingRecord): string[] {
+  /**
+   * What the policies have yet to do. A dead member stays only if a keyspace needs its rack.
+   * @param kept the names of dead members that the scenario expects to stay
+   */
+  findUnfinished(record: RingRecord, kept?: readonly string[]): string[] {
     const live = this.hosts().filter(({ node }) => node !== undefined)
-    const dead = this.listDeadMembers(record)
+    const dead = this.listDeadMembers(record, kept)
     const outside = live.filter(({ hostId }) => {
       const isKnown =
         (findRingMember(record, hostId) ?? findBannedNode(record, hostId)) !== undefined
@@ -143,9 +206,12 @@ export class PolicyChecks {
     return getBalance(record) === 'due' ? ['the ring is not rebalanced'] : []
   }
 
-  listDeadMembers({ members }: RingRecord): RecordMember[] {
+  listDeadMembers({ members }: RingRecord, kept: readonly string[] = []): RecordMember[] {
     const live = this.hosts().filter(({ node }) => node !== undefined)
-    return members.filter((member) => live.every(({ hostId }) => hostId !== member.hostId))
+    return members.filter(
+      (member) =>
+        !kept.includes(member.name) && live.every(({ hostId }) => hostId !== member.hostId),
+    )
   }
 
   /** Whether the ring stays above `rebalanceAbove`, because no pass is known that gains enough. */

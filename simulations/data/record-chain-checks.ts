@@ -43,6 +43,7 @@ interface ChainObserver {
   readonly exemptions: Exemptions
   now(): Millis
   count(what: string): void
+  wasCutOffForLong(hostId: string): boolean
   reportViolation(check: RingCheckName, host: VirtualHost, what: string): void
   /**
    * Called when a new record appears.
@@ -199,6 +200,7 @@ export class RecordChainChecks {
       hosts: this.hosts(),
       unchangedFor: now - this.changedAt,
       getDowntime: (hostId) => now - (this.lastStepAt.get(hostId) ?? 0),
+      wasCutOffForLong: (hostId) => this.observer.wasCutOffForLong(hostId),
     })
     for (const what of unrequested) this.report(host, what)
     for (const what of this.findPrematureReads(parent, record)) this.report(host, what)

@@ -51,11 +51,11 @@ export async function runRecoveryPhase(
 /** Checks that the automatic policies finish without an operator. */
 export async function checkPoliciesFinish(
   cluster: RingCluster,
-  { within, ephemeral }: Policies,
+  { within, ephemeral, outage }: Policies,
 ): Promise<void> {
   const { checks } = cluster
   const listUnfinished = (): string[] =>
-    checks.newest === undefined ? [] : checks.policies.findUnfinished(checks.newest)
+    checks.newest === undefined ? [] : checks.policies.findUnfinished(checks.newest, outage?.kept)
   const isDone = (): boolean => cluster.shouldStop || listUnfinished().length === 0
   await cluster.waitFor(isDone, within, OPERATOR_INTERVAL_MS)
   // Two killed ephemeral members can be most of a committee. Their successors have no `expect`,
@@ -69,7 +69,7 @@ export async function checkPoliciesFinish(
   for (const unfinished of listUnfinished())
     cluster.reportViolation('policies', `${unfinished} after ${within} ms without faults`)
   if (checks.newest === undefined || listUnfinished().length > 0) return
-  if (checks.policies.listDeadMembers(checks.newest).length > 0)
+  if (checks.policies.listDeadMembers(checks.newest, outage?.kept).length > 0)
     checks.exemptions.allow('a dead member stays if a keyspace needs its rack')
   else if (checks.policies.staysUneven(checks.newest))
     checks.exemptions.allow('a ring stays uneven if no known token moves gain enough')

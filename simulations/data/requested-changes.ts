@@ -21,6 +21,8 @@ export interface ChangeContext {
   readonly unchangedFor: Millis
   /** The time since a node last took a step. */
   readonly getDowntime: (hostId: HostId) => Millis
+  /** Whether a node, which may be running, was out of the voters' reach until autoReplace was due. */
+  readonly wasCutOffForLong: (hostId: HostId) => boolean
 }
 
 export class RequestedChangeCheck {
@@ -101,7 +103,7 @@ export class RequestedChangeCheck {
  */
 function mayRemoveAutomatically(
   hostId: HostId,
-  { parent, hosts, getDowntime }: ChangeContext,
+  { parent, hosts, getDowntime, wasCutOffForLong }: ChangeContext,
 ): boolean {
   const { autoReplace, autoReplaceAfter } = parseClusterSettings(parent.config)
   const isAlive = hosts.some((host) => host.hostId === hostId && host.node !== undefined)
@@ -111,7 +113,8 @@ function mayRemoveAutomatically(
   )
   return (
     isRollingBack ||
-    (autoReplace && isLongAgo(getDowntime(hostId), autoReplaceAfter)) ||
+    (autoReplace &&
+      (isLongAgo(getDowntime(hostId), autoReplaceAfter) || wasCutOffForLong(hostId))) ||
     (!isAlive && hosts.some(({ node }) => node?.hasEphemeralMembers() === true))
   )
 }

@@ -113,6 +113,7 @@ export class RingChecks implements ClientObserver, RingCheckContext {
       exemptions: this.exemptions,
       now,
       count: (what) => this.count(what),
+      wasCutOffForLong: (hostId) => this.isUnattended && this.policies.wasDue(hostId, now()),
       reportViolation: (check, host, what) => this.reportViolation(check, host, what),
       onRecordCommitted: (encoded, parent) => this.onRecordCommitted(encoded, parent),
       onRecovery: (record) => this.serving.restartAt(record),

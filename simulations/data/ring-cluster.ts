@@ -64,8 +64,10 @@ export class RingCluster {
     this.seed = seed
     this.random = Random.from(seed).fork('data')
     this.olderBuilds = new Set(scenario.olderBuilds?.map(({ name }) => name))
+    const outage = scenario.policies?.outage
     const world = new World({
       seed,
+      ...(outage && { settings: { minTombstoneAge: outage.minTombstoneAge } }),
       links: scenario.links,
       expect: scenario.initialSize,
       tokens: scenario.tokens,

@@ -132,6 +132,8 @@ export type RingCheckName =
   /** A member was removed without justification. */
   | 'giving up'
   | 'history'
+  /** An outage keeps a dead node of another datacenter in the ring. */
+  | 'independence'
   | 'liveness'
   /** A change moves data in a datacenter that it does not concern. */
   | 'locality'
@@ -166,6 +168,8 @@ export type RingCheckName =
   | 'tokens'
   /** A dead voter is not replaced, or a change waits for good without a remedy. */
   | 'waits'
+  /** The cluster does not heal after an outage, or a policy removes a member that is coming back. */
+  | 'way back'
   /** The ring does not reflect an operator's last request. */
   | 'wishes'
   | 'work'

@@ -19,6 +19,7 @@ import {
 } from './final-repair-checks.js'
 import { checkBesideMembers } from './member-checks.js'
 import { checkNewAddress } from './new-address-check.js'
+import { checkHealed, scheduleBystanderCheck } from './outage-checks.js'
 import {
   checkPoliciesFinish,
   checkProgressWithDeadNode,
@@ -88,6 +89,7 @@ export class RingRun {
     if (drill !== undefined) return this.createOutcome(await runDrill(cluster, drill))
     if (policies === undefined) return this.createOutcome(await this.recoverAndVerify())
     await checkPoliciesFinish(cluster, policies)
+    if (policies.outage !== undefined) await checkHealed(cluster, policies.outage)
     return this.createOutcome(null)
   }
 
@@ -98,6 +100,8 @@ export class RingRun {
     this.faultsStartedAt = start
     for (const { name, until } of scenario.olderBuilds ?? [])
       world.after(until, () => cluster.upgradeBuild(world.host(name)))
+    if (scenario.policies?.outage !== undefined)
+      scheduleBystanderCheck(cluster, scenario.policies.outage)
     clients.start()
     if (scenario.repairInterval !== undefined)
       this.repeatCheck(() => checks.replicas.checkWatermarks('current'))

@@ -128,6 +128,17 @@ export interface Policies {
   readonly ephemeral: boolean
   /** The automatic policies must have finished this long after the faults. */
   readonly within: Millis
+  /** Present if the steps are an outage from which the cluster must come back. */
+  readonly outage?: OutageExpectations
+}
+
+export interface OutageExpectations {
+  /** The agents' setting of this name. */
+  readonly minTombstoneAge: Millis
+  /** The nodes that never return, and that must stay members because a keyspace needs them. */
+  readonly kept: readonly string[]
+  /** A node that dies in another datacenter, and the time by which it must have been removed. */
+  readonly bystander?: { readonly node: string; readonly removedBy: Millis }
 }
 
 export interface RingScenario {

@@ -64,6 +64,7 @@ function validateNodeReferences({
   steps,
   deadNode,
   prelude,
+  policies,
 }: RingScenarioFile): FileProblem[] {
   const stepReferences = steps.map(({ action }, i) => ({
     path: `steps.${i}.action`,
@@ -77,12 +78,16 @@ function validateNodeReferences({
   ])
   if (prelude?.shutdown?.staysDown !== undefined)
     preludeReferences.push(['shutdown.staysDown', prelude.shutdown.staysDown])
+  const { kept = [], bystander } = policies?.outage ?? {}
+  const outageReferences = kept.map((name, i): NodeReference => [`kept.${i}`, name])
+  if (bystander !== undefined) outageReferences.push(['bystander.node', bystander.node])
   return validateNodeNames(
     nodes,
     [
       ...stepReferences,
       { path: 'deadNode', names: deadNodeReferences },
       { path: 'prelude', names: preludeReferences },
+      { path: 'policies.outage', names: outageReferences },
     ],
     indexLocations(nodes),
   )

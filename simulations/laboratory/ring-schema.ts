@@ -190,6 +190,13 @@ export const ringScenarioSchema = v.strictObject({
       joinerTimeout: span,
       ephemeral: v.optional(flag, false),
       within: span,
+      outage: v.exactOptional(
+        v.strictObject({
+          minTombstoneAge: span,
+          kept: others,
+          bystander: v.exactOptional(v.strictObject({ node: name, removedBy: span })),
+        }),
+      ),
     }),
   ),
   /** Replaces the recovery phase. Each round holds a replica in a faulty state and acts on the verdicts. */

@@ -76,7 +76,13 @@ test('a change that a node may request by itself does not excuse another one in 
     createChangeRequest(NO_AUTHOR, 0, 0, { kind: 'drop', name: KEYSPACE }),
   ]
   const settled = requests.map(({ id }) => ({ ...at(record.settled, 0), id }))
-  const context = { parent: record, hosts: [], unchangedFor: 0, getDowntime: () => 0 }
+  const context = {
+    parent: record,
+    hosts: [],
+    unchangedFor: 0,
+    wasCutOffForLong: () => false,
+    getDowntime: () => 0,
+  }
   const countViolations = (): number => check.findViolations({ ...record, settled }, context).length
   expect(countViolations()).toBe(2)
   check.recordRequests(requests)
