@@ -23,6 +23,8 @@ export const hasLongDeadNode: ScenarioFilter = ({ prelude }) => prelude?.death !
 /** The automatic policies must cope without an operator. */
 export const isUnattended: ScenarioFilter = ({ policies }) => policies !== undefined
 
+export const isOutage: ScenarioFilter = ({ policies }) => policies?.outage !== undefined
+
 /** A whole datacenter fails at the end. */
 export const losesDatacenter: ScenarioFilter = ({ failover }) => failover === true
 

@@ -5,12 +5,15 @@ import type { HostId } from '../../../gossip/identity.js'
 import { NO_AUTHOR, type ChangeRequest, type RingChange } from '../../change-request.js'
 import { parseClusterSettings } from '../../cluster-settings.js'
 import type { Peers } from '../state/peers.js'
-import { getNodeName, type RingRecord } from '../../record/record.js'
+import { cannotCompleteWithout } from '../../plan/barriers.js'
+import { EMPTY_PLANNER_INPUTS, indexAcks } from '../../plan/plan.js'
+import { formatNodeNames, getNodeName, type RingRecord } from '../../record/record.js'
 import { isWorthRebalancing } from './auto-rebalance.js'
-import { isExemptFromAutoReplace } from '../requests/cancel-requests.js'
+import { isAutoRemoval } from './auto-replace.js'
+import { createVoterRollback, isExemptFromAutoReplace } from '../requests/cancel-requests.js'
 import { predictChangeRisks } from '../preview/change-risks.js'
 import { DETECTION_SPREAD_MS } from './join-cancellation.js'
-import { decodeLoad } from '../wire/load-metadata.js'
+import { decodeLoad, type MemberLoad } from '../wire/load-metadata.js'
 import { findJoinMove } from '../preview/preview.js'
 
 /** Nodes that went down within this window are removed together. */
@@ -22,7 +25,7 @@ export const SECOND_MS: Millis = 1000
  * does, or if the request has an author. Used both to withdraw requests and to object to proposals.
  */
 export function findPolicyObjection(
-  { author, change }: ChangeRequest,
+  { id, author, change }: ChangeRequest,
   record: RingRecord,
   peers: Peers,
   now: Millis,
@@ -41,7 +44,9 @@ export function findPolicyObjection(
       )
       if (exempt !== undefined) return `the removal of ${getNodeName(record, exempt)} was cancelled`
       const minDowntime = autoReplaceAfter * SECOND_MS - CORRELATED_FAILURE_WINDOW_MS
-      const recentlyUp = hostIds.find((id) => (peers.downtime.downFor(id, now) ?? 0) < minDowntime)
+      const recentlyUp = hostIds.find(
+        (hostId) => (peers.downtime.downFor(hostId, now) ?? 0) < minDowntime,
+      )
       return recentlyUp === undefined
         ? findRiskObjection(change, record, peers)
         : `${getNodeName(record, recentlyUp)} has not been down long enough, as seen by this voter`
@@ -51,13 +56,30 @@ export function findPolicyObjection(
       return isWorthRebalancing(record)
         ? findRiskObjection(change, record, peers)
         : 'the ring is already balanced'
-    case 'replaceVoters':
     case 'cancel':
       // An operator's cancellation of an automatic request has no author either.
+      return id === createVoterRollback(change.move).id
+        ? findObjectionToRollback(change.move, record, peers)
+        : undefined
+    case 'replaceVoters':
       return undefined
     default:
       return `the request has no author, and no automatic policy requests ${change.kind}`
   }
+}
+
+/**
+ * An automatic removal is rolled back only if a majority sees a reason. Otherwise one voter that
+ * reaches the target would keep undoing what the others keep starting.
+ */
+function findObjectionToRollback(id: string, record: RingRecord, peers: Peers): string | undefined {
+  const move = record.moves.find((each) => each.id === id)
+  if (move === undefined || move.stage === 'back' || !isAutoRemoval(move)) return undefined
+  if (move.nodes.some((hostId) => peers.isPresent(hostId))) return undefined
+  const absent = record.members.map(({ hostId }) => hostId).filter((each) => !peers.isPresent(each))
+  return cannotCompleteWithout(record, move, new Set(absent), indexAcks(EMPTY_PLANNER_INPUTS))
+    ? undefined
+    : `this voter has not seen the return of ${formatNodeNames(record, move.nodes)}`
 }
 
 /** Describes the first risk of an automatic change, which then must not start. */
@@ -66,11 +88,15 @@ export function findRiskObjection(
   record: RingRecord,
   peers: Peers,
 ): string | undefined {
+  return predictChangeRisks(record, [change], getPublishedLoads(peers))[0]?.what
+}
+
+export function getPublishedLoads(peers: Peers): ReadonlyMap<HostId, MemberLoad> {
   const loads = [...peers.getPublishedValues(LOAD_METADATA_KEY)].flatMap(([hostId, value]) => {
     const load = decodeLoad(value)
     return load === undefined ? [] : [[hostId, load] as const]
   })
-  return predictChangeRisks(record, [change], new Map(loads))[0]?.what
+  return new Map(loads)
 }
 
 /** The generation distinguishes a failure from one before the node's last restart. */

@@ -50,6 +50,8 @@ import {
   isWorthRebalancing,
   fingerprintOwnership,
 } from './auto-rebalance.js'
+import { chooseAutoRemoval, createAutoRemovalRequest, isAutoRemoval } from './auto-replace.js'
+import { isSameChange } from '../requests/request-predicates.js'
 import { createVoterRollback, isExemptFromAutoReplace } from '../requests/cancel-requests.js'
 import { findMembersPendingRemoval, isPostponable } from './join-cancellation.js'
 import { JoinRule } from './join-rule.js'
@@ -61,6 +63,7 @@ import {
   findPolicyObjection,
   findRiskObjection,
   getGeneration,
+  getPublishedLoads,
 } from './policy-objections.js'
 import type { RuleDeps, RuleContext } from './rule-inputs.js'
 import { findSafelyRemovable } from './safe-removal.js'
@@ -190,9 +193,14 @@ export class AutomaticRules {
 
   private evaluate(context: RuleContext): void {
     const { record } = context
-    this.deps.peers.downtime.update(record, context.now, !isNonVoterInLargeRing(record, this.self))
+    const { peers } = this.deps
+    peers.downtime.update(record, context.now, !isNonVoterInLargeRing(record, this.self))
     this.dueAt = NEVER
     const isVoting = isVoter(record, this.self)
+    // Other members need the downtimes only to predict what autoReplace will do.
+    const tracksReturns = isVoting || parseClusterSettings(record.config).autoReplace
+    const absent = tracksReturns ? peers.listAbsentMembers(record, this.self) : []
+    peers.downtime.trackReturns(record, absent, context.now)
     this.isRingLost = this.detectLostRing(context)
     this.reconcileRequests('join', this.joinRule.evaluate(context), context)
     this.scheduleEvaluation(this.joinRule.wakeAt, context.now)
@@ -409,22 +417,22 @@ export class AutomaticRules {
       this.scheduleEvaluation(removeAt, now)
       return existing
     }
-    const removal = this.createAutoRemoval(overdue, downMembers, context)
+    const removal = this.createAutoRemoval(overdue, context)
     return removal === undefined ? existing : [removal]
   }
 
-  /** Returns undefined if the overdue members cannot be removed safely, or requests are pending for them. */
+  /** Returns undefined if no overdue member can be removed, or if requests are pending for them. */
   private createAutoRemoval(
     overdue: readonly DownMember[],
-    downMembers: readonly DownMember[],
     context: RuleContext,
   ): ChangeRequest | undefined {
     const { record, now } = context
     const { peers, requests } = this.deps
-    const changes = requests.refreshPending(record, now).map(({ change }) => change)
+    const pending = requests.refreshPending(record, now)
     // Skip nodes that are in a movement or that a pending request replaces.
     const alreadyHandled = new Set(record.moves.flatMap(({ nodes }) => nodes))
-    for (const change of changes) if (change.kind === 'replace') alreadyHandled.add(change.hostId)
+    for (const { change } of pending)
+      if (change.kind === 'replace') alreadyHandled.add(change.hostId)
     const candidates = overdue
       .map(({ hostId }) => hostId)
       .filter(
@@ -432,17 +440,17 @@ export class AutomaticRules {
           !alreadyHandled.has(id) && !isExemptFromAutoReplace(record, id, getGeneration(id, peers)),
       )
     if (candidates.length === 0) return undefined
-    const down = new Set(downMembers.map(({ hostId }) => hostId))
-    // Put as many dead nodes as fit into one removal. Two removals would wait for each other's
-    // nodes and never start.
-    const hostIds = findSafelyRemovable(record, candidates, down).slice(0, MAX_HOSTS_PER_REQUEST)
-    const pendingRemoval = new Set(
-      changes.flatMap((change) => (change.kind === 'remove' ? change.hostIds : [])),
+    const down = new Set(peers.listAbsentMembers(record, this.self).map(({ hostId }) => hostId))
+    const { hostIds, held } = chooseAutoRemoval(record, candidates, down, getPublishedLoads(peers))
+    if (held.length > 0) this.scheduleEvaluation(now + RISK_POLL_INTERVAL_MS, now)
+    const removedByOperators = pending.flatMap(({ author, change }) =>
+      author !== NO_AUTHOR && change.kind === 'remove' ? change.hostIds : [],
     )
-    if (hostIds.every((hostId) => pendingRemoval.has(hostId))) return undefined
-    const removal = { kind: 'remove', hostIds, loseData: false } as const
-    if (this.pollRisk(removal, context)) return undefined
-    return createVoterRequest(context, removal, this.fingerprint(overdue))
+    if (hostIds.every((hostId) => removedByOperators.includes(hostId))) return undefined
+    const request = createAutoRemovalRequest(record.epoch, hostIds)
+    // A request that has to wait keeps its ID, by which an operator may cancel it.
+    const isPending = pending.some(({ change }) => isSameChange(change, request.change))
+    return isPending ? undefined : request
   }
 
   /** Polls whether an automatic change has a risk. A change of free space wakes no rule. */
@@ -496,7 +504,7 @@ export class AutomaticRules {
     }
     const rebalance = { kind: 'rebalance', bar: AUTO_REBALANCE_MAX_IMBALANCE } as const
     return isWorthRebalancing(record) && !this.pollRisk(rebalance, context)
-      ? [createVoterRequest(context, rebalance, '')]
+      ? [createVoterRequest(context, rebalance)]
       : []
   }
 
@@ -520,7 +528,7 @@ export class AutomaticRules {
    * Rolls back movements that cannot complete: those that wait for a node that is being removed,
    * and those whose joining node is dead while another change, or the rest of its batch, waits.
    * If the movement is already rolling back, its dead joining node is removed, so that the barrier
-   * skips it.
+   * skips it. Also takes back the removals of autoReplace.
    */
   private planMoveRollbacks(context: RuleContext): readonly ChangeRequest[] {
     const { record, localAcks, blocked, now } = context
@@ -544,9 +552,28 @@ export class AutomaticRules {
         requests.local.undecided.some(({ id }) => id === rollback.id) ||
         this.pollAutoReplaceDue(move, context)
       if (blocksOtherChanges && this.pollJoinerTimeout(move, now)) return [rollback]
+      if (this.pollAutoRemovalObsolete(move.whole, context)) return [rollback]
       if (!doomed.includes(move.id)) return []
       return [isPostponable(record, move, gone) ? createVoterPostponement(move.id) : rollback]
     })
+  }
+
+  /**
+   * Polls whether a removal by autoReplace must end: a target has returned, or it needs members that
+   * are overdue themselves. If those are held back, it would block the ranges of all datacenters.
+   */
+  private pollAutoRemovalObsolete(move: Move, { record, localAcks, now }: RuleContext): boolean {
+    if (!isAutoRemoval(move)) return false
+    const { peers } = this.deps
+    if (move.nodes.some((hostId) => peers.isPresent(hostId))) return true
+    const timeout = parseClusterSettings(record.config).autoReplaceAfter * SECOND_MS
+    const overdue = peers
+      .listAbsentMembers(record, this.self)
+      .map(({ hostId }) => hostId)
+      .filter((hostId) => this.pollDowntime(peers.downtime.absentFor(hostId, now), timeout, now))
+    if (overdue.every((hostId) => move.nodes.includes(hostId))) return false
+    const acks = indexAcks(collectAcks(record, peers, localAcks))
+    return cannotCompleteWithout(record, move, new Set(overdue), acks)
   }
 
   /** Polls whether autoReplace is due for a node that the movement brings in or replaces. */
@@ -582,15 +609,12 @@ export class AutomaticRules {
 }
 
 /**
- * Creates an authorless request that all voters derive identically. A hash of the record and `salt`
+ * Creates an authorless request that all voters derive identically. A hash of the record
  * distinguishes it from the same change requested at another time.
  */
-function createVoterRequest(
-  { current, record }: RuleContext,
-  change: RingChange,
-  salt: string,
-): ChangeRequest {
-  const hash = digestHex(encodeUtf8(`${current.digest} ${salt}`))
+function createVoterRequest({ current, record }: RuleContext, change: RingChange): ChangeRequest {
+  // The trailing space keeps the IDs equal to those that voters of older versions derive.
+  const hash = digestHex(encodeUtf8(`${current.digest} `))
   return createChangeRequest(
     NO_AUTHOR,
     record.epoch,

@@ -5,11 +5,21 @@
  * Time counts only while this process runs and sees a quorum of the ring's voters. A node that was
  * off, paused or partitioned cannot tell whether a member was down, so that time is no evidence.
  * The measurements are not persisted: after a restart they begin at zero.
+ *
+ * Members of a datacenter that are down together are one outage, and rarely all return at the same
+ * moment. When one returns, the downtime of the others therefore begins again.
  */
 import type { Millis, MonotonicMillis } from '../../../base/machine.js'
 import type { HostId } from '../../../gossip/identity.js'
 import { isGone, isPresent, type MemberState } from '../../../gossip/precedence.js'
-import { majority, findRingMember, getRingVoters, type RingRecord } from '../../record/record.js'
+import {
+  majority,
+  findBannedNode,
+  findRingMember,
+  getRingVoters,
+  type RecordMember,
+  type RingRecord,
+} from '../../record/record.js'
 
 /** The gossiped state of each member, and when it last changed. Unknown members give undefined. */
 interface MemberStates {
@@ -28,6 +38,13 @@ interface Gap {
   to: Millis
 }
 
+interface Absence {
+  readonly dc: string
+  readonly since: Millis
+  /** When the last other member of the same outage returned. */
+  lastReturnAt: Millis | undefined
+}
+
 export class DowntimeTracker {
   private readonly members: MemberStates
   private observedFrom: Millis
@@ -41,6 +58,8 @@ export class DowntimeTracker {
    * unknown member may have left on purpose so long ago that gossip has dropped its tombstone.
    */
   private readonly presumedDown: Set<HostId>
+  /** The ring members that were absent at the last call of `trackReturns`. */
+  private absences: ReadonlyMap<HostId, Absence> = new Map()
 
   /** @param expected the members that an earlier run of this node knew, and that had not left */
   constructor(members: MemberStates, startedAt: Millis, expected: readonly HostId[]) {
@@ -80,6 +99,30 @@ export class DowntimeTracker {
   }
 
   /**
+   * Notes the members that have returned or been replaced since the last call. A return belongs to
+   * the outage of another member if it ends an absence at least half as long. So a member that keeps
+   * restarting cannot put off the removal of a dead one for ever.
+   */
+  trackReturns(record: RingRecord, absent: readonly RecordMember[], now: Millis): void {
+    const previous = this.absences
+    this.absences = new Map(
+      absent.map(({ hostId, dc }) => {
+        const { lastReturnAt } = previous.get(hostId) ?? {}
+        return [hostId, { dc, since: this.findStart(hostId), lastReturnAt }]
+      }),
+    )
+    for (const [hostId, { dc, since }] of previous) {
+      if (this.absences.has(hostId)) continue
+      const isReplaced = findBannedNode(record, hostId)?.as === 'replaced'
+      if (!isReplaced && !isPresent(this.members.state(hostId) ?? 'down')) continue
+      const missedFor = this.measureObserved(since, now)
+      for (const other of this.absences.values())
+        if (other.dc === dc && 2 * missedFor >= this.measureObserved(other.since, now))
+          other.lastReturnAt = now
+    }
+  }
+
+  /**
    * Called once gossip has an entry for the member, which from then on provides the start of its
    * absence.
    */
@@ -110,17 +153,23 @@ export class DowntimeTracker {
    */
   absentFor(hostId: HostId, now: Millis): Millis | undefined {
     if (isPresent(this.members.state(hostId) ?? 'down')) return undefined
-    const from = this.findStart(hostId)
+    return this.measureObserved(this.findStart(hostId), now)
+  }
+
+  private measureObserved(from: Millis, now: Millis): Millis {
     let observed = now - from
     for (const gap of this.gaps)
       observed -= Math.max(0, Math.min(gap.to, now) - Math.max(gap.from, from))
     return observed
   }
 
-  /** Like `absentFor`, but also undefined if the member has left on purpose, or may have. */
+  /**
+   * The downtime that counts towards autoReplace. Like `absentFor`, but only since the last return in
+   * the member's outage, and also undefined if the member has left on purpose, or may have.
+   */
   downFor(hostId: HostId, now: Millis): Millis | undefined {
     const isDown = this.members.state(hostId) === 'down' || this.isPresumedDown(hostId)
-    return isDown ? this.absentFor(hostId, now) : undefined
+    return isDown ? this.measureObserved(this.findDowntimeStart(hostId), now) : undefined
   }
 
   /** When a member would have gone down if all its downtime had been observed without a gap. */
@@ -128,9 +177,14 @@ export class DowntimeTracker {
     // Any time after the last closed gap gives the same result.
     const lastGap = this.gaps.at(-1)
     const end = lastGap?.to === Infinity ? lastGap.from : (lastGap?.to ?? 0)
-    const at = Math.max(end, this.findStart(hostId))
+    const at = Math.max(end, this.findDowntimeStart(hostId))
     const downFor = this.downFor(hostId, at)
     return downFor === undefined ? undefined : at - downFor
+  }
+
+  private findDowntimeStart(hostId: HostId): Millis {
+    const start = this.findStart(hostId)
+    return Math.max(start, this.absences.get(hostId)?.lastReturnAt ?? start)
   }
 
   private findStart(hostId: HostId): Millis {

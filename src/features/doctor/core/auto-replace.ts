@@ -2,16 +2,16 @@
 import type { WallMillis } from '../../../base/machine.js'
 import { EPHEMERAL_METADATA_KEY } from '../../../base/metadata-keys.js'
 import { isExemptFromAutoReplace } from '../../../cluster/changes/requests/cancel-requests.js'
-import {
-  predictChangeRisks,
-  type ChangeRisk,
-} from '../../../cluster/changes/preview/change-risks.js'
+import type { ChangeRisk } from '../../../cluster/changes/preview/change-risks.js'
 import { getMemberLoads } from '../../../cluster/changes/wire/load-metadata.js'
 import {
   CORRELATED_FAILURE_WINDOW_MS,
   SECOND_MS,
 } from '../../../cluster/changes/rules/policy-objections.js'
-import { findAwaitedNodes } from '../../../cluster/changes/preview/preview.js'
+import {
+  awaitsDownMembers,
+  chooseAutoRemoval,
+} from '../../../cluster/changes/rules/auto-replace.js'
 import { findSafelyRemovable } from '../../../cluster/changes/rules/safe-removal.js'
 import { parseClusterSettings } from '../../../cluster/cluster-settings.js'
 import { getNodeName, type RingRecord } from '../../../cluster/record/record.js'
@@ -39,13 +39,15 @@ export function checkAutoReplace(
   const { autoReplace, autoReplaceAfter } = parseClusterSettings(record.config)
   if (!autoReplace || outage.quorumLoss === 'voters') return []
   const candidates = listCandidates(record, outage, view, autoReplaceFrom)
-  const { removable, risks } = predictRemovals(record, candidates, outage, view)
-  const expiring = candidates.slice(0, removable).map(({ node, since }) => {
-    const secondsLeft = Math.max(0, Math.ceil(autoReplaceAfter - (now - since) / SECOND_MS))
-    return createFinding('node.expiring', { node, secondsLeft })
-  })
-  if (risks.length === 0) return expiring
-  const nodes = candidates.slice(removable).map(({ node }) => node)
+  const { removed, held, risks } = predictRemovals(record, candidates, outage, view)
+  const expiring = candidates
+    .filter(({ hostId }) => removed.has(hostId))
+    .map(({ node, since }) => {
+      const secondsLeft = Math.max(0, Math.ceil(autoReplaceAfter - (now - since) / SECOND_MS))
+      return createFinding('node.expiring', { node, secondsLeft })
+    })
+  if (held.length === 0) return expiring
+  const nodes = candidates.filter(({ hostId }) => held.includes(hostId)).map(({ node }) => node)
   return [...expiring, createFinding('policy.waits', { policy: 'autoReplace', nodes, risks })]
 }
 
@@ -79,33 +81,34 @@ function listCandidates(
 }
 
 /**
- * Returns how many of the candidates are removed, and the risks that hold back the rest. Members
- * that failed together are removed together. So are those whose removal needs a later candidate.
+ * Makes the voters' choice for each time at which candidates become due. Members that failed
+ * together become due together.
  */
 function predictRemovals(
   record: RingRecord,
   candidates: readonly Candidate[],
   { down }: Outage,
   view: GossipView,
-): { readonly removable: number; readonly risks: readonly ChangeRisk[] } {
-  const predict = (count: number): { risks: ChangeRisk[]; completes: boolean } => {
-    const hostIds = candidates.slice(0, count).map(({ hostId }) => hostId)
-    const removal = { kind: 'remove', hostIds: hostIds.sort(), loseData: false } as const
-    const risks = predictChangeRisks(record, [removal], getMemberLoads(view))
-    const completes =
-      risks.length === 0 &&
-      (count === down.size || findAwaitedNodes(record, removal, (id) => down.has(id)).length === 0)
-    return { risks, completes }
+): {
+  readonly removed: ReadonlySet<HostId>
+  readonly held: readonly HostId[]
+  readonly risks: readonly ChangeRisk[]
+} {
+  const loads = getMemberLoads(view)
+  const removed = new Set<HostId>()
+  const chooseAmongFirst = (count: number) => {
+    const overdue = candidates.slice(0, count).map(({ hostId }) => hostId)
+    const choice = chooseAutoRemoval(record, overdue, down, loads)
+    if (choice.hostIds.length > 0 && !awaitsDownMembers(record, choice.hostIds, down))
+      for (const hostId of choice.hostIds) removed.add(hostId)
+    return choice
   }
-  if (candidates.length === 0 || predict(candidates.length).completes)
-    return { removable: candidates.length, risks: [] }
-  let removable = 0
+  const { held, risks } = chooseAmongFirst(candidates.length)
+  // A member that is due earlier may be removed before the rest of its rack causes a risk.
   for (const [index, { since }] of candidates.entries()) {
-    const gap = (candidates[index + 1]?.since ?? Infinity) - since
-    if (gap <= CORRELATED_FAILURE_WINDOW_MS) continue
-    const { risks, completes } = predict(index + 1)
-    if (risks.length > 0) return { removable, risks }
-    if (completes) removable = index + 1
+    const gap = (candidates[index + 1]?.since ?? since) - since
+    if (gap > CORRELATED_FAILURE_WINDOW_MS && removed.size < candidates.length)
+      chooseAmongFirst(index + 1)
   }
-  return { removable, risks: [] }
+  return { removed, held: held.filter((hostId) => !removed.has(hostId)), risks }
 }

@@ -1,0 +1,221 @@
+/** Tests what autoReplace does during the outage of several members, and how each of its holds ends. */
+import { describe, expect, test } from '@jest/globals'
+import type { VirtualHost } from '../../../simulations/host.js'
+import { World } from '../../../simulations/world.js'
+import type { ProtocolSettings } from '../../../src/gossip/protocol-settings.js'
+import { networkTopologyStrategy } from '../../../src/ring/replication.js'
+import { diagnoseAt } from './doctor-helpers.js'
+import {
+  getRingRecord,
+  listRecordedReasons,
+  submitChange,
+  waitForRingRecord,
+} from './ring-helpers.js'
+
+const SECOND = 1000
+const AUTO_REPLACE = { autoReplace: 'true', autoReplaceAfter: '300', autoRebalance: 'false' }
+/** `autoReplaceAfter`, and the time to detect a failure and to agree on a removal. */
+const OVERDUE = 340 * SECOND
+
+/**
+ * Bootstraps a ring with three replicas in each datacenter. A name such as `a12` stands for
+ * datacenter a, rack 1, node 2. The first node observes the ring.
+ */
+function createRing(names: string, settings: Partial<ProtocolSettings> = {}) {
+  const all = names.split(' ')
+  const world = new World({ seed: 1, expect: all.length, tokens: 8, keepsData: true, settings })
+  const hosts = all.map((name) => world.add(name, { dc: name.charAt(0), rack: name.charAt(1) }))
+  const observer = world.host(names.slice(0, 3))
+  const forEachHost = (apply: (host: VirtualHost) => unknown) => (list: string) => {
+    for (const name of list.split(' ')) apply(world.host(name))
+  }
+  const start = forEachHost((host) => world.start(host, world.seedsOf(host)))
+  start(names)
+  waitForRingRecord(world, hosts, ({ epoch }) => epoch === 1)
+  const replication = networkTopologyStrategy(Object.fromEntries(hosts.map(({ dc }) => [dc, 3])))
+  submitChange(world, observer, { kind: 'create', name: 'shop', replication })
+  for (const [name, value] of Object.entries(AUTO_REPLACE))
+    submitChange(world, observer, { kind: 'configure', name, value })
+  waitForRingRecord(world, hosts, ({ config }) => config.length === 3)
+
+  const slowDatacenters = new Set<string>()
+  const stream = (): void => {
+    for (const host of world.live.filter(({ dc }) => !slowDatacenters.has(dc)))
+      for (const { move } of host.node?.ringView().copies ?? [])
+        world.sendCommand(host, { kind: 'copied', move })
+    world.after(2 * SECOND, stream)
+  }
+  stream()
+  return {
+    world,
+    observer,
+    /** The datacenters whose nodes never finish streaming. */
+    slowDatacenters,
+    start,
+    crash: forEachHost((host) => world.crash(host)),
+    listBanned: () =>
+      getRingRecord(observer)
+        .banned.map(({ name }) => name)
+        .sort(),
+    countMoves: () => getRingRecord(observer).moves.length,
+    countRemovals: () =>
+      listRecordedReasons(world).filter(({ code }) => code === 'remove.started').length,
+    listEvidence: (wanted: string) =>
+      diagnoseAt(world, observer).flatMap(({ code, evidence }) =>
+        code === wanted ? [evidence] : [],
+      ),
+  }
+}
+
+const LARGE_RACK = 'a21 a22 a31 a32 a11 a12 a13'
+const FOUR_NODES = 'a21 a31 a12 a11'
+
+describe('a rack that autoReplace has held back', () => {
+  test('keeps the nodes that return in turn, and loses the others when the doctor predicts it', () => {
+    const { world, start, crash, listBanned, countRemovals, listEvidence } = createRing(LARGE_RACK)
+    crash('a11 a12 a13')
+    world.run(OVERDUE)
+    expect(listEvidence('policy.waits')).toHaveLength(1)
+    start('a11')
+    world.run(250 * SECOND)
+    start('a12')
+    world.run(100 * SECOND)
+    expect(listEvidence('policy.waits')).toEqual([])
+    expect(listEvidence('node.expiring')).toEqual([
+      { node: 'a13', secondsLeft: expect.closeTo(200, -1) },
+    ])
+    world.run(190 * SECOND)
+    expect(countRemovals()).toBe(0)
+    world.run(30 * SECOND)
+    expect(listBanned()).toEqual(['a13'])
+  })
+
+  test('loses its dead nodes although the one that has returned keeps restarting', () => {
+    const { world, start, crash, listBanned } = createRing(LARGE_RACK)
+    crash('a11 a12 a13')
+    world.run(OVERDUE)
+    for (let i = 0; i < 4; i++) {
+      start('a11')
+      world.run(70 * SECOND)
+      crash('a11')
+      world.run(20 * SECOND)
+    }
+    expect(listBanned()).toEqual(['a12', 'a13'])
+  })
+
+  test('keeps its other nodes for autoReplaceAfter once one of them is replaced', () => {
+    const { world, start, crash, listBanned } = createRing(LARGE_RACK)
+    crash('a11 a12 a13')
+    world.run(OVERDUE)
+    world.add('a14', { dc: 'a', rack: '1' }).replaces = 'a11'
+    start('a14')
+    world.run(280 * SECOND)
+    expect(listBanned()).toEqual(['a11'])
+    world.run(80 * SECOND)
+    expect(listBanned()).toEqual(['a11', 'a12', 'a13'])
+  })
+})
+
+describe('a dead node of another datacenter is removed', () => {
+  const TWO_DATACENTERS = `b21 b31 b12 b11 ${FOUR_NODES}`
+
+  test('while a rack is held back, and the doctor tells the two apart', () => {
+    const { world, crash, listBanned, listEvidence } = createRing(TWO_DATACENTERS)
+    crash('a21')
+    world.run(60 * SECOND)
+    crash('b11')
+    world.run(60 * SECOND)
+    expect(listEvidence('node.expiring')).toMatchObject([{ node: 'b11' }])
+    expect(listEvidence('policy.waits')).toMatchObject([{ nodes: ['a21'], risks: [{ dc: 'a' }] }])
+    world.run(OVERDUE - 60 * SECOND)
+    expect(listBanned()).toEqual(['b11'])
+  })
+
+  test('on time although a node that failed with it returns', () => {
+    const { world, start, crash, listBanned } = createRing(TWO_DATACENTERS)
+    crash('a11 b11')
+    world.run(200 * SECOND)
+    start('a11')
+    world.run(OVERDUE - 200 * SECOND)
+    expect(listBanned()).toEqual(['b11'])
+  })
+
+  test('while a removal waits for a node that has left', () => {
+    const { world, crash, listBanned } = createRing(TWO_DATACENTERS)
+    world.sendCommand(world.host('a12'), { kind: 'leave' })
+    crash('a11 b11')
+    world.run(OVERDUE)
+    expect(listBanned()).toEqual(['b11'])
+  })
+
+  test('although an earlier removal is stuck, because its rack has failed since', () => {
+    const { world, crash, slowDatacenters, listBanned, countMoves } = createRing(TWO_DATACENTERS)
+    slowDatacenters.add('a')
+    crash('a11')
+    world.run(OVERDUE)
+    expect(countMoves()).toBe(1)
+    world.sendCommand(world.host('a12'), { kind: 'leave' })
+    crash('b11')
+    world.run(OVERDUE)
+    expect(listBanned()).toEqual(['b11'])
+  })
+})
+
+describe('a removal that is still streaming', () => {
+  function startRemoval(settings?: Partial<ProtocolSettings>) {
+    const ring = createRing(FOUR_NODES, settings)
+    ring.slowDatacenters.add('a')
+    ring.crash('a11')
+    ring.world.run(OVERDUE)
+    expect(ring.countMoves()).toBe(1)
+    return ring
+  }
+
+  test('is rolled back when its target returns, and begins again after its next failure', () => {
+    const { world, start, crash, slowDatacenters, listBanned, countMoves } = startRemoval()
+    start('a11')
+    world.run(5 * SECOND)
+    expect([countMoves(), listBanned()]).toEqual([0, []])
+    slowDatacenters.clear()
+    crash('a11')
+    world.run(290 * SECOND)
+    expect(listBanned()).toEqual([])
+    world.run(OVERDUE - 290 * SECOND)
+    expect(listBanned()).toEqual(['a11'])
+  })
+
+  test('is rolled back when its target returns after a restart of all nodes', () => {
+    const { world, start, crash, listBanned, countMoves } = startRemoval()
+    crash('a21 a31 a12')
+    start(FOUR_NODES)
+    world.run(10 * SECOND)
+    expect([countMoves(), listBanned()]).toEqual([0, []])
+  })
+
+  test('continues while only one voter reaches its target', () => {
+    // With indirect probes, the other voters would reach the target through this one.
+    const { world, observer, start, countMoves, countRemovals } = startRemoval({
+      indirectProbes: 0,
+    })
+    const target = world.host('a11')
+    world.network.passes = (from, to) =>
+      (from !== target && to !== target) || from === observer || to === observer
+    start('a11')
+    world.run(60 * SECOND)
+    expect(observer.node?.isPresent(target.hostId)).toBe(true)
+    expect([countMoves(), countRemovals()]).toEqual([1, 1])
+  })
+
+  test('continues when its target returns if an operator has requested it', () => {
+    const { world, observer, start, crash, slowDatacenters, countMoves } = createRing(FOUR_NODES)
+    slowDatacenters.add('a')
+    crash('a11')
+    world.run(30 * SECOND)
+    const hostIds = [world.host('a11').hostId]
+    submitChange(world, observer, { kind: 'remove', hostIds, loseData: false })
+    world.run(10 * SECOND)
+    start('a11')
+    world.run(20 * SECOND)
+    expect(countMoves()).toBe(1)
+  })
+})
