@@ -6,7 +6,7 @@ import { findKeyspaceLabel, getKeyspacePlacement, type Keyspace } from '../keysp
 import type { RingRecord } from '../record/record.js'
 import { listNodesMissingTokens } from './ring-status.js'
 import { computeKeyReplicaSets, type ReplicaSets } from './served-ranges.js'
-import { listNodeStatuses, type NodeDescription } from './status.js'
+import { listNodeStatuses, type NodeDescription } from './cluster-description.js'
 import type { Waiting } from './waiting.js'
 import { resolveKnownRing } from './known-ring.js'
 import type { EncodedRecord } from '../record/record-codec.js'

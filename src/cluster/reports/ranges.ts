@@ -15,7 +15,7 @@ import {
 import { resolveKnownRing } from './known-ring.js'
 import { listNodesMissingTokens } from './ring-status.js'
 import { computeServedRanges, type ServedRange } from './served-ranges.js'
-import { listNodeStatuses } from './status.js'
+import { listNodeStatuses } from './cluster-description.js'
 
 export interface KeyspaceRanges extends ReplicaReportHeader {
   /** All nodes that are replicas of a range, sorted by host ID. */
