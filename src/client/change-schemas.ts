@@ -7,7 +7,16 @@
  * advice as text. A ring record is the cluster metadata of one epoch.
  */
 import * as v from 'valibot'
-import { build, count, liveness, reasons, steps, store, ownershipBasis } from './common-schemas.js'
+import {
+  build,
+  count,
+  dictionary,
+  liveness,
+  reasons,
+  steps,
+  store,
+  ownershipBasis,
+} from './common-schemas.js'
 
 const share = v.nullable(v.number())
 
@@ -258,7 +267,14 @@ const banned = v.looseObject({
   epoch: v.optional(count),
 })
 
-const keyspace = v.looseObject({ name: v.string(), replication: v.string() })
+const keyspace = v.looseObject({
+  name: v.string(),
+  replication: v.string(),
+  /** By datacenter, or `replication_factor` for SimpleStrategy. Absent from agents before 0.5.0. */
+  factors: v.optional(dictionary(v.string(), v.string())),
+})
+
+const hostIds = v.pipe(v.array(v.string()), v.readonly())
 
 /** One entry for each text in `why`. */
 const recordReasons = v.optional(v.array(v.looseObject({ outcome: v.string(), ...reasonFields })))
@@ -283,6 +299,15 @@ const cluster = v.looseObject({
   generation: v.number(),
   members: v.number(),
   voters: v.array(v.string()),
+  /** Null without a ring, and absent from agents before 0.5.0. */
+  quorums: v.nullish(
+    v.object({
+      ringVoters: hostIds,
+      lockVoters: hostIds,
+      absentVoters: hostIds,
+      absentReplicas: hostIds,
+    }),
+  ),
   banned: v.array(banned),
   keyspaces: v.array(keyspace),
 })

@@ -26,8 +26,10 @@ export function parseReplicationFactors(
   if (isBareFactor(text)) return Object.fromEntries(dcs.map((dc) => [dc, text]))
   const [, simple] = /^simple:(.+)$/i.exec(text) ?? []
   if (simple !== undefined) return { replication_factor: simple }
-  const parts = text.split(',').map((part) => /^([^=]+)=([^=]+)$/.exec(part.trim()))
-  if (parts.some((part) => part === null)) return undefined
+  const parts = text.split(',').map((part) => /^(.+)=([^=]+)$/.exec(part.trim()))
+  // A second `=` is a missing comma, unless it is in the name of a datacenter.
+  const isName = (dc = ''): boolean => dc !== '' && (!dc.includes('=') || dcs.includes(dc))
+  if (!parts.every((part) => isName(part?.[1]))) return undefined
   return Object.fromEntries(parts.map((part) => [part?.[1] ?? '', part?.[2] ?? '']))
 }
 

@@ -196,6 +196,8 @@ const info = v.looseObject({
   /** The used and total size of the JavaScript heap, in bytes. */
   heapUsed: v.number(),
   heapTotal: v.number(),
+  /** The size to which the heap may grow. Absent from agents before 0.5.0. */
+  heapLimit: v.optional(v.number()),
   /** Lifeguard's local health score; 0 is healthy. */
   health: v.number(),
   /** The epoch of the ring record that the agent has applied, or null without a ring. */
@@ -245,6 +247,13 @@ const gossipMember = v.looseObject({
   version: count,
   /** The ring record that the member reports having applied, or null without a ring. */
   ring: v.nullable(v.looseObject({ epoch: count, digest: v.string() })),
+  /**
+   * The member as `GET /v1/status` describes it. Null for a gossip-only member, and absent from
+   * agents before 0.5.0.
+   */
+  status: v.nullish(
+    v.looseObject({ state, dc: v.string(), rack: v.string(), load: v.nullable(v.number()) }),
+  ),
   /** The member's metadata. */
   facts: v.array(metadataEntry),
   self: v.boolean(),

@@ -93,6 +93,13 @@ export function parseReplication(
   return strategy === 'SimpleStrategy' ? parseSimpleOptions(options) : parseNetworkOptions(options)
 }
 
+/** Returns the options from which `parseReplication` builds this replication. */
+export function toReplicationOptions(replication: Replication): Record<string, string> {
+  if (replication.kind === 'simple') return { replication_factor: formatFactor(replication.factor) }
+  const factors = listReplicationFactors(replication)
+  return Object.fromEntries(factors.map(([dc, factor]) => [dc, formatFactor(factor)]))
+}
+
 function parseSimpleOptions(options: Readonly<Record<string, unknown>>): ReplicationParseResult {
   const problems: OptionProblem[] = Object.keys(options)
     .filter((option) => option !== 'replication_factor')

@@ -57,16 +57,18 @@ test('a table can hold one row for every range of a large ring', () => {
 })
 
 describe('gossipinfo', () => {
+  const status = { state: 'normal', dc: 'dc1', rack: 'rack1', load: 1024 } as const
+
   test('prints one block per endpoint with versioned states, TOKENS last', () => {
     const facts = [
-      { key: 'load', version: 7, size: 4, text: '1024' },
+      { key: 'load', version: 7, size: 2 },
       { key: 'apiAddress', version: 3, size: 14, text: '10.0.0.1:7980' },
       { key: 'blob', version: 5, size: 9 },
     ]
-    expect(formatGossipInfo({ members: [member(1, { facts })] })).toEqual([
+    expect(formatGossipInfo({ members: [member(1, { facts, status })] })).toEqual([
       '/10.0.0.1:7946',
       '  generation:1700000000',
-      '  heartbeat:7',
+      '  version:7',
       '  STATUS:0:NORMAL',
       '  DC:0:dc1',
       '  RACK:0:rack1',
@@ -84,9 +86,10 @@ describe('gossipinfo', () => {
   test('hides tokens, and shows the status of members that left or were removed', () => {
     const tokens = [{ key: 'tokens', version: 4, size: 99 }]
     const members = [
-      member(1, { facts: tokens }),
+      member(1, { facts: tokens, status }),
       member(2, { gone: 'left' }),
       member(3, { gone: 'removed' }),
+      member(4, { gone: 'removed', status }),
     ]
     const lines = formatGossipInfo({ members })
     expect(lines).toContain('  TOKENS:4:<hidden>')
@@ -94,7 +97,17 @@ describe('gossipinfo', () => {
       '  STATUS:0:NORMAL',
       '  STATUS:0:LEFT',
       `  STATUS:0:removed,${makeHostId('3')}`,
+      `  STATUS:0:removing,${makeHostId('4')}`,
     ])
+  })
+
+  test.each([
+    { kind: 'a gossip-only member', overrides: { status: null } },
+    { kind: 'a member as an older agent reports it', overrides: {} },
+  ])('omits STATUS and LOAD for $kind', ({ overrides }) => {
+    const facts = [{ key: 'load', version: 7, size: 2 }]
+    const lines = formatGossipInfo({ members: [member(1, { facts, ...overrides })] })
+    expect(lines.filter((line) => /STATUS|LOAD/.test(line))).toEqual([])
   })
 })
 
@@ -177,6 +190,7 @@ test('info pads its labels to 23 columns', () => {
     rss: 52 * 1024 * 1024,
     heapUsed: 8.5 * 1024 * 1024,
     heapTotal: 12 * 1024 * 1024,
+    heapLimit: 512 * 1024 * 1024,
     health: 0,
     epoch: null,
     digest: null,
@@ -191,11 +205,11 @@ test('info pads its labels to 23 columns', () => {
   expect(lines.slice(0, 11)).toEqual([
     `ID                     : ${makeHostId('1')}`,
     'Gossip active          : true',
-    'Native Transport active: false',
+    'Native Transport active: true',
     'Load                   : ?',
     'Generation No          : 1700000000',
     'Uptime (seconds)       : 61',
-    'Heap Memory (MB)       : 8.50 / 12.00',
+    'Heap Memory (MB)       : 8.50 / 512.00',
     'Off Heap Memory (MB)   : 40.00',
     'Data Center            : dc1',
     'Rack                   : rack1',

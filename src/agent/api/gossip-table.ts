@@ -1,22 +1,29 @@
 /** `GET /v1/gossip`: the gossip state and metadata of every member. */
 import { RING_METADATA_KEY, findMetadataValue } from '../../base/metadata-keys.js'
 import { decodeRingState } from '../../cluster/changes/wire/ring-metadata.js'
-import type { PeerView } from '../../cluster/reports/ring-view.js'
+import { describeCluster } from '../../cluster/reports/cluster-description.js'
+import type { PeerView, RingView } from '../../cluster/reports/ring-view.js'
 import { readUtf8 } from '../../base/utf8.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { Evidence, MetadataEntryView, GossipView, MemberView } from '../../gossip/view.js'
 
 const PRINTABLE = /^[^\p{Cc}]*$/u
 
-/** @param peers their epochs may be later than those in the metadata, which a large ring rarely updates */
 export function createGossipTable(
   view: GossipView,
-  peers: readonly PeerView[] = [],
+  ring: RingView,
   getEvidence: (hostId: HostId) => readonly Evidence[] = () => [],
 ) {
   const { cluster, self, started, health, phiThreshold, differing, seeds, members } = view
   const digest = view.digest.toString(16).padStart(8, '0')
-  const peersById = new Map(peers.map((peer) => [peer.hostId, peer]))
+  // The epochs of the peers may be later than those in the metadata, which a large ring rarely updates.
+  const peersById = new Map(ring.peers.map((peer) => [peer.hostId, peer]))
+  const statusById = new Map(
+    describeCluster(view, ring).nodes.map(({ hostId, state, dc, rack, load }) => [
+      hostId,
+      { state, dc, rack, load },
+    ]),
+  )
   const memberJson = members.map((member) => {
     const { hostId, liveness, gone } = member
     const isDown = liveness === 'down' && gone === null
@@ -25,6 +32,7 @@ export function createGossipTable(
       : undefined
     return {
       ...toMemberJson(member, peersById.get(hostId)),
+      status: statusById.get(hostId) ?? null,
       ...(decision && { downReason: decision.detail }),
     }
   })

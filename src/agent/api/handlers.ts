@@ -79,9 +79,7 @@ export function createKernelRoutes(
     'GET /v1/settings': () => ({ settings: sources.settings.list() }),
     'GET /v1/repair': () => createRepairReport(sources),
     'GET /v1/gossip': () =>
-      createGossipTable(redacted.view(), sources.ring().peers, (hostId) =>
-        sources.evidence(hostId),
-      ),
+      createGossipTable(redacted.view(), sources.ring(), (hostId) => sources.evidence(hostId)),
     'GET /v1/info': () => createInfoReport(sources),
     'GET /v1/traffic': () => createTrafficReport(sources, throughput),
     'GET /v1/explain/:node': ({ params }) => serveExplanation(params.node, redacted),

@@ -1,25 +1,25 @@
 /** `GET /v1/info`: information about this agent, like `nodetool info`. */
-import { getMemberStatus } from '../../gossip/member-status.js'
+import { getHeapStatistics } from 'node:v8'
 import { assertDefined } from '../../base/assert.js'
-import { getMemberLoad } from '../../cluster/changes/wire/load-metadata.js'
 import { findBannedNode } from '../../cluster/record/record.js'
+import { describeCluster } from '../../cluster/reports/cluster-description.js'
 import { describeBannedNode } from '../../cluster/reports/start-flags.js'
 import { getLocalBuild } from '../system/release.js'
 import type { ApiSources } from './sources.js'
 
 export function createInfoReport(sources: ApiSources) {
   const view = sources.view()
+  const { nodes, memberCounts } = describeCluster(view, sources.ring())
   const self = assertDefined(
-    view.members.find((member) => member.self),
+    nodes.find(({ hostId }) => hostId === view.self),
     'the local member',
   )
-  const { hostId, name, address, dc, rack, generation, incarnation } = self
+  const { hostId, name, address, dc, rack, generation, incarnation, tokens, load } = self
+  const { up, suspect, down } = memberCounts
   const { rss, heapUsed, heapTotal } = process.memoryUsage()
   const encoded = sources.record()
   const record = encoded?.record
   const banned = record && findBannedNode(record, hostId)
-  const count = (liveness: string): number =>
-    view.members.filter((member) => getMemberStatus(member) === liveness).length
   return {
     hostId,
     name,
@@ -29,18 +29,19 @@ export function createInfoReport(sources: ApiSources) {
     rack,
     generation,
     incarnation,
-    tokens: self.tokenCount,
+    tokens,
     gossipActive: view.started,
     uptime: Math.round(sources.uptime() * 1000) / 1000,
     rss,
     heapUsed,
     heapTotal,
+    heapLimit: getHeapStatistics().heap_size_limit,
     health: view.health,
     epoch: record?.epoch ?? null,
     digest: encoded?.digest ?? null,
     banned: banned === undefined ? null : describeBannedNode(banned, view),
-    load: getMemberLoad(self),
-    members: { up: count('up'), suspect: count('suspect'), down: count('down') },
+    load,
+    members: { up, suspect, down },
     keyring: sources.keyring ?? null,
     ownKeys: sources.ownKeys ?? false,
     pid: process.pid,

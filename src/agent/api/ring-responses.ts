@@ -64,7 +64,7 @@ function getMemberDetails(member: MemberView | undefined) {
 
 export function serveRing(query: RingQuery, sources: ApiSources) {
   return withOptionalKeyspace(query, sources, (keyspace, encoded) =>
-    createRingStatus(sources.view(), keyspace, encoded),
+    createRingStatus(sources.view(), keyspace, encoded, sources.ring().awaitsRecord),
   )
 }
 

@@ -31,7 +31,7 @@ const AGENT = {
 }
 
 const CLUSTER = {
-  members: gauge('Members that are up, suspect, down or gone (left or removed).', 'liveness'),
+  members: gauge('Members that are up, suspect, down or gone (left the ring).', 'liveness'),
   member_phi: gauge(
     'Phi of a suspected or monitored member, which is marked down at phiThreshold.',
     'node',

@@ -1,7 +1,7 @@
 /**
  * Formats `gossipinfo` as nodetool does. Fields that are fixed for a
  * generation are shown with version 0, because they arrive with the member's identity rather than
- * as versioned metadata.
+ * as versioned metadata. So is STATUS, which comes from the ring record.
  */
 import type { GossipMember, GossipTable } from '../../client/response-schemas.js'
 import { compareNatural } from '../../base/natural-order.js'
@@ -10,7 +10,8 @@ export function formatGossipInfo(table: GossipTable): string[] {
   return sortByAddress(table).flatMap((member) => [
     `/${member.address}`,
     `  generation:${member.generation}`,
-    `  heartbeat:${member.version}`,
+    // Not Cassandra's `heartbeat`, which grows while a node lives: this grows with its metadata.
+    `  version:${member.version}`,
     ...formatApplicationStates(member).map((state) => `  ${state}`),
     `  ${formatTokensState(member)}`,
   ])
@@ -21,10 +22,12 @@ function sortByAddress(table: GossipTable): GossipMember[] {
 }
 
 function formatApplicationStates(member: GossipMember): string[] {
+  const { dc, rack } = member.status ?? member
+  const status = formatMemberStatus(member)
   const identity = [
-    ['STATUS', formatMemberStatus(member)],
-    ['DC', member.dc],
-    ['RACK', member.rack],
+    ...(status === undefined ? [] : [['STATUS', status]]),
+    ['DC', dc],
+    ['RACK', rack],
     ['INTERNAL_ADDRESS_AND_PORT', member.address],
     ['HOST_ID', member.hostId],
     ['NAME', member.name],
@@ -32,22 +35,26 @@ function formatApplicationStates(member: GossipMember): string[] {
   ].map(([name, value]) => `${name ?? ''}:0:${value ?? ''}`)
   const metadata = member.facts
     .filter((entry) => entry.key !== TOKENS_KEY)
-    .map(
-      (entry) => `${toStateName(entry.key)}:${entry.version}:${formatMetadataValue(entry, member)}`,
-    )
+    .flatMap((entry) => {
+      const value = formatMetadataValue(entry, member)
+      return value === undefined ? [] : `${toStateName(entry.key)}:${entry.version}:${value}`
+    })
   return [...identity, ...metadata.sort()]
 }
 
 const TOKENS_KEY = 'tokens'
 const RING_KEY = 'ring'
+const LOAD_KEY = 'load'
 
 /**
- * Formats a metadata value. The ring entry is decoded; other binary values are shown only by size.
+ * Formats a metadata value. The ring entry and the load are decoded; other binary values are shown
+ * only by size. Returns undefined for a load that is unknown.
  */
 function formatMetadataValue(
   { key, text, size }: GossipMember['facts'][number],
   member: GossipMember,
-): string {
+): string | undefined {
+  if (key === LOAD_KEY) return member.status?.load?.toString()
   if (key === RING_KEY && member.ring !== null)
     return `epoch ${member.ring.epoch},${member.ring.digest}`
   return text ?? `<${size} bytes>`
@@ -58,13 +65,24 @@ function formatTokensState(member: GossipMember): string {
   return entry === undefined ? 'TOKENS: not present' : `TOKENS:${entry.version}:<hidden>`
 }
 
+const CASSANDRA_STATUS = {
+  normal: 'NORMAL',
+  joining: 'BOOT',
+  leaving: 'LEAVING',
+  moving: 'MOVING',
+  left: 'LEFT',
+} as const
+
 /**
- * The status that the node announced, not its liveness: as in Cassandra, a down node is still
- * NORMAL.
+ * The node's state in the ring, not its liveness: as in Cassandra, a node that crashed is still
+ * NORMAL. Returns undefined if the state is unknown, or the member has no part in the ring.
  */
-function formatMemberStatus(member: GossipMember): string {
-  if (member.gone === null) return 'NORMAL'
-  return member.gone === 'left' ? 'LEFT' : `removed,${member.hostId}`
+function formatMemberStatus({ hostId, gone, status }: GossipMember): string | undefined {
+  const isMember = status !== undefined && status !== null && status.state !== 'left'
+  if (gone === 'left' && isMember) return 'shutdown,true'
+  if (gone === 'left') return CASSANDRA_STATUS.left
+  if (gone !== null) return `${isMember ? 'removing' : 'removed'},${hostId}`
+  return status ? CASSANDRA_STATUS[status.state] : undefined
 }
 
 /** Converts a key such as `apiAddress` to API_ADDRESS. */

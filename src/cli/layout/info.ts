@@ -11,14 +11,16 @@ const BYTES_PER_MIB = 1024 * 1024
 /** @param tokens the node's tokens, if they are to be listed */
 export function formatInfo(info: InfoResponse, tokens?: readonly string[]): string[] {
   const { up, suspect, down } = info.members
+  const heapLimit = info.heapLimit === undefined ? '?' : formatMegabytes(info.heapLimit)
   const rows: readonly (readonly [string, string])[] = [
     ['ID', info.hostId],
     ['Gossip active', String(info.gossipActive)],
-    ['Native Transport active', 'false'],
+    // Clients use the API, which has just served this report.
+    ['Native Transport active', 'true'],
     ['Load', formatLoad(info.load)],
     ['Generation No', String(info.generation)],
     ['Uptime (seconds)', String(Math.floor(info.uptime))],
-    ['Heap Memory (MB)', `${formatMegabytes(info.heapUsed)} / ${formatMegabytes(info.heapTotal)}`],
+    ['Heap Memory (MB)', `${formatMegabytes(info.heapUsed)} / ${heapLimit}`],
     ['Off Heap Memory (MB)', formatMegabytes(Math.max(0, info.rss - info.heapTotal))],
     ['Data Center', info.dc],
     ['Rack', info.rack],

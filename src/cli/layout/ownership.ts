@@ -15,6 +15,8 @@ import type { NodeStatus } from '../../cluster/reports/status.js'
 type NodeShares = Pick<NodeStatus, 'owns' | 'ownsEffective' | 'ownership'>
 
 interface OwnershipReport {
+  /** Null while the tokens are provisional. */
+  readonly epoch?: number | null
   readonly nodes: readonly NodeShares[]
   readonly ownershipBasis?: OwnershipBasis | undefined
 }
@@ -36,8 +38,8 @@ export function hasEffectiveShares(nodes: readonly NodeShares[]): boolean {
 }
 
 /** Returns the sentence that explains the column Owns, if there is anything to explain. */
-export function formatOwnershipNote({ nodes, ownershipBasis }: OwnershipReport): string[] {
-  if (ownershipBasis !== undefined) return explainShares('Owns', ownershipBasis)
+export function formatOwnershipNote({ epoch, nodes, ownershipBasis }: OwnershipReport): string[] {
+  if (ownershipBasis !== undefined) return explainShares('Owns', ownershipBasis, epoch === null)
   return nodes.some(({ ownsEffective }) => ownsEffective === null)
     ? ['Note: keyspaces differ in replication. Name one to see its ownership.']
     : []
@@ -81,18 +83,19 @@ export function listOwnershipChanges({
 }
 
 /** `Owns: share of all keys, with 3 replicas of each (assumed without a keyspace).` */
-function explainShares(label: string, basis: OwnershipBasis): string[] {
+function explainShares(label: string, basis: OwnershipBasis, isProvisional = false): string[] {
   if (basis.factors.length === 0) return []
-  return [`${label}: share of all keys, with ${describeBasis(basis)}.`]
+  return [`${label}: share of all keys, with ${describeBasis(basis, isProvisional)}.`]
 }
 
-function describeBasis(basis: OwnershipBasis): string {
+function describeBasis(basis: OwnershipBasis, isProvisional = false): string {
   const { factors } = basis
   const counts = factors.map(({ dc, replicas }, i) => {
     const count = i === 0 ? formatCount(replicas, 'replica') : String(replicas)
     return factors.length === 1 ? `${count} of each` : `${count} in ${dc ?? ''}`
   })
-  return `${counts.join(', ')} (${describeSource(basis)})`
+  const source = isProvisional ? 'assumed, as are the tokens' : describeSource(basis)
+  return `${counts.join(', ')} (${source})`
 }
 
 function describeSource({ keyspace, factors }: OwnershipBasis): string {

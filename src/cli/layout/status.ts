@@ -4,7 +4,8 @@
  */
 import { splitAddress } from '../../base/address.js'
 import { command, msg, renderMessage, type MessageStyle } from '../../base/message.js'
-import type { ClusterStatus, NodeState, NodeStatus } from '../../cluster/reports/status.js'
+import { countNodes, type NodeState } from '../../base/node-counts.js'
+import type { ClusterStatus, NodeStatus } from '../../cluster/reports/status.js'
 import type { Colours } from '../command-context.js'
 import { NO_COLOURS } from '../command-context.js'
 import { compareNatural } from '../../base/natural-order.js'
@@ -227,7 +228,7 @@ export function formatStatusSummary(
   { colours = NO_COLOURS, style }: StatusOptions = {},
 ): string {
   const counts = [
-    `${status.nodes.filter(isUp).length} up`,
+    `${countNodes(status.nodes, getReplicaLiveness).up} up`,
     ...formatNodeGroup(status, 'suspect', (node) => getReplicaLiveness(node) === 'suspect'),
     ...formatNodeGroup(status, 'with the store down', hasStoreDown),
     ...formatNodeGroup(status, 'down', isDown),
@@ -250,10 +251,6 @@ function formatWaiting({ waitingFor }: ClusterStatus): string {
   return waits.length === 0 ? 'not settled yet' : `waiting for ${waits.join(', and for ')}`
 }
 
-function isUp(node: NodeStatus): boolean {
-  return getReplicaLiveness(node) === 'up' && node.state !== 'left'
-}
-
 function hasStoreDown(node: NodeStatus): boolean {
   return isStoreDown(node) && node.state !== 'left'
 }
@@ -265,7 +262,7 @@ function isDown(node: NodeStatus): boolean {
 function formatNodeGroup(
   { nodes }: ClusterStatus,
   label: string,
-  isInGroup: typeof isUp,
+  isInGroup: (node: NodeStatus) => boolean,
 ): string[] {
   const names = nodes.filter(isInGroup).map(({ name }) => name)
   return names.length === 0 ? [] : [`${names.length} ${label} (${formatNameList(names)})`]

@@ -13,15 +13,17 @@ import { getLastKnownAddress, lookUpInView } from '../record/member-address.js'
 import {
   findBannedNode,
   findRingMember,
+  getRingVoters,
   type RecordMember,
   type RingRecord,
 } from '../record/record.js'
 import { findBuild, type BuildInfo } from './build-info.js'
+import { countNodes, type NodeCounts, type NodeState } from '../../base/node-counts.js'
+import { findNonVotingMembers } from './quorum-loss.js'
+import { findImpairedReplicas } from './replica-state.js'
+import type { RingView } from './ring-view.js'
 import { listMemberServices, type ServiceInstance } from './service-metadata.js'
 import { findMemberStore } from './store-metadata.js'
-
-/** A node's state in the ring. */
-export type NodeState = 'normal' | 'joining' | 'leaving' | 'moving' | 'left'
 
 /** One agent or ring member. The API returns these fields as JSON. */
 export interface NodeDescription {
@@ -53,10 +55,68 @@ export interface NodeDescription {
   readonly store?: StoreStatus | undefined
 }
 
-/** Returns the status of every agent without its ownership, sorted by host ID. */
+/** The host IDs of the voters, and of the ring members that count in no quorum now. */
+export interface Quorums {
+  readonly ringVoters: readonly HostId[]
+  /** Empty if the cluster has no locks. */
+  readonly lockVoters: readonly HostId[]
+  /** The members that are down or do not vote. */
+  readonly absentVoters: readonly HostId[]
+  /** The members that are down or do not count as replicas. */
+  readonly absentReplicas: readonly HostId[]
+}
+
+export interface ClusterDescription {
+  readonly nodes: readonly NodeDescription[]
+  /** Counts the nodes, and also the gossip-only members. */
+  readonly memberCounts: NodeCounts
+}
+
+export function describeCluster(view: GossipView, ring: RingView): ClusterDescription {
+  const nodes = listNodeStatuses(view, ring.current?.record, ring.awaitsRecord)
+  const hostIds = new Set(nodes.map(({ hostId }) => hostId))
+  const gossipOnly = view.members
+    .filter(({ hostId }) => !hostIds.has(hostId))
+    .map((member) => ({ liveness: member.liveness, state: getStateWithoutRing(member) }))
+  return { nodes, memberCounts: countNodes([...nodes, ...gossipOnly]) }
+}
+
+export function describeQuorums(record: RingRecord, view: GossipView, ring: RingView): Quorums {
+  const { down, nonVoting, rejectingWrites } = findAbsentMembers(record, view, ring)
+  return {
+    ringVoters: getRingVoters(record).map(({ hostId }) => hostId),
+    lockVoters: record.locks?.voters ?? [],
+    absentVoters: [...new Set([...down, ...nonVoting])],
+    absentReplicas: [...new Set([...down, ...rejectingWrites])],
+  }
+}
+
+/** Finds the ring members that are down, and the running ones that do not count in quorums. */
+export function findAbsentMembers(record: RingRecord, view: GossipView, ring: RingView) {
+  const nonVoting = findNonVotingMembers(ring)
+  const impairedReplicas = findImpairedReplicas(record, view, nonVoting)
+  const rejectingWrites = new Set([...impairedReplicas.keys(), ...nonVoting])
+  const down = new Set(listDownMembers(record, view).map(({ hostId }) => hostId))
+  return { down, nonVoting, impairedReplicas, rejectingWrites }
+}
+
+/** Includes the ring members that gossip has not seen since this agent started. */
+export function listDownMembers({ members }: RingRecord, view: GossipView): RecordMember[] {
+  const livenessByHost = new Map(view.members.map(({ hostId, liveness }) => [hostId, liveness]))
+  return members.filter(
+    ({ hostId }) => (livenessByHost.get(hostId) ?? UNSEEN_MEMBER_DEFAULTS.liveness) === 'down',
+  )
+}
+
+/**
+ * Describes every agent and ring member, sorted by host ID.
+ *
+ * @param awaitsRecord whether this node has no record, but knows that a ring exists
+ */
 export function listNodeStatuses(
   view: GossipView,
   record: RingRecord | undefined,
+  awaitsRecord = false,
 ): NodeDescription[] {
   const gossiped = new Set(view.members.map(({ hostId }) => hostId))
   const others = record?.members.filter(({ hostId }) => !gossiped.has(hostId)) ?? []
@@ -69,7 +129,11 @@ export function listNodeStatuses(
     })),
   ]
   all.sort((a, b) => (a.hostId < b.hostId ? -1 : 1))
-  return all.map((member) => createNodeStatus(member, record))
+  return all.map((member) => {
+    const node = createNodeStatus(member, record)
+    // Without a record every node counts as normal, but this one has yet to join a ring that exists.
+    return awaitsRecord && node.hostId === view.self ? { ...node, state: 'joining' } : node
+  })
 }
 
 function createNodeStatus(member: StatusMember, record: RingRecord | undefined): NodeDescription {
@@ -112,7 +176,7 @@ function computeNodeState(
   record: RingRecord | undefined,
   ringMember: RecordMember | undefined,
 ): NodeState {
-  if (record === undefined) return gone === null ? 'normal' : 'left'
+  if (record === undefined) return getStateWithoutRing({ gone })
   if (ringMember === undefined) {
     const hasLeft = gone !== null || findBannedNode(record, hostId) !== undefined
     return hasLeft ? 'left' : 'joining'
@@ -124,6 +188,10 @@ function computeNodeState(
   if (ringMember.state === 'normal' && isRebalancing) return 'moving'
   // The ranges of a member that a recovery removed are being streamed to other nodes.
   return ringMember.state === 'lost' ? 'leaving' : ringMember.state
+}
+
+function getStateWithoutRing({ gone }: Pick<MemberView, 'gone'>): NodeState {
+  return gone === null ? 'normal' : 'left'
 }
 
 /** The values reported for a ring member that gossip has not seen since this agent started. */

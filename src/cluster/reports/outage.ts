@@ -21,17 +21,17 @@ import {
 } from '../record/record.js'
 import { findReplacementName, listRecoverySteps, type QuorumLoss } from '../recovery-advice.js'
 import { adviseOnBlockedRemoval, findBlockedRemovals } from './blocked-removals.js'
+import { findAbsentMembers } from './cluster-description.js'
 import { areKeyringsIncompatible, findEncryptionState } from './encryption-metadata.js'
 import { hasReported, decodeMemberFindings, getMismatchedAddresses } from './findings-metadata.js'
 import {
   countAvailableVoters,
   computeQuorumLoss,
-  findNonVotingMembers,
   adviseReplacement,
   type ImpairedMembers,
 } from './quorum-loss.js'
 import { findHostsInOtherRings } from './no-ring.js'
-import { findImpairedReplicas, REPLICA_RULES, type ReplicaState } from './replica-state.js'
+import { REPLICA_RULES, type ReplicaState } from './replica-state.js'
 import type { RingView } from './ring-view.js'
 import { addClusterFlags } from './start-flags.js'
 import { adviseRestartOrReplace, findQueuedReplacement } from './restart-advice.js'
@@ -62,15 +62,8 @@ export function adviseOnDownMembers(view: GossipView, ring: RingView): readonly 
 }
 
 export function assessOutage(record: RingRecord, view: GossipView, ring: RingView): Outage {
-  const livenessByHost = new Map(view.members.map(({ hostId, liveness }) => [hostId, liveness]))
-  const ids = record.members.map(({ hostId }) => hostId)
-  const down = new Set(ids.filter((hostId) => (livenessByHost.get(hostId) ?? 'down') === 'down'))
-  const nonVoting = findNonVotingMembers(ring)
-  const impairedReplicas = findImpairedReplicas(record, view, nonVoting)
-  const impaired = {
-    nonVoting,
-    rejectingWrites: new Set([...impairedReplicas.keys(), ...nonVoting]),
-  }
+  const { down, impairedReplicas, ...impaired } = findAbsentMembers(record, view, ring)
+  const { nonVoting } = impaired
   const failing = view.members.filter((each) => hasReported(each, 'disk.failing'))
   const staleDisks = new Set(nonVoting)
   for (const { hostId } of [...failing, ...record.members.filter((each) => down.has(each.hostId))])

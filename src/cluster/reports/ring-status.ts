@@ -52,15 +52,17 @@ export interface RingClash {
   readonly loser: HostId
 }
 
+/** @param awaitsRecord whether this node has no record, but knows that a ring exists */
 export function createRingStatus(
   view: GossipView,
   keyspace?: Keyspace,
   current?: EncodedRecord,
+  awaitsRecord = false,
 ): RingStatus {
   const known = resolveKnownRing(view, current)
   const { ring } = known
   const tokens = formatTokensByHost(known)
-  const { nodes, ownershipBasis } = describeNodes(view, known, keyspace)
+  const { nodes, ownershipBasis } = describeNodes(view, known, keyspace, awaitsRecord)
   const present = nodes.filter(({ state }) => state !== 'left')
   return {
     cluster: view.cluster,

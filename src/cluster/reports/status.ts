@@ -23,8 +23,6 @@ import { resolveKnownRing, type KnownRing } from './known-ring.js'
 import type { RingView } from './ring-view.js'
 import { listJoiningNodes, listRingWaits, listChangesInFlight, type Waiting } from './waiting.js'
 
-export type { NodeState } from './cluster-description.js'
-
 /** One node as `murmur status` shows it. */
 export interface NodeStatus extends NodeDescription {
   /**
@@ -88,7 +86,12 @@ export function createClusterStatus(
     waitingFor.push(...listJoiningNodes(view, ring))
   if (ring !== undefined && waitingFor.length === 0)
     waitingFor.push(...listChangesInFlight(view.self, ring))
-  const { nodes, ownershipBasis } = describeNodes(view, resolveKnownRing(view, current), keyspace)
+  const { nodes, ownershipBasis } = describeNodes(
+    view,
+    resolveKnownRing(view, current),
+    keyspace,
+    ring?.awaitsRecord,
+  )
   return {
     cluster: view.cluster,
     clusterId: current === undefined ? null : (ring?.clusterId ?? null),
@@ -96,13 +99,7 @@ export function createClusterStatus(
     digest: current?.digest ?? null,
     settled: waitingFor.length === 0,
     waitingFor,
-    // Without a record every node counts as normal, but this node has yet to join a ring that
-    // exists.
-    nodes: nodes.map((node) =>
-      ring?.awaitsRecord === true && node.hostId === view.self
-        ? { ...node, state: 'joining' }
-        : node,
-    ),
+    nodes,
     ownershipBasis,
   }
 }
@@ -119,6 +116,7 @@ export function describeNodes(
   view: GossipView,
   { ring, current }: KnownRing,
   keyspace?: Keyspace,
+  awaitsRecord = false,
 ): { readonly nodes: readonly NodeStatus[]; readonly ownershipBasis: OwnershipBasis } {
   const replications = current === undefined ? [] : listReplications(current.record)
   const { shares, basis } = keyspace
@@ -128,7 +126,7 @@ export function describeNodes(
   const effective = keyspace ? shares : getCommonShares(ring, replications)
   // Before there is a record, a member without a share is one whose tokens have not arrived.
   const missingShare = current === undefined ? null : 0
-  const nodes = listNodeStatuses(view, current?.record).map((node) => ({
+  const nodes = listNodeStatuses(view, current?.record, awaitsRecord).map((node) => ({
     ...node,
     owns: owns.get(node.hostId) ?? missingShare,
     ...(effective !== undefined && {

@@ -3,12 +3,14 @@ import { expect, test } from '@jest/globals'
 import { createFirstRecord } from '../../../src/cluster/plan/first-record.js'
 import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
 import {
-  findHarmfulFailures,
+  analyzeFailures,
   toClusterLayout,
 } from '../../../src/features/common/core/diagnosis/single-failures.js'
-import { predictHarmfulFailures } from '../../../src/features/planner/core/topology-failures.js'
+import { describeQuorums } from '../../../src/cluster/reports/cluster-description.js'
+import { createFailurePlan } from '../../../src/features/planner/cli/plan-failures.js'
 import { networkTopologyStrategy } from '../../../src/ring/replication.js'
 import { applyChanges, createJoiningNode } from '../../cluster/fixture.js'
+import { createGossipView, createMember, createRingView } from '../../cluster/views.js'
 
 const repeat = (location: string, count: number): string[] =>
   Array.from({ length: count }, () => location)
@@ -55,17 +57,20 @@ test.each([
       createJoiningNode(`n${i + 1}@${location}`, 4, MAX_FEATURE_LEVEL),
     )
     const replication = networkTopologyStrategy(replicas)
-    const { record } = applyChanges(createFirstRecord(nodes, 0), [
+    const ring = applyChanges(createFirstRecord(nodes, 0), [
       { kind: 'create', name: 'shop', replication },
     ])
+    const { record } = ring
+    const view = createGossipView(...nodes.map(({ name }) => createMember(name)))
+    const quorums = describeQuorums(record, view, createRingView(ring))
     const topology = {
       strategy: 'NetworkTopologyStrategy' as const,
       replication,
       nodes: record.members.map(({ name, dc, rack, tokens }) => ({ id: name, dc, rack, tokens })),
     }
-    for (const failures of [
-      findHarmfulFailures(toClusterLayout(record)),
-      predictHarmfulFailures(topology),
+    for (const { failures } of [
+      analyzeFailures(toClusterLayout(record, quorums)),
+      createFailurePlan({ topology, members: nodes, keyspaces: [], assumptions: [] }),
     ]) {
       const effects = failures.map(({ kind, name, stopsRingChanges, stopsLocks, keyspaces }) => [
         `${kind} ${name}`,

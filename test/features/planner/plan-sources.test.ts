@@ -93,7 +93,7 @@ DN  10.0.0.2  ?        1       50.0% 6d194555-f6eb-41d0-c000-000000000002  eu-ce
 Datacenter: us
 ==============
 --  Address   Load     Tokens  Owns  Host ID                               Rack
-UJ  fd00::3   7 bytes  1       ?     6d194555-f6eb-41d0-c000-000000000003  r1
+UN  fd00::3   7 bytes  1       ?     6d194555-f6eb-41d0-c000-000000000003  r1
 
 Note: Non-system keyspaces don't have the same replication settings
 `
@@ -145,7 +145,88 @@ async function runPlan(text: string, args: readonly string[]): Promise<unknown> 
 
 test('a node of a table is meant to own in proportion to its tokens', async () => {
   const plan = await runPlan(formatStatus([16, 16, 16, 32]), ['ownership', '--replication', '2'])
-  expect(plan).toMatchObject({ warnings: [] })
+  expect(plan).toMatchObject({
+    nodes: [0.4, 0.4, 0.4, 0.8].map((share) => ({ effective: expect.closeTo(share, 1) })),
+    warnings: [],
+    assumptions: [{ code: 'tokens.unknown' }, { code: 'weights.inferred' }],
+  })
+})
+
+/** Four nodes with one token each. `states` are the columns Status and State of the last one. */
+function formatRingTable(states: string): string {
+  const rows = [-2n, -1n, 0n, 1n].map(
+    (quarters, i) =>
+      `10.0.0.${i}  r1  ${i === 3 ? states : 'Up  Normal'}  ?  ?  ${quarters * QUARTER + 1n}`,
+  )
+  return ['Address  Rack  Status  State  Load  Owns  Token', ...rows].join('\n')
+}
+
+test('a node that a table shows as down counts as failed', async () => {
+  const planFailures = (states: string, factor: string) =>
+    runPlan(formatRingTable(states), ['failures', '--replication', factor])
+  expect(await planFailures('Up  Normal', '3')).toMatchObject({
+    down: [],
+    failures: [],
+    assumptions: [{ code: 'nodes.healthy' }, { code: 'voters.predicted' }],
+  })
+  const stopsQuorum = { keyspaces: [{ levels: ['QUORUM'] }] }
+  expect(await planFailures('Down  Normal', '3')).toMatchObject({
+    down: ['10.0.0.3'],
+    stopped: { stopsRingChanges: false, keyspaces: [] },
+    failures: [0, 1, 2].map((i) => ({
+      name: `10.0.0.${i}`,
+      stopsRingChanges: true,
+      ...stopsQuorum,
+    })),
+  })
+  expect(await planFailures('Down  Normal', '2')).toMatchObject({ stopped: stopsQuorum })
+})
+
+test.each([
+  { state: 'Joining', owners: 3, code: 'nodes.joining' },
+  { state: 'Leaving', owners: 4, code: 'nodes.changing' },
+])('a plan starts from the ring before a node was $state', async ({ state, owners, code }) => {
+  expect(await runPlan(formatRingTable(`Up  ${state}`), ['ownership'])).toMatchObject({
+    nodes: Array<object>(owners).fill({}),
+    assumptions: [{ code: 'replication.assumed' }, { code, nodes: ['10.0.0.3'] }],
+  })
+})
+
+test("a change names the down nodes that it streams from, and the agents' default rate", async () => {
+  const change = ['change', '--replication', '1', '--remove', '10.0.0.3', '--data', '128MiB']
+  expect(await runPlan(formatRingTable('Down  Normal'), change)).toMatchObject({
+    seconds: 1,
+    assumptions: [
+      { code: 'nodes.down', nodes: ['10.0.0.3'] },
+      { code: 'streaming.rate', bytesPerSecond: 32 * 2 ** 20 },
+    ],
+  })
+})
+
+test('the JSON has no verdict on the balance of a cluster whose tokens are unknown', async () => {
+  const table = formatStatus([1, 1, 1, 1, 1])
+  const noVerdict = { imbalance: null, warnings: [], assumptions: [{ code: 'tokens.unknown' }] }
+  expect(await runPlan(table, ['ownership', '--replication', '1'])).toMatchObject({
+    ...noVerdict,
+    groups: [{ fullest: null, ratio: null }],
+  })
+  const change = ['change', '--replication', '1', '--remove', '10.0.0.0']
+  expect(await runPlan(table, change)).toMatchObject(noVerdict)
+})
+
+test('the flags of a plan can name a datacenter with = in its name', async () => {
+  const table = `Datacenter: a=b\n${formatRingTable('Up  Normal')}`
+  const plan = await runPlan(table, ['change', '--replication', 'a=b=1', '--rf', 'a=b=2'])
+  expect(plan).toMatchObject({ moved: expect.closeTo(1) })
+})
+
+test('the ring of an older agent has its replication only as a description', async () => {
+  const nodes = RING.nodes.map((node) => ({ ...node, dc: 'a=b', rack: 'r1' }))
+  const ring = { ...RING, nodes, replication: 'NetworkTopologyStrategy {a=b=2, retired=1}' }
+  expect(await runPlan(JSON.stringify(ring), ['ownership'])).toMatchObject({
+    nodes: [{ effective: 1 }, { effective: 1 }],
+    warnings: [{ kind: 'rf-unreachable', about: 'retired' }],
+  })
 })
 
 test.each([
@@ -195,12 +276,12 @@ test.each([
 const STATUS_HEADER = '--  Address  Load  Tokens  Owns  Host ID  Rack'
 const RING_HEADER = 'Address  Rack  Status  State  Load  Owns  Token'
 
-test('plan reads a node with any two state letters', async () => {
+test('plan reads a node with any two state letters, and omits the one that is joining', async () => {
   const letters = 'ABCDEFGHIJKLMNOPQRSTUVWXYZ?'.split('')
   const rows = letters.map(
     (letter, i) => `${letter}${letters.at(-i)}  10.0.0.${i}  ?  1  ?  id  r1`,
   )
-  expect(await planOwnership([STATUS_HEADER, ...rows].join('\n'))).toHaveLength(letters.length)
+  expect(await planOwnership([STATUS_HEADER, ...rows].join('\n'))).toHaveLength(letters.length - 1)
 })
 
 test.each([

@@ -94,6 +94,25 @@ describe('plan', () => {
     expect(next.match(/"token"/g)).toHaveLength(112)
   })
 
+  test('text, drawing and report name allocated tokens, and give no verdict on their balance', async () => {
+    const nodes = ['a', 'b', 'c'].map((name) => ({ name, tokens: 1 }))
+    const topology = { strategy: 'SimpleStrategy', replication: 1, nodes }
+    await writeFile(join(folder, 'counts.json'), JSON.stringify(topology))
+    for (const command of [['ownership'], ['change', '--remove', 'a']]) {
+      const args = ['plan', ...command, '--topology', 'counts.json']
+      const text = await runCli(...args, '--svg', 'counts.svg', '--html', 'counts.html')
+      const files = ['svg', 'html'].map((type) => readFile(join(folder, `counts.${type}`), 'utf8'))
+      for (const output of [text, ...(await Promise.all(files))]) {
+        expect(output).toMatch(/assumed/i)
+        expect(output).not.toContain('fair share')
+      }
+      expect(JSON.parse(await runCli(...args, '--json'))).toMatchObject({
+        imbalance: expect.anything(),
+        assumptions: [{ code: 'tokens.allocated' }],
+      })
+    }
+  })
+
   test('change applies several changes in command-line order', async () => {
     const changes = ['--remove', 'n1', '--replace', 'n2=m2', '--rf', 'dc1=2', '--rack', 'n3=r1']
     const json: unknown = JSON.parse(await plan('change', ...changes, '--rebalance', '--json'))

@@ -90,7 +90,9 @@ test('the gossip table shows the rising phi of a suspect, and then that phi deci
   const victim = nth(hosts, 1)
   const readEntry = () => {
     const node = assertDefined(observer.node, 'the running node')
-    const table = createGossipTable(getGossipView(world, observer), [], (id) => node.evidence(id))
+    const table = createGossipTable(getGossipView(world, observer), node.ringView(), (id) =>
+      node.evidence(id),
+    )
     return table.members.find(({ hostId }) => hostId === victim.hostId)
   }
   injectFault(world, { kind: 'outage', nodes: [victim.name] })

@@ -16,7 +16,7 @@ export function formatDoctorReport(
   format: TextFormat,
 ): string[] {
   if (doctor.findings.length === 0) {
-    // These assume that all other nodes are up, so they are shown only for a healthy cluster.
+    // They are shown only for a healthy cluster, where they do not distract from a problem.
     const risks = describeFailures(doctor.singleFailures ?? [])
     return ['No problems found.', ...risks.flatMap((risk) => wrapParagraph(risk, format.columns))]
   }

@@ -8,14 +8,12 @@ import { collectFindings, getRecentActivity } from '../../../agent/api/ring-repo
 import type { AgentSources } from '../../../agent/feature.js'
 import { createAdvice, toApiStep } from '../../../base/advice.js'
 import { summarizeImpact } from '../../common/core/diagnosis/impact.js'
+import { describeQuorums } from '../../../cluster/reports/cluster-description.js'
 import type { Finding } from '../../../cluster/reports/finding.js'
 import { isStartAgentStep } from '../../../cluster/reports/start-flags.js'
 import { assessOutage } from '../../../cluster/reports/outage.js'
 import { countAllRanges } from '../core/range-counts.js'
-import {
-  findHarmfulFailures,
-  toClusterLayout,
-} from '../../common/core/diagnosis/single-failures.js'
+import { analyzeFailures, toClusterLayout } from '../../common/core/diagnosis/single-failures.js'
 import { computeFailureTolerance } from '../../../cluster/reports/stop-safety.js'
 
 /** Reports the current findings, and how many further node failures the ring can tolerate. */
@@ -30,6 +28,7 @@ export function createDoctorReport(sources: AgentSources) {
   const tolerance =
     record && computeFailureTolerance(record, view, ring, getRecentActivity(sources))
   const outage = record && assessOutage(record, view, ring)
+  const layout = record && toClusterLayout(record, describeQuorums(record, view, ring))
   return {
     well: findings.every(({ grave }) => !grave),
     impact: summarizeImpact(findings),
@@ -39,7 +38,7 @@ export function createDoctorReport(sources: AgentSources) {
         : null,
     findings,
     mayFail: tolerance?.mayFail ?? null,
-    singleFailures: record === undefined ? [] : findHarmfulFailures(toClusterLayout(record)),
+    singleFailures: layout === undefined ? [] : analyzeFailures(layout).failures,
     removalLoses: outage !== undefined && outage.quorumLoss !== 'nothing',
     needed: view.members.filter(isLiveMember).flatMap(({ name, hostId }) => {
       const reasons = tolerance?.needed.get(hostId)

@@ -21,7 +21,7 @@ import { collectFindings } from '../../../agent/api/ring-reports.js'
 import type { AgentSources } from '../../../agent/feature.js'
 import type { MetricReporter, MetricSample } from '../../../agent/system/counter.js'
 import { LATENCY_BUCKETS_MS, type Throughput } from '../../../agent/api/throughput.js'
-import { findMemberStore } from '../../../cluster/reports/store-metadata.js'
+import { describeCluster } from '../../../cluster/reports/cluster-description.js'
 import { STORE_STATES } from '../../../base/store-status.js'
 
 export const METRICS_CONTENT_TYPE = Registry.PROMETHEUS_CONTENT_TYPE
@@ -186,12 +186,10 @@ function reportRepairMetrics(
 }
 
 function reportAgentMetrics(report: MetricReporter, sources: AgentSources, view: GossipView): void {
-  const countByLiveness = { up: 0, suspect: 0, down: 0, gone: 0 }
-  for (const member of view.members)
-    countByLiveness[member.gone === null ? member.liveness : 'gone']++
+  const { nodes, memberCounts } = describeCluster(view, sources.ring())
   report(
     'members',
-    Object.entries(countByLiveness).map(([liveness, value]) => [{ liveness }, value]),
+    Object.entries(memberCounts).map(([liveness, value]) => [{ liveness }, value]),
   )
   report(
     'member_phi',
@@ -199,9 +197,7 @@ function reportAgentMetrics(report: MetricReporter, sources: AgentSources, view:
       phi === null ? [] : [[{ node: name, host_id: hostId }, phi] as const],
     ),
   )
-  const stores = view.members
-    .filter(({ gone }) => gone === null)
-    .flatMap((member) => findMemberStore(member) ?? [])
+  const stores = nodes.filter(({ state }) => state !== 'left').flatMap(({ store }) => store ?? [])
   report(
     'stores',
     (stores.length === 0 ? [] : STORE_STATES).map((state) => [

@@ -30,6 +30,7 @@ import { formatOwnershipNote } from '../../../cli/layout/ownership.js'
 import { formatTable } from '../../../cli/layout/table.js'
 import { formatClockTime } from '../../../cli/layout/time.js'
 import type { WatchedCluster } from '../../../cli/layout/cluster-watcher.js'
+import { countNodes } from '../../../base/node-counts.js'
 import type { ClusterStatus } from '../../../cluster/reports/status.js'
 import { getReplicaLiveness } from '../../../base/store-status.js'
 
@@ -157,7 +158,7 @@ function renderHeadline(
   const more = hasMore ? msg`Run ${command('doctor')} for details.` : ''
   const action = renderMessage(joinMessages([steps[0] ?? '', more]), style)
   const nodeCount = listPresentNodes(status).length
-  const upCount = status.nodes.filter(({ liveness }) => liveness === 'up').length
+  const upCount = countNodes(status.nodes).up
   const tolerance = renderMessage(
     msg`${formatToleranceWithHint(doctor, nodeCount)} ${formatRestartSafety(doctor, upCount)}`,
     style,
@@ -168,11 +169,10 @@ function renderHeadline(
 }
 
 function formatSummary(status: ClusterStatus, { agentAddress, error }: WatchedCluster): string {
-  const nodes = listPresentNodes(status)
-  const counts = ['up', 'suspect', 'down'].flatMap((liveness) => {
-    const count = nodes.filter((node) => getReplicaLiveness(node) === liveness).length
-    return count > 0 || liveness === 'up' ? `${count} ${liveness}` : []
-  })
+  const byLiveness = countNodes(status.nodes, getReplicaLiveness)
+  const counts = (['up', 'suspect', 'down'] as const)
+    .filter((liveness) => byLiveness[liveness] > 0 || liveness === 'up')
+    .map((liveness) => `${byLiveness[liveness]} ${liveness}`)
   const ring = status.epoch === null ? 'no ring' : `epoch ${status.epoch}`
   const seenBy = error === undefined ? 'as seen by' : 'as last seen by'
   return `${status.cluster}, ${ring}, ${seenBy} ${agentAddress}: ${counts.join(', ')}`

@@ -4,23 +4,15 @@
  * `cassandra-topology.properties`.
  */
 import { stripVTControlCharacters } from 'node:util'
+import type { NodeState } from '../../../base/node-counts.js'
+import { DEFAULT_LOCATION } from '../../../gossip/identity.js'
+import type { Liveness } from '../../../gossip/view.js'
 import { parseToken } from '../../../ring/token.js'
-
-export interface ImportedNode {
-  readonly name: string
-  readonly dc: string
-  readonly rack: string
-  /** The tokens, their number, or undefined if the text has neither. */
-  readonly tokens: string[] | number | undefined
-  /** Absent if the source has no weights. */
-  readonly weight?: number
-}
-
-export interface ImportedRing {
-  readonly nodes: readonly ImportedNode[]
-  /** Such as `NetworkTopologyStrategy {dc1=3}`, if the text names it. */
-  readonly replication?: string | undefined
-}
+import {
+  parseReplicationDescription,
+  type ImportedNode,
+  type ImportedRing,
+} from './imported-ring.js'
 
 /** The text has a known format, but one of its lines does not. */
 export class LineError extends Error {
@@ -34,9 +26,9 @@ const UNICODE_SPACE = /\p{Space_Separator}/gu
 const DATACENTER_LINE = /^Datacenter: (.*)$/
 const RING_HEADER = /^Address\s.*\bStatus\s+State\b.*\bToken$/
 /** A long rack name touches the status, and a narrow table has no load. */
-const RING_ROW = /^(\S.*?)(?:Up|Down|\?|(?<=\s)[A-Z][a-z]+)\s+[A-Z][a-z]+\s+(?=[\d?-]).*?(-?\d+)$/
+const RING_ROW = /^(\S.*?)(Up|Down|\?|(?<=\s)[A-Z][a-z]+)\s+([A-Z][a-z]+)\s+(?=[\d?-]).*?(-?\d+)$/
 const STATUS_HEADER = /^--\s+(?:Address|Name)\s.*\bTokens\s.*\bHost ID\s+Rack\b/
-/** The state letters are not interpreted, and ScyllaDB and DSE have more than Cassandra. */
+/** ScyllaDB and DSE have more state letters than Cassandra. */
 const STATUS_ROW = /^[A-Z?]{2}\s+(\S+)\s.*?\s(\d+)\s+(?:[\d.,]+ ?%|\?)\s+\S+\s+(\S+(?: \S+)*)/
 /** If every node has one token, `nodetool status` prints the token instead of their number. */
 const SINGLE_TOKEN_HEADER = /^--\s+Address\s.*\bHost ID\s+Token\s+Rack\b/
@@ -44,6 +36,14 @@ const SINGLE_TOKEN_ROW = /^[A-Z?]{2}\s+(\S+)\s.*?[%?]\s+\S+\s+(-?\d+)\s+(\S+(?: 
 /** The columns that each table needs, for error messages. */
 const RING_COLUMNS = 'Address, Rack, Status, State, Load, Owns, Token'
 const STATUS_COLUMNS = '--, Address, Load, Tokens, Owns, Host ID, Rack'
+/** By the letters of `nodetool status`, with which the words of `nodetool ring` begin. */
+const LIVENESS_BY_LETTER: Readonly<Record<string, Liveness>> = { U: 'up', D: 'down' }
+const STATE_BY_LETTER: Readonly<Record<string, NodeState>> = {
+  N: 'normal',
+  J: 'joining',
+  L: 'leaving',
+  M: 'moving',
+}
 /** Java's properties: the key ends at an unescaped `=`, `:` or space. */
 const PROPERTY_LINE = /^((?:\\.|[^\s=:\\])+)\s*[=:\s]\s*([^:]+):([^:]+)$/
 
@@ -94,7 +94,7 @@ function* listTableLines(
   header: RegExp,
   row: RegExp,
 ): Generator<TableLine> {
-  let dc = 'dc1'
+  let dc: string = DEFAULT_LOCATION.dc
   let isInTable = false
   for (const [index, text] of lines.entries()) {
     const title = DATACENTER_LINE.exec(text)?.[1]
@@ -114,7 +114,7 @@ function parseRingTable(lines: readonly string[]): ImportedRing {
       expectedTokens.set(text, index)
       continue
     }
-    const [, location = '', token = ''] = RING_ROW.exec(text) ?? []
+    const [, location = '', status = '', state = '', token = ''] = RING_ROW.exec(text) ?? []
     // Two spaces follow the address, unless the text was reflowed. Names may contain single ones.
     const [, name, rack] =
       /^(.+?)\s{2,}(.+)$/.exec(location.trim()) ?? /^(\S+)\s(.+)$/.exec(location.trim()) ?? []
@@ -122,7 +122,7 @@ function parseRingTable(lines: readonly string[]): ImportedRing {
       throw new LineError(index, `is not a row of a ring; expected ${RING_COLUMNS}`)
     checkToken(token, index)
     const key = JSON.stringify([name, dc, rack])
-    const node = nodes.get(key) ?? { name, dc, rack, tokens: [] }
+    const node = nodes.get(key) ?? { name, dc, rack, tokens: [], ...parseStates(status, state) }
     nodes.set(key, node)
     node.tokens.push(token)
     expectedTokens.delete(token)
@@ -130,8 +130,26 @@ function parseRingTable(lines: readonly string[]): ImportedRing {
   const [missing] = expectedTokens.values()
   if (missing !== undefined)
     throw new LineError(missing, 'has a token without a row; the table is incomplete')
-  const replication = /; effective ownership in \S+ (\w+ \{.*?\})/.exec(lines.join(' '))?.[1]
-  return { nodes: [...nodes.values()], replication }
+  const summary = lines.join(' ')
+  const [, replication = ''] = /; effective ownership in \S+ (\w+ \{.*?\})/.exec(summary) ?? []
+  return {
+    ...splitJoining([...nodes.values()]),
+    isProvisional: summary.includes('provisional until the ring is bootstrapped'),
+    replication: parseReplicationDescription(replication),
+  }
+}
+
+/** Each is undefined if it is none of Cassandra's, such as `?`. */
+function parseStates(status: string, state: string): Pick<ImportedNode, 'liveness' | 'state'> {
+  return { liveness: LIVENESS_BY_LETTER[status.charAt(0)], state: STATE_BY_LETTER[state.charAt(0)] }
+}
+
+/** nodetool lists the tokens of a joining node, although it owns nothing yet. */
+function splitJoining(nodes: readonly ImportedNode[]): ImportedRing {
+  return {
+    members: nodes.filter(({ state }) => state !== 'joining'),
+    joining: nodes.filter(({ state }) => state === 'joining'),
+  }
 }
 
 function parseStatusTable(lines: readonly string[], header: RegExp): ImportedRing {
@@ -145,9 +163,10 @@ function parseStatusTable(lines: readonly string[], header: RegExp): ImportedRin
         'is not a row of a node; expected a value for each column of the header',
       )
     if (!hasCounts) checkToken(tokenColumn, index)
-    return { name, dc, rack, tokens: hasCounts ? Number(tokenColumn) : [tokenColumn] }
+    const tokens = hasCounts ? Number(tokenColumn) : [tokenColumn]
+    return { name, dc, rack, tokens, ...parseStates(text.charAt(0), text.charAt(1)) }
   })
-  return { nodes: nodes.filter(({ tokens }) => tokens !== 0) }
+  return splitJoining(nodes)
 }
 
 function checkToken(token: string, lineIndex: number): void {
@@ -167,7 +186,7 @@ function parseProperties(lines: readonly string[]): ImportedRing {
     if (name !== 'default')
       nodes.set(name, { name, dc: dc.trim(), rack: rack.trim(), tokens: undefined })
   }
-  return { nodes: [...nodes.values()] }
+  return { members: [...nodes.values()], joining: [] }
 }
 
 function isPropertiesComment(line: string): boolean {

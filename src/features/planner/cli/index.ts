@@ -4,6 +4,7 @@
  */
 import { InvalidArgumentError, Option, type Command } from 'commander'
 import { DEFAULT_RACK } from '../../../ring/member.js'
+import { DEFAULT_TOKENS } from '../../../ring/weight.js'
 import type { WhatIf } from '../../../ring/what-if.js'
 import { parseFactor } from '../../../ring/replication.js'
 import type { PlanChangeOptions, PlanOptions } from './plan-options.js'
@@ -59,7 +60,7 @@ function addPlanSubcommand(plan: Command, name: string, description: string): Co
     .addOption(replicationOption())
     .option(
       '--num-tokens <COUNT>',
-      'tokens per node of a properties file (default: 16)',
+      `tokens per node of a properties file (default: ${DEFAULT_TOKENS})`,
       parseTokenCount,
     )
     .addOption(jsonOption())
@@ -93,9 +94,8 @@ function defineChangeCommand(plan: Command, context: CommandContext): void {
     .option('--data <SIZE>', 'size of the data before replication, such as 2TiB', parseSize)
     .option(
       '--rate <SIZE>',
-      'streaming throughput of each node, in bytes per second',
+      "bytes that each node receives per second (default: the agents' default limit)",
       parseRate,
-      50 * 1024 * 1024,
     )
     .option('--write <FILE>', 'write the resulting topology')
     .action(async (options: PlanChangeOptions & { rebalance?: true }) => {
@@ -130,9 +130,8 @@ function parseRack(text: string): WhatIf {
 }
 
 function parseReplication(text: string): WhatIf {
-  const [dc, factorText] = text.includes('=')
-    ? splitPair(text, 'DC=FACTOR, such as dc1=5')
-    : ['', text]
+  // The name of a datacenter may contain `=`.
+  const [, dc = '', factorText = text] = /^(.+)=([^=]+)$/.exec(text) ?? []
   const factor = parseFactor(factorText)
   if (factor === undefined)
     throw new InvalidArgumentError('Expected a replication factor, such as 3 or dc1=3.')

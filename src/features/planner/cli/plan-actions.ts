@@ -2,16 +2,14 @@
  * Implements the `murmur plan` commands. Each loads a topology, computes its result, and
  * prints or draws it.
  */
-import { toSentence } from '../../../base/sentence.js'
-import { escapeDeep, escapeText } from '../../../base/escape-text.js'
 import { resolve } from 'node:path'
+import { coreAgentSettings } from '../../../agent/configuration/settings.js'
 import { errorMessage } from '../../../base/error-details.js'
-import { getImbalance } from '../../../ring/imbalance.js'
-import { getRackOwnership } from '../../../ring/ownership.js'
-import { renderPlanPage, type DataSizes } from '../core/plan-report.js'
-import { predictHarmfulFailures } from '../core/topology-failures.js'
-import { describeFailures } from '../../common/core/diagnosis/single-failures.js'
-import { drawPlan } from '../core/plan-diagram.js'
+import { escapeDeep } from '../../../base/escape-text.js'
+import { toSentence } from '../../../base/sentence.js'
+import type { CommandContext } from '../../../cli/command-context.js'
+import { CommandFailure, usageError } from '../../../cli/failure.js'
+import { writeFileAtomically } from '../../../cli/text-files.js'
 import {
   comparePlacements,
   createPlacement,
@@ -19,52 +17,61 @@ import {
   type Plan,
 } from '../../../ring/plan.js'
 import { OFFLINE_PLANNER, type TokenPlanner, type WhatIf } from '../../../ring/what-if.js'
-import { parseTopology, type Topology } from '../../../ring/topology.js'
 import { createAgentPlanner } from '../core/agent-planner.js'
+import { assumeOfNodes, hasInventedTokens, type Assumption } from '../core/assumptions.js'
 import { getNewNodeSize } from '../core/node-size.js'
-import { CommandFailure, usageError } from '../../../cli/failure.js'
-import { writeFileAtomically } from '../../../cli/text-files.js'
-import { formatPlan, formatOwnership, formatRangeReplicas } from './plan-layout.js'
+import { drawPlan } from '../core/plan-diagram.js'
+import { renderPlanPage, type DataSizes } from '../core/plan-report.js'
+import { reportPlan, type ReportedPlan } from '../core/reported-plan.js'
+import { createFailurePlan, formatFailurePlan } from './plan-failures.js'
+import { createPlanInput, type PlanInput } from './plan-input.js'
+import {
+  assumptionsToJson,
+  formatTopologyFile,
+  listRangeRows,
+  ownershipToJson,
+  planToJson,
+} from './plan-json.js'
+import {
+  formatAssumptions,
+  formatOwnership,
+  formatPlan,
+  formatRangeReplicas,
+} from './plan-layout.js'
 import type { PlanChangeOptions, PlanOptions } from './plan-options.js'
-import { planToJson, ownershipToJson, listRangeRows, formatTopologyFile } from './plan-json.js'
-import { loadTopology, toClusterContext, type TopologySource } from './topology-source.js'
-import type { CommandContext } from '../../../cli/command-context.js'
+import { loadTopology, type TopologySource } from './topology-source.js'
 
-/** Problems beyond this number are only counted. */
-const MAX_PRINTED_PROBLEMS = 100
+/** The agents' default limit for streaming, in bytes per second. */
+const DEFAULT_RATE = coreAgentSettings.copyRate.default * 1024 * 1024
 
 export async function planReplicas(options: PlanOptions, context: CommandContext): Promise<void> {
-  const topology = parseTopologyOrThrow(await loadTopology(options, context), options)
+  const { topology, assumptions } = toInput(await loadTopology(options, context), options)
   const ranges = listRangeRows(createPlacement(topology))
-  print(options.json ? JSON.stringify({ ranges }) : formatRangeReplicas(ranges), context)
+  const text = options.json
+    ? JSON.stringify({ ranges, assumptions: assumptionsToJson(assumptions) })
+    : formatRangeReplicas(ranges) + formatAssumptions(assumptions)
+  print(text, context)
 }
 
 export async function planOwnership(options: PlanOptions, context: CommandContext): Promise<void> {
-  const source = await loadTopology(options, context)
-  const placement = createPlacement(parseTopologyOrThrow(source, options))
-  const unchanged = comparePlacements(placement, placement, getPlanner(source, options))
-  await writeDrawings(unchanged, 'Ring ownership', undefined, options, context)
-  if (!options.json) {
-    print(formatOwnership(unchanged, context.out.columns), context)
-    return
-  }
-  const { warnings } = unchanged
-  const groups = getRackOwnership(placement).map(({ fullest, ...group }) => ({
-    ...group,
-    fullest: fullest.id,
-  }))
-  const imbalance = getImbalance(placement)
-  const result = { imbalance, nodes: ownershipToJson(placement), groups, warnings }
-  print(JSON.stringify(result), context)
+  const input = toInput(await loadTopology(options, context), options)
+  const { assumptions } = input
+  const placement = createPlacement(input.topology)
+  const unchanged = comparePlacements(placement, placement, getPlanner(input))
+  const shown = reportForPeople(unchanged, assumptions)
+  await writeDrawings(shown, 'Ring ownership', undefined, options, context)
+  const text = options.json
+    ? JSON.stringify(ownershipToJson(reportForScripts(unchanged, assumptions)))
+    : formatOwnership(shown, context.out.columns)
+  print(text, context)
 }
 
 export async function planFailures(options: PlanOptions, context: CommandContext): Promise<void> {
-  const topology = parseTopologyOrThrow(await loadTopology(options, context), options)
-  const failures = predictHarmfulFailures(topology)
-  const sentences = describeFailures(failures).map(escapeText)
-  const text =
-    sentences.join('\n') || 'No single failure stops ring changes, locks or QUORUM requests.'
-  print(options.json ? JSON.stringify({ failures }) : text, context)
+  const plan = createFailurePlan(toInput(await loadTopology(options, context), options))
+  const text = options.json
+    ? JSON.stringify({ ...plan, assumptions: assumptionsToJson(plan.assumptions) })
+    : `${formatFailurePlan(plan).join('\n')}\n${formatAssumptions(plan.assumptions)}`
+  print(text, context)
 }
 
 /** @param changes in the order in which they are applied */
@@ -78,47 +85,88 @@ export async function planChanges(
       'no change given: use --add, --remove, --replace, --rf, --rack or --rebalance.',
     )
   const source = await loadTopology(options, context)
-  const { data, rate } = options
-  const plan = computePlan(source, changes, options)
+  const input = toInput(source, options)
+  const { data, rate = DEFAULT_RATE } = options
+  const plan = computePlan(input, escapeForOutput(changes, options), options.tokens, source.seed)
   const sizes = data === undefined ? undefined : { data, rate }
+  const assumptions = listChangeAssumptions(input, plan, sizes)
+  const shown = reportForPeople(plan, assumptions)
   const title = escapeForOutput(changes, options).map(describeChange).join(', ')
-  await writeDrawings(plan, title, sizes, options, context)
+  await writeDrawings(shown, title, sizes, options, context)
   if (options.write !== undefined) {
     // The file gets the exact names, even if the text output escapes invisible characters in them.
-    const exact = options.json ? plan : computePlan(source, changes, { ...options, json: true })
+    const exact = options.json
+      ? plan
+      : computePlan(createPlanInput(source, options), changes, options.tokens, source.seed)
     await writeOutputFile(options.write, formatTopologyFile(exact.after), context)
   }
   const text = options.json
-    ? JSON.stringify(planToJson(plan, sizes))
-    : formatPlan(plan, title, context.out.columns, sizes)
+    ? JSON.stringify(planToJson(reportForScripts(plan, assumptions), sizes))
+    : formatPlan(shown, title, context.out.columns, sizes)
   print(text, context)
 }
 
-/** @throws {CommandFailure} if a change is impossible */
+/**
+ * @param tokenCount that of each added node, if the user gave one
+ * @throws {CommandFailure} if a change is impossible
+ */
 function computePlan(
-  source: TopologySource,
+  input: PlanInput,
   changes: readonly WhatIf[],
-  options: PlanChangeOptions,
+  tokenCount: number | undefined,
+  seed: string,
 ): Plan {
-  const topology = parseTopologyOrThrow(source, options)
-  const sized = escapeForOutput(changes, options).map((change): WhatIf => {
+  const { topology, cluster } = input
+  const sized = changes.map((change): WhatIf => {
     if (change.kind !== 'add') return change
-    const isLive = source.cluster !== undefined
-    const { tokens, weight } = getNewNodeSize(change.member, options.tokens, topology.nodes, isLive)
+    const isLive = cluster !== undefined
+    const { tokens, weight } = getNewNodeSize(change.member, tokenCount, topology.nodes, isLive)
     return {
       ...change,
       tokens,
       member: weight === 1 ? change.member : { ...change.member, weight },
     }
   })
-  const result = planChangeWith(getPlanner(source, options), topology, sized, source.seed)
+  const result = planChangeWith(getPlanner(input), topology, sized, seed)
   if (result.kind === 'refused') throw usageError(toSentence(result.says))
   return result.plan
 }
 
-function getPlanner({ cluster }: TopologySource, options: PlanOptions): TokenPlanner {
-  if (cluster === undefined) return OFFLINE_PLANNER
-  return createAgentPlanner(toClusterContext(escapeForOutput(cluster, options)))
+function listChangeAssumptions(input: PlanInput, plan: Plan, sizes?: DataSizes): Assumption[] {
+  const streaming = new Set(
+    plan.nodes.filter(({ sends, receives }) => sends + receives > 0).map(({ member }) => member.id),
+  )
+  const down = input.members.filter(
+    ({ name, liveness }) => liveness === 'down' && streaming.has(name),
+  )
+  return [
+    ...input.assumptions,
+    ...assumeOfNodes('nodes.down', down),
+    ...(sizes === undefined
+      ? []
+      : [{ code: 'streaming.rate', bytesPerSecond: sizes.rate } as const]),
+  ]
+}
+
+function getPlanner({ cluster }: PlanInput): TokenPlanner {
+  return cluster === undefined ? OFFLINE_PLANNER : createAgentPlanner(cluster)
+}
+
+function reportForPeople(plan: Plan, assumptions: readonly Assumption[]): ReportedPlan {
+  return reportPlan(plan, assumptions, !hasInventedTokens(assumptions))
+}
+
+/**
+ * A topology file with token counts asks for the tokens that the planner allocates. Their imbalance
+ * is a released field, and describes no other ring, so it stays in the JSON.
+ */
+function reportForScripts(plan: Plan, assumptions: readonly Assumption[]): ReportedPlan {
+  const unasked = assumptions.filter(({ code }) => code !== 'tokens.allocated')
+  return reportPlan(plan, assumptions, !hasInventedTokens(unasked))
+}
+
+function toInput(source: TopologySource, options: PlanOptions): PlanInput {
+  return createPlanInput(escapeForOutput(source, options), escapeForOutput(options, options))
 }
 
 /** With --json the names stay exact; for text output their invisible characters are escaped. */
@@ -128,7 +176,7 @@ function escapeForOutput<T>(value: T, { json }: PlanOptions): T {
 
 /** Writes the SVG drawing and the HTML report, if requested. */
 async function writeDrawings(
-  plan: Plan,
+  plan: ReportedPlan,
   title: string,
   sizes: DataSizes | undefined,
   { svg, html }: PlanOptions,
@@ -146,20 +194,6 @@ async function writeOutputFile(file: string, text: string, { cwd }: CommandConte
 
 function print(text: string, { out }: CommandContext): void {
   out.write(text.endsWith('\n') ? text : `${text}\n`)
-}
-
-/** @throws {CommandFailure} listing the problems of the topology */
-function parseTopologyOrThrow({ name, content }: TopologySource, options: PlanOptions): Topology {
-  const parsed = parseTopology(escapeForOutput(content, options))
-  if (parsed.kind === 'topology') return parsed.topology
-  const { problems } = parsed
-  const lines = problems
-    .slice(0, MAX_PRINTED_PROBLEMS)
-    .map(({ place, says }) => `  ${escapeText(place === '' ? says : `${place}: ${says}`)}`)
-  const hiddenCount = problems.length - lines.length
-  if (hiddenCount > 0) lines.push(`  and ${hiddenCount} more`)
-  const count = `${problems.length} problem${problems.length === 1 ? '' : 's'}`
-  throw usageError(`${name} has ${count}:\n${lines.join('\n')}`)
 }
 
 function describeChange(change: WhatIf): string {

@@ -1,7 +1,10 @@
 /** The JSON output of `murmur plan`, a stable interface for scripts. */
 import { estimateDurationSeconds, type DataSizes } from '../core/plan-report.js'
+import { describeAssumption, type Assumption } from '../core/assumptions.js'
+import type { ReportedPlan } from '../core/reported-plan.js'
+import { getRackOwnership } from '../../../ring/ownership.js'
 import type { Placement } from '../../../ring/placement.js'
-import { getOwnershipById, type Plan } from '../../../ring/plan.js'
+import { getOwnershipById } from '../../../ring/plan.js'
 import { formatFactor } from '../../../ring/replication.js'
 import { formatToken } from '../../../ring/token.js'
 import type { Transfer } from '../../../ring/transfer.js'
@@ -20,18 +23,32 @@ export function listRangeRows(placement: Placement): RangeRow[] {
   }))
 }
 
+export function assumptionsToJson(assumptions: readonly Assumption[] = []): object[] {
+  return assumptions.map((each) => ({ ...each, message: describeAssumption(each) }))
+}
+
 /**
- * Returns `[ { name, dc, rack, tokens, primary, effective } ]`. Ownership is a fraction from 0 to
- * 1.
+ * Ownership is a fraction from 0 to 1.
+ * @param plan a plan without changes
  */
-export function ownershipToJson(placement: Placement): object[] {
+export function ownershipToJson(plan: ReportedPlan): object {
+  const { after: placement, imbalance, warnings, assumptions } = plan
   const ownership = getOwnershipById(placement)
-  return placement.ring.members.map(({ id, dc, rack }) => ({
-    name: id,
-    dc,
-    rack,
-    ...ownership.get(id),
-  }))
+  return {
+    imbalance: imbalance?.after ?? null,
+    nodes: placement.ring.members.map(({ id, dc, rack }) => ({
+      name: id,
+      dc,
+      rack,
+      ...ownership.get(id),
+    })),
+    groups: getRackOwnership(placement).map(({ fullest, ratio, ...group }) => ({
+      ...group,
+      ...(imbalance === null ? { ratio: null, fullest: null } : { ratio, fullest: fullest.id }),
+    })),
+    warnings,
+    assumptions: assumptionsToJson(assumptions),
+  }
 }
 
 /**
@@ -39,7 +56,7 @@ export function ownershipToJson(placement: Placement): object[] {
  * fraction of all replicas. A flow sums the transfers between two nodes. A refill streams a range
  * between its remaining replicas, which may have missed writes.
  */
-export function planToJson(plan: Plan, sizes?: DataSizes): object {
+export function planToJson(plan: ReportedPlan, sizes?: DataSizes): object {
   const { imbalance, moved, after, warnings } = plan
   const toBytesField = (share: number): object =>
     sizes === undefined ? {} : { bytes: Math.round(share * sizes.data) }
@@ -74,6 +91,7 @@ export function planToJson(plan: Plan, sizes?: DataSizes): object {
       share,
     })),
     warnings,
+    assumptions: assumptionsToJson(plan.assumptions),
   }
 }
 

@@ -6,13 +6,14 @@ import { getOwnership } from '../../../ring/ownership.js'
 import { summarizePlan, type DataSizes, formatFlowAmounts } from '../core/plan-report.js'
 import { formatMemberLocation } from '../core/plan-diagram.js'
 import type { Placement } from '../../../ring/placement.js'
-import type { Plan } from '../../../ring/plan.js'
 import { describeReplication } from '../../../ring/replication.js'
 import { formatPercent } from '../../common/core/markup/svg.js'
 import type { PlacementWarning } from '../../../ring/warnings.js'
 import type { RangeRow } from './plan-json.js'
 import { renderStrip } from '../../../cli/layout/strip.js'
 import { formatTable } from '../../../cli/layout/table.js'
+import { describeAssumption, hasInventedTokens, type Assumption } from '../core/assumptions.js'
+import type { ReportedPlan } from '../core/reported-plan.js'
 
 /** Nodes and flows (the transfers between two nodes) beyond this number are only counted. */
 const MAX_TABLE_ROWS = 40
@@ -23,8 +24,8 @@ export function formatRangeReplicas(ranges: readonly RangeRow[]): string {
 }
 
 /** @param plan a plan without changes */
-export function formatOwnership(plan: Plan, columns: number): string {
-  const placement = plan.after
+export function formatOwnership(plan: ReportedPlan, columns: number): string {
+  const { after: placement, imbalance, assumptions = [] } = plan
   const { primary } = getOwnership(placement)
   const { members } = placement.ring
   const primaryShares = new Map(members.map(({ id }, i) => [id, primary[i] ?? 0]))
@@ -35,18 +36,30 @@ export function formatOwnership(plan: Plan, columns: number): string {
     formatPercent(primaryShares.get(member.id) ?? 0),
     formatPercent(after?.effective ?? 0),
   ])
+  const ownsHeading = hasInventedTokens(assumptions) ? 'Owns (assumed)' : 'Owns (effective)'
   const table = formatCappedTable(
-    [['Node', 'Location', 'Tokens', 'Primary', 'Owns (effective)'], ...rows],
+    [['Node', 'Location', 'Tokens', 'Primary', ownsHeading], ...rows],
     'nodes',
   )
-  const balance = `The fullest node owns ${plan.imbalance.after.toFixed(3)} times its fair share.`
-  const summary = `${describeReplication(placement.replication)}, ${members.length} nodes. ${balance}`
-  return [summary, '', table, formatStrip(placement, columns), formatWarnings(plan.warnings)].join(
-    '\n',
-  )
+  const balance =
+    imbalance === null
+      ? ''
+      : ` The fullest node owns ${imbalance.after.toFixed(3)} times its fair share.`
+  return [
+    `${describeReplication(placement.replication)}, ${members.length} nodes.${balance}`,
+    formatAssumptions(assumptions),
+    table,
+    formatStrip(placement, columns),
+    formatWarnings(plan.warnings),
+  ].join('\n')
 }
 
-export function formatPlan(plan: Plan, title: string, columns: number, sizes?: DataSizes): string {
+export function formatPlan(
+  plan: ReportedPlan,
+  title: string,
+  columns: number,
+  sizes?: DataSizes,
+): string {
   const nodes = plan.nodes.map(({ member, before, after, receives, sends }) => [
     member.id,
     formatMemberLocation(member),
@@ -59,7 +72,7 @@ export function formatPlan(plan: Plan, title: string, columns: number, sizes?: D
   const headers = ['Node', 'Location', 'Tokens', 'Owns now', 'Owns after', 'Receives', 'Sends']
   return [
     `${title}. ${summarizePlan(plan, sizes)}`,
-    '',
+    formatAssumptions(plan.assumptions),
     `${formatCappedTable([headers, ...nodes], 'nodes')}${formatReplicationNote(plan)}\n`,
     ...formatFlows(plan, sizes),
     formatStrip(plan.after, columns),
@@ -67,12 +80,12 @@ export function formatPlan(plan: Plan, title: string, columns: number, sizes?: D
   ].join('\n')
 }
 
-function formatReplicationNote({ before, after }: Plan): string {
+function formatReplicationNote({ before, after }: ReportedPlan): string {
   const replications = new Set([before, after].map((each) => describeReplication(each.replication)))
   return `Owns: share of all keys, with ${[...replications].join(', then ')}.`
 }
 
-function formatFlows(plan: Plan, sizes?: DataSizes): string[] {
+function formatFlows(plan: ReportedPlan, sizes?: DataSizes): string[] {
   if (plan.flows.length === 0) return []
   const rows = plan.flows.map((flow) => [
     flow.from?.id ?? 'no source',
@@ -85,6 +98,10 @@ function formatFlows(plan: Plan, sizes?: DataSizes): string[] {
 
 function formatStrip({ ring }: Placement, columns: number): string {
   return joinLines(renderStrip(ring, columns))
+}
+
+export function formatAssumptions(assumptions: readonly Assumption[] = []): string {
+  return joinLines(assumptions.map((each) => `Assumed: ${describeAssumption(each)}`))
 }
 
 function formatWarnings(warnings: readonly PlacementWarning[]): string {

@@ -19,6 +19,6 @@ export interface PlanChangeOptions extends PlanOptions {
   /** The size of the data before replication, in bytes. */
   readonly data?: number
   /** The streaming throughput into each node, in bytes per second. */
-  readonly rate: number
+  readonly rate?: number
   readonly write?: string
 }

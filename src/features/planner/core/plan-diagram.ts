@@ -7,7 +7,7 @@
  */
 import type { Member } from '../../../ring/member.js'
 import type { Placement } from '../../../ring/placement.js'
-import type { NodePlan, Plan } from '../../../ring/plan.js'
+import type { NodePlan } from '../../../ring/plan.js'
 import { formatRange, rangeFraction, type Range } from '../../../ring/range.js'
 import { describeReplication } from '../../../ring/replication.js'
 import {
@@ -20,6 +20,7 @@ import {
 } from '../../common/core/markup/svg.js'
 import { compareTokens, MIN_TOKEN, fractionBetween } from '../../../ring/token.js'
 import type { Transfer } from '../../../ring/transfer.js'
+import type { ReportedPlan } from './reported-plan.js'
 
 /** All dimensions in this file are in pixels. */
 const WIDTH = 1080
@@ -48,7 +49,7 @@ const STYLE = `
 type Colours = ReadonlyMap<string, string>
 
 /** Draws the ring and its legend as one SVG. */
-export function drawPlan(plan: Plan): string {
+export function drawPlan(plan: ReportedPlan): string {
   const height = Math.max(MIN_HEIGHT, legendHeight(plan))
   const colours = assignColours(plan.nodes)
   const children = [...drawRing(plan, colours, height), ...drawLegend(plan, colours)]
@@ -59,7 +60,7 @@ export function drawPlan(plan: Plan): string {
  * Draws the ring and its legend as separate SVGs, so that a page can arrange them side by side or
  * stacked.
  */
-export function drawRingAndLegend(plan: Plan): readonly [string, string] {
+export function drawRingAndLegend(plan: ReportedPlan): readonly [string, string] {
   const colours = assignColours(plan.nodes)
   const ring = { x: 0, width: LEGEND_X, height: MIN_HEIGHT }
   const legend = { x: LEGEND_X, width: WIDTH - LEGEND_X, height: legendHeight(plan) }
@@ -90,7 +91,7 @@ function renderSvg({ x, width, height }: Viewport, children: readonly string[]):
   return `${svgElement('svg', attributes, lines)}\n`
 }
 
-function drawRing(plan: Plan, colours: Colours, height: number): string[] {
+function drawRing(plan: ReportedPlan, colours: Colours, height: number): string[] {
   return [
     drawBands(plan, colours),
     ...drawMinTokenMarker(),
@@ -117,18 +118,15 @@ function drawMinTokenMarker(): string[] {
   ]
 }
 
-function drawCentreSummary({ before, after, moved, imbalance }: Plan): string[] {
+function drawCentreSummary(plan: ReportedPlan): string[] {
+  const { after, moved } = plan
   const movedFraction = moved / Math.max(after.width, 1)
-  const imbalanceAfter = imbalance.after.toFixed(2)
-  const imbalanceText =
-    before === after ? imbalanceAfter : `${imbalance.before.toFixed(2)} → ${imbalanceAfter}`
   const lines: readonly (readonly [string, number])[] = [
     [`${after.ring.members.length} nodes`, 24],
     [`${after.ring.size} tokens`, 15],
     [describeReplication(after.replication), 12],
     [moved > 0 ? `${formatPercent(movedFraction)} of all data moves` : 'nothing moves', 17],
-    [`fullest node ${imbalanceText} times`, 13],
-    ['its fair share', 13],
+    ...describeBalance(plan).map((line) => [line, 13] as const),
   ]
   return lines.map(([content, size], i) => {
     const emphasis = size > 15 ? { 'font-weight': 600 } : { class: 'soft' }
@@ -137,7 +135,14 @@ function drawCentreSummary({ before, after, moved, imbalance }: Plan): string[] 
   })
 }
 
-function getCaptionLines({ flows }: Plan): string[] {
+function describeBalance({ before, after, imbalance }: ReportedPlan): string[] {
+  if (imbalance === null) return ['The tokens are assumed,', 'and so are the shares.']
+  const ratios = before === after ? [imbalance.after] : [imbalance.before, imbalance.after]
+  const text = ratios.map((ratio) => ratio.toFixed(2)).join(' → ')
+  return [`fullest node ${text} times`, 'its fair share']
+}
+
+function getCaptionLines({ flows }: ReportedPlan): string[] {
   const inner = 'Inner band: the owner of each range.'
   if (flows.length === 0) return [`${inner} No data is streamed.`]
   return [inner, 'Outer bands: streamed ranges, in the colour of the receiving node.']
@@ -167,7 +172,7 @@ const MAX_TOKEN_TICKS = 400
  */
 const MAX_DETAILED_REFILLS = 2000
 
-function drawBands(plan: Plan, colours: Colours): string {
+function drawBands(plan: ReportedPlan, colours: Colours): string {
   return svgElement('g', { fill: 'none' }, [
     drawCircle(laneRadius(0), STREAM_LANE_WIDTH, { class: 'rest' }),
     ...drawOwnerArcs(plan.after, colours),
@@ -182,7 +187,7 @@ type DrawnTransfer = Pick<Transfer, 'range' | 'share' | 'source' | 'target'>
  * Returns transfers and refills in range order, the order in which they are assigned to outer
  * bands.
  */
-function listDrawnTransfers({ transfers, refills }: Plan): readonly DrawnTransfer[] {
+function listDrawnTransfers({ transfers, refills }: ReportedPlan): readonly DrawnTransfer[] {
   if (refills.length === 0) return transfers
   const maxTargets = refills.length > MAX_DETAILED_REFILLS ? 1 : Infinity
   const refilled = refills.flatMap(({ range, share, targets }) =>
@@ -272,12 +277,12 @@ const MAX_FLOW_ROWS = 8
 
 const SMALL_TEXT = { class: 'soft', 'font-size': 12 } as const
 
-function legendHeight(plan: Plan): number {
+function legendHeight(plan: ReportedPlan): number {
   const rows = Math.min(plan.nodes.length, MAX_NODE_ROWS)
   return 170 + rows * NODE_ROW_HEIGHT + Math.min(plan.flows.length, MAX_FLOW_ROWS) * FLOW_ROW_HEIGHT
 }
 
-function drawLegend(plan: Plan, colours: Colours): string[] {
+function drawLegend(plan: ReportedPlan, colours: Colours): string[] {
   const rows = plan.nodes.slice(0, MAX_NODE_ROWS)
   const hidden = plan.nodes.length - rows.length
   const share = ({ before, after }: NodePlan): number =>
@@ -328,7 +333,11 @@ function formatOwnershipChange(before: number | undefined, after: number | undef
   return same ? formatPercent(after) : `${formatPercent(before)} → ${formatPercent(after)}`
 }
 
-function drawFlowRows({ flows: all, after }: Plan, top: number, colours: Colours): string[] {
+function drawFlowRows(
+  { flows: all, after }: ReportedPlan,
+  top: number,
+  colours: Colours,
+): string[] {
   const flows = all.slice(0, MAX_FLOW_ROWS)
   if (flows.length === 0) return []
   const more = all.length > flows.length ? `, the largest of ${all.length}` : ''

@@ -4,9 +4,11 @@
  */
 import { formatBytes, formatSeconds } from '../../../base/quantity.js'
 import { renderHtmlPage, renderCard } from '../../common/core/markup/html.js'
-import type { Flow, NodePlan, Plan } from '../../../ring/plan.js'
+import type { Flow, NodePlan } from '../../../ring/plan.js'
 import { drawRingAndLegend, formatMemberLocation } from './plan-diagram.js'
 import { escapeXml, formatPercent } from '../../common/core/markup/svg.js'
+import { describeAssumption } from './assumptions.js'
+import type { ReportedPlan } from './reported-plan.js'
 
 /** The data size and streaming rate, used to convert ring fractions to bytes and durations. */
 export interface DataSizes {
@@ -16,14 +18,16 @@ export interface DataSizes {
   readonly rate: number
 }
 
-/** Summarizes the data moved and the resulting balance in two sentences. */
-export function summarizePlan(plan: Plan, sizes?: DataSizes): string {
+/** Summarizes the data moved and the resulting balance in at most two sentences. */
+export function summarizePlan(plan: ReportedPlan, sizes?: DataSizes): string {
   const { imbalance, moved, after } = plan
-  const fullest = `The fullest node owns ${imbalance.after.toFixed(3)} times its fair share`
-  const balance = `${fullest} (${imbalance.before.toFixed(3)} before).`
+  const balance =
+    imbalance === null
+      ? ''
+      : ` The fullest node owns ${imbalance.after.toFixed(3)} times its fair share (${imbalance.before.toFixed(3)} before).`
   // A refill streams a range between its remaining replicas.
   const ranges = plan.transfers.length + plan.refills.length
-  if (ranges === 0) return `Nothing moves. ${balance}`
+  if (ranges === 0) return `Nothing moves.${balance}`
   const percentage = formatPercent(moved / Math.max(after.width, 1))
   const bytes =
     sizes === undefined
@@ -33,18 +37,18 @@ export function summarizePlan(plan: Plan, sizes?: DataSizes): string {
     plan.refills.length === 0
       ? ''
       : ': the remaining replicas stream the writes that they may have missed'
-  return `${percentage} of all data moves${bytes}, in ${ranges} ranges${reason}. ${balance}`
+  return `${percentage} of all data moves${bytes}, in ${ranges} ranges${reason}.${balance}`
 }
 
 /** Nodes stream in parallel, so the node that receives the most data determines the duration. */
-export function estimateDurationSeconds(plan: Plan, { data, rate }: DataSizes): number {
+export function estimateDurationSeconds(plan: ReportedPlan, { data, rate }: DataSizes): number {
   return plan.nodes.reduce((max, { receives }) => Math.max(max, (receives * data) / rate), 0)
 }
 
 /** A flow sums the transfers between two nodes. Further flows are only counted. */
 const MAX_LISTED_FLOWS = 100
 
-export function renderPlanPage(plan: Plan, title: string, sizes?: DataSizes): string {
+export function renderPlanPage(plan: ReportedPlan, title: string, sizes?: DataSizes): string {
   const style = `
   .picture { display: flex; flex-wrap: wrap; align-items: flex-start }
   .picture svg { flex: 1 1 320px; min-width: 0; height: auto }
@@ -52,7 +56,7 @@ export function renderPlanPage(plan: Plan, title: string, sizes?: DataSizes): st
   const body = `<header class="card headline">
 <h1>${escapeXml(title)}</h1>
 <p>${escapeXml(summarizePlan(plan, sizes))}</p>
-</header>
+${renderAssumptions(plan)}</header>
 ${renderWarnings(plan)}
 <div class="card picture">
 ${drawRingAndLegend(plan).join('')}</div>
@@ -61,13 +65,19 @@ ${renderNodeTable(plan.nodes)}`
   return renderHtmlPage(title, style, body)
 }
 
-function renderWarnings({ warnings }: Plan): string {
+function renderAssumptions({ assumptions = [] }: ReportedPlan): string {
+  return assumptions
+    .map((each) => `<p>Assumed: ${escapeXml(describeAssumption(each))}</p>\n`)
+    .join('')
+}
+
+function renderWarnings({ warnings }: ReportedPlan): string {
   if (warnings.length === 0) return ''
   const items = warnings.map(({ says: message }) => `<li>${escapeXml(message)}</li>`).join('\n')
   return `<section class="card headline warn">\n<h2>Before you do this</h2>\n<ul>\n${items}\n</ul>\n</section>`
 }
 
-function renderFlowTable(plan: Plan, sizes?: DataSizes): string {
+function renderFlowTable(plan: ReportedPlan, sizes?: DataSizes): string {
   if (plan.flows.length === 0) return ''
   const rows = plan.flows
     .slice(0, MAX_LISTED_FLOWS)
@@ -86,7 +96,11 @@ function renderFlowTable(plan: Plan, sizes?: DataSizes): string {
 }
 
 /** Returns a flow's share of all data, its number of ranges and, if known, its size. */
-export function formatFlowAmounts(flow: Flow, { after }: Plan, sizes?: DataSizes): string[] {
+export function formatFlowAmounts(
+  flow: Flow,
+  { after }: ReportedPlan,
+  sizes?: DataSizes,
+): string[] {
   const bytes = sizes === undefined ? [] : [formatBytes(flow.share * sizes.data)]
   return [formatPercent(flow.share / Math.max(after.width, 1)), String(flow.ranges), ...bytes]
 }

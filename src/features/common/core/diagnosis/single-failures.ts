@@ -1,34 +1,29 @@
 /**
- * Works out what the loss of any one node, rack or datacenter would stop, if everything else is up.
- * The doctor reports this for a running cluster, and `murmur plan failures` for a topology file.
+ * Works out what the loss of any one node, rack or datacenter would stop, on top of the members
+ * that are absent already. The doctor and `murmur plan failures` report this.
  */
 import { formatList } from '../../../../base/format-list.js'
 import { groupBy } from '../../../../base/group-by.js'
 import type { Member } from '../../../../ring/member.js'
 import { getPlacement, type Placement } from '../../../../ring/placement.js'
 import { getTokenRing } from '../../../../cluster/plan/layout.js'
-import { getRingVoters, majority, type RingRecord } from '../../../../cluster/record/record.js'
+import { majority, type RingRecord } from '../../../../cluster/record/record.js'
+import type { Quorums } from '../../../../cluster/reports/cluster-description.js'
 
 export interface NamedMember extends Member {
   readonly name: string
 }
 
-export interface ClusterLayout {
+/** The quorums refer to the members by their IDs. */
+export interface ClusterLayout extends Quorums {
   readonly members: readonly NamedMember[]
-  /** Member IDs. */
-  readonly ringVoters: readonly string[]
-  /** Member IDs. Empty if the cluster has no locks. */
-  readonly lockVoters: readonly string[]
   readonly keyspaces: readonly { readonly name: string; readonly placement: Placement }[]
 }
 
 const CONSISTENCY_LEVELS = ['ONE', 'LOCAL_QUORUM', 'QUORUM'] as const
 type AffectedLevel = (typeof CONSISTENCY_LEVELS)[number]
 
-export interface SingleFailure {
-  readonly kind: 'datacenter' | 'rack' | 'node'
-  /** A rack is named `DATACENTER/RACK`. */
-  readonly name: string
+export interface FailureEffect {
   readonly stopsRingChanges: boolean
   readonly stopsLocks: boolean
   /**
@@ -41,17 +36,25 @@ export interface SingleFailure {
   }[]
 }
 
+export interface SingleFailure extends FailureEffect {
+  readonly kind: 'datacenter' | 'rack' | 'node'
+  /** A rack is named `DATACENTER/RACK`. */
+  readonly name: string
+}
+
 /** Members that can fail together. */
 interface FailureDomain extends Pick<SingleFailure, 'kind' | 'name'> {
   readonly members: readonly NamedMember[]
 }
 
-export function toClusterLayout(record: RingRecord): ClusterLayout {
+/** A failure domain, or null for no further failure. */
+type Loss = FailureDomain | null
+
+export function toClusterLayout(record: RingRecord, quorums: Quorums): ClusterLayout {
   const members = record.members.filter(({ state }) => state !== 'joining')
   return {
     members: members.map(({ hostId, name, dc, rack }) => ({ id: hostId, name, dc, rack })),
-    ringVoters: getRingVoters(record).map(({ hostId }) => hostId),
-    lockVoters: record.locks?.voters ?? [],
+    ...quorums,
     keyspaces: record.keyspaces.map(({ name, replication }) => ({
       name,
       placement: getPlacement(getTokenRing(record), replication),
@@ -59,45 +62,65 @@ export function toClusterLayout(record: RingRecord): ClusterLayout {
   }
 }
 
-/** Returns the failures that would stop something: datacenters first, then racks, then nodes. */
-export function findHarmfulFailures(layout: ClusterLayout): SingleFailure[] {
+export interface FailureAnalysis {
+  /** What has stopped already. */
+  readonly stopped: FailureEffect
+  /** The failures that would stop something: datacenters first, then racks, then nodes. */
+  readonly failures: readonly SingleFailure[]
+}
+
+export function analyzeFailures(layout: ClusterLayout): FailureAnalysis {
   const domains = listFailureDomains(layout.members)
+  const findForVoters = createLossFinder(domains, layout.absentVoters)
+  const forRing = findForVoters(layout.ringVoters)
+  const forLocks = findForVoters(layout.lockVoters)
+  const findForReplicas = createLossFinder(domains, layout.absentReplicas)
+  const absent = new Set(layout.absentReplicas)
+  const runningDcs = new Set(layout.members.filter(({ id }) => !absent.has(id)).map(({ dc }) => dc))
+  const byKeyspace = layout.keyspaces.map(({ name, placement }) => ({
+    name,
+    critical: findLossesByLevel(placement, findForReplicas, runningDcs),
+  }))
+  const getEffect = (loss: Loss): FailureEffect => ({
+    stopsRingChanges: forRing.includes(loss),
+    stopsLocks: forLocks.includes(loss),
+    keyspaces: byKeyspace
+      .map(({ name, critical }) => ({
+        name,
+        levels: CONSISTENCY_LEVELS.filter((level) => critical[level].has(loss)),
+      }))
+      .filter(({ levels }) => levels.length > 0),
+  })
+  const failures = domains
+    .map((domain) => ({ kind: domain.kind, name: domain.name, ...getEffect(domain) }))
+    .filter(stopsAnything)
+  return { stopped: getEffect(null), failures }
+}
+
+export function stopsAnything({ stopsRingChanges, stopsLocks, keyspaces }: FailureEffect): boolean {
+  return stopsRingChanges || stopsLocks || keyspaces.length > 0
+}
+
+/** Returns the losses that hit a group of members, and leave fewer than `needed` of them. */
+type LossFinder = (ids: readonly string[], needed?: number) => Loss[]
+
+function createLossFinder(
+  domains: readonly FailureDomain[],
+  absentIds: readonly string[],
+): LossFinder {
+  const absent = new Set(absentIds)
   const domainsByMember = groupBy(
     domains.flatMap((domain) => domain.members.map(({ id }) => ({ id, domain }))),
     ({ id }) => id,
   )
-  /** Returns the domains whose loss leaves fewer than `needed` of these members. */
-  const findCriticalDomains = (
-    ids: readonly string[],
-    needed = majority(ids.length),
-  ): FailureDomain[] => {
-    const losses = new Map<FailureDomain, number>()
-    for (const { domain } of ids.flatMap((id) => domainsByMember.get(id) ?? []))
-      losses.set(domain, (losses.get(domain) ?? 0) + 1)
-    return [...losses].filter(([, lost]) => ids.length - lost < needed).map(([domain]) => domain)
+  return (ids, needed = majority(ids.length)) => {
+    if (ids.length === 0) return []
+    const available = ids.filter((id) => !absent.has(id)).length
+    const lostCounts = new Map<Loss, number>([[null, 0]])
+    for (const { id, domain } of ids.flatMap((each) => domainsByMember.get(each) ?? []))
+      lostCounts.set(domain, (lostCounts.get(domain) ?? 0) + (absent.has(id) ? 0 : 1))
+    return [...lostCounts].filter(([, lost]) => available - lost < needed).map(([loss]) => loss)
   }
-  const forRing = findCriticalDomains(layout.ringVoters)
-  const forLocks = findCriticalDomains(layout.lockVoters)
-  const byKeyspace = layout.keyspaces.map(({ name, placement }) => ({
-    name,
-    critical: findDomainsByLevel(placement, findCriticalDomains),
-  }))
-  return domains
-    .map((domain): SingleFailure => ({
-      kind: domain.kind,
-      name: domain.name,
-      stopsRingChanges: forRing.includes(domain),
-      stopsLocks: forLocks.includes(domain),
-      keyspaces: byKeyspace
-        .map(({ name, critical }) => ({
-          name,
-          levels: CONSISTENCY_LEVELS.filter((level) => critical[level].has(domain)),
-        }))
-        .filter(({ levels }) => levels.length > 0),
-    }))
-    .filter(
-      (failure) => failure.stopsRingChanges || failure.stopsLocks || failure.keyspaces.length > 0,
-    )
 }
 
 /**
@@ -124,25 +147,23 @@ function listFailureDomains(members: readonly NamedMember[]): FailureDomain[] {
   return domains.filter((domain) => domain.members.length < members.length)
 }
 
-function findDomainsByLevel(
+function findLossesByLevel(
   placement: Placement,
-  findCriticalDomains: (ids: readonly string[], needed?: number) => FailureDomain[],
-): Record<AffectedLevel, ReadonlySet<FailureDomain>> {
-  const critical = {
-    ONE: new Set<FailureDomain>(),
-    LOCAL_QUORUM: new Set<FailureDomain>(),
-    QUORUM: new Set<FailureDomain>(),
-  }
+  findLosses: LossFinder,
+  runningDcs: ReadonlySet<string>,
+): Record<AffectedLevel, ReadonlySet<Loss>> {
+  const critical = { ONE: new Set<Loss>(), LOCAL_QUORUM: new Set<Loss>(), QUORUM: new Set<Loss>() }
   for (let position = 0; position < placement.ring.size; position++) {
     const replicas = placement.replicasAt(position)
     const ids = replicas.map(({ id }) => id)
-    for (const domain of findCriticalDomains(ids, 1)) critical.ONE.add(domain)
-    for (const domain of findCriticalDomains(ids)) critical.QUORUM.add(domain)
-    const localGroups = [...groupBy(replicas, ({ dc }) => dc).values()]
+    for (const loss of findLosses(ids, 1)) critical.ONE.add(loss)
+    for (const loss of findLosses(ids)) critical.QUORUM.add(loss)
+    const localGroups = groupBy(replicas, ({ dc }) => dc)
     // With replicas in only one datacenter, LOCAL_QUORUM is the same as QUORUM.
-    for (const group of localGroups.length > 1 ? localGroups : [])
-      for (const domain of findCriticalDomains(group.map(({ id }) => id)))
-        if (domain.kind !== 'datacenter') critical.LOCAL_QUORUM.add(domain)
+    if (localGroups.size < 2) continue
+    for (const [dc, group] of localGroups)
+      for (const loss of runningDcs.has(dc) ? findLosses(group.map(({ id }) => id)) : [])
+        if (loss?.kind !== 'datacenter') critical.LOCAL_QUORUM.add(loss)
   }
   return critical
 }
@@ -167,7 +188,12 @@ export function describeFailures(failures: readonly ReportedFailure[]): string[]
   )
 }
 
-function describeEffect({ stopsRingChanges, stopsLocks, keyspaces }: ReportedFailure): string {
+/** For example `locks and requests at QUORUM in shop`. */
+export function describeEffect({
+  stopsRingChanges,
+  stopsLocks,
+  keyspaces,
+}: Omit<ReportedFailure, 'kind' | 'name'>): string {
   const requests = [...groupBy(keyspaces, ({ levels }) => formatList(levels))].map(
     ([levels, group]) => `requests at ${levels} in ${formatList(group.map(({ name }) => name))}`,
   )

@@ -3,7 +3,7 @@ import { useRef } from 'preact/hooks'
 import { formatBytes } from '../../../../base/quantity.js'
 import { storesData, type DashboardView } from '../live/view.js'
 import { formatOptionalBytes } from '../format.js'
-import { getReplicaLiveness } from '../../../../base/store-status.js'
+import { countNodesUp } from './nodes-up.js'
 
 type RequestStats = DashboardView['traffic']['reads']
 
@@ -16,7 +16,7 @@ export function FiguresPanel({ view }: { readonly view: DashboardView }) {
     doctor: { ranges },
   } = view
   const present = status.nodes.filter(({ state }) => state !== 'left')
-  const up = present.filter((node) => getReplicaLiveness(node) === 'up').length
+  const nodeCount = countNodesUp(status.nodes)
   const load = present.reduce((sum, node) => sum + (node.load ?? 0), 0)
   const gossip = useRate(traffic.bytes.gossip, view)
   const rows = useRate(traffic.bytes.rows, view)
@@ -25,7 +25,7 @@ export function FiguresPanel({ view }: { readonly view: DashboardView }) {
     <dl class="figures">
       <Figure
         title="Nodes up"
-        value={`${up} of ${present.length}`}
+        value={`${nodeCount.up} of ${nodeCount.of}`}
         caption={load === 0 ? '' : `${formatOptionalBytes(load)} on all replicas`}
       />
       {ranges && (

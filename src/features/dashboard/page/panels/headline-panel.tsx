@@ -10,6 +10,7 @@ import {
 } from '../../../common/cli/headline.js'
 import { msg } from '../../../../base/message.js'
 import { formatWaitReasons } from '../../../../cli/layout/names.js'
+import { countNodes } from '../../../../base/node-counts.js'
 import { ChangeButton } from '../changes/operate.js'
 import { findSuggestedDraft } from '../changes/steps.js'
 import { AgentMessage } from '../message.js'
@@ -79,8 +80,8 @@ function summarizeDetails(steps: number, findings: number): string {
  */
 function FaultTolerance({ view }: { readonly view: DashboardView }) {
   const { doctor, status } = view
-  const up = status.nodes.filter(({ liveness }) => liveness === 'up').length
-  const size = status.nodes.filter(({ state }) => state !== 'left').length
+  const { up, gone } = countNodes(status.nodes)
+  const size = status.nodes.length - gone
   return (
     <>
       <p class="tolerance">

@@ -1,0 +1,202 @@
+/**
+ * Turns a source into the input of a plan. It fills in what the source lacks, with the agents'
+ * defaults, and records each such assumption. `parseTopology` validates the nodes of every source.
+ */
+import * as v from 'valibot'
+import { escapeText } from '../../../base/escape-text.js'
+import { groupBy } from '../../../base/group-by.js'
+import { usageError } from '../../../cli/failure.js'
+import {
+  formatReplicationError,
+  parseReplicationFactors,
+} from '../../../client/replication-factors.js'
+import { DEFAULT_REPLICATION_FACTOR } from '../../../cluster/keyspace.js'
+import type { Quorums } from '../../../cluster/reports/cluster-description.js'
+import {
+  describeReplication,
+  parseReplication,
+  type Replication,
+  type Strategy,
+} from '../../../ring/replication.js'
+import { parseTopology, type Topology, type TopologyProblem } from '../../../ring/topology.js'
+import { DEFAULT_TOKENS } from '../../../ring/weight.js'
+import type { ClusterContext } from '../core/agent-planner.js'
+import { assumeIf, assumeOfNodes, type Assumption } from '../core/assumptions.js'
+import { findMedian, inferWeight } from '../core/node-size.js'
+import type {
+  ImportedNode,
+  ImportedRing,
+  ImportedCluster,
+  ReplicationOptions,
+} from './imported-ring.js'
+import type { PlanOptions } from './plan-options.js'
+import type { TopologySource } from './topology-source.js'
+
+/** Problems beyond this number are only counted. */
+const MAX_PRINTED_PROBLEMS = 100
+
+export interface PlanInput {
+  readonly topology: Topology
+  /** The nodes of the topology, and the tie-breakers. */
+  readonly members: readonly Pick<ImportedNode, 'name' | 'dc' | 'rack' | 'liveness'>[]
+  /** The keyspaces that the topology's replication stands for. Empty if they are unknown. */
+  readonly keyspaces: readonly { readonly name: string; readonly replication: Replication }[]
+  /** Both come only from a running agent. */
+  readonly cluster?: ClusterContext
+  readonly quorums?: Quorums | undefined
+  readonly assumptions: readonly Assumption[]
+}
+
+/** @throws {CommandFailure} if the source is invalid, or an option does not apply to it */
+export function createPlanInput(source: TopologySource, options: PlanOptions): PlanInput {
+  if (source.kind === 'file') return convertFile(source.content, source.name, options)
+  const input = convertRing(source.ring, source.name, options)
+  return source.cluster === undefined ? input : addCluster(input, source.cluster, options)
+}
+
+function convertFile(content: unknown, sourceName: string, options: PlanOptions): PlanInput {
+  for (const [flag, value] of [
+    ['--replication', options.replication],
+    ['--num-tokens', options.numTokens],
+  ])
+    if (value !== undefined)
+      throw usageError(`${flag} does not apply to ${sourceName}, which is a topology file.`)
+  const topology = parseTopologyOrThrow(content, sourceName)
+  return {
+    topology,
+    members: topology.nodes.map(({ id, dc, rack }) => ({ name: id, dc, rack })),
+    keyspaces: [],
+    assumptions: v.is(WithTokenCount, content) ? [{ code: 'tokens.allocated' }] : [],
+  }
+}
+
+/** A topology file in which some node has a count instead of its tokens. */
+const WithTokenCount = v.object({
+  nodes: v.pipe(
+    v.array(v.object({ tokens: v.unknown() })),
+    v.someItem(({ tokens }) => typeof tokens === 'number'),
+  ),
+})
+
+function convertRing(ring: ImportedRing, sourceName: string, options: PlanOptions): PlanInput {
+  const { members } = ring
+  if (options.numTokens !== undefined && members.every(({ tokens }) => tokens !== undefined))
+    throw usageError('--num-tokens applies only to a cassandra-topology.properties.')
+  const owners = members
+    .map((node) => ({ ...node, tokens: node.tokens ?? options.numTokens ?? DEFAULT_TOKENS }))
+    .filter((node) => countTokens(node) > 0)
+  const dcs = [...new Set(owners.map(({ dc }) => dc))]
+  const listed = options.replication === undefined ? ring.replication : undefined
+  const factors =
+    listed ?? parseFactors(options.replication ?? String(DEFAULT_REPLICATION_FACTOR), dcs)
+  const strategy = getStrategy(factors)
+  const nodes = withWeights(owners, strategy)
+  // Unlike a flag, a keyspace may name a datacenter that has no nodes. The plan warns of that.
+  const validated = Object.entries(factors).filter(
+    ([dc]) => listed === undefined || strategy === 'SimpleStrategy' || dcs.includes(dc),
+  )
+  const content = { strategy, replication: Object.fromEntries(validated), nodes }
+  const topology = {
+    ...parseTopologyOrThrow(content, sourceName),
+    replication: toReplication(factors, sourceName),
+  }
+  const isWeightInferred = nodes.some(
+    ({ weight }, i) => weight !== undefined && owners[i]?.weight === undefined,
+  )
+  const changing = members.filter(({ state }) => state === 'leaving' || state === 'moving')
+  const assumptions: Assumption[] = [
+    ...assumeIf(
+      owners.some(({ tokens }) => typeof tokens === 'number'),
+      'tokens.unknown',
+    ),
+    ...assumeIf(ring.isProvisional === true, 'tokens.provisional'),
+    ...assumeIf(isWeightInferred, 'weights.inferred'),
+    ...(options.replication === undefined ? assumeReplication(ring, topology.replication) : []),
+    ...assumeOfNodes('nodes.joining', ring.joining),
+    ...assumeOfNodes('nodes.changing', changing),
+  ]
+  return { topology, members, keyspaces: [], assumptions }
+}
+
+function assumeReplication(ring: ImportedRing, replication: Replication): Assumption[] {
+  if (ring.replication === undefined || ring.replicationBasis === 'replication.assumed')
+    return [{ code: 'replication.assumed', replication: describeReplication(replication) }]
+  return assumeIf(ring.replicationBasis === 'replication.highest', 'replication.highest')
+}
+
+function addCluster(input: PlanInput, live: ImportedCluster, options: PlanOptions): PlanInput {
+  const { featureLevel, hostIds, quorums } = live
+  const keyspaces = live.keyspaces.map(({ name, replication }) => ({
+    name,
+    replication: toReplication(replication, `keyspace ${name}`),
+  }))
+  // Without --keyspace, the plan's replication stands for all of them.
+  const isSelected = ({ name }: { readonly name: string }): boolean =>
+    options.keyspace === undefined || name === options.keyspace
+  const otherReplications = keyspaces
+    .filter((keyspace) => !isSelected(keyspace))
+    .map(({ replication }) => replication)
+  return {
+    ...input,
+    keyspaces: options.replication === undefined ? keyspaces.filter(isSelected) : [],
+    cluster: { featureLevel, otherReplications, hostIds: new Map(hostIds) },
+    quorums,
+  }
+}
+
+type NodeWithTokens = ImportedNode & { readonly tokens: readonly string[] | number }
+
+function countTokens({ tokens }: NodeWithTokens): number {
+  return typeof tokens === 'number' ? tokens : tokens.length
+}
+
+/**
+ * Returns the nodes as a topology file lists them. A node without a weight gets its token count,
+ * relative to the nodes that share its data.
+ */
+function withWeights(nodes: readonly NodeWithTokens[], strategy: Strategy): NodeWithTokens[] {
+  const getGroup = ({ dc }: NodeWithTokens): string => (strategy === 'SimpleStrategy' ? '' : dc)
+  const typicalCounts = new Map(
+    [...groupBy(nodes, getGroup)].map(([dc, peers]) => [dc, findMedian(peers.map(countTokens))]),
+  )
+  return nodes.map((node) => {
+    const { name, dc, rack, tokens } = node
+    const weight =
+      node.weight ?? inferWeight(countTokens(node), typicalCounts.get(getGroup(node)) ?? 1)
+    return { name, dc, rack, tokens, ...(weight !== 1 && { weight }) }
+  })
+}
+
+/** @param text `3` for every datacenter, `dc1=3,dc2=2` or `simple:3` */
+function parseFactors(text: string, dcs: readonly string[]): ReplicationOptions {
+  const factors = parseReplicationFactors(text, dcs)
+  if (factors === undefined) throw usageError(escapeText(formatReplicationError(text)))
+  return factors
+}
+
+function getStrategy(factors: ReplicationOptions): Strategy {
+  return 'replication_factor' in factors ? 'SimpleStrategy' : 'NetworkTopologyStrategy'
+}
+
+function toReplication(factors: ReplicationOptions, sourceName: string): Replication {
+  const parsed = parseReplication(getStrategy(factors), factors)
+  if (parsed.kind === 'replication') return parsed.replication
+  const problems = parsed.problems.map(({ option, says }) => ({ place: option, says }))
+  throw usageError(formatProblems(problems, sourceName))
+}
+
+function parseTopologyOrThrow(content: unknown, sourceName: string): Topology {
+  const parsed = parseTopology(content)
+  if (parsed.kind === 'topology') return parsed.topology
+  throw usageError(formatProblems(parsed.problems, sourceName))
+}
+
+function formatProblems(problems: readonly TopologyProblem[], sourceName: string): string {
+  const lines = problems
+    .slice(0, MAX_PRINTED_PROBLEMS)
+    .map(({ place, says }) => `  ${escapeText(place === '' ? says : `${place}: ${says}`)}`)
+  const hiddenCount = problems.length - lines.length
+  if (hiddenCount > 0) lines.push(`  and ${hiddenCount} more`)
+  const count = `${problems.length} problem${problems.length === 1 ? '' : 's'}`
+  return `${sourceName} has ${count}:\n${lines.join('\n')}`
+}
