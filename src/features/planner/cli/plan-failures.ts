@@ -10,7 +10,7 @@ import {
   type FailureAnalysis,
 } from '../../common/core/diagnosis/single-failures.js'
 import { assumeOfNodes, type Assumption } from '../core/assumptions.js'
-import { predictVoters } from '../core/topology-failures.js'
+import { predictVoters } from '../core/predicted-voters.js'
 import type { PlanInput } from './plan-input.js'
 
 export interface FailurePlan extends FailureAnalysis {
