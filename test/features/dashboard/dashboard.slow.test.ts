@@ -129,7 +129,7 @@ describeWithBrowser(
         base,
         '--',
         '--phi-acceptable-pause',
-        '600000',
+        '60000',
       ]
       try {
         expect((await small.murmur('local', ...up)).code).toBe(0)
