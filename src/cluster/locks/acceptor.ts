@@ -192,6 +192,11 @@ export class LockAcceptor {
     return this.phase === 'voting' && !this.hasStaleDisk
   }
 
+  /** Whether this acceptor will vote as soon as it has fetched and persisted its state. */
+  get isPreparingToVote(): boolean {
+    return this.phase === 'transferring' || this.phase === 'persisting'
+  }
+
   /** Whether this acceptor has just restarted and does not respond to requests yet. */
   isInStartupGrace(now: Millis): boolean {
     return now < this.startupGraceEnd && this.storage.status.hasCompleteState && !this.hasStaleDisk

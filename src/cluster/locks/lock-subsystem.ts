@@ -10,6 +10,7 @@ import type { LockVoterReport } from '../plan/lock-voter-reports.js'
 import type { RecordDigest } from '../record/digest.js'
 import type { LockVoters } from '../record/record.js'
 import { LockAcceptor, type AcceptorMembers, type LockAcceptorOptions } from './acceptor.js'
+import { EarlyMessages, type EarlyMessage } from './early-messages.js'
 import { FragmentTransport, isFragment, decodeFragment } from './fragments.js'
 import type { AcquireRequest, LockCommand, LockEvent } from './lock-event.js'
 import {
@@ -85,6 +86,9 @@ const VOTER_MESSAGE_KINDS: readonly LockBody['kind'][] = [
   'readResult',
 ]
 
+/** The messages that a voter needs to answer so that locks are renewed, granted and released. */
+const VOTE_REQUEST_KINDS: readonly LockBody['kind'][] = ['requests', 'renew', 'end', 'leaseQuery']
+
 export class Locks {
   private readonly self: HostId
   private readonly members: LockMembers
@@ -94,6 +98,7 @@ export class Locks {
   private readonly queries = new LockQueries(this.outbox)
   private readonly valueRegisters: ValueRegisters
   private readonly fragments: FragmentTransport
+  private readonly earlyMessages = new EarlyMessages()
   /** While set, no message is handled, so this node neither votes on locks nor renews its own. */
   isSuspended = false
   private configuration: LockVoters | undefined
@@ -213,6 +218,7 @@ export class Locks {
     this.acceptor.reconfigure(configuration, now)
     this.proposer.reconfigure(configuration, now)
     this.valueRegisters.reconfigure(configuration, now)
+    this.dispatchEarlyMessages(now)
   }
 
   /** Handles a lock protocol message or fragment. */
@@ -228,7 +234,22 @@ export class Locks {
 
   private decodeAndDispatch(bytes: Uint8Array, via: LockTransport, now: Millis): ReceiveResult {
     const message = decodeLockMessage(bytes)
-    return message === undefined ? MALFORMED : this.dispatch(message, via, now)
+    if (message === undefined) return MALFORMED
+    return this.dispatchAndHold({ message, via, bytes: bytes.length, receivedAt: now }, now)
+  }
+
+  /** Dispatches a message, and holds it for a second attempt if it came too early. */
+  private dispatchAndHold(received: EarlyMessage, now: Millis): ReceiveResult {
+    const { message, via } = received
+    const result = this.dispatch(message, via, now)
+    const isEarlyRequest =
+      this.acceptor.isPreparingToVote && VOTE_REQUEST_KINDS.includes(message.body.kind)
+    if (result.kind === 'newer-configuration' || isEarlyRequest) this.earlyMessages.add(received)
+    return result
+  }
+
+  private dispatchEarlyMessages(now: Millis): void {
+    for (const early of this.earlyMessages.takeRecent(now)) this.dispatchAndHold(early, now)
   }
 
   private dispatch(message: LockMessage, via: LockTransport, now: Millis): ReceiveResult {
@@ -288,7 +309,9 @@ export class Locks {
 
   /** Handles the result of a disk write. */
   stored(ticket: Ticket, ok: boolean, now: Millis): void {
+    const wasVoting = this.acceptor.isVoting
     this.acceptor.handleWriteResult(ticket, ok, now)
+    if (!wasVoting && this.acceptor.isVoting) this.dispatchEarlyMessages(now)
   }
 
   /**

@@ -205,3 +205,16 @@ test("a replacement at a lock voter's address is not mistaken for that voter wit
   world.drive(replacement, (node, now) => node.receive(requester.address, request, 'stream', now))
   expect(replacement.node?.lockVoterStatus).toMatchObject({ muted: true })
 })
+
+test.each([1, 2, 3, 4, 5, 6])(
+  'a lock is granted without waiting for a retry timer while the voters change (seed %i)',
+  (seed) => {
+    const { world, hosts } = bootstrapCluster(2, { seed })
+    const requester = nth(hosts, seed % 2)
+    waitForGrant(world, requestLock(world, requester, 'before'), 5000)
+    startJoiningHost(world, 'n3')
+    const isChanging = () => requester.node?.record?.record.locks?.voters.length === 3
+    expect(world.until(isChanging, 60_000, 1)).toBeDefined()
+    expect(waitForGrant(world, requestLock(world, requester, 'during'), 100)).toBeGreaterThan(0)
+  },
+)
