@@ -15,6 +15,7 @@ import { callAgent, isAgentUnavailable, MAX_FAILED_POLLS } from '../client/api.j
 import { followAgent } from '../client/follow.js'
 import type { CommandContext } from '../command-context.js'
 import { CommandFailure } from '../failure.js'
+import { wrapParagraph } from '../terminal/clip.js'
 import { command, msg } from '../../base/message.js'
 
 const POLL_INTERVAL_MS = 250
@@ -142,7 +143,8 @@ function createProgressPrinter({ err }: CommandContext): (progress: string | und
   let lastProgress = ''
   return (progress) => {
     if (progress === undefined || progress === lastProgress) return
-    err.write(`${escapeText(progress)}\n`)
+    const text = escapeText(progress)
+    err.write(`${err.terminal ? wrapParagraph(text, err.columns).join('\n') : text}\n`)
     lastProgress = progress
   }
 }

@@ -1,7 +1,7 @@
 /** Formats who proposed the latest ring epochs and who agreed to them, for `murmur moves`. */
-import { compareNatural } from '../../base/natural-order.js'
 import type { MovesResponse } from '../../client/change-schemas.js'
 import { wrapParagraph } from '../terminal/clip.js'
+import { formatNameList } from './names.js'
 
 export function formatVotes(votes: MovesResponse['votes'] = [], columns: number): string[] {
   if (votes.length === 0) return []
@@ -25,5 +25,5 @@ export function formatVotes(votes: MovesResponse['votes'] = [], columns: number)
 }
 
 function joinNames(names: readonly string[]): string {
-  return [...names].sort(compareNatural).join(', ') || 'no report yet'
+  return formatNameList(names) || 'no report yet'
 }
