@@ -446,6 +446,21 @@ test('moves shows no figures for a stream that has not reported its progress yet
   )
 })
 
+test('moves fits 80 columns with a movement, its progress and the votes, and loses no status', () => {
+  const progress = { ranges: 41, rangesDone: 20, fraction: 0.5, bytes: 2 ** 21, waitsFor: [] }
+  const copies = [{ node: 'n4', ...progress, bytesLeft: 2 ** 21, secondsLeft: 3 }]
+  const waitsFor = 'waits for n4 to finish streaming'
+  const move = { id: '1116d60e52e0717b', what: 'join n4', stage: 'prepare', since: 3, share: 0.2 }
+  const voters = Array.from({ length: 50 }, (_, i) => `database-${i}`)
+  const names = { voters, proposedBy: ['database-7'], verifiedBy: voters, acceptedBy: voters }
+  const votes = [{ epoch: 3, why: ['join of n4 started'], ...names }]
+  const moves = [{ ...move, waitsFor, copies }]
+  const response = { epoch: 3, frozen: false, intents: [], moves, votes }
+  const lines = formatMoves(response, NOON, { columns: 80 })
+  expect(lines.filter((line) => line.length > 80)).toEqual([])
+  for (const value of [waitsFor, 'database-7', '50 of 50']) expect(lines.join()).toContain(value)
+})
+
 test('moves shows streaming progress, the remainder and what blocks it', () => {
   const progress = { node: 'n4', ranges: 9, rangesDone: 5, fraction: 0.62, bytes: 1.5 * 2 ** 30 }
   const progressing = { ...progress, bytesLeft: 700 * 2 ** 20, secondsLeft: 95, waitsFor: [] }
