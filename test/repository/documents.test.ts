@@ -216,9 +216,15 @@ function checkCommandLine(words: readonly string[]): string {
 /** Words that may follow `murmur` without being a command. */
 const GLOBAL_OPTIONS = new Set(['--help'])
 
-test('docs/session.svg shows a crash, its explanation and a restart', () => {
+test('docs/session.svg shows the ring before, during and after a join', () => {
   const picture = read('docs/session.svg')
-  for (const text of ['$ murmur explain n3', 'its process exited', 'is up again']) {
+  for (const text of [
+    '$ murmur ring --draw --watch',
+    '5 nodes',
+    'joining',
+    '% streamed',
+    'epoch 5',
+  ]) {
     expect(picture).toContain(text)
   }
 })
