@@ -5,11 +5,8 @@
 import { describe, expect, jest, test } from '@jest/globals'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
-import {
-  addForeignCommands,
-  FOREIGN_COMMANDS,
-  MurmurProgram,
-} from '../../src/cli/foreign-commands.js'
+import { addForeignCommands, MurmurProgram } from '../../src/cli/foreign-commands.js'
+import { FOREIGN_COMMANDS } from '../../src/cli/foreign-equivalents.js'
 import { buildProgram } from '../../src/cli/program.js'
 import { runCli } from '../../src/cli/run.js'
 import { until } from '../harness/until.js'
