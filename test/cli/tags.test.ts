@@ -142,3 +142,12 @@ test.each(['prototype', 'constructor', '__proto__'])('a tag may be called %s', a
   expect((await runCommand('tag list', tagged)).out).toBe(`n1  ${key}=yes\n`)
   expect(listNodeRows(await runCommand(`status --tag ${key}=yes`, tagged))).toHaveLength(1)
 })
+
+test.each([
+  ['role=db,zone=a', true],
+  ['zones=a,b', false],
+  ['expr=a=b', false],
+])('tag set %s sets one tag, and warns that it looks like several: %s', async (pair, warns) => {
+  const { code, err, requests } = await runCommand(`tag set ${pair}`)
+  expect([code, requests.length, err !== '']).toEqual([0, 1, warns])
+})

@@ -28,11 +28,20 @@ export async function setTags(
       throw usageError(`Invalid tag ${escapeText(pair)}: expected KEY=VALUE, such as role=db.`)
     return [validateTagKey(key), pair.slice(key.length + 1)]
   })
+  for (const [key, value] of tags) warnOfJoinedTags(key, value, context)
   const url = resolveTargetUrl(options.api, context)
   for (const [key, body] of tags)
     await callAgent(url, 'PUT /v1/facts/:key', { key: TAG_METADATA_PREFIX + key, body })
   const text = `Set ${pairs.map(escapeText).join(', ')} on the agent at ${shortUrl(url)}.`
   context.out.write(`${options.json ? JSON.stringify({ set: Object.fromEntries(tags) }) : text}\n`)
+}
+
+/** Only a warning, because a value may contain commas and equals signs. */
+function warnOfJoinedTags(key: string, value: string, context: CommandContext): void {
+  if (!/,\s*[\w.-]+=/.test(value)) return
+  context.err.write(
+    `Warning: this sets one tag, ${key}, to "${escapeText(value)}". Separate several tags with spaces.\n`,
+  )
 }
 
 export async function deleteTags(
