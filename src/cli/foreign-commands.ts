@@ -8,7 +8,7 @@ import { joinAddress } from '../base/address.js'
 import { acceptsApiFlag, findCommand } from './client/command-lookup.js'
 import { usageError } from './failure.js'
 import { FOREIGN_COMMANDS, type Equivalent } from './foreign-equivalents.js'
-import { checkMissingGroup } from './missing-group.js'
+import { checkMissingGroup, hasSubcommand } from './missing-group.js'
 
 /**
  * Registers the foreign names as hidden commands, so that neither help nor completion lists them.
@@ -41,10 +41,10 @@ function commandLine(words: readonly string[]): MessageText {
 function suggestEquivalent(args: readonly string[]): MessageText {
   const match = findEquivalent(args)
   const name = match?.name ?? args[0] ?? ''
+  const note = match?.note === undefined ? '' : msg` (${match.note})`
   if (match === undefined || match.words === '')
-    return msg`murmur has no equivalent of \`${name}\`. See ${commandPart('help --all')} for all
-      commands.`
-  const note = match.note === undefined ? '' : msg` (${match.note})`
+    return msg`murmur has no equivalent of \`${name}\`${note}. See ${commandPart('help --all')} for
+      all commands.`
   return msg`Instead of \`${name}\`, use ${commandPart(match.words)}${note}.`
 }
 
@@ -71,8 +71,7 @@ function findEquivalent(args: readonly string[]): EquivalentMatch | undefined {
 /** The command to type, with the node that the user named in place of NODE. */
 function fillNodePlaceholder({ commandLine }: Equivalent, values: readonly string[]): string {
   const [node = '', ...more] = values
-  // `removenode status` and `removenode force` name no node.
-  const namesNode = /^(?!(status|force)$)\w[\w.:-]*$/.test(node) && more.length === 0
+  const namesNode = /^\w[\w.:-]*$/.test(node) && more.length === 0
   return namesNode ? commandLine.replace(/\bNODE$/, node) : commandLine
 }
 
@@ -91,6 +90,8 @@ export class MurmurProgram extends Command {
       checkLeadingHostFlags(words, this) ??
       checkLeadingFlags(words, this) ??
       checkConsulServices(words) ??
+      checkNodetoolArguments(words, this) ??
+      checkNodetoolSubcommand(words, this) ??
       checkMissingGroup(words, this)
     if (sentence !== undefined) throw usageError(sentence)
     return super.parseAsync(args, options)
@@ -107,6 +108,54 @@ function checkConsulServices([first, verb, next = '']: readonly string[]): Messa
   if (verb !== 'register' && verb !== 'deregister') return undefined
   const words = verb === 'register' ? 'service add NAME:PORT' : 'service remove ID'
   return msg`Instead of \`services ${verb}\`, use ${commandPart(words)}.`
+}
+
+/** Returns the hint for a name that both tools have, if it is given nodetool's arguments. */
+function checkNodetoolArguments(
+  args: readonly string[],
+  program: Command,
+): MessageText | undefined {
+  const [first = '', second] = args
+  if (first === 'bootstrap' && second === 'resume') return suggestEquivalent(args)
+  const command = findCommand(program, [first])
+  if (command === program || second === undefined || acceptsWord(command, second)) return undefined
+  if (first === 'repair')
+    return msg`Repair runs continuously, and takes none of nodetool's options. Use
+      ${commandPart('repair status')}, or start one with ${commandPart('repair now KEYSPACE')}.`
+  if (first === 'cleanup')
+    return msg`Cleanup is automatic in all keyspaces. ${commandPart('cleanup')} shows its status.`
+  return undefined
+}
+
+/** Whether the word is a subcommand or a flag of the command, or asks for its help. */
+function acceptsWord(command: Command, word: string): boolean {
+  const [flag] = word.split('=')
+  const options = command.createHelp().visibleOptions(command)
+  return (
+    word === 'help' ||
+    hasSubcommand(command, word) ||
+    options.some(({ long, short }) => flag === long || flag === short)
+  )
+}
+
+/** Returns the hint for `murmur nodetool COMMAND`, which has few of nodetool's commands. */
+function checkNodetoolSubcommand(
+  [first, ...args]: readonly string[],
+  program: Command,
+): MessageText | undefined {
+  if (first !== 'nodetool') return undefined
+  const at = args.findIndex(
+    (word, i) => !word.startsWith('-') && !CONNECTION_FLAGS.has(args[i - 1] ?? ''),
+  )
+  const name = args[at]
+  if (name === undefined || acceptsWord(findCommand(program, [first]), name)) return undefined
+  const words = args.slice(at)
+  const isSameName = hasSubcommand(program, name) && !FOREIGN_COMMANDS.has(name)
+  const advice = isSameName ? msg`Use ${commandLine(words)}.` : suggestEquivalent(words)
+  // Advice without the given host would reach another agent.
+  const hostFlags = args.slice(0, at).filter((word) => word !== '--print-port')
+  return msg`Only status is available in nodetool's format.
+    ${checkLeadingHostFlags([...hostFlags, ...words], program) ?? advice}`
 }
 
 /**

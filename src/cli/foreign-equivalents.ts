@@ -2,7 +2,7 @@
 import { command as commandPart, msg, type MessageText } from '../base/message.js'
 
 export interface Equivalent {
-  /** What to type after `murmur`. Words in capitals are placeholders. */
+  /** What to type after `murmur`; '' if there is no equivalent. Words in capitals are placeholders. */
   readonly commandLine: string
   readonly note?: MessageText
 }
@@ -11,11 +11,6 @@ const REMOVE: Equivalent = {
   commandLine: 'remove NODE',
   note: msg`other nodes then stream its ranges; without a ring, use
       ${commandPart('forget NODE')}`,
-}
-
-const STOP: Equivalent = {
-  commandLine: 'drain NODE',
-  note: 'the agent stops, and keeps its identity for a restart',
 }
 
 const KEY_STATUS: Equivalent = {
@@ -27,34 +22,84 @@ const TAG_SET: Equivalent = { commandLine: 'tag set KEY=VALUE' }
 const NODES: Equivalent = { commandLine: 'status' }
 const NO_EQUIVALENT: Equivalent = { commandLine: '' }
 
-/**
- * Equivalents by foreign command, explained more fully in docs/coming-from.md. A two-word entry
- * takes precedence over its first word alone.
- */
-const EQUIVALENT_TABLE: Readonly<Record<string, Equivalent>> = {
-  // nodetool
+const ALWAYS_ON: Equivalent = {
+  commandLine: '',
+  note: 'gossip and the API cannot be switched while the agent runs',
+}
+const LEFT_TO_ENGINE: Equivalent = {
+  commandLine: '',
+  note: 'the storage engine does this by itself',
+}
+
+/** Commands of nodetool 5.0 that murmur does not have under the same name. */
+export const NODETOOL_EQUIVALENTS: Readonly<Record<string, Equivalent>> = {
   removenode: REMOVE,
+  'removenode status': { commandLine: 'moves' },
+  'removenode force': {
+    commandLine: 'moves',
+    note: 'it shows what a removal waits for; the removal cannot skip its streaming',
+  },
   assassinate: REMOVE,
-  stopdaemon: STOP,
+  stopdaemon: {
+    commandLine: 'drain NODE',
+    note: 'the agent stops, and keeps its identity for a restart',
+  },
+  stop: {
+    commandLine: '',
+    note: msg`in nodetool it ends a compaction; to stop an agent, see ${commandPart('help drain')}`,
+  },
   move: { commandLine: 'rebalance', note: 'tokens are chosen automatically' },
+  rebuild: {
+    commandLine: 'keyspace alter KEYSPACE --replication FACTORS',
+    note: 'it streams the rows to the new replicas, so no rebuild follows',
+  },
+  'bootstrap resume': { commandLine: 'moves', note: 'an interrupted join resumes by itself' },
   netstats: { commandLine: 'moves' },
-  compactionstats: { commandLine: 'moves', note: 'it shows streaming progress' },
+  listpendinghints: { commandLine: 'repair status', note: 'it lists the nodes that missed writes' },
+  checktokenmetadata: { commandLine: 'describecluster' },
   tpstats: {
     commandLine: 'info',
     note: 'there are no thread pools; the health command reports overload',
   },
   getseeds: { commandLine: 'gossipinfo --json', note: 'see the field `seeds`' },
-  getendpoints: { commandLine: 'endpoints KEYSPACE KEY' },
+  reloadseeds: { commandLine: 'join HOST:PORT', note: 'it adds seeds to a running agent' },
+  getendpoints: {
+    commandLine: 'endpoints KEYSPACE KEY',
+    note: 'for a key that is not text, pass its bytes with --hex',
+  },
   tablestats: { commandLine: 'status', note: "Load is the size of a node's rows" },
   statusgossip: { commandLine: 'info' },
+  statusbinary: { commandLine: 'health' },
   listsnapshots: { commandLine: 'snapshot list FILE' },
-  setlogginglevels: { commandLine: 'config set --node NODE logLevel LEVEL' },
+  setlogginglevel: { commandLine: 'config set --node NODE logLevel LEVEL' },
   getlogginglevels: { commandLine: 'config get --node NODE logLevel' },
   setstreamthroughput: {
     commandLine: 'config set --node NODE streamThroughput MIB',
     note: 'in MiB/s, not in megabits as in nodetool',
   },
   getstreamthroughput: { commandLine: 'config get --node NODE streamThroughput' },
+  setinterdcstreamthroughput: {
+    commandLine: 'agent --stream-inter-dc-throughput MIB',
+    note: 'at the next start, and in MiB/s, not in megabits as in nodetool',
+  },
+  disablegossip: ALWAYS_ON,
+  enablegossip: ALWAYS_ON,
+  disablebinary: ALWAYS_ON,
+  enablebinary: ALWAYS_ON,
+  flush: LEFT_TO_ENGINE,
+  compact: LEFT_TO_ENGINE,
+  compactionstats: {
+    commandLine: '',
+    note: msg`compactions are not reported; ${commandPart('moves')} shows streaming`,
+  },
+}
+
+/**
+ * Equivalents by foreign command, explained more fully in docs/coming-from.md. A two-word entry
+ * takes precedence over its first word alone.
+ */
+const EQUIVALENT_TABLE: Readonly<Record<string, Equivalent>> = {
+  ...NODETOOL_EQUIVALENTS,
   // serf
   members: NODES,
   monitor: { commandLine: 'events' },
@@ -93,8 +138,7 @@ const EQUIVALENT_TABLE: Readonly<Record<string, Equivalent>> = {
   exec: NO_EQUIVALENT,
   connect: NO_EQUIVALENT,
   intention: NO_EQUIVALENT,
-  // Common guesses
-  stop: STOP,
+  // A common guess
   backup: { commandLine: 'snapshot save FILE' },
   // etcdctl, and common guesses for listing nodes
   nodes: NODES,

@@ -12,6 +12,7 @@ import type { CommandContext } from './command-context.js'
 const NOTES = `
 Keys are UTF-8 text, hashed as by Cassandra's Murmur3Partitioner. With --hex, each key is a byte
 string such as 00ff. The token equals the hash, except that the empty key has the minimum token.
+A Cassandra key that is not text needs --hex: the int 7 is 00000007. See docs/coming-from.md.
 
 Examples:
   murmur token user:17 user:18

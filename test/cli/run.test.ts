@@ -310,7 +310,6 @@ describe('commands and flags from nodetool, Serf, Consul and etcdctl', () => {
     expect((await runCommand(['force-leave', '-prune', 'n3'])).err).toContain(
       '`murmur forget NODE`',
     )
-    expect((await runCommand(['removenode', 'status'])).err).toContain('`murmur remove NODE`')
   })
 
   const misplacedAddressCases: readonly (readonly [string, string])[] = [

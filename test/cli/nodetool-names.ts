@@ -1,0 +1,32 @@
+/** The command names that `nodetool help` of Apache Cassandra 5.0.9 lists. */
+export const NODETOOL_NAMES: readonly string[] = `
+  assassinate autorepairstatus bootstrap checktokenmetadata cidrfilteringstats cleanup
+  clearsnapshot clientstats compact compactionhistory compactionstats datapaths decommission
+  describecluster describering disableauditlog disableautocompaction disablebackup disablebinary
+  disablefullquerylog disablegossip disablehandoff disablehintsfordc disableoldprotocolversions
+  drain dropcidrgroup enableauditlog enableautocompaction enablebackup enablebinary
+  enablefullquerylog enablegossip enablehandoff enablehintsfordc enableoldprotocolversions
+  failuredetector flush forcecompact garbagecollect gcstats getauditlog getauthcacheconfig
+  getautorepairconfig getbatchlogreplaythrottle getcidrgroupsofip getcolumnindexsize
+  getcompactionthreshold getcompactionthroughput getconcurrency getconcurrentcompactors
+  getconcurrentviewbuilders getdefaultrf getendpoints getfullquerylog getguardrailsconfig
+  getinterdcstreamthroughput getlogginglevels getmaxhintwindow getseeds getsnapshotthrottle
+  getsstables getstreamthroughput gettimeout gettraceprobability gossipinfo help import info
+  invalidatecidrpermissionscache invalidatecountercache invalidatecredentialscache
+  invalidatejmxpermissionscache invalidatekeycache invalidatenetworkpermissionscache
+  invalidatepermissionscache invalidaterolescache invalidaterowcache join listcidrgroups
+  listpendinghints listsnapshots move netstats pausehandoff profileload proxyhistograms
+  rangekeysample rebuild rebuild_index recompress_sstables refresh refreshsizeestimates
+  reloadcidrgroupscache reloadlocalschema reloadseeds reloadssl reloadtriggers relocatesstables
+  removenode repair repair_admin replaybatchlog resetfullquerylog resetlocalschema resumehandoff
+  ring scrub setauthcacheconfig setautorepairconfig setbatchlogreplaythrottle setcachecapacity
+  setcachekeystosave setcolumnindexsize setcompactionthreshold setcompactionthroughput
+  setconcurrency setconcurrentcompactors setconcurrentviewbuilders setdefaultrf
+  setguardrailsconfig sethintedhandoffthrottlekb setinterdcstreamthroughput setlogginglevel
+  setmaxhintwindow setsnapshotthrottle setstreamthroughput settimeout settraceprobability sjk
+  snapshot sstablerepairedset status statusautocompaction statusbackup statusbinary statusgossip
+  statushandoff stop stopdaemon tablehistograms tablestats toppartitions tpstats truncatehints
+  updatecidrgroup upgradesstables verify version viewbuildstatus
+`
+  .trim()
+  .split(/\s+/)
