@@ -18,7 +18,8 @@ const INTRODUCTION = `# Command reference
 failure and 2 on a usage error; \`murmur lock\` passes on the exit code of the command that it runs.
 
 Without \`--api\` or \`MURMUR_API\`, a command contacts the local cluster in \`./.murmur\`, or else
-127.0.0.1:7980. It reads its API token from the file that \`MURMUR_TOKEN_FILE\` names.`
+127.0.0.1:7980. It reads its API token from the file that \`MURMUR_TOKEN_FILE\` names. A command that stops or
+removes something rejects an empty \`--api\`. A node is [named](nodes.md#name-a-node) by its name, host ID or address.`
 
 export function commandsPage(): string {
   const context = createProcessContext()

@@ -41,6 +41,15 @@ export function isSameHost(one: Address, other: Address): boolean {
   return a === b || (isLoopback(a) && isLoopback(b))
 }
 
+/** Whether the text is this numeric address, or only its host. IPv6 may be spelled in any way. */
+export function matchesAddress(address: Address, text: string): boolean {
+  const given = splitAddress(text) ?? { host: text.replace(/^\[(.*)\]$/, '$1'), port: undefined }
+  const ip = parseIpAddress(given.host)
+  const actual = ip && splitAddress(address)
+  if (actual === undefined || (given.port ?? actual.port) !== actual.port) return false
+  return parseIpAddress(actual.host)?.join() === ip?.join()
+}
+
 export function joinAddress(host: string, port: number): Address {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
 }

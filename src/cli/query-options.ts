@@ -1,5 +1,6 @@
 /** Shared options of the commands that query an agent. */
 import { Option, type Command } from 'commander'
+import { usageError } from './failure.js'
 
 export interface QueryOptions {
   /** The agent to contact: HOST:PORT, a URL, or the name of an agent in the local cluster. */
@@ -12,6 +13,17 @@ export function apiOption(): Option {
     '--api <HOST:PORT>',
     "agent to contact: an address, a URL, or a local agent's name such as n2",
   )
+}
+
+/**
+ * Makes a command that stops or removes something reject an empty --api, which usually comes from an
+ * unset shell variable. Other commands then contact the default agent.
+ */
+export function rejectEmptyApi(command: Command): Command {
+  return command.hook('preAction', () => {
+    if (command.opts<QueryOptions>().api === '')
+      throw usageError('--api is empty, so nothing was done. Name the agent, or omit the flag.')
+  })
 }
 
 export function jsonOption(): Option {

@@ -30,6 +30,10 @@ export const acceptedSchema = v.looseObject({
   accepted: v.literal(true),
   /** The IDs of the resulting change requests. Absent from older agents. */
   ids: v.optional(v.array(v.string())),
+  /** The nodes that the change removes or reweights. Absent if none, and from older agents. */
+  nodes: v.optional(
+    v.array(v.looseObject({ name: v.string(), hostId: v.string(), address: v.string() })),
+  ),
   /** Why the change cannot start yet, if known. */
   waitsFor: v.optional(v.string()),
   warnings,

@@ -338,6 +338,8 @@ const stopping = v.looseObject({
  */
 const stopped = v.looseObject({
   stopping: v.optional(v.picklist(['leave', 'drain'])),
+  /** The name of the node that stops. Absent from older agents. */
+  node: v.optional(v.string()),
   reasons: v.optional(reasons, []),
 })
 

@@ -1,4 +1,5 @@
 /** Derives a member's status from a view, and finds the members that a user refers to. */
+import { matchesAddress } from '../base/address.js'
 import type { HostId } from './identity.js'
 import type { MemberView } from './view.js'
 
@@ -30,11 +31,13 @@ export function isLiveMember(member: StatusFields): boolean {
 export interface NodeIdentifiers extends Partial<Pick<MemberView, 'address' | 'gone'>> {
   readonly hostId: HostId
   readonly name: string
+  /** A ring member that stopped gracefully has left gossip, but is still part of the cluster. */
+  readonly isRingMember?: boolean
 }
 
 /**
- * Returns the nodes that a user means by a host ID, name or address. Names and addresses need not
- * be unique; departed members match only if no current member does.
+ * Returns the nodes that a user may mean by a host ID, a name, or an address with or without its
+ * port. Only host IDs are unique. Nodes that have left the cluster match only if no other does.
  */
 export function findMatchingNodes<N extends NodeIdentifiers>(
   nodes: readonly N[],
@@ -42,8 +45,10 @@ export function findMatchingNodes<N extends NodeIdentifiers>(
 ): readonly N[] {
   const byId = nodes.filter(({ hostId }) => hostId === reference.toLowerCase())
   if (byId.length > 0) return byId
-  const matches = nodes.filter(({ name, address }) => name === reference || address === reference)
-  const current = matches.filter(({ gone = null }) => gone === null)
+  const matches = nodes.filter(
+    ({ name, address = '' }) => name === reference || matchesAddress(address, reference),
+  )
+  const current = matches.filter(({ gone = null, isRingMember }) => gone === null || isRingMember)
   return current.length > 0 ? current : matches
 }
 

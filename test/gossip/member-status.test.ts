@@ -10,3 +10,22 @@ test('a member of a ring record matches by host ID or name, but not by its old a
   expect(findNodesByIdOrName([NODE], NODE.address)).toEqual([])
   expect(findMatchingNodes([NODE], NODE.address)).toEqual([NODE])
 })
+
+test.each([
+  ['10.0.0.1:7946', '10.0.0.1', true],
+  ['10.0.0.1:7946', '10.0.0.1:7947', false],
+  ['10.0.0.11:7946', '10.0.0.1', false],
+  ['[fd00::3]:7946', 'fd00::3', true],
+  ['[fd00::3]:7946', '[fd00::3]', true],
+  ['[fd00::3]:7946', 'FD00:0:0:0:0:0:0:3', true],
+  ['[fd00::3]:7946', '[fd00:0::3]:7946', true],
+  ['[fd00::3]:7946', 'fd00::3:7946', false],
+  ['', '', false],
+])('a node at "%s" matches "%s": %s', (address, reference, matches) => {
+  expect(findMatchingNodes([{ ...NODE, address }], reference)).toHaveLength(Number(matches))
+})
+
+test("a name that is another node's address matches both nodes", () => {
+  const nodes = [NODE, { hostId: 'b2', name: '10.0.0.1', address: '10.0.0.2:7946' }]
+  expect(findMatchingNodes(nodes, '10.0.0.1')).toEqual(nodes)
+})

@@ -1,7 +1,7 @@
 /** Turns the body of `POST /v1/changes` into a ring change, resolving names to host IDs. */
 import type * as v from 'valibot'
 import { normalizeReplication } from '../../cluster/keyspace.js'
-import { findMatchingNodes, findNodesByIdOrName, isLiveMember } from '../../gossip/member-status.js'
+import { findMatchingNodes, isLiveMember } from '../../gossip/member-status.js'
 import { manualStep, type AdvisedStep } from '../../base/advice.js'
 import type { requestSchemas } from '../../client/request-schemas.js'
 import {
@@ -18,7 +18,7 @@ import { withoutGossipOnly } from '../../gossip/gossip-only.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { GossipView, MemberView } from '../../gossip/view.js'
 import { parseReplication, type Replication } from '../../ring/replication.js'
-import { rejectUnknownNode } from './resolve-node.js'
+import { resolveRingMember, resolveRingMembers, selectOnlyMatch } from './resolve-node.js'
 import { errorResponse } from './error-response.js'
 import type { ApiSources } from './sources.js'
 import { HttpResponse } from './http-response.js'
@@ -36,17 +36,17 @@ export function toRingChange(
 ): RingChange | HttpResponse {
   switch (change.kind) {
     case 'leave': {
-      const hostId = resolveRingMember(change.node ?? sources.view().self, sources, record)
+      const hostId = resolveRingMember(change.node ?? sources.view().self, sources)
       if (hostId instanceof HttpResponse) return hostId
       return { kind: 'leave', hostId, force: change.force }
     }
     case 'remove': {
-      const hostIds = resolveRingMembers(change.nodes, sources, record)
+      const hostIds = resolveRingMembers(change.nodes, sources)
       if (hostIds instanceof HttpResponse) return hostIds
       return { kind: 'remove', hostIds, loseData: change.acceptDataLoss }
     }
     case 'replace': {
-      const hostId = resolveRingMember(change.node, sources, record)
+      const hostId = resolveRingMember(change.node, sources)
       if (hostId instanceof HttpResponse) return hostId
       const by = resolveReplacementNode(change.by, hostId, sources, record)
       if (by instanceof HttpResponse) return by
@@ -55,7 +55,7 @@ export function toRingChange(
     case 'rebalance':
       return { kind: 'rebalance', bar: Math.round(change.bar * 1000) }
     case 'reweight': {
-      const hostId = resolveRingMember(change.node, sources, record)
+      const hostId = resolveRingMember(change.node, sources)
       if (hostId instanceof HttpResponse) return hostId
       return { kind: 'reweight', hostId, weight: Math.round(change.weight * 1000) }
     }
@@ -121,9 +121,10 @@ function resolveReplacementNode(
   const nonMembers = liveMatches.filter(
     ({ hostId }) => findRingMember(record, hostId) === undefined,
   )
-  const [replacement, ...others] = nonMembers.length > 0 ? nonMembers : liveMatches
-  if (replacement === undefined || others.length > 0) {
-    const message = `The name ${reference} does not match exactly one live node.`
+  const replacement = selectOnlyMatch(nonMembers.length > 0 ? nonMembers : liveMatches, reference)
+  if (replacement instanceof HttpResponse) return replacement
+  if (replacement === undefined) {
+    const message = `No live node matches ${reference}.`
     const replaced = findRingMember(record, replacedHostId)
     const steps = replaced
       ? addClusterFlags([createReplaceStep(record, replaced)], sources.view())
@@ -163,40 +164,4 @@ function rejectStorageMismatch(
     `${name} and ${otherMember.name} have different storage modes: ${describeStoreKind(nodeMode)} and ${describeStoreKind(otherMode)}.`,
     [manualStep(adviseStoreChange(nodeMode, otherMode))],
   )
-}
-
-/** Returns the sorted host IDs, without duplicates. */
-export function resolveRingMembers(
-  references: readonly string[],
-  sources: ApiSources,
-  record: RingRecord,
-): HostId[] | HttpResponse {
-  const resolved = references.map((node) => resolveRingMember(node, sources, record))
-  const failure = resolved.find((each) => each instanceof HttpResponse)
-  return failure ?? [...new Set(resolved.filter((each) => typeof each === 'string'))].sort()
-}
-
-/**
- * Resolves a name to a ring member's host ID. Also searches the ring record, because gossip forgets
- * nodes that died long ago.
- */
-export function resolveRingMember(
-  reference: string,
-  sources: ApiSources,
-  record: RingRecord,
-): string | HttpResponse {
-  const gossipMatches = findMatchingNodes(sources.view().members, reference).filter(
-    ({ hostId }) => findRingMember(record, hostId) !== undefined,
-  )
-  const currentMatches = [...gossipMatches, ...findNodesByIdOrName(record.members, reference)]
-  // If no member has the name now, fall back to the node that joined under that name.
-  const membersAsJoined = sources.ring().history.at(-1)?.record.members ?? []
-  const matches =
-    currentMatches.length > 0 ? currentMatches : findNodesByIdOrName(membersAsJoined, reference)
-  const ids = [...new Set(matches.map(({ hostId }) => hostId))]
-  const [first] = ids
-  if (first !== undefined && ids.length === 1) return first
-  if (first === undefined) return rejectUnknownNode(`The ring has no member named ${reference}.`)
-  const message = `${ids.length} members are named ${reference}: ${ids.join(', ')}.`
-  return errorResponse(404, 'node.ambiguous', message, 'Use the host ID instead of the name.')
 }

@@ -22,10 +22,11 @@ import { createCommandStep } from '../../cluster/plan/step.js'
 import type { EncodedRecord } from '../../cluster/record/record-codec.js'
 import { findNonVotingMembers } from '../../cluster/reports/quorum-loss.js'
 import { isLiveMember } from '../../gossip/member-status.js'
-import { rejectChange, resolveRingMember } from './change-input.js'
+import { rejectChange } from './change-input.js'
 import { forecastChange } from './change-forecast.js'
 import { errorResponse, noRingResponse } from './error-response.js'
 import { HttpResponse } from './http-response.js'
+import { resolveRingMembers } from './resolve-node.js'
 import type { ApiSources } from './sources.js'
 
 type RemovalBody = v.InferOutput<typeof requestSchemas.datacenterRemoval>
@@ -35,9 +36,8 @@ export function serveDatacenterRemoval(body: RemovalBody, sources: ApiSources): 
   if (current === undefined)
     return noRingResponse('it cannot remove a datacenter', sources.notInRingFinding()?.steps)
   const { record } = current
-  const resolved = body.alsoRemove.map((node) => resolveRingMember(node, sources, record))
-  const failure = resolved.find((each) => each instanceof HttpResponse)
-  if (failure !== undefined) return failure
+  const alsoRemove = resolveRingMembers(body.alsoRemove, sources)
+  if (alsoRemove instanceof HttpResponse) return alsoRemove
 
   const datacenters = [...new Set(body.datacenters)]
   const ring = sources.ring()
@@ -49,7 +49,7 @@ export function serveDatacenterRemoval(body: RemovalBody, sources: ApiSources): 
   )
   const nonVoting = findNonVotingMembers(ring)
   const plan = planDatacenterRemoval(
-    { datacenters, alsoRemove: resolved.filter((each) => typeof each === 'string') },
+    { datacenters, alsoRemove },
     {
       record,
       isUp: (hostId) => live.has(hostId),

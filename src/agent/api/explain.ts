@@ -1,28 +1,25 @@
 /** `GET /v1/explain/NODE`: the evidence behind a node's liveness status, in order. */
-import type { WallMillis } from '../../base/machine.js'
 import { toApiStep } from '../../base/advice.js'
-import type { Evidence, MemberView } from '../../gossip/view.js'
+import type { Evidence } from '../../gossip/view.js'
 import type { AgentSources } from '../feature.js'
 import { wallTime } from '../system/clock.js'
-import { resolveNode } from './resolve-node.js'
+import { resolveNode, type KnownNode } from './resolve-node.js'
 import { collectFindings } from './ring-reports.js'
-import type { ApiSources } from './sources.js'
 import { HttpResponse } from './http-response.js'
-import { getLastKnownAddress, lookUpInView } from '../../cluster/record/member-address.js'
 
 /** Codes of doctor findings that a node is absent or, below, that its peers suspect it. */
 const ABSENCE_CODES = /^node\.(down|outside|banned)$/
 const SUSPICION_CODES = /^(member\.unreached|member\.suspected|node\.stalled)$/
 
 export function serveExplanation(reference: string, sources: AgentSources) {
-  const { members } = sources.view()
-  const subject = resolveNode(
-    { members: [...members, ...listUnseenRingMembers(members, sources)] },
-    reference,
-  )
+  const subject = resolveNode(reference, sources)
   if (subject instanceof HttpResponse) return subject
   const { name, hostId } = subject
-  const nodeFindings = collectFindings(sources).filter(({ node }) => node === name)
+  // A finding with a host ID may be about another node with the same name.
+  const nodeFindings = collectFindings(sources).filter(
+    ({ node, evidence }) =>
+      node === name && (!('hostId' in evidence) || evidence.hostId === hostId),
+  )
   const suspicions = nodeFindings
     .filter(({ code }) => SUSPICION_CODES.test(code))
     .map(({ code, what, next }) => {
@@ -46,37 +43,13 @@ export function serveExplanation(reference: string, sources: AgentSources) {
   }
 }
 
-type ExplainedNode = Pick<MemberView, 'hostId' | 'name' | 'address' | 'gone' | 'liveness'> & {
-  /** Null if this agent has not seen the node since it started. */
-  readonly since: WallMillis | null
-}
-
-/**
- * Returns the ring members that gossip has not seen since this agent started. `/v1/status` lists
- * them as down.
- */
-function listUnseenRingMembers(
-  gossipMembers: readonly MemberView[],
-  sources: ApiSources,
-): ExplainedNode[] {
-  const known = new Set(gossipMembers.map(({ hostId }) => hostId))
-  const members = sources.record()?.record.members ?? []
-  return members
-    .filter(({ hostId }) => !known.has(hostId))
-    .map((member) => {
-      const { hostId, name } = member
-      const address = getLastKnownAddress(member, lookUpInView(gossipMembers))
-      return { hostId, name, address, gone: null, liveness: 'down', since: null }
-    })
-}
-
 function createNeverSeenEvidence(): Evidence {
   const detail = 'a ring member that this agent has not seen since it started'
   return { time: wallTime(), kind: 'unmet', by: '', phi: null, detail }
 }
 
 export function createExplanation(
-  { name, hostId, gone, liveness, since }: ExplainedNode,
+  { name, hostId, gone, liveness, since }: Omit<KnownNode, 'isRingMember'>,
   evidence: readonly Evidence[],
   next: string | null = null,
 ) {

@@ -171,7 +171,7 @@ function handleStop(
     return errorResponse(409, 'stop.unsafe', message, next)
   }
   sources.stop(how)
-  return new HttpResponse(202, { stopping: how, reasons })
+  return new HttpResponse(202, { stopping: how, node, reasons })
 }
 
 function publishMetadata(sources: ApiSources, key: string, value: Uint8Array | null): HttpResponse {

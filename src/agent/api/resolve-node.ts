@@ -1,24 +1,93 @@
-/** Resolves a host ID, name or address in a request to a node. */
+/** Resolves the name, host ID or address in a request to one node. Every route does that here. */
+import type { WallMillis } from '../../base/machine.js'
 import { command, msg } from '../../base/message.js'
-import { findMatchingNodes, type NodeIdentifiers } from '../../gossip/member-status.js'
-import type { HttpResponse } from './http-response.js'
+import { getLastKnownAddress, lookUpInView } from '../../cluster/record/member-address.js'
+import { findMatchingNodes, findNodesByIdOrName } from '../../gossip/member-status.js'
+import type { HostId } from '../../gossip/identity.js'
+import type { MemberView } from '../../gossip/view.js'
+import { HttpResponse } from './http-response.js'
 import { errorResponse } from './error-response.js'
+import type { ApiSources } from './sources.js'
 
-/** Returns the single matching node, or an error response if none or several match. */
-export function resolveNode<N extends NodeIdentifiers>(
-  { members }: { readonly members: readonly N[] },
-  reference: string,
-): N | HttpResponse {
-  const matches = findMatchingNodes(members, reference)
-  const [first] = matches
-  if (first === undefined) return rejectUnknownNode(`Unknown node ${reference}.`)
-  if (matches.length === 1) return first
-  const ids = matches.map(({ hostId }) => hostId).join(', ')
-  const message = `${matches.length} nodes are named ${reference}: ${ids}.`
-  return errorResponse(409, 'node.ambiguous', message, 'Use the host ID instead of the name.')
+export interface KnownNode extends Pick<
+  MemberView,
+  'hostId' | 'name' | 'address' | 'gone' | 'liveness'
+> {
+  /** Null if this agent has not seen the node since it started. */
+  readonly since: WallMillis | null
+  readonly isRingMember: boolean
 }
 
-export function rejectUnknownNode(message: string): HttpResponse {
+/**
+ * Returns the members of gossip, and the ring members that gossip has not seen since this agent
+ * started. `/v1/status` lists those as down.
+ */
+export function listKnownNodes(sources: ApiSources): KnownNode[] {
+  const { members } = sources.view()
+  const ringMembers = sources.record()?.record.members ?? []
+  const inGossip = new Set(members.map(({ hostId }) => hostId))
+  const inRing = new Set(ringMembers.map(({ hostId }) => hostId))
+  const unseen = ringMembers
+    .filter(({ hostId }) => !inGossip.has(hostId))
+    .map((member) => {
+      const { hostId, name } = member
+      const address = getLastKnownAddress(member, lookUpInView(members))
+      return { hostId, name, address, gone: null, liveness: 'down', since: null } as const
+    })
+  return [...members, ...unseen].map((node) => ({ ...node, isRingMember: inRing.has(node.hostId) }))
+}
+
+/** Returns the single matching node, or an error response if none or several match. */
+export function resolveNode(reference: string, sources: ApiSources): KnownNode | HttpResponse {
+  const matches = findMatchingNodes(listKnownNodes(sources), reference)
+  return selectOnlyMatch(matches, reference) ?? rejectUnknownNode(`Unknown node ${reference}.`)
+}
+
+/**
+ * Like `resolveNode`, for a change that only a ring member can undergo. Other nodes do not make the
+ * reference ambiguous, because a replacement often has the name and address of the dead member.
+ */
+export function resolveRingMember(reference: string, sources: ApiSources): HostId | HttpResponse {
+  const known = findMatchingNodes(listKnownNodes(sources), reference)
+  const matches =
+    known.length > 0
+      ? known.filter(({ isRingMember }) => isRingMember)
+      : findByFormerName(reference, sources)
+  const member = selectOnlyMatch(matches, reference)
+  if (member === undefined) return rejectUnknownNode(`The ring has no member ${reference}.`)
+  return member instanceof HttpResponse ? member : member.hostId
+}
+
+/** Returns the ring members that joined under a name that no node has now. */
+function findByFormerName(name: string, sources: ApiSources): KnownNode[] {
+  const asJoined = findNodesByIdOrName(sources.ring().history.at(-1)?.record.members ?? [], name)
+  return listKnownNodes(sources).filter(({ hostId }) =>
+    asJoined.some((member) => member.hostId === hostId),
+  )
+}
+
+/** Returns the sorted host IDs, without duplicates. */
+export function resolveRingMembers(
+  references: readonly string[],
+  sources: ApiSources,
+): HostId[] | HttpResponse {
+  const resolved = references.map((node) => resolveRingMember(node, sources))
+  const failure = resolved.find((each) => each instanceof HttpResponse)
+  return failure ?? [...new Set(resolved.filter((each) => typeof each === 'string'))].sort()
+}
+
+/** Returns the only match, an error response if there are several, or undefined if there is none. */
+export function selectOnlyMatch<N extends Pick<KnownNode, 'hostId' | 'name' | 'address'>>(
+  matches: readonly N[],
+  reference: string,
+): N | HttpResponse | undefined {
+  if (matches.length <= 1) return matches[0]
+  const nodes = matches.map(({ hostId, name, address }) => `${hostId} (${name} at ${address})`)
+  const message = `${matches.length} nodes match ${reference}: ${nodes.join(', ')}.`
+  return errorResponse(409, 'node.ambiguous', message, 'Use a host ID instead.')
+}
+
+function rejectUnknownNode(message: string): HttpResponse {
   const next = msg`List the nodes with ${command('status')} or GET /v1/status.`
   return errorResponse(404, 'node.unknown', message, next)
 }

@@ -3,7 +3,7 @@
  * implementations are imported lazily from this directory.
  */
 import { InvalidArgumentError, Option, type Command } from 'commander'
-import { apiOption, jsonOption, type QueryOptions } from '../query-options.js'
+import { apiOption, jsonOption, rejectEmptyApi, type QueryOptions } from '../query-options.js'
 import type { ChangeBody } from '../../client/request-schemas.js'
 import type { CommandContext } from '../command-context.js'
 import { addDeprecatedCommands, addRenamedOption } from '../deprecated-names.js'
@@ -37,6 +37,11 @@ function addChangeCommand(parent: Command, name: string, description: string): C
   return addApiCommand(parent, name, description)
     .option('--dry-run', 'show the effect without changing anything')
     .addOption(wait.conflicts('dryRun'))
+}
+
+/** Adds a change command that removes something. */
+function addRemovalCommand(parent: Command, name: string, description: string): Command {
+  return rejectEmptyApi(addChangeCommand(parent, name, description))
 }
 
 /** Adds the commands that change the ring, its keyspaces and its settings. */
@@ -94,12 +99,12 @@ export function addReportCommands(program: Command, context: CommandContext): vo
 
 /** Adds `decommission`, `remove`, `replace`, `forget` and `cleanup`. */
 function addMemberCommands(program: Command, context: CommandContext): void {
-  addChangeCommand(
+  addRemovalCommand(
     program,
     'decommission',
     "stream a live node's data away, then remove and stop it",
   )
-    .argument('[nodes...]', 'names or host IDs (default: the contacted agent)')
+    .argument('[nodes...]', 'names, host IDs or addresses (default: the contacted agent)')
     .option('--force', 'proceed even if fewer nodes or racks than replicas remain')
     .addHelpText('after', DECOMMISSION_NOTES)
     .action((nodes: string[], options: ChangeOptions & { force?: true }) => {
@@ -108,24 +113,26 @@ function addMemberCommands(program: Command, context: CommandContext): void {
       const force = options.force === true
       return changeRing({ kind: 'leave', ...who, force }, options, context)
     })
-  addChangeCommand(program, 'remove', 'remove dead nodes and re-replicate their data')
-    .argument('<nodes...>', 'names or host IDs of the dead nodes')
+  addRemovalCommand(program, 'remove', 'remove dead nodes and re-replicate their data')
+    .argument('<nodes...>', 'names, host IDs or addresses of the dead nodes')
     .option('--accept-data-loss', 'proceed even if a range has lost a quorum of its replicas')
     .addHelpText('after', REMOVE_NOTES)
     .action((nodes: string[], options: RemovalOptions) => {
       const acceptDataLoss = options.acceptDataLoss === true
       return changeRing({ kind: 'remove', nodes, acceptDataLoss }, options, context)
     })
-  addChangeCommand(program, 'replace', 'replace a dead node with a new, running one')
-    .argument('<node>', 'name or host ID of the dead node')
-    .requiredOption('--by <NODE>', 'name or host ID of a running node that has not joined the ring')
+  addRemovalCommand(program, 'replace', 'replace a dead node with a new, running one')
+    .argument('<node>', 'name, host ID or address of the dead node')
+    .requiredOption('--by <NODE>', 'a running node that has not joined the ring')
     .option('--accept-data-loss', 'proceed even if a range has lost a quorum of its replicas')
     .addHelpText('after', REPLACE_NOTES)
     .action((node: string, options: RemovalOptions & { by: string }) => {
       const acceptDataLoss = options.acceptDataLoss === true
       return changeRing({ kind: 'replace', node, by: options.by, acceptDataLoss }, options, context)
     })
-  addApiCommand(program, 'forget', 'remove a dead node that is not a ring member from gossip')
+  rejectEmptyApi(
+    addApiCommand(program, 'forget', 'remove a dead node that is not a ring member from gossip'),
+  )
     .argument('<node>', 'name, host ID or address')
     .addHelpText('after', FORGET_NOTES)
     .action(async (node: string, options: QueryOptions) =>
@@ -144,7 +151,7 @@ function addMemberCommands(program: Command, context: CommandContext): void {
 
 function addDatacenterCommands(program: Command, context: CommandContext): void {
   const datacenter = program.command('datacenter').description('remove a lost datacenter')
-  addChangeCommand(
+  addRemovalCommand(
     datacenter,
     'remove',
     'remove a permanently lost datacenter from the ring and from all keyspaces',
@@ -185,7 +192,7 @@ function addMovementCommands(program: Command, context: CommandContext): void {
     .action((node: string, weight: number, options: ChangeOptions) =>
       changeRing({ kind: 'reweight', node, weight }, options, context),
     )
-  addChangeCommand(program, 'cancel', 'roll back a range movement, or cancel a pending change')
+  addRemovalCommand(program, 'cancel', 'roll back a range movement, or cancel a pending change')
     .argument('<id>', 'ID of the movement or request, as listed by murmur moves')
     .action((id: string, options: ChangeOptions) =>
       changeRing({ kind: 'cancel', id }, options, context),
@@ -219,7 +226,7 @@ function addKeyspaceCommands(program: Command, context: CommandContext): void {
     'alter',
     'change the replication factor, streaming data to new replicas',
   ).argument('<name>', 'keyspace name')
-  addChangeCommand(keyspace, 'drop', 'drop a keyspace and delete its data')
+  addRemovalCommand(keyspace, 'drop', 'drop a keyspace and delete its data')
     .argument('<name>', 'keyspace name')
     .action((name: string, options: ChangeOptions) =>
       changeRing({ kind: 'drop', keyspace: name }, options, context),
@@ -254,7 +261,7 @@ function addConfigCommands(program: Command, context: CommandContext): void {
     .action((name: string, value: string, options: SettingOptions) =>
       changeSetting(name, value, options, context),
     )
-  addChangeCommand(config, 'reset', 'reset a setting to its default')
+  addRemovalCommand(config, 'reset', 'reset a setting to its default')
     .argument('<name>', 'setting name')
     .addOption(nodeOption())
     .action((name: string, options: SettingOptions) =>

@@ -4,6 +4,7 @@
 import { toNounPhrase } from '../../base/change-labels.js'
 import { toSentence } from '../../base/sentence.js'
 import { escapeDeep, escapeText } from '../../base/escape-text.js'
+import { formatList } from '../../base/format-list.js'
 import { tryParseJson } from '../../base/json.js'
 import { findClosestName } from '../../base/closest-name.js'
 import type { QueryOptions } from '../query-options.js'
@@ -79,9 +80,17 @@ export async function forgetNode(
   context: CommandContext,
 ): Promise<void> {
   const body = { kind: 'forget', node } as const
-  await fetchAndPrint('POST /v1/changes', { body }, options, context, () => [
-    `${escapeText(node)} was removed from gossip on all agents. It reappears if it starts again.`,
-  ])
+  await fetchAndPrint('POST /v1/changes', { body }, options, context, (response, url) => {
+    const { nodes } = validateResponse(response, acceptedSchema, url, '/v1/changes')
+    const subject = nodes === undefined ? escapeText(node) : formatNodes(nodes)
+    return [`${subject} was removed from gossip on all agents. It reappears if it starts again.`]
+  })
+}
+
+function formatNodes(
+  nodes: readonly { readonly name: string; readonly address: string }[],
+): string {
+  return formatList(nodes.map(({ name, address }) => `${name} (${address})`))
 }
 
 /** Requests a ring change or, with --dry-run, previews its effect. */
@@ -98,7 +107,7 @@ export async function changeRing(
     : undefined
   const request = dry ? { ...change, dry } : change
   const { body, data } = await callAgentWithBody(url, 'POST /v1/changes', { body: request })
-  const { next, steps, ids, waitsFor, warnings } = dry
+  const { next, steps, ids, nodes, waitsFor, warnings } = dry
     ? {}
     : escapeDeep(validateResponse(body, acceptedSchema, url, '/v1/changes'))
   const advice = getAdviceMessage({ next, steps })
@@ -117,7 +126,8 @@ export async function changeRing(
     return
   }
   if (!dry) {
-    const status = waitsFor === undefined ? 'Accepted' : `Accepted, but blocked: ${waitsFor}`
+    const accepted = nodes === undefined ? 'Accepted' : `Accepted for ${formatNodes(nodes)}`
+    const status = waitsFor === undefined ? accepted : `${accepted}, but blocked: ${waitsFor}`
     const line = msg`${status}. Follow its progress with ${command('moves')}.`
     printLine(context.out, joinMessages([line, advice], '\n'))
     return

@@ -15,7 +15,7 @@ import type { StopOptions } from './stopping.js'
 import type { CommandContext } from '../command-context.js'
 import type { ExplainSubject } from '../feature-commands.js'
 import { secondsParser } from '../numbers.js'
-import { defineQueryCommand, type QueryOptions } from '../query-options.js'
+import { defineQueryCommand, rejectEmptyApi, type QueryOptions } from '../query-options.js'
 
 const loadQueries = () => import('./queries.js')
 
@@ -87,7 +87,7 @@ function defineTagCommands(program: Command, context: CommandContext): void {
       await listTags(options, context)
     },
   )
-  defineQueryCommand(tag, 'delete', 'delete tags from the agent')
+  rejectEmptyApi(defineQueryCommand(tag, 'delete', 'delete tags from the agent'))
     .argument('<key...>', 'the keys to delete, such as role')
     .action(async (keys: string[], options: QueryOptions) => {
       const { deleteTags } = await import('./tags.js')
@@ -207,10 +207,12 @@ Examples:
 }
 
 function defineStopCommands(program: Command, context: CommandContext): void {
-  defineQueryCommand(
-    program,
-    'leave',
-    'stop an agent and remove it from gossip (it keeps its ranges)',
+  rejectEmptyApi(
+    defineQueryCommand(
+      program,
+      'leave',
+      'stop an agent and remove it from gossip (it keeps its ranges)',
+    ),
   )
     .argument('[node]', NODE_ARGUMENT_HELP)
     .option('--if-safe', IF_SAFE_HELP)
@@ -220,7 +222,7 @@ function defineStopCommands(program: Command, context: CommandContext): void {
       const { stopNode } = await import('./stopping.js')
       await stopNode('leave', node, options, context)
     })
-  defineQueryCommand(program, 'drain', 'stop an agent gracefully for a restart')
+  rejectEmptyApi(defineQueryCommand(program, 'drain', 'stop an agent gracefully for a restart'))
     .argument('[node]', NODE_ARGUMENT_HELP)
     .option('--if-safe', IF_SAFE_HELP)
     .addOption(

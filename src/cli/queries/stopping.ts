@@ -42,10 +42,10 @@ export async function stopNode(
   const requestStop = (access?: AgentCallOptions) =>
     callAgentWithBody(url, `POST /v1/${mode}`, ifSafe ? { safe: true } : {}, access)
   const { body, data } = await (mode === 'drain' ? withLocalToken(url, requestStop) : requestStop())
-  const { reasons } = escapeDeep(data)
+  const { node: name = 'The agent', reasons } = escapeDeep(data)
   const verb = mode === 'leave' ? 'leaving' : 'draining'
   const text = [
-    `The agent at ${shortUrl(url)} is ${verb} and will exit. The other nodes are notified.`,
+    `${name} at ${shortUrl(url)} is ${verb} and will exit. The other nodes are notified.`,
     ...reasons.map(({ what }) => `Warning, until it returns: ${what}.`),
   ]
   context.out.write(`${json ? JSON.stringify(body, null, 2) : text.join('\n')}\n`)

@@ -3,6 +3,7 @@ import { command, msg, remoteCommand } from '../../base/message.js'
 import { escapeText } from '../../base/escape-text.js'
 import { apiToken } from '../../agent/api/api-headers.js'
 import { findApiEndpoint, isPlainHttp } from '../../client/endpoints.js'
+import { getCommandLineName } from '../../cluster/recovery-advice.js'
 import { callAgent, shortUrl } from '../client/api.js'
 import { CommandFailure } from '../failure.js'
 
@@ -25,10 +26,12 @@ export async function resolveNodeUrl(
   const table = await callAgent(knownUrl, 'GET /v1/gossip', {})
   const member = table.members.find((each) => each.hostId === hostId)
   const name = escapeText(member?.name ?? node)
-  if (member?.gone !== null || member.liveness === 'down')
+  if (member?.gone !== null || member.liveness === 'down') {
+    const argument = escapeText(member ? getCommandLineName(table, member) : node)
     throw new CommandFailure(
-      msg`${name} is not running. Run ${command('explain', name)} for details.`,
+      msg`${name} is not running. Run ${command('explain', argument)} for details.`,
     )
+  }
   const endpoint = findApiEndpoint(member, table, knownUrl)
   if ('unreachableReason' in endpoint)
     throw new CommandFailure(

@@ -60,7 +60,7 @@ export const feature: Feature<LocksState> = {
 
   routes(sources) {
     const { locks } = sources.features.get(feature)
-    return [createLockHandlers(locks, sources), createLockReportHandlers(sources.scope, locks)]
+    return [createLockHandlers(locks, sources), createLockReportHandlers(locks, sources)]
   },
 
   metrics({ features }, report) {

@@ -9,7 +9,10 @@ import type { RouteRequest } from '../../../src/agent/api/route-handler.js'
 import type { AgentLocks } from '../../../src/features/locks/agent/locks.js'
 import { until } from '../../harness/until.js'
 import { bootstrapRing, hostIdFor } from '../../cluster/fixture.js'
-import { createTestScope } from '../../agent/test-scope.js'
+import { withFeatures } from '../../agent/fake-sources.js'
+import { createRingSources } from '../../agent/large-ring.js'
+
+const createSources = () => withFeatures(createRingSources(bootstrapRing('n1', 'n2')))
 
 /** Fakes the lock listing. `held` maps each lock name to the number of the node that holds it. */
 function createFakeLocks(held: Map<string, number>) {
@@ -47,7 +50,7 @@ test('listing the locks of one holder is paginated and needs few voter queries',
   for (const name of generateNames('b', 5000)) held.set(name, 2)
   held.set('c1', 1).set('c2', 1)
   const { calls, locks } = createFakeLocks(held)
-  const { handlers } = createLockReportHandlers(createTestScope(), locks)
+  const { handlers } = createLockReportHandlers(locks, createSources())
   const page = await handlers['GET /v1/locks'](createRequest({ holder: 'n1' }))
   const { body } = page as { body: { locks: { name: string }[]; next: string | null } }
   expect([body.locks.length, body.locks.at(-1)?.name, body.next]).toEqual([1000, 'c1', 'c1'])
@@ -56,10 +59,20 @@ test('listing the locks of one holder is paginated and needs few voter queries',
   expect(rest).toMatchObject({ body: { locks: [{ name: 'c2' }], next: null } })
 })
 
+test.each(['n2', hostIdFor('n2'), '10.0.0.2:7946', '10.0.0.2'])(
+  'the holder %s selects the locks of n2',
+  async (holder) => {
+    const { locks } = createFakeLocks(new Map(Object.entries({ a: 1, b: 2 })))
+    const { handlers } = createLockReportHandlers(locks, createSources())
+    const page = await handlers['GET /v1/locks'](createRequest({ holder }))
+    expect(page).toMatchObject({ body: { locks: [{ name: 'b' }] } })
+  },
+)
+
 test('a lock that drops out of the watch window is not reported as free', async () => {
   const held = new Map(generateNames('b', MAX_WATCHED_LOCKS).map((name) => [name, 1]))
   const { locks } = createFakeLocks(held)
-  const { handlers, close } = createLockReportHandlers(createTestScope(), locks)
+  const { handlers, close } = createLockReportHandlers(locks, createSources())
   const events: { event: string; held: { name: string }[]; free: string[] }[] = []
   const write = (text: string): void => {
     if (text.includes('"locks"')) events.push(JSON.parse(text) as (typeof events)[0])

@@ -1,7 +1,7 @@
 /** Defines the subcommands and flags of `murmur kv`. Their implementations are imported lazily. */
 import { Option, type Command } from 'commander'
 import { CONSISTENCY_LEVELS } from '../../../base/consistency-level.js'
-import { apiOption, jsonOption } from '../../../cli/query-options.js'
+import { apiOption, jsonOption, rejectEmptyApi } from '../../../cli/query-options.js'
 import { addRenamedOption } from '../../../cli/deprecated-names.js'
 import type { FileOptions, KvOptions } from './rows/options.js'
 import type { CommandContext } from '../../../cli/command-context.js'
@@ -48,7 +48,7 @@ export function addKvCommand(program: Command, context: CommandContext): void {
       await getRow({ keyspace, key }, options, context)
     },
   )
-  addRowSubcommand(kv, 'delete', 'delete a row')
+  rejectEmptyApi(addRowSubcommand(kv, 'delete', 'delete a row'))
     .addOption(createSeenOption())
     .action(async (keyspace: string, key: string, options: KvOptions) => {
       const { deleteRow } = await import('./rows/rows.js')

@@ -13,6 +13,8 @@ import { getNodeName, type RingRecord } from '../../../cluster/record/record.js'
 import { describeHolder, LockError, createNoResponseError } from './lock-error.js'
 import type { AgentLocks } from './locks.js'
 import { HttpResponse, ALREADY_SENT } from '../../../agent/api/http-response.js'
+import { listKnownNodes, selectOnlyMatch } from '../../../agent/api/resolve-node.js'
+import type { ApiSources } from '../../../agent/api/sources.js'
 import type { Handlers } from '../../../agent/api/route-handler.js'
 import { HEARTBEAT_INTERVAL_MS, StreamSet } from '../../../agent/api/stream-set.js'
 import {
@@ -27,11 +29,13 @@ import { NO_WAIT, type Scope } from '../../../agent/system/scope.js'
 
 // ---- Routes ----
 
-export function createLockReportHandlers(scope: Scope, locks: AgentLocks) {
-  const watch = new LockWatch(scope, locks)
+export function createLockReportHandlers(locks: AgentLocks, sources: ApiSources) {
+  const watch = new LockWatch(sources.scope, locks)
   const handlers = {
     'GET /v1/locks': async ({ query, request, response }) => {
-      const { prefix = '', holder = '', after = '' } = query
+      const { prefix = '', after = '' } = query
+      const holder = resolveHolder(query.holder ?? '', sources)
+      if (holder instanceof HttpResponse) return holder
       if (query.watch !== 'true')
         return listLockPage(locks, { prefix, holder }, after).then(respondOk, toLockErrorResponse)
       // Send only the headers for HEAD, without opening a stream.
@@ -48,6 +52,17 @@ export function createLockReportHandlers(scope: Scope, locks: AgentLocks) {
       rejectInvalidLockName(name) ?? inspectLock(locks, name).then(respondOk, toLockErrorResponse),
   } satisfies Partial<Handlers>
   return { handlers, close: () => watch.close() }
+}
+
+/**
+ * Returns the filter for a holder, or an error response if it is ambiguous. A name is kept, so that a
+ * watch also follows a node that starts later under that name.
+ */
+function resolveHolder(reference: string, sources: ApiSources): string | HttpResponse {
+  if (reference === '') return reference
+  const node = selectOnlyMatch(findMatchingNodes(listKnownNodes(sources), reference), reference)
+  if (node instanceof HttpResponse) return node
+  return node === undefined || node.name === reference ? reference : node.hostId
 }
 
 function respondOk(body: object): HttpResponse {

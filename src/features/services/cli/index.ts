@@ -2,7 +2,11 @@
 import type { Command } from 'commander'
 import type { CommandContext } from '../../../cli/command-context.js'
 import type { FeatureCommands } from '../../../cli/feature-commands.js'
-import { defineQueryCommand, type QueryOptions } from '../../../cli/query-options.js'
+import {
+  defineQueryCommand,
+  rejectEmptyApi,
+  type QueryOptions,
+} from '../../../cli/query-options.js'
 
 const INSTANCE_ID_HELP = 'the instance ID: NAME:PORT, unless another was set at registration'
 
@@ -35,13 +39,15 @@ function addServiceCommands(program: Command, context: CommandContext): void {
     resume: 'return a drained instance to service',
     remove: 'deregister a service instance',
   } as const
-  for (const action of ['drain', 'resume', 'remove'] as const)
-    defineQueryCommand(service, action, actions[action])
+  for (const action of ['drain', 'resume', 'remove'] as const) {
+    const command = defineQueryCommand(service, action, actions[action])
       .argument('<id>', INSTANCE_ID_HELP)
       .action(async (id: string, options: QueryOptions) => {
         const { applyServiceAction } = await import('./services.js')
         await applyServiceAction(action, id, options, context)
       })
+    if (action !== 'resume') rejectEmptyApi(command)
+  }
 }
 
 const SERVICES_NOTES = `

@@ -135,6 +135,6 @@ export async function applyServiceAction(
     resume: 'is back in service',
     remove: 'is deregistered',
   }
-  const text = `${escapeText(id)} ${outcomes[action]}.`
+  const text = `${escapeText(id)} on the agent at ${shortUrl(url)} ${outcomes[action]}.`
   context.out.write(`${options.json ? JSON.stringify({ id }) : text}\n`)
 }

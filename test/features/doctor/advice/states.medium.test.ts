@@ -148,7 +148,7 @@ test('a change blocked by a dead node is reported as blocked when it is accepted
     'decommission',
     'n2',
   ])
-  expect(out.text).toMatch(/^Accepted, but blocked: .*n5/)
+  expect(out.text).toMatch(/^Accepted for n2 .*, but blocked: .*n5/)
   expect(out.text).toContain('Start n5 again')
 })
 

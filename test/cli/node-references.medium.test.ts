@@ -1,0 +1,190 @@
+/**
+ * Every command that takes a node accepts its name, its host ID, and its address with or without the
+ * port, and refuses a reference that fits two nodes. The commands run against the real API.
+ */
+import { describe, expect, test } from '@jest/globals'
+import type { Command } from 'commander'
+import { openApi } from '../../src/agent/api/server.js'
+import { Journal } from '../../src/agent/events/journal.js'
+import { acceptsApiFlag } from '../../src/cli/client/command-lookup.js'
+import { buildProgram } from '../../src/cli/program.js'
+import { runCli } from '../../src/cli/run.js'
+import { getCommandPath } from '../../src/cli/token-guard.js'
+import type { NodeCommand } from '../../src/cluster/node.js'
+import { withCurrentNames } from '../../src/cluster/record/current-names.js'
+import type { MemberView } from '../../src/gossip/view.js'
+import { withFeatures } from '../agent/fake-sources.js'
+import { createApiSources } from '../agent/large-ring.js'
+import { bootstrapRing, hostIdFor } from '../cluster/fixture.js'
+import { createGossipView, createMember, createRingView } from '../cluster/views.js'
+import { FakeContext } from './fake-context.js'
+
+const UP = { liveness: 'up' } as const
+const DOWN = { liveness: 'down' } as const
+/** After Ctrl-C or `murmur leave`. */
+const STOPPED = { liveness: 'down', gone: 'left' } as const
+
+const ring = bootstrapRing('n1', 'n2', 'n3', 'n4', 'n5', 'n6', 'n7@dc2/rack1')
+/** n8 and n9 are not in the ring. */
+const OTHERS = ['n1', 'n2', 'n3', 'n4', 'n5', 'n6', 'n7', 'n8', 'n9'].map((name) =>
+  createMember(name, ['n6', 'n7'].includes(name) ? DOWN : UP),
+)
+
+const ROLES = {
+  'live member': { target: 'n4', twin: 'n5', state: UP, twinStates: [UP, DOWN, STOPPED] },
+  'dead member': { target: 'n4', twin: 'n5', state: DOWN, twinStates: [UP, DOWN, STOPPED] },
+  'live non-member': { target: 'n8', twin: 'n9', state: UP, twinStates: [UP] },
+  'dead non-member': { target: 'n8', twin: 'n9', state: DOWN, twinStates: [UP, DOWN] },
+} as const
+
+/** For each parameter that takes a node: a command line, and the kind of node that it applies to. */
+const USES: Readonly<Record<string, readonly [string, keyof typeof ROLES]>> = {
+  'explain node': ['explain NODE', 'live member'],
+  'leave node': ['leave NODE', 'live member'],
+  'drain node': ['drain NODE', 'live member'],
+  'decommission nodes': ['decommission NODE', 'live member'],
+  'reweight node': ['reweight NODE 2', 'live member'],
+  'config get --node': ['config get --node NODE', 'live member'],
+  'config set --node': ['config set logLevel debug --node NODE', 'live member'],
+  'config reset --node': ['config reset logLevel --node NODE', 'live member'],
+  'locks --holder': ['locks --holder NODE', 'live member'],
+  'remove nodes': ['remove NODE', 'dead member'],
+  'replace node': ['replace NODE --by n9', 'dead member'],
+  'replace --by': ['replace n6 --by NODE', 'live non-member'],
+  'datacenter remove --also-remove': [
+    'datacenter remove dc2 --also-remove NODE --dry-run',
+    'dead member',
+  ],
+  'forget node': ['forget NODE', 'dead non-member'],
+}
+
+function listCommands(parent: Command = buildProgram(new FakeContext())): Command[] {
+  return parent.commands.flatMap((each) => [each, ...listCommands(each)])
+}
+
+const agentCommands = listCommands().filter(
+  (each) => acceptsApiFlag(each) && each.name() !== 'agent',
+)
+
+/** @param changes the attributes of some members, by their original names */
+async function run(line: string, changes: Readonly<Record<string, Partial<MemberView>>> = {}) {
+  const view = createGossipView(...OTHERS.map((each) => ({ ...each, ...changes[each.name] })))
+  const journal = new Journal({ name: 'n1', hostId: view.self }, Date.now)
+  const getCurrentName = (id: string) => view.members.find(({ hostId }) => hostId === id)?.name
+  const current = withCurrentNames(ring, { getCurrentName })
+  const submitted: (NodeCommand | 'stop')[] = []
+  const sources = withFeatures({
+    ...createApiSources(view, createRingView(current, { history: [ring] }), journal),
+    command: (command) => void submitted.push(command),
+    stop: () => void submitted.push('stop'),
+  })
+  const api = await openApi({ host: '127.0.0.1', port: 0 }, Promise.resolve(sources))
+  const context = new FakeContext()
+  context.env['MURMUR_API'] = api.address
+  const code = await runCli(line.split(' '), context).finally(() => api.close())
+  const text = (context.out.text + context.err.text).replaceAll(api.address, 'API')
+  return { code, text, submitted }
+}
+
+test('the table has every parameter that names a node to an agent', () => {
+  const parameters = agentCommands.flatMap((command) =>
+    [
+      ...command.registeredArguments.map((each) => each.name()).filter((it) => /^nodes?$/.test(it)),
+      ...command.options.filter(({ flags }) => /<NODES?>/.test(flags)).map(({ long }) => long),
+    ].map((parameter) => `${getCommandPath(command)} ${parameter ?? ''}`),
+  )
+  // The planner changes a hypothetical ring, in which nodes have only names.
+  const live = parameters.filter((each) => !each.startsWith('plan '))
+  expect(live.sort()).toEqual(Object.keys(USES).sort())
+})
+
+describe.each(Object.values(USES))('murmur %s', (line, role) => {
+  const { target, twin, state, twinStates } = ROLES[role]
+  const attributes = { ...state, name: 'db1', address: '127.0.9.1:7946' }
+  const runFor = async (reference: string, twinAttributes: Partial<MemberView> = {}) => {
+    const result = await run(line.replace('NODE', reference), {
+      [target]: attributes,
+      [twin]: twinAttributes,
+    })
+    // Advice repeats the reference as it was typed.
+    return { ...result, text: result.text.replaceAll(`--node ${reference}`, '--node NODE') }
+  }
+
+  test('does the same for a name, an address and a host as for the host ID', async () => {
+    const expected = await runFor(hostIdFor(target))
+    for (const reference of ['db1', '127.0.9.1:7946', '127.0.9.1'])
+      expect([reference, await runFor(reference)]).toEqual([reference, expected])
+    // No lock is held here. test/features/locks/reports.test.ts checks which locks are listed.
+    if (line.startsWith('locks')) return
+    expect(expected.text).toContain(line.startsWith('replace n6') ? 'n6' : 'db1')
+    expect(await runFor('127.0.9.2')).toMatchObject({ code: 1, submitted: [] })
+  })
+
+  test.each(twinStates)('refuses what also fits a node that is %j', async (twinState) => {
+    const twinAttributes = { ...twinState, name: 'db1', address: '127.0.9.1:7947' }
+    for (const reference of ['db1', '127.0.9.1']) {
+      const { code, text, submitted } = await runFor(reference, twinAttributes)
+      expect({ code, submitted }).toEqual({ code: 1, submitted: [] })
+      for (const name of [target, twin]) expect(text).toContain(hostIdFor(name))
+    }
+    expect(await runFor('127.0.9.1:7946', twinAttributes)).toEqual(
+      await runFor(hostIdFor(target), twinAttributes),
+    )
+  })
+})
+
+test("a member's former name selects it only while no node has that name", async () => {
+  const renamed = { n4: { name: 'db1' } }
+  expect((await run('decommission n4', renamed)).submitted).toMatchObject([
+    { change: { hostId: hostIdFor('n4') } },
+  ])
+  for (const state of [UP, STOPPED]) {
+    const result = await run('decommission n4', { ...renamed, n8: { ...state, name: 'n4' } })
+    expect(result).toMatchObject({ code: 1, submitted: [] })
+  }
+})
+
+test('a dead member can be removed by the name and address that its successor shares', async () => {
+  const { name, address } = createMember('n6')
+  for (const reference of [name, address])
+    expect((await run(`remove ${reference}`, { n8: { name, address } })).submitted).toMatchObject([
+      { change: { hostIds: [hostIdFor('n6')] } },
+    ])
+})
+
+test('`explain` gives a healthy node no advice that is meant for its dead namesake', async () => {
+  const { text } = await run(`explain ${hostIdFor('n4')} --json`, { n4: { name: 'n6' } })
+  expect(JSON.parse(text)).toMatchObject({ verdict: 'up', next: null, steps: [] })
+})
+
+test.each(['decommission', 'drain', 'leave'])(
+  '`murmur %s` without a node names the one that it stops',
+  async (line) => {
+    const { code, text, submitted } = await run(line)
+    expect([code, submitted.length, text]).toEqual([0, 1, expect.stringMatching(/\bn1\b/)])
+  },
+)
+
+const DESTRUCTIVE_VERBS =
+  /^(decommission|remove|replace|forget|leave|drain|drop|delete|cancel|reset)$/
+
+test('every command that stops or removes something rejects an empty --api', async () => {
+  const destructive = agentCommands.filter((each) => DESTRUCTIVE_VERBS.test(each.name()))
+  expect(destructive.length).toBeGreaterThanOrEqual(14)
+  for (const command of destructive) {
+    const words = [
+      getCommandPath(command),
+      ...command.registeredArguments.map(() => 'n4'),
+      ...command.options.flatMap(({ mandatory, long = '' }) => (mandatory ? [long, 'n8'] : [])),
+    ].join(' ')
+    for (const flag of ['--api ', '--api='])
+      expect([words, await run(`${words} ${flag}`)]).toEqual([
+        words,
+        { code: 2, text: expect.stringContaining('--api is empty'), submitted: [] },
+      ])
+  }
+})
+
+test('a query with an empty --api contacts the default agent', async () => {
+  expect((await run('info --api=')).code).toBe(0)
+})
