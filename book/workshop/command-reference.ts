@@ -19,7 +19,7 @@ failure and 2 on a usage error; \`murmur lock\` passes on the exit code of the c
 
 Without \`--api\` or \`MURMUR_API\`, a command contacts the local cluster in \`./.murmur\`, or else
 127.0.0.1:7980. It reads its API token from the file that \`MURMUR_TOKEN_FILE\` names. A command that stops or
-removes something rejects an empty \`--api\`. A node is [named](nodes.md#name-a-node) by its name, host ID or address.`
+removes something rejects an empty \`--api\`. A node is a name, a host ID, or an address with or without its port.`
 
 export function commandsPage(): string {
   const context = createProcessContext()

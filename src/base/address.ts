@@ -43,11 +43,22 @@ export function isSameHost(one: Address, other: Address): boolean {
 
 /** Whether the text is this numeric address, or only its host. IPv6 may be spelled in any way. */
 export function matchesAddress(address: Address, text: string): boolean {
-  const given = splitAddress(text) ?? { host: text.replace(/^\[(.*)\]$/, '$1'), port: undefined }
-  const ip = parseIpAddress(given.host)
-  const actual = ip && splitAddress(address)
-  if (actual === undefined || (given.port ?? actual.port) !== actual.port) return false
-  return parseIpAddress(actual.host)?.join() === ip?.join()
+  const given = parseIpAndPort(text)
+  const actual = given && parseIpAndPort(address)
+  if (given === undefined || actual === undefined) return false
+  return given.ip === actual.ip && (given.port ?? actual.port) === actual.port
+}
+
+/** Whether the text is an IP address, with or without a port. */
+export function isIpReference(text: string): boolean {
+  return parseIpAndPort(text) !== undefined
+}
+
+/** Returns the IP address in a form that can be compared, and the port if the text has one. */
+function parseIpAndPort(text: string): { ip: string; port: number | undefined } | undefined {
+  const { host, port } = splitAddress(text) ?? { host: text.replace(/^\[(.*)\]$/, '$1') }
+  const bytes = parseIpAddress(host)
+  return bytes && { ip: bytes.join(), port }
 }
 
 export function joinAddress(host: string, port: number): Address {

@@ -26,7 +26,7 @@ export interface NodeOptions extends Omit<GossipOptions, 'tokenCount' | 'tokenDi
   readonly tokens: number
   /** How many nodes bootstrap the cluster together. If 0 or absent, this node only joins. */
   readonly expect?: number
-  /** Name or host ID of the dead member that this node replaces; '' for an ordinary join. */
+  /** Name, host ID or address of the dead member that this node replaces; '' for an ordinary join. */
   readonly replaces?: string
   /** Whether a member with this node's name, in its rack, can only be its former instance. */
   readonly uniqueName?: boolean

@@ -51,15 +51,3 @@ export function findMatchingNodes<N extends NodeIdentifiers>(
   const current = matches.filter(({ gone = null, isRingMember }) => gone === null || isRingMember)
   return current.length > 0 ? current : matches
 }
-
-/**
- * Like `findMatchingNodes`, for the members of a ring record. It has only the address at which a
- * member joined, which may now be another member's, so addresses do not match.
- */
-export function findNodesByIdOrName<N extends Pick<NodeIdentifiers, 'hostId' | 'name'>>(
-  nodes: readonly N[],
-  reference: string,
-): readonly N[] {
-  const candidates = nodes.map((node) => ({ hostId: node.hostId, name: node.name, node }))
-  return findMatchingNodes(candidates, reference).map(({ node }) => node)
-}

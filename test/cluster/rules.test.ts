@@ -113,6 +113,15 @@ test('a cancelled report of the supported feature level is resubmitted after the
   expect(runRules(50_000, true, next)).toEqual(['understand'])
 })
 
+test('an address to replace is resolved only once gossip has had time to report moved members', () => {
+  const { runRules, rules } = createRules('n3', '10.0.0.2', [createMemberEntry('n2', 0)])
+  // n1 is not discovered yet, and may be on that host by now.
+  expect(runRules(0)).toEqual([])
+  let requested: readonly string[] = []
+  while (requested.length === 0 && rules.wakeAt < 10_000) requested = runRules(rules.wakeAt)
+  expect(requested).toEqual(['replace'])
+})
+
 test('an ambiguous replacement name is reported without needing any further input', () => {
   const members = ['n1', 'n2'].map((each) => ({ ...createJoiningNode(each), name: 'twin' }))
   const twins = createFirstRecord(members, 0)

@@ -2,7 +2,7 @@
 import type { WallMillis } from '../../base/machine.js'
 import { command, msg } from '../../base/message.js'
 import { getLastKnownAddress, lookUpInView } from '../../cluster/record/member-address.js'
-import { findMatchingNodes, findNodesByIdOrName } from '../../gossip/member-status.js'
+import { findMatchingNodes } from '../../gossip/member-status.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { MemberView } from '../../gossip/view.js'
 import { HttpResponse } from './http-response.js'
@@ -60,7 +60,8 @@ export function resolveRingMember(reference: string, sources: ApiSources): HostI
 
 /** Returns the ring members that joined under a name that no node has now. */
 function findByFormerName(name: string, sources: ApiSources): KnownNode[] {
-  const asJoined = findNodesByIdOrName(sources.ring().history.at(-1)?.record.members ?? [], name)
+  const members = sources.ring().history.at(-1)?.record.members ?? []
+  const asJoined = members.filter((member) => member.name === name)
   return listKnownNodes(sources).filter(({ hostId }) =>
     asJoined.some((member) => member.hostId === hostId),
   )

@@ -55,7 +55,7 @@ export function addChangeCommands(program: Command, context: CommandContext): vo
     .command('recover')
     .description('recover offline after a permanent loss of quorum')
     .requiredOption('--data-dir <DIR>', 'data directory of a stopped node')
-    .option('--survivors <NODES>', 'comma-separated names or host IDs; all other nodes are removed')
+    .option('--survivors <NODES>', 'comma-separated surviving nodes; all other nodes are removed')
     .option('--out <FILE>', 'write the recovery file for the other survivors here')
     .option('--use <FILE>', 'apply the recovery file from the first survivor')
     .option('--unfence', 'let a node start again that a mistaken recovery has removed')

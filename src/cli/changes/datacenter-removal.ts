@@ -20,7 +20,7 @@ const POLL_INTERVAL_MS = 250
 
 export interface DatacenterRemovalOptions extends ChangeOptions {
   readonly acceptDataLoss?: true
-  /** Names or host IDs, separated by commas. */
+  /** Names, host IDs or addresses, separated by commas. */
   readonly alsoRemove?: string
 }
 

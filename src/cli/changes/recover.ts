@@ -3,7 +3,7 @@
  * loss of quorum. It modifies the data directories of stopped agents. Without --yes it only shows
  * what would be lost.
  */
-import { findNodesByIdOrName } from '../../gossip/member-status.js'
+import { findMatchingNodes } from '../../gossip/member-status.js'
 import { formatList } from '../../base/format-list.js'
 import { toSentence } from '../../base/sentence.js'
 import { errorMessage } from '../../base/error-details.js'
@@ -30,7 +30,7 @@ const CONCURRENT_PROBES = 128
 
 export interface RecoverOptions {
   readonly dataDir: string
-  /** Names or host ids, separated by commas. */
+  /** Names, host IDs or addresses, separated by commas. */
   readonly survivors?: string
   /** Path at which to write the recovery file for the other survivors. */
   readonly out?: string
@@ -209,21 +209,22 @@ function formatRecoveryPlan({ record, digest }: EncodedRecord, lost: readonly st
   ]
 }
 
-function resolveHostId(node: StoppedNode, nameOrId: string): string {
-  const { record } = node.record
-  const found = findNodesByIdOrName(record.members, nameOrId.trim())
+function resolveHostId(node: StoppedNode, reference: string): string {
+  const members = node.record.record.members.map((member) => {
+    const { hostId, name } = member
+    return { hostId, name, address: getLastKnownAddress(member, node.lookUpAddress) }
+  })
+  const found = findMatchingNodes(members, reference.trim())
   const [only] = found
   if (only !== undefined && found.length === 1) return only.hostId
   if (only !== undefined) {
-    const ids = found
-      .map((member) => `${member.hostId} at ${getLastKnownAddress(member, node.lookUpAddress)}`)
-      .join(', ')
+    const ids = found.map(({ hostId, address }) => `${hostId} at ${address}`).join(', ')
     throw usageError(
-      `${found.length} members are named ${nameOrId}. Specify one by its host ID: ${ids}.`,
+      `${found.length} members match ${reference}. Specify one by its host ID: ${ids}.`,
     )
   }
-  const names = record.members.map(({ name }) => name).join(', ')
-  throw usageError(`No member is named ${nameOrId}. The members are ${names}.`)
+  const names = members.map(({ name }) => name).join(', ')
+  throw usageError(`No member matches ${reference}. The members are ${names}.`)
 }
 
 function formatRingId({ record, digest }: Pick<EncodedRecord, 'record' | 'digest'>): string {

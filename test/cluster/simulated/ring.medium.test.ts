@@ -430,6 +430,19 @@ describe('the node to be replaced', () => {
     )
   })
 
+  test.each(['with', 'without'])('can be specified by its address %s the port', (port) => {
+    const { world, hosts } = bootstrapCluster(3, { seed: 18 })
+    const dead = nth(hosts, 2)
+    world.crash(dead)
+    world.run(8000)
+    const newHost = world.add('n4')
+    newHost.replaces = port === 'with' ? dead.address : dead.address.replace(/:\d+$/, '')
+    world.start(newHost, world.seedsOf(newHost))
+    const running = [...hosts.slice(0, 2), newHost]
+    waitForRingRecord(world, running, ({ members }) => members.some(({ name }) => name === 'n4'))
+    expect(listRingMembers(getRingRecord(newHost))).toEqual(['n1', 'n2', 'n4'])
+  })
+
   test('must exist and be in the same rack, or the request is rejected locally', () => {
     const { world, hosts } = bootstrapCluster(3, { seed: 19 })
     const unknownTarget = world.add('n4')

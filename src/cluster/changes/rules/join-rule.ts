@@ -2,6 +2,8 @@
  * How a node outside the ring requests to enter it: by a join, by replacing the member that
  * `--replace` names, or by replacing the member that it was before it lost its disk.
  */
+import { isIpReference } from '../../../base/address.js'
+import { findMatchingNodes } from '../../../gossip/member-status.js'
 import { command, joinMessages, msg, setting } from '../../../base/message.js'
 import { manualStep, type AdvisedRejection } from '../../../base/advice.js'
 import { NEVER, type Millis } from '../../../base/machine.js'
@@ -52,7 +54,7 @@ const REMOVAL_POLL_MS: Millis = 1000
 type NodeAttributes = Pick<JoiningNode, 'name' | 'address' | 'dc' | 'rack'>
 
 interface JoinSettings {
-  /** Name or host ID of the dead member to replace, or ''. */
+  /** Name, host ID or address of the dead member to replace, or ''. */
   readonly replaces: string
   /** Whether a member with this node's name, in its rack, can only be its former instance. */
   readonly uniqueName?: boolean
@@ -64,7 +66,7 @@ export class JoinRule {
   private readonly deps: RuleDeps
   private readonly settings: JoinSettings
   /**
-   * Name or host ID of the member to replace. If that member was still joining, this becomes the
+   * Name, host ID or address of the member to replace. If that member was still joining, this becomes the
    * member that it was replacing, or ''.
    */
   private replaces: string
@@ -140,6 +142,7 @@ export class JoinRule {
       return this.desiredRequests.filter((each) => requests.local.undecided.includes(each))
     }
     if (this.deferForEphemeralRemoval(context)) return []
+    if (this.deferForAddresses(context)) return []
     this.joinAt = now + JOIN_RETRY_MS
     if (this.replaces !== '') this.takeOverUnfinishedJoin(context)
     const node = createJoiningNode(identity, this.settings.features)
@@ -245,18 +248,33 @@ export class JoinRule {
     return [this.deps.requests.findOrCreate({ kind: 'cancel', move: move.id }, context, this.self)]
   }
 
-  /**
-   * Returns the nodes whose current name or host ID equals `replaces`, or else those that joined
-   * under that name.
-   */
-  private matchReplaceTarget<T extends Pick<BannedNode, 'name' | 'hostId'>>(
+  /** Returns the nodes that `replaces` refers to now, or else those that joined under that name. */
+  private matchReplaceTarget<T extends RecordMember | BannedNode>(
     nodes: readonly T[],
   ): readonly T[] {
     const { peers } = this.deps
-    const matches = nodes.filter(({ name, hostId }) =>
-      [peers.getCurrentName(hostId) ?? name, hostId].includes(this.replaces),
-    )
+    const candidates = nodes.map((node) => ({
+      node,
+      hostId: node.hostId,
+      name: peers.getCurrentName(node.hostId) ?? node.name,
+      address:
+        'state' in node ? peers.getLastKnownAddress(node) : (peers.address(node.hostId) ?? ''),
+    }))
+    const matches = findMatchingNodes(candidates, this.replaces).map(({ node }) => node)
     return matches.length > 0 ? matches : nodes.filter(({ name }) => name === this.replaces)
+  }
+
+  /**
+   * Returns true, and schedules a recheck, if `replaces` is an address and gossip may yet show that a
+   * member has moved to it or away from it.
+   */
+  private deferForAddresses({ record, now }: RuleContext): boolean {
+    const mustWait =
+      isIpReference(this.replaces) &&
+      record.members.some(({ hostId }) => this.deps.peers.identity(hostId) === undefined) &&
+      this.deferForDiscovery(now)
+    if (mustWait) this.wakeAt = this.joinAt
+    return mustWait
   }
 
   /**

@@ -100,7 +100,7 @@ type RuleName =
 interface RuleSettings extends Pick<RingSettings, 'silentFor' | 'joinerPatience'> {
   /** The longest time for which a node's locks stay held after it dies. */
   readonly lockTtl: Millis
-  /** Name or host ID of the dead member that this node replaces, or ''. */
+  /** Name, host ID or address of the dead member that this node replaces, or ''. */
   readonly replaces: string
   /** Whether a member with this node's name, in its rack, can only be its former instance. */
   readonly uniqueName?: boolean
