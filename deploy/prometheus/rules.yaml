@@ -157,6 +157,16 @@ groups:
           runbook: docs/runbook.md#settingsdiffer
           agents: '{{ $value }}'
 
+      - alert: settings.uneven
+        expr: count by (cluster, node, grave) (murmur_findings{code="settings.uneven"})
+        for: 1h
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}agents differ in a setting that they should all share'
+          runbook: docs/runbook.md#settingsuneven
+          agents: '{{ $value }}'
+
       - alert: clock.differs
         expr: count by (cluster, node, grave) (murmur_findings{code="clock.differs"})
         for: 5m
@@ -285,6 +295,16 @@ groups:
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}a seed accepts TCP connections but does not respond over UDP'
           runbook: docs/runbook.md#udpblocked
+          agents: '{{ $value }}'
+
+      - alert: seed.http
+        expr: count by (cluster, node, grave) (murmur_findings{code="seed.http"})
+        for: 5m
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a seed has the port of an HTTP API instead of a gossip port'
+          runbook: docs/runbook.md#seedhttp
           agents: '{{ $value }}'
 
       - alert: tcp.blocked

@@ -19,6 +19,7 @@ import {
   VOTES_METADATA_KEY,
   INTERNAL_ADDRESS_METADATA_KEY,
   SCHEME_METADATA_KEY,
+  SETTINGS_METADATA_KEY,
   checkApplicationKey,
   type ReservedKey,
 } from '../base/metadata-keys.js'
@@ -45,6 +46,7 @@ import type { Configuration } from './configuration/configuration.js'
 import { LiveSettings } from './configuration/live-settings.js'
 import { getManagedKeyringPath } from './configuration/managed-keyring.js'
 import { renderForOrigins } from './configuration/origins.js'
+import { encodeUniformSettings } from './configuration/uniform-settings.js'
 import { STATE_LOG_ZEROED, STATE_LOST } from './disk/lost-state.js'
 import { ManifestWriter } from './disk/manifest-writer.js'
 import { Driver } from './driver.js'
@@ -233,6 +235,7 @@ export class RunningAgent implements AgentCore, Host {
     const apiAddress = encodeApiAddress(this.api, this.address)
     if (apiAddress !== null) this.publish(API_METADATA_KEY, apiAddress)
     this.publish(BUILD_METADATA_KEY, encodeBuild(getLocalBuild()))
+    this.publish(SETTINGS_METADATA_KEY, encodeUniformSettings(this.configuration))
     for (const state of this.components.features.states) state.start?.()
     this.reportStartupFindings()
     encryption?.start(this)

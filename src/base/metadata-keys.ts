@@ -96,6 +96,8 @@ export const SCHEME_METADATA_KEY = reserveKey('apiScheme', 'agent')
 export const APPLICATION_METADATA_KEY = reserveKey('ownProgram', 'agent')
 /** The agent's version, commit and feature level. */
 export const BUILD_METADATA_KEY = reserveKey('murmur.build', 'agent')
+/** The agent's values of the settings that all agents should share, where not the default. */
+export const SETTINGS_METADATA_KEY = reserveKey('murmur.settings', 'agent')
 /** The definitions of the agent's services. */
 export const SERVICES_METADATA_KEY = reserveKey('services', 'agent')
 /** The services that are not up, and why. */

@@ -30,6 +30,8 @@ interface SettingBase {
    * If set, the value is specific to one agent and cannot be shared by several agents on a host.
    */
   readonly single?: boolean
+  /** If set, all agents of a cluster should have the same value. The doctor compares them. */
+  readonly uniform?: boolean
 }
 
 export interface NumberSetting extends SettingBase {

@@ -20,7 +20,7 @@ type SettingsTable = Readonly<Record<string, Setting>>
 
 const AGENT_SETTINGS: SettingsTable = { ...coreAgentSettings, ...gossipSettings, ...ringSettings }
 
-const MAIN_KEYS = [
+export const MAIN_KEYS = [
   'name',
   'new',
   'join',
@@ -90,14 +90,14 @@ agent, until it restarts.
 
 ## Gossip and failure detection
 
-Give all agents the same values. The defaults are those of the \`lan\` profile; \`calm\` and \`wan\`
-override some of them.
+The defaults are those of the \`lan\` profile; \`calm\` and \`wan\` override some of them. Give all agents
+the same profile and values. ${command('info').text} shows those in effect, and ${command('doctor').text} reports a difference.
 
 ${renderAgentTable(gossipSettings)}
 
 ## Ring changes
 
-Give all agents the same values.
+Give all agents the same values. They are shown and compared like those above.
 
 ${renderAgentTable(ringSettings)}
 
@@ -125,7 +125,7 @@ are limited to 64 KiB.
 ## Deprecated names
 
 Each former name still works wherever the current one does, including its flag and variable. JSON
-output uses the former name. Setting both to different values in the same place is an error.
+output uses the former name, except that of ${command('info').text}. Setting both to different values in the same place is an error.
 
 ${renderDeprecatedTable()}
 `

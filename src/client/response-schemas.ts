@@ -216,6 +216,10 @@ const info = v.looseObject({
    * agents.
    */
   ownKeys: v.optional(v.boolean()),
+  /** The profile and the protocol settings in effect, by their current names. Absent from older agents. */
+  settings: v.optional(v.record(v.string(), v.union([v.string(), v.number(), v.boolean()]))),
+  /** The names of the settings that do not have their default. */
+  changedSettings: v.optional(v.array(v.string())),
   pid: count,
   release: v.string(),
   build: v.optional(build),

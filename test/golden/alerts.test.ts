@@ -65,6 +65,7 @@ const DELAYS: ReadonlyMap<string, string> = new Map(
     'name.shared': '1h',
     'link.broken': '1m',
     'settings.differ': '1h',
+    'settings.uneven': '1h',
     'policy.waits': '1h',
     'intent.waits': '1h',
     'movement.waits': '1h',

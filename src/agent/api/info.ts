@@ -1,9 +1,11 @@
 /** `GET /v1/info`: information about this agent, like `nodetool info`. */
 import { getHeapStatistics } from 'node:v8'
+import type { GossipView } from '../../gossip/view.js'
 import { assertDefined } from '../../base/assert.js'
 import { findBannedNode } from '../../cluster/record/record.js'
 import { describeCluster } from '../../cluster/reports/cluster-description.js'
 import { describeBannedNode } from '../../cluster/reports/start-flags.js'
+import { findMemberSettings, getUniformDefaults } from '../configuration/uniform-settings.js'
 import { getLocalBuild } from '../system/release.js'
 import type { ApiSources } from './sources.js'
 
@@ -44,9 +46,22 @@ export function createInfoReport(sources: ApiSources) {
     members: { up, suspect, down },
     keyring: sources.keyring ?? null,
     ownKeys: sources.ownKeys ?? false,
+    ...describeSettings(view),
     pid: process.pid,
     release: sources.release,
     build: getLocalBuild(),
     node: process.version,
+  }
+}
+
+/** Reads the agent's own gossip entry, so that `info` shows what the doctor compares. */
+function describeSettings({ members }: GossipView) {
+  const self = members.find((member) => member.self)
+  const settings = self && findMemberSettings(self)
+  if (settings === undefined) return {}
+  const { profile, changed } = settings
+  return {
+    settings: { ...getUniformDefaults(profile), ...changed },
+    changedSettings: Object.keys(changed),
   }
 }

@@ -171,7 +171,7 @@ export const coreAgentSettings = {
     shape: 'NODE',
     default: '',
     problem: (value) => (value === '' ? undefined : validateName(value)),
-    why: 'Name or host ID of a dead node whose tokens this new node takes over.',
+    why: 'Name, host ID or address of a dead node whose tokens this new node takes over.',
   },
   uniqueName: {
     kind: 'flag',
@@ -438,6 +438,7 @@ export const coreAgentSettings = {
     kind: 'choice',
     default: 'lan',
     choices: ['lan', 'calm', 'wan'],
+    uniform: true,
     why:
       'Preset for failure detection: lan is fast, calm tolerates longer pauses, wan also ' +
       'tolerates high latency.',
@@ -493,8 +494,8 @@ export const coreAgentSettings = {
 /** All settings, including the protocol parameters, which `--help` omits. */
 export const agentSettings = {
   ...coreAgentSettings,
-  ...markAsRare(gossipSettings),
-  ...markAsRare(ringSettings),
+  ...asProtocolParameters(gossipSettings),
+  ...asProtocolParameters(ringSettings),
 }
 
 /** Where the API listens. */
@@ -542,9 +543,12 @@ function validateJoinToken(value: string): string | undefined {
     : `the join token is incomplete or mistyped; copy it again from ${command('cluster join-token').text}`
 }
 
-/** Returns a copy of the table with every setting marked rare, which hides it from `--help`. */
-function markAsRare<D extends SettingDeclarations>(table: D): D {
-  const entries = Object.entries(table).map(([key, setting]) => [key, { ...setting, rare: true }])
+/** Returns a copy of the table with every setting hidden from `--help`, and the same on all agents. */
+function asProtocolParameters<D extends SettingDeclarations>(table: D): D {
+  const entries = Object.entries(table).map(([key, setting]) => [
+    key,
+    { ...setting, rare: true, uniform: true },
+  ])
   // oxlint-disable-next-line typescript/consistent-type-assertions -- the keys and kinds are the same
   return Object.fromEntries(entries) as D
 }

@@ -53,6 +53,8 @@ interface ConnectivityMonitorDeps {
   readonly isRejectedBy: (seed: Address) => Promise<boolean>
   /** Whether packets to the seed are routed back to this agent by a router or load balancer. */
   readonly routesToSelf: (seed: Address) => Promise<boolean>
+  /** Whether an HTTP server listens at the seed's address, such as the API of an agent. */
+  readonly servesHttp: (seed: Address) => Promise<boolean>
   /** Which of this agent and the seed has a keyring, if only one does. */
   readonly detectOneSidedEncryption: (seed: Address) => Promise<KeyringOwner | undefined>
   /**
@@ -133,6 +135,10 @@ export class ConnectivityMonitor implements MemberObservations {
     }
     this.selfRoutedSeeds.delete(seed)
     if (!isOpen) return
+    if (await this.deps.servesHttp(seed)) {
+      this.reportSeedFinding(seed, createFinding('seed.http', { seed }))
+      return
+    }
     const keyringOwner = await detectOneSidedEncryption(seed)
     // Check again, because on a busy host the first handshake may have timed out.
     if ((await isRejectedBy(seed)) || !this.isUnresponsive(seed)) return

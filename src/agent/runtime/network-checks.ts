@@ -4,6 +4,7 @@ import { AddressFamilyCheck } from '../health/address-family.js'
 import { ConnectivityMonitor } from '../health/connectivity-monitor.js'
 import type { LocalFindings } from '../health/local-findings.js'
 import { listAliveAgents, TCP_CHECK_INTERVAL_MS, TcpLinkCheck } from '../health/tcp-link-check.js'
+import { servesHttp } from '../net/http-probe.js'
 import { routesToSelf } from '../net/identity-check.js'
 import { probeTcpPort } from '../net/tcp-probe.js'
 import { monotonic, wallTime } from '../system/clock.js'
@@ -89,6 +90,7 @@ function createConnectivityMonitor(
       node.ringView().foreignRings.some(({ from }) => from === seed) ||
       ((await encryption?.waitIfRejectedBy(seed)) ?? false),
     routesToSelf: (seed) => routesToSelf(seed, configuration.cluster, transport),
+    servesHttp,
     detectOneSidedEncryption: async (seed) => {
       // An agent without a keyring needs this diagnosis too.
       const all = [...features.enabled, ...(await features.loadDisabled('keyring'))]

@@ -2,6 +2,8 @@
 import { findKey, type SettingDeclarations } from '../../base/settings.js'
 import { escapeDeep, escapeText } from '../../base/escape-text.js'
 import { liveSettings } from '../../agent/configuration/live-settings.js'
+import { uniformSettings } from '../../agent/configuration/uniform-settings.js'
+import { command, msg, setting } from '../../base/message.js'
 import { callAgent } from '../client/api.js'
 import type { ConfigResponse } from '../../client/change-schemas.js'
 import type { CommandContext } from '../command-context.js'
@@ -64,6 +66,9 @@ export function rejectAgentSetting(inputName: string): void {
   const name = toSettingKey(inputName)
   if (Object.hasOwn(liveSettings, name))
     throw usageError(`${toDisplayName(name)} is set per agent: add --node NODE.`)
+  if (findKey(uniformSettings, name) !== undefined)
+    throw usageError(msg`${name} is read when an agent starts: give every agent the same
+      ${setting(name)}. ${command('info')} shows the values in effect.`)
 }
 
 /**

@@ -37,6 +37,7 @@ export function formatInfo(info: InfoResponse, tokens?: readonly string[]): stri
       info.health === 0 ? '0 (healthy)' : `${info.health} (degraded: timeouts are extended)`,
     ],
     ['Members', `${up} up, ${suspect} suspect, ${down} down`],
+    ...settingRows(info),
     ['Process', String(info.pid)],
     ['Release', info.build === undefined ? info.release : formatBuild(info.build)],
   ]
@@ -46,6 +47,21 @@ export function formatInfo(info: InfoResponse, tokens?: readonly string[]): stri
 function tokenRows(count: number, tokens: readonly string[] | undefined): [string, string][] {
   const hint = `(invoke with -T/--tokens to see all ${count} tokens)`
   return (tokens ?? [hint]).map((token) => ['Token', token])
+}
+
+/** Lists only the protocol settings that the profile does not imply. --json has all of them. */
+function settingRows({ settings, changedSettings = [] }: InfoResponse): [string, string][] {
+  if (settings === undefined) return []
+  const changed = changedSettings
+    .filter((name) => name !== 'profile')
+    .map((name) => `${name}=${String(settings[name])}`)
+  return [
+    ['Profile', String(settings['profile'])],
+    [
+      'Protocol settings',
+      changed.length === 0 ? 'defaults' : `defaults, except ${changed.join(' ')}`,
+    ],
+  ]
 }
 
 function formatMegabytes(bytes: number): string {

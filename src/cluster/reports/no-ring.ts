@@ -67,6 +67,7 @@ export function checkForeignSeeds(
 /** Self-reported findings that keep an agent from joining or bootstrapping a ring. */
 const ISOLATION_CODES: readonly string[] = [
   ...['node.outside', 'udp.blocked', 'bind.loopback', 'key.unknown', 'seed.foreign'],
+  'seed.http',
 ]
 
 export function checkMissingRing(view: GossipView, ring: RingView): Finding[] {
@@ -143,9 +144,10 @@ export function adviseOnUnresponsiveSeed({ address, leadsTo }: UnresponsiveSeed)
     correct ${seeds}.`
 }
 
-const REJOIN_INSTEAD = msg`If this host already belongs to a cluster, do not bootstrap. Restart the
-  agent with an empty ${setting('dataDir')} and the flags that ${remoteCommand('cluster join-token')}
-  on another host shows`
+const REJOIN_INSTEAD = msg`Only an agent with ${setting('new')} or ${setting('expect')} creates a ring by
+  itself. If this host already belongs to a cluster, do not bootstrap. Restart the agent
+  with an empty ${setting('dataDir')} and the ${setting('join')} or ${setting('seeds')} that
+  ${remoteCommand('cluster join-token')} on another host shows`
 
 /**
  * If this node has lost its disk, other nodes may have committed to a bootstrap with its former

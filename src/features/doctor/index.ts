@@ -3,6 +3,7 @@ import type { Feature, FeatureState } from '../../agent/feature.js'
 import { monotonic, wallTime } from '../../agent/system/clock.js'
 import { checkFlappingMembers } from '../../cluster/reports/suspected.js'
 import { createDoctorReport } from './agent/doctor-report.js'
+import { checkUnevenSettings } from './agent/uneven-settings.js'
 import { diagnose } from './core/doctor.js'
 import { ProgressTracker } from './core/progress-tracker.js'
 
@@ -27,6 +28,10 @@ export const feature: Feature<DoctorState> = {
   findings(sources, { view, ring }) {
     const now = wallTime()
     const progress = sources.features.find(feature)?.tracker.observe(ring, () => view, monotonic())
-    return [...diagnose(view, ring, now, progress), ...checkFlappingMembers(view, sources, now)]
+    return [
+      ...diagnose(view, ring, now, progress),
+      ...checkFlappingMembers(view, sources, now),
+      ...checkUnevenSettings(view, ring),
+    ]
   },
 }

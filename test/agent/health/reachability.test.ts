@@ -58,6 +58,7 @@ function createFixture(
     canSendTo: (to) => new EndpointParser(4).getEndpoint(to) !== null,
     isRejectedBy: () => Promise.resolve(false),
     routesToSelf: (seed) => Promise.resolve(selfAddresses.has(seed)),
+    servesHttp: () => Promise.resolve(false),
     detectOneSidedEncryption: () => Promise.resolve(keyProbe.result),
     isMember: () => refutations > 0,
   })

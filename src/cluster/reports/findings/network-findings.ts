@@ -56,6 +56,7 @@ function fixUnreachableSeed(evidence: UnreachableSeed): readonly MessageText[] {
   if (evidence.reason === 'no-udp-reply')
     return [
       'Check that the agent of the seed is running and not paused',
+      msg`Check that ${setting('seeds')} has its gossip port, and not the port of its API`,
       `Open UDP port ${parsePort(evidence.seed)} between the two hosts, in both directions`,
     ]
   if (evidence.reason === 'ipv6-seed')
@@ -126,6 +127,17 @@ export const NETWORK_FINDINGS = {
     cause: describeUnreachableSeed,
     impact: 'The agent cannot gossip with this seed.',
     steps: fixUnreachableSeed,
+  }),
+
+  'seed.http': defineFinding<{ readonly seed: Address }>({
+    summary: 'a seed has the port of an HTTP API instead of a gossip port',
+    critical: true,
+    cause: ({ seed }) => `Seed ${seed} is the address of an HTTP API, not a gossip address`,
+    impact: 'The agent cannot join through this seed.',
+    steps: () => [
+      msg`Run ${remoteCommand('info')} on the host of the seed. Its line Address has the gossip port`,
+      msg`Restart this agent with that port in ${setting('seeds')}`,
+    ],
   }),
 
   'tcp.blocked': defineFinding<{ readonly links: readonly BlockedTcpLink[] }>({

@@ -214,6 +214,23 @@ export const NODE_FINDINGS = {
     impact: 'The new values are ignored: replicas are placed by the values in the ring record.',
   }),
 
+  'settings.uneven': defineFinding<
+    Partial<NodeEvidence> & {
+      readonly setting: string
+      readonly value: string
+      readonly nodes: readonly string[]
+      /** The value that most agents have. */
+      readonly usualValue: string
+      readonly usualNodes: readonly string[]
+    }
+  >({
+    summary: 'agents differ in a setting that they should all share',
+    critical: false,
+    cause: ({ setting: name, value, nodes, usualValue, usualNodes }) =>
+      `${withVerb(nodes, 'runs', 'run')} with ${setting(name, value).text}, but ${formatList(usualNodes)} with ${usualValue}`,
+    impact: 'Agents may disagree on when a node is down, and the setting may not have its effect.',
+  }),
+
   'clock.differs': defineFinding<
     NodeEvidence & {
       readonly aheadMs: number

@@ -5,6 +5,7 @@ import { toNounPhrase } from '../../../base/change-labels.js'
 import { formatCount } from '../../../base/quantity.js'
 import { formatList } from '../../../base/format-list.js'
 import type { Address } from '../../../base/machine.js'
+import { msg, setting } from '../../../base/message.js'
 import type { HostId } from '../../../gossip/identity.js'
 import type { SeedView } from '../../../gossip/view.js'
 import type { ChangeRisk } from '../../changes/preview/change-risks.js'
@@ -265,18 +266,20 @@ export const RING_FINDINGS = {
     readonly dc: string
     readonly rack: string
     readonly nodes: number
+    /** The names of those nodes. */
+    readonly members: readonly string[]
     readonly largestRack: string
     /** Ownership of a node in `rack`, relative to a node of equal weight in `largestRack`. */
     readonly ratio: number
   }>({
     summary: 'a rack has far fewer nodes than another, so they own much more',
     critical: false,
-    cause: ({ keyspace, dc, rack, nodes, largestRack, ratio }) =>
-      `Rack ${rack} in ${dc} has only ${formatCount(nodes, 'node')}. A node there owns ` +
+    cause: ({ keyspace, dc, rack, nodes, members, largestRack, ratio }) =>
+      `Rack ${rack} in ${dc} has only ${formatCount(nodes, 'node')} (${formatList(members)}). A node there owns ` +
       `${ratio.toFixed(1)} times as much of ${keyspace} as one in ${largestRack}`,
     impact: 'Replicas go to different racks, so the nodes of the small rack fill up first.',
     steps: ({ rack, largestRack }) => [
-      `Add nodes to ${rack}, or decommission its nodes and add them to ${largestRack}`,
+      msg`Add nodes to ${rack}, or decommission its nodes and add them again with ${setting('rack', largestRack)}`,
     ],
   }),
 

@@ -124,7 +124,7 @@ export const SECURITY_FINDINGS = {
         ? COMPARE_KEYRINGS
         : [
             msg`Run ${remoteCommand('status')} on both hosts to see which one is isolated`,
-            'Copy the keyring file from a connected host to the isolated one',
+            msg`Copy the keyring file (${setting('keyring')}) from a connected host to the isolated one`,
             msg`If the files are already the same, restart the isolated agent with the
               ${setting('cluster')} of the others and an empty ${setting('dataDir')}`,
             msg`If it was started with a join token, give it a new one instead, from

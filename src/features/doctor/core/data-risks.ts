@@ -166,7 +166,10 @@ function checkRackSizes(record: RingRecord): Finding[] {
       const ratio = small.mean / large.mean
       if (large.nodes < SMALL_RACK_SIZE_RATIO * nodes || ratio <= SMALL_RACK_OWNERSHIP_RATIO)
         continue
-      const evidence = { keyspace, dc, rack, nodes, largestRack: large.rack, ratio }
+      const members = record.members
+        .filter((each) => each.dc === dc && each.rack === rack && each.tokens.length > 0)
+        .map(({ name }) => name)
+      const evidence = { keyspace, dc, rack, nodes, members, largestRack: large.rack, ratio }
       findings.set(dc, createFinding('rack.small', evidence))
     }
   }

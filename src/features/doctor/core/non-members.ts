@@ -3,7 +3,10 @@ import { manualStep, type AdvisedStep } from '../../../base/advice.js'
 import type { HostId } from '../../../gossip/identity.js'
 import type { MemberView } from '../../../gossip/view.js'
 import { getJoiningNode } from '../../../cluster/change-request.js'
-import { getStoreKinds } from '../../../cluster/changes/wire/streaming-metadata.js'
+import {
+  adviseStoreChange,
+  getStoreKinds,
+} from '../../../cluster/changes/wire/streaming-metadata.js'
 import { findBannedNode, findRingMember, type RingRecord } from '../../../cluster/record/record.js'
 import { getCommandLineName, listRejoinAsNewNodeSteps } from '../../../cluster/recovery-advice.js'
 import { adviseOnBlockedLink } from '../../../cluster/reports/blocked-links.js'
@@ -97,8 +100,10 @@ function adviseOnNonMember(member: MemberView, context: NonMemberContext): reado
       { do: 'start', nodes: [member.name] },
       { ...forget, when: 'gone' },
     ]
-  if (!memberStoreKinds.has(storeByHost.get(hostId) ?? ''))
-    return [manualStep('Restart it with the same kind of store as the members')]
+  const storeKind = storeByHost.get(hostId) ?? ''
+  const [memberStoreKind] = memberStoreKinds
+  if (memberStoreKind !== undefined && !memberStoreKinds.has(storeKind))
+    return [manualStep(adviseStoreChange(storeKind, memberStoreKind))]
   // No node joins a ring without a quorum.
   if (outage.quorumLoss === 'voters' && outage.steps.length > 0) return outage.steps
   return adviseOnBlockedLink(view, [hostId]) ?? [JOINS_AUTOMATICALLY]

@@ -7,7 +7,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import { timingSafeEqual } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import type { Millis } from '../../../base/machine.js'
-import { command, msg } from '../../../base/message.js'
+import { command, msg, setting } from '../../../base/message.js'
 import type { LogLevel } from '../../../agent/events/event-types.js'
 import { errorCodes, errorMessage } from '../../../base/error-details.js'
 import { OperatorError } from '../../../agent/failure.js'
@@ -194,7 +194,7 @@ async function readTokensFile(path: string): Promise<Grants> {
   } catch (error) {
     throw new OperatorError(
       'tokens.unreadable',
-      `Cannot read the tokens file ${path}: ${errorMessage(error)}.`,
+      msg`Cannot read the tokens file ${path} (${setting('tokensFile')}): ${errorMessage(error)}.`,
       msg`${adviseOnReadError(path, error)} On the first host of a cluster, create it with
         ${command('access new')}. A new file does not accept existing tokens.`,
       error,

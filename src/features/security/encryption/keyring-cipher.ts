@@ -14,7 +14,7 @@ import {
   PLAINTEXT_CIPHER,
   type TransportCipher,
 } from '../../../agent/net/transport-cipher.js'
-import { errorCodes } from '../../../base/error-details.js'
+import { errorCodes, errorMessage } from '../../../base/error-details.js'
 import { generateKey, type Key, type Keyring, type Mode } from '../../../agent/keys/keyring.js'
 import { DatagramOpener } from './datagram-opener.js'
 import type { TrafficRejections } from './traffic-rejections.js'
@@ -223,10 +223,13 @@ function toClusterKeys(
 
 /**
  * Detects a TLS alert from a peer that lacks the key. An agent without encryption just closes the
- * connection.
+ * connection, and other TLS errors mean that the peer is no agent: it does not speak TLS, or has a
+ * certificate. If a write was pending, the code is EPROTO, and only the message names the alert.
  */
 function isKeyRejection(error: unknown): boolean {
-  return errorCodes(error).some((code) => code === 'EPROTO' || code.startsWith('ERR_SSL_'))
+  return errorCodes(error).some((code) =>
+    code === 'EPROTO' ? /\balert\b/.test(errorMessage(error)) : /^ERR_SSL_.*_ALERT_/.test(code),
+  )
 }
 
 /**

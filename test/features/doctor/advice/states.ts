@@ -587,6 +587,7 @@ export const SELF_REPORTED_FINDINGS: readonly FindingCode[] = [
   ...(['bind.loopback', 'udp.blocked', 'node.stalled', 'api.open', 'address.shut'] as const),
   'address.family',
   'tcp.blocked',
+  'seed.http',
   'log.unwritable',
   'settings.conflict',
   ...(['keyring.refused', 'certificate.ends', 'certificate.refused', 'tokens.refused'] as const),

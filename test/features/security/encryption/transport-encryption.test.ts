@@ -24,6 +24,10 @@ import { REPLAY_WINDOW_SIZE } from '../../../../src/features/security/encryption
 import { encodeFrameHeader } from '../../../../src/agent/net/frames.js'
 import { bindSockets } from '../../../../src/agent/net/sockets.js'
 import { AgentTransport } from '../../../../src/agent/net/transport.js'
+import { withServer } from '../../../cli/fake-context.js'
+import { servesHttp } from '../../../../src/agent/net/http-probe.js'
+import { assertDefined } from '../../../../src/base/assert.js'
+import { splitAddress } from '../../../../src/base/address.js'
 import { until } from '../../../harness/until.js'
 import { certificate, certificateKey } from './certificate.js'
 import { createTestScope } from '../../../agent/test-scope.js'
@@ -282,6 +286,26 @@ test.each<readonly [string, Keyring, string, TrafficRejectionReason]>([
   expect(b.received).toEqual([])
   expect(b.counts()).toEqual({ [reason]: 1 })
   await until(() => a.counts()['tunnel.denied'] === 1)
+})
+
+test('an HTTP server is not taken for an agent with another key', async () => {
+  const a = await startPeer()
+  await withServer(
+    (_, response) => response.end(),
+    async (address) => {
+      expect(await a.cipher.probeKey(assertDefined(splitAddress(address), address), 60_000)).toBe(
+        'unknown',
+      )
+      a.transport.streams.send(address, HELLO)
+      await until(() => a.received.length === 1)
+      expect([a.counts(), await servesHttp(address)]).toEqual([{}, true])
+    },
+  )
+})
+
+test('the test for an HTTP port is negative on an encrypted port, which counts no rejection', async () => {
+  const b = await startPeer()
+  expect([await servesHttp(b.address), b.counts()]).toEqual([false, {}])
 })
 
 test('a plaintext connection is rejected in require mode and accepted in prefer mode', async () => {

@@ -1,0 +1,82 @@
+/**
+ * The settings that all agents should share. Each agent gossips those that it has changed, as
+ * `NAME=VALUE` separated by spaces, so that the doctor can compare them. With none changed the value
+ * is empty, which tells it from an agent before 0.5.0, whose settings are unknown.
+ */
+import { BoundedMap } from '../../base/bounded-map.js'
+import { findMetadataValue, SETTINGS_METADATA_KEY } from '../../base/metadata-keys.js'
+import { documentedName, resolveOverrides, type Setting } from '../../base/settings.js'
+import { encodeUtf8, readUtf8 } from '../../base/utf8.js'
+import { createGossipSettings, type Profile } from '../../gossip/settings.js'
+import type { MemberView } from '../../gossip/view.js'
+import type { Configuration } from './configuration.js'
+import { agentSettings } from './settings.js'
+
+export const uniformSettings = Object.fromEntries(
+  Object.entries<Setting>(agentSettings).filter(([, { uniform }]) => uniform),
+)
+
+/** Values by documented name. */
+type UniformValues = Readonly<Record<string, string | number | boolean>>
+
+export interface MemberSettings {
+  readonly profile: Profile
+  /** The values that differ from the defaults of the profile, and the profile unless it is `lan`. */
+  readonly changed: UniformValues
+}
+
+/** Picks the uniform settings from values by key. */
+function pickByName(values: Readonly<Record<string, unknown>>): UniformValues {
+  return Object.fromEntries(
+    Object.entries(uniformSettings).flatMap(([key, setting]) => {
+      const value = values[key]
+      const isSet =
+        typeof value === 'string' || typeof value === 'number' || typeof value === 'boolean'
+      return isSet ? [[documentedName(key, setting), value]] : []
+    }),
+  )
+}
+
+/** Returns the value that each setting has under a profile, unless it is set. */
+export function getUniformDefaults(profile: Profile): UniformValues {
+  const declared = Object.entries(uniformSettings).map(
+    ([key, each]) => [key, each.default] as const,
+  )
+  return pickByName({ ...Object.fromEntries(declared), ...createGossipSettings(profile) })
+}
+
+export function encodeUniformSettings(configuration: Configuration): Uint8Array {
+  const defaults = getUniformDefaults(configuration.profile)
+  const values = pickByName({ ...configuration, ...configuration.gossip, ...configuration.ring })
+  const changed = Object.entries(values).filter(([name, value]) => value !== defaults[name])
+  return encodeUtf8(changed.map(([name, value]) => `${name}=${String(value)}`).join(' '))
+}
+
+/** The doctor reads the settings of all members, and these have few different values. */
+const parsedByText = new BoundedMap<string, MemberSettings | undefined>(16)
+
+/**
+ * Returns undefined if the member has not gossiped its settings. Names that only a later version has
+ * are skipped.
+ */
+export function findMemberSettings({
+  facts,
+}: Pick<MemberView, 'facts'>): MemberSettings | undefined {
+  const bytes = findMetadataValue(facts, SETTINGS_METADATA_KEY)
+  const text = bytes && readUtf8(bytes)
+  if (text === undefined) return undefined
+  if (!parsedByText.has(text)) parsedByText.set(text, parseSettings(text))
+  return parsedByText.get(text)
+}
+
+function parseSettings(text: string): MemberSettings | undefined {
+  const pairs = [...text.matchAll(/(\w+)=(\S*)/g)].map(
+    ([, name = '', value]) => [name, value] as const,
+  )
+  const { values, problems } = resolveOverrides(uniformSettings, Object.fromEntries(pairs))
+  const changed = pickByName(values)
+  // A value that this version rejects would otherwise count as the default.
+  if (problems.some(({ setting }) => Object.hasOwn(changed, setting))) return undefined
+  const { choices, default: defaultProfile } = agentSettings.profile
+  return { profile: choices.find((each) => each === changed['profile']) ?? defaultProfile, changed }
+}

@@ -1,0 +1,95 @@
+/** Compares the settings that all agents should share. */
+import {
+  findMemberSettings,
+  getUniformDefaults,
+  type MemberSettings,
+} from '../../../agent/configuration/uniform-settings.js'
+import type { AdvisedStep } from '../../../base/advice.js'
+import { groupBy } from '../../../base/group-by.js'
+import { msg, setting, type MessageText } from '../../../base/message.js'
+import { compareNatural } from '../../../base/natural-order.js'
+import { flagName } from '../../../base/settings.js'
+import { findRingMember } from '../../../cluster/record/record.js'
+import { createFinding, type Finding } from '../../../cluster/reports/finding.js'
+import { assessOutage } from '../../../cluster/reports/outage.js'
+import type { RingView } from '../../../cluster/reports/ring-view.js'
+import { withoutGossipOnly } from '../../../gossip/gossip-only.js'
+import { isLiveMember } from '../../../gossip/member-status.js'
+import type { GossipView, MemberView } from '../../../gossip/view.js'
+import { adviseRestart } from '../../common/core/diagnosis/member-advice.js'
+
+interface ComparedAgent extends MemberSettings, Pick<MemberView, 'name' | 'hostId'> {}
+
+/** The agents that have one value of a setting. */
+interface ValueGroup {
+  readonly name: string
+  readonly value: string
+  readonly agents: readonly ComparedAgent[]
+}
+
+/**
+ * Reports each value that differs from that of most running agents. An agent with another profile is
+ * reported for that alone, because the profile decides its other values.
+ */
+export function checkUnevenSettings(gossipView: GossipView, ring: RingView): Finding[] {
+  const view = withoutGossipOnly(gossipView)
+  const agents = view.members.filter(isLiveMember).flatMap((member) => {
+    const settings = findMemberSettings(member)
+    return settings ? [{ name: member.name, hostId: member.hostId, ...settings }] : []
+  })
+  agents.sort((a, b) => compareNatural(a.name, b.name))
+  const byProfile = groupByValue(agents, 'profile')
+  const alike = byProfile[0]?.agents ?? []
+  const names = new Set(alike.flatMap(({ changed }) => Object.keys(changed)))
+  names.delete('profile')
+  const comparisons = [byProfile, ...[...names].sort().map((name) => groupByValue(alike, name))]
+  return comparisons.flatMap(([usual, ...others]) =>
+    usual === undefined ? [] : others.map((group) => createUnevenFinding(group, usual, view, ring)),
+  )
+}
+
+/** Returns the largest group first. In a tie, a value that somebody chose goes before the default. */
+function groupByValue(agents: readonly ComparedAgent[], name: string): ValueGroup[] {
+  const unchanged = agents.find(({ changed }) => !Object.hasOwn(changed, name))
+  const defaultValue = unchanged && String(getUniformDefaults(unchanged.profile)[name])
+  const isDefault = ({ value }: ValueGroup): number => Number(value === defaultValue)
+  return [...groupBy(agents, ({ changed }) => String(changed[name] ?? defaultValue))]
+    .map(([value, group]) => ({ name, value, agents: group }))
+    .sort((a, b) => b.agents.length - a.agents.length || isDefault(a) - isDefault(b))
+}
+
+function createUnevenFinding(
+  { name, value, agents }: ValueGroup,
+  usual: ValueGroup,
+  view: GossipView,
+  ring: RingView,
+): Finding {
+  const nodes = agents.map((agent) => agent.name)
+  const evidence = {
+    ...(nodes.length === 1 && { node: nodes.join() }),
+    setting: name,
+    value,
+    nodes,
+    usualValue: usual.value,
+    usualNodes: usual.agents.map((agent) => agent.name),
+  }
+  // Advise on one agent at a time. The finding then names the next.
+  const restart = agents.slice(0, 1).flatMap((agent) => adviseUsualValue(agent, usual, view, ring))
+  return createFinding('settings.uneven', evidence, [
+    msg`If you are changing all agents to ${setting(name, value)}, continue with the others, and skip
+      the rest of these steps`,
+    ...restart,
+  ])
+}
+
+function adviseUsualValue(
+  { name: node, hostId }: ComparedAgent,
+  { name, value }: ValueGroup,
+  view: GossipView,
+  ring: RingView,
+): readonly (AdvisedStep | MessageText)[] {
+  const record = ring.current?.record
+  return record !== undefined && findRingMember(record, hostId) !== undefined
+    ? adviseRestart(record, assessOutage(record, view, ring), hostId, [flagName(name), value])
+    : [msg`Restart ${node} with ${setting(name, value)}`]
+}

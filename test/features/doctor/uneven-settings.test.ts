@@ -1,0 +1,114 @@
+/** Tests the comparison of the settings that all agents should share. */
+import { expect, test } from '@jest/globals'
+import { configurationOf } from '../../../src/agent/configuration/configuration.js'
+import {
+  encodeUniformSettings,
+  uniformSettings,
+} from '../../../src/agent/configuration/uniform-settings.js'
+import { SETTINGS_METADATA_KEY } from '../../../src/base/metadata-keys.js'
+import { documentedName, flagName, type Setting } from '../../../src/base/settings.js'
+import { encodeUtf8 } from '../../../src/base/utf8.js'
+import { ringSettings } from '../../../src/cluster/ring-settings.js'
+import { checkUnevenSettings } from '../../../src/features/doctor/agent/uneven-settings.js'
+import { gossipSettings } from '../../../src/gossip/settings.js'
+import type { MemberView } from '../../../src/gossip/view.js'
+import {
+  createGossipView,
+  createMember,
+  createRingView,
+  fourNodeRing,
+} from '../../cluster/views.js'
+
+type Settings = Readonly<Record<string, unknown>>
+
+/** @param settings as text if gossiped by another version, and null for one that gossips none */
+function createAgent(settings: Settings | string | null, index: number): MemberView {
+  if (settings === null) return createMember(`n${index + 1}`)
+  const value =
+    typeof settings === 'string'
+      ? encodeUtf8(settings)
+      : encodeUniformSettings(configurationOf(settings))
+  const facts = [{ key: SETTINGS_METADATA_KEY, value, version: 1 }]
+  return createMember(`n${index + 1}`, { facts })
+}
+
+const compare = (...agents: (Settings | string | null)[]) =>
+  checkUnevenSettings(createGossipView(...agents.map(createAgent)), createRingView(fourNodeRing))
+
+function chooseOtherValue(setting: Setting): unknown {
+  if (setting.kind === 'number') return setting.default === setting.max ? setting.min : setting.max
+  return setting.kind === 'flag' ? !setting.default : 'wan'
+}
+
+test('the profile and all protocol settings are compared', () => {
+  const keys = ['profile', ...Object.keys(gossipSettings), ...Object.keys(ringSettings)]
+  expect(Object.keys(uniformSettings).sort()).toEqual(keys.sort())
+})
+
+test('each setting that is wrong or missing on one node is named, with the value that fixes it', () => {
+  for (const [key, declaration] of Object.entries(uniformSettings)) {
+    const setting = documentedName(key, declaration)
+    const values = [declaration.default, chooseOtherValue(declaration)]
+    for (const [usual, odd] of [values, values.toReversed()]) {
+      const common = { [setting]: usual }
+      expect(compare(common, common, { [setting]: odd })).toMatchObject([
+        {
+          code: 'settings.uneven',
+          node: 'n3',
+          grave: false,
+          evidence: { setting, value: String(odd), usualValue: String(usual) },
+          steps: [{}, { do: 'restart', node: 'n3', flags: [flagName(setting), String(usual)] }],
+        },
+      ])
+      expect(compare(common, common, common)).toEqual([])
+    }
+  }
+})
+
+test.each<[Settings, string]>([
+  [{}, ''],
+  [{ phiThreshold: 8, name: 'n1', lockTtl: 9000 }, ''],
+  [{ profile: 'wan', gossipPeriod: 400 }, 'profile=wan'],
+  [
+    { profile: 'wan', gossipPeriod: 200, phiPause: 9 },
+    'profile=wan phiAcceptablePause=9 gossipPeriod=200',
+  ],
+])('an agent with %j gossips "%s"', (settings, text) => {
+  expect(encodeUniformSettings(configurationOf(settings))).toEqual(encodeUtf8(text))
+})
+
+const PATIENT = { phiThreshold: 12 }
+
+test.each<[string, (Settings | string | null)[], object[]]>([
+  ['an older agent is unknown, not different', [PATIENT, PATIENT, null], []],
+  ['older agents do not outvote the others', [null, null, PATIENT], []],
+  ['a setting of a later version is skipped', [PATIENT, 'phiThreshold=12 future=1'], []],
+  ['an agent with an unreadable value is unknown', [PATIENT, PATIENT, 'phiThreshold=99'], []],
+  ['in a tie, the default is the mistake', [{}, PATIENT], [{ nodes: ['n1'], usualValue: '12' }]],
+  ['agents with one value share a finding', [{}, {}, PATIENT, PATIENT], [{ nodes: ['n1', 'n2'] }]],
+  [
+    'two mistakes on two nodes are told apart',
+    [PATIENT, { gossipFanout: 4 }, {}],
+    [
+      { setting: 'gossipFanout', node: 'n2' },
+      { setting: 'phiThreshold', node: 'n1' },
+    ],
+  ],
+  [
+    'the default is that of the profile',
+    [{ profile: 'wan' }, { profile: 'wan' }, { profile: 'wan', gossipPeriod: 200 }],
+    [{ node: 'n3', value: '200', usualValue: '400' }],
+  ],
+])('%s', (_, agents, evidence) => {
+  expect(compare(...agents).map((finding) => finding.evidence)).toMatchObject(evidence)
+})
+
+test('an agent that is down is not compared, and agents without a ring are', () => {
+  const agents = [PATIENT, PATIENT, {}].map(createAgent)
+  const check = (members: MemberView[]) =>
+    checkUnevenSettings(createGossipView(...members), createRingView(null))
+  expect(check(agents)).toMatchObject([{ node: 'n3' }])
+  expect(check(agents.map((each, i) => (i === 2 ? { ...each, liveness: 'down' } : each)))).toEqual(
+    [],
+  )
+})
