@@ -154,7 +154,7 @@ function checkNodetoolSubcommand(
   const advice = isSameName ? msg`Use ${commandLine(words)}.` : suggestEquivalent(words)
   // Advice without the given host would reach another agent.
   const hostFlags = args.slice(0, at).filter((word) => word !== '--print-port')
-  return msg`Only status is available in nodetool's format.
+  return msg`${name} is not available in nodetool's format.
     ${checkLeadingHostFlags([...hostFlags, ...words], program) ?? advice}`
 }
 

@@ -218,16 +218,18 @@ test('every main setting has a mistake', () => {
 })
 
 test('`info` shows the values in effect, and correcting a value clears settings.uneven', async () => {
-  const patient = { phiAcceptablePause: 25_000 }
-  const { member, odd } = await addOddNode(patient, {})
+  // Without the fixture's short periods, `odd` has changed nothing, and gossips an empty value.
+  const defaults = { probePeriod: undefined, gossipPeriod: undefined }
+  const patient = { ...defaults, phiAcceptablePause: 25_000 }
+  const { member, odd } = await addOddNode(patient, defaults)
   await waitForMembers(member, 3)
   await until(async () =>
     (await listFindings(member)).some(({ code }) => code === 'settings.uneven'),
   )
   expect(await runCommand(member, 'info')).toContain('phiAcceptablePause=25000')
   expect(JSON.parse(await runCommand(odd, 'info --json'))).toMatchObject({
-    settings: { profile: 'lan', phiAcceptablePause: 500, probePeriod: 100, stableRounds: 2 },
-    changedSettings: ['probePeriod', 'gossipPeriod'],
+    settings: { profile: 'lan', phiAcceptablePause: 500, probePeriod: 1000, stableRounds: 2 },
+    changedSettings: [],
   })
   await odd.stop()
   const restarted = await start('odd', { seeds: member.address, bind: odd.address, ...patient })

@@ -6,12 +6,15 @@ import {
   uniformSettings,
 } from '../../../src/agent/configuration/uniform-settings.js'
 import { SETTINGS_METADATA_KEY } from '../../../src/base/metadata-keys.js'
-import { documentedName, flagName, type Setting } from '../../../src/base/settings.js'
+import { documentedName, findKey, flagName, type Setting } from '../../../src/base/settings.js'
 import { encodeUtf8 } from '../../../src/base/utf8.js'
+import { runCli } from '../../../src/cli/run.js'
+import { clusterSettings } from '../../../src/cluster/cluster-settings.js'
 import { ringSettings } from '../../../src/cluster/ring-settings.js'
 import { checkUnevenSettings } from '../../../src/features/doctor/agent/uneven-settings.js'
 import { gossipSettings } from '../../../src/gossip/settings.js'
 import type { MemberView } from '../../../src/gossip/view.js'
+import { FakeContext } from '../../cli/fake-context.js'
 import {
   createGossipView,
   createMember,
@@ -111,4 +114,11 @@ test('an agent that is down is not compared, and agents without a ring are', () 
   expect(check(agents.map((each, i) => (i === 2 ? { ...each, liveness: 'down' } : each)))).toEqual(
     [],
   )
+})
+
+test('`config set` explains that a protocol setting is a flag of each agent', async () => {
+  const context = new FakeContext()
+  expect(await runCli(['config', 'set', 'phiThreshold', '12'], context)).toBe(2)
+  expect(context.err.text).toContain('--phi-threshold')
+  expect(Object.keys(clusterSettings).filter((name) => findKey(uniformSettings, name))).toEqual([])
 })
