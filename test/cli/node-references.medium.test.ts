@@ -2,7 +2,7 @@
  * Every command that takes a node accepts its name, its host ID, and its address with or without the
  * port, and refuses a reference that fits two nodes. The commands run against the real API.
  */
-import { describe, expect, test } from '@jest/globals'
+import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import type { Command } from 'commander'
 import { openApi } from '../../src/agent/api/server.js'
 import { Journal } from '../../src/agent/events/journal.js'
@@ -67,23 +67,38 @@ const agentCommands = listCommands().filter(
 )
 
 /** @param changes the attributes of some members, by their original names */
-async function run(line: string, changes: Readonly<Record<string, Partial<MemberView>>> = {}) {
+function createCluster(changes: Readonly<Record<string, Partial<MemberView>>>) {
   const view = createGossipView(...OTHERS.map((each) => ({ ...each, ...changes[each.name] })))
-  const journal = new Journal({ name: 'n1', hostId: view.self }, Date.now)
   const getCurrentName = (id: string) => view.members.find(({ hostId }) => hostId === id)?.name
-  const current = withCurrentNames(ring, { getCurrentName })
+  const record = withCurrentNames(ring, { getCurrentName })
   const submitted: (NodeCommand | 'stop')[] = []
+  return { view, record, ringView: createRingView(record, { history: [ring] }), submitted }
+}
+
+/** One server serves all commands, because closing one takes a while. */
+let cluster = createCluster({})
+let api: Awaited<ReturnType<typeof openApi>>
+
+beforeAll(async () => {
+  const journal = new Journal({ name: 'n1', hostId: cluster.view.self }, Date.now)
   const sources = withFeatures({
-    ...createApiSources(view, createRingView(current, { history: [ring] }), journal),
-    command: (command) => void submitted.push(command),
-    stop: () => void submitted.push('stop'),
+    ...createApiSources(cluster.view, cluster.ringView, journal),
+    view: () => cluster.view,
+    record: () => cluster.record,
+    ring: () => cluster.ringView,
+    command: (command) => void cluster.submitted.push(command),
+    stop: () => void cluster.submitted.push('stop'),
   })
-  const api = await openApi({ host: '127.0.0.1', port: 0 }, Promise.resolve(sources))
+  api = await openApi({ host: '127.0.0.1', port: 0 }, Promise.resolve(sources))
+})
+afterAll(() => api.close())
+
+async function run(line: string, changes: Parameters<typeof createCluster>[0] = {}) {
+  cluster = createCluster(changes)
   const context = new FakeContext()
   context.env['MURMUR_API'] = api.address
-  const code = await runCli(line.split(' '), context).finally(() => api.close())
-  const text = (context.out.text + context.err.text).replaceAll(api.address, 'API')
-  return { code, text, submitted }
+  const code = await runCli(line.split(' '), context)
+  return { code, text: context.out.text + context.err.text, submitted: cluster.submitted }
 }
 
 test('the table has every parameter that names a node to an agent', () => {

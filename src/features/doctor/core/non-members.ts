@@ -75,7 +75,11 @@ function adviseOnNonMember(member: MemberView, context: NonMemberContext): reado
   const { hostId, liveness } = member
   const forget: AdvisedStep = {
     do: 'run',
-    argv: ['murmur', 'forget', getCommandLineName(view, member)],
+    argv: [
+      'murmur',
+      'forget',
+      getCommandLineName({ members: [...view.members, ...record.members] }, member),
+    ],
   }
   const banned = findBannedNode(record, hostId)
   if (banned !== undefined && liveness === 'down')
