@@ -47,7 +47,7 @@ const USES: Readonly<Record<string, readonly [string, keyof typeof ROLES]>> = {
   'config get --node': ['config get --node NODE', 'live member'],
   'config set --node': ['config set logLevel debug --node NODE', 'live member'],
   'config reset --node': ['config reset logLevel --node NODE', 'live member'],
-  'locks --holder': ['locks --holder NODE', 'live member'],
+  'locks --holder': ['locks --holder NODE --json', 'live member'],
   'remove nodes': ['remove NODE', 'dead member'],
   'replace node': ['replace NODE --by n9', 'dead member'],
   'replace --by': ['replace n6 --by NODE', 'live non-member'],
@@ -75,14 +75,19 @@ function createCluster(changes: Readonly<Record<string, Partial<MemberView>>>) {
   return { view, record, ringView: createRingView(record, { history: [ring] }), submitted }
 }
 
-/** One server serves all commands, because closing one takes a while. */
 let cluster = createCluster({})
 let api: Awaited<ReturnType<typeof openApi>>
 
 beforeAll(async () => {
   const journal = new Journal({ name: 'n1', hostId: cluster.view.self }, Date.now)
+  const initial = createApiSources(cluster.view, cluster.ringView, journal)
+  // The lock voters report one lock, which n4 holds.
+  const holder = { session: { host: hostIdFor('n4') }, since: 0, note: '' }
+  const locks = [{ name: 'backup', token: 1, holder, waiting: 0 }]
+  const list = () => Promise.resolve({ kind: 'lock.listed', locks, next: null })
+  Object.assign(initial.locks, { list, host: { record: () => cluster.record.record } })
   const sources = withFeatures({
-    ...createApiSources(cluster.view, cluster.ringView, journal),
+    ...initial,
     view: () => cluster.view,
     record: () => cluster.record,
     ring: () => cluster.ringView,
@@ -129,10 +134,11 @@ describe.each(Object.values(USES))('murmur %s', (line, role) => {
     const expected = await runFor(hostIdFor(target))
     for (const reference of ['db1', '127.0.9.1:7946', '127.0.9.1'])
       expect([reference, await runFor(reference)]).toEqual([reference, expected])
-    // No lock is held here. test/features/locks/reports.test.ts checks which locks are listed.
-    if (line.startsWith('locks')) return
     expect(expected.text).toContain(line.startsWith('replace n6') ? 'n6' : 'db1')
-    expect(await runFor('127.0.9.2')).toMatchObject({ code: 1, submitted: [] })
+    // A filter that matches no node lists nothing, and succeeds.
+    const unknown = await runFor('127.0.9.2')
+    expect(unknown).toMatchObject({ code: line.startsWith('locks') ? 0 : 1, submitted: [] })
+    expect(unknown.text).not.toContain('db1')
   })
 
   test.each(twinStates)('refuses what also fits a node that is %j', async (twinState) => {

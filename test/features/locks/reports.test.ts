@@ -59,16 +59,6 @@ test('listing the locks of one holder is paginated and needs few voter queries',
   expect(rest).toMatchObject({ body: { locks: [{ name: 'c2' }], next: null } })
 })
 
-test.each(['n2', hostIdFor('n2'), '10.0.0.2:7946', '10.0.0.2'])(
-  'the holder %s selects the locks of n2',
-  async (holder) => {
-    const { locks } = createFakeLocks(new Map(Object.entries({ a: 1, b: 2 })))
-    const { handlers } = createLockReportHandlers(locks, createSources())
-    const page = await handlers['GET /v1/locks'](createRequest({ holder }))
-    expect(page).toMatchObject({ body: { locks: [{ name: 'b' }] } })
-  },
-)
-
 test('a lock that drops out of the watch window is not reported as free', async () => {
   const held = new Map(generateNames('b', MAX_WATCHED_LOCKS).map((name) => [name, 1]))
   const { locks } = createFakeLocks(held)
