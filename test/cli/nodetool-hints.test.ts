@@ -10,8 +10,8 @@ const getFirstWord = (line: string): string => line.split(' ')[0] ?? ''
 
 test('the hints and the migration table name only commands that nodetool has', () => {
   const page = readFileSync(new URL('../../docs/coming-from.md', import.meta.url), 'utf8')
-  const section = /^## nodetool$(.*?)^##/ms.exec(page)?.[1] ?? ''
-  const cells = section.match(/^\| `.+? \|/gm) ?? []
+  const table = /^\| nodetool \| Murmuration \|$(.*?)\n\n/ms.exec(page)?.[1] ?? ''
+  const cells = table.match(/^\| `.+? \|/gm) ?? []
   const documented = cells.flatMap((cell) => cell.match(/(?<=`)[a-z]+/g) ?? [])
   const hinted = Object.keys(NODETOOL_EQUIVALENTS).map(getFirstWord)
   expect(documented).toEqual(expect.arrayContaining(hinted))
