@@ -7,6 +7,7 @@ import { buildProgram } from '../../../src/cli/program.js'
 import type { RingChange } from '../../../src/cluster/change-request.js'
 import { createChangePreview } from '../../../src/cluster/changes/preview/dry-run.js'
 import { previewChange } from '../../../src/cluster/changes/preview/preview.js'
+import { createFirstRecord } from '../../../src/cluster/plan/first-record.js'
 import { FEATURE_LEVELS } from '../../../src/cluster/record/features.js'
 import type { EncodedRecord } from '../../../src/cluster/record/record-codec.js'
 import { findKeyspace } from '../../../src/cluster/keyspace.js'
@@ -143,4 +144,28 @@ test.each(SEEDS)('a plan without a keyspace agrees with the doctor (seed %i)', a
       dryRun.nodes.map(({ name, ownership }) => [name, expect.closeTo(ownership.after ?? 0, 9)]),
     ),
   )
+})
+
+test('neither the doctor nor a plan calls a datacenter without replicas uneven', async () => {
+  const nodes = [1, 2, 3, 4, 5, 6, 7].map((number) =>
+    createJoiningNode(
+      `n${number}@${number === 1 ? 'dc1' : 'dc2'}/r1`,
+      8,
+      FEATURE_LEVELS.fairShares,
+    ),
+  )
+  const changes: RingChange[] = [
+    { kind: 'configure', name: 'autoRebalance', value: 'false' },
+    ...nodes.slice(-2).map(({ hostId }) => ({ kind: 'leave', hostId, force: true }) as const),
+  ]
+  const uneven = changes.reduce(completeChange, createFirstRecord(nodes, 0))
+  for (const dc2 of [3, 0]) {
+    const replication = networkTopologyStrategy({ dc1: 1, dc2 })
+    const ring = completeChange(uneven, { kind: 'create', name: 'shop', replication })
+    const { warnings } = await runPlan(ring, ['ownership'])
+    expect({
+      doctor: checkRingBalance(ring.record, new Map()).length > 0,
+      plan: warnings.some(({ kind }) => kind === 'hot-node'),
+    }).toEqual({ doctor: dc2 > 0, plan: dc2 > 0 })
+  }
 })

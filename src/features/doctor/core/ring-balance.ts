@@ -6,7 +6,12 @@ import {
 import { predictChangeRisks } from '../../../cluster/changes/preview/change-risks.js'
 import type { MemberLoad } from '../../../cluster/changes/wire/load-metadata.js'
 import { parseClusterSettings } from '../../../cluster/cluster-settings.js'
-import { getAllocationReplication, getTokenRing } from '../../../cluster/plan/layout.js'
+import { findHighestFactor } from '../../../cluster/plan/balanced-ownership.js'
+import {
+  getAllocationReplication,
+  getTokenRing,
+  listReplications,
+} from '../../../cluster/plan/layout.js'
 import { predictRebalance } from '../../../cluster/plan/rebalancing.js'
 import { FEATURE_LEVELS, hasFeature } from '../../../cluster/record/features.js'
 import { getNodeName, type RingRecord } from '../../../cluster/record/record.js'
@@ -28,13 +33,16 @@ export function checkRingBalance(
   if (record.moves.length > 0 || record.members.length < 2) return []
   const placement = getPlacement(getTokenRing(record), getAllocationReplication(record, []))
   const upgraded = { ...record, features: FEATURE_LEVELS.fairShares }
+  const replications = listReplications(record)
+  const ownsData = (dc: string): boolean =>
+    replications.length === 0 || findHighestFactor(replications, dc) > 0
   const [worst] = findOverloadedNodes(placement, Math.max(rebalanceAbove, DEFAULT_MAX_IMBALANCE), {
     now: () => predictRebalance(record),
     afterUpgrade: hasFeature(record.features, 'fairShares')
       ? undefined
       : () => predictRebalance(upgraded),
   })
-    .filter(({ remedy }) => remedy !== 'none')
+    .filter(({ fullest, remedy }) => remedy !== 'none' && ownsData(fullest.dc))
     .sort((a, b) => b.ratio - a.ratio)
   if (worst === undefined) return []
   const pass = { kind: 'rebalance', bar: AUTO_REBALANCE_MAX_IMBALANCE } as const
