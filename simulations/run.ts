@@ -212,7 +212,8 @@ export class GossipRun {
     return (
       options.stopEarly === true &&
       convergedAt !== null &&
-      world.now - convergedAt >= STABLE_CONVERGENCE_MS
+      world.now - convergedAt >= STABLE_CONVERGENCE_MS &&
+      !this.inspector.hasPendingCheck
     )
   }
 

@@ -38,6 +38,8 @@ export interface Check {
   onSend?(sent: SentMessage): void
   /** Called for each event that a node emits. */
   onEvent?(event: NodeEvent, host: VirtualHost, now: Millis): void
+  /** Whether the check awaits something that may still happen, so that the run must not stop early. */
+  isPending?(hosts: readonly VirtualHost[], now: Millis): boolean
   /** Called once at the end of the run. */
   onEnd?(hosts: readonly VirtualHost[], now: Millis): void
 }

@@ -50,6 +50,11 @@ export class Inspector {
     this.subscribe()
   }
 
+  get hasPendingCheck(): boolean {
+    const { hosts, now } = this.world
+    return this.checks.some((check) => check.isPending?.(hosts, now) === true)
+  }
+
   /** Runs the checks that belong to the end of the run. */
   end(): void {
     const { hosts, now } = this.world

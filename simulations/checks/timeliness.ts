@@ -65,6 +65,7 @@ export class TimelinessCheck implements Check {
     )
     this.hasFaults = disturbances.some(({ fault }) => fault.kind !== 'start')
     this.disturbedUntil = Math.max(
+      scenario.cores === undefined ? 0 : NEVER,
       ...scenario.nodes.map(({ startAt }) => startAt ?? 0),
       ...disturbances.map(({ at, fault }) =>
         isPermanentFault(fault) ? NEVER : at + getFaultDuration(fault),

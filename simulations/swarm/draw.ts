@@ -10,9 +10,11 @@ import type { Profile } from '../../src/gossip/settings.js'
 import type { Delay } from '../delay.js'
 import type { FaultStep } from '../fault.js'
 import type { LinkOverride } from '../links.js'
+import { drawOutage, type Outage } from '../outage.js'
 import type { PlannedNode, Scenario } from '../scenario.js'
 import { addChurn } from './draw-churn.js'
 import { makeDnsDeployment } from './draw-dns.js'
+import { planOutage } from './draw-outage.js'
 import { makeTimed } from './draw-timed.js'
 import { drawRefusals } from './draw-refusals.js'
 import { FAULT_KINDS, drawFault, type FaultDrawState, type FaultKind } from './draw-fault.js'
@@ -48,6 +50,14 @@ const CHURN_SHARE = 0.4
 const TIMED_SHARE = 0.12
 const DNS_SHARE = 0.06
 
+/** Every seed that is a multiple of this has an outage in place of other faults. */
+const SEEDS_PER_OUTAGE = 10
+
+export function findOutage(seed: number): Outage | undefined {
+  const position = seed / SEEDS_PER_OUTAGE
+  return Number.isInteger(position) && position > 0 ? drawOutage(position - 1) : undefined
+}
+
 export function drawScenario(seed: number): Scenario {
   const random = Random.from(seed).fork('scenario')
   const profile = random.pick(['lan', 'lan', 'lan', 'lan', 'calm', 'wan'] as const)
@@ -64,6 +74,11 @@ export function drawScenario(seed: number): Scenario {
     steps: [...steps, ...refusals],
     faultPhase: faultPhase + 1000,
     recoveryPhase: CONVERGENCE_TIMEOUT_MS[profile],
+  }
+  const outage = findOutage(seed)
+  if (outage !== undefined) {
+    const plan = planOutage(random.fork('outage'), outage, scenario.settings)
+    return { ...scenario, ...plan, links: drawLinks(random.fork('links'), plan.nodes) }
   }
   const theme = random.fork('theme')
   const drawn = theme.between(0, 1)

@@ -3,6 +3,7 @@ import { Bug } from '../../src/base/assert.js'
 import type { Violation } from '../checks/check.js'
 import { CompleteJoinCheck } from '../checks/complete-join.js'
 import { HealedLinksCheck } from '../checks/healed-links.js'
+import { ReplayedEventsCheck } from '../checks/replayed-events.js'
 import { TimelinessCheck } from '../checks/timeliness.js'
 import { runScenario } from '../run.js'
 import type { Scenario } from '../scenario.js'
@@ -42,6 +43,7 @@ export function tryScenario(scenario: Scenario, seed: number, transcript?: Trans
         (context) => new HealedLinksCheck(context),
         (context) => new TimelinessCheck(context),
         (context) => new CompleteJoinCheck(context),
+        (context) => new ReplayedEventsCheck(context),
       ],
       transcript,
     })

@@ -267,4 +267,11 @@ export const gossipBugs: readonly PlantedBug[] = [
     right: `if (now < this.awaitsSeedsUntil && this.deps.seeds.hasUntried) return`,
     wrong: ``,
   },
+  {
+    bug: 'a restarted node does not report a member that stays away',
+    seed: 30,
+    file: 'gossip/membership/member-transitions.ts',
+    right: `this.emitStateEvent(index, 'down', [])`,
+    wrong: ``,
+  },
 ]

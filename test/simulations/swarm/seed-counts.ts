@@ -5,7 +5,7 @@
 import { sample } from '../../harness/soak.js'
 
 export const SEEDS_PER_SWARM = {
-  gossip: sample(5000, 300),
+  gossip: sample(5000, 330),
   ring: sample(5000, 200),
   locks: sample(100_000, 500),
 } as const

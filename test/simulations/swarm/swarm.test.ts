@@ -3,9 +3,11 @@
  * test/simulations/swarm/seeds.slow.test.ts checks that the generated scenarios pass.
  */
 import { expect, test } from '@jest/globals'
+import { findMissingOutagePairs } from '../../../simulations/outage.js'
 import { runScenario } from '../../../simulations/run.js'
-import { drawScenario } from '../../../simulations/swarm/draw.js'
+import { drawScenario, findOutage } from '../../../simulations/swarm/draw.js'
 import { shrink } from '../../../simulations/swarm/shrink.js'
+import { SEEDS_PER_SWARM } from './seed-counts.js'
 
 test('generated scenarios and their outcomes are determined by the seed', () => {
   expect(drawScenario(7)).toEqual(drawScenario(7))
@@ -16,6 +18,11 @@ test('generated scenarios and their outcomes are determined by the seed', () => 
   )
   expect(once?.violations).toEqual([])
   expect(again).toEqual(once)
+})
+
+test("CI's gossip seeds reach every possible pair of choices for an outage", () => {
+  const seeds = Array.from({ length: SEEDS_PER_SWARM.gossip }, (_, index) => index + 1)
+  expect(findMissingOutagePairs(seeds.flatMap((seed) => findOutage(seed) ?? []))).toEqual([])
 })
 
 test('a failing scenario shrinks to what makes it fail', async () => {
