@@ -15,6 +15,7 @@ import { FAULT_FREE_LINK } from '../links.js'
 import { findBuiltInProtocol } from '../protocols/catalogue.js'
 import type { Scenario } from '../scenario.js'
 import { formatQuantity } from '../units.js'
+import { formatCores } from './describe-fault.js'
 import { formatParameter, formatParameterValue, getParameterLabel } from './parameters.js'
 import type { SimulationPlan } from './plan.js'
 import type { Sweep } from './sweep/plan.js'
@@ -56,7 +57,7 @@ function listConditions(
       describeByProtocol(name, scenario, variants, varied.includes(name)),
     ),
     ...(varied.includes('delay') ? [] : [describeLinkDelays(scenario)]),
-    ...(scenario.cores === undefined ? [] : [`${scenario.cores} shared CPU cores`]),
+    ...(scenario.cores === undefined ? [] : [`${formatCores(scenario.cores)} in all`]),
     ...(variants.some(({ implementation }) => !implementation) ? [`profile ${profile}`] : []),
     ...formatFixed(settings),
   ]

@@ -56,7 +56,7 @@ function describeEffect(fault: Fault): string {
     case 'cpu contention': {
       const cost =
         fault.step === undefined ? '' : `, with ${formatScenarioTime(fault.step)} for each step`
-      return `${conjugate(fault.nodes, 'has', 'share')} ${fault.cores} cores${cost}`
+      return `${conjugate(fault.nodes, 'has', 'share')} ${formatCores(fault.cores)}${cost}`
     }
     case 'clock jump':
       return `the clock of ${formatList(fault.nodes)} jumps by ${formatScenarioTime(fault.jump)}`
@@ -163,4 +163,8 @@ function formatPercent(share: number): string {
 
 function formatRounded(value: number): string {
   return String(Math.round(value * 10) / 10)
+}
+
+export function formatCores(cores: number): string {
+  return `${cores} CPU ${cores === 1 ? 'core' : 'cores'}`
 }

@@ -4,7 +4,7 @@ import { DEFAULT_VARIANT } from '../configurations.js'
 import { getClusterSize, getFaultPhaseEnd, type Scenario } from '../scenario.js'
 import { formatTable } from '../../src/cli/layout/table.js'
 import { capitalize } from './conclusion.js'
-import { describeFault, describeLink, formatScenarioTime } from './describe-fault.js'
+import { describeFault, describeLink, formatCores, formatScenarioTime } from './describe-fault.js'
 import type { SimulationPlan } from './plan.js'
 
 const MAX_PRINTED_STEPS = 30
@@ -36,7 +36,7 @@ export function formatDryRun(plan: SimulationPlan, { combinations, seeds }: Swee
     `${scenario.name}: ${describeCluster(scenario)}, for ${formatScenarioTime(getDuration(scenario))} of virtual time, ` +
       `with seed ${seed}${protocols}.${runCountText}`,
     `The nodes have ${describeSettings(scenario)}.`,
-    ...(scenario.cores === undefined ? [] : [`They share ${scenario.cores} CPU cores.`]),
+    ...(scenario.cores === undefined ? [] : [`They share ${formatCores(scenario.cores)}.`]),
     ...scenario.links.map((link) => `${capitalize(describeLink(link))}.`),
     ...formatSteps(scenario, subject),
     `All nodes must have converged ${formatScenarioTime(scenario.recoveryPhase)} after the last fault.`,
