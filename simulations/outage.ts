@@ -19,7 +19,7 @@ const OUTAGE_CHOICES = {
 } as const
 
 type Aspect = keyof typeof OUTAGE_CHOICES
-export type Outage = { readonly [A in Aspect]: (typeof OUTAGE_CHOICES)[A][number] }
+export type OutageChoices = { readonly [A in Aspect]: (typeof OUTAGE_CHOICES)[A][number] }
 
 const ASPECTS = Object.keys(OUTAGE_CHOICES) as Aspect[]
 
@@ -42,26 +42,26 @@ export const OUTAGES_PER_ROUND = 20
  *
  * @param index the position in the sequence, from 0
  */
-export function drawOutage(index: number): Outage {
+export function drawOutage(index: number): OutageChoices {
   const random = Random.from(Math.floor(index / OUTAGES_PER_ROUND)).fork('outages')
   return at(drawRound(random), index % OUTAGES_PER_ROUND)
 }
 
 /** Returns the possible pairs of choices that none of these outages has. */
-export function findMissingOutagePairs(outages: readonly Outage[]): string[] {
+export function findMissingOutagePairs(outages: readonly OutageChoices[]): string[] {
   const reached = new Set(outages.flatMap(listPairs))
   const all = new Set(listCombinations().flatMap(listPairs))
   return [...all].filter((pair) => !reached.has(pair) && !isImpossible(pair))
 }
 
 /** Repeatedly takes the outage that adds the most new pairs. */
-function drawRound(random: Random): Outage[] {
+function drawRound(random: Random): OutageChoices[] {
   const candidates = listCombinations()
     .map((outage) => ({ outage, pairs: listPairs(outage) }))
     .filter(({ pairs }) => !pairs.some(isImpossible))
   random.shuffle(candidates)
   const reached = new Set<string>()
-  const round: Outage[] = []
+  const round: OutageChoices[] = []
   while (round.length < OUTAGES_PER_ROUND) {
     const gains = candidates.map(({ pairs }) => pairs.filter((pair) => !reached.has(pair)).length)
     const best = at(candidates.splice(gains.indexOf(Math.max(...gains)), 1), 0)
@@ -72,7 +72,7 @@ function drawRound(random: Random): Outage[] {
   return round
 }
 
-function listCombinations(): Outage[] {
+function listCombinations(): OutageChoices[] {
   const choices = OUTAGE_CHOICES
   return choices.scope.flatMap((scope) =>
     choices.cause.flatMap((cause) =>
@@ -85,7 +85,7 @@ function listCombinations(): Outage[] {
   )
 }
 
-function listPairs(outage: Outage): string[] {
+function listPairs(outage: OutageChoices): string[] {
   const choices = ASPECTS.map((aspect) => `${aspect}: ${outage[aspect]}`)
   return choices.flatMap((one, i) => choices.slice(i + 1).map((other) => `${one}, ${other}`))
 }

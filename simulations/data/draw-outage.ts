@@ -4,7 +4,7 @@
  */
 import type { Millis } from '../../src/base/machine.js'
 import { Random } from '../../src/base/random.js'
-import { drawOutage, type Outage } from '../outage.js'
+import { drawOutage, type OutageChoices } from '../outage.js'
 import type { PlannedNode } from '../scenario.js'
 import type { RingAction, RingScenario, RingStep } from './ring-scenario.js'
 
@@ -16,7 +16,7 @@ const MIN_TOMBSTONE_AGE: Millis = 420 * SECOND
 const REMOVAL_TIME: Millis = 100 * SECOND
 /** Lasts from before a removal is due until its targets have begun to return. */
 const SLOW_STREAMING = { at: AUTO_REPLACE_AFTER - 10 * SECOND, span: 150 * SECOND }
-const OUTAGE_SECONDS: Readonly<Record<Outage['outlasts'], readonly [number, number]>> = {
+const OUTAGE_SECONDS: Readonly<Record<OutageChoices['outlasts'], readonly [number, number]>> = {
   nothing: [15, 200],
   autoReplaceAfter: [320, 400],
   tombstones: [440, 480],
@@ -33,12 +33,12 @@ export function getOutageSeed(index: number): number {
 }
 
 /** Returns undefined if the seed draws another kind of scenario. */
-export function findOutageOfSeed(seed: number): Outage | undefined {
+export function findOutageOfSeed(seed: number): OutageChoices | undefined {
   const index = (seed - FIRST_OUTAGE_SEED) / SEEDS_PER_OUTAGE
   return index >= 0 && Number.isInteger(index) ? drawOutage(index) : undefined
 }
 
-export function drawOutageScenario(seed: number, outage: Outage): RingScenario {
+export function drawOutageScenario(seed: number, outage: OutageChoices): RingScenario {
   const random = Random.from(seed).fork('outage')
   const { scope, outlasts } = outage
   // With a fourth rack, the keyspace can do without the one that fails.
@@ -106,7 +106,7 @@ export function drawOutageScenario(seed: number, outage: Outage): RingScenario {
 }
 
 /** The first nodes are the seeds, so they are in different racks. */
-function placeNodes(scope: Outage['scope'], hasSpareRack: boolean): PlannedNode[] {
+function placeNodes(scope: OutageChoices['scope'], hasSpareRack: boolean): PlannedNode[] {
   const inRacks = (dc: string, racks: readonly number[]) =>
     racks.map((rack) => ({ dc, rack: `rack${rack}` }))
   const others = {
@@ -122,7 +122,7 @@ function placeNodes(scope: Outage['scope'], hasSpareRack: boolean): PlannedNode[
 }
 
 function listFailed(
-  scope: Outage['scope'],
+  scope: OutageChoices['scope'],
   nodes: readonly PlannedNode[],
   rack: readonly string[],
 ): readonly string[] {
@@ -133,7 +133,7 @@ function listFailed(
 /** If some return, the others are a minority in one rack, so that every quorum comes back. */
 function drawLost(
   random: Random,
-  { scope, returning }: Outage,
+  { scope, returning }: OutageChoices,
   failed: readonly string[],
   rack: readonly string[],
 ): readonly string[] {
@@ -157,7 +157,7 @@ interface Timeline {
   readonly gap: Millis
 }
 
-function listOutageSteps(random: Random, outage: Outage, timeline: Timeline): RingStep[] {
+function listOutageSteps(random: Random, outage: OutageChoices, timeline: Timeline): RingStep[] {
   const { failed, returning, duration, gap } = timeline
   const restarts = outage.cause === 'power' || outage.addresses === 'new'
   const coresPerNode = random.pick([0.000_02, 0.0002, 0.001])

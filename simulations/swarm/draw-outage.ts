@@ -1,12 +1,12 @@
 /**
- * Turns an `Outage` into the nodes and steps of a gossip scenario. Nobody intervenes afterwards: the
+ * Turns the choices for an outage into the nodes and steps of a gossip scenario. Nobody intervenes afterwards: the
  * nodes that run in the end must find each other by themselves.
  */
 import { at } from '../../src/base/assert.js'
 import type { Millis } from '../../src/base/machine.js'
 import type { Random } from '../../src/base/random.js'
 import type { Fault, FaultStep } from '../fault.js'
-import type { Outage } from '../outage.js'
+import type { OutageChoices } from '../outage.js'
 import type { PlannedNode, Scenario } from '../scenario.js'
 
 /** The nodes have formed a cluster by then, even on shared cores. */
@@ -15,7 +15,7 @@ const OUTAGE_AT: Millis = 25_000
  * Gossip has no `autoReplaceAfter`. An outage that outlasts it is one in which the members are marked
  * down, but which ends within the lifetime of tombstones.
  */
-const DURATIONS: Record<Outage['outlasts'], readonly Millis[]> = {
+const DURATIONS: Record<OutageChoices['outlasts'], readonly Millis[]> = {
   nothing: [300, 2000, 6000],
   autoReplaceAfter: [15_000, 40_000],
   tombstones: [30_000, 50_000, 300_000],
@@ -41,7 +41,7 @@ type OutagePlan = Pick<Scenario, 'nodes' | 'cores' | 'settings' | 'steps' | 'fau
 /** @param settings their `minTombstoneAge` is shorter than the long outages */
 export function planOutage(
   random: Random,
-  outage: Outage,
+  outage: OutageChoices,
   settings: Scenario['settings'],
 ): OutagePlan {
   const { nodes, failing } = drawCluster(random, outage)
@@ -77,7 +77,7 @@ export function planOutage(
 }
 
 /** The nodes are in a random order, so that all seeds may be in the part that fails. */
-function drawCluster(random: Random, { scope }: Outage) {
+function drawCluster(random: Random, { scope }: OutageChoices) {
   const datacenters = random.pick(scope === 'datacenter' ? [2, 3] : [1, 1, 2])
   const racks = random.pick(scope === 'rack' ? [2, 3] : [1, 2, 3])
   const perRack = random.pick(datacenters * racks > 4 ? [2] : [2, 3, 4])
@@ -90,7 +90,7 @@ function drawCluster(random: Random, { scope }: Outage) {
     ...(random.between(0, 1) < gossipOnlyShare && { gossipOnly: true }),
   }))
   const first = at(nodes, 0)
-  const fails: Record<Outage['scope'], (node: PlannedNode) => boolean> = {
+  const fails: Record<OutageChoices['scope'], (node: PlannedNode) => boolean> = {
     node: (node) => node === first,
     rack: ({ dc, rack }) => dc === first.dc && rack === first.rack,
     datacenter: ({ dc }) => dc === first.dc,
@@ -103,7 +103,7 @@ function drawCluster(random: Random, { scope }: Outage) {
 /** Returns the ends in chronological order. */
 function drawEnds(
   random: Random,
-  { returning }: Outage,
+  { returning }: OutageChoices,
   failing: readonly string[],
   firstAt: Millis,
 ): OutageEnd[] {
@@ -116,7 +116,11 @@ function drawEnds(
     .map((name, i) => ({ name, at: firstAt + i * gap, returns: i < count }))
 }
 
-function drawFailure(random: Random, outage: Outage, ends: readonly OutageEnd[]): FaultStep[] {
+function drawFailure(
+  random: Random,
+  outage: OutageChoices,
+  ends: readonly OutageEnd[],
+): FaultStep[] {
   const names = ends.map(({ name }) => name)
   switch (outage.cause) {
     case 'power':
@@ -140,7 +144,7 @@ function drawFailure(random: Random, outage: Outage, ends: readonly OutageEnd[])
   }
 }
 
-function listEndFaults({ addresses }: Outage, { name, returns }: OutageEnd): Fault[] {
+function listEndFaults({ addresses }: OutageChoices, { name, returns }: OutageEnd): Fault[] {
   const nodes = [name]
   if (!returns) return [{ kind: 'outage', nodes }]
   const start = { kind: 'start', nodes } as const
@@ -151,7 +155,7 @@ function listEndFaults({ addresses }: Outage, { name, returns }: OutageEnd): Fau
  * Whether only a seed can reunite the nodes, because no remembered address is right any more, or
  * because some nodes remember none.
  */
-function needsSeed({ scope, addresses }: Outage, nodes: readonly PlannedNode[]): boolean {
+function needsSeed({ scope, addresses }: OutageChoices, nodes: readonly PlannedNode[]): boolean {
   const haveAllMoved = scope === 'everything' && addresses === 'new'
   return haveAllMoved || nodes.some(({ gossipOnly }) => gossipOnly === true)
 }

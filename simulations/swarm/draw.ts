@@ -10,7 +10,7 @@ import type { Profile } from '../../src/gossip/settings.js'
 import type { Delay } from '../delay.js'
 import type { FaultStep } from '../fault.js'
 import type { LinkOverride } from '../links.js'
-import { drawOutage, type Outage } from '../outage.js'
+import { drawOutage, type OutageChoices } from '../outage.js'
 import type { PlannedNode, Scenario } from '../scenario.js'
 import { addChurn } from './draw-churn.js'
 import { makeDnsDeployment } from './draw-dns.js'
@@ -53,7 +53,7 @@ const DNS_SHARE = 0.06
 /** Every seed that is a multiple of this has an outage in place of other faults. */
 const SEEDS_PER_OUTAGE = 10
 
-export function findOutage(seed: number): Outage | undefined {
+export function findOutage(seed: number): OutageChoices | undefined {
   const position = seed / SEEDS_PER_OUTAGE
   return Number.isInteger(position) && position > 0 ? drawOutage(position - 1) : undefined
 }
