@@ -160,7 +160,7 @@ interface Timeline {
 function listOutageSteps(random: Random, outage: OutageChoices, timeline: Timeline): RingStep[] {
   const { failed, returning, duration, gap } = timeline
   const restarts = outage.cause === 'power' || outage.addresses === 'new'
-  const coresPerNode = random.pick([0.000_02, 0.0002, 0.001])
+  const coresPerNode = random.pick([0.0001, 0.0002, 0.001])
   const fail = (nodes: readonly string[], span: Millis): RingAction => {
     if (outage.cause === 'power') return { kind: 'outage', nodes }
     if (outage.cause === 'cpu')
