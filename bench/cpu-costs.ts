@@ -108,7 +108,8 @@ async function measureStart(): Promise<number> {
  * fit cannot tell this cost from that of the frames, because the two occur together.
  */
 async function measureConnection(): Promise<number> {
-  const [one, other] = [await startPeer(), await startPeer()]
+  const one = await startPeer()
+  const other = await startPeer()
   const sendFrames = async (reconnects: boolean): Promise<number> => {
     const before = process.cpuUsage()
     for (let i = 0; i < CONNECTIONS; i++) {

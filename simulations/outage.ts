@@ -21,7 +21,7 @@ const OUTAGE_CHOICES = {
 type Aspect = keyof typeof OUTAGE_CHOICES
 export type OutageChoices = { readonly [A in Aspect]: (typeof OUTAGE_CHOICES)[A][number] }
 
-const ASPECTS = Object.keys(OUTAGE_CHOICES) as Aspect[]
+const ASPECTS: readonly Aspect[] = ['scope', 'cause', 'outlasts', 'returning', 'addresses']
 
 /** The pairs of choices that cannot occur, by reason. */
 const IMPOSSIBLE_OUTAGE_PAIRS: Readonly<Record<string, readonly string[]>> = {

@@ -67,6 +67,7 @@ export class ProcessDriver<M extends Machine<C, E>, C, E extends MachineEvent> {
   /** Calls `onLoaded` once a new process has had the CPU time to load, unless it is stopped first. */
   load(host: VirtualHost<M>, onLoaded: () => void): void {
     if (!host.paysAgentCosts) return onLoaded()
+    // A new function, by which this load is told from a later one.
     const finish = (): void => onLoaded()
     const continueLoading = (): void => {
       if (host.onLoaded !== finish) return

@@ -1,6 +1,6 @@
 /**
- * Turns the choices for an outage into the nodes and steps of a gossip scenario. Nobody intervenes afterwards: the
- * nodes that run in the end must find each other by themselves.
+ * Turns the choices for an outage into the nodes and steps of a gossip scenario. Nobody
+ * intervenes afterwards: the nodes that run in the end must find each other by themselves.
  */
 import { at } from '../../src/base/assert.js'
 import type { Millis } from '../../src/base/machine.js'
