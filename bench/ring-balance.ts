@@ -1,7 +1,8 @@
 /**
  * Grows a ring from 3 to 60 nodes and shrinks it again, one node at a time, on several rack layouts.
  * The voters' planner makes every change, and `autoRebalance` runs after each. Random tokens without
- * rebalancing go through the same steps. An independent checker measures the balance.
+ * rebalancing go through the same steps, and a second ring grows by joins alone. An independent
+ * checker measures the balance.
  *
  *   node --import tsx bench/ring-balance.ts [--seeds N] [--json] [LAYOUT...]
  */
@@ -63,7 +64,8 @@ interface Step {
   readonly minimum: number
 }
 
-function* sweep(layout: Layout, seed: number): Generator<Step> {
+/** Returns the smallest ring that holds all replicas, and the nodes that join it later. */
+function createRing(layout: Layout, seed: number) {
   const nodes = Array.from({ length: MAX_NODES }, (_, i) => {
     const [location, tokens] = layout(i)
     return createJoiningNode(`n${i + 1}@${location}`, tokens, MAX_FEATURE_LEVEL)
@@ -71,14 +73,30 @@ function* sweep(layout: Layout, seed: number): Generator<Step> {
   const dcs = [...new Set(nodes.map(({ dc }) => dc))]
   const replication = networkTopologyStrategy(Object.fromEntries(dcs.map((dc) => [dc, REPLICAS])))
   const founders = nodes.slice(0, REPLICAS * dcs.length)
-  const joiners = nodes.slice(founders.length)
+  const first = createFirstRecord(founders, seed)
+  const initialRing = completeChange(first, { kind: 'create', name: 'shop', replication })
+  return { initialRing, replication, founders, joiners: nodes.slice(founders.length) }
+}
+
+/** Yields the imbalance after each join of a ring that is never rebalanced. */
+function* growByJoins(layout: Layout, seed: number): Generator<number> {
+  const { initialRing, replication, joiners } = createRing(layout, seed)
+  let ring = initialRing
+  for (const who of joiners) {
+    ring = completeChange(ring, { kind: 'join', who })
+    if (ring.record.members.length < MIN_MEASURED_NODES) continue
+    yield findHighest(measureImbalances(getPlacement(getTokenRing(ring.record), replication)))
+  }
+}
+
+function* sweep(layout: Layout, seed: number): Generator<Step> {
+  const { initialRing, replication, founders, joiners } = createRing(layout, seed)
   const addRandomly = (to: Ring, node: JoiningNode): Ring => {
     const tokens = randomTokens(to, node.tokens, `${seed} ${node.name}`)
     return to.with({ ...toRingMember(createJoiningMember(node)), tokens })
   }
   let randomRing = founders.reduce(addRandomly, Ring.of([]))
-  let ring = createFirstRecord(founders, seed)
-  ring = completeChange(ring, { kind: 'create', name: 'shop', replication })
+  let ring = initialRing
 
   const place = (): Placement => getPlacement(getTokenRing(ring.record), replication)
   const apply = (change: RingChange): number => {
@@ -109,7 +127,7 @@ function* sweep(layout: Layout, seed: number): Generator<Step> {
   }
   // The node that leaves is a random one of the same kind as the one that joined at this size.
   const random = Random.from(seed).fork('leave')
-  const hasRackPerNode = new Set(nodes.map(({ rack }) => rack)).size === MAX_NODES
+  const hasRackPerNode = new Set(joiners.map(({ rack }) => rack)).size === joiners.length
   for (const { dc, rack, tokens } of joiners.reverse()) {
     const alike = ring.record.members.filter(
       (it) => it.dc === dc && it.tokens.length === tokens && (hasRackPerNode || it.rack === rack),
@@ -120,12 +138,13 @@ function* sweep(layout: Layout, seed: number): Generator<Step> {
   }
 }
 
-function summarize(layout: string, steps: readonly Step[]) {
+function summarize(layout: string, steps: readonly Step[], joinsAlone: readonly number[]) {
   const joins = steps.filter(({ isJoin }) => isJoin)
   const leaves = steps.filter(({ isJoin }) => !isJoin)
   const round = (value: number): number => Number(value.toFixed(3))
   return {
     layout,
+    joinsAlone: round(Math.max(...joinsAlone)),
     growing: round(Math.max(...joins.map(({ imbalance }) => imbalance))),
     shrinking: round(Math.max(...leaves.map(({ imbalance }) => imbalance))),
     moved: round(sum(leaves.map(({ moved }) => moved)) / sum(leaves.map(({ minimum }) => minimum))),
@@ -150,6 +169,7 @@ const layouts = selected.map(([name, layout]) =>
   summarize(
     name,
     seeds.flatMap((seed) => [...sweep(layout, seed)]),
+    seeds.flatMap((seed) => [...growByJoins(layout, seed)]),
   ),
 )
 if (values.json) console.log(JSON.stringify({ layouts }))

@@ -16,6 +16,7 @@ export type { Replication } from '../ring/replication.js'
 export { getOwnership } from '../ring/ownership.js'
 
 export { allocateTokens, allocateTokensForAll } from '../ring/allocate.js'
+export type { AllocationRules } from '../ring/rack-mixing.js'
 export { rebalance } from '../ring/rebalance.js'
 export { computeTransfers } from '../ring/transfer.js'
 export { pendingRanges, writeReplicas } from '../ring/pending.js'

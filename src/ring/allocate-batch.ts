@@ -7,6 +7,7 @@
 import { assertDefined } from '../base/assert.js'
 import { allocateTokens, resolveCollisions, type TokenRequest } from './allocate.js'
 import { withoutTokens, type TokenAssignment } from './member.js'
+import type { AllocationRules } from './rack-mixing.js'
 import type { Replication } from './replication.js'
 import { Ring } from './ring.js'
 import { collectOtherRackTokens } from './other-rack-tokens.js'
@@ -33,10 +34,11 @@ export function allocateBatchTokens(
   replication: Replication,
   requests: readonly CountedRequest[],
   seed: string,
+  rules: AllocationRules,
 ): TokenAssignment[] {
   const joinerIds = new Set(requests.map(({ joiner }) => joiner.id))
   const allocateAlone = (grown: Ring, request: CountedRequest): Ring => {
-    const tokens = allocateTokens(grown, replication, request, seed, true)
+    const tokens = allocateTokens(grown, replication, request, seed, true, rules)
     return grown.with({ ...withoutTokens(request.joiner), tokens })
   }
   const allocateInDomain = (grown: Ring, domain: BalancingDomain): Ring => {

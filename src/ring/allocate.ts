@@ -4,7 +4,8 @@
  * the best position in each gap has a closed form. Each token goes to the best gap. Then each is
  * removed and placed again, until that brings no improvement. Cassandra's allocator
  * (ReplicationAwareTokenAllocator, CASSANDRA-7032) tries only the midpoint of each gap, in a single
- * pass.
+ * pass. With only a few more racks than replicas, the cost also covers the next join (see
+ * `rack-mixing.ts`).
  *
  * A gap is the range between two adjacent tokens. A balancing domain is a datacenter or rack that
  * is balanced independently, and a zone is a mutable copy of its tokens (see `zone.ts`).
@@ -29,11 +30,15 @@ import {
 import { TokenPlacer, createGapWindow } from './token-placer.js'
 import { collectOtherRackTokens, type OtherRackTokens } from './other-rack-tokens.js'
 import { getBalancingFactor, findBalancingDomains } from './balancing-domain.js'
+import { MixingPlacer } from './mixing-placer.js'
+import { LATEST_ALLOCATION_RULES, needsRackMixing, type AllocationRules } from './rack-mixing.js'
 import { DEFAULT_TOKENS } from './weight.js'
-import { createZone } from './zone.js'
+import { createZone, type Zone } from './zone.js'
 
 /** With this many tokens, ownership evens out almost regardless of their individual positions. */
 const QUICK_MODE_MIN_TOKENS = 64
+/** `MixingPlacer` tries every gap, which takes too long in a zone with more tokens. */
+const MAX_MIXED_ZONE_TOKENS = 2048
 
 export interface TokenRequest {
   /** The joining node, which must not be in the ring yet. */
@@ -56,6 +61,7 @@ export function allocateTokens(
   request: TokenRequest,
   seed = '',
   isQuick = false,
+  rules: AllocationRules = LATEST_ALLOCATION_RULES,
 ): Token[] {
   const { joiner } = request
   assert(!ring.has(joiner.id), `${joiner.id} is not in the ring yet`)
@@ -68,17 +74,20 @@ export function allocateTokens(
   const otherRacks = collectOtherRackTokens(ring, domain)
   const node = zone.nodes.findIndex(({ id }) => id === joiner.id)
   const random = Random.from(0).fork(`${seed}/${joiner.id}`)
-  const tokens =
-    zone.size === 0
-      ? scatterFirstTokens(count, random, otherRacks)
-      : new TokenPlacer(
-          zone,
-          node,
-          count,
-          otherRacks,
-          isQuick && count >= QUICK_MODE_MIN_TOKENS ? createGapWindow() : undefined,
-        ).placeAll()
-  return resolveCollisions(ring, tokens).sort(compareTokens)
+  const placeTokens = (): Token[] => {
+    if (zone.size === 0) return scatterFirstTokens(count, random, otherRacks)
+    const window = isQuick && count >= QUICK_MODE_MIN_TOKENS ? createGapWindow() : undefined
+    return rules.mixesRacks && window === undefined && suitsMixingPlacer(zone, count)
+      ? new MixingPlacer(zone, node, count).placeAll()
+      : new TokenPlacer(zone, node, count, otherRacks, window).placeAll()
+  }
+  return resolveCollisions(ring, placeTokens()).sort(compareTokens)
+}
+
+/** As long as each node has a rack of its own, more racks are likely to follow. */
+function suitsMixingPlacer({ nodes, rackCount, replicas, size }: Zone, count: number): boolean {
+  if (size > MAX_MIXED_ZONE_TOKENS || nodes.length === rackCount) return false
+  return needsRackMixing({ nodes: nodes.length, racks: rackCount, replicas, tokensPerNode: count })
 }
 
 /**
@@ -90,6 +99,7 @@ export function allocateTokensForAll(
   replication: Replication,
   requests: readonly TokenRequest[],
   seed = '',
+  rules: AllocationRules = LATEST_ALLOCATION_RULES,
 ): TokenAssignment[] {
   const populatedDcs = new Set(findBalancingDomains(ring, replication).map(({ dc }) => dc))
   const joinersByEmptyDc = new Map<string, InitialMember[]>()
@@ -98,7 +108,7 @@ export function allocateTokensForAll(
     const { joiner } = request
     const { dc, rack } = getEffectiveLocation(joiner, replication)
     if (populatedDcs.has(dc)) {
-      const tokens = allocateTokens(grownRing, replication, request, seed)
+      const tokens = allocateTokens(grownRing, replication, request, seed, false, rules)
       grownRing = grownRing.with({ ...withoutTokens(joiner), tokens })
       continue
     }
@@ -111,6 +121,7 @@ export function allocateTokensForAll(
       initialMembers,
       getBalancingFactor(dc, replication),
       random,
+      rules,
     )
     const placed = assignments.map((assignment) => ({
       ...assignment,

@@ -38,9 +38,12 @@ export class GapCost {
     this.evennessWeight = evennessWeight
   }
 
-  /** Must be called after each change of the zone, before a gap is selected. */
-  readOwnLoad(): void {
-    this.ownLoad = at(this.zone.loads, this.node)
+  /**
+   * Must be called after each change of the zone, before a gap is selected.
+   * @param reservedLoad counts as if the node owned it already
+   */
+  readOwnLoad(reservedLoad = 0): void {
+    this.ownLoad = at(this.zone.loads, this.node) + reservedLoad
   }
 
   /** Selects the gap that `findIdealWidth` and `computeChange` refer to. */

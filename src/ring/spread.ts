@@ -2,12 +2,14 @@
  * Allocates tokens for all nodes of an empty datacenter at once. It divides the ring into equal
  * gaps and deals them round-robin to the racks, and within each rack to its nodes. Adjacent gaps go
  * to different nodes, so every token adds the same ownership. No data has to move yet, and this is
- * much faster than calling `allocateTokens` for each node.
+ * much faster than calling `allocateTokens` for each node. Racks that need mixing take their turns
+ * in a varying order (see `rack-mixing.ts`).
  */
 import { at } from '../base/assert.js'
 import { groupBy } from '../base/group-by.js'
 import type { Random } from '../base/random.js'
 import { withoutTokens, type TokenAssignment, type Member } from './member.js'
+import { needsRackMixing, type AllocationRules } from './rack-mixing.js'
 import { MIN_TOKEN, offsetToken, type Token } from './token.js'
 
 export interface InitialMember {
@@ -26,12 +28,15 @@ const MAX_SWAP_DISTANCE = 64
  */
 const OWNER_RANGE = 2 ** 20
 const TIME_RESOLUTION = 2 ** 32
+/** How many random orders of the racks are tried. With equal racks, about one in four is usable. */
+const MAX_MIXING_ATTEMPTS = 64
 
 /** @param replicationFactor the replication factor of this datacenter */
 export function spreadTokensEvenly(
   initialMembers: readonly InitialMember[],
   replicationFactor: number,
   random: Random,
+  rules: AllocationRules,
 ): TokenAssignment[] {
   const racks = groupBy([...initialMembers.keys()], (i) => at(initialMembers, i).rack)
   const minDistance = Math.ceil(replicationFactor / racks.size) - 1
@@ -55,7 +60,15 @@ export function spreadTokensEvenly(
       })
     })
   } else {
-    const order = interleaveRacks(queues)
+    const nodes = initialMembers.length
+    const tokensPerNode = initialMembers.reduce((sum, { count }) => sum + count, 0) / nodes
+    const layout = { nodes, racks: queues.length, replicas: replicationFactor, tokensPerNode }
+    const isMixed = rules.mixesRacks && needsRackMixing(layout)
+    const mixedRacks = isMixed ? drawRackOrder(queues, replicationFactor, random) : undefined
+    const order =
+      mixedRacks === undefined
+        ? interleaveRacks(queues)
+        : dealByPredecessors(initialMembers, queues, mixedRacks, replicationFactor)
     order.forEach((memberIndex, turn) => {
       addToken(memberIndex, turn + phase, order.length)
     })
@@ -75,6 +88,75 @@ function interleaveRacks(queues: readonly (readonly number[])[]): number[] {
     next[rack] = turn + 1
     return at(at(queues, rack), turn)
   })
+}
+
+/**
+ * Returns the rack of each gap, in a random order in which the replicas of every range are adjacent
+ * tokens, so that each token still adds the same ownership. Undefined if none is found, as when a
+ * rack has too many tokens.
+ */
+function drawRackOrder(
+  queues: readonly (readonly number[])[],
+  replicas: number,
+  random: Random,
+): readonly number[] | undefined {
+  const counts = queues.map(({ length }) => length)
+  if (Math.max(...counts) * replicas > counts.reduce((sum, count) => sum + count)) return undefined
+  for (let attempt = 0; attempt < MAX_MIXING_ATTEMPTS; attempt++) {
+    const turns = interleave(counts, () => random.between(0, 1))
+    const racks = separateRepeats(turns, replicas - 1)
+    if (racks.every((_, gap) => measureRepeatDistance(racks, gap) >= replicas)) return racks
+  }
+  return undefined
+}
+
+/**
+ * Returns the member of each gap. A rack's gaps are dealt in groups that follow the same racks, so
+ * that each of its nodes is the last replica equally often for each missing rack.
+ *
+ * If a keyspace has a replica in every rack, a token adds the distance to its rack's previous one
+ * to the ownership. So of the nodes whose turn it is, the one with the lowest sum of distances gets
+ * the longest.
+ */
+function dealByPredecessors(
+  initialMembers: readonly InitialMember[],
+  queues: readonly (readonly number[])[],
+  racks: readonly number[],
+  replicas: number,
+): number[] {
+  const gaps = racks.map((rack, gap) => {
+    let predecessors = 0
+    for (let back = 1; back < replicas; back++) predecessors |= 1 << getRackBefore(racks, gap, back)
+    return { gap, rack, predecessors, distance: measureRepeatDistance(racks, gap) }
+  })
+  gaps.sort((a, b) => a.predecessors - b.predecessors || b.distance - a.distance || a.gap - b.gap)
+  const handsByRack = queues.map((queue) =>
+    Array.from(new Set(queue), (index) => {
+      return { index, count: at(initialMembers, index).count, dealt: 0, distances: 0 }
+    }),
+  )
+  const order = racks.map(() => 0)
+  for (const { gap, rack, distance } of gaps) {
+    const hand = at(handsByRack, rack).reduce((a, b) => {
+      const lead = a.dealt * b.count - b.dealt * a.count
+      return (lead || a.distances * b.count - b.distances * a.count) > 0 ? b : a
+    })
+    hand.dealt++
+    hand.distances += distance
+    order[gap] = hand.index
+  }
+  return order
+}
+
+/** Returns how many gaps earlier the rack of this gap had its previous one. */
+function measureRepeatDistance(racks: readonly number[], gap: number): number {
+  let back = 1
+  while (getRackBefore(racks, gap, back) !== racks[gap]) back++
+  return back
+}
+
+function getRackBefore(racks: readonly number[], gap: number, back: number): number {
+  return at(racks, (gap + racks.length - back) % racks.length)
 }
 
 /**

@@ -76,7 +76,7 @@ export function createGapWindow(length = QUICK_MODE_GAPS_TRIED): GapWindow {
   return { length, cursor: 0 }
 }
 /** A position for a token: `width` from the start of `gap`. It changes the cost by `change`. */
-interface Candidate {
+export interface Candidate {
   gap: number
   width: number
   change: number
@@ -225,7 +225,7 @@ export class TokenPlacer {
 }
 
 /** Clamps a position so that it keeps a minimum distance from both ends of the gap. */
-function clampToGap(position: number, gapWidth: number): number {
+export function clampToGap(position: number, gapWidth: number): number {
   const min = gapWidth * MIN_GAP_FRACTION
   const max = gapWidth * (1 - MIN_GAP_FRACTION)
   return position < min ? min : position > max ? max : position

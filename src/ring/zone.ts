@@ -65,7 +65,9 @@ export class Zone {
    * racks than replicas.
    */
   private readonly rackRepeats: number
-  private readonly rackByNode: Uint32Array
+  readonly rackCount: number
+  /** The index of each node's rack. */
+  readonly rackByNode: Uint32Array
   /** The number of tokens. */
   size: number
   /** The index of the first token. */
@@ -103,6 +105,7 @@ export class Zone {
     this.weights = Float64Array.from(nodes, getWeight)
     this.loads = new Float64Array(nodes.length)
     this.replicas = Math.min(factor, nodes.length)
+    this.rackCount = racks.size
     this.rackRepeats = factor - racks.size
     this.rackByNode = Uint32Array.from(nodes, ({ rack }) => assertDefined(racks.get(rack), rack))
     this.nodeLastWalk = new Float64Array(nodes.length)

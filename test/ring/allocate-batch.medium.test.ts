@@ -4,6 +4,7 @@ import { allocateBatchTokens } from '../../src/ring/allocate-batch.js'
 import { allocateTokens, allocateTokensForAll } from '../../src/ring/allocate.js'
 import { getRackOwnership } from '../../src/ring/ownership.js'
 import { Placement } from '../../src/ring/placement.js'
+import { LATEST_ALLOCATION_RULES } from '../../src/ring/rack-mixing.js'
 import { networkTopologyStrategy } from '../../src/ring/replication.js'
 import { Ring } from '../../src/ring/ring.js'
 
@@ -19,6 +20,7 @@ function measureImbalance(ring: Ring): number {
 test.each<[string, (i: number) => [dc: string, rack: string]]>([
   ['one rack', () => ['dc1', 'r0']],
   ['three racks', (i) => ['dc1', `r${i % 3}`]],
+  ['four racks', (i) => ['dc1', `r${i % 4}`]],
   ['a new rack', (i) => ['dc1', `r${i < FOUNDERS ? i % 2 : 2}`]],
   ['a new datacenter', (i) => [i < FOUNDERS ? 'dc1' : 'dc2', 'r0']],
 ])('a large batch in %s ends about as even as joins one by one', (_, locate) => {
@@ -30,7 +32,7 @@ test.each<[string, (i: number) => [dc: string, rack: string]]>([
   const joins = requests.slice(FOUNDERS)
   const together = Ring.of([
     ...founders,
-    ...allocateBatchTokens(Ring.of(founders), REPLICATION, joins, ''),
+    ...allocateBatchTokens(Ring.of(founders), REPLICATION, joins, '', LATEST_ALLOCATION_RULES),
   ])
   const inTurn = joins.reduce(
     (ring, join) => ring.with({ ...join.joiner, tokens: allocateTokens(ring, REPLICATION, join) }),

@@ -26,7 +26,7 @@ function createTokenRequest(n: number, count: number, racks: number): TokenReque
 }
 
 test.each(RELEASED_DIGESTS)(
-  'two nodes that join $nodes nodes with $count tokens in $racks racks get the same tokens as in released builds',
+  'two nodes that join $nodes nodes with $count tokens in $racks racks get the same tokens as in released builds below feature level 8',
   ({ nodes, count, racks, digest }) => {
     const assignments = Array.from({ length: nodes }, (_, n) => {
       const { joiner } = createTokenRequest(n, count, racks)
@@ -36,7 +36,7 @@ test.each(RELEASED_DIGESTS)(
     let ring = Ring.of(assignments)
     for (const n of [nodes, nodes + 1]) {
       const next = createTokenRequest(n, count, racks)
-      const tokens = allocateTokens(ring, RF3, next)
+      const tokens = allocateTokens(ring, RF3, next, '', false, { mixesRacks: false })
       ring = ring.with({ ...next.joiner, tokens })
       hash.update(tokens.map(({ hi, lo }) => `${hi} ${lo}`).join())
     }

@@ -12,7 +12,12 @@ import type { ChangeRequest, JoiningNode } from '../change-request.js'
 import { digestHex } from '../record/digest.js'
 import { getNodeName, type Move, type RingRecord } from '../record/record.js'
 import type { PlanReason } from '../record/reason.js'
-import { getAllocationReplication, getRingWithJoiners, toRingMember } from './layout.js'
+import {
+  getAllocationReplication,
+  getAllocationRules,
+  getRingWithJoiners,
+  toRingMember,
+} from './layout.js'
 import {
   checkAdmission,
   checkDatacenterName,
@@ -101,6 +106,7 @@ function startJoins(
       return { joiner: toRingMember(createJoiningMember(joiner)), count: joiner.tokens }
     }),
     seed,
+    getAllocationRules(record.features),
   )
   const tokens = assignments.map(({ id, tokens }) => ({ hostId: id, tokens }))
   const move = { ...createBatch(record, 'join', joins), tokens }

@@ -12,7 +12,7 @@ import { NO_DIGEST } from '../record/digest.js'
 import { type RingRecord } from '../record/record.js'
 import { updateCommittee } from './committee.js'
 import { planLockVoters } from './lock-voters.js'
-import { getAllocationReplication, toRingMember } from './layout.js'
+import { getAllocationReplication, getAllocationRules, toRingMember } from './layout.js'
 import { createJoiningMember } from './membership.js'
 import { checkTokensFit } from './record-size.js'
 import type { OperationRejection } from './step.js'
@@ -50,16 +50,23 @@ export function createFirstRecord(
   }))
   const dcs = ordered.map(({ dc }) => dc)
   const replication = getAllocationReplication(empty, dcs)
+  // All bootstrapping nodes must be able to read the record, so the oldest version sets the level.
+  const features = Math.min(...initialMembers.map((node) => node.features))
+  const rules = getAllocationRules(features)
   // The seed determines the tokens, so its wording is frozen.
-  const assignments = allocateTokensForAll(Ring.of([]), replication, wanted, `founding ${attempt}`)
+  const assignments = allocateTokensForAll(
+    Ring.of([]),
+    replication,
+    wanted,
+    `founding ${attempt}`,
+    rules,
+  )
   const tokens = new Map(assignments.map((assignment) => [assignment.id, assignment.tokens]))
   const members = ordered.map((node) => ({
     ...createJoiningMember(node),
     state: 'normal' as const,
     tokens: [...(tokens.get(node.hostId) ?? [])].sort(compareTokens),
   }))
-  // All bootstrapping nodes must be able to read the record, so the oldest version sets the level.
-  const features = Math.min(...initialMembers.map((node) => node.features))
   const withCommittee = updateCommittee({ ...empty, members, features }, { seed: NO_DIGEST })
   const record =
     planLockVoters(withCommittee, withCommittee.epoch, { seed: NO_DIGEST })?.record ?? withCommittee

@@ -6,8 +6,10 @@ import { getOrCompute, memoize } from '../../base/cache.js'
 import { assertDefined } from '../../base/assert.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { TokenAssignment, Member } from '../../ring/member.js'
+import type { AllocationRules } from '../../ring/rack-mixing.js'
 import { listReplicationFactors, type Replication } from '../../ring/replication.js'
 import { applyPendingChange, Ring, type PendingChange } from '../../ring/ring.js'
+import { hasFeature } from '../record/features.js'
 import {
   getKeyspaceLabel,
   findRingMember,
@@ -134,4 +136,8 @@ export function listReplicaCounts(
 export function getAllocationReplication(record: RingRecord, dcs: readonly string[]): Replication {
   const memberDcs = record.members.map(({ dc }) => dc)
   return getBalancedReplication(listReplications(record), [...memberDcs, ...dcs])
+}
+
+export function getAllocationRules(level: number): AllocationRules {
+  return { mixesRacks: hasFeature(level, 'rackMixing') }
 }

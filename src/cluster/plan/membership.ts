@@ -26,7 +26,12 @@ import { sortUnique } from '../../base/sort-unique.js'
 import { isIrrevocable } from './barriers.js'
 import { getJoiningHosts, withMember, withoutMove, withMemberState } from './move-effects.js'
 import { startMove, deferWhateverRanges, checkLastReplica } from './stages.js'
-import { getAllocationReplication, getRingWithJoiners, toRingMember } from './layout.js'
+import {
+  getAllocationReplication,
+  getAllocationRules,
+  getRingWithJoiners,
+  toRingMember,
+} from './layout.js'
 import { withoutDatacenters } from './omitted-datacenters.js'
 import { listShortages } from './shortages.js'
 import { checkTokensFit } from './record-size.js'
@@ -321,7 +326,8 @@ function allocateJoinTokens(
 ): Token[] {
   const wanted = { joiner: toRingMember(member), count }
   const replication = getAllocationReplication(record, [member.dc])
-  return allocateTokens(getRingWithJoiners(record), replication, wanted, seed, true)
+  const rules = getAllocationRules(record.features)
+  return allocateTokens(getRingWithJoiners(record), replication, wanted, seed, true, rules)
 }
 
 export function createMove(

@@ -1,12 +1,14 @@
 /** Chooses tokens for a plan of a running cluster as its agents would. */
 import { getBalancedReplication } from '../../../cluster/plan/balanced-ownership.js'
+import { getAllocationRules } from '../../../cluster/plan/layout.js'
 import { getBalanceRules } from '../../../cluster/plan/rebalancing.js'
 import { FEATURE_LEVELS, hasFeature } from '../../../cluster/record/features.js'
+import { allocateTokens } from '../../../ring/allocate.js'
 import type { Member } from '../../../ring/member.js'
 import { DEFAULT_MAX_IMBALANCE, rebalanceToward } from '../../../ring/rebalance.js'
 import type { Replication } from '../../../ring/replication.js'
 import { Ring } from '../../../ring/ring.js'
-import { OFFLINE_PLANNER, type TokenPlanner, type TopologyState } from '../../../ring/what-if.js'
+import type { TokenPlanner, TopologyState } from '../../../ring/what-if.js'
 
 /** What the agents' choice of tokens depends on, beyond a topology. */
 export interface ClusterContext {
@@ -33,7 +35,14 @@ export function createAgentPlanner(cluster: ClusterContext): TokenPlanner {
   return {
     allocate({ ring, replication: own }, request, seed) {
       const replication = getReplication(own, [...ring.members, request.joiner])
-      return OFFLINE_PLANNER.allocate({ ring, replication }, request, seed)
+      return allocateTokens(
+        ring,
+        replication,
+        request,
+        seed,
+        true,
+        getAllocationRules(featureLevel),
+      )
     },
     rebalance: rebalanceAt(featureLevel),
     rebalanceAfterUpgrade: hasFeature(featureLevel, 'fairShares')
