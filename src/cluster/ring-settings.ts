@@ -48,7 +48,9 @@ export const ringSettings = {
     default: 1500,
     min: 10,
     max: 60000,
-    why: 'How long a Paxos ballot waits for a majority before it is retried.',
+    why:
+      'How long a Paxos ballot waits for a majority before it is retried. Each retry waits twice ' +
+      'as long, up to eight times this time.',
   },
   askPatience: {
     name: 'ringFetchTimeout',

@@ -92,6 +92,18 @@ test('a bootstrap rejection is sent only after it is persisted, so a crash canno
   expect(node.completeWrites()).toEqual(['bootstrapRejection', 'bootstrapRejection'])
 })
 
+test('a repeated request is answered only after the vote is persisted, and causes no other write', () => {
+  const node = new ScriptedNode()
+  const request = {
+    kind: 'bootstrapRequest',
+    value: node.createFirstRecord('n1', 'n2').bytes,
+  } as const
+  expect(node.receive('n2', request)).toEqual([])
+  expect(node.receive('n2', request)).toEqual([])
+  expect(node.completeWrites()).toEqual(['bootstrapVote', 'bootstrapVote'])
+  expect(node.receive('n2', request)).toEqual(['bootstrapVote'])
+})
+
 test('a node that is persisting the record of one ring does not vote to bootstrap another', () => {
   const node = new ScriptedNode()
   const joined = node.createFirstRecord('n2', 'n3')

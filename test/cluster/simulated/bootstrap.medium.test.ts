@@ -152,6 +152,36 @@ describe('ring bootstrap', () => {
     }
   })
 
+  test('completes if the first node cannot reach another one', () => {
+    const world = new World({ seed: 3, expect: 5 })
+    const hosts = world.boot(5)
+    const ordered = hosts.toSorted((a, b) => (a.hostId < b.hostId ? -1 : 1))
+    const apart = [nth(ordered, 0), nth(ordered, 4)]
+    world.run(500)
+    world.network.passes = (from, to) => !(apart.includes(from) && apart.includes(to))
+    waitForRingRecord(world, hosts, ({ members }) => members.length === 5)
+  })
+
+  test('completes at once when a node that missed the request returns after a long time', () => {
+    const world = new World({ seed: 3, expect: 5 })
+    const hosts = world.boot(5)
+    const late = nth(
+      hosts.toSorted((a, b) => (a.hostId < b.hostId ? -1 : 1)),
+      4,
+    )
+    world.run(1000)
+    late.diskMode = 'hangs'
+    world.run(1000)
+    world.crash(late)
+    world.run(60_000)
+    expect(hosts.map(getRingEpoch)).toEqual([0, 0, 0, 0, 0])
+    late.diskMode = 'works'
+    world.start(late, world.seedsOf(late))
+    expect(waitForRingRecord(world, hosts, ({ members }) => members.length === 5)).toBeLessThan(
+      1000,
+    )
+  })
+
   test('in two halves that expect half each gives two rings that never merge', () => {
     const world = new World({ seed: 7, expect: 2 })
     const hosts = Array.from({ length: 4 }, (_, i) => world.add(`n${i + 1}`))

@@ -20,7 +20,7 @@
 import { assert } from '../../../base/assert.js'
 import { NEVER, type Millis } from '../../../base/machine.js'
 import type { Random } from '../../../base/random.js'
-import { RetryTimer, RETRY_SLOWDOWN_FACTOR } from '../../../base/timers.js'
+import { getBackoffFactor, RetryTimer, RETRY_SLOWDOWN_FACTOR } from '../../../base/timers.js'
 import type { HostId } from '../../../gossip/identity.js'
 import type { Peers } from '../state/peers.js'
 import { listsAllBansSince } from '../../plan/move-effects.js'
@@ -248,7 +248,8 @@ export class Learner {
     const unseen = holders.filter(({ digest }) => !this.candidates.has(digest))
     if (unseen.length === 0) return this.searchTimer.stop()
     if (isWaiting) return
-    this.searchTimer.restart(now)
+    // The response is a whole record, which a slow peer must not be asked for again and again.
+    this.searchTimer.restart(now, getBackoffFactor(this.searchIndex >> 1))
     const next = unseen[this.searchIndex++ % unseen.length]
     if (next !== undefined)
       this.outbox.send(next.hostId, { kind: 'fetchRecords', epoch: 0, digest: NO_DIGEST })

@@ -12,7 +12,7 @@ import { assert } from '../../../base/assert.js'
 import { type Millis, NEVER, type Ticket } from '../../../base/machine.js'
 import { encodeUtf8 } from '../../../base/utf8.js'
 import type { HostId } from '../../../gossip/identity.js'
-import { RetryTimer } from '../../../base/timers.js'
+import { getBackoffFactor, RetryTimer } from '../../../base/timers.js'
 import {
   createEmptyAcceptorState,
   ringKeys,
@@ -31,6 +31,7 @@ import {
   isVoter,
   majority,
   findRingMember,
+  type RecordMember,
   type RingRecord,
   getRingVoters,
 } from '../../record/record.js'
@@ -118,6 +119,12 @@ interface PendingReply {
  * voters that are up stay silent.
  */
 const MAX_STALE_CHECK_ROUNDS = 3
+/**
+ * The check in a datacenter begins one round later for this many members. If they all restart, the
+ * voters then have time to start and reply before every member queries every other.
+ */
+const MEMBERS_PER_EXTRA_ROUND = 16
+const MAX_EXTRA_ROUNDS = 8
 
 /**
  * A stale-disk check is `answered` once enough members have replied, and `caught-up` once this node
@@ -142,6 +149,7 @@ export class RingAcceptor {
   /** The members that have answered the stale-disk check since startup. */
   private readonly staleCheckResponders = new Set<HostId>()
   private staleCheckRounds = 0
+  private lastStaleCheckAt: Millis = NEVER
   /** The stale-disk check among the ring voters. */
   private voterCheck: StaleCheckStage
   /** The check among the members of this datacenter; see `datacenter-check.ts`. */
@@ -329,41 +337,50 @@ export class RingAcceptor {
 
   /**
    * After startup, queries the other voters until a majority (including this node) has replied.
-   * Waits up to `MAX_STALE_CHECK_ROUNDS` rounds for the remaining voters that are up. From the
-   * second round on, it also queries the members of its datacenter that are up.
+   * Waits up to `MAX_STALE_CHECK_ROUNDS` rounds for the remaining voters that are up. Without such a
+   * majority, it also queries the members of its datacenter. Later rounds last longer and longer,
+   * but a member that comes up is queried at once.
    */
   runStaleCheck({ record, digest }: EncodedRecord, now: Millis): void {
     if (this.isStaleCheckDone) return
+    const { peers } = this
     const others = getRingVoters(record).filter(({ hostId }) => hostId !== this.self)
     const silent = others.filter(({ hostId }) => !this.staleCheckResponders.has(hostId))
     const enough = others.length - silent.length + 1 >= majority(others.length + 1)
-    const isAwaited = silent.some(({ hostId }) => this.peers.isPresent(hostId))
-    if (
-      others.length === 0 ||
-      (enough && (!isAwaited || this.staleCheckRounds > MAX_STALE_CHECK_ROUNDS))
-    ) {
+    const isAwaited = silent.some(({ hostId }) => peers.isPresent(hostId))
+    if (enough && (!isAwaited || this.hasWaitedForVoters)) {
       this.voterCheck = 'answered'
       this.staleCheckTimer.stop()
       return
     }
+    const isNewRound = this.staleCheckTimer.isDue(now)
+    if (isNewRound) {
+      const lateRounds = Math.max(0, this.staleCheckRounds++ - MAX_STALE_CHECK_ROUNDS)
+      this.staleCheckTimer.restart(now, getBackoffFactor(lateRounds))
+    }
+    const silentLocalPeers = enough ? [] : this.advanceDatacenterCheck(record)
+    const body = { kind: 'fetchRecords', epoch: record.epoch, digest } as const
+    for (const member of new Set([...silent, ...silentLocalPeers]))
+      if (isNewRound || peers.hasComeUpSince(member.hostId, this.lastStaleCheckAt))
+        this.outbox.send(member.hostId, body, peers.getLastKnownAddress(member))
+    this.lastStaleCheckAt = now
+  }
+
+  /** @returns the members of this datacenter that are up and whose replies are awaited */
+  private advanceDatacenterCheck(record: RingRecord): RecordMember[] {
+    const localPeers = listDatacenterPeers(record, this.self)
+    const extraRounds = Math.floor(localPeers.length / MEMBERS_PER_EXTRA_ROUND)
+    const firstRound = 2 + Math.min(extraRounds, MAX_EXTRA_ROUNDS)
+    if (this.staleCheckRounds < firstRound) return []
     const hasReplied = (hostId: HostId): boolean => this.staleCheckResponders.has(hostId)
+    // Each of them has had two rounds in which to report a stale disk.
     if (
       this.datacenterCheck === 'waiting' &&
-      this.hasWaitedForVoters &&
+      this.staleCheckRounds >= firstRound + 2 &&
       hasDatacenterMajority(record, this.self, hasReplied)
     )
       this.datacenterCheck = 'answered'
-    if (!this.staleCheckTimer.isDue(now)) return
-    this.staleCheckTimer.restart(now)
-    this.staleCheckRounds++
-    const silentLocalPeers = listDatacenterPeers(record, this.self).filter(
-      ({ hostId }) =>
-        this.staleCheckRounds > 1 && !hasReplied(hostId) && this.peers.isPresent(hostId),
-    )
-    for (const member of new Set([...silent, ...silentLocalPeers])) {
-      const body = { kind: 'fetchRecords', epoch: record.epoch, digest } as const
-      this.outbox.send(member.hostId, body, this.peers.getLastKnownAddress(member))
-    }
+    return localPeers.filter(({ hostId }) => !hasReplied(hostId) && this.peers.isPresent(hostId))
   }
 }
 

@@ -12,6 +12,7 @@ import { createAdvice } from '../../../base/advice.js'
 import { assert } from '../../../base/assert.js'
 import { NEVER, type Millis } from '../../../base/machine.js'
 import type { Random } from '../../../base/random.js'
+import { getBackoffFactor } from '../../../base/timers.js'
 import type { HostId } from '../../../gossip/identity.js'
 import type { ChangeRequest } from '../../change-request.js'
 import { canImproveVoters } from '../../plan/plan.js'
@@ -105,6 +106,8 @@ export class Proposals {
   private dueAt: Millis = NEVER
   /** Consecutive lost ballots, capped at `MAX_BACKOFF_STEPS`. */
   private failures = 0
+  /** This node's ballots of this epoch that timed out or were preempted. */
+  private unfinishedBallots = 0
   /** Since when the local acceptor has held an accepted but undecided value. */
   private undecidedSince: Millis = NEVER
   /**
@@ -129,6 +132,11 @@ export class Proposals {
 
   get wakeAt(): Millis {
     return Math.min(this.dueAt, this.deps.proposer.wakeAt)
+  }
+
+  /** Grows with each unfinished ballot, or slow voters would never reply to one in time. */
+  private get ballotTimeout(): Millis {
+    return this.settings.ballotPatience * getBackoffFactor(this.unfinishedBallots)
   }
 
   get hasLostQuorum(): boolean {
@@ -309,8 +317,8 @@ export class Proposals {
     const { proposer } = this.deps
     assert(!proposer.isBallotInFlight, 'a node runs one ballot at a time')
     const voters = getRingVoters(record).map(({ hostId }) => hostId)
-    const { ballotPatience } = this.settings
-    const deadlines = { extraPromises: now + ballotPatience / 2, timeout: now + ballotPatience }
+    const { ballotTimeout } = this
+    const deadlines = { extraPromises: now + ballotTimeout / 2, timeout: now + ballotTimeout }
     return proposer.startBallot(proposal, voters, deadlines)
   }
 
@@ -331,13 +339,14 @@ export class Proposals {
    * flight.
    */
   yieldToOtherProposer(now: Millis): void {
-    this.notBefore = Math.max(this.notBefore, now + this.settings.ballotPatience)
+    this.notBefore = Math.max(this.notBefore, now + this.ballotTimeout)
   }
   // ANCHOR_END: yield
 
   /** Schedules a retry with growing backoff after this node's ballot has failed. */
   handleLostBallot({ cause, reason }: LostBallot, epoch: number, now: Millis): void {
     if (cause === 'objection') this.selector.handleObjection(reason, now)
+    if (cause === 'timeout' || cause === 'preemption') this.unfinishedBallots++
     this.failures = Math.min(this.failures + 1, MAX_BACKOFF_STEPS)
     const wait = this.settings.rankDelay * this.failures
     this.notBefore = now + this.deps.random.between(wait / 2, wait * 2)
@@ -350,6 +359,7 @@ export class Proposals {
     this.neededSince = NEVER
     this.notBefore = 0
     this.failures = 0
+    this.unfinishedBallots = 0
     this.undecidedSince = NEVER
     this.lastReportedLaggards = ''
     this.dueAt = NEVER
@@ -388,8 +398,7 @@ export class Proposals {
     now: Millis,
   ): void {
     if (this.undecidedSince === NEVER) this.undecidedSince = now
-    const due =
-      this.undecidedSince + this.settings.ballotPatience + this.computeTurnDelay(current, present)
+    const due = this.undecidedSince + this.ballotTimeout + this.computeTurnDelay(current, present)
     if (this.checkDue(due, now)) this.startBallot(current.record, null, now)
   }
 
