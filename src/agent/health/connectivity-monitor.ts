@@ -70,6 +70,8 @@ const WARNING_INTERVAL_MS: Millis = 3_600_000
 const CONNECT_RESULT_TTL_MS: Millis = 300_000
 /** A starting agent accepts TCP connections up to this long before it responds to UDP. */
 const STARTUP_GRACE_MS: Millis = 5000
+/** A silent seed gets at most this many grace periods while this process keeps being paused. */
+const MAX_GRACE_PERIODS = 6
 /** Size limit of the per-member maps. */
 const MAX_TRACKED_MEMBERS = 256
 
@@ -88,6 +90,7 @@ export class ConnectivityMonitor implements MemberObservations {
   /** Only one connection attempt runs at a time. */
   private isConnecting = false
   private hasWarnedOfLoopback = false
+  private localPauses = 0
   /** Seeds that routed back to this agent when last checked. Bounded by the unresponsive seeds. */
   private readonly selfRoutedSeeds = new Set<Address>()
   /** The unresponsive seed that each active finding is about. Bounded: one per code. */
@@ -113,8 +116,7 @@ export class ConnectivityMonitor implements MemberObservations {
    * blocked.
    */
   async diagnoseSilentSeed(seed: Address): Promise<void> {
-    const { address, isRejectedBy, routesToSelf, sleep, canSendTo, detectOneSidedEncryption } =
-      this.deps
+    const { address, isRejectedBy, routesToSelf, canSendTo, detectOneSidedEncryption } = this.deps
     // A seed that was starting may have responded meanwhile, as a member of another ring.
     this.clearResolvedFindings()
     // Already reported as `bind.loopback`. No firewall is involved.
@@ -127,7 +129,7 @@ export class ConnectivityMonitor implements MemberObservations {
       return
     }
     if (await isRejectedBy(seed)) return
-    if (!(await sleep(STARTUP_GRACE_MS))) return
+    if (!(await this.waitForStartingSeed())) return
     const isOpen = this.isUnresponsive(seed) && (await probeTcpPort(seed)) === 'open'
     if (isOpen && (await routesToSelf(seed))) {
       this.reportSelfRoutedSeed(seed)
@@ -147,6 +149,25 @@ export class ConnectivityMonitor implements MemberObservations {
     else if (keyringOwner !== undefined) this.reportOneSidedEncryption(seed, keyringOwner)
     else
       this.reportSeedFinding(seed, createFinding('udp.blocked', { seed, reason: 'no-udp-reply' }))
+  }
+
+  handleLocalPause(): void {
+    this.localPauses++
+  }
+
+  /**
+   * Waits for a grace period in which this process was not paused. Without CPU time it cannot tell a
+   * silent seed from a slow one, and the diagnosis would take more of that time from both.
+   *
+   * @returns false if the agent stops first
+   */
+  private async waitForStartingSeed(): Promise<boolean> {
+    for (let period = 0; period < MAX_GRACE_PERIODS; period++) {
+      const pausesBefore = this.localPauses
+      if (!(await this.deps.sleep(STARTUP_GRACE_MS))) return false
+      if (this.localPauses === pausesBefore) break
+    }
+    return true
   }
 
   /** The seed stays in use, because a load balancer may pick another agent next time. */

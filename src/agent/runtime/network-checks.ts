@@ -61,6 +61,9 @@ export class NetworkChecks {
         // Each suspicion of this node worsens its local health score.
         scope.spawn(() => connectivity.handleRefutation(this.node.self))
         break
+      case 'node.stalled':
+        connectivity.handleLocalPause()
+        break
       case 'seed.silent':
         scope.spawn(() => connectivity.diagnoseSilentSeed(event.address))
         break

@@ -33,6 +33,7 @@ function createFixture(
   { refutations = 0, overrides = {}, keyProbeResult }: FixtureOptions = {},
 ) {
   const keyProbe = { result: keyProbeResult }
+  const sleeps = { count: 0, withPause: 0 }
   const selfAddresses = new Set<string>()
   const findings = new Map<FindingCode, Finding>()
   const logLines: string[] = []
@@ -41,7 +42,7 @@ function createFixture(
   const evidence = Array.from({ length: refutations }, (_, i): Evidence => {
     return { time: NOW - i * 10_000, kind: 'refuted', by: 'n3', phi: null, detail: '' }
   })
-  const monitor = new ConnectivityMonitor({
+  const monitor: ConnectivityMonitor = new ConnectivityMonitor({
     address,
     findings: {
       report: (finding) => findings.set(finding.code, finding),
@@ -54,7 +55,10 @@ function createFixture(
     identity: () => ({ ...member, ...overrides }) as unknown as Identity,
     evidence: () => evidence,
     now: () => NOW,
-    sleep: () => Promise.resolve(true),
+    sleep: () => {
+      if (++sleeps.count <= sleeps.withPause) monitor.handleLocalPause()
+      return Promise.resolve(true)
+    },
     canSendTo: (to) => new EndpointParser(4).getEndpoint(to) !== null,
     isRejectedBy: () => Promise.resolve(false),
     routesToSelf: (seed) => Promise.resolve(selfAddresses.has(seed)),
@@ -62,7 +66,7 @@ function createFixture(
     detectOneSidedEncryption: () => Promise.resolve(keyProbe.result),
     isMember: () => refutations > 0,
   })
-  return { monitor, findings, logLines, seeds, view, evidence, keyProbe, selfAddresses }
+  return { monitor, findings, logLines, seeds, view, evidence, keyProbe, selfAddresses, sleeps }
 }
 
 test('bind.loopback is raised while an agent on loopback has remote seeds', async () => {
@@ -168,6 +172,24 @@ test('a seed that accepts TCP but ignores UDP raises udp.blocked with its port',
   monitor.clearResolvedFindings()
   expect([...findings]).toEqual([])
 })
+
+test.each([
+  [0, 1],
+  [2, 3],
+  [Infinity, 6],
+])(
+  'an agent that is paused in %d grace periods diagnoses a silent seed after %d',
+  async (withPause, periods) => {
+    const { monitor, findings, seeds, sleeps } = createFixture('127.0.0.1:7946')
+    const { address, close } = await startSilentServer()
+    seeds.push({ address, state: 'trying' })
+    sleeps.withPause = withPause
+    await monitor.diagnoseSilentSeed(address)
+    close()
+    expect(sleeps.count).toBe(periods)
+    expect([...findings.keys()]).toEqual(['udp.blocked'])
+  },
+)
 
 test('udp.blocked is not raised if the seed responds or is this agent itself', async () => {
   const { monitor, findings, logLines, seeds, selfAddresses } = createFixture('127.0.0.1:7946')
