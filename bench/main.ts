@@ -20,6 +20,10 @@ const PARTS: Readonly<Record<string, () => Promise<void>>> = {
   bootstrap: () => runScript('serf', 'bootstrap'),
   partition: () => runScript('serf', 'partition'),
   loss: () => runScript('serf', 'loss'),
+  async fleet() {
+    for (const system of ['murmur', 'serf'])
+      await runProgram(`fleet ${system}`, 'python3', ['bench/fleet.py', system])
+  },
   size: measureClusterSizes,
   async 'size-detection'() {
     for (const nodes of SIMULATED_CLUSTER_SIZES)
@@ -80,9 +84,13 @@ function runBundled(name: string, ...args: readonly string[]): Promise<void> {
   return runNode([name, ...args].join(' '), ['--no-deprecation', outfile, ...args])
 }
 
+function runNode(label: string, args: readonly string[]): Promise<void> {
+  return runProgram(label, process.execPath, args)
+}
+
 /** Prints each line of output after the label. A failure sets the exit code, and stops no other run. */
-async function runNode(label: string, args: readonly string[]): Promise<void> {
-  const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'] })
+async function runProgram(label: string, program: string, args: readonly string[]): Promise<void> {
+  const child = spawn(program, args, { stdio: ['ignore', 'pipe', 'inherit'] })
   createInterface(child.stdout).on('line', (line) => console.log(`[${label}] ${line}`))
   await once(child, 'close')
   if (child.exitCode === 0) return
