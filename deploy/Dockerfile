@@ -5,6 +5,8 @@ FROM node:24-bookworm-slim AS build
 WORKDIR /checkout
 COPY . .
 RUN deploy/pack.sh /murmur
+# The agent's user cannot write the code cache. Without it, the agent only starts more slowly.
+RUN node /murmur/dist/murmur-warm-up.js >/dev/null || true
 
 # The final image has Node but not npm.
 FROM debian:bookworm-slim

@@ -4,6 +4,7 @@
 set -eu
 # This marker exists while an agent is waiting to be restarted after an upgrade.
 restart_marker=/run/murmur-upgrade
+home=/usr/lib/murmur
 # False in a container, or while an image is being built.
 has_systemd() { [ -d /run/systemd/system ]; }
 # Prints the address of the agent's API. Before an upgrade, `murmur` is still the old release.
@@ -49,6 +50,8 @@ case $1 in
   start)
     id murmur >/dev/null 2>&1 ||
       useradd --system --home-dir /var/lib/murmur --shell /usr/sbin/nologin murmur
+    # The agent's user cannot write the code cache. Without it, the agent only starts more slowly.
+    $home/lib/node $home/dist/murmur-warm-up.js >/dev/null 2>&1 || true
     # systemd 246 made systemd-notify wait until its message is read, and added this option with that.
     if command -v systemd-notify >/dev/null && ! systemd-notify --no-block --version >/dev/null 2>&1; then
       echo "Warning: murmur needs systemd 246 or later. This one can lose the agent's readiness and watchdog messages, and then kill it." >&2
@@ -61,6 +64,7 @@ case $1 in
     ;;
   remove)
     if has_systemd; then systemctl --quiet disable --now murmur; fi
+    rm -f $home/dist/.murmur-agent.cjs.cache*
     ;;
   purge)
     rm -rf /var/lib/murmur /var/log/murmur /etc/murmur

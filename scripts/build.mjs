@@ -3,10 +3,11 @@
  * inputs have not changed.
  */
 import './node-version.mjs'
+import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { existsSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { basename, join, relative, resolve, sep } from 'node:path'
-import { agentOptions, launcherOptions, commandsOptions } from './bundle.mjs'
+import { agentOptions, agentScriptOptions, launcherOptions, commandsOptions } from './bundle.mjs'
 import { readCommit } from './commit.mjs'
 import { dist, listFiles, writeAtomically } from './files.mjs'
 import { install } from './install.mjs'
@@ -67,7 +68,12 @@ async function buildBundle() {
     'swarm-worker': 'simulations/laboratory/swarm/worker.ts',
     'simulation-worker': 'simulations/laboratory/runner/worker.ts',
   }
-  const bundles = [launcherOptions(), commandsOptions(threads), agentOptions()]
+  const bundles = [
+    launcherOptions(),
+    commandsOptions(threads),
+    agentOptions(),
+    agentScriptOptions(),
+  ]
   const built = await Promise.all([
     buildPages(),
     ...bundles.map((options) => esbuild.build({ ...options, metafile: true })),
@@ -86,6 +92,8 @@ async function buildBundle() {
   writeAtomically(join(dist, 'runbook.html'), pages.runbook)
   writeAtomically(join(dist, 'LICENSES.txt'), renderLicences(built.map(({ metafile }) => metafile)))
   removeStaleChunks(new Set(files.map((file) => file.path)))
+  // If this fails, for example without a network, agents only start more slowly.
+  spawnSync(process.execPath, [join(dist, 'murmur-warm-up.js')], { stdio: 'ignore' })
   return true
 }
 

@@ -10,6 +10,8 @@ import { root } from './run.mjs'
 
 const AGENT_ENTRY = 'src/cli/agent-main.ts'
 const AGENT_FILE = 'murmur-agent'
+const AGENT_SCRIPT_ENTRY = 'src/cli/code-cache/agent-script.ts'
+const WARM_UP_ENTRY = 'src/cli/code-cache/warm-up.ts'
 const COMMANDS_ENTRY = 'src/cli/run.ts'
 const COMMANDS_FILE = 'murmur-commands'
 /** What every command loads, and the queries such as `status`, which scripts run most often. */
@@ -97,6 +99,44 @@ export function agentOptions() {
 }
 
 /**
+ * Bundles the agent once more, as one script, because Node can take a code cache of a script that
+ * has run, but not of an ES module. The script evaluates to a function, which
+ * src/cli/code-cache/agent-loader.ts calls.
+ *
+ * @returns {import('esbuild').BuildOptions & { write: false }}
+ */
+export function agentScriptOptions() {
+  const options = agentOptions()
+  return {
+    ...options,
+    entryPoints: { [AGENT_FILE]: AGENT_SCRIPT_ENTRY },
+    outExtension: { '.js': '.cjs' },
+    format: 'cjs',
+    splitting: false,
+    sourcemap: false,
+    define: { ...options.define, 'import.meta.url': 'SCRIPT_URL' },
+    banner: {
+      js: "(function (require, SCRIPT_URL, IMPORT_MODULE) { 'use strict'; const module = {};",
+    },
+    footer: { js: 'return module.exports })' },
+    plugins: [
+      { name: 'built-in modules', setup: (build) => loadBuiltinsWith(build, 'require') },
+      { name: 'native level', setup: locateLevelBinding },
+      { name: "the loader's import", setup: importThroughLoader },
+    ],
+  }
+}
+
+/**
+ * @param {import('esbuild').PluginBuild} build
+ */
+function importThroughLoader(build) {
+  build.onLoad({ filter: /src[\\/]agent[\\/]system[\\/]import-module\.ts$/ }, () => ({
+    contents: 'export const importModule = IMPORT_MODULE',
+  }))
+}
+
+/**
  * The launcher, which loads either the agent bundle or the bundle of the other commands. It checks
  * the Node version first, and targets old syntax for that: Debian 12's Node is too old, and Ubuntu
  * 22.04's could not even parse the other bundles.
@@ -106,6 +146,7 @@ export function agentOptions() {
 export function launcherOptions() {
   return {
     ...bundleOptions('src/cli/main.ts'),
+    entryPoints: { murmur: 'src/cli/main.ts', 'murmur-warm-up': WARM_UP_ENTRY },
     splitting: false,
     inject: ['scripts/node-version.mjs'],
     target: 'node12.20',
@@ -158,7 +199,7 @@ export function gossipEntryOptions() {
  * @param {import('esbuild').PluginBuild} build
  */
 function externalizeEntryBundles(build) {
-  const files = { './agent-main.js': AGENT_FILE, './run.js': COMMANDS_FILE }
+  const files = { '../agent-main.js': AGENT_FILE, './run.js': COMMANDS_FILE }
   for (const [path, file] of Object.entries(files))
     build.onResolve({ filter: /./ }, (request) =>
       request.path === path ? { path: `./${file}.js`, external: true } : null,

@@ -5,6 +5,7 @@ import { msg, setting } from '../base/message.js'
 import { errorMessage } from '../base/error-details.js'
 import { AdvisedError } from '../agent/advised-error.js'
 import { OperatorError } from '../agent/failure.js'
+import { importModule } from '../agent/system/import-module.js'
 import type { Agent } from './agent.js'
 
 /** The default export of the application module. */
@@ -12,7 +13,7 @@ export type Application = (agent: Agent) => unknown
 
 /** @throws {OperatorError} program.missing */
 export async function loadApplication(path: string): Promise<Application> {
-  const module = await importModule(pathToFileURL(resolve(path)).href).catch((error: unknown) => {
+  const module = await importObject(pathToFileURL(resolve(path)).href).catch((error: unknown) => {
     const message = `Cannot load the application module ${path}: ${errorMessage(error)}.`
     throw new OperatorError(
       'program.missing',
@@ -80,8 +81,8 @@ function isAgentError(error: unknown): boolean {
   return error instanceof OperatorError || error instanceof AdvisedError
 }
 
-async function importModule(url: string): Promise<{ readonly default?: unknown }> {
-  const module: unknown = await import(url)
+async function importObject(url: string): Promise<{ readonly default?: unknown }> {
+  const module = await importModule(url)
   return typeof module === 'object' && module !== null ? module : {}
 }
 

@@ -112,7 +112,7 @@ const sublayers: Readonly<Record<string, readonly string[]>> = {
     ...['system', 'events', 'keys', 'configuration', 'disk', 'net', 'health'],
     ...['joining', 'api', 'process', 'runtime'],
   ],
-  'src/cli': ['terminal', 'client', 'layout', 'queries', 'changes'],
+  'src/cli': ['terminal', 'client', 'layout', 'queries', 'changes', 'code-cache'],
 }
 
 /**

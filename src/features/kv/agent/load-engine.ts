@@ -4,6 +4,7 @@ import { pathToFileURL } from 'node:url'
 import { errorMessage } from '../../../base/error-details.js'
 import { OperatorError } from '../../../agent/failure.js'
 import { parseEngineSocketPath } from '../../../agent/configuration/settings.js'
+import { importModule } from '../../../agent/system/import-module.js'
 import { SocketEngine } from './socket-engine.js'
 import type { OpenEngine } from '../../../base/storage.js'
 import type { NamedEngine } from './open-storage.js'
@@ -22,7 +23,7 @@ export async function loadEngine(name: string): Promise<NamedEngine> {
 }
 
 async function importEngineModule(path: string): Promise<OpenEngine> {
-  const found: unknown = await import(pathToFileURL(resolve(path)).href).catch((error: unknown) => {
+  const found = await importModule(pathToFileURL(resolve(path)).href).catch((error: unknown) => {
     throw createLoadError(
       path,
       errorMessage(error),
