@@ -1,5 +1,6 @@
 /** The removal of a permanently lost datacenter, with and without a surviving ring quorum. */
 import { expect, test } from '@jest/globals'
+import { restoreRing } from '../../../src/cluster/changes/wire/durable-ring.js'
 import { removeDatacenter } from '../../../simulations/data/removal-episode.js'
 import type { VirtualHost } from '../../../simulations/host.js'
 import { serveChange } from '../../../src/agent/api/changes.js'
@@ -111,7 +112,10 @@ test('a fenced survivor lends the returning side no quorum, and waits for a surv
 
   world.start(second, world.seedsOf(second))
   waitForRingRecord(world, [first, second], ({ members }) => members.length === 2)
-  expect(getRingRecord(returning).generation).toBe(0)
+  // It may have learned of its removal already, and stopped.
+  expect(restoreRing(returning.disk)).toMatchObject({
+    ring: { record: { record: { generation: 0 } } },
+  })
 })
 
 test('without a quorum, a dry run of remove points to the removal of the datacenter, which needs consent', () => {
