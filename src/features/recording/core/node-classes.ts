@@ -83,6 +83,7 @@ export { RemovalTargets } from '../../../cluster/changes/requests/removal-reques
 export { RequestHistory } from '../../../cluster/changes/requests/request-history.js'
 export { ChangeRequests } from '../../../cluster/changes/requests/requests.js'
 export { AutomaticRules } from '../../../cluster/changes/rules/rules.js'
+export { EarlyMessages } from '../../../cluster/locks/early-messages.js'
 export { LockProposer } from '../../../cluster/locks/proposer.js'
 export { LeaseWatcher } from '../../../cluster/locks/lease-watcher.js'
 export { Lease } from '../../../cluster/locks/lease.js'
