@@ -1,5 +1,5 @@
 /** Derives a member's status from a view, and finds the members that a user refers to. */
-import { matchesAddress } from '../base/address.js'
+import { matchesAddress, splitAddress } from '../base/address.js'
 import type { HostId } from './identity.js'
 import type { MemberView } from './view.js'
 
@@ -45,9 +45,12 @@ export function findMatchingNodes<N extends NodeIdentifiers>(
 ): readonly N[] {
   const byId = nodes.filter(({ hostId }) => hostId === reference.toLowerCase())
   if (byId.length > 0) return byId
-  const matches = nodes.filter(
-    ({ name, address = '' }) => name === reference || matchesAddress(address, reference),
-  )
+  const hasName = ({ name }: N): boolean => name === reference
+  const hasAddress = ({ address = '' }: N): boolean => matchesAddress(address, reference)
+  // A node that is named after its own IP address is not confused with others on its host.
+  const isNamedAfterHost =
+    splitAddress(reference) === undefined && nodes.some((node) => hasName(node) && hasAddress(node))
+  const matches = nodes.filter((node) => hasName(node) || (!isNamedAfterHost && hasAddress(node)))
   const current = matches.filter(({ gone = null, isRingMember }) => gone === null || isRingMember)
   return current.length > 0 ? current : matches
 }

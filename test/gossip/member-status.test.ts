@@ -26,3 +26,11 @@ test("a name that is another node's address matches both nodes", () => {
   const nodes = [NODE, { hostId: 'b2', name: '10.0.0.1', address: '10.0.0.2:7946' }]
   expect(findMatchingNodes(nodes, '10.0.0.1')).toEqual(nodes)
 })
+
+test.each([null, 'replaced'] as const)(
+  'the name of a node that is named after its IP address selects no other node there (gone: %s)',
+  (gone) => {
+    const named = { hostId: 'b2', name: '10.0.0.1', address: '10.0.0.1:7947', gone }
+    expect(findMatchingNodes([NODE, named], '10.0.0.1')).toEqual([named])
+  },
+)
