@@ -107,6 +107,18 @@ test('a recovery probes the address at which a member was last seen, not the one
 
   await moved.stop('now')
   await start('other', { bind: joinedAt, dataDir: join(base, 'other') })
+  // That address also selects a survivor. A host that all members share selects none.
+  const preview = async (survivors: string) => {
+    const context = new FakeContext()
+    const flags = ['--data-dir', join(base, 'n1'), '--survivors', survivors, '--out', recoveryFile]
+    return { code: await runCli(['cluster', 'recover', ...flags], context), out: context.out.text }
+  }
+  const byName = await preview('n1')
+  expect(byName.out).toContain('n3')
+  expect(await preview(n1.address)).toEqual(byName)
+  expect(await preview(`n1,${bind}`)).toEqual(await preview('n1,n2'))
+  for (const survivors of [`n1,${joinedAt}`, '127.0.0.1'])
+    expect(await preview(survivors)).toEqual({ code: 2, out: '' })
   expect(await recoverN1()).toBe(0)
 })
 
