@@ -14,6 +14,8 @@ import { coreAgentSettings } from '../agent/configuration/settings.js'
 import { clusterSettings } from '../cluster/cluster-settings.js'
 import { SETTING_VALUE_BYTES } from '../cluster/record/fields.js'
 import { ringSettings } from '../cluster/ring-settings.js'
+import { LOCAL_LIMITS } from '../agent/configuration/uniform-settings.js'
+import { formatList } from '../base/format-list.js'
 import { gossipSettings } from '../gossip/settings.js'
 
 type SettingsTable = Readonly<Record<string, Setting>>
@@ -92,12 +94,13 @@ agent, until it restarts.
 
 The defaults are those of the \`lan\` profile; \`calm\` and \`wan\` override some of them. Give all agents
 the same profile and values. ${command('info').text} shows those in effect, and ${command('doctor').text} reports a difference.
+Only ${formatList(LOCAL_LIMITS.map((name) => `\`${name}\``))} may differ.
 
 ${renderAgentTable(gossipSettings)}
 
 ## Ring changes
 
-Give all agents the same values. They are shown and compared like those above.
+These are shown and compared like those above.
 
 ${renderAgentTable(ringSettings)}
 

@@ -5,7 +5,12 @@
  */
 import { BoundedMap } from '../../base/bounded-map.js'
 import { findMetadataValue, SETTINGS_METADATA_KEY } from '../../base/metadata-keys.js'
-import { documentedName, resolveOverrides, type Setting } from '../../base/settings.js'
+import {
+  documentedName,
+  documentedNames,
+  resolveOverrides,
+  type Setting,
+} from '../../base/settings.js'
 import { encodeUtf8, readUtf8 } from '../../base/utf8.js'
 import { createGossipSettings, type Profile } from '../../gossip/settings.js'
 import type { MemberView } from '../../gossip/view.js'
@@ -15,6 +20,14 @@ import { agentSettings } from './settings.js'
 export const uniformSettings = Object.fromEntries(
   Object.entries<Setting>(agentSettings).filter(([, { uniform }]) => uniform),
 )
+
+/**
+ * Limits on what one agent stores. They are gossiped and shown like the others, but may differ: the
+ * advice for an exceeded limit is to raise it on that agent.
+ */
+export const LOCAL_LIMITS: readonly string[] = ['maxMetadataBytes', 'historyEpochs', 'historyBytes']
+
+const UNIFORM_NAMES: ReadonlySet<string> = new Set(documentedNames(uniformSettings))
 
 /** Values by documented name. */
 type UniformValues = Readonly<Record<string, string | number | boolean>>
@@ -70,13 +83,15 @@ export function findMemberSettings({
 }
 
 function parseSettings(text: string): MemberSettings | undefined {
-  const pairs = [...text.matchAll(/(\w+)=(\S*)/g)].map(
-    ([, name = '', value]) => [name, value] as const,
-  )
+  // Unknown names are dropped first, because suggesting a correction for each would take long.
+  const pairs = text.split(' ').flatMap((pair) => {
+    const [name = '', value = ''] = pair.split('=', 2)
+    return UNIFORM_NAMES.has(name) ? [[name, value] as const] : []
+  })
   const { values, problems } = resolveOverrides(uniformSettings, Object.fromEntries(pairs))
-  const changed = pickByName(values)
   // A value that this version rejects would otherwise count as the default.
-  if (problems.some(({ setting }) => Object.hasOwn(changed, setting))) return undefined
+  if (problems.length > 0) return undefined
+  const changed = pickByName(values)
   const { choices, default: defaultProfile } = agentSettings.profile
   return { profile: choices.find((each) => each === changed['profile']) ?? defaultProfile, changed }
 }

@@ -3,6 +3,7 @@ import { expect, test } from '@jest/globals'
 import { configurationOf } from '../../../src/agent/configuration/configuration.js'
 import {
   encodeUniformSettings,
+  LOCAL_LIMITS,
   uniformSettings,
 } from '../../../src/agent/configuration/uniform-settings.js'
 import { SETTINGS_METADATA_KEY } from '../../../src/base/metadata-keys.js'
@@ -43,7 +44,7 @@ function chooseOtherValue(setting: Setting): unknown {
   return setting.kind === 'flag' ? !setting.default : 'wan'
 }
 
-test('the profile and all protocol settings are compared', () => {
+test('the profile and all protocol settings are gossiped', () => {
   const keys = ['profile', ...Object.keys(gossipSettings), ...Object.keys(ringSettings)]
   expect(Object.keys(uniformSettings).sort()).toEqual(keys.sort())
 })
@@ -51,6 +52,7 @@ test('the profile and all protocol settings are compared', () => {
 test('each setting that is wrong or missing on one node is named, with the value that fixes it', () => {
   for (const [key, declaration] of Object.entries(uniformSettings)) {
     const setting = documentedName(key, declaration)
+    if (LOCAL_LIMITS.includes(setting)) continue
     const values = [declaration.default, chooseOtherValue(declaration)]
     for (const [usual, odd] of [values, values.toReversed()]) {
       const common = { [setting]: usual }
@@ -87,6 +89,13 @@ test.each<[string, (Settings | string | null)[], object[]]>([
   ['older agents do not outvote the others', [null, null, PATIENT], []],
   ['a setting of a later version is skipped', [PATIENT, 'phiThreshold=12 future=1'], []],
   ['an agent with an unreadable value is unknown', [PATIENT, PATIENT, 'phiThreshold=99'], []],
+  [
+    'the limits on what one agent stores may differ',
+    [{}, {}, { maxMetadataBytes: 131_072, historyEpochs: 1024, historyBytes: 4_000_000 }],
+    [],
+  ],
+  ['a name is not matched by its ending', [{}, {}, 'future.phiThreshold=12'], []],
+  ['a long value without a setting is skipped', [{}, {}, 'x'.repeat(32_768)], []],
   ['in a tie, the default is the mistake', [{}, PATIENT], [{ nodes: ['n1'], usualValue: '12' }]],
   ['agents with one value share a finding', [{}, {}, PATIENT, PATIENT], [{ nodes: ['n1', 'n2'] }]],
   [
@@ -104,6 +113,13 @@ test.each<[string, (Settings | string | null)[], object[]]>([
   ],
 ])('%s', (_, agents, evidence) => {
   expect(compare(...agents).map((finding) => finding.evidence)).toMatchObject(evidence)
+})
+
+test('the finding lasts while a setting is changed agent by agent, and then ends', () => {
+  const counts = [0, 1, 2, 3, 4].map(
+    (done) => compare(...[0, 1, 2, 3].map((i) => (i < done ? PATIENT : {}))).length,
+  )
+  expect(counts).toEqual([0, 1, 1, 1, 0])
 })
 
 test('an agent that is down is not compared, and agents without a ring are', () => {

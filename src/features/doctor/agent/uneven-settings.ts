@@ -2,6 +2,7 @@
 import {
   findMemberSettings,
   getUniformDefaults,
+  LOCAL_LIMITS,
   type MemberSettings,
 } from '../../../agent/configuration/uniform-settings.js'
 import type { AdvisedStep } from '../../../base/advice.js'
@@ -41,7 +42,7 @@ export function checkUnevenSettings(gossipView: GossipView, ring: RingView): Fin
   const byProfile = groupByValue(agents, 'profile')
   const alike = byProfile[0]?.agents ?? []
   const names = new Set(alike.flatMap(({ changed }) => Object.keys(changed)))
-  names.delete('profile')
+  for (const name of ['profile', ...LOCAL_LIMITS]) names.delete(name)
   const comparisons = [byProfile, ...[...names].sort().map((name) => groupByValue(alike, name))]
   return comparisons.flatMap(([usual, ...others]) =>
     usual === undefined ? [] : others.map((group) => createUnevenFinding(group, usual, view, ring)),
