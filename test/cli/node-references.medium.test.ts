@@ -98,10 +98,14 @@ beforeAll(async () => {
 })
 afterAll(() => api.close())
 
-async function run(line: string, changes: Parameters<typeof createCluster>[0] = {}) {
+async function run(
+  line: string,
+  changes: Parameters<typeof createCluster>[0] = {},
+  apiVariable = api.address,
+) {
   cluster = createCluster(changes)
   const context = new FakeContext()
-  context.env['MURMUR_API'] = api.address
+  context.env['MURMUR_API'] = apiVariable
   const code = await runCli(line.split(' '), context)
   return { code, text: context.out.text + context.err.text, submitted: cluster.submitted }
 }
@@ -143,7 +147,8 @@ describe.each(Object.values(USES))('murmur %s', (line, role) => {
 
   test.each(twinStates)('refuses what also fits a node that is %j', async (twinState) => {
     const twinAttributes = { ...twinState, name: 'db1', address: '127.0.9.1:7947' }
-    for (const reference of ['db1', '127.0.9.1']) {
+    // As a filter, a name selects all nodes that have it.
+    for (const reference of line.startsWith('locks') ? ['127.0.9.1'] : ['db1', '127.0.9.1']) {
       const { code, text, submitted } = await runFor(reference, twinAttributes)
       expect({ code, submitted }).toEqual({ code: 1, submitted: [] })
       for (const name of [target, twin]) expect(text).toContain(hostIdFor(name))
@@ -152,6 +157,32 @@ describe.each(Object.values(USES))('murmur %s', (line, role) => {
       await runFor(hostIdFor(target), twinAttributes),
     )
   })
+})
+
+test.each([UP, DOWN, STOPPED])(
+  '`locks --holder` lists the locks for a name that a node shares which is %j',
+  async (state) => {
+    const { code, text } = await run('locks --holder n4 --json', { n5: { ...state, name: 'n4' } })
+    expect([code, text]).toEqual([0, expect.stringContaining(hostIdFor('n4'))])
+  },
+)
+
+test.each([
+  ['changes', { kind: 'leave', node: 'n4' }, 404],
+  ['changes', { kind: 'remove', nodes: ['n4'] }, 404],
+  ['changes', { kind: 'reweight', node: 'n4', weight: 2 }, 404],
+  ['changes', { kind: 'replace', node: 'n4', by: 'n1' }, 404],
+  ['changes', { kind: 'replace', node: 'n6', by: 'n8' }, 404],
+  ['changes', { kind: 'forget', node: 'n8' }, 409],
+  ['datacenters/remove', { datacenters: ['dc2'], alsoRemove: ['n4'] }, 404],
+])('an ambiguous name in POST /v1/%s %j has the released status %i', async (path, body, status) => {
+  cluster = createCluster({ n5: { name: 'n4' }, n9: { name: 'n8' } })
+  const request = { method: 'POST', body: JSON.stringify(body) }
+  const response = await fetch(`http://${api.address}/v1/${path}`, request)
+  expect([response.status, await response.json()]).toMatchObject([
+    status,
+    { error: { code: 'node.ambiguous' } },
+  ])
 })
 
 test("a member's former name selects it only while no node has that name", async () => {
@@ -204,6 +235,12 @@ test('every command that stops or removes something rejects an empty --api', asy
         { code: 2, text: expect.stringContaining('--api is empty'), submitted: [] },
       ])
   }
+})
+
+test('`decommission` rejects an empty MURMUR_API if that would choose the node', async () => {
+  const rejected = await run('decommission --dry-run', {}, '')
+  expect(rejected).toMatchObject({ code: 2, text: expect.stringContaining('MURMUR_API') })
+  expect((await run(`decommission --api ${api.address}`, {}, '')).submitted).toHaveLength(1)
 })
 
 test('a query with an empty --api contacts the default agent', async () => {

@@ -18,7 +18,12 @@ import { withoutGossipOnly } from '../../gossip/gossip-only.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { GossipView, MemberView } from '../../gossip/view.js'
 import { parseReplication, type Replication } from '../../ring/replication.js'
-import { resolveRingMember, resolveRingMembers, selectOnlyMatch } from './resolve-node.js'
+import {
+  AMBIGUOUS_CHANGE_STATUS,
+  resolveRingMember,
+  resolveRingMembers,
+  selectOnlyMatch,
+} from './resolve-node.js'
 import { errorResponse } from './error-response.js'
 import type { ApiSources } from './sources.js'
 import { HttpResponse } from './http-response.js'
@@ -121,7 +126,8 @@ function resolveReplacementNode(
   const nonMembers = liveMatches.filter(
     ({ hostId }) => findRingMember(record, hostId) === undefined,
   )
-  const replacement = selectOnlyMatch(nonMembers.length > 0 ? nonMembers : liveMatches, reference)
+  const candidates = nonMembers.length > 0 ? nonMembers : liveMatches
+  const replacement = selectOnlyMatch(candidates, reference, AMBIGUOUS_CHANGE_STATUS)
   if (replacement instanceof HttpResponse) return replacement
   if (replacement === undefined) {
     const message = `No live node matches ${reference}.`

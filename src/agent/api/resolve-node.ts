@@ -9,6 +9,9 @@ import { HttpResponse } from './http-response.js'
 import { errorResponse } from './error-response.js'
 import type { ApiSources } from './sources.js'
 
+/** The status of `node.ambiguous` for the nodes of a ring change, as released. Elsewhere it is 409. */
+export const AMBIGUOUS_CHANGE_STATUS = 404
+
 export interface KnownNode extends Pick<
   MemberView,
   'hostId' | 'name' | 'address' | 'gone' | 'liveness'
@@ -53,7 +56,7 @@ export function resolveRingMember(reference: string, sources: ApiSources): HostI
     known.length > 0
       ? known.filter(({ isRingMember }) => isRingMember)
       : findByFormerName(reference, sources)
-  const member = selectOnlyMatch(matches, reference)
+  const member = selectOnlyMatch(matches, reference, AMBIGUOUS_CHANGE_STATUS)
   if (member === undefined) return rejectUnknownNode(`The ring has no member ${reference}.`)
   return member instanceof HttpResponse ? member : member.hostId
 }
@@ -81,11 +84,12 @@ export function resolveRingMembers(
 export function selectOnlyMatch<N extends Pick<KnownNode, 'hostId' | 'name' | 'address'>>(
   matches: readonly N[],
   reference: string,
+  status = 409,
 ): N | HttpResponse | undefined {
   if (matches.length <= 1) return matches[0]
   const nodes = matches.map(({ hostId, name, address }) => `${hostId} (${name} at ${address})`)
   const message = `${matches.length} nodes match ${reference}: ${nodes.join(', ')}.`
-  return errorResponse(409, 'node.ambiguous', message, 'Use a host ID instead.')
+  return errorResponse(status, 'node.ambiguous', message, 'Use a host ID instead.')
 }
 
 function rejectUnknownNode(message: string): HttpResponse {

@@ -6,6 +6,7 @@ import { InvalidArgumentError, Option, type Command } from 'commander'
 import { apiOption, jsonOption, rejectEmptyApi, type QueryOptions } from '../query-options.js'
 import type { ChangeBody } from '../../client/request-schemas.js'
 import type { CommandContext } from '../command-context.js'
+import { usageError } from '../failure.js'
 import { addDeprecatedCommands, addRenamedOption } from '../deprecated-names.js'
 import type { SettingOptions } from './agent-settings.js'
 import type { ChangeOptions } from './changes.js'
@@ -108,6 +109,9 @@ function addMemberCommands(program: Command, context: CommandContext): void {
     .option('--force', 'proceed even if fewer nodes or racks than replicas remain')
     .addHelpText('after', DECOMMISSION_NOTES)
     .action((nodes: string[], options: ChangeOptions & { force?: true }) => {
+      // An empty variable otherwise counts as unset. Here it would choose the node to remove for good.
+      if (nodes.length === 0 && options.api === undefined && context.env['MURMUR_API'] === '')
+        throw usageError('MURMUR_API is empty, so nothing was done. Name the node to decommission.')
       // Agents of released versions know only `node`.
       const who = nodes.length > 1 ? { nodes } : { node: nodes[0] }
       const force = options.force === true

@@ -55,14 +55,15 @@ export function createLockReportHandlers(locks: AgentLocks, sources: ApiSources)
 }
 
 /**
- * Returns the filter for a holder, or an error response if it is ambiguous. A name is kept, so that a
- * watch also follows a node that starts later under that name.
+ * Returns the filter for a holder, or an error response if an address is ambiguous. A name is kept: it
+ * selects the locks of all nodes that have it, including one that starts during a watch.
  */
 function resolveHolder(reference: string, sources: ApiSources): string | HttpResponse {
   if (reference === '') return reference
-  const node = selectOnlyMatch(findMatchingNodes(listKnownNodes(sources), reference), reference)
-  if (node instanceof HttpResponse) return node
-  return node === undefined || node.name === reference ? reference : node.hostId
+  const matches = findMatchingNodes(listKnownNodes(sources), reference)
+  if (matches.some(({ name }) => name === reference)) return reference
+  const node = selectOnlyMatch(matches, reference)
+  return node instanceof HttpResponse ? node : (node?.hostId ?? reference)
 }
 
 function respondOk(body: object): HttpResponse {
