@@ -14,6 +14,7 @@ import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import {
   findBannedNode,
   getKeyspaceLabel,
+  getRingVoters,
   type RingRecord,
 } from '../../src/cluster/record/record.js'
 import { createRequestCancellation } from '../../src/cluster/changes/requests/cancel-requests.js'
@@ -218,10 +219,13 @@ export class RingChecks implements ClientObserver, RingCheckContext {
   onSend(host: VirtualHost, bytes: Uint8Array): void {
     const message = isRingMessage(bytes) ? decodeRingMessage(bytes) : undefined
     const now = this.now()
-    if (message === undefined) this.reportBudgetViolation(host, this.work.recordMessage(host, now))
-    else if (message.body.kind === 'prepare')
-      this.reportBudgetViolation(host, this.work.recordBallot(host, message.head.epoch, now))
     const parent = message && this.chainChecks.agreed[message.head.epoch - 1]
+    if (message === undefined) this.reportBudgetViolation(host, this.work.recordMessage(host, now))
+    else if (message.body.kind === 'prepare') {
+      const recipients = parent && getRingVoters(parent.record).length - 1
+      const excess = this.work.recordBallot(host, message.head.epoch, now, recipients)
+      this.reportBudgetViolation(host, excess)
+    }
     if (message === undefined || parent?.digest !== message.head.digest) return
     const body = expandPaxosMessage(message.body, parent)
     if (body === undefined)

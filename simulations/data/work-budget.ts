@@ -12,8 +12,13 @@ interface Budget {
   readonly window: Millis
 }
 
-/** Ballots for the successor of one record. Even runs with every fault need fewer than ten. */
+/**
+ * Prepare messages for the successor of one record. Even runs with every fault need fewer than ten
+ * ballots.
+ */
 const BALLOT_BUDGET: Budget = { limit: 60, window: 60_000 }
+/** A ballot prepares every other voter. In a larger ring it costs no more than this many messages. */
+const MAX_BALLOT_COST = 4
 /**
  * Data-plane messages for clients, streaming and repair. With the few clients of a run, 200 is
  * already high.
@@ -41,12 +46,15 @@ export class WorkBudget {
   private readonly streamed = new Map<string, BudgetUsage>()
 
   /**
-   * Counts a ballot for the successor of this epoch.
+   * Counts a prepare message for the successor of this epoch.
+   * @param recipients the number of voters to which the ballot sends one
    * @returns a violation if that exhausts the budget
    */
-  recordBallot(host: VirtualHost, epoch: number, now: Millis): string | undefined {
-    if (!consumeBudget(this.ballots, host, { scope: epoch, now }, BALLOT_BUDGET)) return undefined
-    return `begins ${BALLOT_BUDGET.limit} ballots after epoch ${epoch} within ${BALLOT_BUDGET.window} ms`
+  recordBallot(host: VirtualHost, epoch: number, now: Millis, recipients = 1): string | undefined {
+    const cost = Math.min(1, MAX_BALLOT_COST / recipients)
+    if (!consumeBudget(this.ballots, host, { scope: epoch, now }, BALLOT_BUDGET, cost))
+      return undefined
+    return `begins too many ballots after epoch ${epoch} within ${BALLOT_BUDGET.window} ms`
   }
 
   /**
