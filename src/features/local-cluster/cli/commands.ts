@@ -63,7 +63,7 @@ export class LocalCommands {
   async pause(names: readonly string[]): Promise<void> {
     await this.changePaused(names, true)
     const dirFlag = formatDirFlag(this.dir, this.context.cwd)
-    const resume = `\`${getInvocationName()} local resume ${names.join(' ')}${dirFlag}\``
+    const resume = `\`${getInvocationName()} local resume ${[...new Set(names)].join(' ')}${dirFlag}\``
     const watch = this.formatQuery('failuredetector --watch')
     if (listActiveAgents(this.dir).length > 0)
       this.printSentence(`The other nodes now get no reply, so phi rises; see ${watch}.`)

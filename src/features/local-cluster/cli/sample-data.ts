@@ -20,6 +20,7 @@ const VALUE_BYTES = 8192
 /** A request may have 1 MiB. */
 const ROWS_PER_BATCH = 100
 const POLL_MS = 50
+/** Generous, because repeating a write would only add to the load of a busy machine. */
 const TIMEOUT_MS = 30_000
 
 export const SAMPLE_DESCRIPTION = `The keyspace ${KEYSPACE} has the rows row1 to row${ROW_COUNT}, of ${formatBytes(VALUE_BYTES)} each.`
@@ -54,7 +55,7 @@ export async function writeSampleData(
     { length: ROW_COUNT / ROWS_PER_BATCH },
     (_, i) => i * ROWS_PER_BATCH + 1,
   )
-  await Promise.all(firstRows.map((first) => retry(() => writeBatch(url, first))))
+  await Promise.all(firstRows.map((first) => retry(() => writeBatch(url, first, stop))))
   if (!stop.aborted) await markWritten(dir)
 }
 
@@ -69,20 +70,24 @@ async function requestKeyspace(url: string): Promise<void> {
   await callAgent(url, 'POST /v1/changes', { body })
 }
 
+/** A replica that lacks the epoch would reject the rows, which would then be sent again. */
 async function checkKeyspaceKnown(url: string): Promise<void> {
-  const { keyspaces } = await callAgent(url, 'GET /v1/cluster', {})
-  if (keyspaces.every(({ name }) => name !== KEYSPACE))
-    throw new CommandFailure('The ring has not created the keyspace yet.')
+  const { keyspaces, agreed } = await callAgent(url, 'GET /v1/cluster', {})
+  if (!agreed || keyspaces.every(({ name }) => name !== KEYSPACE))
+    throw new CommandFailure('Not all nodes know the keyspace yet.')
 }
 
-async function writeBatch(url: string, first: number): Promise<void> {
+async function writeBatch(url: string, first: number, stop: AbortSignal): Promise<void> {
   const put = Array.from({ length: ROWS_PER_BATCH }, (_, i): [string, string] => [
     `row${first + i}`,
     // Random, because the store would compress a pattern to almost nothing.
     randomBytes((VALUE_BYTES * 3) / 4).toString('base64'),
   ])
-  const input = { keyspace: KEYSPACE, level: 'ALL', body: { put } }
-  const { results } = await callAgent(url, 'POST /v1/kv/:keyspace', input)
+  const input = { keyspace: KEYSPACE, level: 'ALL', timeout: TIMEOUT_MS, body: { put } }
+  const { results } = await callAgent(url, 'POST /v1/kv/:keyspace', input, {
+    timeoutMs: TIMEOUT_MS,
+    signal: stop,
+  })
   const failed = results.filter((result) => 'error' in result).length
   if (failed > 0) throw new CommandFailure(`${failed} rows were not stored by all their replicas.`)
 }
