@@ -87,7 +87,9 @@ async function measureStart(): Promise<number> {
   const times: number[] = []
   for (let i = 0; i < STARTS; i++) {
     const flags = listFlags(`alone${i}`, await freePort())
-    const agent = spawn(process.execPath, ['dist/murmur.js', 'agent', ...flags])
+    // With any `NODE_OPTIONS`, an agent uses no code cache.
+    const env = { ...process.env, NODE_OPTIONS: '--no-deprecation' }
+    const agent = spawn(process.execPath, ['dist/murmur.js', 'agent', ...flags], { env })
     let log = ''
     const isReady = new Promise<void>((resolve, reject) => {
       for (const output of [agent.stdout, agent.stderr])

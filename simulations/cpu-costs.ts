@@ -5,7 +5,7 @@ import { toMicros, type Micros } from './clock.js'
 
 /** Measured on real agents by `bench/cpu-costs.ts`. */
 export const AGENT_CPU_COSTS_US = {
-  /** Starting the process, until it opens its sockets. */
+  /** Starting the process without a code cache, until it opens its sockets. */
   start: 330_000,
   /** Handling any input, such as a message or a timer. */
   step: 360,
