@@ -1,8 +1,6 @@
 /** Computes the figures of a dry run: the resulting ownership, and the data to be streamed. */
 import { getOrCompute } from '../../../base/cache.js'
-import { groupBy } from '../../../base/group-by.js'
 import type { HostId } from '../../../gossip/identity.js'
-import { getOwnership } from '../../../ring/ownership.js'
 import { getPlacement, type Placement } from '../../../ring/placement.js'
 import { aggregateFlows, buildNodePlans, type Flow } from '../../../ring/plan.js'
 import { listImportedRanges } from '../../../ring/prefill.js'
@@ -30,7 +28,8 @@ import {
   type RecordKeyspace,
   type RingRecord,
 } from '../../record/record.js'
-import { hashKeyspace, type MemberLoad } from '../wire/load-metadata.js'
+import type { MemberLoad } from '../wire/load-metadata.js'
+import { estimateKeyspaceBytes, type KeyspaceSizes } from './keyspace-sizes.js'
 
 /** The result of a dry run. The API returns it as JSON, so the field names are frozen. */
 export interface ChangePreview {
@@ -87,9 +86,6 @@ interface KeyspacePlan {
   readonly old: Placement
   readonly flows: readonly Flow[]
 }
-
-/** The bytes in one full replica of each keyspace. */
-type KeyspaceSizes = ReadonlyMap<RecordKeyspace, number>
 
 /**
  * Computes the ownership and streaming figures for a dry run.
@@ -274,47 +270,4 @@ function computeRefillFlows(
     for (const { target, share } of computeMoveRefills(after, move, keyspace))
       shares.set(target.id, (shares.get(target.id) ?? 0) + share)
   return [...shares].map(([to, share]) => ({ from: 'replicas', to: getName(to), share }))
-}
-
-/**
- * Estimates the bytes in one full replica of each keyspace. Where a node publishes no size for some
- * keyspaces, they are assumed to be equally large. An owner that publishes no load, such as one
- * that has long been down, is assumed to be like the others, and the estimate is not complete.
- */
-function estimateKeyspaceBytes(
-  plans: readonly KeyspacePlan[],
-  loads: ReadonlyMap<HostId, MemberLoad>,
-): { readonly estimates: KeyspaceSizes; readonly isComplete: boolean } {
-  const holdings = plans.flatMap(({ keyspace, old }) => {
-    const { effective } = getOwnership(old)
-    const hash = hashKeyspace(keyspace)
-    return old.ring.members
-      .map(({ id }, i) => ({
-        hostId: id,
-        keyspace,
-        hash,
-        share: effective[i] ?? 0,
-      }))
-      .filter(({ share }) => share > 0)
-  })
-  const known = holdings.filter(({ hostId }) => loads.has(hostId))
-  const knownShares = new Map<RecordKeyspace, number>()
-  for (const { keyspace, share } of known)
-    knownShares.set(keyspace, (knownShares.get(keyspace) ?? 0) + share)
-  const estimates = new Map<RecordKeyspace, number>()
-  for (const [hostId, held] of groupBy(known, (holding) => holding.hostId)) {
-    const load = loads.get(hostId)
-    if (load === undefined) continue
-    const listedBytes = [...(load.keyspaces?.values() ?? [])].reduce((sum, size) => sum + size, 0)
-    const unlistedShare = sumShares(held.filter(({ hash }) => load.keyspaces?.has(hash) !== true))
-    for (const { keyspace, hash, share } of held) {
-      const bytes =
-        load.keyspaces?.get(hash) ?? ((load.bytes - listedBytes) * share) / unlistedShare
-      estimates.set(
-        keyspace,
-        (estimates.get(keyspace) ?? 0) + bytes / (knownShares.get(keyspace) ?? 1),
-      )
-    }
-  }
-  return { estimates, isComplete: known.length > 0 && known.length === holdings.length }
 }
