@@ -497,6 +497,16 @@ groups:
           runbook: docs/runbook.md#ringuneven
           agents: '{{ $value }}'
 
+      - alert: data.uneven
+        expr: count by (cluster, node, grave) (murmur_findings{code="data.uneven"})
+        for: 1d
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}the ring is not balanced for the keyspace that has the most data'
+          runbook: docs/runbook.md#datauneven
+          agents: '{{ $value }}'
+
       - alert: rack.small
         expr: count by (cluster, node, grave) (murmur_findings{code="rack.small"})
         for: 1h

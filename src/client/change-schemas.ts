@@ -314,6 +314,8 @@ const cluster = v.looseObject({
   ),
   banned: v.array(banned),
   keyspaces: v.array(keyspace),
+  /** The setting of that name. Null if it is unset, and absent from agents before 0.5.0. */
+  balanceKeyspace: v.nullish(v.string()),
 })
 
 const value = v.union([v.number(), v.boolean(), v.string()])

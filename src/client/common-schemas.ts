@@ -87,6 +87,7 @@ export const build = v.object({
 /** The replication by which `ownership` is counted. Agents before 0.4.0 report neither. */
 export const ownershipBasis = v.looseObject({
   keyspace: v.nullable(v.string()),
+  balancedFor: v.optional(v.string()),
   factors: v.pipe(
     v.array(v.object({ dc: v.nullable(v.string()), replicas: count, assumed: v.boolean() })),
     v.readonly(),

@@ -81,6 +81,14 @@ const status = v.looseObject({
   steps,
   // The number of critical findings of the doctor.
   grave: v.optional(count),
+  /** Null without a ring, and absent from agents before 0.5.0. */
+  balance: v.nullish(
+    v.looseObject({
+      measure: v.picklist(['data', 'ownership']),
+      fullest: v.string(),
+      imbalance: v.number(),
+    }),
+  ),
   phiThreshold,
 })
 

@@ -71,6 +71,14 @@ export const clusterSettings = {
     max: 604800,
     why: 'How long the ring must be unchanged before a pass starts.',
   },
+  balanceKeyspace: {
+    kind: 'text',
+    shape: 'KEYSPACE',
+    default: '',
+    why:
+      'The keyspace whose replicas joins and rebalances even out. If it is unset, they use the ' +
+      'highest replication factor of any keyspace. Dropping the keyspace unsets it.',
+  },
 } as const satisfies SettingDeclarations
 
 export type ClusterSettings = SettingValues<typeof clusterSettings>

@@ -45,6 +45,7 @@ const DELAYS: ReadonlyMap<string, string> = new Map(
     'ring.recovering': '1m',
     'rows.unconfirmed': '1m',
     'ring.uneven': '1d',
+    'data.uneven': '1d',
     'rack.small': '1h',
     'locks.frozen': '1m',
     // The finding itself lasts only about a minute.

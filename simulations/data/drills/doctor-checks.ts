@@ -16,6 +16,7 @@ import { describeRequest, findKeyPerRange, listRequests, type Probes } from './p
 const HARMLESS_CODES = new Set([
   ...LAYOUT_CODES,
   'ring.uneven',
+  'data.uneven',
   'clock.differs',
   'upgrade.unsupported',
 ])

@@ -13,6 +13,8 @@ import { createRangesReport } from '../../cluster/reports/ranges.js'
 import type { EncodedRecord } from '../../cluster/record/record-codec.js'
 import { findKeyspace, parseKeyspace, type Keyspace } from '../../cluster/keyspace.js'
 import { createRingStatus } from '../../cluster/reports/ring-status.js'
+import { getMemberLoads } from '../../cluster/changes/wire/load-metadata.js'
+import { describeBalance } from '../../cluster/reports/balance.js'
 import { createClusterStatus } from '../../cluster/reports/status.js'
 import { resolveKnownRing } from '../../cluster/reports/known-ring.js'
 import type { MemberView } from '../../gossip/view.js'
@@ -45,6 +47,7 @@ export function serveStatus(
       next: formatSteps(steps) || null,
       steps: steps.map(toApiStep),
       grave: countCritical(view, ring),
+      balance: ring.current ? describeBalance(ring.current.record, getMemberLoads(view)) : null,
       phiThreshold: view.phiThreshold,
       nodes: nodes.map((node) => ({ ...node, ...getMemberDetails(membersById.get(node.hostId)) })),
     }

@@ -10,7 +10,7 @@ import { compareNatural } from '../../base/natural-order.js'
 import { formatCount } from '../../base/quantity.js'
 import type { PreviewResponse } from '../../client/change-schemas.js'
 import type { OwnershipBasis } from '../../cluster/plan/balanced-ownership.js'
-import type { NodeStatus } from '../../cluster/reports/status.js'
+import type { ClusterStatus, NodeStatus } from '../../cluster/reports/status.js'
 
 type NodeShares = Pick<NodeStatus, 'owns' | 'ownsEffective' | 'ownership'>
 
@@ -43,6 +43,17 @@ export function formatOwnershipNote({ epoch, nodes, ownershipBasis }: OwnershipR
   return nodes.some(({ ownsEffective }) => ownsEffective === null)
     ? ['Note: keyspaces differ in replication. Name one to see its ownership.']
     : []
+}
+
+/** If all keyspaces have the same replication, the column Owns already shows the balance. */
+export function formatBalanceNote({ nodes, balance }: ClusterStatus): string[] {
+  if (!balance || nodes.every(({ ownsEffective }) => ownsEffective !== null)) return []
+  const ratio = `${balance.imbalance.toFixed(2)} times its fair share`
+  return [
+    balance.measure === 'data'
+      ? `Balance by data: ${balance.fullest} stores ${ratio}, estimated from keyspace sizes.`
+      : `Balance by ownership: ${balance.fullest} owns ${ratio}. Keyspace sizes are tiny or unknown.`,
+  ]
 }
 
 interface OwnershipChanges {
@@ -98,9 +109,10 @@ function describeBasis(basis: OwnershipBasis, isProvisional = false): string {
   return `${counts.join(', ')} (${source})`
 }
 
-function describeSource({ keyspace, factors }: OwnershipBasis): string {
+function describeSource({ keyspace, balancedFor, factors }: OwnershipBasis): string {
   const assumed = factors.filter((factor) => factor.assumed).map(({ dc }) => dc)
   if (keyspace !== null) return assumed.length > 0 ? `assumed for ${keyspace}` : `as in ${keyspace}`
+  if (balancedFor !== undefined) return `balanced for ${balancedFor}`
   if (assumed.length === factors.length) return 'assumed without a keyspace'
   // Agents of version 0.4.0 assume a factor in a datacenter that no keyspace uses.
   const exception = `; assumed in ${assumed.join(', ')}, where none has replicas`

@@ -10,7 +10,13 @@ import type { Colours } from '../command-context.js'
 import { NO_COLOURS } from '../command-context.js'
 import { compareNatural } from '../../base/natural-order.js'
 import { formatNameList, formatWaitReasons } from './names.js'
-import { formatOwnershipNote, formatShare, getShownShare, hasEffectiveShares } from './ownership.js'
+import {
+  formatBalanceNote,
+  formatOwnershipNote,
+  formatShare,
+  getShownShare,
+  hasEffectiveShares,
+} from './ownership.js'
 import { formatPaddedTable } from './table.js'
 import { getReplicaLiveness, isStoreDown } from '../../base/store-status.js'
 import { tokenCountToWeight } from '../../ring/weight.js'
@@ -65,7 +71,11 @@ export function formatStatusTables(status: ClusterStatus, options: StatusOptions
 
 /** The sentences below the tables. */
 export function formatStatusFooter(status: ClusterStatus, options: StatusOptions): string[] {
-  return [...formatOwnershipNote(status), formatStatusSummary(status, options)]
+  return [
+    ...formatOwnershipNote(status),
+    ...formatBalanceNote(status),
+    formatStatusSummary(status, options),
+  ]
 }
 
 /**

@@ -15,6 +15,8 @@ import { DEFAULT_REPLICATION_FACTOR, getKeyspacePlacement, type Keyspace } from 
 export interface OwnershipBasis {
   /** The keyspace that was asked for, or null for the replication that the planner balances. */
   readonly keyspace: string | null
+  /** The `balanceKeyspace` setting, if it is set and no keyspace was asked for. */
+  readonly balancedFor?: string | undefined
   readonly factors: readonly {
     /** Null for SimpleStrategy, whose factor applies to the whole ring. */
     readonly dc: string | null
@@ -31,11 +33,31 @@ export interface ReplicaOwnership {
 }
 
 /**
+ * Returns the replications that the planner balances. If the operator chose a keyspace, the others
+ * count only in the datacenters where it has no replicas.
+ *
+ * @param replications those of all keyspaces
+ */
+export function selectBalancedReplications(
+  replications: readonly Replication[],
+  chosen: Replication | undefined,
+  dcs: readonly string[],
+): readonly Replication[] {
+  if (chosen === undefined) return replications
+  const otherDcs = [...new Set(dcs)].filter((dc) => findHighestFactor([chosen], dc) === 0)
+  if (otherDcs.length === 0) return [chosen]
+  const factors = otherDcs.map((dc) => {
+    return [dc, { all: findHighestFactor(replications, dc), transient: 0 }] as const
+  })
+  return [chosen, { kind: 'network', factors: new Map(factors) }]
+}
+
+/**
  * Returns the replication that the planner balances: in each datacenter, the highest replication
  * factor of any keyspace. It is SimpleStrategy if all keyspaces use that. A datacenter without
  * replicas gets the default factor, so that its tokens suit the first keyspace that uses it.
  *
- * @param replications those of all keyspaces
+ * @param replications the result of `selectBalancedReplications`
  */
 export function getBalancedReplication(
   replications: readonly Replication[],
@@ -48,20 +70,22 @@ export function getBalancedReplication(
  * Counts ownership by the balanced replication, except that a datacenter owns nothing if there are
  * keyspaces and none has replicas in it.
  *
- * @param replications those of all keyspaces
+ * @param replications the result of `selectBalancedReplications`
  */
 export function getBalancedOwnership(
   ring: Ring,
   replications: readonly Replication[],
+  balancedFor: string | undefined,
 ): ReplicaOwnership {
   const placement = getOwnershipPlacement(ring, replications)
-  return describeOwnership(placement, null, replications.length === 0)
+  const { basis, shares } = describeOwnership(placement, null, replications.length === 0)
+  return { basis: balancedFor === undefined ? basis : { ...basis, balancedFor }, shares }
 }
 
 /**
  * Returns the share that each member would own in a perfectly balanced ring.
  *
- * @param replications those of all keyspaces
+ * @param replications the result of `selectBalancedReplications`
  */
 export function getBalancedFairShares(
   ring: Ring,
@@ -83,7 +107,8 @@ export function getReplicaShares(placement: Placement): ReadonlyMap<HostId, numb
   return new Map(placement.ring.members.map(({ id }, i) => [id, at(effective, i)]))
 }
 
-function getOwnershipPlacement(ring: Ring, replications: readonly Replication[]): Placement {
+/** @param replications the result of `selectBalancedReplications` */
+export function getOwnershipPlacement(ring: Ring, replications: readonly Replication[]): Placement {
   const dcs = ring.members.map(({ dc }) => dc)
   const unusedFactor = replications.length === 0 ? DEFAULT_REPLICATION_FACTOR : 0
   return getPlacement(ring, mergeReplications(replications, dcs, unusedFactor))

@@ -10,8 +10,9 @@ import { isTieBreaker, type RingRecord } from '../record/record.js'
 import { findConflictingMoves, losesLastReplica } from './affected-ranges.js'
 import { sortUnique } from '../../base/sort-unique.js'
 import { startMove, findGroupsWithoutQuorum, getMoveValues } from './stages.js'
-import { getRingChanges, getTokenRing } from './layout.js'
+import { findBalanceKeyspace, getRingChanges, getTokenRing } from './layout.js'
 import { createMove } from './membership.js'
+import { withBalanceKeyspace } from './setting-changes.js'
 import {
   createCommandStep,
   acceptChange,
@@ -128,7 +129,8 @@ export function planDropKeyspace(record: RingRecord, name: string): RequestDecis
       { code: 'keyspace.not-found', keyspace: name },
       createCommandStep('to list the keyspaces', 'keyspace', 'list'),
     )
-  return acceptChange({ ...record, keyspaces }, { code: 'keyspace.dropped', keyspace: name })
+  const next = findBalanceKeyspace(record)?.name === name ? withBalanceKeyspace(record, '') : record
+  return acceptChange({ ...next, keyspaces }, { code: 'keyspace.dropped', keyspace: name })
 }
 
 function keyspaceCommand(

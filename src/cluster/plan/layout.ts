@@ -9,6 +9,7 @@ import type { TokenAssignment, Member } from '../../ring/member.js'
 import type { AllocationRules } from '../../ring/rack-mixing.js'
 import { listReplicationFactors, type Replication } from '../../ring/replication.js'
 import { applyPendingChange, Ring, type PendingChange } from '../../ring/ring.js'
+import { parseClusterSettings } from '../cluster-settings.js'
 import { hasFeature } from '../record/features.js'
 import {
   getKeyspaceLabel,
@@ -19,7 +20,7 @@ import {
   type RecordMember,
   type RingRecord,
 } from '../record/record.js'
-import { getBalancedReplication } from './balanced-ownership.js'
+import { getBalancedReplication, selectBalancedReplications } from './balanced-ownership.js'
 
 /** Cached by member list, which records that differ only in other fields share. */
 const buildTokenRing = memoize((members: RingRecord['members']): Ring => {
@@ -135,7 +136,25 @@ export function listReplicaCounts(
  */
 export function getAllocationReplication(record: RingRecord, dcs: readonly string[]): Replication {
   const memberDcs = record.members.map(({ dc }) => dc)
-  return getBalancedReplication(listReplications(record), [...memberDcs, ...dcs])
+  return getBalancedReplication(listBalancedReplications(record, dcs), [...memberDcs, ...dcs])
+}
+
+/** Returns the keyspace that the `balanceKeyspace` setting names. */
+export function findBalanceKeyspace({ config, keyspaces }: RingRecord): RecordKeyspace | undefined {
+  const { balanceKeyspace } = parseClusterSettings(config)
+  return keyspaces.find(({ name }) => name === balanceKeyspace)
+}
+
+/** @param dcs datacenters to include although they have no member yet */
+export function listBalancedReplications(
+  record: RingRecord,
+  dcs: readonly string[] = [],
+): readonly Replication[] {
+  return selectBalancedReplications(
+    listReplications(record),
+    findBalanceKeyspace(record)?.replication,
+    [...record.members.map(({ dc }) => dc), ...dcs],
+  )
 }
 
 export function getAllocationRules(level: number): AllocationRules {

@@ -67,10 +67,11 @@ export function getBalanceRules(level: number): BalanceRules {
 
 /**
  * The last passes computed for each ring. The autoRebalance rule evaluates a pass first, and the
- * planner then reuses it. The doctor may compare it with that of a higher feature level.
+ * planner then reuses it. The doctor may compare it with that of a higher feature level, and
+ * with that for another keyspace.
  */
 const passCache = new WeakMap<Ring, BoundedMap<string, Rebalance>>()
-const MAX_CACHED_PASSES = 2
+const MAX_CACHED_PASSES = 3
 
 /**
  * @param maxImbalance the highest ownership allowed for a node, in thousandths of its fair share

@@ -51,6 +51,8 @@ export function planSettingChange(
   if (isCustomSetting(name)) return planCustomSettingChange(record, name, value)
   if (validateClusterSetting(name, value) !== undefined)
     return rejectWithReason({ code: 'setting.invalid', setting: name, value }, LIST_SETTINGS_STEP)
+  const problem = name === 'balanceKeyspace' ? checkBalanceKeyspace(record, value) : undefined
+  if (problem !== undefined) return problem
   const defaultValue = normalizeSettingValue(name, '')
   const wanted = normalizeSettingValue(name, value)
   const current = record.config.find((entry) => entry.name === name)?.value ?? defaultValue
@@ -61,6 +63,26 @@ export function planSettingChange(
     { ...record, config },
     { code: 'setting.changed', setting: name, from: current, to: wanted },
   )
+}
+
+/** @param keyspace '' unsets the setting */
+function checkBalanceKeyspace(record: RingRecord, keyspace: string): RequestDecision | undefined {
+  // Voters of earlier versions do not know the setting, and all must record the same reason.
+  if (!hasFeature(record.features, 'balanceKeyspace'))
+    return rejectWithReason(
+      { code: 'setting.invalid', setting: 'balanceKeyspace', value: keyspace },
+      UPGRADE_STEP,
+    )
+  if (keyspace === '' || record.keyspaces.some(({ name }) => name === keyspace)) return undefined
+  return rejectWithReason(
+    { code: 'keyspace.not-found', keyspace },
+    createCommandStep('to list the keyspaces', 'keyspace', 'list'),
+  )
+}
+
+/** @param keyspace '' unsets the setting */
+export function withBalanceKeyspace(record: RingRecord, keyspace: string): RingRecord {
+  return { ...record, config: withEntry(record.config, 'balanceKeyspace', keyspace) }
 }
 
 /** @param value '' unsets the setting */

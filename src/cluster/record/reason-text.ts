@@ -3,6 +3,7 @@
  */
 import { formatCount } from '../../base/quantity.js'
 import { validateClusterSetting } from '../cluster-settings.js'
+import { FEATURE_LEVELS } from './features.js'
 import type { PlanReason, ReasonCode, ReasonTexts } from './reason.js'
 import { MAX_NODE_WEIGHT, MIN_NODE_WEIGHT } from '../../base/node-weight.js'
 
@@ -128,11 +129,14 @@ const TEXTS: ReasonTexts = {
   'keyspace.limit': ({ limit }) => `the limit of ${limit} keyspaces has been reached`,
   'keyspace.unknown-dc': ({ dc }) => `datacenter ${dc} has no nodes that store data`,
 
-  'setting.changed': ({ setting, from, to }) => `${setting} changed from ${from} to ${to}`,
-  'setting.unchanged': ({ setting, value }) => `${setting} is already ${value}`,
+  'setting.changed': ({ setting, from, to }) =>
+    `${setting} changed from ${from || 'unset'} to ${to || 'unset'}`,
+  'setting.unchanged': ({ setting, value }) => `${setting} is already ${value || 'unset'}`,
   'setting.invalid': ({ setting, value }) =>
     validateClusterSetting(setting, value) ??
-    `${JSON.stringify(value)} is not a valid value for ${setting}`,
+    (setting === 'balanceKeyspace'
+      ? `${setting} needs feature level ${FEATURE_LEVELS.balanceKeyspace}`
+      : `${JSON.stringify(value)} is not a valid value for ${setting}`),
   'setting.needs-level': describeRequiredLevel,
   'app-setting.set': ({ setting, value }) => `${setting} set to ${value}`,
   'app-setting.unset': ({ setting }) => `${setting} unset`,

@@ -17,7 +17,8 @@ import {
   getReplicaShares,
   type OwnershipBasis,
 } from '../plan/balanced-ownership.js'
-import { listReplications } from '../plan/layout.js'
+import { findBalanceKeyspace, listBalancedReplications, listReplications } from '../plan/layout.js'
+import type { BalanceReport } from './balance.js'
 import { listNodeStatuses, type NodeDescription } from './cluster-description.js'
 import { resolveKnownRing, type KnownRing } from './known-ring.js'
 import type { RingView } from './ring-view.js'
@@ -65,6 +66,8 @@ export interface ClusterStatus {
   readonly next?: string | null | undefined
   /** The number of critical findings of the doctor. Only agents add this field. */
   readonly grave?: number | undefined
+  /** Null without a ring. Only agents add this field, from version 0.5.0 on. */
+  readonly balance?: BalanceReport | null | undefined
 }
 
 /**
@@ -118,15 +121,20 @@ export function describeNodes(
   keyspace?: Keyspace,
   awaitsRecord = false,
 ): { readonly nodes: readonly NodeStatus[]; readonly ownershipBasis: OwnershipBasis } {
-  const replications = current === undefined ? [] : listReplications(current.record)
+  const record = current?.record
+  const replications = record === undefined ? [] : listReplications(record)
   const { shares, basis } = keyspace
     ? getKeyspaceOwnership(ring, keyspace)
-    : getBalancedOwnership(ring, replications)
+    : getBalancedOwnership(
+        ring,
+        record === undefined ? [] : listBalancedReplications(record),
+        record && findBalanceKeyspace(record)?.name,
+      )
   const owns = keyspace ? shares : getReplicaShares(getPlacement(ring, simpleStrategy(1)))
   const effective = keyspace ? shares : getCommonShares(ring, replications)
   // Before there is a record, a member without a share is one whose tokens have not arrived.
   const missingShare = current === undefined ? null : 0
-  const nodes = listNodeStatuses(view, current?.record, awaitsRecord).map((node) => ({
+  const nodes = listNodeStatuses(view, record, awaitsRecord).map((node) => ({
     ...node,
     owns: owns.get(node.hostId) ?? missingShare,
     ...(effective !== undefined && {

@@ -328,6 +328,8 @@ const CASES_BY_FINDING: Readonly<
       remedies: [[/^murmur rebalance$/]],
     },
   ],
+  // `data-balance.medium.test.ts` follows its other step, which needs keyspace sizes.
+  'data.uneven': 'ring.uneven',
   'replica.behind': 'manual',
   'voter.mute': [
     {

@@ -17,7 +17,7 @@ import type { NodeOwnership } from '../../../src/ring/plan.js'
 import { networkTopologyStrategy, simpleStrategy } from '../../../src/ring/replication.js'
 import type { PlacementWarning } from '../../../src/ring/warnings.js'
 import { FakeContext, sendJson, withServer } from '../../cli/fake-context.js'
-import { createJoiningNode } from '../../cluster/fixture.js'
+import { applyChanges, createJoiningNode } from '../../cluster/fixture.js'
 import { completeChange, drawRing, listOwners } from '../../cluster/random-rings.js'
 import { createGossipView, createMember, createRingView } from '../../cluster/views.js'
 import { sample } from '../../harness/soak.js'
@@ -169,3 +169,31 @@ test('neither the doctor nor a plan calls a datacenter without replicas uneven',
     }).toEqual({ doctor: dc2 > 0, plan: dc2 > 0 })
   }
 })
+
+test.each([[[]], [['--keyspace', 'shop']], [['--keyspace', 'auth']]])(
+  'plan change %j predicts a join to a ring that is balanced for one keyspace',
+  async (flags) => {
+    const createNode = (i: number) => createJoiningNode(`n${i + 1}@dc1/r${i % 4}`, 16, 8)
+    const changes: RingChange[] = [
+      { kind: 'create', name: 'shop', replication: networkTopologyStrategy({ dc1: 3 }) },
+      { kind: 'create', name: 'auth', replication: networkTopologyStrategy({ dc1: 5 }) },
+      { kind: 'configure', name: 'balanceKeyspace', value: 'shop' },
+    ]
+    const ring = changes.reduce(
+      completeChange,
+      createFirstRecord([0, 1, 2, 3, 4, 5, 6, 7].map(createNode), 0),
+    )
+    const joining = applyChanges(ring, [{ kind: 'join', who: createNode(8) }])
+    const preview = createChangePreview(ring.record, joining.record, new Map())
+    expect(preview.ownershipBasis.after).toMatchObject({
+      balancedFor: 'shop',
+      factors: [{ replicas: 3 }],
+    })
+    const plan = await runPlan(ring, ['change', '--add', 'n9:dc1:r0', ...flags])
+    for (const { name, after } of preview.nodes)
+      expect(plan.nodes.find((node) => node.name === name)?.after?.primary).toBeCloseTo(
+        after ?? 0,
+        6,
+      )
+  },
+)

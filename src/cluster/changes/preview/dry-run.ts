@@ -16,7 +16,8 @@ import {
 } from '../../plan/balanced-ownership.js'
 import {
   getRingChanges,
-  listReplications,
+  findBalanceKeyspace,
+  listBalancedReplications,
   replicationAfter,
   applyRingChanges,
   ringAfterMove,
@@ -29,7 +30,7 @@ import {
   type RingRecord,
 } from '../../record/record.js'
 import type { MemberLoad } from '../wire/load-metadata.js'
-import { estimateKeyspaceBytes, type KeyspaceSizes } from './keyspace-sizes.js'
+import { estimateKeyspaceBytes, type KeyspaceBytes } from './keyspace-sizes.js'
 
 /** The result of a dry run. The API returns it as JSON, so the field names are frozen. */
 export interface ChangePreview {
@@ -102,9 +103,16 @@ export function createChangePreview(
     getPlacement(getTokenRing(before), simpleStrategy(1)),
     getPlacement(ring, simpleStrategy(1)),
   )
-  const ownedBefore = getBalancedOwnership(getTokenRing(before), listReplications(before))
-  const replications = after.keyspaces.map((keyspace) => getFinalReplication(keyspace, newMoves))
-  const ownedAfter = getBalancedOwnership(ring, replications)
+  const ownedBefore = getBalancedOwnership(
+    getTokenRing(before),
+    listBalancedReplications(before),
+    findBalanceKeyspace(before)?.name,
+  )
+  const keyspaces = after.keyspaces.map((keyspace) => {
+    return { ...keyspace, replication: getFinalReplication(keyspace, newMoves) }
+  })
+  const replications = listBalancedReplications({ ...after, keyspaces })
+  const ownedAfter = getBalancedOwnership(ring, replications, findBalanceKeyspace(after)?.name)
   const fairShares = getBalancedFairShares(applyNewWeight(ring, newMoves), replications)
   const plans = planKeyspaces(before, after)
   const { estimates, isComplete } = estimateKeyspaceBytes(plans, loads)
@@ -187,7 +195,7 @@ function listStreamFlows(
   { keyspace, flows }: KeyspacePlan,
   after: RingRecord,
   newMoves: readonly Move[],
-  sizes: KeyspaceSizes | null,
+  sizes: KeyspaceBytes | null,
 ): StreamFlow[] {
   const getName = (hostId: HostId): string => getNodeName(after, hostId)
   const transfers = flows.map((flow) => ({
@@ -200,7 +208,7 @@ function listStreamFlows(
 
 function sumBytes(
   plans: readonly KeyspacePlan[],
-  sizes: KeyspaceSizes,
+  sizes: KeyspaceBytes,
   isCounted: (flow: Flow) => boolean,
 ): number {
   let bytes = 0

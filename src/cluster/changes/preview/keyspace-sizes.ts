@@ -7,7 +7,7 @@ import type { RecordKeyspace } from '../../record/record.js'
 import { hashKeyspace, type MemberLoad } from '../wire/load-metadata.js'
 
 /** The bytes in one full replica of each keyspace. */
-export type KeyspaceSizes = ReadonlyMap<RecordKeyspace, number>
+export type KeyspaceBytes = ReadonlyMap<RecordKeyspace, number>
 
 interface PlacedKeyspace {
   readonly keyspace: RecordKeyspace
@@ -23,7 +23,7 @@ interface PlacedKeyspace {
 export function estimateKeyspaceBytes(
   plans: readonly PlacedKeyspace[],
   loads: ReadonlyMap<HostId, MemberLoad>,
-): { readonly estimates: KeyspaceSizes; readonly isComplete: boolean } {
+): { readonly estimates: KeyspaceBytes; readonly isComplete: boolean } {
   const holdings = plans.flatMap(({ keyspace, old }) => {
     const { effective } = getOwnership(old)
     const hash = hashKeyspace(keyspace)

@@ -261,6 +261,31 @@ export const RING_FINDINGS = {
     ],
   }),
 
+  'data.uneven': defineFinding<{
+    /** The name of the node that stores the most, relative to its fair share. */
+    readonly fullest: string
+    /** Its data relative to its fair share, estimated from the sizes of the keyspaces. */
+    readonly imbalance: number
+    /** The keyspace with the most data. */
+    readonly keyspace: string
+    /** The imbalance after a rebalance for that keyspace. */
+    readonly imbalanceAfter: number
+    /** Present if the ring's feature level is too low for `balanceKeyspace`. */
+    readonly requiredLevel?: number
+  }>({
+    summary: 'the ring is not balanced for the keyspace that has the most data',
+    critical: false,
+    cause: ({ fullest, imbalance, keyspace }) =>
+      `${fullest} stores ${imbalance.toFixed(2)} times its fair share of the data, because the ring is balanced for another replication than that of ${keyspace}`,
+    impact: ({ fullest, keyspace, imbalanceAfter }) =>
+      `${fullest} fills its disk before the others. Balancing for ${keyspace} lowers the imbalance to ${imbalanceAfter.toFixed(2)}.`,
+    steps: ({ keyspace, requiredLevel }) => [
+      ...(requiredLevel === undefined ? [] : [UPGRADE_STEP]),
+      { do: 'run', argv: ['murmur', 'config', 'set', 'balanceKeyspace', keyspace, '--wait'] },
+      { do: 'run', argv: ['murmur', 'rebalance'] },
+    ],
+  }),
+
   'rack.small': defineFinding<{
     readonly keyspace: string
     readonly dc: string

@@ -1,9 +1,10 @@
-/** The finding about a ring whose nodes own more than their fair shares. */
+/** The findings about a ring whose nodes own or store more than their fair shares. */
 import {
   AUTO_REBALANCE_MAX_IMBALANCE,
   isWorthRebalancing,
 } from '../../../cluster/changes/rules/auto-rebalance.js'
 import { predictChangeRisks } from '../../../cluster/changes/preview/change-risks.js'
+import type { KeyspaceBytes } from '../../../cluster/changes/preview/keyspace-sizes.js'
 import type { MemberLoad } from '../../../cluster/changes/wire/load-metadata.js'
 import { parseClusterSettings } from '../../../cluster/cluster-settings.js'
 import { findHighestFactor } from '../../../cluster/plan/balanced-ownership.js'
@@ -13,30 +14,81 @@ import {
   listReplications,
 } from '../../../cluster/plan/layout.js'
 import { predictRebalance } from '../../../cluster/plan/rebalancing.js'
+import { withBalanceKeyspace } from '../../../cluster/plan/setting-changes.js'
 import { FEATURE_LEVELS, hasFeature } from '../../../cluster/record/features.js'
 import { getNodeName, type RingRecord } from '../../../cluster/record/record.js'
+import { findFullestByData, findKeyspaceSizes } from '../../../cluster/reports/balance.js'
 import { createFinding, type Finding } from '../../../cluster/reports/finding.js'
 import type { HostId } from '../../../gossip/identity.js'
 import { findOverloadedNodes } from '../../../ring/overload.js'
 import { getPlacement } from '../../../ring/placement.js'
 import { DEFAULT_MAX_IMBALANCE } from '../../../ring/rebalance.js'
+import { describeReplication } from '../../../ring/replication.js'
+
+/** A smaller fall in the imbalance of the data is not worth changing a setting and streaming. */
+const MIN_DATA_GAIN = 0.05
+
+/** Judges by the data if the sizes of the keyspaces are known, and otherwise by ownership. */
+export function checkRingBalance(
+  record: RingRecord,
+  loads: ReadonlyMap<HostId, MemberLoad>,
+): Finding[] {
+  if (record.moves.length > 0 || record.members.length < 2) return []
+  const sizes = findKeyspaceSizes(record, loads)
+  const fullest = sizes && findFullestByData(getTokenRing(record), sizes)
+  if (sizes === undefined || fullest === undefined) return checkOwnership(record, loads)
+  // A rebalance for the ownership of a small keyspace would make even data uneven.
+  if (fullest.ratio <= getThreshold(record)) return []
+  const choice = tryLargestKeyspace(record, sizes)
+  if (choice === undefined || choice.imbalanceAfter > fullest.ratio - MIN_DATA_GAIN)
+    return checkOwnership(record, loads)
+  return [
+    createFinding('data.uneven', {
+      fullest: getNodeName(record, fullest.hostId),
+      imbalance: fullest.ratio,
+      ...choice,
+      ...(!hasFeature(record.features, 'balanceKeyspace') && {
+        requiredLevel: FEATURE_LEVELS.balanceKeyspace,
+      }),
+    }),
+  ]
+}
+
+function getThreshold({ config }: RingRecord): number {
+  return Math.max(parseClusterSettings(config).rebalanceAbove, DEFAULT_MAX_IMBALANCE)
+}
+
+/**
+ * Predicts a rebalance for the keyspace whose replicas take the most bytes. Returns undefined if the
+ * ring is already balanced for its replication.
+ */
+function tryLargestKeyspace(record: RingRecord, sizes: KeyspaceBytes) {
+  const ring = getTokenRing(record)
+  const { keyspace } = [...sizes]
+    .map(([{ name, replication }, size]) => {
+      return { keyspace: name, bytes: size * getPlacement(ring, replication).width }
+    })
+    .reduce((a, b) => (b.bytes > a.bytes ? b : a))
+  const features = Math.max(record.features, FEATURE_LEVELS.balanceKeyspace)
+  const changed = { ...withBalanceKeyspace(record, keyspace), features }
+  const describe = (each: RingRecord) => describeReplication(getAllocationReplication(each, []))
+  if (describe(changed) === describe(record)) return undefined
+  const after = findFullestByData(predictRebalance(changed), sizes)
+  return after && { keyspace, imbalanceAfter: after.ratio }
+}
 
 /**
  * Reports uneven ownership that a rebalance would improve. If the cluster starts one itself, it
  * reports only what holds that back.
  */
-export function checkRingBalance(
-  record: RingRecord,
-  loads: ReadonlyMap<HostId, MemberLoad>,
-): Finding[] {
-  const { autoRebalance, rebalanceAbove } = parseClusterSettings(record.config)
-  if (record.moves.length > 0 || record.members.length < 2) return []
+function checkOwnership(record: RingRecord, loads: ReadonlyMap<HostId, MemberLoad>): Finding[] {
+  const { autoRebalance } = parseClusterSettings(record.config)
   const placement = getPlacement(getTokenRing(record), getAllocationReplication(record, []))
   const upgraded = { ...record, features: FEATURE_LEVELS.fairShares }
   const replications = listReplications(record)
   const ownsData = (dc: string): boolean =>
     replications.length === 0 || findHighestFactor(replications, dc) > 0
-  const [worst] = findOverloadedNodes(placement, Math.max(rebalanceAbove, DEFAULT_MAX_IMBALANCE), {
+  const [worst] = findOverloadedNodes(placement, getThreshold(record), {
     now: () => predictRebalance(record),
     afterUpgrade: hasFeature(record.features, 'fairShares')
       ? undefined

@@ -69,6 +69,7 @@ export function importCluster(ring: RingJson, cluster: ClusterResponse): Importe
       name,
       replication: factors ?? parseReplicationDescription(replication) ?? {},
     })),
+    balanceKeyspace: cluster.balanceKeyspace ?? undefined,
     hostIds: members.map(({ name, hostId }) => [name, hostId]),
     quorums: quorums
       ? {
@@ -107,6 +108,7 @@ function getReplicationBasis({
   nodes,
 }: RingJson): ImportedRing['replicationBasis'] {
   if (ownershipBasis?.factors.some(({ assumed }) => assumed)) return 'replication.assumed'
+  if (ownershipBasis?.balancedFor !== undefined) return undefined
   const keyspacesDiffer = nodes.some(({ ownsEffective }) => ownsEffective === null)
   return ownershipBasis !== undefined && keyspacesDiffer ? 'replication.highest' : undefined
 }

@@ -37,6 +37,7 @@ export interface ImportedRing {
 export interface ImportedCluster {
   readonly featureLevel: number
   readonly keyspaces: readonly { readonly name: string; readonly replication: ReplicationOptions }[]
+  readonly balanceKeyspace: string | undefined
   readonly hostIds: readonly (readonly [name: string, hostId: string])[]
   /** Undefined without a ring, and from agents before 0.5.0. */
   readonly quorums: Quorums | undefined

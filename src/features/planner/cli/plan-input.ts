@@ -136,10 +136,12 @@ function addCluster(input: PlanInput, live: ImportedCluster, options: PlanOption
   const otherReplications = keyspaces
     .filter((keyspace) => !isSelected(keyspace))
     .map(({ replication }) => replication)
+  const chosen = keyspaces.find(({ name }) => name === live.balanceKeyspace)
+  const balanceFor = chosen && (isSelected(chosen) ? ('topology' as const) : chosen.replication)
   return {
     ...input,
     keyspaces: options.replication === undefined ? keyspaces.filter(isSelected) : [],
-    cluster: { featureLevel, otherReplications, hostIds: new Map(hostIds) },
+    cluster: { featureLevel, otherReplications, balanceFor, hostIds: new Map(hostIds) },
     quorums,
   }
 }

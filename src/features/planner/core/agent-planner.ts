@@ -1,5 +1,8 @@
 /** Chooses tokens for a plan of a running cluster as its agents would. */
-import { getBalancedReplication } from '../../../cluster/plan/balanced-ownership.js'
+import {
+  getBalancedReplication,
+  selectBalancedReplications,
+} from '../../../cluster/plan/balanced-ownership.js'
 import { getAllocationRules } from '../../../cluster/plan/layout.js'
 import { getBalanceRules } from '../../../cluster/plan/rebalancing.js'
 import { FEATURE_LEVELS, hasFeature } from '../../../cluster/record/features.js'
@@ -15,18 +18,23 @@ export interface ClusterContext {
   readonly featureLevel: number
   /** Those of the keyspaces that the topology does not describe. */
   readonly otherReplications: readonly Replication[]
+  /** The replication of the `balanceKeyspace`, if that is set. It may be the topology's own. */
+  readonly balanceFor?: Replication | 'topology' | undefined
   /** By node name. A rebalance breaks ties by host ID. */
   readonly hostIds: ReadonlyMap<string, string>
 }
 
 export function createAgentPlanner(cluster: ClusterContext): TokenPlanner {
-  const { featureLevel, otherReplications, hostIds } = cluster
+  const { featureLevel, otherReplications, balanceFor, hostIds } = cluster
   const names = new Map([...hostIds].map(([name, hostId]) => [hostId, name]))
-  const getReplication = (own: Replication, members: readonly Member[]): Replication =>
-    getBalancedReplication(
-      [own, ...otherReplications],
-      members.map(({ dc }) => dc),
+  const getReplication = (own: Replication, members: readonly Member[]): Replication => {
+    const dcs = members.map(({ dc }) => dc)
+    const chosen = balanceFor === 'topology' ? own : balanceFor
+    return getBalancedReplication(
+      selectBalancedReplications([own, ...otherReplications], chosen, dcs),
+      dcs,
     )
+  }
   const rebalanceAt = (level: number) => (state: TopologyState) => {
     const replication = getReplication(state.replication, state.ring.members)
     const goal = { maxImbalance: DEFAULT_MAX_IMBALANCE, rules: getBalanceRules(level) }

@@ -54,6 +54,7 @@ const FINDINGS_TESTED_ELSEWHERE: Readonly<Record<string, readonly FindingCode[]>
     'datacenter.down',
   ],
   'test/cluster/simulated/change-preview.medium.test.ts': ['policy.waits'],
+  'test/features/doctor/data-balance.medium.test.ts': ['data.uneven'],
   'test/features/doctor/uneven-settings.test.ts': ['settings.uneven'],
   'test/cluster/upgrade-path.test.ts': ['upgrade.unsupported'],
   'test/gossip/simulated/clocks.medium.test.ts': ['clock.differs'],
