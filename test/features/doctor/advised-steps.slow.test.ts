@@ -596,6 +596,7 @@ const HARMLESS_COMMANDS = [
   'murmur keyspace list',
   'murmur services',
   'murmur drain --check',
+  'murmur info',
 ]
 /**
  * These commands need more than a ring (tokens, keys, rows, locks, files, datacenters or an older
