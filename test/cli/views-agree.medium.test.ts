@@ -83,7 +83,7 @@ async function runJson<Schema extends v.GenericSchema>(
 
 const assumptions = v.array(v.object({ code: v.string(), nodes: v.optional(v.array(v.string())) }))
 const PlanOwnership = v.object({
-  imbalance: v.nullable(v.number()),
+  imbalance: v.number(),
   nodes: v.array(v.looseObject({ name: v.string() })),
   assumptions,
 })
@@ -227,11 +227,11 @@ describe.each(SEEDS)('in the cluster of seed %i', (seed) => {
       expect({
         joining: find('nodes.joining')?.nodes?.toSorted() ?? [],
         isFactorAssumed: find('replication.assumed') !== undefined,
-        hasVerdict: plan.imbalance !== null,
+        areTokensAssumed: find('tokens.provisional') !== undefined,
       }).toEqual({
         joining: listNames(joining),
         isFactorAssumed: status.ownershipBasis?.factors.some(({ assumed }) => assumed),
-        hasVerdict: status.epoch !== null,
+        areTokensAssumed: status.epoch === null,
       })
     }
   })
@@ -246,10 +246,11 @@ describe.each(SEEDS)('in the cluster of seed %i', (seed) => {
       const table = await run([command, '-r'])
       const { down } = await runJson(PlanFailures, ['plan', 'failures'], table)
       expect(down.toSorted()).toEqual(listNames(listed.filter((it) => it.liveness === 'down')))
-      const { nodes, imbalance } = await runJson(PlanOwnership, ['plan', 'ownership'], table)
-      expect([listNames(nodes), imbalance !== null]).toEqual([
+      const plan = await runJson(PlanOwnership, ['plan', 'ownership'], table)
+      const lacksTokens = plan.assumptions.some(({ code }) => code === 'tokens.unknown')
+      expect([listNames(plan.nodes), lacksTokens]).toEqual([
         listNames(owners),
-        command === 'ring',
+        command === 'status',
       ])
     }
   })

@@ -203,15 +203,19 @@ test("a change names the down nodes that it streams from, and the agents' defaul
   })
 })
 
-test('the JSON has no verdict on the balance of a cluster whose tokens are unknown', async () => {
+test('for unknown tokens, the JSON keeps its released figures, names the assumption and advises nothing', async () => {
   const table = formatStatus([1, 1, 1, 1, 1])
-  const noVerdict = { imbalance: null, warnings: [], assumptions: [{ code: 'tokens.unknown' }] }
+  const noVerdict = { warnings: [], assumptions: [{ code: 'tokens.unknown' }] }
   expect(await runPlan(table, ['ownership', '--replication', '1'])).toMatchObject({
     ...noVerdict,
-    groups: [{ fullest: null, ratio: null }],
+    imbalance: expect.any(Number),
+    groups: [{ fullest: expect.any(String), ratio: expect.any(Number) }],
   })
   const change = ['change', '--replication', '1', '--remove', '10.0.0.0']
-  expect(await runPlan(table, change)).toMatchObject(noVerdict)
+  expect(await runPlan(table, change)).toMatchObject({
+    ...noVerdict,
+    imbalance: { before: expect.any(Number), after: expect.any(Number) },
+  })
 })
 
 test('the flags of a plan can name a datacenter with = in its name', async () => {

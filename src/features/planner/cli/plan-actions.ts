@@ -31,6 +31,7 @@ import {
   listRangeRows,
   ownershipToJson,
   planToJson,
+  type JsonPlan,
 } from './plan-json.js'
 import {
   formatAssumptions,
@@ -157,12 +158,13 @@ function reportForPeople(plan: Plan, assumptions: readonly Assumption[]): Report
 }
 
 /**
- * A topology file with token counts asks for the tokens that the planner allocates. Their imbalance
- * is a released field, and describes no other ring, so it stays in the JSON.
+ * The imbalance is a released field, so it stays a number; `assumptions` says whose tokens it
+ * describes. A topology file with token counts asks for allocated tokens, so it keeps its warnings too.
  */
-function reportForScripts(plan: Plan, assumptions: readonly Assumption[]): ReportedPlan {
+function reportForScripts(plan: Plan, assumptions: readonly Assumption[]): JsonPlan {
   const unasked = assumptions.filter(({ code }) => code !== 'tokens.allocated')
-  return reportPlan(plan, assumptions, !hasInventedTokens(unasked))
+  const { warnings } = reportPlan(plan, assumptions, !hasInventedTokens(unasked))
+  return { ...plan, warnings, assumptions }
 }
 
 function toInput(source: TopologySource, options: PlanOptions): PlanInput {

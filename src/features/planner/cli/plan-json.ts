@@ -1,10 +1,9 @@
 /** The JSON output of `murmur plan`, a stable interface for scripts. */
 import { estimateDurationSeconds, type DataSizes } from '../core/plan-report.js'
 import { describeAssumption, type Assumption } from '../core/assumptions.js'
-import type { ReportedPlan } from '../core/reported-plan.js'
 import { getRackOwnership } from '../../../ring/ownership.js'
 import type { Placement } from '../../../ring/placement.js'
-import { getOwnershipById } from '../../../ring/plan.js'
+import { getOwnershipById, type Plan } from '../../../ring/plan.js'
 import { formatFactor } from '../../../ring/replication.js'
 import { formatToken } from '../../../ring/token.js'
 import type { Transfer } from '../../../ring/transfer.js'
@@ -23,7 +22,11 @@ export function listRangeRows(placement: Placement): RangeRow[] {
   }))
 }
 
-export function assumptionsToJson(assumptions: readonly Assumption[] = []): object[] {
+export interface JsonPlan extends Plan {
+  readonly assumptions: readonly Assumption[]
+}
+
+export function assumptionsToJson(assumptions: readonly Assumption[]): object[] {
   return assumptions.map((each) => ({ ...each, message: describeAssumption(each) }))
 }
 
@@ -31,20 +34,20 @@ export function assumptionsToJson(assumptions: readonly Assumption[] = []): obje
  * Ownership is a fraction from 0 to 1.
  * @param plan a plan without changes
  */
-export function ownershipToJson(plan: ReportedPlan): object {
+export function ownershipToJson(plan: JsonPlan): object {
   const { after: placement, imbalance, warnings, assumptions } = plan
   const ownership = getOwnershipById(placement)
   return {
-    imbalance: imbalance?.after ?? null,
+    imbalance: imbalance.after,
     nodes: placement.ring.members.map(({ id, dc, rack }) => ({
       name: id,
       dc,
       rack,
       ...ownership.get(id),
     })),
-    groups: getRackOwnership(placement).map(({ fullest, ratio, ...group }) => ({
+    groups: getRackOwnership(placement).map(({ fullest, ...group }) => ({
       ...group,
-      ...(imbalance === null ? { ratio: null, fullest: null } : { ratio, fullest: fullest.id }),
+      fullest: fullest.id,
     })),
     warnings,
     assumptions: assumptionsToJson(assumptions),
@@ -56,7 +59,7 @@ export function ownershipToJson(plan: ReportedPlan): object {
  * fraction of all replicas. A flow sums the transfers between two nodes. A refill streams a range
  * between its remaining replicas, which may have missed writes.
  */
-export function planToJson(plan: ReportedPlan, sizes?: DataSizes): object {
+export function planToJson(plan: JsonPlan, sizes?: DataSizes): object {
   const { imbalance, moved, after, warnings } = plan
   const toBytesField = (share: number): object =>
     sizes === undefined ? {} : { bytes: Math.round(share * sizes.data) }
