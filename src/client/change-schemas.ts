@@ -276,6 +276,8 @@ const keyspace = v.looseObject({
   replication: v.string(),
   /** By datacenter, or `replication_factor` for SimpleStrategy. Absent from agents before 0.5.0. */
   factors: v.optional(dictionary(v.string(), v.string())),
+  /** Whether `keyspace alter` is in progress. Absent from agents before 0.5.0. */
+  changing: v.optional(v.boolean()),
 })
 
 const hostIds = v.pipe(v.array(v.string()), v.readonly())

@@ -17,7 +17,7 @@ import type { NodeOwnership } from '../../../src/ring/plan.js'
 import { networkTopologyStrategy, simpleStrategy } from '../../../src/ring/replication.js'
 import type { PlacementWarning } from '../../../src/ring/warnings.js'
 import { FakeContext, sendJson, withServer } from '../../cli/fake-context.js'
-import { applyChanges, createJoiningNode } from '../../cluster/fixture.js'
+import { applyChanges, createJoiningNode, finishMoves } from '../../cluster/fixture.js'
 import { completeChange, drawRing, listOwners } from '../../cluster/random-rings.js'
 import { createGossipView, createMember, createRingView } from '../../cluster/views.js'
 import { sample } from '../../harness/soak.js'
@@ -25,6 +25,7 @@ import { sample } from '../../harness/soak.js'
 interface PlanJson {
   readonly nodes: readonly { name: string; after: NodeOwnership | null; receives: number }[]
   readonly warnings: readonly PlacementWarning[]
+  readonly assumptions: readonly { code: string }[]
 }
 
 const SEEDS = Array.from({ length: sample(500, 20) }, (_, i) => i + 1)
@@ -197,3 +198,23 @@ test.each([[[]], [['--keyspace', 'shop']], [['--keyspace', 'auth']]])(
       )
   },
 )
+
+test('a plan names a keyspace whose replication is changing, for as long as it rests on it', async () => {
+  const nodes = ['n1', 'n2', 'n3'].map((name) =>
+    createJoiningNode(`${name}@dc1/r1`, 4, FEATURE_LEVELS.fairShares),
+  )
+  const replication = simpleStrategy(1)
+  const settled = ['shop', 'logs']
+    .map((name): RingChange => ({ kind: 'create', name, replication }))
+    .reduce(completeChange, createFirstRecord(nodes, 0))
+  const altering = applyChanges(settled, [
+    { kind: 'alter', name: 'shop', replication: simpleStrategy(2) },
+  ])
+  const findNamed = async (ring: EncodedRecord, ...args: string[]) =>
+    (await runPlan(ring, args)).assumptions.filter(({ code }) => code === 'keyspaces.changing')
+  for (const command of ['ownership', 'failures'])
+    expect(await findNamed(altering, command)).toMatchObject([{ keyspaces: ['shop'] }])
+  expect(await findNamed(altering, 'ownership', '--keyspace', 'logs')).toEqual([])
+  expect(await findNamed(altering, 'ownership', '--replication', '3')).toEqual([])
+  expect(await findNamed(finishMoves(altering), 'ownership')).toEqual([])
+})

@@ -70,6 +70,7 @@ export function importCluster(ring: RingJson, cluster: ClusterResponse): Importe
       replication: factors ?? parseReplicationDescription(replication) ?? {},
     })),
     balanceKeyspace: cluster.balanceKeyspace ?? undefined,
+    changingKeyspaces: keyspaces.filter(({ changing }) => changing).map(({ name }) => name),
     hostIds: members.map(({ name, hostId }) => [name, hostId]),
     quorums: quorums
       ? {

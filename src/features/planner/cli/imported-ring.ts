@@ -38,6 +38,8 @@ export interface ImportedCluster {
   readonly featureLevel: number
   readonly keyspaces: readonly { readonly name: string; readonly replication: ReplicationOptions }[]
   readonly balanceKeyspace: string | undefined
+  /** Those whose replication is being altered. `keyspaces` has the one from before. */
+  readonly changingKeyspaces: readonly string[]
   readonly hostIds: readonly (readonly [name: string, hostId: string])[]
   /** Undefined without a ring, and from agents before 0.5.0. */
   readonly quorums: Quorums | undefined

@@ -138,8 +138,14 @@ function addCluster(input: PlanInput, live: ImportedCluster, options: PlanOption
     .map(({ replication }) => replication)
   const chosen = keyspaces.find(({ name }) => name === live.balanceKeyspace)
   const balanceFor = chosen && (isSelected(chosen) ? ('topology' as const) : chosen.replication)
+  const changing = live.changingKeyspaces.filter((name) => isSelected({ name }))
+  const isAffected = changing.length > 0 && options.replication === undefined
   return {
     ...input,
+    assumptions: [
+      ...input.assumptions,
+      ...(isAffected ? [{ code: 'keyspaces.changing', keyspaces: changing } as const] : []),
+    ],
     keyspaces: options.replication === undefined ? keyspaces.filter(isSelected) : [],
     cluster: { featureLevel, otherReplications, balanceFor, hostIds: new Map(hostIds) },
     quorums,

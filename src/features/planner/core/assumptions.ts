@@ -18,6 +18,7 @@ export type Assumption =
   | { readonly code: PlainCode }
   | { readonly code: NodesCode; readonly nodes: readonly string[] }
   | { readonly code: 'replication.assumed'; readonly replication: string }
+  | { readonly code: 'keyspaces.changing'; readonly keyspaces: readonly string[] }
   | { readonly code: 'streaming.rate'; readonly bytesPerSecond: number }
 
 export function assumeIf(condition: boolean, code: PlainCode): Assumption[] {
@@ -54,6 +55,8 @@ export function describeAssumption(assumption: Assumption): string {
       return `The replication is ${assumption.replication}. Use --replication to change that.`
     case 'replication.highest':
       return 'The keyspaces differ in replication. Each datacenter has the highest factor of any.'
+    case 'keyspaces.changing':
+      return `The replication of ${formatList(assumption.keyspaces)} is changing. The plan uses the one from before.`
     case 'nodes.joining':
       return `${withVerb(assumption.nodes)} joining. The plan starts from the ring before that.`
     case 'nodes.changing':
