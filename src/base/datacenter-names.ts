@@ -15,3 +15,16 @@ export function findIntendedName(name: string, existing: readonly string[]): str
   if (existing.includes(name)) return undefined
   return existing.find((other) => other.toLowerCase() === name.toLowerCase())
 }
+
+/**
+ * Splits `dc1=3`, or returns undefined. A second `=` is a missing comma, unless it is in the name
+ * of one of `dcs`.
+ */
+export function splitDatacenterFactor(
+  text: string,
+  dcs: readonly string[],
+): readonly [dc: string, factor: string] | undefined {
+  const [, dc, factor] = /^(.+)=([^=]+)$/s.exec(text.trim()) ?? []
+  if (dc === undefined || factor === undefined) return undefined
+  return dc.includes('=') && !dcs.includes(dc) ? undefined : [dc, factor]
+}

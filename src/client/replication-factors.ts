@@ -1,4 +1,5 @@
 /** Parses replication factors as users type them, for the CLI and the dashboard. */
+import { splitDatacenterFactor } from '../base/datacenter-names.js'
 import { compareNatural } from '../base/natural-order.js'
 import type { NodeResponse } from './response-schemas.js'
 
@@ -26,11 +27,8 @@ export function parseReplicationFactors(
   if (isBareFactor(text)) return Object.fromEntries(dcs.map((dc) => [dc, text]))
   const [, simple] = /^simple:(.+)$/i.exec(text) ?? []
   if (simple !== undefined) return { replication_factor: simple }
-  const parts = text.split(',').map((part) => /^(.+)=([^=]+)$/.exec(part.trim()))
-  // A second `=` is a missing comma, unless it is in the name of a datacenter.
-  const isName = (dc = ''): boolean => dc !== '' && (!dc.includes('=') || dcs.includes(dc))
-  if (!parts.every((part) => isName(part?.[1]))) return undefined
-  return Object.fromEntries(parts.map((part) => [part?.[1] ?? '', part?.[2] ?? '']))
+  const parts = text.split(',').map((part) => splitDatacenterFactor(part, dcs))
+  return parts.every((part) => part !== undefined) ? Object.fromEntries(parts) : undefined
 }
 
 export function formatReplicationError(text: string): string {

@@ -3,7 +3,7 @@
  * caller may specify a replication; the default is three replicas in every datacenter.
  */
 import { findClosestName } from '../base/closest-name.js'
-import { findIntendedName } from '../base/datacenter-names.js'
+import { findIntendedName, splitDatacenterFactor } from '../base/datacenter-names.js'
 import { getPlacement, getAdHocPlacement, type Placement } from '../ring/placement.js'
 import {
   describeReplication,
@@ -121,7 +121,7 @@ function parseReplicationOption(text: string, dcs: readonly string[]): Replicati
 function parseNetworkReplication(text: string, dcs: readonly string[]): Replication | string {
   const factors = new Map<string, ReplicationFactor>()
   for (const part of text.split(',')) {
-    const [, dc = '', factorText = ''] = /^([^=]+)=([^=]+)$/.exec(part.trim()) ?? []
+    const [dc = '', factorText = ''] = splitDatacenterFactor(part, dcs) ?? []
     const factor = parseFactor(factorText)
     if (factor === undefined) return formatReplicationError(part)
     if (factors.has(dc)) return `${dc} is named twice in the replication`

@@ -11,6 +11,7 @@ import { Journal } from '../../src/agent/events/journal.js'
 import { silentLog } from '../../src/agent/events/log.js'
 import { assertDefined } from '../../src/base/assert.js'
 import { Random } from '../../src/base/random.js'
+import { parseReplicationFlag } from '../../src/cli/changes/changes.js'
 import { formatOwnershipNote } from '../../src/cli/layout/ownership.js'
 import { runCli } from '../../src/cli/run.js'
 import { changeSchemas } from '../../src/client/change-schemas.js'
@@ -308,4 +309,17 @@ test('the seeds cover every state of a node and every condition', async () => {
   }
   const conditions = [...CANNOT_SERVE, 'healthy', 'suspect', 'misconfigured', 'awaits the record']
   expect([...seen].sort()).toEqual([...Object.keys(CASSANDRA_STATUS), ...conditions].sort())
+})
+
+test('--replication can name a datacenter with = in its name, and a missing comma is still an error', async () => {
+  const isSuitable = ({ ring }: DrawnCluster) =>
+    ring.current?.record.members.some(({ dc }) => dc === 'a=b') === true
+  const drawn = SEEDS.map((seed) => drawCluster(Random.from(seed))).find(isSuitable)
+  cluster = assertDefined(drawn, 'a cluster with that datacenter')
+  const ring = await runJson(responseSchemas.ring, ['ring', 'other', '--replication', 'a=b=1'])
+  expect(ring.ownershipBasis?.factors).toMatchObject([{ dc: 'a=b', replicas: 1 }])
+  const parse = (text: string) =>
+    parseReplicationFlag(text, { api: api.address }, new FakeContext())
+  expect(await parse('a=b=2')).toEqual({ 'a=b': '2' })
+  await expect(parse('a=2b=2')).rejects.toMatchObject({ exitCode: 2 })
 })

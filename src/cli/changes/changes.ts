@@ -294,7 +294,9 @@ export async function parseReplicationFlag(
   options: QueryOptions,
   context: CommandContext,
 ): Promise<Readonly<Record<string, string>>> {
-  const { nodes } = isBareFactor(text)
+  // Only the cluster knows whether a second `=` is part of a datacenter's name.
+  const needsDatacenters = isBareFactor(text) || /=[^,]*=/.test(text)
+  const { nodes } = needsDatacenters
     ? await callAgent(resolveTargetUrl(options.api, context), 'GET /v1/status', {})
     : { nodes: [] }
   const factors = parseReplicationFactors(text, listDataDatacenters(nodes))
