@@ -28,7 +28,15 @@ import {
   formatDateTime,
   formatElapsed,
 } from '../../src/cli/layout/time.js'
-import { makeHostId } from './fake-context.js'
+import { printGossipInfo } from '../../src/cli/queries/queries.js'
+import {
+  clusterStatus,
+  FakeContext,
+  makeHostId,
+  nodeStatus,
+  sendJson,
+  withServer,
+} from './fake-context.js'
 
 function member(number: number, overrides: Partial<GossipMember> = {}): GossipMember {
   return {
@@ -101,13 +109,27 @@ describe('gossipinfo', () => {
     ])
   })
 
-  test.each([
-    { kind: 'a gossip-only member', overrides: { status: null } },
-    { kind: 'a member as an older agent reports it', overrides: {} },
-  ])('omits STATUS and LOAD for $kind', ({ overrides }) => {
+  test('omits STATUS and LOAD for a gossip-only member', () => {
     const facts = [{ key: 'load', version: 7, size: 2 }]
-    const lines = formatGossipInfo({ members: [member(1, { facts, ...overrides })] })
+    const lines = formatGossipInfo({ members: [member(1, { facts, status: null })] })
     expect(lines.filter((line) => /STATUS|LOAD/.test(line))).toEqual([])
+  })
+
+  test('takes STATUS and LOAD from the status of an older agent', async () => {
+    const facts = [{ key: 'load', version: 7, size: 2 }]
+    const table = { members: [member(1, { facts }), member(2, { gone: 'left' })] }
+    const nodes = [nodeStatus(1, { state: 'joining', load: 1024 }), nodeStatus(2)]
+    const context = new FakeContext()
+    await withServer(
+      ({ url }, response) =>
+        sendJson(response, url === '/v1/gossip' ? table : clusterStatus(nodes)),
+      (api) => printGossipInfo({ api }, context),
+    )
+    expect(context.out.text.match(/(STATUS|LOAD):.*/g)).toEqual([
+      'STATUS:0:BOOT',
+      'LOAD:7:1024',
+      'STATUS:0:shutdown,true',
+    ])
   })
 })
 
@@ -159,6 +181,20 @@ test('failuredetector lists suspects first, with silence, phi, threshold and mon
     ['n2', 'up', '0.42 s ago', '[..........] 0.0 of 12', 'n1'],
   ])
   expect(lines.filter((line) => line.includes('?') || line.length > 80)).toEqual([])
+})
+
+test('failuredetector shows a stopped ring member as down, and omits one that left the ring', () => {
+  const members = (['normal', 'left'] as const).map((state, i) => {
+    const status = { state, dc: 'dc1', rack: 'rack1', load: null }
+    return member(i + 2, { liveness: 'down', gone: 'left', status })
+  })
+  const lines = formatDetectorTable({ members, phiThreshold: 8 }, 80, NO_COLOURS)
+  expect(lines.filter((line) => /^n\d/.test(line))).toEqual([expect.stringMatching(/^n2 +down /)])
+})
+
+test('failuredetector has no column of silences for an older agent, which reports none', () => {
+  const lines = formatDetectorTable({ members: [member(2, { phi: 0 })] }, 80, NO_COLOURS)
+  expect(lines.at(-1)?.split(/ {2,}/)).toEqual(['n2', 'up', '0.0'])
 })
 
 test("a watch keeps a suspect's rising phi after it is down, and forgets it once it is up", () => {
@@ -216,6 +252,8 @@ test('info pads its labels to 23 columns', () => {
     'Token                  : (invoke with -T/--tokens to see all 16 tokens)',
   ])
   expect(lines).toContain('Members                : 4 up, 0 suspect, 1 down')
+  const older = formatInfo({ ...info, heapLimit: undefined })
+  expect(older).toContain('Heap Memory (MB)       : 8.50 / 12.00')
   expect(formatInfo({ ...info, load: 2048 })).toContain('Load                   : 2 KiB')
 })
 

@@ -28,19 +28,22 @@ export function formatDetectorTable(
 ): string[] {
   const { phiThreshold } = table
   const names = new Map(table.members.map(({ hostId, name }) => [hostId, name]))
-  const members = listOthers(table).sort(
+  const members = [...listOthers(table), ...table.members.filter(isStoppedRingMember)].sort(
     (a, b) =>
       LIVENESS_ORDER[a.liveness] - LIVENESS_ORDER[b.liveness] || compareNatural(a.name, b.name),
   )
   const hasMonitors = members.some(({ observers = [] }) => observers.length > 0)
+  // Agents before 0.5.0 report neither their threshold nor when they last heard from a member.
+  const hasSilences = phiThreshold !== undefined
   const paint = { up: colours.green, suspect: colours.yellow, down: colours.red }
   const rows = members.map((member) => {
     const { name, liveness, silence, observers = [] } = member
     const monitors = formatNameList(observers.flatMap((hostId) => names.get(hostId) ?? []))
+    const lastHeard = silence === undefined ? 'not yet' : `${formatElapsed(silence)} ago`
     return [
       name,
       paint[liveness](liveness),
-      silence === undefined ? 'not yet' : `${formatElapsed(silence)} ago`,
+      ...(hasSilences ? [lastHeard] : []),
       formatPhiCell(member, phiThreshold),
       ...(hasMonitors ? [monitors || 'nobody'] : []),
     ]
@@ -55,7 +58,7 @@ export function formatDetectorTable(
   const headings = [
     'Member',
     'State',
-    'Last heard',
+    ...(hasSilences ? ['Last heard'] : []),
     'Phi',
     ...(hasMonitors ? ['Monitored by'] : []),
   ]
@@ -69,7 +72,9 @@ export function formatDetectorTable(
 }
 
 /** `[####......] 3.1 of 8`. Agents before 0.5.0 do not report their threshold. */
-function formatPhiCell({ liveness, phi }: GossipMember, threshold: number | undefined): string {
+function formatPhiCell(member: GossipMember, threshold: number | undefined): string {
+  const { liveness, phi } = member
+  if (isStoppedRingMember(member)) return 'stopped'
   if (liveness === 'down') return 'marked down'
   // An agent reports no phi for a member that it neither monitors nor suspects.
   const value = phi ?? 0
@@ -125,6 +130,11 @@ export function formatDetectorNotes(table: GossipTable): string[] {
     const seconds = (extraTolerance / 1000).toFixed(1)
     return [`${name} has been irregular, and may be silent for ${seconds} s longer than others.`]
   })
+}
+
+/** Such a member has left gossip, but `status` shows it as down. */
+function isStoppedRingMember({ self, gone, status }: GossipMember): boolean {
+  return !self && gone === 'left' && (status?.state ?? 'left') !== 'left'
 }
 
 /** The other members that have not gone, by address. */

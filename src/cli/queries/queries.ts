@@ -1,6 +1,7 @@
 /** Implements the commands that query one agent and print its response as text or raw JSON. */
 import type { Command } from 'commander'
 import { escapeDeep } from '../../base/escape-text.js'
+import type { GossipTable } from '../../client/response-schemas.js'
 import type { QueryOptions } from '../query-options.js'
 import { callAgent, callAgentWithBody, shortUrl } from '../client/api.js'
 import { CommandFailure, usageError } from '../failure.js'
@@ -17,7 +18,7 @@ import { formatNodetoolStatus } from '../layout/status.js'
 import { formatExplanation } from '../layout/explanation.js'
 import { createColours, printLine, type CommandContext } from '../command-context.js'
 import { checkKeyspaceArgument } from './keyspace-argument.js'
-import { fetchAndPrint } from './print-response.js'
+import { fetchAndPrint, printResult } from './print-response.js'
 import { createNodeFilter, type NodeSelection } from './selection.js'
 import { createTargetChooser, resolveTargetUrl } from '../client/target.js'
 
@@ -175,7 +176,22 @@ export async function printGossipInfo(
   options: QueryOptions,
   context: CommandContext,
 ): Promise<void> {
-  await fetchAndPrint('GET /v1/gossip', {}, options, context, formatGossipInfo)
+  const url = resolveTargetUrl(options.api, context)
+  const { body, data } = await callAgentWithBody(url, 'GET /v1/gossip', {})
+  const lines = options.json ? [] : formatGossipInfo(escapeDeep(await withStatuses(data, url)))
+  printResult(body, lines, options, context)
+}
+
+/** Agents before 0.5.0 report the state and the load of a member only in their status. */
+async function withStatuses(table: GossipTable, url: string): Promise<GossipTable> {
+  if (table.members.every(({ status }) => status !== undefined)) return table
+  const { nodes } = await callAgent(url, 'GET /v1/status', {})
+  const nodesById = new Map(nodes.map((node) => [node.hostId, node]))
+  const members = table.members.map((member) => ({
+    ...member,
+    status: nodesById.get(member.hostId) ?? null,
+  }))
+  return { ...table, members }
 }
 
 /** Prints events as they arrive, until Ctrl-C. */
