@@ -41,6 +41,7 @@ export async function watchView(
   }
   await runAbortable(context, async (stop) => {
     let delay = MIN_POLL_INTERVAL_MS
+    let previousDuration = 0
     while (!stop.aborted) {
       show()
       await abortableSleep(delay, stop)
@@ -48,7 +49,10 @@ export async function watchView(
       try {
         render = await load(chooseAgent(), stop)
         warning = undefined
-        delay = Math.max(MIN_POLL_INTERVAL_MS, IDLE_FACTOR * (performance.now() - startedAt))
+        // One slow response may come from an agent that was paused, and must not freeze the view.
+        const duration = performance.now() - startedAt
+        delay = Math.max(MIN_POLL_INTERVAL_MS, IDLE_FACTOR * Math.min(duration, previousDuration))
+        previousDuration = duration
       } catch (error) {
         warning = colours.yellow(`Out of date: ${errorMessage(error)}`)
       }
