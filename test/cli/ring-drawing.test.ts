@@ -156,3 +156,24 @@ test.each([0, 1, 8, 9, 40])(
     }
   },
 )
+
+test.each([5, 40])('the legend of %i nodes with the long names of a cloud is not cut', (size) => {
+  const drawing = createDrawing(join(createRing(size - 1, 4, 4), 'n99'), ['n99'])
+  const nodes = drawing.ring.nodes.map((node, i) => {
+    const dc = i % 2 === 0 ? 'us-east-1' : 'eu-west-1'
+    return { ...node, name: `ip-10-0-${100 + i}-17`, dc, rack: dc + (i % 4 < 2 ? 'a' : 'b') }
+  })
+  const draw = (columns: number) =>
+    drawRing({ ...drawing, ring: { ...drawing.ring, nodes } }, columns, 'none')
+  for (const columns of [64, 80]) expect(readLegend(draw(columns))).toEqual(readLegend(draw(200)))
+  expect(draw(80).length).toBeLessThanOrEqual(22)
+})
+
+test('changes that do not fit beside the circle are counted', () => {
+  const moves = [1, 2, 3, 4, 5].map((n) => {
+    const change = { id: String(n), what: `join n${n}`, stage: 'write-both', since: 1 }
+    return { ...change, share: 0, waitsFor: null, copies: [] }
+  })
+  const lines = drawRing({ ...createDrawing(createRing(3, 4)), moves }, 80, 'none')
+  expect(lines.join('\n')).toMatch(/join n2.*\n.* 3 more/)
+})

@@ -32,11 +32,13 @@ interface Movement {
 }
 
 const CIRCLE_ROWS = 17
+/** The circle shrinks to this to make room for the legend. Its centre then just holds the text. */
+const MIN_CIRCLE_ROWS = 11
 const RANGE_RADII = [0.76, 1] as const
 const MOVING_RADII = [0.56, 0.68] as const
 const MOVING_SYMBOL = '*'
 const GAP = '   '
-/** With less room beside the circle, the legend goes below it. */
+/** The legend goes below the circle unless it has this much room beside it, and its table fits. */
 const MIN_LEGEND_COLUMNS = 36
 const MAX_MOVES_SHOWN = 2
 
@@ -70,16 +72,20 @@ export function drawRing(drawing: RingDrawing, columns: number, depth: ColourDep
     formatCount(tokens.length, 'range'),
     ring.epoch === null ? 'provisional' : `epoch ${ring.epoch}`,
   ]
-  const rows = Math.min(CIRCLE_ROWS, Math.floor(columns / 2))
+  const table = formatLegendTable(owners, depth)
+  const legendColumns = Math.max(MIN_LEGEND_COLUMNS, ...table.map(visibleLength))
+  const rowsBeside = Math.floor((columns - legendColumns - GAP.length) / 2)
+  const isBeside = rowsBeside >= MIN_CIRCLE_ROWS
+  const rows = Math.min(CIRCLE_ROWS, isBeside ? rowsBeside : Math.floor(columns / 2))
   const circle = drawCircle(rows, [ranges, moving], centre, depth)
-  const room = columns - 2 * rows - GAP.length
-  const isBeside = room >= MIN_LEGEND_COLUMNS
-  const width = isBeside ? room : columns
+  const width = isBeside ? columns - 2 * rows - GAP.length : columns
+  const hiddenMoves = drawing.moves.length - MAX_MOVES_SHOWN
   const legend = [
-    ...formatLegendTable(owners, depth),
+    ...table,
     '',
     ...describeMovement(movement, ring.nodes, depth).flatMap((text) => wrapParagraph(text, width)),
     ...drawing.moves.slice(0, MAX_MOVES_SHOWN).map(formatMove),
+    ...(hiddenMoves > 0 ? [`and ${formatCount(hiddenMoves, 'more change')}`] : []),
   ].map((line) => clip(line, width))
   const notes = [
     `Primary: share of the circle. Each range has its first replica's ${depth === 'none' ? 'mark' : 'colour'}.`,

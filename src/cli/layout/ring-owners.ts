@@ -72,8 +72,10 @@ function groupLargeRing(nodes: readonly RingNode[]): RingOwner[] {
 
 /** Returns the finest grouping with few enough groups. A group's name follows its size in a label. */
 function chooseGrouping(nodes: readonly RingNode[]): (node: RingNode) => string {
-  const hasOneDatacenter = new Set(nodes.map(({ dc }) => dc)).size === 1
-  const byRack = ({ dc, rack }: RingNode) => `in ${hasOneDatacenter ? rack : `${dc}/${rack}`}`
+  const areRacksUnique = [...groupBy(nodes, ({ rack }) => rack).values()].every(
+    (inRack) => new Set(inRack.map(({ dc }) => dc)).size === 1,
+  )
+  const byRack = ({ dc, rack }: RingNode) => `in ${areRacksUnique ? rack : `${dc}/${rack}`}`
   const byDatacenter = ({ dc }: RingNode) => `in ${dc}`
   const isUseful = (getGroup: (node: RingNode) => string): boolean => {
     const { size } = new Set(nodes.map(getGroup))
