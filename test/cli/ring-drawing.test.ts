@@ -50,7 +50,12 @@ function createDrawing(encoded: EncodedRecord, down: readonly string[] = []): Ri
 function readCircle(lines: readonly string[]): string[] {
   return lines
     .slice(0, CIRCLE_ROWS)
-    .flatMap((line) => [...line.slice(0, CIRCLE_COLUMNS).replace(/\d+ [a-z]+|epoch \d+/, '')])
+    .flatMap((line) =>
+      line
+        .slice(0, CIRCLE_COLUMNS)
+        .replace(/\d+ [a-z]+|epoch \d+/, '')
+        .split(''),
+    )
     .filter((character) => character !== ' ')
 }
 

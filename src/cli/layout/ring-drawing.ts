@@ -125,7 +125,8 @@ function formatLegendTable(owners: readonly RingOwner[], depth: ColourDepth): st
 /** `75.0%`, or `2.9-3.1%` for nodes that own different shares. */
 function formatShareSpread(nodes: RingOwner['nodes']): string {
   const shares = nodes.flatMap((node) => getShownShare(node) ?? []).sort((a, b) => a - b)
-  const [least, most] = [formatShare(shares[0] ?? null), formatShare(shares.at(-1) ?? null)]
+  const least = formatShare(shares[0] ?? null)
+  const most = formatShare(shares.at(-1) ?? null)
   return least === most ? most : `${least.slice(0, -1)}-${most}`
 }
 
