@@ -4,6 +4,9 @@ import { Readable } from 'node:stream'
 import { formatRing } from '../../../src/cli/layout/ring.js'
 import type { RingResponse } from '../../../src/client/response-schemas.js'
 import { buildProgram } from '../../../src/cli/program.js'
+import { importRingJson } from '../../../src/features/planner/cli/agent-formats.js'
+import { createFailurePlan } from '../../../src/features/planner/cli/plan-failures.js'
+import { createPlanInput } from '../../../src/features/planner/cli/plan-input.js'
 import { FakeContext, nodeStatus } from '../../cli/fake-context.js'
 
 interface NodeOwnership {
@@ -307,4 +310,23 @@ test.each([
   { fault: 'no header', text: 'Datacenter: eu\nUN  10.0.0.1  1 MiB  16  ?  id  r1' },
 ])('plan names the line of a table with $fault', async ({ text }) => {
   await expect(planOwnership(text)).rejects.toThrow(/: line 2 .*header/)
+})
+
+test('failures of known keyspaces do not rest on the replication that an older agent assumes', () => {
+  const factors = [{ dc: 'dc1', replicas: 3, assumed: true }]
+  const ring = importRingJson({ ...RING, ownershipBasis: { keyspace: null, factors } })
+  const keyspaces = [{ name: 'shop', replication: { dc1: '1' } }]
+  const cluster = {
+    featureLevel: 7,
+    keyspaces,
+    changingKeyspaces: [],
+    hostIds: [],
+    balanceKeyspace: undefined,
+    quorums: undefined,
+  }
+  const input = createPlanInput({ kind: 'ring', name: 'the ring', seed: '', ring, cluster }, {})
+  expect(createFailurePlan(input).assumptions).toEqual([
+    { code: 'nodes.healthy' },
+    { code: 'voters.predicted' },
+  ])
 })

@@ -50,7 +50,7 @@ export function createFailurePlan(input: PlanInput): FailurePlan {
     // Weights affect no failure, and each known keyspace is analyzed with its own replication.
     ...input.assumptions.filter(
       ({ code }) =>
-        code !== 'weights.inferred' && !(knowsKeyspaces && code === 'replication.highest'),
+        code !== 'weights.inferred' && !(knowsKeyspaces && code.startsWith('replication.')),
     ),
     ...(input.quorums === undefined
       ? ([{ code: 'nodes.healthy' }, { code: 'voters.predicted' }] as const)
