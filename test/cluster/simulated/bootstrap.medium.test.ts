@@ -3,7 +3,9 @@
  * node.
  */
 import { describe, expect, test } from '@jest/globals'
+import { assertDefined } from '../../../src/base/assert.js'
 import { Random } from '../../../src/base/random.js'
+import { encodeRingMessage } from '../../../src/cluster/changes/wire/message.js'
 import type { VirtualHost } from '../../../simulations/host.js'
 import { World } from '../../../simulations/world.js'
 import { sample } from '../../harness/soak.js'
@@ -180,6 +182,27 @@ describe('ring bootstrap', () => {
     expect(waitForRingRecord(world, hosts, ({ members }) => members.length === 5)).toBeLessThan(
       1000,
     )
+  })
+
+  test('starts over with all voters as soon as one node rejects the record', () => {
+    const world = new World({ seed: 3, expect: 5 })
+    const hosts = world.boot(5).toSorted((a, b) => (a.hostId < b.hostId ? -1 : 1))
+    const [first, last] = [nth(hosts, 0), nth(hosts, 4)]
+    const voters = hosts.slice(0, 4)
+    const listVotes = (): string[] => voters.map((host) => getRingView(host).votedDigest)
+    world.run(1000)
+    world.stall(last, 2000)
+    world.until(() => !listVotes().includes(''), 1000)
+    const { votedDigest: digest } = getRingView(first)
+    expect(new Set(listVotes())).toEqual(new Set([digest]))
+    expect(digest).not.toBe('')
+
+    const head = { sender: last.hostId, clusterId: '', epoch: 0, digest: '', voteCount: 0 }
+    const rejection = encodeRingMessage({ head, body: { kind: 'bootstrapRejection', digest } })
+    world.inject(first.address, last.address, assertDefined(rejection, 'a message'), 'stream')
+    world.run(100)
+    expect(listVotes()).toEqual(['', '', '', ''])
+    waitForRingRecord(world, hosts, ({ attempt }) => attempt === 1)
   })
 
   test('in two halves that expect half each gives two rings that never merge', () => {

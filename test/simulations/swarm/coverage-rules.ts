@@ -144,7 +144,7 @@ export const DIRECTLY_TESTED_FUNCTIONS: Readonly<
     ],
     handleRejection: [
       'cluster/simulated/bootstrap.medium.test.ts',
-      'never makes two rings that share a node',
+      'as soon as one node rejects the record',
     ],
     rejectRecord: ['cluster/bootstrap-votes.test.ts', 'is sent only after it is persisted'],
   },
