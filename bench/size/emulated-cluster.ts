@@ -33,6 +33,7 @@ import { encodeServices } from '../../src/cluster/reports/service-metadata.js'
 import { hashRequestIds, encodeRingState } from '../../src/cluster/changes/wire/ring-metadata.js'
 import { encodeBootstrapOffer } from '../../src/cluster/changes/wire/ring-metadata.js'
 import { Counters } from '../../src/gossip/counters.js'
+import { MetadataFetches } from '../../src/gossip/dissemination/metadata-fetches.js'
 import { NodeMetadata } from '../../src/gossip/dissemination/node-metadata.js'
 import { MessageSender, RumorWriter } from '../../src/gossip/dissemination/message-sender.js'
 import {
@@ -143,6 +144,7 @@ export class EmulatedCluster {
     this.antiEntropy = new AntiEntropy(settings.syncDelay, { ...deps, messageSender: this.sender })
     const { maxMetadataBytes } = settings
     this.metadata = new NodeMetadata(maxMetadataBytes, maxMetadataBytes, {
+      fetches: new MetadataFetches(this.members),
       ...deps,
       rumors: new RumorQueue(1),
     })

@@ -14,6 +14,7 @@ export const LONG_FILES = [
   'test/released/rolling-upgrade.slow.test.ts',
   'test/book/lessons.slow.test.ts',
   'test/released/data.slow.test.ts',
+  'test/gossip/simulated/outage-cost.slow.test.ts',
   'test/store/contract.slow.test.ts',
   'test/features/consul/postgresql.slow.test.ts',
   'test/book/course.slow.test.ts',

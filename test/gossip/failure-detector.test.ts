@@ -226,7 +226,8 @@ test('a down member can be pinged again after a different node responded at its 
     accusers: [],
   } as const
   gossip.admission.handleMemberUpdate(refuted, 1)
-  expect(gossip.suspicions.pendingRevivals.has(TARGET)).toBe(true)
+  gossip.wake(1)
+  expect(gossip.unverifiedMembers.size).toBe(1)
   const out = new Writer(1400)
   const sender = {
     clusterFingerprint: computeClusterFingerprint('test'),
@@ -241,5 +242,5 @@ test('a down member can be pinged again after a different node responded at its 
     { kind: 'wrong-instance', seq },
   )
   gossip.receive(address, out.take(), 'datagram', 2)
-  expect(gossip.suspicions.pendingRevivals.has(TARGET)).toBe(false)
+  expect(gossip.unverifiedMembers.size).toBe(0)
 })

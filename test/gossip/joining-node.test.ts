@@ -36,6 +36,8 @@ function countGossipedMembers(
   world.run(100)
   const { live } = world
   expect(live.filter(({ node }) => node?.table.present !== live.length)).toEqual([])
+  // The members that were admitted last are left to the next gossip rounds.
+  world.run(400)
   gossiped.delete(joiner.name)
   return gossiped.size
 }

@@ -15,6 +15,7 @@ import {
   withMetadataEntry,
   type MetadataSet,
 } from '../../src/gossip/wire/metadata-set.js'
+import { MetadataFetches } from '../../src/gossip/dissemination/metadata-fetches.js'
 import { NodeMetadata } from '../../src/gossip/dissemination/node-metadata.js'
 import { NO_MEMBER, SELF, type MemberTable } from '../../src/gossip/table/members.js'
 import { Outbox } from '../../src/gossip/outbox.js'
@@ -28,6 +29,7 @@ const OWNER = 1
 interface Receiver {
   readonly members: MemberTable
   readonly nodeMetadata: NodeMetadata
+  readonly fetches: MetadataFetches
   readonly outbox: Outbox
   readonly counters: Counters
 }
@@ -36,8 +38,14 @@ function createReceiver(quota = QUOTA_BYTES): Receiver {
   const members = createMemberTable(3)
   const outbox = new Outbox()
   const counters = new Counters()
-  const deps = { members, outbox, counters, rumors: new RumorQueue(4) }
-  return { members, outbox, counters, nodeMetadata: new NodeMetadata(quota, quota, deps) }
+  const deps = {
+    members,
+    outbox,
+    counters,
+    fetches: new MetadataFetches(members),
+    rumors: new RumorQueue(4),
+  }
+  return { ...deps, nodeMetadata: new NodeMetadata(quota, quota, deps) }
 }
 
 function deliver(to: Receiver, updates: readonly MetadataUpdate[]): void {
@@ -113,9 +121,10 @@ describe('metadata deltas', () => {
     const receiver = createReceiver()
     deliver(receiver, metadataUpdatesAfter(ownerId, history[4] ?? NO_METADATA, 3))
     expect(receiver.members.metadataVersion(OWNER)).toBe(0)
-    expect(receiver.nodeMetadata.takeDueFetches(100)).toEqual(
-      new Map([[2, [{ about: ownerId, afterVersion: 0 }]]]),
-    )
+    expect(receiver.fetches.takeDue(100, () => 0)).toEqual({
+      from: 2,
+      requests: [{ about: ownerId, afterVersion: 0 }],
+    })
   })
 
   test("are accepted even if stale entries temporarily put the receiver over the owner's quota", () => {
@@ -168,7 +177,7 @@ describe('received metadata', () => {
     ]).toEqual([0, 0])
   })
 
-  test('that only announces a newer version is pulled shortly after, in one batch per sender', () => {
+  test('that only announces a newer version is pulled shortly after, in one batch', () => {
     const receiver = createReceiver()
     receiver.nodeMetadata.handleVersionNotice(
       { kind: 'version', about: ownerId, version: 3 },
@@ -190,14 +199,27 @@ describe('received metadata', () => {
       NO_MEMBER,
       30,
     )
-    expect(receiver.nodeMetadata.wakeAt).toBe(60)
-    expect(receiver.nodeMetadata.takeDueFetches(59).size).toBe(0)
+    expect(receiver.fetches.wakeAt).toBe(60)
+    expect(receiver.fetches.takeDue(59, () => 0)).toBeUndefined()
     const requests = [
       { about: ownerId, afterVersion: 0 },
       { about: createTestIdentity(2).tag, afterVersion: 0 },
     ]
-    expect(receiver.nodeMetadata.takeDueFetches(60)).toEqual(new Map([[2, requests]]))
-    expect(receiver.nodeMetadata.takeDueFetches(1000).size).toBe(0)
+    expect(receiver.fetches.takeDue(60, () => 0)).toEqual({ from: 2, requests })
+    expect(receiver.fetches.takeDue(1000, () => 0)).toBeUndefined()
+  })
+
+  test('is fetched from one member at a time, and from a second only if the first lacked it', () => {
+    const members = createMemberTable(4)
+    const fetches = new MetadataFetches(members)
+    const request = (owner: number) => ({ about: members.instanceId(owner), afterVersion: 0 })
+    for (const owner of [1, 2, 3]) fetches.add({ ...request(owner), version: 1 }, owner, 0)
+    expect(fetches.takeDue(50, () => 700)).toEqual({ from: 1, requests: [1, 2, 3].map(request) })
+    fetches.add({ ...request(1), version: 1 }, 3, 100)
+    expect(fetches.wakeAt).toBe(750)
+    for (const owner of [1, 2]) members.setMetadata(owner, NO_METADATA, 1)
+    expect(fetches.takeDue(750, () => 700)).toEqual({ from: 3, requests: [request(3)] })
+    expect(fetches.wakeAt).toBe(Infinity)
   })
 })
 

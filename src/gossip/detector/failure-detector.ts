@@ -25,6 +25,7 @@ import type { LocalHealth, IsolationGuard } from '../probes/local-health.js'
 import type { Probe, Prober } from '../probes/prober.js'
 import type { RttEstimator } from '../probes/round-trip.js'
 import type { MemberTable, MemberIndex } from '../table/members.js'
+import type { UnverifiedMembers } from '../table/unverified-members.js'
 import type { MemberUpdate } from '../wire/member-update.js'
 import { hasCrashProof, type Accusation } from '../accusation.js'
 import type { SilenceHistory } from './silence-history.js'
@@ -50,6 +51,7 @@ interface FailureDetectorSettings extends BaselineSwitches {
 interface FailureDetectorDeps {
   readonly members: MemberTable
   readonly transitions: MemberTransitions
+  readonly unverifiedMembers: UnverifiedMembers
   readonly rumors: RumorQueue
   readonly suspicions: Suspicions
   readonly silences: SilenceHistory
@@ -325,7 +327,7 @@ export class FailureDetector {
         return this.handleAliveUpdate(index, incarnation, now)
       case 'suspect':
         return this.isDown(index)
-          ? this.pingDownMember(index, now)
+          ? this.verifyReturn(index, incarnation)
           : this.handleSuspectUpdate(index, update, now)
       case 'down':
         if (this.isDown(index))
@@ -351,40 +353,18 @@ export class FailureDetector {
    * this node.
    */
   private handleAliveUpdate(index: MemberIndex, incarnation: Incarnation, now: Millis): void {
-    if (this.isDown(index) && !this.settings.trustsRumors) return this.pingDownMember(index, now)
+    if (this.isDown(index) && !this.settings.trustsRumors)
+      return this.verifyReturn(index, incarnation)
     this.markAlive(index, incarnation, now, `refuted, incarnation ${incarnation}`)
   }
 
   /**
-   * Pings a down member that gossip suggests is alive again. Only its own ack brings it back up.
+   * Queues a ping to a down member that gossip suggests is alive again. Only its own ack brings it
+   * back up.
    */
-  private pingDownMember(index: MemberIndex, now: Millis): void {
-    const { suspicions, prober, rtt } = this.deps
-    if (suspicions.pendingRevivals.has(index) || this.settings.trustsRumors) return
-    const sent = prober.pingOnce(
-      index,
-      { kind: 'revive', index },
-      now,
-      rtt.probeTimeout(index) + rtt.timeBeyondCap(index),
-    )
-    if (sent) suspicions.pendingRevivals.add(index)
-  }
-
-  /**
-   * Handles an unanswered ping to a down member. If gossip says that the member is alive, only the
-   * direct link may be broken, so the ping is repeated through a relay.
-   */
-  handleRevivalTimeout(index: MemberIndex, now: Millis): void {
-    const isRumoredAlive = this.suspicions.pendingRevivals.has(index)
-    this.finishRevivalPing(index)
-    if (!isRumoredAlive || !this.members.has(index) || !this.isDown(index)) return
-    const identity = this.members.identity(index)
-    this.deps.prober.pingThroughRelay({ kind: 'relayed-revive', identity }, now)
-  }
-
-  /** Called when a revival ping to a down member is acked or times out. */
-  finishRevivalPing(index: MemberIndex): void {
-    this.deps.suspicions.pendingRevivals.delete(index)
+  private verifyReturn(index: MemberIndex, incarnation: Incarnation): void {
+    if (!this.settings.trustsRumors)
+      this.deps.unverifiedMembers.add(this.members.identity(index), incarnation)
   }
 
   private isDown(index: MemberIndex): boolean {

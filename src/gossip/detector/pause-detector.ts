@@ -7,6 +7,7 @@ import { NEVER, type Millis } from '../../base/machine.js'
 import type { BaselineSwitches } from '../baseline.js'
 import type { Counters } from '../counters.js'
 import type { AntiEntropy } from '../dissemination/anti-entropy.js'
+import type { MetadataFetches } from '../dissemination/metadata-fetches.js'
 import type { GossipRounds } from '../dissemination/rumors.js'
 import type { Outbox } from '../outbox.js'
 import type { LocalHealth, IsolationGuard } from '../probes/local-health.js'
@@ -42,6 +43,7 @@ interface PauseDetectorDeps {
   readonly awaited: AwaitedMembers
   readonly clocks: ClusterClock
   readonly rounds: GossipRounds
+  readonly fetches: MetadataFetches
   readonly antiEntropy: AntiEntropy
   readonly health: LocalHealth
   readonly isolation: IsolationGuard
@@ -115,6 +117,7 @@ export class PauseDetector {
     this.deps.isolation.compensateForPause(duration)
     this.deps.viewDebouncer.compensateForPause(duration)
     this.deps.crashDetector.compensateForPause(duration)
+    this.deps.fetches.compensateForPause(duration)
     this.deps.awaited.compensateForPause(duration)
     this.deps.clocks.compensateForPause(duration)
   }

@@ -123,12 +123,6 @@ export class Suspicions implements AccuserSource {
    * members.
    */
   readonly verifying = new Map<MemberIndex, MemberUpdate>()
-  /**
-   * Down members that are being pinged to see if they are back; bounded by the down members.
-   * Without this set, every gossiped refutation would trigger another ping and further overload a
-   * slow member.
-   */
-  readonly pendingRevivals = new Set<MemberIndex>()
   /** The accusers of each down member; bounded by the down members. */
   readonly downAccusers = new Map<MemberIndex, readonly Accusation[]>()
   /**
@@ -276,7 +270,6 @@ export class Suspicions implements AccuserSource {
   clear(index: MemberIndex): void {
     this.active.delete(index)
     this.verifying.delete(index)
-    this.pendingRevivals.delete(index)
     this.announcedShutdown.delete(index)
     this.downAccusers.delete(index)
   }

@@ -71,8 +71,8 @@ export class MessageHandler {
   }
 
   /**
-   * Acks a ping first. Then processes the sender's incarnation, the piggybacked rumors, the message
-   * body and any anti-entropy sections, in that order.
+   * Processes the sender's incarnation first, so that the ack of a ping repeats no accusation which
+   * that ping has refuted. Then come the piggybacked rumors, the body and any anti-entropy sections.
    */
   private handleMessage(message: Message, from: Address, via: Channel, now: Millis): void {
     const { members, antiEntropy, prober, replyHandler, rumorHandler, fullTables } = this.deps
@@ -80,6 +80,7 @@ export class MessageHandler {
     const { body, sender } = message
     const before = members.indexOfInstance(sender)
     if (message.wallClock > 0) this.handleClock(message, before, now)
+    if (before !== NO_MEMBER) replyHandler.handleSignOfLife(before, message.incarnation, now)
     if (body.kind === 'ping') {
       const requester = {
         to: from,
@@ -89,8 +90,6 @@ export class MessageHandler {
       }
       prober.handlePing(body, requester, message.requestsIntroduction)
     }
-    const wasDown = before !== NO_MEMBER && members.state(before) === 'down'
-    if (before !== NO_MEMBER) replyHandler.handleSignOfLife(before, message.incarnation, now)
     if (body.kind === 'wrong-instance') this.endPredecessor(body.seq, message, now)
     if (message.rumors.length > 0) rumorHandler.handleRumors(message, from, via, now)
     const index = members.indexOfInstance(sender)
@@ -103,7 +102,6 @@ export class MessageHandler {
     // A run would download the members again that are still waiting for their ping.
     const changedAt = unverifiedMembers.hasBacklog ? now : transitions.changedAt
     antiEntropy.handlePeerDigest(index, message, changedAt, now)
-    if (wasDown && members.state(index) === 'alive') antiEntropy.startSync(index, 'stream', now)
   }
 
   /**
@@ -194,12 +192,15 @@ export class MessageHandler {
     }
   }
 
-  private introduceIfRequested(
-    { requestsIntroduction }: Message,
-    { to, via }: MessageOrigin,
-  ): void {
-    if (requestsIntroduction)
-      this.deps.messageSender.send({ kind: 'gossip' }, { to, via, introduce: true })
+  /**
+   * An unknown sender of an ack is asked in return, because it will not contact a node that it knows.
+   * The reply to that is no ack, which ends the exchange.
+   */
+  private introduceIfRequested(message: Message, { to, via, index }: MessageOrigin): void {
+    if (!message.requestsIntroduction) return
+    const requestsIntroduction = index === NO_MEMBER && message.body.kind === 'ack'
+    const options = { to, via, introduce: true, requestsIntroduction }
+    this.deps.messageSender.send({ kind: 'gossip' }, options)
   }
 
   private handleAntiEntropy(message: Message, peer: MessageOrigin): void {

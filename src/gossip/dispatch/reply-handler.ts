@@ -11,6 +11,7 @@ import type { AntiEntropy, MessageOrigin } from '../dissemination/anti-entropy.j
 import type { HostId } from '../identity.js'
 import type { InitialSync } from '../membership/initial-sync.js'
 import type { Admission } from '../membership/admission.js'
+import type { Discovery } from '../membership/discovery.js'
 import type { SeedList } from '../membership/seeds.js'
 import type { BrokenLinks } from '../probes/broken-links.js'
 import type { IsolationGuard } from '../probes/local-health.js'
@@ -32,6 +33,7 @@ interface ReplyHandlerDeps {
   readonly brokenLinks: BrokenLinks
   readonly prober: Prober
   readonly seeds: SeedList
+  readonly discovery: Discovery
   readonly initialSync: InitialSync | undefined
   readonly detector: FailureDetector
   readonly admission: Admission
@@ -64,6 +66,7 @@ export class ReplyHandler {
     const sentAt = pendingPings.takeTimedOut(seq)
     if (sentAt === undefined || index === NO_MEMBER) return counters.add('unsolicited')
     counters.add('answers.late')
+    this.deps.unverifiedMembers.recordReply(false)
     isolation.recordConnectivity(now)
     // The delay of a stream includes retransmissions, and so measures loss.
     if (via === 'datagram') rtt.recordAck(index, sentAt, now)
@@ -113,35 +116,36 @@ export class ReplyHandler {
    */
   handleWrongTarget(seq: number, now: Millis): void {
     const { isolation, counters, prober, detector, pendingPings, unverifiedMembers } = this.deps
-    const { seeds } = this.deps
+    const { seeds, discovery } = this.deps
     isolation.recordConnectivity(now)
     counters.add('mistaken')
     const probe = prober.removeProbe(seq)
     if (probe !== undefined) return detector.handleWrongTarget(probe, now)
-    const purpose = pendingPings.takePending(seq)?.purpose
-    if (purpose?.kind === 'unverified-member') unverifiedMembers.remove(purpose.identity.tag)
-    else if (purpose?.kind === 'ping-req') prober.sendNack(purpose)
-    else if (purpose?.kind === 'revive') detector.finishRevivalPing(purpose.index)
-    else if (purpose?.kind === 'seed') seeds.handleTimeout(purpose.address)
-    else if (purpose?.kind === 'verify')
+    const ping = pendingPings.takePending(seq)
+    if (ping === undefined) return unverifiedMembers.recordReply(false)
+    const { purpose, sentAt } = ping
+    if (purpose.kind === 'unverified-member') {
+      discovery.recordReply(now - sentAt)
+      unverifiedMembers.remove(purpose.identity.tag)
+    } else if (purpose.kind === 'ping-req') prober.sendNack(purpose)
+    else if (purpose.kind === 'seed') seeds.handleTimeout(purpose.address)
+    else if (purpose.kind === 'verify')
       detector.acceptDownReport(purpose.index, purpose.report, now)
   }
 
   /** Handles the timeout of a single ping, according to the ping's purpose. */
-  handleSinglePingTimeout({ purpose }: PendingPing, now: Millis): void {
-    const { detector, unverifiedMembers, seeds, prober } = this.deps
+  handleSinglePingTimeout({ purpose, sentAt }: PendingPing, now: Millis): void {
+    const { detector, discovery, seeds, prober } = this.deps
     switch (purpose.kind) {
       case 'final-ping':
       case 'tcp':
-      case 'relayed-revive':
+      case 'revive':
       case 'running':
         return
-      case 'revive':
-        return detector.handleRevivalTimeout(purpose.index, now)
       case 'verify':
         return detector.acceptDownReport(purpose.index, purpose.report, now)
       case 'unverified-member':
-        return unverifiedMembers.handleTimeout(purpose.identity.tag)
+        return discovery.handleTimeout(purpose.identity, sentAt, now)
       case 'seed':
         return seeds.handleTimeout(purpose.address)
       case 'ping-req':
@@ -159,9 +163,9 @@ export class ReplyHandler {
     const { detector, unverifiedMembers, isolation, prober, seeds, rtt } = this.deps
     isolation.recordConnectivity(now)
     if (purpose.kind === 'ping-req') return prober.sendRelayedAck(purpose, message.incarnation)
-    if (purpose.kind === 'revive') detector.finishRevivalPing(purpose.index)
     if (purpose.kind === 'running') this.recordRunning(purpose, index)
     if (purpose.kind === 'unverified-member') {
+      this.deps.discovery.recordReply(now - sentAt)
       if (message.sender === purpose.identity.tag) this.admitVerifiedMember(purpose, index, now)
       else unverifiedMembers.remove(purpose.identity.tag)
       return
@@ -173,7 +177,10 @@ export class ReplyHandler {
     if (purpose.kind === 'seed') this.handleSeedAck(purpose.address, index, message, now)
   }
 
-  /** Fetches the member table of a seed that has responded, unless this node has the same. */
+  /**
+   * Fetches the member table of a seed that has responded, unless this node has the same, or is busy
+   * with the members that it already knows of. After a power cut, all would otherwise load the seeds.
+   */
   private handleSeedAck(address: Address, index: MemberIndex, message: Message, now: Millis): void {
     const { members, initialSync, seeds, antiEntropy } = this.deps
     initialSync?.addSource(index, now)
@@ -181,7 +188,7 @@ export class ReplyHandler {
     // A slow seed acks several pings, and must not be asked for its table each time.
     const isRepeated = seeds.hasAcked(address, members.identity(index))
     seeds.handleAck(address, members.identity(index))
-    if (isRepeated) return
+    if (isRepeated || this.deps.unverifiedMembers.hasBacklog) return
     if (isFirstContact || message.digest !== members.digest)
       antiEntropy.startSync(index, 'stream', now)
   }

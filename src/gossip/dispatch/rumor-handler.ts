@@ -3,6 +3,7 @@
  * trust, and corrects a sender whose knowledge of itself or of this node is outdated.
  */
 import type { Address, Channel, Millis } from '../../base/machine.js'
+import { hasCrashProof } from '../accusation.js'
 import type { BaselineSwitches } from '../baseline.js'
 import type { Counters } from '../counters.js'
 import type { AntiEntropy } from '../dissemination/anti-entropy.js'
@@ -12,6 +13,7 @@ import { isGossipOnly, type Identity, type InstanceId } from '../identity.js'
 import type { FullTables } from '../membership/full-tables.js'
 import type { Admission } from '../membership/admission.js'
 import type { LocalMember } from '../membership/local-member.js'
+import type { MemberTransitions } from '../membership/member-transitions.js'
 import type { Outbox } from '../outbox.js'
 import { isBanned, isPresent } from '../precedence.js'
 import type { ProtocolSettings } from '../protocol-settings.js'
@@ -26,7 +28,12 @@ import { SECTION } from '../wire/codec.js'
 import { writeRumor, type MemberIntroduction, type Rumor } from '../wire/member-update.js'
 import { findSelfIntroduction, type Message } from '../wire/message.js'
 
-type RumorHandlerSettings = Pick<ProtocolSettings, 'buddy'> & BaselineSwitches
+/** For this long after a member has come back up, its down reports may stem from its absence. */
+const RETURN_PERIOD_MS: Millis = 20_000
+
+type StateRumor = Extract<Rumor, { readonly state: unknown }>
+
+type RumorHandlerSettings = Pick<ProtocolSettings, 'buddy' | 'syncDelay'> & BaselineSwitches
 
 interface RumorHandlerDeps {
   readonly members: MemberTable
@@ -39,6 +46,7 @@ interface RumorHandlerDeps {
   readonly antiEntropy: AntiEntropy
   readonly localMember: LocalMember
   readonly fullTables: FullTables
+  readonly transitions: MemberTransitions
   readonly admission: Admission
   readonly rejectedMembers: RejectedMembers
   readonly counters: Counters
@@ -62,6 +70,8 @@ export class RumorHandler {
     for (const rumor of message.rumors) {
       if (isRingless && !this.isTrustedFromRinglessNode(rumor, message.sender))
         this.fetchFromOwner(rumor, now)
+      else if ('state' in rumor && this.isStaleDownReport(rumor, message.sender, now))
+        this.forwardToAccused(rumor, now)
       else if (this.handleRumor(rumor, message, now)) accused = true
     }
     // The ack to a ping has already been sent. It serves as the refutation unless the incarnation
@@ -81,7 +91,7 @@ export class RumorHandler {
    */
   private isTrustedFromRinglessNode(rumor: Rumor, sender: InstanceId): boolean {
     const { members } = this.deps
-    const about = rumor.kind === 'introduction' ? rumor.identity.tag : rumor.about
+    const about = getSubject(rumor)
     if (about === sender) return true
     const index = members.indexOfInstance(about)
     if (index === NO_MEMBER) return false
@@ -89,6 +99,40 @@ export class RumorHandler {
     if (!('state' in rumor)) return !isAgent
     // This node can refute its own leave with a new generation.
     return rumor.state === 'left' ? !isAgent || index === SELF : !isBanned(rumor.state)
+  }
+
+  /**
+   * Whether a member that was down itself reports another as down, which this node sees as alive. The
+   * two sides of a healed partition would otherwise make each other ping, and perhaps mark down, all
+   * members of their own side.
+   */
+  private isStaleDownReport(rumor: StateRumor, sender: InstanceId, now: Millis): boolean {
+    if (rumor.state !== 'down' || this.settings.trustsRumors) return false
+    if (rumor.kind === 'member-update' && rumor.accusers.some(hasCrashProof)) return false
+    const { members, transitions } = this.deps
+    const reporter = members.indexOfInstance(sender)
+    const accused = members.indexOfInstance(getSubject(rumor))
+    if (reporter === NO_MEMBER || accused <= SELF || accused === reporter) return false
+    return (
+      members.state(accused) === 'alive' &&
+      transitions.wasDownSince(reporter, now - RETURN_PERIOD_MS)
+    )
+  }
+
+  /**
+   * The sender of a stale report normally tells the accused itself, which refutes it. If the report
+   * persists although members have stopped returning, the link between the two may be broken.
+   */
+  private forwardToAccused(report: StateRumor, now: Millis): void {
+    const { members, transitions, messageSender } = this.deps
+    const accused = members.indexOfInstance(getSubject(report))
+    if (now - transitions.changedAt < this.settings.syncDelay) return
+    if (report.incarnation < members.incarnation(accused)) return
+    messageSender.send(
+      { kind: 'gossip' },
+      { to: members.identity(accused).address, via: 'datagram', skipRumors: true },
+      [{ section: SECTION.rumors, write: (out) => writeRumor(out, report) }],
+    )
   }
 
   /** Takes untrusted metadata as a notice that its owner has a newer version. */
@@ -215,4 +259,8 @@ export class RumorHandler {
       index: NO_MEMBER,
     })
   }
+}
+
+function getSubject(rumor: Rumor): InstanceId {
+  return rumor.kind === 'introduction' ? rumor.identity.tag : rumor.about
 }

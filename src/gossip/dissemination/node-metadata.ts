@@ -4,7 +4,7 @@
  * order, and queues fetches to fill gaps.
  */
 import { RESERVED_METADATA_KEYS } from '../../base/metadata-keys.js'
-import { NEVER, type Millis } from '../../base/machine.js'
+import type { Millis } from '../../base/machine.js'
 import { utf8Length } from '../../base/utf8.js'
 import {
   MAX_METADATA_VALUE_BYTES,
@@ -18,21 +18,13 @@ import {
   withMetadataEntry,
   type MetadataSet,
 } from '../wire/metadata-set.js'
-import { MAX_NAME_BYTES, type InstanceId } from '../identity.js'
+import { MAX_NAME_BYTES } from '../identity.js'
 import { NO_MEMBER, SELF, type MemberTable, type MemberIndex } from '../table/members.js'
-import type { FetchRequest } from '../wire/message.js'
 import type { Outbox } from '../outbox.js'
 import { isGone } from '../precedence.js'
 import { protocolSettings } from '../protocol-settings.js'
+import type { MetadataFetches } from './metadata-fetches.js'
 import { RUMOR_CONTENT, type RumorQueue } from './rumors.js'
-
-/**
- * Fetches are batched for this long, so that the metadata of many nodes arrives over one stream.
- */
-const FETCH_BATCH_DELAY_MS: Millis = 50
-
-/** Further fetches are dropped; the next anti-entropy run finds the gaps again. */
-const MAX_PENDING_FETCHES = 1024
 
 /**
  * Reserved entries, which the agent publishes itself, may use this multiple of the quota (or of the
@@ -54,12 +46,7 @@ export class NodeMetadata {
   private readonly rumors: RumorQueue
   private readonly outbox: Outbox
   private readonly counters: Counters
-  /** What to fetch and from which member, by instance ID; bounded by `MAX_PENDING_FETCHES`. */
-  private readonly pendingFetches = new Map<
-    InstanceId,
-    { readonly from: MemberIndex; readonly request: FetchRequest }
-  >()
-  private fetchAt: Millis = NEVER
+  private readonly fetches: MetadataFetches
 
   /**
    * @param quota this node's quota in bytes
@@ -71,6 +58,7 @@ export class NodeMetadata {
     deps: {
       readonly members: MemberTable
       readonly rumors: RumorQueue
+      readonly fetches: MetadataFetches
       readonly outbox: Outbox
       readonly counters: Counters
     },
@@ -79,6 +67,7 @@ export class NodeMetadata {
     this.largestQuota = largestQuota
     this.members = deps.members
     this.rumors = deps.rumors
+    this.fetches = deps.fetches
     this.outbox = deps.outbox
     this.counters = deps.counters
   }
@@ -120,8 +109,7 @@ export class NodeMetadata {
     if (index === NO_MEMBER || index === SELF || isGone(this.members.state(index))) return
     const knownVersion = this.members.metadataVersion(index)
     if (update.version <= knownVersion) return
-    if (update.previousVersion > knownVersion)
-      return this.queueFetch(update.about, knownVersion, from, now)
+    if (update.previousVersion > knownVersion) return this.fetches.add(update, from, now)
     const { key, version, value } = update
     const entries = withMetadataEntry(this.members.metadata(index), { key, version, value })
     if (metadataSize(entries) > this.largestQuota * PEER_QUOTA_FACTOR)
@@ -139,35 +127,7 @@ export class NodeMetadata {
   handleVersionNotice(update: MetadataVersionNotice, from: MemberIndex, now: Millis): void {
     const index = this.members.indexOfInstance(update.about)
     if (index === NO_MEMBER || index === SELF || from === NO_MEMBER) return
-    if (update.version > this.members.metadataVersion(index))
-      this.queueFetch(update.about, this.members.metadataVersion(index), from, now)
-  }
-
-  /** Returns the fetches that are due, grouped by the member to fetch from. */
-  takeDueFetches(now: Millis): Map<MemberIndex, FetchRequest[]> {
-    const batches = new Map<MemberIndex, FetchRequest[]>()
-    if (this.fetchAt > now) return batches
-    this.fetchAt = NEVER
-    for (const { from, request } of this.pendingFetches.values()) {
-      batches.set(from, [...(batches.get(from) ?? []), request])
-    }
-    this.pendingFetches.clear()
-    return batches
-  }
-
-  get wakeAt(): Millis {
-    return this.fetchAt
-  }
-
-  private queueFetch(
-    about: InstanceId,
-    afterVersion: number,
-    from: MemberIndex,
-    now: Millis,
-  ): void {
-    if (from === NO_MEMBER || this.pendingFetches.size >= MAX_PENDING_FETCHES) return
-    this.pendingFetches.set(about, { from, request: { about, afterVersion } })
-    this.fetchAt = Math.min(this.fetchAt, now + FETCH_BATCH_DELAY_MS)
+    if (update.version > this.members.metadataVersion(index)) this.fetches.add(update, from, now)
   }
 
   private validateEntry(key: string, value: Uint8Array | null): string | undefined {

@@ -57,6 +57,8 @@ export class RumorQueue {
   private readonly baseline: BaselineSwitches
   /** At most one rumor per member; bounded by the member table. */
   private readonly byMember = new Map<MemberIndex, PendingRumor>()
+  /** The members whose rumor is only piggybacked, and starts no gossip round. Bounded likewise. */
+  private readonly passive = new Set<MemberIndex>()
   /**
    * Member indexes, bucketed by send count. Stale entries are skipped lazily. Bounded by
    * compaction.
@@ -89,6 +91,7 @@ export class RumorQueue {
     if ((content & RUMOR_CONTENT.metadata) === 0 && pendingMetadata !== 0)
       merged.afterVersion = existing?.afterVersion ?? 0
     this.byMember.set(index, merged)
+    this.passive.delete(index)
     if (existing?.sendCount !== 0) this.getBucket(0).push(index)
   }
   // ANCHOR_END: spread
@@ -116,6 +119,11 @@ export class RumorQueue {
     if (skippedSends > 0) this.countDuplicate(index, skippedSends)
   }
 
+  /** Leaves a member's introduction to the messages that are sent anyway. */
+  piggybackOnly(index: MemberIndex): void {
+    if (this.byMember.get(index)?.content === RUMOR_CONTENT.introduction) this.passive.add(index)
+  }
+
   /**
    * Counts an introduction received from other nodes as if this node had sent it (feedback; Demers
    * et al., 1987). Otherwise, when a whole cluster starts at once, every node would gossip about
@@ -132,6 +140,7 @@ export class RumorQueue {
 
   forget(index: MemberIndex): void {
     this.byMember.delete(index)
+    this.passive.delete(index)
   }
 
   get size(): number {
@@ -140,6 +149,10 @@ export class RumorQueue {
 
   get hasPending(): boolean {
     return this.byMember.size > 0
+  }
+
+  get needsRound(): boolean {
+    return this.byMember.size > this.passive.size
   }
 
   /**
@@ -158,7 +171,7 @@ export class RumorQueue {
       fitFailures += this.fillFromBucket(sendCount, { out, write, sent, fitFailures, limit })
     }
     for (const rumor of sent) {
-      if (rumor.sendCount >= limit) this.byMember.delete(rumor.index)
+      if (rumor.sendCount >= limit) this.forget(rumor.index)
       else this.getBucket(rumor.sendCount).push(rumor.index)
     }
     this.compactBuckets()
@@ -188,7 +201,7 @@ export class RumorQueue {
       const rumor = this.byMember.get(index)
       if (rumor?.sendCount !== sendCount) continue
       if (sendCount >= batch.limit) {
-        this.byMember.delete(index)
+        this.forget(index)
         continue
       }
       const offset = batch.out.length
@@ -230,6 +243,8 @@ export class RumorQueue {
 
 /** Short, but long enough to batch several down reports. */
 const URGENT_ROUND_INTERVAL_MS: Millis = 20
+/** When many members fail, each report would otherwise add its own urgent rounds. */
+const MAX_URGENT_ROUNDS_PER_SECOND = 5
 
 /**
  * A round is never postponed further than this after the previous one, so a permanently overloaded
@@ -256,13 +271,13 @@ interface RoundSettings extends BaselineSwitches {
   readonly bandwidth: number
 }
 
-/** A byte rate limiter that allows bursts of up to one second's worth. */
+/** A rate limiter that allows bursts of up to one second's worth. */
 export class TokenBucket {
   private readonly rate: number
   private tokens: number
   private refilledAt: Millis
 
-  /** @param rate bytes per second */
+  /** @param rate tokens per second */
   constructor(rate: number, now: Millis) {
     this.rate = rate
     this.tokens = rate
@@ -279,8 +294,8 @@ export class TokenBucket {
     return this.tokens > 0
   }
 
-  spend(bytes: number): void {
-    this.tokens -= bytes
+  spend(tokens: number): void {
+    this.tokens -= tokens
   }
 }
 
@@ -294,6 +309,7 @@ export class GossipRounds {
   private readonly rumors: RumorQueue
   private readonly messageSender: Sender
   private readonly rateLimiter: TokenBucket
+  private readonly urgentLimiter: TokenBucket
   private readonly random: Random
   private lastRoundAt: Millis
   private nextRoundAt: Millis = NEVER
@@ -314,6 +330,7 @@ export class GossipRounds {
     this.rumors = deps.rumors
     this.messageSender = deps.messageSender
     this.rateLimiter = new TokenBucket(settings.bandwidth, now)
+    this.urgentLimiter = new TokenBucket(MAX_URGENT_ROUNDS_PER_SECOND, now)
     this.random = random
     const phase = settings.fixedRounds ? random.between(0, settings.gossipPeriod) : 0
     this.lastRoundAt = now - settings.gossipPeriod + phase
@@ -321,8 +338,10 @@ export class GossipRounds {
 
   /** Schedules a round if rumors are pending and there is another member to send them to. */
   scheduleRound(now: Millis): void {
+    if (this.rumors.urgentRounds > 0 && !this.urgentLimiter.refillAndCheck(now))
+      this.rumors.urgentRounds = 0
     const urgent = this.rumors.urgentRounds > 0
-    if ((this.nextRoundAt !== NEVER && !urgent) || !this.rumors.hasPending) return
+    if ((this.nextRoundAt !== NEVER && !urgent) || !this.rumors.needsRound) return
     if (this.members.presentOthers === 0) return
     const { gossipPeriod } = this.settings
     const gap = urgent ? Math.min(URGENT_ROUND_INTERVAL_MS, gossipPeriod) : gossipPeriod
@@ -337,6 +356,7 @@ export class GossipRounds {
     if (now < this.nextRoundAt) return
     this.nextRoundAt = NEVER
     this.lastRoundAt = now
+    if (this.rumors.urgentRounds > 0) this.urgentLimiter.spend(1)
     this.rumors.urgentRounds = Math.max(0, this.rumors.urgentRounds - 1)
     if (!this.rumors.hasPending || !this.rateLimiter.refillAndCheck(now)) return
     const { gossipFanout, skipSuspects, noStateNotices } = this.settings

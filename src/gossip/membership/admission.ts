@@ -4,6 +4,7 @@
  * detector's decision, so updates about liveness are passed on to it.
  */
 import type { Millis } from '../../base/machine.js'
+import type { Random } from '../../base/random.js'
 import type { BaselineSwitches } from '../baseline.js'
 import type { Counters } from '../counters.js'
 import { RUMOR_CONTENT, type RumorQueue } from '../dissemination/rumors.js'
@@ -58,19 +59,33 @@ const MAX_OLDER_MEMBERS_GOSSIPED = 128
 const NEW_NODE_PERIOD_MS: Millis = 60_000
 
 /**
+ * In a larger cluster, an admission that follows a start causes no gossip round. When many members
+ * start, all nodes would otherwise run rounds until the slowest has made its last contact.
+ */
+const MAX_MEMBERS_FOR_START_ROUNDS = 32
+
+/**
  * Nodes may disagree this much on a tombstone's age, because ages are sent in whole seconds and
  * messages take time.
  */
 const TOMBSTONE_AGE_TOLERANCE_MS: Millis = 10_000
 
+/** A member whose generation is this many seconds higher will have learned of this node. */
+const LATER_START_SECONDS = 10
+/** Such a member gets this time per member to make contact itself, up to the maximum. */
+const CONTACT_TIME_PER_MEMBER_MS: Millis = 300
+const MAX_CONTACT_TIME_MS: Millis = 30_000
+
 export class Admission {
   private readonly settings: AdmissionSettings
   private readonly deps: AdmissionDeps
   private readonly members: MemberTable
+  private readonly random: Random
   /** When the last ping of `checkPredecessor` to each member times out. */
   private readonly predecessorPingEnds: Map<MemberIndex, Millis>
 
-  constructor(settings: AdmissionSettings, deps: AdmissionDeps) {
+  constructor(settings: AdmissionSettings, deps: AdmissionDeps, random: Random) {
+    this.random = random
     this.settings = settings
     this.deps = deps
     this.members = deps.members
@@ -172,7 +187,7 @@ export class Admission {
       return this.admit(introduction, now)
     if (isPresent(state)) {
       this.deps.missing.addFromRumor(identity, incarnation)
-      return this.deps.unverifiedMembers.add(identity, incarnation)
+      return this.deps.unverifiedMembers.add(identity, incarnation, this.deferPing(identity, now))
     }
     const expired = state === 'left' && age * 1000 >= this.settings.minTombstoneAge
     // An expired tombstone still matters if the member is missing or is in the table with an older
@@ -193,6 +208,21 @@ export class Admission {
     if (expired) this.deps.rumors.forget(index) // Do not gossip an expired tombstone.
   }
 
+  /**
+   * Chooses when to ping a rumored member. One that started well after this node contacts all members
+   * itself, at the pace that it can bear. Pings from all of them at once would flood it, so they are
+   * only a backup.
+   * @returns undefined for a ping without delay
+   */
+  private deferPing({ generation }: Identity, now: Millis): Millis | undefined {
+    const { members, random } = this
+    if (generation < members.identity(SELF).generation + LATER_START_SECONDS) return undefined
+    const allowed = Math.min(MAX_CONTACT_TIME_MS, members.size * CONTACT_TIME_PER_MEMBER_MS)
+    const age = Math.max(0, this.deps.clocks.timeAt(now) - generation * 1000)
+    const delay = random.between(allowed / 2, allowed) - age
+    return delay > 0 ? now + delay : undefined
+  }
+
   private admit(introduction: MemberIntroduction, now: Millis): void {
     if (this.checkPredecessor(introduction.identity, now)) return
     this.forgetInstance(introduction.identity)
@@ -208,6 +238,10 @@ export class Admission {
     )
       this.deps.rumors.forget(index)
     else this.deps.rumors.countDuplicate(index, rumorCount)
+    const isLarge = this.members.present > MAX_MEMBERS_FOR_START_ROUNDS
+    const isNewer = introduction.identity.generation > this.members.identity(SELF).generation
+    if ((isNew || isNewer) && isLarge && !this.settings.noFeedback)
+      this.deps.rumors.piggybackOnly(index)
     this.deps.detector.updateDeadlines()
   }
 

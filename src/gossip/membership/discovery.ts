@@ -5,10 +5,14 @@
 import type { Address, Millis } from '../../base/machine.js'
 import type { BaselineSwitches } from '../baseline.js'
 import type { AntiEntropy } from '../dissemination/anti-entropy.js'
+import type { Identity } from '../identity.js'
+import type { LocalHealth } from '../probes/local-health.js'
 import type { PendingPings } from '../probes/pending-pings.js'
 import type { Prober } from '../probes/prober.js'
 import type { RttEstimator } from '../probes/round-trip.js'
 import type { ProtocolSettings } from '../protocol-settings.js'
+import type { ClusterClock } from '../table/cluster-clock.js'
+import { isOlderGeneration } from '../table/generation.js'
 import { NO_MEMBER, type MemberTable } from '../table/members.js'
 import {
   shouldUseRelay,
@@ -18,11 +22,14 @@ import {
 import type { Reconnector } from './reconnect.js'
 import type { SeedList } from './seeds.js'
 
-type DiscoverySettings = Pick<ProtocolSettings, 'maxProbeTimeout'> & BaselineSwitches
+type DiscoverySettings = Pick<ProtocolSettings, 'initialProbeTimeout' | 'maxProbeTimeout'> &
+  BaselineSwitches
 
 interface DiscoveryDeps {
   readonly members: MemberTable
   readonly antiEntropy: AntiEntropy
+  readonly clocks: Pick<ClusterClock, 'timeAt'>
+  readonly health: LocalHealth
   readonly rtt: RttEstimator
   readonly pendingPings: PendingPings
   readonly prober: Prober
@@ -55,7 +62,29 @@ export class Discovery {
   pingUnverifiedMembers(now: Millis): void {
     const { unverifiedMembers, pendingPings } = this.deps
     if (!unverifiedMembers.canPing || pendingPings.isFull) return
-    for (const member of unverifiedMembers.takeNextToPing()) this.pingUnverifiedMember(member, now)
+    const next = unverifiedMembers.takeNextToPing((identity) => this.isObsolete(identity, now))
+    for (const member of next) this.pingUnverifiedMember(member, now)
+  }
+
+  /** Adapts the number of pings in flight to the delay of a reply from an unverified member. */
+  recordReply(delay: Millis): void {
+    this.deps.unverifiedMembers.recordReply(delay <= this.settings.initialProbeTimeout)
+  }
+
+  /** Handles an unanswered ping to an unverified member. */
+  handleTimeout({ tag }: Identity, sentAt: Millis, now: Millis): void {
+    const { members, unverifiedMembers } = this.deps
+    const clusterSize = members.present + unverifiedMembers.size
+    unverifiedMembers.handleTimeout(tag, clusterSize, sentAt, now)
+  }
+
+  /** Whether the table has meanwhile got a later instance, or this one as anything but down. */
+  private isObsolete(identity: Identity, now: Millis): boolean {
+    const { members, clocks } = this.deps
+    const index = members.indexOfIdentity(identity)
+    if (index === NO_MEMBER) return false
+    if (members.instanceId(index) === identity.tag) return members.state(index) !== 'down'
+    return isOlderGeneration(identity, members.identity(index), clocks.timeAt(now))
   }
 
   /** Pings a down member, a missing member or an unresponsive seed, if an attempt is due. */
@@ -96,21 +125,21 @@ export class Discovery {
 
   /**
    * The timeout starts at the normal probe timeout and doubles after each failure, to avoid
-   * flooding a slow network.
+   * flooding a slow network. Like that of a probe, it is longer while this node or its peers are slow.
    */
   private pingUnverifiedMember(
     { identity, incarnation, tries }: UnverifiedMember,
     now: Millis,
   ): void {
-    const { rtt, prober, unverifiedMembers } = this.deps
+    const { rtt, health, prober } = this.deps
     const purpose = { kind: 'unverified-member', identity, incarnation } as const
-    const timeout = Math.min(
-      this.settings.maxProbeTimeout,
-      rtt.probeTimeout(NO_MEMBER) * (1 << tries),
-    )
+    const backoff = rtt.probeTimeout(NO_MEMBER) * (1 << tries)
+    const timeout =
+      Math.min(this.settings.maxProbeTimeout, backoff) * health.multiplier +
+      rtt.timeBeyondCap(NO_MEMBER)
     const sent =
       (shouldUseRelay(tries) && prober.pingThroughRelay(purpose, now)) ||
       prober.pingUnknownNode(identity.address, identity.tag, purpose, now, timeout)
-    if (!sent) unverifiedMembers.handleTimeout(identity.tag)
+    if (!sent) this.handleTimeout(identity, now, now)
   }
 }

@@ -73,11 +73,19 @@ export class MemberTransitions {
   changedAt: Millis = 0
   /** Counts the changes that emit no event, because the member was absent before and after. */
   silentChanges = 0
+  /** When each member last came back after it was down. */
+  private readonly returnedAt: Map<MemberIndex, Millis>
 
   constructor(deps: MemberTransitionsDeps, maxMembers: number) {
     this.deps = deps
     this.members = deps.members
     this.maxMembers = maxMembers
+    this.returnedAt = deps.members.untilIndexFreed.createMap()
+  }
+
+  /** Whether a member is down, or has been at any time since `since`. */
+  wasDownSince(index: MemberIndex, since: Millis): boolean {
+    return this.members.state(index) === 'down' || (this.returnedAt.get(index) ?? -Infinity) > since
   }
 
   /**
@@ -88,6 +96,7 @@ export class MemberTransitions {
     const current = this.members.indexOfIdentity(identity)
     assert(current !== SELF, 'a node does not admit itself')
     const wasPresent = current !== NO_MEMBER && this.members.isPresent(current)
+    if (current !== NO_MEMBER && !wasPresent) this.returnedAt.set(current, now)
     const index = this.storeInstance({ identity, state: 'alive', incarnation }, now)
     if (index === NO_MEMBER) return index
     this.logEvidence(index, 'up', `direct contact, generation ${identity.generation}`, now)
@@ -165,6 +174,7 @@ export class MemberTransitions {
       this.deps.outbox.event({ kind: 'member.refuted', member, incarnation })
     else {
       this.deps.outbox.event({ kind: 'member.up', member, incarnation })
+      this.returnedAt.set(index, now)
       this.deps.rtt.handleRecovery(index, now)
       this.onJoined(index, now)
     }

@@ -28,7 +28,7 @@ export type PingPurpose =
   | { readonly kind: 'tcp'; readonly index: MemberIndex }
   /** Verifies another node's down report before accepting it. */
   | { readonly kind: 'verify'; readonly index: MemberIndex; readonly report: MemberUpdate }
-  /** Verifies a node known only from gossip before admitting it. */
+  /** Verifies a node that is alive only according to gossip, before admitting or reviving it. */
   | {
       readonly kind: 'unverified-member'
       readonly identity: Identity
@@ -36,8 +36,6 @@ export type PingPurpose =
     }
   /** Checks whether a down member is back. */
   | { readonly kind: 'revive'; readonly index: MemberIndex }
-  /** Repeats an unanswered `revive` through a relay. */
-  | { readonly kind: 'relayed-revive'; readonly identity: Identity }
   | { readonly kind: 'seed'; readonly address: Address }
   /** Finds out whether a present member was still running at `sentAt`. */
   | { readonly kind: 'running'; readonly identity: Identity; readonly sentAt: Millis }

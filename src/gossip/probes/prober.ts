@@ -206,9 +206,11 @@ export class Prober {
     const timeout = this.settings.indirectProbeTimeout * this.health.multiplier
     const relays = this.pickRelays(index, target)
     probe.stage = 'indirect'
-    probe.deadline = now + timeout + this.rtt.timeBeyondCap(index)
+    const extraTime = this.rtt.timeBeyondCap(index)
+    probe.deadline = now + timeout + extraTime
     probe.pendingRelays = relays
-    if (this.settings.tcpPing)
+    // A connection would only add to the work of a member whose acks are known to be slow.
+    if (this.settings.tcpPing && extraTime === 0)
       this.messageSender.send({ kind: 'ping', seq, target }, { to: address, via: 'stream', index })
     const request = {
       kind: 'ping-req',
@@ -321,7 +323,8 @@ export class Prober {
   }
 
   /**
-   * Pings a node that is not a known member, introducing this node and requesting an introduction.
+   * Pings a node that is not a present member, and introduces this node. A down member is told that
+   * it is down, and any other is asked for its introduction.
    * @returns false if too many pings are in flight
    */
   pingUnknownNode(
@@ -333,11 +336,13 @@ export class Prober {
   ): boolean {
     if (this.pendingPings.isFull) return false
     const { seq } = this.pendingPings.add(purpose, now, timeout)
+    const index = this.members.indexOfInstance(target)
     const sendOptions = {
       to: address,
       via: 'datagram',
+      index,
       introduce: true,
-      requestsIntroduction: true,
+      requestsIntroduction: index === NO_MEMBER || purpose.kind === 'seed',
     } as const
     this.messageSender.send({ kind: 'ping', seq, target }, sendOptions)
     return true
@@ -428,6 +433,11 @@ export class Prober {
   }
 
   // Scheduling.
+
+  /** How long a reply may take. It is longer while this node or the member is slow. */
+  responseTime(index: MemberIndex): Millis {
+    return this.rtt.probeTimeout(index) * this.health.multiplier + this.rtt.timeBeyondCap(index)
+  }
 
   get wakeAt(): Millis {
     let earliest = Math.min(this.nextPeriodAt, this.monitoredPeers.wakeAt)

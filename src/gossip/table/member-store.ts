@@ -3,7 +3,7 @@
  * acknowledge a tombstone until it is on disk, because after a crash it would otherwise consider
  * the departed member alive.
  *
- * A large table changes all the time, and a sync for each change would cost more than the protocol.
+ * A large table changes often, and a sync for each change would cost more than the protocol.
  * So changes other than tombstones are written in batches. Losing the last batch in a crash is like
  * having missed those rumors.
  */
@@ -25,9 +25,9 @@ const MAX_RETRY_DELAY_MS: Millis = 60_000
 /** An unconfirmed write is presumed lost and retried after this long. */
 const WRITE_TIMEOUT_MS: Millis = 10_000
 
-/** The interval between batches: 0 below 100 members, and one second for 10,000. */
+/** The interval between batches: 0 below 20 members, and one second from 200 on. */
 function getBatchInterval(tableSize: number): Millis {
-  return 10 * Math.floor(tableSize / 100)
+  return Math.min(1000, 100 * Math.floor(tableSize / 20))
 }
 
 interface PendingWrite {

@@ -153,7 +153,7 @@ const effects: { readonly [Key in keyof ProtocolSettings]: Effect<ProtocolSettin
   inlineMetadataBytes: {
     value: 16,
     raises: experiment(
-      publish(1, 200),
+      publish(4, 200),
       sumMessages(3000, ({ via }) => via === 'stream'),
     ),
   },
