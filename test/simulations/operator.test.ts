@@ -25,7 +25,7 @@ test('a live joining node counts towards the quorum of the ranges already read f
     if (moves.length > 0) readStageRecord = { ...record, moves }
     return readStageRecord !== undefined && joiningNode.node?.record !== undefined
   }
-  world.until(isJoining, 60_000)
+  world.until(isJoining, 60_000, 1)
   const record = assertDefined(readStageRecord, 'a record with the join')
   world.crash(nth(hosts, 2))
   expect(isSalvageable(world, record)).toBe(true)
