@@ -238,7 +238,7 @@ describe('when joined resolves', () => {
   test.each([0, 0.1])(
     'all members are listed with their metadata, at a loss rate of %d',
     (loss) => {
-      const { world, seed, hosts } = formMembers(8, { seed: 11, link: { loss } })
+      const { world, seed, hosts } = formMembers(8, { seed: 12, link: { loss } })
       for (const host of hosts) setMetadata(world, host, { port: '80', tokens: '7'.repeat(300) })
       world.run(10_000)
       for (let round = 0; round < 5; round++) {
