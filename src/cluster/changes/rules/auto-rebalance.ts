@@ -2,9 +2,11 @@
 import { memoize } from '../../../base/cache.js'
 import { encodeUtf8 } from '../../../base/utf8.js'
 import { DEFAULT_MAX_IMBALANCE } from '../../../ring/rebalance.js'
+import { createChangeRequest, NO_AUTHOR, type ChangeRequest } from '../../change-request.js'
 import { parseClusterSettings } from '../../cluster-settings.js'
 import { planRebalanceMove, computeRebalancePass } from '../../plan/rebalancing.js'
 import { digestHex } from '../../record/digest.js'
+import type { EncodedRecord } from '../../record/record-codec.js'
 import type { RecordMember, RingRecord } from '../../record/record.js'
 
 /**
@@ -12,6 +14,28 @@ import type { RecordMember, RingRecord } from '../../record/record.js'
  * share.
  */
 export const AUTO_REBALANCE_MAX_IMBALANCE = Math.round(DEFAULT_MAX_IMBALANCE * 1000)
+
+/**
+ * Hex digits of the hash that serves as a request's timestamp: 48 bits, which a number holds
+ * exactly.
+ */
+const HASH_HEX_DIGITS = 12
+
+/**
+ * Creates an authorless request that all voters derive identically. A hash of the record
+ * distinguishes it from the same change requested at another time.
+ */
+export function createAutoRebalanceRequest({ record, digest }: EncodedRecord): ChangeRequest {
+  // The trailing space keeps the IDs equal to those that voters of older versions derive.
+  const hash = digestHex(encodeUtf8(`${digest} `))
+  const change = { kind: 'rebalance', bar: AUTO_REBALANCE_MAX_IMBALANCE } as const
+  return createChangeRequest(
+    NO_AUTHOR,
+    record.epoch,
+    parseInt(hash.slice(0, HASH_HEX_DIGITS), 16),
+    change,
+  )
+}
 
 /**
  * Whether the ring is unbalanced enough for autoRebalance, and one pass would improve it enough.

@@ -10,7 +10,6 @@
  */
 import { groupBy } from '../../../base/group-by.js'
 import { NEVER, type Millis } from '../../../base/machine.js'
-import { encodeUtf8 } from '../../../base/utf8.js'
 import type { HostId } from '../../../gossip/identity.js'
 import {
   MAX_HOSTS_PER_REQUEST,
@@ -30,7 +29,6 @@ import { indexAcks, EMPTY_PLANNER_INPUTS } from '../../plan/plan.js'
 import { cannotCompleteWithout } from '../../plan/barriers.js'
 import { getJoiningHosts } from '../../plan/move-effects.js'
 import { listMoveParts, selectPartsOf } from '../../record/batch.js'
-import { digestHex } from '../../record/digest.js'
 import { hasFeature } from '../../record/features.js'
 import {
   isEligibleVoter,
@@ -46,7 +44,7 @@ import { getSizeThresholds } from '../../record/size-thresholds.js'
 import type { RingSettings } from '../../ring-settings.js'
 import { collectAcks } from '../streaming/acks.js'
 import {
-  AUTO_REBALANCE_MAX_IMBALANCE,
+  createAutoRebalanceRequest,
   isWorthRebalancing,
   fingerprintOwnership,
 } from './auto-rebalance.js'
@@ -80,11 +78,6 @@ const MAX_REMOVAL_DEFERRAL_MS: Millis = 60_000
  * the node's locks should expire first, because new voters treat its session as just renewed.
  */
 const LOCK_VOTER_REPLACEMENT_DELAY_MS: Millis = 60_000
-/**
- * Hex digits of the hash that serves as a request's timestamp: 48 bits, which a number holds
- * exactly.
- */
-const HASH_HEX_DIGITS = 12
 const RISK_POLL_INTERVAL_MS: Millis = 30_000
 
 type RuleName =
@@ -502,10 +495,8 @@ export class AutomaticRules {
       this.scheduleEvaluation(at, now)
       return []
     }
-    const rebalance = { kind: 'rebalance', bar: AUTO_REBALANCE_MAX_IMBALANCE } as const
-    return isWorthRebalancing(record) && !this.pollRisk(rebalance, context)
-      ? [createVoterRequest(context, rebalance)]
-      : []
+    const request = createAutoRebalanceRequest(context.current)
+    return isWorthRebalancing(record) && !this.pollRisk(request.change, context) ? [request] : []
   }
 
   /**
@@ -606,19 +597,4 @@ export class AutomaticRules {
     // rises.
     return [createChangeRequest(NO_AUTHOR, record.horizon, 0, change)]
   }
-}
-
-/**
- * Creates an authorless request that all voters derive identically. A hash of the record
- * distinguishes it from the same change requested at another time.
- */
-function createVoterRequest({ current, record }: RuleContext, change: RingChange): ChangeRequest {
-  // The trailing space keeps the IDs equal to those that voters of older versions derive.
-  const hash = digestHex(encodeUtf8(`${current.digest} `))
-  return createChangeRequest(
-    NO_AUTHOR,
-    record.epoch,
-    parseInt(hash.slice(0, HASH_HEX_DIGITS), 16),
-    change,
-  )
 }
