@@ -60,7 +60,7 @@ import {
   type EventDetails,
   type EventName,
 } from './events/events.js'
-import { addVote, encodeVotes, type ReportedVote } from '../cluster/reports/vote-metadata.js'
+import { addVote, encodeVotes, shouldGossipVotes, type ReportedVote } from '../cluster/reports/vote-metadata.js'
 import { Journal, type AgentEventListener } from './events/journal.js'
 import { silentLog, type Log } from './events/log.js'
 import type { AgentSources, DataPlaneHooks, FeatureState, Host } from './feature.js'
@@ -404,6 +404,7 @@ export class RunningAgent implements AgentCore, Host {
         this.joinStatus.resolveJoinedIfDue()
         break
       case 'ring.voted':
+        if (!shouldGossipVotes(this.node.record?.record)) break
         this.votes = addVote(this.votes, event)
         this.publish(VOTES_METADATA_KEY, encodeVotes(this.votes))
         break

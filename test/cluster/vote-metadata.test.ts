@@ -2,9 +2,11 @@
 import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
 import { VOTES_METADATA_KEY } from '../../src/base/metadata-keys.js'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
-import { addVote, collectVotes, encodeVotes } from '../../src/cluster/reports/vote-metadata.js'
-import { bootstrapRing, hostIdFor } from './fixture.js'
+import { addVote, collectVotes, encodeVotes, shouldGossipVotes } from '../../src/cluster/reports/vote-metadata.js'
+import { bootstrapRing, createJoiningNode, hostIdFor } from './fixture.js'
 
 const history = [bootstrapRing('n1', 'n2', 'n3')]
 for (let epoch = 2; epoch <= 6; epoch++) {
@@ -64,4 +66,13 @@ test('malformed metadata, and a record whose predecessor is unknown, give no rep
   const facts = [{ key: VOTES_METADATA_KEY, version: 1, value: Uint8Array.of(9, 9) }]
   expect(collectVotes(history, [{ hostId: hostIdFor('n1'), facts }])).toEqual([])
   expect(collectVotes(history.slice(-1), [createVoter('n1', ['accepted', 6, 'n1'])])).toEqual([])
+})
+
+function createRing(size: number): EncodedRecord {
+  const nodes = Array.from({ length: size }, (_, i) => createJoiningNode(`n${i + 1}`, 1, MAX_FEATURE_LEVEL))
+  return createFirstRecord(nodes, 0)
+}
+
+test('votes are gossiped in a ring of 50 members, but not in one of 51', () => {
+  expect([50, 51].map((size) => shouldGossipVotes(createRing(size).record))).toEqual([true, false])
 })

@@ -14,11 +14,12 @@ import {
 } from '../../base/codec.js'
 import { findMetadataValue, VOTES_METADATA_KEY } from '../../base/metadata-keys.js'
 import type { MemberView } from '../../gossip/view.js'
+import { usesMemberGroups } from '../changes/state/member-groups.js'
 import type { RecordDigest } from '../record/digest.js'
 import { hostId } from '../record/fields.js'
 import type { EncodedRecord } from '../record/record-codec.js'
 import { describeReasons } from '../record/record-reasons.js'
-import { getNodeName, getRingVoters } from '../record/record.js'
+import { getNodeName, getRingVoters, type RingRecord } from '../record/record.js'
 import type { RingEvent } from '../ring-event.js'
 
 /** A range movement takes three epochs, or four if it changes the lock voters. */
@@ -37,6 +38,14 @@ const VotesCodec = list(VoteCodec, REPORTED_EPOCHS)
 
 /** What one voter did with the latest proposal that it saw for an epoch. */
 export type ReportedVote = Infer<typeof VoteCodec>
+
+/**
+ * Whether the voters of a ring gossip their votes. A large ring spreads one summary for each epoch,
+ * to which two updates from each voter would add many times as much.
+ */
+export function shouldGossipVotes(record: RingRecord | undefined): boolean {
+  return record !== undefined && !usesMemberGroups(record)
+}
 
 /** Returns a voter's votes after another one of its own. */
 export function addVote(
