@@ -20,7 +20,8 @@ export function formatVotes(votes: MovesResponse['votes'] = [], columns: number)
   })
   const heading =
     'The latest epochs, as each voter reports them. Any voter may propose, and a majority must ' +
-    'compute the same plan and accept it.'
+    'compute the same plan and accept it. The proposer does not wait for the others, so a voter ' +
+    'may accept a plan that only the majority has computed.'
   return ['', ...wrapParagraph(heading, columns), ...epochs]
 }
 

@@ -2,7 +2,8 @@
  * Renders reason codes for people. None of these texts is stored, so they can be reworded freely.
  */
 import { formatCount } from '../../base/quantity.js'
-import { validateClusterSetting } from '../cluster-settings.js'
+import type { SettingDeclarations } from '../../base/settings.js'
+import { clusterSettings, validateClusterSetting } from '../cluster-settings.js'
 import { FEATURE_LEVELS } from './features.js'
 import type { PlanReason, ReasonCode, ReasonTexts } from './reason.js'
 import { MAX_NODE_WEIGHT, MIN_NODE_WEIGHT } from '../../base/node-weight.js'
@@ -130,7 +131,7 @@ const TEXTS: ReasonTexts = {
   'keyspace.unknown-dc': ({ dc }) => `datacenter ${dc} has no nodes that store data`,
 
   'setting.changed': ({ setting, from, to }) =>
-    `${setting} changed from ${from || 'unset'} to ${to || 'unset'}`,
+    `${setting} changed from ${from || 'unset'} to ${to || 'unset'}${formatUnit(setting)}`,
   'setting.unchanged': ({ setting, value }) => `${setting} is already ${value || 'unset'}`,
   'setting.invalid': ({ setting, value }) =>
     validateClusterSetting(setting, value) ??
@@ -212,4 +213,11 @@ function describeRequiredLevel(it: Omit<PlanReason<'setting.needs-level'>, 'code
 
 function describeReplicationFactor(it: Omit<PlanReason<'leave.too-few-nodes'>, 'code'>): string {
   return `keyspace ${it.keyspace} has replication factor ${it.replicas}${it.dc && ` in ${it.dc}`}`
+}
+
+/** The unit of a cluster setting after a space, or nothing if it has none. */
+function formatUnit(name: string): string {
+  const declarations: SettingDeclarations = clusterSettings
+  const setting = declarations[name]
+  return setting?.kind === 'number' && setting.unit ? ` ${setting.unit}` : ''
 }

@@ -14,7 +14,9 @@ import {
 } from '../../base/codec.js'
 import { findMetadataValue, VOTES_METADATA_KEY } from '../../base/metadata-keys.js'
 import type { MemberView } from '../../gossip/view.js'
+import { createAutoRebalanceRequest } from '../changes/rules/auto-rebalance.js'
 import { usesMemberGroups } from '../changes/state/member-groups.js'
+import { parseClusterSettings } from '../cluster-settings.js'
 import type { RecordDigest } from '../record/digest.js'
 import { hostId } from '../record/fields.js'
 import type { EncodedRecord } from '../record/record-codec.js'
@@ -89,8 +91,9 @@ export function collectVotes(
   members: readonly Pick<MemberView, 'hostId' | 'facts'>[],
 ): EpochVotes[] {
   return history.slice(-REPORTED_EPOCHS).flatMap(({ record, digest }) => {
-    const previous = history.findLast((each) => each.digest === record.parent)?.record
-    if (previous === undefined) return []
+    const parent = history.findLast((each) => each.digest === record.parent)
+    if (parent === undefined) return []
+    const previous = parent.record
     const voters = getRingVoters(previous)
     const reports = voters.flatMap((voter) => {
       const facts = members.find((member) => member.hostId === voter.hostId)?.facts ?? []
@@ -101,13 +104,23 @@ export function collectVotes(
     if (reports.length === 0) return []
     return {
       epoch: record.epoch,
-      why: describeReasons(record),
+      why: [...describeReasons(record), ...explainAutoRebalance(parent, record)],
       voters: voters.map(({ name }) => name),
       proposedBy: [...new Set(reports.map(({ proposer }) => getNodeName(previous, proposer)))],
       verifiedBy: reports.filter(({ isVerified }) => isVerified).map(({ name }) => name),
       acceptedBy: reports.filter(({ isAccepted }) => isAccepted).map(({ name }) => name),
     }
   })
+}
+
+/** A record does not say who requested a movement, but the movement has the ID of its request. */
+function explainAutoRebalance(parent: EncodedRecord, { moves }: RingRecord): string[] {
+  const { id } = createAutoRebalanceRequest(parent)
+  if (moves.every((move) => move.id !== id)) return []
+  const { rebalanceAbove } = parseClusterSettings(parent.record.config)
+  return [
+    `the voters started it by themselves, because the imbalance (the fullest node's ownership divided by its fair share) was above ${rebalanceAbove} (rebalanceAbove)`,
+  ]
 }
 
 function findVote(
