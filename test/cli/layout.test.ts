@@ -177,7 +177,7 @@ test('failuredetector lists suspects first, with silence, phi, threshold and mon
   const rows = lines.map((line) => line.split(/ {2,}/)).filter((cells) => cells.length > 1)
   expect(rows.slice(1)).toEqual([
     ['n4', 'suspect', '1.50 s ago', '[###.......] 3.6 of 12', 'n1, n2'],
-    ['n3', 'down', '1 min 5 s ago', expect.any(String), expect.any(String)],
+    ['n3', 'down', '1 min 5 s ago', expect.any(String), '-'],
     ['n2', 'up', '0.42 s ago', '[..........] 0.0 of 12', 'n1'],
   ])
   expect(lines.filter((line) => line.includes('?') || line.length > 80)).toEqual([])

@@ -182,3 +182,13 @@ test('changes that do not fit beside the circle are counted', () => {
   const lines = drawRing({ ...createDrawing(createRing(3, 4)), moves }, 80, 'none')
   expect(lines.join('\n')).toMatch(/join n2.*\n.* 3 more/)
 })
+
+test('the progress of streaming is shown only in the stage that streams', () => {
+  const drawing = createDrawing(join(createRing(3, 1), 'n4'))
+  const progress = { ranges: 9, rangesDone: 7, fraction: 0.79, bytes: 1, waitsFor: [] }
+  const copies = [{ node: 'n4', ...progress, bytesLeft: null, secondsLeft: null }]
+  const move = { id: 'm1', what: 'join n4', since: 3, share: 0.2, waitsFor: null, copies }
+  const showsProgress = (stage: string): boolean =>
+    drawRing({ ...drawing, moves: [{ ...move, stage }] }, 80, 'none').join().includes('79%')
+  expect(['prepare', 'read-new', 'back'].map(showsProgress)).toEqual([true, false, false])
+})

@@ -16,7 +16,14 @@ export function formatEventLine(event: DisplayEvent, colours: Colours = NO_COLOU
   // An agent's events about itself omit the node name, except membership events.
   const isAboutAgent = event.node === event.agent && !event.event.startsWith('member.')
   const nodeColumn = padToWidth(isAboutAgent ? '' : (event.node ?? ''), NODE_WIDTH)
-  return `${colours.dim(when)}  ${kind}  ${nodeColumn}  ${formatEventDetails(event)}`.trimEnd()
+  const details = formatEventDetails(event) + explainHealthScore(event)
+  return `${colours.dim(when)}  ${kind}  ${nodeColumn}  ${details}`.trimEnd()
+}
+
+/** A bare score reads as a fault of the cluster, but it only lengthens this agent's timeouts. */
+function explainHealthScore({ event, score }: DisplayEvent): string {
+  if (event !== 'health.changed') return ''
+  return score === 0 ? ' (normal timeouts)' : ' (gives its peers more time)'
 }
 
 function getEventColour(kind: string, colours: Colours): (text: string) => string {

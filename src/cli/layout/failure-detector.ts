@@ -17,6 +17,7 @@ export type PhiTrails = ReadonlyMap<string, readonly number[]>
 
 const BAR_WIDTH = 10
 const MAX_TRAIL_LENGTH = 8
+const DOWN_NOTE = 'A down member needs no monitor: it is marked up as soon as it is heard again.'
 /** Rising phi comes first, so that a screen that cannot hold all members still shows it. */
 const LIVENESS_ORDER = { suspect: 0, down: 1, up: 2 } as const
 
@@ -45,7 +46,7 @@ export function formatDetectorTable(
       paint[liveness](liveness),
       ...(hasSilences ? [lastHeard] : []),
       formatPhiCell(member, phiThreshold),
-      ...(hasMonitors ? [monitors || 'nobody'] : []),
+      ...(hasMonitors ? [monitors || (liveness === 'down' ? '-' : 'nobody')] : []),
     ]
   })
   const self = table.members.find((member) => member.self)?.name ?? 'this agent'
@@ -54,6 +55,7 @@ export function formatDetectorTable(
     `As seen by ${self}. Phi is 0 until a silent member is suspected. It then rises, and at ${limit} the member is marked down.`,
     ...members.flatMap((member) => describeTrail(member, trails.get(member.hostId))),
     ...formatDetectorNotes(table),
+    ...(hasMonitors && members.some(({ liveness }) => liveness === 'down') ? [DOWN_NOTE] : []),
   ]
   const headings = [
     'Member',

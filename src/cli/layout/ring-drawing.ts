@@ -156,7 +156,10 @@ function describeMovement(
 }
 
 /** `join n4: 40% streamed` */
-function formatMove({ what, copies }: MovesResponse['moves'][number]): string {
+function formatMove({ what, stage, copies }: MovesResponse['moves'][number]): string {
+  // In the later stages, the last gossiped progress is out of date.
+  if (stage === 'read-new') return `${toCommandLabel(what)}: streamed, finishing`
+  if (stage === 'back') return `${toCommandLabel(what)}: rolling back`
   const fraction = copies.reduce((sum, stream) => sum + stream.fraction, 0) / copies.length
   const progress = copies.length === 0 ? 'in progress' : `${formatShare(fraction, 0)} streamed`
   return `${toCommandLabel(what)}: ${progress}`

@@ -144,9 +144,11 @@ export class LocalUp {
       ? await this.waitForStart(agents, print)
       : await waitForStableCluster(dir, agents, stop.signal, expectBootstrap, print)
     // A script may read the rows as soon as this command returns.
-    if ((await this.writingSample) !== undefined)
+    const hasNewRows = (await this.writingSample) !== undefined
+    if (hasNewRows)
       status = await waitForStableCluster(dir, listActiveAgents(dir), stop.signal, true, print)
     await this.printSampleOutcome()
+    if (hasNewRows) this.print(LOAD_NOTE)
     if (status === undefined) this.print('Stopped waiting; the agents keep running.')
     else this.print(this.renderStatus(status))
     const stopHint = `Stop it with:  ${getInvocationName()} local down${this.dirFlag()}`
@@ -356,6 +358,7 @@ export function formatDroppedFlags(
         'agent flags after two dashes: `local up -- FLAGS`.\n'
 }
 
+const LOAD_NOTE = 'Load is measured every ten seconds, so it may not include these rows yet.'
 const FLAGS_NOTE = 'No sample rows are written, because flags choose the ring or the store.\n'
 
 function formatExistingNote(dir: string): string {
