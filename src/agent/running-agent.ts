@@ -60,7 +60,12 @@ import {
   type EventDetails,
   type EventName,
 } from './events/events.js'
-import { addVote, encodeVotes, shouldGossipVotes, type ReportedVote } from '../cluster/reports/vote-metadata.js'
+import {
+  addVote,
+  encodeVotes,
+  shouldGossipVotes,
+  type ReportedVote,
+} from '../cluster/reports/vote-metadata.js'
 import { Journal, type AgentEventListener } from './events/journal.js'
 import { silentLog, type Log } from './events/log.js'
 import type { AgentSources, DataPlaneHooks, FeatureState, Host } from './feature.js'

@@ -189,6 +189,8 @@ test('the progress of streaming is shown only in the stage that streams', () => 
   const copies = [{ node: 'n4', ...progress, bytesLeft: null, secondsLeft: null }]
   const move = { id: 'm1', what: 'join n4', since: 3, share: 0.2, waitsFor: null, copies }
   const showsProgress = (stage: string): boolean =>
-    drawRing({ ...drawing, moves: [{ ...move, stage }] }, 80, 'none').join().includes('79%')
+    drawRing({ ...drawing, moves: [{ ...move, stage }] }, 80, 'none')
+      .join()
+      .includes('79%')
   expect(['prepare', 'read-new', 'back'].map(showsProgress)).toEqual([true, false, false])
 })

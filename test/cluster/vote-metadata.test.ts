@@ -7,8 +7,20 @@ import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { computePlan, EMPTY_PLANNER_INPUTS } from '../../src/cluster/plan/plan.js'
 import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
-import { addVote, collectVotes, encodeVotes, shouldGossipVotes } from '../../src/cluster/reports/vote-metadata.js'
-import { applyChanges, bootstrapRing, createJoiningNode, finishMoves, hostIdFor, withKeyspace } from './fixture.js'
+import {
+  addVote,
+  collectVotes,
+  encodeVotes,
+  shouldGossipVotes,
+} from '../../src/cluster/reports/vote-metadata.js'
+import {
+  applyChanges,
+  bootstrapRing,
+  createJoiningNode,
+  finishMoves,
+  hostIdFor,
+  withKeyspace,
+} from './fixture.js'
 
 const history = [bootstrapRing('n1', 'n2', 'n3')]
 for (let epoch = 2; epoch <= 6; epoch++) {
@@ -71,7 +83,9 @@ test('malformed metadata, and a record whose predecessor is unknown, give no rep
 })
 
 function createRing(size: number): EncodedRecord {
-  const nodes = Array.from({ length: size }, (_, i) => createJoiningNode(`n${i + 1}`, 1, MAX_FEATURE_LEVEL))
+  const nodes = Array.from({ length: size }, (_, i) =>
+    createJoiningNode(`n${i + 1}`, 1, MAX_FEATURE_LEVEL),
+  )
   return createFirstRecord(nodes, 0)
 }
 
@@ -80,15 +94,23 @@ test('votes are gossiped in a ring of 50 members, but not in one of 51', () => {
 })
 
 test("a rebalance is attributed to rebalanceAbove only if it was the voters' own request", () => {
-  const leave = { kind: 'leave', hostId: hostIdFor('n2') } as const
+  const leave = { kind: 'leave', hostId: hostIdFor('n2'), force: false } as const
   const uneven = finishMoves(applyChanges(withKeyspace(createRing(5), 1), [leave]))
   const request = createAutoRebalanceRequest(uneven)
   const plan = computePlan(uneven, { ...EMPTY_PLANNER_INPUTS, requests: [request] })
-  const automatic = assertDefined(plan.kind === 'next' ? encodeRecord(plan.record) : undefined, 'a rebalance')
+  const automatic = assertDefined(
+    plan.kind === 'next' ? encodeRecord(plan.record) : undefined,
+    'a rebalance',
+  )
   const isAttributed = (next: EncodedRecord): boolean => {
     expect(next.record.moves).toMatchObject([{ kind: 'rebalance' }])
     const voter = createVoter('n1', ['accepted', next.record.epoch, 'n1', next.digest])
-    return collectVotes([uneven, next], [voter]).some(({ why }) => why.join().includes('rebalanceAbove'))
+    return collectVotes([uneven, next], [voter]).some(({ why }) =>
+      why.join().includes('rebalanceAbove'),
+    )
   }
-  expect([automatic, applyChanges(uneven, [request.change])].map(isAttributed)).toEqual([true, false])
+  expect([automatic, applyChanges(uneven, [request.change])].map(isAttributed)).toEqual([
+    true,
+    false,
+  ])
 })

@@ -8,13 +8,16 @@ export function formatVotes(votes: MovesResponse['votes'] = [], columns: number)
   const epochs = votes.flatMap(({ epoch, why, voters, proposedBy, verifiedBy, acceptedBy }) => {
     const count = ({ length }: readonly string[]): string =>
       ` (${length} of ${voters.length} voters)`
+    const head = `Epoch ${epoch}: `
     const rows = [
       ['Proposed by', joinNames(proposedBy)],
       ['Same plan computed by', joinNames(verifiedBy) + count(verifiedBy)],
       ['Accepted by', joinNames(acceptedBy) + count(acceptedBy)],
     ] as const
     return [
-      ...wrapParagraph(why.join('; '), columns, `Epoch ${epoch}: `),
+      ...why.flatMap((text, i) =>
+        wrapParagraph(text, columns, i === 0 ? head : ' '.repeat(head.length)),
+      ),
       ...rows.flatMap(([label, text]) => wrapParagraph(text, columns, `  ${label.padEnd(23)}`)),
     ]
   })
