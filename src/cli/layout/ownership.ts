@@ -52,7 +52,7 @@ export function formatBalanceNote({ nodes, balance }: ClusterStatus): string[] {
   return [
     balance.measure === 'data'
       ? `Balance by data: ${balance.fullest} stores ${ratio}, estimated from keyspace sizes.`
-      : `Balance by ownership: ${balance.fullest} owns ${ratio}. Keyspace sizes are tiny or unknown.`,
+      : `Balance by ownership: ${balance.fullest} owns ${ratio}. Keyspace sizes are small or unknown.`,
   ]
 }
 

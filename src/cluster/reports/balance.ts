@@ -18,8 +18,11 @@ import { getOwnershipPlacement } from '../plan/balanced-ownership.js'
 import { getTokenRing, listBalancedReplications } from '../plan/layout.js'
 import { getNodeName, type RingRecord } from '../record/record.js'
 
-/** Below this mean load, the overhead of a storage engine can outweigh the rows. */
-const MIN_MEAN_LOAD_BYTES = 2 ** 20
+/**
+ * The embedded store measures keyspaces without its write buffer of 16 MiB. Below this mean load,
+ * the sizes are therefore missing, or credit recent rows to the keyspaces that had rows earlier.
+ */
+const MIN_MEAN_LOAD_BYTES = 64 * 2 ** 20
 
 /** The API returns it as JSON. */
 export interface BalanceReport {

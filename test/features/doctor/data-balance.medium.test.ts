@@ -94,6 +94,7 @@ describe('the reported balance', () => {
   const exactLoads = () => [...computeLoads(growRing(8), DATA_IN_SHOP)]
   test.each<[string, () => Iterable<[string, MemberLoad]>]>([
     ['there is little data', () => computeLoads(growRing(8), { shop: 100_000 })],
+    ['the data fits in write buffers', () => computeLoads(growRing(8), { shop: 75 * 2 ** 20 })],
     ['no node reports a load', () => []],
     ['few nodes report a load', () => exactLoads().slice(0, 3)],
     ['nodes report only totals', () => exactLoads().map(([id, { bytes }]) => [id, { bytes }])],
