@@ -180,6 +180,18 @@ describe('automatic rebalancing after nodes leave', () => {
     expect(getRingEpoch(nth(stay, 0))).toBe(after)
   })
 
+  test('waits for rebalancePause again after balanceKeyspace has changed', () => {
+    const { world, remainingHosts: stay } = createUnbalancedRing(6, EAGER_REBALANCE)
+    const countPasses = (): number =>
+      listStartedMovements(world).filter(({ code }) => code === 'rebalance.started').length
+    world.run(20_000)
+    submitChange(world, nth(stay, 0), { kind: 'configure', name: 'balanceKeyspace', value: 'shop' })
+    world.run(25_000)
+    expect(countPasses()).toBe(0)
+    world.run(15_000)
+    expect(countPasses()).toBe(1)
+  })
+
   test('does not run while it is disabled or a node is down', () => {
     const { world, remainingHosts: stay } = createUnbalancedRing(7, {
       ...EAGER_REBALANCE,

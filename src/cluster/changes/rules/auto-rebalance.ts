@@ -53,10 +53,13 @@ export const isWorthRebalancing = memoize((record: RingRecord): boolean => {
   return planRebalanceMove(record, 'autoRebalance', AUTO_REBALANCE_MAX_IMBALANCE).kind !== 'refused'
 })
 
-/** Returns a digest of everything that a rebalance pass depends on. */
-export function fingerprintOwnership({ epoch, members, moves }: RingRecord): string {
+/**
+ * Returns a digest that changes when `rebalancePause` must start again: with the tokens, and with
+ * `balanceKeyspace`, so that an operator can preview or undo that choice before data streams.
+ */
+export function fingerprintOwnership({ epoch, members, moves, config }: RingRecord): string {
   if (moves.length > 0) return `moves at ${epoch}`
-  return fingerprintMembers(members)
+  return fingerprintMembers(members) + parseClusterSettings(config).balanceKeyspace
 }
 
 /** Cached, because a voter needs the digest whenever any member goes up or down. */
