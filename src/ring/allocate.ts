@@ -4,7 +4,7 @@
  * the best position in each gap has a closed form. Each token goes to the best gap. Then each is
  * removed and placed again, until that brings no improvement. Cassandra's allocator
  * (ReplicationAwareTokenAllocator, CASSANDRA-7032) tries only the midpoint of each gap, in a single
- * pass. With only a few more racks than replicas, the cost also covers the next join (see
+ * pass. With one rack more than replicas, the cost also covers the next join (see
  * `rack-mixing.ts`).
  *
  * A gap is the range between two adjacent tokens. A balancing domain is a datacenter or rack that
@@ -31,7 +31,7 @@ import { TokenPlacer, createGapWindow } from './token-placer.js'
 import { collectOtherRackTokens, type OtherRackTokens } from './other-rack-tokens.js'
 import { getBalancingFactor, findBalancingDomains } from './balancing-domain.js'
 import { MixingPlacer } from './mixing-placer.js'
-import { LATEST_ALLOCATION_RULES, needsRackMixing, type AllocationRules } from './rack-mixing.js'
+import { DEFAULT_ALLOCATION_RULES, needsRackMixing, type AllocationRules } from './rack-mixing.js'
 import { DEFAULT_TOKENS } from './weight.js'
 import { createZone, type Zone } from './zone.js'
 
@@ -61,7 +61,7 @@ export function allocateTokens(
   request: TokenRequest,
   seed = '',
   isQuick = false,
-  rules: AllocationRules = LATEST_ALLOCATION_RULES,
+  rules: AllocationRules = DEFAULT_ALLOCATION_RULES,
 ): Token[] {
   const { joiner } = request
   assert(!ring.has(joiner.id), `${joiner.id} is not in the ring yet`)
@@ -99,7 +99,7 @@ export function allocateTokensForAll(
   replication: Replication,
   requests: readonly TokenRequest[],
   seed = '',
-  rules: AllocationRules = LATEST_ALLOCATION_RULES,
+  rules: AllocationRules = DEFAULT_ALLOCATION_RULES,
 ): TokenAssignment[] {
   const populatedDcs = new Set(findBalancingDomains(ring, replication).map(({ dc }) => dc))
   const joinersByEmptyDc = new Map<string, InitialMember[]>()

@@ -10,6 +10,7 @@ import type { Member } from './member.js'
 import { getImbalance } from './imbalance.js'
 import { getOwnership } from './ownership.js'
 import { Placement } from './placement.js'
+import { DEFAULT_ALLOCATION_RULES, type AllocationRules } from './rack-mixing.js'
 import { rangeFraction, type Range } from './range.js'
 import { needsRefill, getRemainingReplicas } from './refill.js'
 import { Ring } from './ring.js'
@@ -23,6 +24,7 @@ import {
 import { reusedNameWarning, findPlacementWarnings, type PlacementWarning } from './warnings.js'
 import {
   applyChange,
+  createOfflinePlanner,
   OFFLINE_PLANNER,
   type TokenPlanner,
   type TopologyState,
@@ -110,8 +112,13 @@ export function createPlacement({ nodes, replication }: Topology): Placement {
  * Plans a sequence of node or replication changes offline, without a cluster.
  * @param seed determines the tokens of the first node of a new datacenter
  */
-export function planChange(topology: Topology, changes: readonly WhatIf[], seed = ''): PlanResult {
-  return planChangeWith(OFFLINE_PLANNER, topology, changes, seed)
+export function planChange(
+  topology: Topology,
+  changes: readonly WhatIf[],
+  seed = '',
+  rules: AllocationRules = DEFAULT_ALLOCATION_RULES,
+): PlanResult {
+  return planChangeWith(createOfflinePlanner(rules), topology, changes, seed)
 }
 
 /** Like `planChange`, with the tokens that `planner` chooses. */

@@ -1,5 +1,5 @@
 /**
- * Rack mixing keeps a ring balanced through joins if it has only a few more racks than replicas.
+ * Rack mixing keeps a ring balanced through joins if it has one rack more than replicas.
  *
  * A joining node takes a range from another rack only if its own rack has no replica of it, and
  * then from the last replica. With four racks and three replicas, few ranges lack a given rack. If
@@ -12,10 +12,16 @@
 
 /** How tokens are allocated. */
 export interface AllocationRules {
-  /** False selects the tokens of the feature levels below 8. */
+  /**
+   * True selects the tokens of feature level 8, with which joins keep a ring more even if it has
+   * one rack more than replicas. False, the default, selects those of the earlier levels.
+   */
   readonly mixesRacks: boolean
 }
 
+/** The library's default. It is frozen, so that programs of different versions compute one ring. */
+export const DEFAULT_ALLOCATION_RULES: AllocationRules = { mixesRacks: false }
+/** The rules of a new cluster. */
 export const LATEST_ALLOCATION_RULES: AllocationRules = { mixesRacks: true }
 
 /** In a larger datacenter, a join lowers the fair share by so little that a node can miss three. */
@@ -33,9 +39,9 @@ interface DatacenterLayout {
   readonly tokensPerNode: number
 }
 
-/** Whether some ranges, but fewer than half, lack a replica in the average rack, and mixing helps. */
+/** With more racks, joins need mixing less, and it spoils the balance for higher factors. */
 export function needsRackMixing(layout: DatacenterLayout): boolean {
   const { nodes, racks, replicas, tokensPerNode } = layout
   if (nodes > MAX_NODES || racks > MAX_RACKS || tokensPerNode < MIN_TOKENS_PER_NODE) return false
-  return replicas < racks && racks < 2 * replicas
+  return racks === replicas + 1
 }

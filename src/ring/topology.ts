@@ -6,6 +6,7 @@ import { findClosestName } from '../base/closest-name.js'
 import { truncateText } from '../base/escape-text.js'
 import { allocateTokensForAll } from './allocate.js'
 import { DEFAULT_RACK, type TokenAssignment } from './member.js'
+import { LATEST_ALLOCATION_RULES } from './rack-mixing.js'
 import { parseFactor, parseReplication, type Replication, type Strategy } from './replication.js'
 import { MAX_RING_MEMBERS, Ring } from './ring.js'
 import { formatToken, parseToken, type Token } from './token.js'
@@ -78,7 +79,7 @@ function allocateCountedTokens(
   )
   if (requests.length === 0) return nodes
   const ring = Ring.of(nodes.filter(({ count }) => count === undefined))
-  const allocated = allocateTokensForAll(ring, replication, requests)
+  const allocated = allocateTokensForAll(ring, replication, requests, '', LATEST_ALLOCATION_RULES)
   const byId = new Map(allocated.map((node) => [node.id, node]))
   return nodes.map((node) => byId.get(node.id) ?? node)
 }

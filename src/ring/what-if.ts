@@ -2,6 +2,7 @@
 import { findClosestName } from '../base/closest-name.js'
 import { allocateTokens, type TokenRequest } from './allocate.js'
 import type { Member } from './member.js'
+import { LATEST_ALLOCATION_RULES, type AllocationRules } from './rack-mixing.js'
 import { rebalance } from './rebalance.js'
 import type { ReplicationFactor, Replication } from './replication.js'
 import { MAX_RING_MEMBERS, type Ring } from './ring.js'
@@ -31,12 +32,16 @@ export interface TokenPlanner {
   readonly rebalanceAfterUpgrade?: ((state: TopologyState) => Ring) | undefined
 }
 
-/** Plans as the agents of a new cluster would, if it had only the topology's replication. */
-export const OFFLINE_PLANNER: TokenPlanner = {
-  allocate: ({ ring, replication }, request, seed) =>
-    allocateTokens(ring, replication, request, seed, true),
-  rebalance: ({ ring, replication }) => rebalance(ring, replication).ring,
+export function createOfflinePlanner(rules: AllocationRules): TokenPlanner {
+  return {
+    allocate: ({ ring, replication }, request, seed) =>
+      allocateTokens(ring, replication, request, seed, true, rules),
+    rebalance: ({ ring, replication }) => rebalance(ring, replication).ring,
+  }
 }
+
+/** Plans as the agents of a new cluster would, if it had only the topology's replication. */
+export const OFFLINE_PLANNER = createOfflinePlanner(LATEST_ALLOCATION_RULES)
 
 export type WhatIfResult =
   | { readonly kind: 'applied'; readonly state: TopologyState }

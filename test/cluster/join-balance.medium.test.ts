@@ -73,8 +73,6 @@ test.each<Layout>([
   { racks: 4, initial: 8 },
   { racks: 4, initial: 10 },
   { racks: 4, initial: 12, size: 20 },
-  { racks: 5, initial: 3 },
-  { racks: 5, initial: 10 },
   { racks: 3, initial: 3, replicas: 2 },
 ])('joins keep every node within 1.07 times its fair share from nine nodes on: %j', (layout) => {
   expect(measureWorst(layout, 8)).toBeLessThanOrEqual(1.07)
@@ -89,10 +87,8 @@ test.each<Layout>([
   { racks: 4, initial: 4, tokens: [8] },
   { racks: 4, initial: 4, tokens: [256], size: 11 },
   { racks: 4, initial: 4, tokens: [16, 16, 16, 32, 8] },
-  { racks: 6, initial: 5 },
   { racks: 6, initial: 6, replicas: 5 },
   { racks: [0, 0, 1, 2, 3], initial: 3 },
-  { racks: [0, 1, 2, 3, 4, 0, 1, 2, 0, 1], initial: 3 },
 ])('joins balance at least as well at feature level 8 as at level 7: %j', (layout) => {
   expect(measureWorst(layout, 8)).toBeLessThanOrEqual(measureWorst(layout, 7) + 1e-9)
 })
@@ -101,7 +97,12 @@ test.each<Layout>([
   { racks: 1, initial: 1, size: 10 },
   { racks: 2, initial: 4, size: 10 },
   { racks: 3, initial: 3, size: 10 },
+  { racks: 5, initial: 3, size: 10 },
+  { racks: 5, initial: 5, size: 10 },
+  { racks: 5, initial: 10, size: 12 },
+  { racks: [0, 1, 2, 3, 4, 0, 1, 2, 0, 1], initial: 3, size: 10 },
   { racks: 6, initial: 3, size: 10 },
+  { racks: 6, initial: 5, size: 10 },
   { racks: 10, initial: 3, size: 10 },
   { racks: 4, initial: 3, size: 10, replicas: 1 },
   { racks: 4, initial: 3, size: 10, replicas: 5 },
@@ -111,10 +112,10 @@ test.each<Layout>([
   expect(digestTokens(layout, 8)).toBe(digestTokens(layout, 7))
 })
 
-test.each([4, 5])('the first record on %i racks is exactly balanced from 7 nodes on', (racks) => {
+test('the first record on four racks is exactly balanced from 7 nodes on', () => {
   for (let size = 7; size <= 20; size++)
     for (const seed of SEEDS) {
-      const first = at(grow({ racks, initial: size, size }, 8, seed), 0)
+      const first = at(grow({ racks: 4, initial: size, size }, 8, seed), 0)
       expect([size, findHighest(measureImbalances(first))]).toEqual([size, expect.closeTo(1, 6)])
     }
 })

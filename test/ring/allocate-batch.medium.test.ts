@@ -28,14 +28,24 @@ test.each<[string, (i: number) => [dc: string, rack: string]]>([
     const [dc, rack] = locate(i)
     return { joiner: { id: `n${i}`, dc, rack }, count: TOKENS }
   })
-  const founders = allocateTokensForAll(Ring.of([]), REPLICATION, requests.slice(0, FOUNDERS))
+  const founders = allocateTokensForAll(
+    Ring.of([]),
+    REPLICATION,
+    requests.slice(0, FOUNDERS),
+    '',
+    LATEST_ALLOCATION_RULES,
+  )
   const joins = requests.slice(FOUNDERS)
   const together = Ring.of([
     ...founders,
     ...allocateBatchTokens(Ring.of(founders), REPLICATION, joins, '', LATEST_ALLOCATION_RULES),
   ])
   const inTurn = joins.reduce(
-    (ring, join) => ring.with({ ...join.joiner, tokens: allocateTokens(ring, REPLICATION, join) }),
+    (ring, join) =>
+      ring.with({
+        ...join.joiner,
+        tokens: allocateTokens(ring, REPLICATION, join, '', false, LATEST_ALLOCATION_RULES),
+      }),
     Ring.of(founders),
   )
   expect(together.size).toBe(requests.length * TOKENS)

@@ -4,12 +4,20 @@
  * the sorted tokens that the first release allocates.
  */
 import { createHash } from 'node:crypto'
-import { expect, test } from '@jest/globals'
-import { allocateTokens, randomTokens, type TokenRequest } from '../../src/ring/allocate.js'
+import { describe, expect, test } from '@jest/globals'
+import {
+  allocateTokens,
+  allocateTokensForAll,
+  randomTokens,
+  type TokenRequest,
+} from '../../src/ring/allocate.js'
 import { getImbalance } from '../../src/ring/imbalance.js'
 import { getPlacement } from '../../src/ring/placement.js'
+import { planChange } from '../../src/ring/plan.js'
+import type { AllocationRules } from '../../src/ring/rack-mixing.js'
 import { networkTopologyStrategy } from '../../src/ring/replication.js'
 import { Ring } from '../../src/ring/ring.js'
+import { formatToken, type Token } from '../../src/ring/token.js'
 
 const RF3 = networkTopologyStrategy({ dc1: 3 })
 
@@ -26,7 +34,7 @@ function createTokenRequest(n: number, count: number, racks: number): TokenReque
 }
 
 test.each(RELEASED_DIGESTS)(
-  'two nodes that join $nodes nodes with $count tokens in $racks racks get the same tokens as in released builds below feature level 8',
+  'two nodes that join $nodes nodes with $count tokens in $racks racks get the same tokens as in released builds',
   ({ nodes, count, racks, digest }) => {
     const assignments = Array.from({ length: nodes }, (_, n) => {
       const { joiner } = createTokenRequest(n, count, racks)
@@ -36,13 +44,42 @@ test.each(RELEASED_DIGESTS)(
     let ring = Ring.of(assignments)
     for (const n of [nodes, nodes + 1]) {
       const next = createTokenRequest(n, count, racks)
-      const tokens = allocateTokens(ring, RF3, next, '', false, { mixesRacks: false })
+      const tokens = allocateTokens(ring, RF3, next)
       ring = ring.with({ ...next.joiner, tokens })
       hash.update(tokens.map(({ hi, lo }) => `${hi} ${lo}`).join())
     }
     expect(hash.digest('hex').slice(0, 16)).toBe(digest)
   },
 )
+
+describe('the library on four racks', () => {
+  const digest = (tokens: readonly Token[]): string =>
+    createHash('sha256').update(tokens.map(formatToken).join()).digest('hex').slice(0, 16)
+  const requests = Array.from({ length: 8 }, (_, n) => createTokenRequest(n, 16, 4))
+  const next = createTokenRequest(8, 16, 4)
+
+  function digestResults(rules?: AllocationRules): string[] {
+    const nodes = allocateTokensForAll(Ring.of([]), RF3, requests)
+    const topology = { strategy: 'NetworkTopologyStrategy', replication: RF3, nodes } as const
+    const result = planChange(topology, [{ kind: 'add', member: next.joiner }], '', rules)
+    if (result.kind === 'refused') throw new Error(result.says)
+    return [
+      allocateTokensForAll(Ring.of([]), RF3, requests, '', rules).flatMap(({ tokens }) => tokens),
+      allocateTokens(Ring.of(nodes), RF3, next, '', false, rules),
+      result.plan.after.ring.claims().flatMap(({ tokens }) => tokens),
+    ].map(digest)
+  }
+  const DIGESTS_OF_0_4_0 = ['a29df847a949c411', '6811e506f1e8dd54', '54b7647dfdac8f24']
+
+  test('returns the tokens of version 0.4.0 by default', () => {
+    expect(digestResults()).toEqual(DIGESTS_OF_0_4_0)
+  })
+
+  test('returns other tokens if it is asked to mix the racks', () => {
+    for (const mixed of digestResults({ mixesRacks: true }))
+      expect(DIGESTS_OF_0_4_0).not.toContain(mixed)
+  })
+})
 
 test.each([64, 512])(
   'with %i tokens per node, allocation from a reduced candidate set stays within 1.03',
