@@ -28,9 +28,13 @@ export const NEVER: Millis = Number.POSITIVE_INFINITY
 
 /**
  * HOST:PORT with a numeric host, such as `127.0.0.1:7946` or `[::1]:7946`. State machines never see
- * DNS names. Any string is an `Address`, except the address at which a ring member once joined.
+ * DNS names. Any string is an `Address`, except the address at which a ring member once joined. The
+ * published declarations omit the tag, because released programs use that address as an `Address`.
  */
-export type Address = string & { readonly addressKind?: 'current' }
+export type Address = string & {
+  /** @internal */
+  readonly addressKind?: 'current'
+}
 
 /** Identifies a `persist` effect. The host passes it back to `stored` when the write completes. */
 export type Ticket = number

@@ -124,6 +124,13 @@ const PROGRAMS: Readonly<
      agent.on('view.changed', ({ details }) => { const text: string = details.size; return text })`,
     /'number' is not assignable to type 'string'/,
   ],
+  "a program of release 0.4.0 that uses a ring member's address": [
+    `import type { Address, Node } from '../dist/entry/core.js'
+     declare const node: Node
+     export const addresses: Address[] | undefined =
+       node.record?.record.members.map(({ address }) => address)`,
+    undefined,
+  ],
   'a program of release 0.1.0': [
     `declare const agent: Agent
      const until = (name: string): Promise<Announcement> => new Promise((resolve) => {

@@ -8,7 +8,10 @@ import type { Address } from '../../base/machine.js'
 import type { HostId } from '../../gossip/identity.js'
 
 /** A string that the type check does not accept as an `Address`. */
-export type JoinAddress = string & { readonly addressKind?: 'joined' }
+export type JoinAddress = string & {
+  /** @internal */
+  readonly addressKind?: 'joined'
+}
 const asString: Codec<string> = address
 export const JoinAddress: Codec<JoinAddress> = asString
 
