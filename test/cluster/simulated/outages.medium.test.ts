@@ -192,7 +192,7 @@ describe('a removal that is still streaming', () => {
     expect([countMoves(), listBanned()]).toEqual([0, []])
   })
 
-  test('continues while only one voter reaches its target', () => {
+  test('continues while only one voter reaches its target, and is rolled back as soon as most do', () => {
     // With indirect probes, the other voters would reach the target through this one.
     const { world, observer, start, countMoves, countRemovals } = startRemoval({
       indirectProbes: 0,
@@ -201,9 +201,32 @@ describe('a removal that is still streaming', () => {
     world.network.passes = (from, to) =>
       (from !== target && to !== target) || from === observer || to === observer
     start('a11')
-    world.run(60 * SECOND)
+    world.run(80 * SECOND)
     expect(observer.node?.isPresent(target.hostId)).toBe(true)
     expect([countMoves(), countRemovals()]).toEqual([1, 1])
+    // Like a member of a large ring that is no voter, the target cannot propose the rollback itself.
+    target.diskMode = 'hangs'
+    world.network.passes = () => true
+    const isSeenByAll = () => world.live.every(({ node }) => node?.isPresent(target.hostId))
+    for (let i = 0; i < 30 && !isSeenByAll(); i++) world.run(SECOND)
+    world.run(5 * SECOND)
+    expect(countMoves()).toBe(0)
+  })
+
+  test('is rolled back by a return that would also let it pass its last barrier', () => {
+    const { world, observer, start, slowDatacenters, listBanned, countMoves } = startRemoval()
+    const getStage = () => getRingRecord(observer).moves[0]?.stage
+    const replica = world.host('a31')
+    world.onStep = () => {
+      if (getStage() === 'read-new')
+        world.network.passes = (from, to) => from !== replica && to !== replica
+    }
+    slowDatacenters.clear()
+    world.run(20 * SECOND)
+    expect(getStage()).toBe('read-new')
+    start('a11')
+    world.run(20 * SECOND)
+    expect([countMoves(), listBanned()]).toEqual([0, []])
   })
 
   test('continues when its target returns if an operator has requested it', () => {

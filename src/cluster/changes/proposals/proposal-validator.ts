@@ -22,7 +22,7 @@ import type { RingSettings } from '../../ring-settings.js'
 import { findObjectionToCancel } from '../rules/join-cancellation.js'
 import { findChangesBlockedByAbsence } from '../preview/absence-checks.js'
 import type { ChangeRequests } from '../requests/requests.js'
-import { findPolicyObjection } from '../rules/policy-objections.js'
+import { findObjectionToRollback, findPolicyObjection } from '../rules/policy-objections.js'
 
 interface ValidatorDeps {
   readonly peers: Peers
@@ -95,11 +95,14 @@ export class ProposalValidator {
     const { peers, requests } = this.deps
     const { change } = request
     if (change.kind === 'cancel')
-      return findObjectionToCancel(
-        request,
-        record,
-        { peers, pending: requests.pending.all, settings },
-        now,
+      return (
+        findObjectionToRollback(request, record, peers) ??
+        findObjectionToCancel(
+          request,
+          record,
+          { peers, pending: requests.pending.all, settings },
+          now,
+        )
       )
     const isAlive = (hostId: HostId): boolean =>
       hostId === self || peers.wasPresentWithin(hostId, settings.silentFor, now)

@@ -35,6 +35,7 @@ import { isProposalWithinLimit, type Ballot } from '../wire/message.js'
 import type { ProposalValidator } from './proposal-validator.js'
 import { RequestSelector, withoutBlocked, type PlannerAcks } from './request-selector.js'
 import type { ChangeRequests } from '../requests/requests.js'
+import { findAutoRemovalToRollBack } from '../rules/auto-replace.js'
 import type { RingAcceptor } from '../paxos/ring-acceptor.js'
 import type { RingDeps } from '../state/ring-deps.js'
 import type { RingProposer } from '../paxos/ring-proposer.js'
@@ -196,8 +197,14 @@ export class Proposals {
     this.updateQuorumState(isQuorumLost, current, agreement)
     if (isQuorumLost)
       this.blocked = [...this.blocked, ...blockForLostQuorum(proposable, this.blocked)]
-    if (mayPropose && !this.deps.proposer.isBallotInFlight && agreeing >= needed)
-      this.proposeInTurn({ current, acks, proposable, agreement }, now)
+    if (!mayPropose || this.deps.proposer.isBallotInFlight || agreeing < needed) return
+    // A plan advances movements before it decides requests, so an automatic removal could ban a
+    // target that has returned. Without the applied epochs, no movement passes its barrier.
+    const rollsBack = proposable.some(
+      (each) => findAutoRemovalToRollBack(each, current.record) !== undefined,
+    )
+    const usedAcks = rollsBack ? { ...acks, applied: [] } : acks
+    this.proposeInTurn({ current, acks: usedAcks, proposable, agreement }, now)
   }
 
   /** A node with requests of its own never delays, because an operator may be waiting on it. */

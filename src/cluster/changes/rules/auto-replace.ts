@@ -21,6 +21,7 @@ import {
 } from '../../record/record.js'
 import { predictChangeRisks, type ChangeRisk } from '../preview/change-risks.js'
 import { findAwaitedNodes } from '../preview/preview.js'
+import { createVoterRollback } from '../requests/cancel-requests.js'
 import type { MemberLoad } from '../wire/load-metadata.js'
 import { findSafelyRemovable } from './safe-removal.js'
 
@@ -119,3 +120,13 @@ export const isAutoRemoval = memoize(({ id, kind, nodes, since }: Move): boolean
     if (createAutoRemovalRequest(epoch, nodes).id === id) return true
   return false
 })
+
+/** Returns the removal by autoReplace that a request would roll back, if the voters made it. */
+export function findAutoRemovalToRollBack(
+  { id, change }: ChangeRequest,
+  record: RingRecord,
+): Move | undefined {
+  if (change.kind !== 'cancel') return undefined
+  const move = record.moves.find((each) => each.id === change.move && each.stage !== 'back')
+  return move && id === createVoterRollback(move.id).id && isAutoRemoval(move) ? move : undefined
+}

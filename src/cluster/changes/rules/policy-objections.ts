@@ -9,8 +9,8 @@ import { cannotCompleteWithout } from '../../plan/barriers.js'
 import { EMPTY_PLANNER_INPUTS, indexAcks } from '../../plan/plan.js'
 import { formatNodeNames, getNodeName, type RingRecord } from '../../record/record.js'
 import { isWorthRebalancing } from './auto-rebalance.js'
-import { isAutoRemoval } from './auto-replace.js'
-import { createVoterRollback, isExemptFromAutoReplace } from '../requests/cancel-requests.js'
+import { findAutoRemovalToRollBack } from './auto-replace.js'
+import { isExemptFromAutoReplace } from '../requests/cancel-requests.js'
 import { predictChangeRisks } from '../preview/change-risks.js'
 import { DETECTION_SPREAD_MS } from './join-cancellation.js'
 import { decodeLoad, type MemberLoad } from '../wire/load-metadata.js'
@@ -25,7 +25,7 @@ export const SECOND_MS: Millis = 1000
  * does, or if the request has an author. Used both to withdraw requests and to object to proposals.
  */
 export function findPolicyObjection(
-  { id, author, change }: ChangeRequest,
+  { author, change }: ChangeRequest,
   record: RingRecord,
   peers: Peers,
   now: Millis,
@@ -56,12 +56,9 @@ export function findPolicyObjection(
       return isWorthRebalancing(record)
         ? findRiskObjection(change, record, peers)
         : 'the ring is already balanced'
+    case 'replaceVoters':
     case 'cancel':
       // An operator's cancellation of an automatic request has no author either.
-      return id === createVoterRollback(change.move).id
-        ? findObjectionToRollback(change.move, record, peers)
-        : undefined
-    case 'replaceVoters':
       return undefined
     default:
       return `the request has no author, and no automatic policy requests ${change.kind}`
@@ -72,10 +69,13 @@ export function findPolicyObjection(
  * An automatic removal is rolled back only if a majority sees a reason. Otherwise one voter that
  * reaches the target would keep undoing what the others keep starting.
  */
-function findObjectionToRollback(id: string, record: RingRecord, peers: Peers): string | undefined {
-  const move = record.moves.find((each) => each.id === id)
-  if (move === undefined || move.stage === 'back' || !isAutoRemoval(move)) return undefined
-  if (move.nodes.some((hostId) => peers.isPresent(hostId))) return undefined
+export function findObjectionToRollback(
+  request: ChangeRequest,
+  record: RingRecord,
+  peers: Peers,
+): string | undefined {
+  const move = findAutoRemovalToRollBack(request, record)
+  if (move === undefined || move.nodes.some((hostId) => peers.isPresent(hostId))) return undefined
   const absent = record.members.map(({ hostId }) => hostId).filter((each) => !peers.isPresent(each))
   return cannotCompleteWithout(record, move, new Set(absent), indexAcks(EMPTY_PLANNER_INPUTS))
     ? undefined
