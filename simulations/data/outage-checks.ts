@@ -3,13 +3,19 @@
  * whether the policies finish.
  */
 import type { Millis } from '../../src/base/machine.js'
-import { findRingMember } from '../../src/cluster/record/record.js'
+import { findRingMember, getRingVoters } from '../../src/cluster/record/record.js'
 import { checkAllRowsReadable } from './final-read-checks.js'
 import type { RingCluster } from './ring-cluster.js'
 import type { OutageExpectations } from './ring-scenario.js'
 
 /** The time for the running nodes to find each other once the policies have finished. */
 const HEALING_TIMEOUT_MS: Millis = 60_000
+
+/** Notes which nodes the outage keeps from the voters of the newest record. */
+export function sampleOutage({ world, checks: { newest, outages } }: RingCluster): void {
+  const voters = newest === undefined ? [] : getRingVoters(newest).map(({ hostId }) => hostId)
+  outages.sample(world, voters)
+}
 
 /** Checks that the outage does not keep a dead node of another datacenter in the ring. */
 export function scheduleBystanderCheck(

@@ -124,11 +124,6 @@ export class PolicyChecks {
         this.fellowReturns.set(other.hostId, { hostId, at: now })
   }
 
-  /** Whether a quorum of voters has lately missed a member for as long as autoReplace requires. */
-  wasDue(hostId: HostId, now: Millis): boolean {
-    return now - (this.lastDueAt.get(hostId) ?? -Infinity) <= TOLERANCE
-  }
-
   /** Checks the automatic removals that begin or complete with a new record. */
   checkRemovals(parent: RingRecord, record: RingRecord, now: Millis): void {
     const [host] = this.hosts()
@@ -162,7 +157,7 @@ export class PolicyChecks {
             host,
             `${getNodeName(parent, hostId)} is removed ${Math.round(now - fellow.at)} ms after the return of ${getNodeName(parent, fellow.hostId)}`,
           )
-        if (this.wasDue(hostId, now)) continue
+        if (now - (this.lastDueAt.get(hostId) ?? -Infinity) <= TOLERANCE) continue
         const downtime = Math.round(this.downtimes.get(hostId) ?? 0)
         const what = `${getNodeName(parent, hostId)} is removed after ${downtime} ms of observed downtime`
         this.report('downtime', host, what)

@@ -26,6 +26,7 @@ import type { Exemptions } from '../checks/exemptions.js'
 import { majority } from '../checks/quorums.js'
 import type { VirtualHost } from '../host.js'
 import { listMovedRanges } from './moved-ranges.js'
+import type { OutageLog } from './outage-log.js'
 import { RequestedChangeCheck } from './requested-changes.js'
 import type { RingCheckName } from './ring-counts.js'
 import { findSuccessorViolations } from './successor-checks.js'
@@ -41,9 +42,9 @@ const END_COUNT_BY_STAGE = {
 
 interface ChainObserver {
   readonly exemptions: Exemptions
+  readonly outages: OutageLog
   now(): Millis
   count(what: string): void
-  wasCutOffForLong(hostId: string): boolean
   reportViolation(check: RingCheckName, host: VirtualHost, what: string): void
   /**
    * Called when a new record appears.
@@ -199,8 +200,11 @@ export class RecordChainChecks {
       parent: parent.record,
       hosts: this.hosts(),
       unchangedFor: now - this.changedAt,
-      getDowntime: (hostId) => now - (this.lastStepAt.get(hostId) ?? 0),
-      wasCutOffForLong: (hostId) => this.observer.wasCutOffForLong(hostId),
+      getDowntime: (hostId) =>
+        Math.max(
+          now - (this.lastStepAt.get(hostId) ?? 0),
+          this.observer.outages.getDowntime(hostId, now),
+        ),
     })
     for (const what of unrequested) this.report(host, what)
     for (const what of this.findPrematureReads(parent, record)) this.report(host, what)

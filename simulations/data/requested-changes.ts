@@ -19,10 +19,8 @@ export interface ChangeContext {
   readonly hosts: readonly VirtualHost[]
   /** The time since the parent was agreed on. */
   readonly unchangedFor: Millis
-  /** The time since a node last took a step. */
+  /** The time since a node last took a step, or for which an outage has kept it from the voters. */
   readonly getDowntime: (hostId: HostId) => Millis
-  /** Whether a node, which may be running, was out of the voters' reach until autoReplace was due. */
-  readonly wasCutOffForLong: (hostId: HostId) => boolean
 }
 
 export class RequestedChangeCheck {
@@ -103,7 +101,7 @@ export class RequestedChangeCheck {
  */
 function mayRemoveAutomatically(
   hostId: HostId,
-  { parent, hosts, getDowntime, wasCutOffForLong }: ChangeContext,
+  { parent, hosts, getDowntime }: ChangeContext,
 ): boolean {
   const { autoReplace, autoReplaceAfter } = parseClusterSettings(parent.config)
   const isAlive = hosts.some((host) => host.hostId === hostId && host.node !== undefined)
@@ -113,8 +111,7 @@ function mayRemoveAutomatically(
   )
   return (
     isRollingBack ||
-    (autoReplace &&
-      (isLongAgo(getDowntime(hostId), autoReplaceAfter) || wasCutOffForLong(hostId))) ||
+    (autoReplace && isLongAgo(getDowntime(hostId), autoReplaceAfter)) ||
     (!isAlive && hosts.some(({ node }) => node?.hasEphemeralMembers() === true))
   )
 }

@@ -14,7 +14,6 @@ import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import {
   findBannedNode,
   getKeyspaceLabel,
-  getRingVoters,
   type RingRecord,
 } from '../../src/cluster/record/record.js'
 import { createRequestCancellation } from '../../src/cluster/changes/requests/cancel-requests.js'
@@ -32,6 +31,7 @@ import { LostLogChecks } from './lost-log-checks.js'
 import { RemovalChecks } from './removal-checks.js'
 import { ClientHistory } from './history.js'
 import { OperationHistory } from './operation-history.js'
+import { OutageLog } from './outage-log.js'
 import { PolicyChecks } from './policy-checks.js'
 import {
   INITIAL_RING_COUNTS,
@@ -88,6 +88,8 @@ export class RingChecks implements ClientObserver, RingCheckContext {
   private readonly commandEffects = new CommandEffectChecks(this.exemptions)
   private readonly impact = new ChangeImpactChecks(this.exemptions)
   private readonly work = new WorkBudget()
+  /** Empty unless the scenario is an outage. */
+  readonly outages = new OutageLog()
   readonly policies: PolicyChecks
   readonly replicas = new ReplicaChecks(this)
   readonly lostLogs = new LostLogChecks(this)
@@ -114,7 +116,7 @@ export class RingChecks implements ClientObserver, RingCheckContext {
       exemptions: this.exemptions,
       now,
       count: (what) => this.count(what),
-      wasCutOffForLong: (hostId) => this.isUnattended && this.policies.wasDue(hostId, now()),
+      outages: this.outages,
       reportViolation: (check, host, what) => this.reportViolation(check, host, what),
       onRecordCommitted: (encoded, parent) => this.onRecordCommitted(encoded, parent),
       onRecovery: (record) => this.serving.restartAt(record),
@@ -219,13 +221,17 @@ export class RingChecks implements ClientObserver, RingCheckContext {
   onSend(host: VirtualHost, bytes: Uint8Array): void {
     const message = isRingMessage(bytes) ? decodeRingMessage(bytes) : undefined
     const now = this.now()
-    const parent = message && this.chainChecks.agreed[message.head.epoch - 1]
     if (message === undefined) this.reportBudgetViolation(host, this.work.recordMessage(host, now))
     else if (message.body.kind === 'prepare') {
-      const recipients = parent && getRingVoters(parent.record).length - 1
-      const excess = this.work.recordBallot(host, message.head.epoch, now, recipients)
+      const excess = this.work.recordBallot(
+        host,
+        message.head.epoch,
+        message.body.ballot.round,
+        now,
+      )
       this.reportBudgetViolation(host, excess)
     }
+    const parent = message && this.chainChecks.agreed[message.head.epoch - 1]
     if (message === undefined || parent?.digest !== message.head.digest) return
     const body = expandPaxosMessage(message.body, parent)
     if (body === undefined)

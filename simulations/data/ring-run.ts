@@ -19,7 +19,7 @@ import {
 } from './final-repair-checks.js'
 import { checkBesideMembers } from './member-checks.js'
 import { checkNewAddress } from './new-address-check.js'
-import { checkHealed, scheduleBystanderCheck } from './outage-checks.js'
+import { checkHealed, sampleOutage, scheduleBystanderCheck } from './outage-checks.js'
 import {
   checkPoliciesFinish,
   checkProgressWithDeadNode,
@@ -100,8 +100,10 @@ export class RingRun {
     this.faultsStartedAt = start
     for (const { name, until } of scenario.olderBuilds ?? [])
       world.after(until, () => cluster.upgradeBuild(world.host(name)))
-    if (scenario.policies?.outage !== undefined)
+    if (scenario.policies?.outage !== undefined) {
       scheduleBystanderCheck(cluster, scenario.policies.outage)
+      this.repeatCheck(() => sampleOutage(cluster))
+    }
     clients.start()
     if (scenario.repairInterval !== undefined)
       this.repeatCheck(() => checks.replicas.checkWatermarks('current'))

@@ -12,13 +12,8 @@ interface Budget {
   readonly window: Millis
 }
 
-/**
- * Prepare messages for the successor of one record. Even runs with every fault need fewer than ten
- * ballots.
- */
-const BALLOT_BUDGET: Budget = { limit: 60, window: 60_000 }
-/** A ballot prepares every other voter. In a larger ring it costs no more than this many messages. */
-const MAX_BALLOT_COST = 4
+/** Ballots for the successor of one record. Even runs with every fault need fewer than ten. */
+const BALLOT_BUDGET: Budget = { limit: 15, window: 60_000 }
 /**
  * Data-plane messages for clients, streaming and repair. With the few clients of a run, 200 is
  * already high.
@@ -38,6 +33,8 @@ interface BudgetUsage {
 export class WorkBudget {
   /** Bounded by the hosts. */
   private readonly ballots = new Map<VirtualHost, BudgetUsage>()
+  /** The epoch and round of each host's last ballot. */
+  private readonly lastBallots = new Map<VirtualHost, string>()
   /** Bounded by the hosts. */
   private readonly messages = new Map<VirtualHost, BudgetUsage>()
   /** Bounded by the hosts. */
@@ -46,15 +43,15 @@ export class WorkBudget {
   private readonly streamed = new Map<string, BudgetUsage>()
 
   /**
-   * Counts a prepare message for the successor of this epoch.
-   * @param recipients the number of voters to which the ballot sends one
+   * Counts a ballot for the successor of this epoch, once however many voters it prepares.
    * @returns a violation if that exhausts the budget
    */
-  recordBallot(host: VirtualHost, epoch: number, now: Millis, recipients = 1): string | undefined {
-    const cost = Math.min(1, MAX_BALLOT_COST / recipients)
-    if (!consumeBudget(this.ballots, host, { scope: epoch, now }, BALLOT_BUDGET, cost))
-      return undefined
-    return `begins too many ballots after epoch ${epoch} within ${BALLOT_BUDGET.window} ms`
+  recordBallot(host: VirtualHost, epoch: number, round: number, now: Millis): string | undefined {
+    const ballot = `${epoch} ${round}`
+    if (this.lastBallots.get(host) === ballot) return undefined
+    this.lastBallots.set(host, ballot)
+    if (!consumeBudget(this.ballots, host, { scope: epoch, now }, BALLOT_BUDGET)) return undefined
+    return `begins ${BALLOT_BUDGET.limit} ballots after epoch ${epoch} within ${BALLOT_BUDGET.window} ms`
   }
 
   /**

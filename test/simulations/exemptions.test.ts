@@ -3,9 +3,12 @@ import { expect, test } from '@jest/globals'
 import { createLossPredicate, locateRow } from '../../simulations/data/data-loss.js'
 import { ClientHistory } from '../../simulations/data/history.js'
 import { needsLostNode } from '../../simulations/data/moved-ranges.js'
+import { OutageLog } from '../../simulations/data/outage-log.js'
 import { RequestedChangeCheck } from '../../simulations/data/requested-changes.js'
 import { KEYSPACE } from '../../simulations/data/keyspace.js'
 import { LockChecks } from '../../simulations/locks/lock-checks.js'
+import { injectDisturbance, type Disturbance } from '../../simulations/disturbance.js'
+import { World } from '../../simulations/world.js'
 import { assertDefined, at } from '../../src/base/assert.js'
 import { compareBytes } from '../../src/base/byte-order.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
@@ -76,19 +79,34 @@ test('a change that a node may request by itself does not excuse another one in 
     createChangeRequest(NO_AUTHOR, 0, 0, { kind: 'drop', name: KEYSPACE }),
   ]
   const settled = requests.map(({ id }) => ({ ...at(record.settled, 0), id }))
-  const context = {
-    parent: record,
-    hosts: [],
-    unchangedFor: 0,
-    wasCutOffForLong: () => false,
-    getDowntime: () => 0,
-  }
+  const context = { parent: record, hosts: [], unchangedFor: 0, getDowntime: () => 0 }
   const countViolations = (): number => check.findViolations({ ...record, settled }, context).length
   expect(countViolations()).toBe(2)
   check.recordRequests(requests)
   expect(countViolations()).toBe(1)
   check.recordOperatorRequest(at(requests, 1).id)
   expect(countViolations()).toBe(0)
+})
+
+test.each<Disturbance>([
+  { kind: 'partition', sides: [['n3']], span: 10_000 },
+  { kind: 'cpu contention', nodes: ['n3'], cores: 0.001, span: 10_000 },
+])('a $kind counts as the downtime of its victim alone, until soon after its end', (fault) => {
+  const world = new World({ seed: 1 })
+  const hosts = ['n1', 'n2', 'n3'].map((name) => world.add(name))
+  for (const host of hosts) world.start(host, world.seedsOf(host))
+  const voters = hosts.map(({ hostId }) => hostId)
+  const log = new OutageLog()
+  const measureAfter = (time: number): number[] => {
+    world.run(time)
+    log.sample(world, voters)
+    return voters.map((hostId) => log.getDowntime(hostId, world.now))
+  }
+  injectDisturbance(world, fault)
+  expect(measureAfter(0)).toEqual([0, 0, 0])
+  expect(measureAfter(9000)).toEqual([0, 0, 9000])
+  expect(measureAfter(2000)).toEqual([0, 0, 11_000])
+  expect(measureAfter(31_000)).toEqual([0, 0, 0])
 })
 
 test('clock drift excuses two holders of a lock, but not a falling fencing token', () => {
