@@ -7,7 +7,7 @@ import { OutageLog } from '../../simulations/data/outage-log.js'
 import { RequestedChangeCheck } from '../../simulations/data/requested-changes.js'
 import { KEYSPACE } from '../../simulations/data/keyspace.js'
 import { LockChecks } from '../../simulations/locks/lock-checks.js'
-import { injectDisturbance, type Disturbance } from '../../simulations/disturbance.js'
+import { injectFault, type Fault } from '../../simulations/fault.js'
 import { World } from '../../simulations/world.js'
 import { assertDefined, at } from '../../src/base/assert.js'
 import { compareBytes } from '../../src/base/byte-order.js'
@@ -88,7 +88,7 @@ test('a change that a node may request by itself does not excuse another one in 
   expect(countViolations()).toBe(0)
 })
 
-test.each<Disturbance>([
+test.each<Fault>([
   { kind: 'partition', sides: [['n3']], span: 10_000 },
   { kind: 'cpu contention', nodes: ['n3'], cores: 0.001, span: 10_000 },
 ])('a $kind counts as the downtime of its victim alone, until soon after its end', (fault) => {
@@ -102,7 +102,7 @@ test.each<Disturbance>([
     log.sample(world, voters)
     return voters.map((hostId) => log.getDowntime(hostId, world.now))
   }
-  injectDisturbance(world, fault)
+  injectFault(world, fault)
   expect(measureAfter(0)).toEqual([0, 0, 0])
   expect(measureAfter(9000)).toEqual([0, 0, 9000])
   expect(measureAfter(2000)).toEqual([0, 0, 11_000])
