@@ -460,6 +460,7 @@
 
   // src/base/machine.ts
   var NEVER = Number.POSITIVE_INFINITY;
+  var STREAM_IDLE_TIMEOUT_MS = 5e3;
 
   // simulations/clock.ts
   function toMicros(millis) {
@@ -499,8 +500,77 @@
     }
   };
 
+  // simulations/cpu-costs.ts
+  var AGENT_CPU_COSTS_US = {
+    /** Starting the process without a code cache, until it opens its sockets. */
+    start: 33e4,
+    /** Handling any input, such as a message or a timer. */
+    step: 360,
+    /** Sending a datagram or a frame. */
+    send: 140,
+    /** Each byte that is sent, received or written. */
+    byte: 0.092,
+    /** Opening or accepting a TCP connection, and closing it later. */
+    connection: 380,
+    /** Writing a key to disk. */
+    write: 1200,
+    /** Reacting to an event, and logging it. */
+    event: 380,
+    /** Computing the first ring record, for each of its bytes. */
+    plannedByte: 2
+  };
+  var CpuMeter = class {
+    /** All work so far. */
+    amounts = {};
+    /** Its cost. */
+    used = 0;
+    /** The part of `used` for which the process has not had a core yet. */
+    owed = 0;
+    /** When the connection with each peer was last used; bounded by the addresses of the run. */
+    lastFrameAt;
+    chargeStart() {
+      this.charge("start");
+    }
+    chargeReceipt(from, bytes, via, now) {
+      this.charge("byte", bytes.length);
+      if (via === "stream") this.chargeConnection(from, now);
+    }
+    chargeStep(effects, plannedBytes, now) {
+      this.charge("step");
+      this.charge("plannedByte", plannedBytes);
+      for (const effect of effects) {
+        if (effect.kind === "event") this.charge("event");
+        else {
+          this.charge(effect.kind === "persist" ? "write" : "send");
+          this.charge("byte", effect.bytes?.length ?? 0);
+          if (effect.kind === "stream") this.chargeConnection(effect.to, now);
+        }
+      }
+    }
+    /** Drops the work that an exited process has not done, and its connections. */
+    endProcess() {
+      this.used -= this.owed;
+      this.owed = 0;
+      this.lastFrameAt = void 0;
+    }
+    /** Charges for a connection, unless the one with this peer is still open. */
+    chargeConnection(peer, now) {
+      this.lastFrameAt ??= /* @__PURE__ */ new Map();
+      const idleTime = now - (this.lastFrameAt.get(peer) ?? -Infinity);
+      if (idleTime > toMicros(STREAM_IDLE_TIMEOUT_MS)) this.charge("connection");
+      this.lastFrameAt.set(peer, now);
+    }
+    charge(kind, amount = 1) {
+      this.amounts[kind] = (this.amounts[kind] ?? 0) + amount;
+      const cost = AGENT_CPU_COSTS_US[kind] * amount;
+      this.used += cost;
+      this.owed += cost;
+    }
+  };
+
   // simulations/host.ts
   var MAX_BACKLOG = 200;
+  var MAX_RELIABLE_BACKLOG = 1e5;
   var VirtualHost = class {
     name;
     /** The position in the kernel's list of hosts. */
@@ -555,16 +625,25 @@
     timePerInput = 0;
     /** The cores shared with other hosts. If undefined, steps take no time. */
     processor;
+    /** The CPU time that its processes have used on a `processor`. */
+    cpu = new CpuMeter();
+    /** Set while the process is loading, and so has neither a state machine nor sockets. */
+    onLoaded;
     /** When the timer fires next. */
     armedAt = NEVER;
     /** The wake-up time that the state machine requested in its last step. */
     dueAt = 0;
     /** Inputs taken from the backlog since the timer was last checked. */
     inputsSinceTimer = 0;
+    /** Iterations of the event loop since the timer was last checked. */
+    ticksSinceTimer = 0;
+    /** The inputs that were waiting when the current iteration began, and still are. */
+    inputsLeftInTick = 0;
     bytesSent = 0;
     packetsSent = 0;
-    /** Inputs that arrived while the process was paused; at most `MAX_BACKLOG`. */
+    /** Inputs that arrived while the process was paused; bounded by the two limits above. */
     backlog = [];
+    datagramsInBacklog = 0;
     constructor(name, index, location, hostId, address) {
       this.name = name;
       this.index = index;
@@ -593,13 +672,32 @@
       this.disk = new Map(this.backupDisk);
     }
     addToBacklog(input) {
-      if (this.backlog.length < MAX_BACKLOG) this.backlog.push(input);
+      if (!this.hasRoomFor(input)) return;
+      this.backlog.push(input);
+      if (isDatagram(input)) this.datagramsInBacklog++;
     }
     takeFromBacklog() {
-      return this.backlog.shift();
+      const input = this.backlog.shift();
+      if (input !== void 0 && isDatagram(input)) this.datagramsInBacklog--;
+      return input;
     }
     get hasBacklog() {
       return this.backlog.length > 0;
+    }
+    get backlogLength() {
+      return this.backlog.length;
+    }
+    hasRoomFor(input) {
+      if (!this.paysAgentCosts) return this.backlog.length < MAX_BACKLOG;
+      return isDatagram(input) ? this.datagramsInBacklog < MAX_BACKLOG : this.backlog.length < MAX_RELIABLE_BACKLOG;
+    }
+    /** Whether CPU time is limited, and work costs what it costs an agent. */
+    get paysAgentCosts() {
+      return this.processor !== void 0 && this.processor.stepTime === void 0;
+    }
+    /** Whether the process is loading or running. */
+    get hasProcess() {
+      return this.node !== void 0 || this.onLoaded !== void 0;
     }
     /** Whether the process of the given start is still running. */
     isRunningSince(startCount) {
@@ -608,7 +706,10 @@
     /** Stops the process and discards its backlog. */
     stopProcess() {
       this.node = void 0;
+      this.onLoaded = void 0;
       this.backlog = [];
+      this.datagramsInBacklog = 0;
+      this.cpu.endProcess();
     }
     /** Resets the per-process state for a new start. The disk is retained. */
     resetForStart() {
@@ -618,6 +719,9 @@
       this.blockedUntil = 0;
       this.lastWriteDoneAt = 0;
       this.inputsSinceTimer = 0;
+      this.ticksSinceTimer = 0;
+      this.inputsLeftInTick = 0;
+      this.onLoaded = void 0;
       this.armedAt = NEVER;
       this.dueAt = 0;
       if (this.disk.size > 0) this.backupDisk = new Map(this.disk);
@@ -628,6 +732,9 @@
       if (this.backupDisk.size === 0) this.backupDisk = new Map(this.disk);
     }
   };
+  function isDatagram(input) {
+    return input.kind === "message" && input.via === "datagram";
+  }
 
   // simulations/delay.ts
   function drawDelay(delay, random) {
@@ -1048,9 +1155,50 @@
     }
   };
 
+  // simulations/processor.ts
+  var TIME_SLICE_US = 3e3;
+  var Processor = class {
+    /** If set, every step costs this much and is a turn of its own. Otherwise see `CpuMeter`. */
+    stepTime;
+    /** The fraction of a real core's speed that each core has. */
+    speed;
+    endsAt;
+    /** When each core becomes idle; bounded by the cores. */
+    freeAt;
+    /**
+     * @param cores may be a fraction, as a container's limit is
+     * @param endsAt when the limit is lifted, which cuts a time slice short
+     */
+    constructor(cores, stepTime, endsAt = NEVER) {
+      this.stepTime = stepTime;
+      this.endsAt = endsAt;
+      this.freeAt = Array.from({ length: Math.ceil(cores) }, () => 0);
+      this.speed = cores / this.freeAt.length;
+    }
+    /** Estimates when a process will have had so many turns, if the queue keeps its length. */
+    estimateEnd(now, turns) {
+      const wait = Math.max(0, Math.min(...this.freeAt) - now);
+      return this.cutShort(now, now + turns * (wait + Math.round(TIME_SLICE_US / this.speed)));
+    }
+    /**
+     * Queues a turn on the first core to become idle.
+     * @returns when the turn ends
+     */
+    work(now, cpuTime) {
+      const core = this.freeAt.indexOf(Math.min(...this.freeAt));
+      const done = Math.max(now, at(this.freeAt, core)) + Math.round(cpuTime / this.speed);
+      this.freeAt[core] = done;
+      return this.stepTime === void 0 ? this.cutShort(now, done) : done;
+    }
+    cutShort(now, end) {
+      return Math.min(end, Math.max(now, this.endsAt));
+    }
+  };
+
   // simulations/process-driver.ts
   var BASE_WRITE_LATENCY_US = 1e3;
   var MAX_INPUTS_BEFORE_TIMER = 32;
+  var MAX_TICKS_BEFORE_TIMER = 64;
   var ProcessDriver = class {
     /** The total number of steps of all machines. */
     steps = 0;
@@ -1067,11 +1215,26 @@
       const { node } = host;
       if (node !== void 0) this.completeStep(host, step(node, this.readClock(host)));
     }
+    /** Calls `onLoaded` once a new process has had the CPU time to load, unless it is stopped first. */
+    load(host, onLoaded) {
+      if (!host.paysAgentCosts) return onLoaded();
+      const finish = () => onLoaded();
+      const continueLoading = () => {
+        if (host.onLoaded !== finish) return;
+        const turnEnd = this.queueTurn(host);
+        if (turnEnd === void 0) finish();
+        else this.scheduler.schedule(turnEnd, continueLoading);
+      };
+      host.onLoaded = finish;
+      host.cpu.chargeStart();
+      continueLoading();
+    }
     /** Passes a message to a host's machine. It is dropped if the process is not running. */
     deliver(host, from, bytes, via) {
       const { node } = host;
       if (node === void 0) return;
       if (!this.canReceive(host)) return host.addToBacklog({ kind: "message", from, bytes, via });
+      if (host.paysAgentCosts) host.cpu.chargeReceipt(from, bytes, via, this.scheduler.now);
       this.currentSender = from;
       this.completeStep(host, node.receive(from, bytes, via, this.readClock(host)));
       this.currentSender = void 0;
@@ -1126,17 +1289,58 @@
      * then timers. Each step may pause the process again.
      */
     resume(host) {
+      this.waitForCore(host);
       while (host.node !== void 0 && this.canReceive(host)) {
-        const input = host.inputsSinceTimer < MAX_INPUTS_BEFORE_TIMER ? host.takeFromBacklog() : void 0;
+        const input = this.takeInputBeforeTimer(host);
         if (input === void 0) {
           host.inputsSinceTimer = 0;
+          host.ticksSinceTimer = 0;
           this.fireTimer(host);
           if (!host.hasBacklog) return;
-        } else {
-          host.inputsSinceTimer++;
-          this.handleInput(host, input);
-        }
+        } else this.handleInput(host, input);
       }
+    }
+    /** Returns undefined if it is the timer's turn. */
+    takeInputBeforeTimer(host) {
+      if (!host.paysAgentCosts)
+        return host.inputsSinceTimer++ < MAX_INPUTS_BEFORE_TIMER ? host.takeFromBacklog() : void 0;
+      if (host.inputsLeftInTick === 0) {
+        if (!host.hasBacklog || host.ticksSinceTimer === MAX_TICKS_BEFORE_TIMER) return void 0;
+        host.ticksSinceTimer++;
+        host.inputsLeftInTick = host.backlogLength;
+      }
+      host.inputsLeftInTick--;
+      return host.takeFromBacklog();
+    }
+    /** Pauses a process that has used up its turn. */
+    waitForCore(host) {
+      const turnEnd = this.queueTurn(host);
+      if (turnEnd !== void 0) this.pauseUntil(host, turnEnd);
+    }
+    /** @returns when the process may continue; undefined if it need not wait for a core */
+    queueTurn(host) {
+      const { cpu, processor } = host;
+      if (!host.paysAgentCosts) cpu.owed = 0;
+      if (processor === void 0 || cpu.owed < TIME_SLICE_US) return void 0;
+      if (host.node !== void 0 && this.isPaused(host)) return void 0;
+      cpu.owed -= TIME_SLICE_US;
+      return processor.work(this.scheduler.now, TIME_SLICE_US);
+    }
+    /** @returns when the step's messages leave, which is later if it takes more than a turn */
+    chargeStep(host, effects) {
+      const { cpu, processor } = host;
+      const { now } = this.scheduler;
+      if (processor === void 0 || !host.paysAgentCosts) return now;
+      const isReply = this.currentSender !== void 0;
+      cpu.chargeStep(effects, isReply ? 0 : this.deps.countPlannedBytes(effects), now);
+      return processor.estimateEnd(now, Math.floor(cpu.owed / TIME_SLICE_US));
+    }
+    pauseAfterStep(host) {
+      const { processor } = host;
+      const { now } = this.scheduler;
+      if (host.timePerInput > 0) this.pauseUntil(host, now + host.timePerInput);
+      if (processor?.stepTime === void 0) this.waitForCore(host);
+      else this.pauseUntil(host, processor.work(now, processor.stepTime));
     }
     /** Performs the effects of a step, charges its processing time, and updates the timer. */
     completeStep(host, effects) {
@@ -1145,15 +1349,14 @@
       this.steps++;
       trace.addNumber(now);
       trace.addNumber(host.index);
-      for (const effect of effects) this.performEffect(host, effect);
+      const sentAt = Math.max(this.chargeStep(host, effects), host.blockedUntil);
+      for (const effect of effects) this.performEffect(host, effect, sentAt);
       this.deps.onStep(host);
-      if (host.timePerInput > 0) this.pauseUntil(host, now + host.timePerInput);
-      if (host.processor !== void 0) this.pauseUntil(host, host.processor.work(now));
+      this.pauseAfterStep(host);
       this.updateTimer(host);
     }
-    performEffect(host, effect) {
+    performEffect(host, effect, sentAt) {
       const { trace, network } = this.deps;
-      const sentAt = Math.max(this.scheduler.now, host.blockedUntil);
       switch (effect.kind) {
         case "send":
           trace.addBytes(effect.bytes);
@@ -1215,27 +1418,6 @@
       const now = this.readClock(host);
       if (node.wakeAt <= now) this.completeStep(host, node.wake(now));
       else this.updateTimer(host);
-    }
-  };
-
-  // simulations/processor.ts
-  var Processor = class {
-    stepTime;
-    /** When each core becomes idle; bounded by the cores. */
-    freeAt;
-    constructor(cores, step) {
-      this.stepTime = step;
-      this.freeAt = Array.from({ length: cores }, () => 0);
-    }
-    /**
-     * Queues a step on the first core to become idle.
-     * @returns when the step completes
-     */
-    work(now) {
-      const core = this.freeAt.indexOf(Math.min(...this.freeAt));
-      const done = Math.max(now, at(this.freeAt, core)) + this.stepTime;
-      this.freeAt[core] = done;
-      return done;
     }
   };
 
@@ -1424,6 +1606,8 @@
     scheduler = new VirtualScheduler();
     trace = new RunTrace();
     driver;
+    /** The cores of the hosts that have none of their own; undefined if CPU time is unlimited. */
+    processor;
     constructor(options) {
       this.options = options;
       this.random = Random.from(options.seed);
@@ -1441,6 +1625,7 @@
         network: this.network,
         trace: this.trace,
         diskRandom: this.random.fork("disks"),
+        countPlannedBytes: options.countPlannedBytes ?? (() => 0),
         onEvent: (host, event) => this.handleEvent(host, event),
         onStep: (host) => this.onStep(host)
       });
@@ -1472,6 +1657,7 @@
       const hostId = this.drawHostId(`host ${index}`);
       const fullLocation = { ...DEFAULT_LOCATION, ...location };
       const host = new VirtualHost(name, index, fullLocation, hostId, addressForIndex(index));
+      host.processor = this.processor;
       this.hosts.push(host);
       this.hostsByName.set(name, host);
       this.network.attach(host);
@@ -1480,6 +1666,11 @@
     /** Returns the host with this name, which must exist. */
     host(name) {
       return assertDefined(this.hostsByName.get(name), `host ${name}`);
+    }
+    /** Calls `start` once a new process has loaded, which takes time only if CPU time is limited. */
+    load(host, start) {
+      host.isPoweredOff = false;
+      this.driver.load(host, start);
     }
     /** Creates a host's machine from its disk, and sends it the initial commands. */
     startProcess(host, commands) {
@@ -1540,11 +1731,28 @@
     setInputTime(host, perInput) {
       host.timePerInput = toMicros(perInput);
     }
-    /** Makes hosts share `cores` cores. Each step of a machine occupies one for `stepTime`. */
-    shareCores(hosts, cores, stepTime) {
-      const processor = new Processor(cores, toMicros(stepTime));
+    /** Makes all hosts, also those added later, share `cores` cores at an agent's costs. */
+    limitCpu(cores) {
+      this.processor = new Processor(cores);
+      for (const host of this.hosts) host.processor = this.processor;
+    }
+    /**
+     * Moves hosts to `cores` cores of their own.
+     *
+     * @param stepTime the cost of every step; by default, work costs what it costs an agent
+     * @param duration by default, they stay there
+     */
+    shareCores(hosts, cores, stepTime, duration) {
+      const processor = new Processor(
+        cores,
+        stepTime === void 0 ? void 0 : toMicros(stepTime),
+        duration === void 0 ? void 0 : this.timeAfter(duration)
+      );
       for (const host of hosts) host.processor = processor;
-      return processor;
+      if (duration === void 0) return;
+      this.after(duration, () => {
+        for (const host of hosts) if (host.processor === processor) host.processor = this.processor;
+      });
     }
     /**
      * Makes a host's clocks jump. A backward jump affects only the wall clock, which the machine
