@@ -6,7 +6,7 @@ WORKDIR /checkout
 COPY . .
 RUN deploy/pack.sh /murmur
 # The agent's user cannot write the code cache. Without it, the agent only starts more slowly.
-RUN node /murmur/dist/murmur-warm-up.js >/dev/null || true
+RUN timeout -s KILL 60 node /murmur/dist/murmur-warm-up.js >/dev/null || true
 
 # The final image has Node but not npm.
 FROM debian:bookworm-slim

@@ -50,17 +50,20 @@ case $1 in
   start)
     id murmur >/dev/null 2>&1 ||
       useradd --system --home-dir /var/lib/murmur --shell /usr/sbin/nologin murmur
-    # The agent's user cannot write the code cache. Without it, the agent only starts more slowly.
-    $home/lib/node $home/dist/murmur-warm-up.js >/dev/null 2>&1 || true
     # systemd 246 made systemd-notify wait until its message is read, and added this option with that.
     if command -v systemd-notify >/dev/null && ! systemd-notify --no-block --version >/dev/null 2>&1; then
       echo "Warning: murmur needs systemd 246 or later. This one can lose the agent's readiness and watchdog messages, and then kill it." >&2
     fi
-    has_systemd || exit 0
-    systemctl daemon-reload
-    [ -e $restart_marker ] || exit 0
-    rm $restart_marker
-    systemctl start murmur || echo 'The agent failed to start; see journalctl -u murmur' >&2
+    if has_systemd; then
+      systemctl daemon-reload
+      if [ -e $restart_marker ]; then
+        rm $restart_marker
+        systemctl start murmur || echo 'The agent failed to start; see journalctl -u murmur' >&2
+      fi
+    fi
+    # The agent's user cannot write the code cache. Without it, the agent only starts more slowly.
+    # This comes last, because it takes seconds, for which an upgraded agent must not stay down.
+    timeout -s KILL 60 $home/lib/node $home/dist/murmur-warm-up.js </dev/null >/dev/null 2>&1 || true
     ;;
   remove)
     if has_systemd; then systemctl --quiet disable --now murmur; fi

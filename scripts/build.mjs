@@ -28,6 +28,8 @@ const BUILD_INPUTS = [
 ]
 const LOCK_WATCHER = 'src/features/locks/cli/watcher.ts'
 const HOUR_MS = 3_600_000
+/** The warm-up gives up earlier by itself, unless its process is stuck. */
+const WARM_UP_TIMEOUT_MS = 60_000
 
 /**
  * @param {{ library: boolean }} parts whether to build the library; the CLI is always built
@@ -93,7 +95,11 @@ async function buildBundle() {
   writeAtomically(join(dist, 'LICENSES.txt'), renderLicences(built.map(({ metafile }) => metafile)))
   removeStaleChunks(new Set(files.map((file) => file.path)))
   // If this fails, for example without a network, agents only start more slowly.
-  spawnSync(process.execPath, [join(dist, 'murmur-warm-up.js')], { stdio: 'ignore' })
+  spawnSync(process.execPath, [join(dist, 'murmur-warm-up.js')], {
+    stdio: 'ignore',
+    timeout: WARM_UP_TIMEOUT_MS,
+    killSignal: 'SIGKILL',
+  })
   return true
 }
 

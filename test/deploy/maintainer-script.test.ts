@@ -1,7 +1,7 @@
 /** Tests the packages' maintainer script with stand-ins for all commands that it calls. */
 import { afterAll, expect, test } from '@jest/globals'
 import { spawnSync } from 'node:child_process'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
@@ -20,4 +20,26 @@ test.each([
       writeFileSync(join(PATH, name), `#!/bin/sh\n${script}\n`, { mode: 0o755 })
   const { status, stderr } = spawnSync('/bin/sh', ['deploy/package.sh', 'start'], { env: { PATH } })
   expect({ status, hasWarning: stderr.length > 0 }).toEqual({ status: 0, hasWarning })
+})
+
+test('an upgrade restarts the agent before the warm-up, and succeeds if that is killed', () => {
+  const PATH = mkdtempSync(join(folder, 'bin-'))
+  const calls = join(PATH, 'calls')
+  const marker = join(PATH, 'marker')
+  writeFileSync(marker, '')
+  const commands = {
+    id: 'true',
+    rm: 'true',
+    systemctl: `echo "$1" >>${calls}`,
+    timeout: `echo warm-up >>${calls}; exit 137`,
+  }
+  for (const [name, script] of Object.entries(commands))
+    writeFileSync(join(PATH, name), `#!/bin/sh\n${script}\n`, { mode: 0o755 })
+  const script = readFileSync('deploy/package.sh', 'utf8')
+    .replace('/run/systemd/system', PATH)
+    .replace('/run/murmur-upgrade', marker)
+  expect(spawnSync('/bin/sh', ['-c', script, 'postinst', 'start'], { env: { PATH } }).status).toBe(
+    0,
+  )
+  expect(readFileSync(calls, 'utf8')).toBe('daemon-reload\nstart\nwarm-up\n')
 })
