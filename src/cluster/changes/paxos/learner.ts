@@ -94,6 +94,8 @@ export class Learner {
   /** Retry timer and round-robin position of the search for a first record. */
   private readonly searchTimer: RetryTimer
   private searchIndex = 0
+  /** The queries since the search last had nobody to ask. */
+  private searchAttempts = 0
   /** The last epoch reported as undecodable. */
   private lastUnreadableEpoch = 0
   /** The record with the highest unsupported feature level seen so far, or null. */
@@ -246,10 +248,13 @@ export class Learner {
     if (isWaiting && this.peers.recordHolderCount > MAX_HOLDERS_SORTED_PER_TICK) return
     const holders = this.isRingUnambiguous ? listRecordHolders(this.peers) : []
     const unseen = holders.filter(({ digest }) => !this.candidates.has(digest))
-    if (unseen.length === 0) return this.searchTimer.stop()
+    if (unseen.length === 0) {
+      this.searchAttempts = 0
+      return this.searchTimer.stop()
+    }
     if (isWaiting) return
     // The response is a whole record, which a slow peer must not be asked for again and again.
-    this.searchTimer.restart(now, getBackoffFactor(this.searchIndex >> 1))
+    this.searchTimer.restart(now, getBackoffFactor(this.searchAttempts++ >> 1))
     const next = unseen[this.searchIndex++ % unseen.length]
     if (next !== undefined)
       this.outbox.send(next.hostId, { kind: 'fetchRecords', epoch: 0, digest: NO_DIGEST })
