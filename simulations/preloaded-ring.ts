@@ -26,6 +26,8 @@ export interface PreloadedRingOptions {
   readonly config?: readonly ConfigEntry[]
   /** Whether the nodes wait for a data plane to stream their ranges; see `timed-streams.ts`. */
   readonly keepsData?: boolean
+  /** Returns the datacenter of a node. By default, all are in `dc1`. */
+  readonly getDatacenter?: (index: number) => string
 }
 
 const DEFAULT_TOKENS = 16
@@ -45,9 +47,11 @@ export function createWorldWithRing({
   features = MAX_FEATURE_LEVEL,
   config = [],
   keepsData = false,
+  getDatacenter = () => 'dc1',
 }: PreloadedRingOptions): World {
   const world = new World({ seed, tokens, keepsData })
-  for (let i = 0; i < nodes; i++) world.add(`n${i}`, { rack: rackForIndex(i) })
+  for (let i = 0; i < nodes; i++)
+    world.add(`n${i}`, { dc: getDatacenter(i), rack: rackForIndex(i) })
   const initialMembers = world.hosts.map(({ name, hostId, address, dc, rack }): JoiningNode => {
     return { hostId, name, address, dc, rack, tokens, features }
   })

@@ -19,6 +19,20 @@ import { getRingEpoch, getRingRecord } from './ring-helpers.js'
 const SLOW_REPLY_MS: Millis = 8000
 const POLL_INTERVAL_MS: Millis = 100
 
+function isFetch(bytes: Uint8Array): boolean {
+  return decodeRingMessage(bytes)?.body.kind === 'fetchRecords'
+}
+
+/** Returns a datacenter of 100 running members. Two others, which have most voters, are down. */
+function createIsolatedDatacenter(): { world: World; members: VirtualHost[]; voters: number } {
+  const getDatacenter = (index: number): string => (index < 100 ? 'dc1' : `dc${2 + (index % 2)}`)
+  const world = createWorldWithRing({ nodes: 112, tokens: 1, getDatacenter })
+  world.run(POLL_INTERVAL_MS)
+  const voters = getRingVoters(getRingRecord(nth(world.hosts, 0))).length
+  for (const host of world.hosts.slice(100)) world.crash(host)
+  return { world, members: world.hosts.slice(0, 100), voters }
+}
+
 describe.each([30, 100, 300])('among %i members', (size) => {
   test('a cold start with one slow disk sends each member the first record about once', () => {
     const world = new World({ seed: 1, expect: size, tokens: 4 })
@@ -53,8 +67,7 @@ describe.each([30, 100, 300])('among %i members', (size) => {
     const restarted = world.hosts.slice(-3)
     const meter = new TrafficMeter(
       world,
-      ({ from, bytes }) =>
-        restarted.includes(from) && decodeRingMessage(bytes)?.body.kind === 'fetchRecords',
+      ({ from, bytes }) => restarted.includes(from) && isFetch(bytes),
     )
     for (const host of restarted) world.crash(host)
     for (const host of world.live)
@@ -68,4 +81,30 @@ describe.each([30, 100, 300])('among %i members', (size) => {
     expect(meter.max.messages).toBeLessThanOrEqual(8 * voters)
     expect(meter.max.connections).toBeLessThanOrEqual(voters)
   })
+})
+
+test('a member that restarts in an isolated datacenter serves it within seconds', () => {
+  const { world, members, voters } = createIsolatedDatacenter()
+  const restarted = nth(members, 99)
+  world.crash(restarted)
+  const meter = new TrafficMeter(world, ({ from, bytes }) => from === restarted && isFetch(bytes))
+  world.start(restarted, world.seedsOf(restarted))
+  const isServing = (): boolean => restarted.node?.canServeRows(restarted.hostId) === true
+  expect(world.until(isServing, 5000, POLL_INTERVAL_MS)).toBeDefined()
+  expect(restarted.node?.trusted).toBe(false)
+  // One query for each member that is up, and one per round for each voter.
+  expect(meter.max.messages).toBeLessThanOrEqual(members.length + 6 * voters)
+})
+
+test('the members of an isolated datacenter do not query each other while it is starting', () => {
+  const { world, members, voters } = createIsolatedDatacenter()
+  for (const host of members) world.crash(host)
+  const meter = new TrafficMeter(world, ({ bytes }) => isFetch(bytes))
+  for (const host of members) {
+    world.start(host, world.seedsOf(host))
+    world.run(POLL_INTERVAL_MS)
+  }
+  expect(meter.max.connections).toBeLessThanOrEqual(voters)
+  const isServing = (): boolean => members.every(({ node, hostId }) => node?.canServeRows(hostId))
+  expect(world.until(isServing, 6000, POLL_INTERVAL_MS)).toBeDefined()
 })

@@ -120,11 +120,13 @@ interface PendingReply {
  */
 const MAX_STALE_CHECK_ROUNDS = 3
 /**
- * The check in a datacenter begins one round later for this many members. If they all restart, the
- * voters then have time to start and reply before every member queries every other.
+ * While the voters may only be slow or still starting, the check in a datacenter begins one round
+ * later for this many members. They then have time to reply before every member queries every other.
  */
 const MEMBERS_PER_EXTRA_ROUND = 16
 const MAX_EXTRA_ROUNDS = 8
+/** The members of a datacenter have this many rounds in which to report a stale disk. */
+const DATACENTER_REPLY_ROUNDS = 2
 
 /**
  * A stale-disk check is `answered` once enough members have replied, and `caught-up` once this node
@@ -154,6 +156,10 @@ export class RingAcceptor {
   private voterCheck: StaleCheckStage
   /** The check among the members of this datacenter; see `datacenter-check.ts`. */
   private datacenterCheck: StaleCheckStage = 'waiting'
+  /** That check has its own rounds, because it may begin when those of the voters are long. */
+  private readonly datacenterTimer: RetryTimer
+  private datacenterRounds = 0
+  private lastDatacenterTimeoutAt: Millis = 0
 
   constructor(
     self: HostId,
@@ -170,6 +176,7 @@ export class RingAcceptor {
     // A node that never had a record cannot have lost a vote.
     this.voterCheck = record === null ? 'answered' : 'waiting'
     this.staleCheckTimer = new RetryTimer(timeout, this.isStaleCheckDone ? NEVER : 0)
+    this.datacenterTimer = new RetryTimer(timeout, this.staleCheckTimer.wakeAt)
   }
 
   /** Whether the disk stores votes and is not known to be stale. */
@@ -318,7 +325,7 @@ export class RingAcceptor {
   }
 
   get wakeAt(): Millis {
-    return this.staleCheckTimer.wakeAt
+    return Math.min(this.staleCheckTimer.wakeAt, this.datacenterTimer.wakeAt)
   }
 
   /**
@@ -351,6 +358,7 @@ export class RingAcceptor {
     if (enough && (!isAwaited || this.hasWaitedForVoters)) {
       this.voterCheck = 'answered'
       this.staleCheckTimer.stop()
+      this.datacenterTimer.stop()
       return
     }
     const isNewRound = this.staleCheckTimer.isDue(now)
@@ -358,29 +366,59 @@ export class RingAcceptor {
       const lateRounds = Math.max(0, this.staleCheckRounds++ - MAX_STALE_CHECK_ROUNDS)
       this.staleCheckTimer.restart(now, getBackoffFactor(lateRounds))
     }
+    const listDue = (members: readonly RecordMember[], isRound: boolean): RecordMember[] =>
+      members.filter(({ hostId }) => isRound || peers.hasComeUpSince(hostId, this.lastStaleCheckAt))
+    const isDatacenterRound = this.datacenterTimer.isDue(now)
+    if (isDatacenterRound) this.beginDatacenterRound(record, now)
     const silentLocalPeers = enough ? [] : this.advanceDatacenterCheck(record)
+    const due = [...listDue(silent, isNewRound), ...listDue(silentLocalPeers, isDatacenterRound)]
     const body = { kind: 'fetchRecords', epoch: record.epoch, digest } as const
-    for (const member of new Set([...silent, ...silentLocalPeers]))
-      if (isNewRound || peers.hasComeUpSince(member.hostId, this.lastStaleCheckAt))
-        this.outbox.send(member.hostId, body, peers.getLastKnownAddress(member))
+    for (const member of new Set(due))
+      this.outbox.send(member.hostId, body, peers.getLastKnownAddress(member))
     this.lastStaleCheckAt = now
+  }
+
+  /** Until the check in this datacenter is needed, only schedules the next look at that. */
+  private beginDatacenterRound(record: RingRecord, now: Millis): void {
+    if (this.datacenterRounds > 0 || this.needsDatacenterCheck(record)) this.datacenterRounds++
+    const lateRounds = Math.max(0, this.datacenterRounds - MAX_STALE_CHECK_ROUNDS)
+    this.datacenterTimer.restart(now, getBackoffFactor(lateRounds))
+    this.lastDatacenterTimeoutAt = now
+  }
+
+  /**
+   * The extra rounds are skipped if waiting is unlikely to help: a majority needs voters of other
+   * datacenters that are not up, while most of this one is up and no more of it is coming up.
+   */
+  private needsDatacenterCheck(record: RingRecord): boolean {
+    const { peers, self } = this
+    if (this.staleCheckRounds < 2) return false
+    const localPeers = listDatacenterPeers(record, self)
+    const extraRounds = Math.floor(localPeers.length / MEMBERS_PER_EXTRA_ROUND)
+    if (this.staleCheckRounds >= 2 + Math.min(extraRounds, MAX_EXTRA_ROUNDS)) return true
+    const dc = findRingMember(record, self)?.dc
+    const voters = getRingVoters(record)
+    const expected = voters.filter((voter) => voter.dc === dc || peers.isPresent(voter.hostId))
+    return (
+      expected.length < majority(voters.length) &&
+      hasDatacenterMajority(record, self, (hostId) => peers.isPresent(hostId)) &&
+      !localPeers.some(({ hostId }) => peers.hasComeUpSince(hostId, this.lastDatacenterTimeoutAt))
+    )
   }
 
   /** @returns the members of this datacenter that are up and whose replies are awaited */
   private advanceDatacenterCheck(record: RingRecord): RecordMember[] {
-    const localPeers = listDatacenterPeers(record, this.self)
-    const extraRounds = Math.floor(localPeers.length / MEMBERS_PER_EXTRA_ROUND)
-    const firstRound = 2 + Math.min(extraRounds, MAX_EXTRA_ROUNDS)
-    if (this.staleCheckRounds < firstRound) return []
+    if (this.datacenterRounds === 0) return []
     const hasReplied = (hostId: HostId): boolean => this.staleCheckResponders.has(hostId)
-    // Each of them has had two rounds in which to report a stale disk.
     if (
       this.datacenterCheck === 'waiting' &&
-      this.staleCheckRounds >= firstRound + 2 &&
+      this.datacenterRounds > DATACENTER_REPLY_ROUNDS &&
       hasDatacenterMajority(record, this.self, hasReplied)
     )
       this.datacenterCheck = 'answered'
-    return localPeers.filter(({ hostId }) => !hasReplied(hostId) && this.peers.isPresent(hostId))
+    return listDatacenterPeers(record, this.self).filter(
+      ({ hostId }) => !hasReplied(hostId) && this.peers.isPresent(hostId),
+    )
   }
 }
 
