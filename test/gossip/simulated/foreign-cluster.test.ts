@@ -9,6 +9,7 @@ import type { RingConsensus } from '../../../src/cluster/changes/ring-consensus.
 import { diagnose } from '../../../src/features/doctor/core/doctor.js'
 import { computeInstanceId } from '../../../src/gossip/identity.js'
 import { isLiveMember } from '../../../src/gossip/member-status.js'
+import { toMicros } from '../../../simulations/clock.js'
 import type { VirtualHost } from '../../../simulations/host.js'
 import { World } from '../../../simulations/world.js'
 import { sample, seeds } from '../../harness/soak.js'
@@ -171,8 +172,7 @@ describe('two rings with the same cluster name', () => {
     expect(findings.map(({ code }) => code)).toContain('ring.several')
   })
 
-  // With these seeds, each node hears from its first seed first.
-  test.each(seeds(10, 14))(
+  test.each(seeds(7, 8, 9))(
     'are not mixed by nodes without a ring that relay pings for each other (seed %i)',
     (seed) => {
       const { world, hosts, foreignHosts } = bootstrapTwoRings(seed)
@@ -180,6 +180,16 @@ describe('two rings with the same cluster name', () => {
       const theirs = nth(foreignHosts, 0).address
       const one = world.add('one')
       const other = world.add('other')
+      const slowLink = (from: VirtualHost, to: VirtualHost): void =>
+        world.network.faults.add({
+          kind: 'lag',
+          from: new Set([from.index]),
+          to: new Set([to.index]),
+          by: toMicros(3),
+        })
+      // Each hears from its second seed later, but before it has joined the ring of the first.
+      slowLink(one, nth(foreignHosts, 0))
+      slowLink(other, nth(hosts, 0))
       // Each adopts a different ring tentatively, and joins neither because it has seeds in both.
       world.start(one, [ours, theirs])
       world.start(other, [theirs, ours])
