@@ -15,9 +15,9 @@ const NODES = 120
 
 afterEach(() => void jest.restoreAllMocks())
 
-function createWorld(): World {
+function createWorld(size = NODES): World {
   const world = new World({ seed: 1, tokens: 1 })
-  for (let i = 0; i < NODES; i++) world.add(`n${i}`)
+  for (let i = 0; i < size; i++) world.add(`n${i}`)
   return world
 }
 
@@ -25,8 +25,9 @@ function toJoiningNode({ name, hostId, address, dc, rack }: VirtualHost) {
   return { hostId, name, address, dc, rack, tokens: 1, features: MAX_FEATURE_LEVEL }
 }
 
-test('a voter looks up only a few members when one leaves', () => {
-  const world = createWorld()
+/** Counts a voter's lookups in its member table while it handles a member's departure. */
+function countLookups(size: number): number {
+  const world = createWorld(size)
   const { record, bytes } = createInitialRecord(world.hosts.map(toJoiningNode))
   const voters = getRingVoters(record).map(({ name }) => name)
   const voter = world.host(at(voters, 0))
@@ -39,8 +40,15 @@ test('a voter looks up only a few members when one leaves', () => {
   const lookups = jest.spyOn(MemberTable.prototype, 'indexOfHost')
   forget(1)
   const count = lookups.mock.calls.length
-  expect(assertDefined(voter.node, 'the voter').table.present).toBe(NODES - 2)
-  expect(count).toBeLessThan(NODES / 2)
+  expect(assertDefined(voter.node, 'the voter').table.present).toBe(size - 2)
+  lookups.mockRestore()
+  return count
+}
+
+test('when a member leaves, a voter looks up no more members in a ring of twice the size', () => {
+  const count = countLookups(NODES)
+  expect(count).toBeLessThan(NODES)
+  expect(count).toBeLessThanOrEqual(countLookups(NODES / 2))
 })
 
 test('a node without a ring does not iterate over all members when one leaves', () => {
