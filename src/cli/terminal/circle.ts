@@ -47,8 +47,9 @@ export function drawCircle(
   depth: ColourDepth,
 ): string[] {
   const paintPixel = (x: number, y: number): Paint | undefined => {
-    const radius = Math.hypot(x, y) / rows
+    const radius = Math.sqrt(x * x + y * y) / rows
     const band = bands.find(({ radii: [inner, outer] }) => radius > inner && radius <= outer)
+    // oxlint-disable-next-line murmur/same-everywhere -- a rounding error moves at most a pixel
     return band?.paintAt((Math.atan2(x, -y) / (2 * Math.PI) + 1) % 1)
   }
   const firstTextRow = Math.ceil((rows - centre.length) / 2)

@@ -309,9 +309,9 @@ export class Locks {
 
   /** Handles the result of a disk write. */
   stored(ticket: Ticket, ok: boolean, now: Millis): void {
-    const wasVoting = this.acceptor.isVoting
+    const wasPreparing = this.acceptor.isPreparingToVote
     this.acceptor.handleWriteResult(ticket, ok, now)
-    if (!wasVoting && this.acceptor.isVoting) this.dispatchEarlyMessages(now)
+    if (wasPreparing && this.acceptor.isVoting) this.dispatchEarlyMessages(now)
   }
 
   /**

@@ -187,7 +187,8 @@ describe('ring bootstrap', () => {
   test('starts over with all voters as soon as one node rejects the record', () => {
     const world = new World({ seed: 3, expect: 5 })
     const hosts = world.boot(5).toSorted((a, b) => (a.hostId < b.hostId ? -1 : 1))
-    const [first, last] = [nth(hosts, 0), nth(hosts, 4)]
+    const first = nth(hosts, 0)
+    const last = nth(hosts, 4)
     const voters = hosts.slice(0, 4)
     const listVotes = (): string[] => voters.map((host) => getRingView(host).votedDigest)
     world.run(1000)
