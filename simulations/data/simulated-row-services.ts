@@ -3,6 +3,7 @@
  * them.
  */
 import type { Millis } from '../../src/base/machine.js'
+import { REPLICA_STATE_METADATA_KEY } from '../../src/base/metadata-keys.js'
 import type { Random } from '../../src/base/random.js'
 import {
   STREAM_DIGESTS_METHOD,
@@ -25,6 +26,7 @@ import type { Entry, Storage } from '../../src/base/storage.js'
 import type { NodeCommand, NodeEvent } from '../../src/cluster/node.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
 import { createFinding } from '../../src/cluster/reports/finding.js'
+import { encodeReplicaState } from '../../src/cluster/reports/replica-state.js'
 import type { DetectedLoss } from '../../src/features/kv/core/repair/repair-replica.js'
 import { REPAIR_METHOD } from '../../src/features/kv/core/repair/repair-service.js'
 import { Hints } from '../../src/features/kv/core/repair/hints.js'
@@ -153,6 +155,7 @@ export class SimulatedRowServices {
     this.store = new ObservedStore(rawStorage, rows.missedWrites, cluster.self)
     observeStreamedChunks(deps)
     if (deps.publishesReports) publishStoreKind(process.time, deps.sendCommand, 'kv')
+    if (deps.publishesReports && process.now < rows.hangsUntil) this.reportUnopenedStore()
     const missedLog = rows.missedWrites.openLog(deps, async () => {
       await delays.write()
       if (rows.diskFullFaults > 0) throw new Error('the disk is full')
@@ -252,6 +255,20 @@ export class SimulatedRowServices {
 
   private async awaitRecovery(recovery: Promise<boolean>): Promise<void> {
     if (await recovery) this.deps.onLostRowsRepaired()
+  }
+
+  /**
+   * An agent whose disk hangs while it opens its store never starts its node, so nobody counts it as
+   * a replica. A simulated node starts at once, and without a state it would pass for a serving
+   * replica of version 0.3.0. The open store publishes its own state.
+   */
+  private reportUnopenedStore(): void {
+    const { process, sendCommand } = this.deps
+    const value = encodeReplicaState('unknown')
+    process.time.after(HOLD_POLL_MS, () => {
+      if (this.services === undefined)
+        sendCommand({ kind: 'publish', key: REPLICA_STATE_METADATA_KEY, value })
+    })
   }
 
   private startReports({ repairer }: RowServices, hints: Hints): void {

@@ -710,3 +710,33 @@ test("the doctor's advice ends the pending join of a node that restarted on a st
   expect(counts['stale ring voters']).toBe(1)
   expect(run.cluster.checks.newest?.members.map(({ name }) => name)).toContain('n5')
 })
+
+/** Shrunk from seed 30047: n2 is safe to stop, and its disk still hangs when it starts again. */
+test('a node whose store cannot open on a hanging disk does not count as a replica, seed 30047', async () => {
+  const spare = (name: string) => ({ ...createNodeSpec(name), startAt: null })
+  const scenario: RingScenario = {
+    name: 'drill-30047',
+    initialSize: 4,
+    nodes: [
+      ...listNodeNames(4).map(createNodeSpec),
+      ...['n5', 'n6', 'n7'].map(spare),
+      { ...spare('tie1'), dc: 'dc3', tieBreaker: true },
+      { ...spare('member1'), gossipOnly: true },
+    ],
+    links: [{ link: { delay: { kind: 'uniform', from: 0.2, to: 0.8 }, loss: 0 } }],
+    tokens: 2,
+    replicationFactor: 3,
+    load: { clients: 2, keys: 12, pause: 500, fencing: false, burstsAtRingChanges: true },
+    maxRowLatency: 100,
+    maxWriteLatency: 0,
+    steps: [],
+    faultPhase: 1000,
+    repairInterval: 3000,
+    drill: { rounds: [{ fault: 'hanging disk', movement: 'rebalance' }] },
+  }
+  const { violations, counts } = await runRing(scenario, 30_047)
+  expect(violations).toEqual([])
+  // The rebalance streams from the other replicas instead of waiting for n2.
+  expect(counts['verdicts while a movement waits']).toBe(0)
+  expect(counts['movements done']).toBe(1)
+})
