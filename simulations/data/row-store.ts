@@ -57,18 +57,21 @@ export interface LogRecords {
 interface DiskBackup {
   readonly rows: ReadonlyMap<string, PlacedRow>
   readonly metadata: ReadonlyMap<string, Entry>
+  readonly purged: ReadonlyMap<string, Uint8Array>
 }
 
 export class RowStore {
   /** By the key as a string; bounded by the keys of the clients. */
   private rows = new Map<string, PlacedRow>()
   /** The last backup of the disk; bounded by the keys of the clients. */
-  private backup: DiskBackup = { rows: new Map(), metadata: new Map() }
+  private backup: DiskBackup = { rows: new Map(), metadata: new Map(), purged: new Map() }
   /**
    * Entries that are not rows: the repair watermarks, and a marker for fenced rows. Bounded by the
    * repair segments.
    */
   private metadata = new Map<string, Entry>()
+  /** The last tombstone that the disk has purged of each row; bounded by the keys of the clients. */
+  private purged = new Map<string, Uint8Array>()
   /** Corrupt rows that are not yet repaired; bounded by the keys of the clients. */
   private readonly corruptKeys = new Set<string>()
   /**
@@ -174,7 +177,11 @@ export class RowStore {
   }
 
   takeBackup(): void {
-    this.backup = { rows: new Map(this.rows), metadata: new Map(this.metadata) }
+    this.backup = {
+      rows: new Map(this.rows),
+      metadata: new Map(this.metadata),
+      purged: new Map(this.purged),
+    }
   }
 
   /**
@@ -182,10 +189,11 @@ export class RowStore {
    * @returns the number of deleted rows that this resurrects
    */
   restoreBackup(): number {
-    const { rows, metadata } = this.backup
+    const { rows, metadata, purged } = this.backup
     const resurrected = [...rows].filter(([keyString]) => isDeleted(this.rows.get(keyString)))
     this.rows = new Map(rows)
     this.metadata = new Map(metadata)
+    this.purged = new Map(purged)
     this.cachedWatermarks = undefined
     this.isStale = true
     return resurrected.length
@@ -353,13 +361,26 @@ export class RowStore {
   hasSeenVersion(key: Uint8Array, version: Uint8Array): boolean {
     const stored = this.get(key)
     if (stored !== null && compareBytes(stored, version) >= 0) return true
-    // A deleted row may leave behind an entry with only its fencing token.
-    const isGone = stored === null || decodeVersionMillis(stored) === 0
-    return isGone && getWatermarkTime(version) <= this.watermarks.at(key).purgeWatermark
+    if (!isGone(stored)) return false
+    const { purgeWatermark, writeBarrier } = this.watermarks.at(key)
+    // A replica that has lost rows resets its purge watermark, which undoes no purge. It keeps its
+    // write barrier, unlike one that has given up the range.
+    const purged = this.purged.get(keyToString(key))
+    const hasPurged = purged !== undefined && compareBytes(purged, version) >= 0
+    const time = getWatermarkTime(version)
+    return time <= purgeWatermark || (hasPurged && time <= writeBarrier)
+  }
+
+  private isPurgeable(key: Uint8Array, version: Uint8Array): boolean {
+    if (!isTombstoneVersion(version) || isGone(version)) return false
+    return getWatermarkTime(version) <= this.watermarks.at(key).purgeWatermark
   }
 
   /** @param value null to delete the row */
   private set(keyString: string, key: Uint8Array, value: Uint8Array | null): void {
+    const before = this.rows.get(keyString)?.value
+    if (before !== undefined && this.isPurgeable(key, before) && isGone(value))
+      this.purged.set(keyString, before)
     if (value === null) this.rows.delete(keyString)
     else
       this.rows.set(keyString, {
@@ -386,6 +407,11 @@ export class RowStore {
 
 function locateRowKey(key: Uint8Array): RowLocation {
   return assertDefined(decodeRowLocation(key), 'the location of a row')
+}
+
+/** A deleted row may leave behind an entry with only its fencing token. */
+function isGone(stored: Uint8Array | null): boolean {
+  return stored === null || decodeVersionMillis(stored) === 0
 }
 
 function isDeleted(stored: Entry | undefined): boolean {

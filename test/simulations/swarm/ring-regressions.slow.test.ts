@@ -711,27 +711,31 @@ test("the doctor's advice ends the pending join of a node that restarted on a st
   expect(run.cluster.checks.newest?.members.map(({ name }) => name)).toContain('n5')
 })
 
+const createSpareSpec = (name: string) => ({ ...createNodeSpec(name), startAt: null })
+const drillBase = {
+  links: [{ link: { delay: { kind: 'uniform', from: 0.2, to: 0.8 }, loss: 0 } }],
+  tokens: 2,
+  replicationFactor: 3,
+  load: { clients: 2, keys: 12, pause: 500, fencing: false, burstsAtRingChanges: true },
+  maxRowLatency: 100,
+  maxWriteLatency: 0,
+  steps: [],
+  faultPhase: 1000,
+  repairInterval: 3000,
+} satisfies Partial<RingScenario>
+
 /** Shrunk from seed 30047: n2 is safe to stop, and its disk still hangs when it starts again. */
 test('a node whose store cannot open on a hanging disk does not count as a replica, seed 30047', async () => {
-  const spare = (name: string) => ({ ...createNodeSpec(name), startAt: null })
   const scenario: RingScenario = {
+    ...drillBase,
     name: 'drill-30047',
     initialSize: 4,
     nodes: [
       ...listNodeNames(4).map(createNodeSpec),
-      ...['n5', 'n6', 'n7'].map(spare),
-      { ...spare('tie1'), dc: 'dc3', tieBreaker: true },
-      { ...spare('member1'), gossipOnly: true },
+      ...['n5', 'n6', 'n7'].map(createSpareSpec),
+      { ...createSpareSpec('tie1'), dc: 'dc3', tieBreaker: true },
+      { ...createSpareSpec('member1'), gossipOnly: true },
     ],
-    links: [{ link: { delay: { kind: 'uniform', from: 0.2, to: 0.8 }, loss: 0 } }],
-    tokens: 2,
-    replicationFactor: 3,
-    load: { clients: 2, keys: 12, pause: 500, fencing: false, burstsAtRingChanges: true },
-    maxRowLatency: 100,
-    maxWriteLatency: 0,
-    steps: [],
-    faultPhase: 1000,
-    repairInterval: 3000,
     drill: { rounds: [{ fault: 'hanging disk', movement: 'rebalance' }] },
   }
   const { violations, counts } = await runRing(scenario, 30_047)
@@ -739,4 +743,34 @@ test('a node whose store cannot open on a hanging disk does not count as a repli
   // The rebalance streams from the other replicas instead of waiting for n2.
   expect(counts['verdicts while a movement waits']).toBe(0)
   expect(counts['movements done']).toBe(1)
+})
+
+/** Shrunk from seed 30383: both remaining replicas of k8 lose their logs after they have purged it. */
+test('replicas that have purged a tombstone do not miss it once their purge watermarks are reset, seed 30383', async () => {
+  const scenario: RingScenario = {
+    ...drillBase,
+    name: 'drill-30383',
+    initialSize: 5,
+    nodes: [
+      ...listNodeNames(5).map(createNodeSpec),
+      ...['n6', 'n7', 'n8'].map(createSpareSpec),
+      { ...createSpareSpec('member1'), gossipOnly: true },
+    ],
+    drill: {
+      rounds: [
+        { fault: 'unconfirmed rows', movement: 'replace' },
+        {
+          fault: 'lost rows',
+          movement: 'alter',
+          replicationFactor: 2,
+          clocksWereAhead: true,
+          hasSecondLoss: true,
+        },
+      ],
+    },
+  }
+  const { violations, counts } = await runRing(scenario, 30_383)
+  expect(violations).toEqual([])
+  expect(counts['lost logs repaired']).toBe(2)
+  expect(counts['tombstones purged']).toBeGreaterThan(0)
 })
