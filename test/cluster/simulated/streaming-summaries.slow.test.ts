@@ -19,8 +19,11 @@ import { usesMemberGroups } from '../../../src/cluster/changes/state/member-grou
 import { findJoinMove } from '../../../src/cluster/changes/preview/preview.js'
 import { SUMMARY_TIMEOUT_MS } from '../../../src/cluster/changes/streaming/progress-reporter.js'
 import { encodeStreamProgress } from '../../../src/cluster/changes/wire/streaming-metadata.js'
-import { isVoter } from '../../../src/cluster/record/record.js'
+import { getKeyspaceRings } from '../../../src/cluster/plan/replica-plan.js'
+import { getKeyspaceLabel, isVoter } from '../../../src/cluster/record/record.js'
+import { getPlacement } from '../../../src/ring/placement.js'
 import { networkTopologyStrategy } from '../../../src/ring/replication.js'
+import { computeTransfers } from '../../../src/ring/transfer.js'
 import { findEvents, nth } from '../../gossip/simulated/cluster-helpers.js'
 import {
   getRingEpoch,
@@ -432,14 +435,31 @@ describe('finished streams count, and unfinished ones do not,', () => {
     const joiners = Array.from({ length: 12 }, (_, i) => startJoiningHost(world, `j${i}`))
     world.run(20_000)
     expect(joiners.filter(isStreaming)).toHaveLength(joiners.length)
-    const slow = nth(joiners, 0)
-    finishStreams(world, joiners.slice(1))
+    const slow = findJoinerWithHeir(joiners)
+    finishStreams(
+      world,
+      joiners.filter((host) => host !== slow),
+    )
     world.run(SETTLE_MS)
     expectAllToAwait(world, [slow])
     withdraw(world, slow)
     finishInSteps(world)
   })
 })
+
+/** Returns a joining node without which another of them would get more ranges. */
+function findJoinerWithHeir(joiners: readonly VirtualHost[]): VirtualHost {
+  const record = getRingRecord(nth(joiners, 0))
+  const keyspace = nth(record.keyspaces, 0)
+  const { replication } = keyspace
+  const ring = nth(getKeyspaceRings(record, getKeyspaceLabel(keyspace)), 1)
+  const hasHeir = ({ hostId }: VirtualHost): boolean =>
+    computeTransfers(
+      getPlacement(ring, replication),
+      getPlacement(ring.without(hostId), replication),
+    ).some(({ target }) => joiners.some((joiner) => joiner.hostId === target.id))
+  return assertDefined(joiners.find(hasHeir), 'a joining node with an heir')
+}
 
 function withdraw(world: World, joiner: VirtualHost): void {
   const voter = nth(listMembers(world, 'voter'), 0)
