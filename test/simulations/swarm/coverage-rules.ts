@@ -15,6 +15,7 @@ const UNREACHED_FILES: Readonly<Record<string, readonly string[]>> = {
   ],
   'They report to operators through the API, and decide nothing': [
     'cluster/changes/preview/dry-run.ts',
+    'cluster/changes/preview/keyspace-sizes.ts',
     'cluster/reports/findings/lock-findings.ts',
     'cluster/reports/findings/network-findings.ts',
     'cluster/reports/findings/security-findings.ts',
@@ -205,6 +206,9 @@ export const DIRECTLY_TESTED_FUNCTIONS: Readonly<
   },
   [`${KV}/requests/consistency.ts`]: {
     addGlobalQuorum: [`${KV}/datacenter-fencing.test.ts`, 'only to rows that were never fenced'],
+  },
+  [`${KV}/requests/write-steps.ts`]: {
+    runEscalated: [`${KV}/datacenter-fencing.test.ts`, 'only to rows that were never fenced'],
   },
   [`${KV}/requests/steps.ts`]: {
     createReadAtAll: [
