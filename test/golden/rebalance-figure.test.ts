@@ -1,7 +1,8 @@
 /** Generates the README's picture: a ring before, during and after a join that the planner decides. */
 import { test } from '@jest/globals'
 import { renderSvgFrame } from '../../simulations/lessons/plot.js'
-import { assertDefined } from '../../src/base/assert.js'
+import { assertDefined, at } from '../../src/base/assert.js'
+import { NODE_COLOURS } from '../../src/cli/layout/node-colours.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { getTokenRing } from '../../src/cluster/plan/layout.js'
 import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
@@ -23,11 +24,8 @@ const REPLICAS = 1
 const MEMBERS = ['n1', 'n2', 'n3', 'n4']
 const JOINER = 'n5'
 
-/** From Okabe and Ito's palette. Names repeat what the colours say, and only the joiner is dark. */
-const MEMBER_COLOURS = ['#56b4e9', '#e69f00', '#f0e442', '#cc79a7']
-const JOINER_COLOUR = '#0072b2'
 /** The picture has its own background, because a page's theme may differ from the system's. */
-const STYLE = `.paper{fill:#fff}.figure text.on-light{fill:#111}.figure text.on-dark{fill:#fff}
+const STYLE = `.paper{fill:#fff}.figure text.on-light{fill:#111}
 @media (prefers-color-scheme:dark){.figure{--fg:#e6e9ee}.paper{fill:#14171d}}`
 
 const PANEL_WIDTH = 290
@@ -117,17 +115,18 @@ function drawRing({ ring }: Placement): string[] {
 function drawRange(range: Range, owner: string, radius: number): string {
   const from = fractionBetween(MIN_TOKEN, range.left)
   const length = rangeFraction(range)
-  const index = MEMBERS.map(hostIdFor).indexOf(owner)
+  const names = [...MEMBERS, JOINER]
+  const index = names.map(hostIdFor).indexOf(owner)
   const arc = svgElement('path', {
     d: createArcPath(from + GAP / 2, from + length - GAP / 2, radius),
     fill: 'none',
-    stroke: MEMBER_COLOURS[index] ?? JOINER_COLOUR,
+    stroke: at(NODE_COLOURS, index),
     'stroke-width': BAND,
   })
   if (length < MIN_NAMED_RANGE) return arc
   const [x, y] = pointAt(from + length / 2, radius)
-  const look = { ...CENTRED, class: index < 0 ? 'on-dark' : 'on-light', 'font-size': 13 }
-  return arc + svgText(Math.round(x), Math.round(y) + 4, MEMBERS[index] ?? JOINER, look)
+  const look = { ...CENTRED, class: 'on-light', 'font-size': 13 }
+  return arc + svgText(Math.round(x), Math.round(y) + 4, at(names, index), look)
 }
 
 function formatPercent(share: number): string {
