@@ -475,7 +475,7 @@ test('another replica may acknowledge a write at ONE that the fence on the coord
     ],
     faultPhase: 1500,
   }
-  const { violations, excused } = await runRing(toBareScenario(scenario), 1)
+  const { violations, excused } = await runRing(toBareScenario(scenario), 3)
   expect(violations).toEqual([])
   expect(excused["the coordinator's own fence rejects a write"]).toBe(2)
 })
