@@ -256,7 +256,7 @@ describe('a file that cannot be replayed', () => {
     const format = corrupted(17)
     format[17] = 2
     expect(getOpenError(format)).toContain('format 2')
-    const corruptMidway = replayBytes(corrupted(bytes.length - 3000)).replay
+    const corruptMidway = replayBytes(corrupted(bytes.length - 1500)).replay
     expect(corruptMidway.stop).toEqual({ kind: 'end', end: { kind: 'damaged' } })
     expect(corruptMidway.steps).toBeGreaterThan(50)
   })
