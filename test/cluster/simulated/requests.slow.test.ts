@@ -297,11 +297,13 @@ test('a blocked replication change that is reverted through another agent has no
 })
 
 test('a replication change that is reverted while the voters decide on it has no effect', () => {
-  const { world, hosts } = bootstrapCluster(4, { seed: 2, keepsData: true })
+  const { world, hosts } = bootstrapCluster(4, { seed: 1, keepsData: true })
   createShopKeyspace(world, hosts, 2)
   const n1 = nth(hosts, 0)
   submitChange(world, n1, { kind: 'alter', ...shopWithReplicas(3) })
   world.until(() => hosts.some((host) => getRingRecord(host).moves.length > 0), 9000, 0.5)
+  // The seed is one in which another voter proposes, so n1 learns of the decision later.
+  expect(getRingRecord(n1).moves).toEqual([])
   submitChange(world, n1, { kind: 'alter', ...shopWithReplicas(2) })
   expect(findEvents(world, 'command.refused')).toEqual([])
   world.run(5000)
