@@ -2,7 +2,7 @@
  * Checks the requests that nodes make by themselves:
  *
  * - downtime: autoReplace removes a member only after a running quorum has missed it long enough.
- * - way back: it removes no member that is up, nor one whose fellow victims have just begun to return.
+ * - way back: it removes no member that is up, nor one of an outage from which another has just returned.
  * - rule cache: evaluating the rules without their cache yields nothing new.
  * - own place: a node with an empty disk replaces its predecessor instead of joining beside it.
  * - policies: every automatic policy finishes once the faults have ended.
@@ -57,7 +57,7 @@ export class PolicyChecks {
   /** Since when a quorum of voters has seen each member without a break. */
   private readonly seenSince = new Map<HostId, Millis>()
   /** For each member that is down, the last return of one in its datacenter that failed with it. */
-  private readonly fellowReturns = new Map<HostId, { hostId: HostId; at: Millis }>()
+  private readonly returnsInSameOutage = new Map<HostId, { hostId: HostId; at: Millis }>()
   private readonly operatorRequests = new Set<string>()
   /** Nodes whose join was rejected with a reason. */
   private readonly rejected = new Set<HostId>()
@@ -102,7 +102,7 @@ export class PolicyChecks {
     for (const member of record.members) {
       const { hostId } = member
       const isSeen = seen.includes(member)
-      if (isSeen) this.fellowReturns.delete(hostId)
+      if (isSeen) this.returnsInSameOutage.delete(hostId)
       else this.seenSince.delete(hostId)
       const downtime = isSeen ? 0 : (this.downtimes.get(hostId) ?? 0) + elapsed
       this.downtimes.set(hostId, downtime)
@@ -121,7 +121,7 @@ export class PolicyChecks {
         other.dc === dc &&
         Math.abs((this.downtimes.get(other.hostId) ?? 0) - downtime) <= SAME_FAILURE
       )
-        this.fellowReturns.set(other.hostId, { hostId, at: now })
+        this.returnsInSameOutage.set(other.hostId, { hostId, at: now })
   }
 
   /** Checks the automatic removals that begin or complete with a new record. */
@@ -145,17 +145,17 @@ export class PolicyChecks {
       const isNew = parent.moves.every((move) => move.id !== id)
       if (kind !== 'remove' || !isNew || this.operatorRequests.has(id)) continue
       for (const hostId of nodes) {
-        const fellow = this.fellowReturns.get(hostId)
+        const returned = this.returnsInSameOutage.get(hostId)
         // A removal that includes the returned member was proposed before its return.
         if (
-          fellow !== undefined &&
-          !nodes.includes(fellow.hostId) &&
-          now - fellow.at < autoReplaceAfter * 1000 - TOLERANCE
+          returned !== undefined &&
+          !nodes.includes(returned.hostId) &&
+          now - returned.at < autoReplaceAfter * 1000 - TOLERANCE
         )
           this.report(
             'way back',
             host,
-            `${getNodeName(parent, hostId)} is removed ${Math.round(now - fellow.at)} ms after the return of ${getNodeName(parent, fellow.hostId)}`,
+            `${getNodeName(parent, hostId)} is removed ${Math.round(now - returned.at)} ms after the return of ${getNodeName(parent, returned.hostId)}`,
           )
         if (now - (this.lastDueAt.get(hostId) ?? -Infinity) <= TOLERANCE) continue
         const downtime = Math.round(this.downtimes.get(hostId) ?? 0)

@@ -7,13 +7,12 @@ import { bootstrapCluster, healPartition, partitionHosts } from './ring-helpers.
 
 test('the search for a ring backs off, and starts over after a partition', () => {
   const { world } = bootstrapCluster(3, { seed: 1 })
-  const newcomer = world.add('n4')
+  const joining = world.add('n4')
   let askedAt: Millis[] = []
   world.network.onSent = ({ at, from, bytes }) => {
-    if (from === newcomer && decodeRingMessage(bytes)?.body.kind === 'fetchRecords')
-      askedAt.push(at)
+    if (from === joining && decodeRingMessage(bytes)?.body.kind === 'fetchRecords') askedAt.push(at)
   }
-  const node = world.start(newcomer, world.seedsOf(newcomer))
+  const node = world.start(joining, world.seedsOf(joining))
   // Gossip arrives, but every ring message is lost.
   const receive = node.receive.bind(node)
   node.receive = (from, bytes, via, now) =>
@@ -23,7 +22,7 @@ test('the search for a ring backs off, and starts over after a partition', () =>
   world.run(30_000)
   expect([getGap(0), getGap(6)]).toEqual([1000, 8000])
 
-  partitionHosts(world, [newcomer])
+  partitionHosts(world, [joining])
   world.run(30_000)
   askedAt = []
   healPartition(world)
