@@ -20,9 +20,9 @@ interface PortPool {
 }
 
 // `fetch` refuses port 10,080. The recorded data in test/released uses ports 20,000 to
-// 26,038, and benchmarks use ports from 30,000.
+// 27,038, and benchmarks use ports from 30,000.
 const CLUSTER_POOL: PortPool = { start: 11_000, end: 20_000, blockSize: 150 }
-const SINGLE_POOL: PortPool = { start: 26_100, end: 30_000, blockSize: 2 }
+const SINGLE_POOL: PortPool = { start: 27_100, end: 30_000, blockSize: 2 }
 const RELEASED_PORTS_LOCK = 26_099
 
 /**

@@ -1,7 +1,9 @@
 /**
- * Encoded samples of what levels 4 to 7 send or store, and `../decoders/formats.ts` does not
+ * Encoded samples of what levels 4 to 8 send or store, and `../decoders/formats.ts` does not
  * draw. The sample names are the keys of `bytes-*.json`, so they are frozen.
  */
+import { configurationOf } from '../../src/agent/configuration/configuration.js'
+import { encodeUniformSettings } from '../../src/agent/configuration/uniform-settings.js'
 import { encodeJoinToken } from '../../src/agent/keys/join-token.js'
 import { createKey } from '../../src/agent/keys/keyring.js'
 import { RESERVED_METADATA_KEYS } from '../../src/base/metadata-keys.js'
@@ -20,6 +22,7 @@ import { encodeBuild } from '../../src/cluster/reports/build-info.js'
 import { encodeFindings } from '../../src/cluster/reports/findings-metadata.js'
 import { encodeReplicaState, REPLICA_STATES } from '../../src/cluster/reports/replica-state.js'
 import { encodeStoreStatus } from '../../src/cluster/reports/store-metadata.js'
+import { encodeVotes } from '../../src/cluster/reports/vote-metadata.js'
 import * as channels from '../../src/features/channels/agent/channel-codec.js'
 import { CatchUpRequest } from '../../src/features/kv/core/repair/catch-up.js'
 import * as hints from '../../src/features/kv/core/repair/hint-batch-codec.js'
@@ -172,6 +175,11 @@ const messages: Readonly<Record<string, Uint8Array | null | undefined>> = {
   ),
   'load with keyspaces': encodeLoad(5000, keyspaceSizes),
   'load with streaming space': encodeLoad(5000, keyspaceSizes, 2 ** 33),
+  votes: encodeVotes([
+    { epoch: 299, digestPrefix: 7, proposer: hostA, isVerified: true, isAccepted: false },
+    { epoch: 300, digestPrefix: 0xfedcba98, proposer: hostB, isVerified: false, isAccepted: true },
+  ]),
+  'changed settings': encodeUniformSettings(configurationOf({ profile: 'wan', gossipPeriod: 123 })),
   ...Object.fromEntries(
     REPLICA_STATES.map((state) => [`replica state ${state}`, encodeReplicaState(state)]),
   ),
@@ -227,6 +235,14 @@ const texts: Readonly<Record<string, string>> = {
     present: [0],
     pauseMs: 50,
   }),
+  'store scan in a round': encodeStoreMessage({
+    ...{ ...storeHead, ...storeInterval },
+    kind: 'scan',
+    digests: value,
+    round: 'r1',
+  }),
+  'store echo': encodeStoreMessage({ ...storeHead, kind: 'echo', text: 'é' }),
+  'store reply to an echo': encodeStoreMessage({ text: 'é', textBytes: 2 }),
 }
 
 const methods = [

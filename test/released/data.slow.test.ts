@@ -19,7 +19,12 @@ const MEMBERS = ['n1', 'n3', 'n4']
 const CONSUL_ADDRESS = '127.0.0.1:23050'
 const DELETED_KEYS = ['key-1', 'key-2', 'key-3', 'key-4', 'key-5']
 /** The value of the custom setting `app.level`, by feature level. */
-const LEVEL_NAMES: Readonly<Record<number, string>> = { 5: 'five', 6: 'six', 7: 'seven' }
+const LEVEL_NAMES: Readonly<Record<number, string>> = {
+  5: 'five',
+  6: 'six',
+  7: 'seven',
+  8: 'eight',
+}
 /** The longest wait for replicas that the API accepts. */
 const READ_TIMEOUT_MS = 30_000
 

@@ -2,6 +2,7 @@
 import { expect, test } from '@jest/globals'
 import * as level3 from './exports-1ad6ef40.js'
 import * as level2 from './exports-62f1bdf.js'
+import * as level8 from './exports-691f3849.js'
 import * as level5 from './exports-b1117093.js'
 import * as level4 from './exports-c9db32be.js'
 import * as level1 from './exports-da68b56.js'
@@ -16,6 +17,7 @@ test.each<[build: string, exports: object]>([
   ['b1117093', level5],
   ['ec7a2f0c', level6],
   ['ed50286d', level7],
+  ['691f3849', level8],
 ])('the package defines every value that %s exported', (_, exports) => {
   const entries = Object.entries(exports)
   expect(entries.length).toBeGreaterThan(40)

@@ -11,6 +11,7 @@ export const RELEASED_BUILDS = [
   'b1117093',
   'ec7a2f0c',
   'ed50286d',
+  '691f3849',
 ] as const
 
 export function readFixture(name: string): string {
@@ -85,4 +86,5 @@ export const INTERRUPTED_MOVEMENTS = [
   { build: 'b1117093', command: ['local', 'add'], stage: 'read-new' },
   { build: 'ec7a2f0c', command: ['local', 'add'], stage: 'prepare' },
   { build: 'ed50286d', command: ['local', 'add'], stage: 'read-new' },
+  { build: '691f3849', command: ['local', 'add'], stage: 'prepare' },
 ] as const

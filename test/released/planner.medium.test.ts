@@ -25,6 +25,8 @@ const DEPENDENT_SEEDS: Readonly<Partial<Record<string, number>>> = {
   weightChanges: 3,
   datacenterRemoval: 34,
   fairShares: 34,
+  rackMixing: 37,
+  balanceKeyspace: 39,
 }
 /** `bytes.test.ts` covers these. */
 const MESSAGE_FEATURES: readonly string[] = ['splitBatches'] satisfies RingFeature[]

@@ -22,7 +22,7 @@ import { createAllAcks, hostIdFor, createJoiningNode } from '../cluster/fixture.
 import { toHex, type PlannerCall, type PlannerHistory, type PlannerStep } from './fixtures.js'
 import { replayCall } from './planner-replay.js'
 
-const HISTORIES = 36
+const HISTORIES = 40
 const STEPS_PER_HISTORY = 70
 const MAX_INPUT_BYTES = 65_536
 /** In thousandths. The first is out of range. */
@@ -34,6 +34,9 @@ const SETTINGS = [
   ['autoReplaceAfter', ''],
   ['autoReplaceAfter', '-1'],
   ['batchWindow', '500'],
+  ['balanceKeyspace', 'shop'],
+  ['balanceKeyspace', 'logs'],
+  ['balanceKeyspace', ''],
   ['noSuchSetting', '1'],
   ['app.schema', '7'],
   ['app.schema', ''],
@@ -41,10 +44,14 @@ const SETTINGS = [
   ['app.long', `x${'😀'.repeat(150)}`],
 ] as const
 
-/** A request, an online recovery, or a step in which all nodes acknowledge and none requests. */
+/**
+ * A request, an online recovery, several requests to join, or a step in which all nodes acknowledge
+ * and none requests.
+ */
 type OpeningStep =
   | RingChange
   | { readonly kind: 'recover'; readonly lost: readonly string[] }
+  | { readonly kind: 'joins'; readonly nodes: readonly JoiningNode[] }
   | { readonly kind: 'acknowledge' }
 
 /** Takes a movement through its three stages. */
@@ -54,6 +61,12 @@ const DC2_MEMBERS = ['n2', 'n4', 'n6'].map(hostIdFor)
 /** The second request finds the ring at its target, or as close to it as a rebalance gets. */
 function rebalanceTwice(bar: number): OpeningStep[] {
   return [{ kind: 'rebalance', bar }, ...COMPLETION, { kind: 'rebalance', bar }]
+}
+
+/** Nodes that join together. Each name has the form `NAME@DC/RACK`. */
+function joinTogether(...names: readonly string[]): OpeningStep[] {
+  const nodes = names.map((name) => createJoiningNode(name, 8, MAX_FEATURE_LEVEL))
+  return [{ kind: 'joins', nodes }, ...COMPLETION]
 }
 
 /**
@@ -130,6 +143,36 @@ const OPENINGS: Readonly<Record<number, readonly OpeningStep[]>> = {
     { kind: 'remove', hostIds: [hostIdFor('n4')], loseData: true, datacenters: ['dc2'] },
     ...COMPLETION,
   ],
+  37: [
+    { kind: 'create', name: 'shop', replication: networkTopologyStrategy({ dc1: 3 }) },
+    ...['n91@dc1/a', 'n92@dc1/b', 'n93@dc1/c'].flatMap((name) => joinTogether(name)),
+    ...joinTogether('n94@dc1/d', 'n95@dc1/a'),
+    ...rebalanceTwice(1020),
+  ],
+  38: [
+    { kind: 'create', name: 'shop', replication: networkTopologyStrategy({ dc1: 2, dc2: 3 }) },
+    ...joinTogether('n91@dc1/a'),
+    ...joinTogether(...['a', 'b', 'c', 'd', 'a', 'b'].map((rack, i) => `n${92 + i}@dc2/${rack}`)),
+  ],
+  39: [
+    { kind: 'configure', name: 'balanceKeyspace', value: 'shop' },
+    { kind: 'create', name: 'shop', replication: networkTopologyStrategy({ dc1: 2 }) },
+    { kind: 'create', name: 'logs', replication: networkTopologyStrategy({ dc1: 3, dc2: 2 }) },
+    { kind: 'configure', name: 'balanceKeyspace', value: 'shop' },
+    ...rebalanceTwice(1020),
+    ...joinTogether('n91@dc1/a', 'n92@dc2/a'),
+    { kind: 'reweight', hostId: hostIdFor('n1'), weight: 1500 },
+    ...COMPLETION,
+    { kind: 'drop', name: 'shop' },
+    ...rebalanceTwice(1020),
+  ],
+  40: [
+    { kind: 'create', name: 'shop', replication: simpleStrategy(2) },
+    { kind: 'create', name: 'logs', replication: networkTopologyStrategy({ dc1: 3 }) },
+    { kind: 'configure', name: 'balanceKeyspace', value: 'shop' },
+    ...joinTogether('n91@dc1/d'),
+    ...rebalanceTwice(1020),
+  ],
 }
 
 /** Nodes that acknowledge nothing, by seed: a replaced node and most of the other datacenter. */
@@ -150,6 +193,10 @@ const LAYOUTS: Readonly<Record<number, Readonly<Record<string, number>>>> = {
   34: { 'dc1/a': 5, 'dc2/a': 1, 'dc3/a': 1 },
   35: { 'dc1/a': 7 },
   36: { 'dc1/a': 3, 'dc2/a': 1, 'dc3/a': 1 },
+  37: { 'dc1/a': 2, 'dc1/b': 2, 'dc1/c': 2, 'dc1/d': 2 },
+  38: { 'dc1/a': 2, 'dc1/b': 2, 'dc1/c': 2 },
+  39: { 'dc1/a': 6, 'dc2/a': 3 },
+  40: { 'dc1/a': 2, 'dc1/b': 1, 'dc1/c': 1, 'dc1/d': 1 },
 }
 
 /** Draws valid and invalid requests, so that rejections and their reasons are recorded too. */
@@ -198,6 +245,10 @@ class HistoryRecorder {
     const scripted = this.opening.shift()
     if (scripted?.kind === 'recover') return this.recover(parent, { lost: scripted.lost })
     if (scripted?.kind === 'acknowledge') return this.planNext(parent, [], [], 1)
+    if (scripted?.kind === 'joins') {
+      const joins = scripted.nodes.map((who): RingChange => ({ kind: 'join', who }))
+      return this.planNext(parent, joins, [], 0)
+    }
     if (scripted !== undefined) return this.planNext(parent, [scripted], [], 0)
     const { record } = parent
     if (this.chance(0.03)) return this.recover(parent, this.drawRecovery(record))

@@ -48,7 +48,23 @@ const LEVEL_7_RECORDING = {
   bootstrapStep: 34,
   traceHash: '1b87571c0f869490',
 }
-const RECORDINGS = [LEVEL_4_RECORDING, LEVEL_5_RECORDING, LEVEL_6_RECORDING, LEVEL_7_RECORDING]
+const LEVEL_8_RECORDING = {
+  file: 'test/released/recording-691f3849.rec',
+  release: '0.5.0',
+  hostId: '74eb58f2-1e5a-4a17-9503-d48dfe0f3f90',
+  began: '2026-12-30T12:49:24.571Z',
+  steps: 55,
+  receivedMessages: 23,
+  bootstrapStep: 34,
+  traceHash: '718a7c832e1f71e4',
+}
+const RECORDINGS = [
+  LEVEL_4_RECORDING,
+  LEVEL_5_RECORDING,
+  LEVEL_6_RECORDING,
+  LEVEL_7_RECORDING,
+  LEVEL_8_RECORDING,
+]
 
 async function replay(
   file: string,

@@ -170,7 +170,7 @@ function toKeyedEntries(value: unknown): readonly (readonly [string, unknown])[]
   })
 }
 
-test.each(['62f1bdf', '1ad6ef40', 'c9db32be', 'b1117093', 'ec7a2f0c', 'ed50286d'])(
+test.each(['62f1bdf', '1ad6ef40', 'c9db32be', 'b1117093', 'ec7a2f0c', 'ed50286d', '691f3849'])(
   'the API has every route, parameter and field of %s',
   async (build) => {
     const text = await readFile(`test/released/openapi-${build}.json`, 'utf8')
