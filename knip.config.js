@@ -20,6 +20,7 @@ const config = {
     'examples/{engines,protocols}/*.mjs',
     'bench/{,large-rings/}*.ts',
     'bench/cassandra/run.ts',
+    'bench/compare/worker.ts',
     'bench/datacenters/{,run-}procedures.ts',
     'test/end-to-end/*.ts',
     'test/simulations/swarm/{thread,coverage-thread,record-call}.ts',
