@@ -3,6 +3,7 @@
  * inputs have not changed.
  */
 import './node-version.mjs'
+import { isAscii } from 'node:buffer'
 import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { existsSync, readFileSync, rmSync, statSync } from 'node:fs'
@@ -83,6 +84,13 @@ async function buildBundle() {
   if (built === null) return false
   const [pages, ...results] = built
   const files = results.flatMap((result) => result.outputFiles)
+  // V8 keeps the source of the agent's script, at two bytes per character unless all of it is ASCII.
+  if (files.some(({ path, contents }) => path.endsWith('.cjs') && !isAscii(contents))) {
+    console.error(
+      "The agent's script is not ASCII. Escape the character: esbuild does not do so in regular expressions.",
+    )
+    return false
+  }
   const main = join(dist, 'murmur.js')
   // Write the chunks before the entry point, each atomically, so that a CLI started meanwhile is
   // complete.

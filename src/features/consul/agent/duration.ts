@@ -12,7 +12,7 @@ const MS_PER_UNIT: Readonly<Record<string, Millis>> = {
   m: 60_000,
   h: 3_600_000,
 }
-const TERM_PATTERN = /(\d+(?:\.\d*)?|\.\d+)(ns|us|µs|ms|s|m|h)/gy
+const TERM_PATTERN = /(\d+(?:\.\d*)?|\.\d+)(ns|us|\u00b5s|ms|s|m|h)/gy
 
 /** Converts a duration such as 9.8s or 1m30s to milliseconds, or to undefined if it is invalid. */
 export function tryParseGoDuration(text: string): Millis | undefined {
