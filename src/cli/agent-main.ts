@@ -17,9 +17,10 @@ const FORCED_EXIT_DELAY_MS = 10_000
 
 /**
  * @param args the command-line arguments after the executable name
+ * @param onStarted is called once the agent has started
  * @returns the exit code
  */
-export function runAgentCommand(args: readonly string[]): Promise<number> {
+export function runAgentCommand(args: readonly string[], onStarted?: () => void): Promise<number> {
   const context = createProcessContext()
   // After a requested stop, the `--program` may finish its work. Work that was cut short would be
   // mistaken for complete.
@@ -27,7 +28,7 @@ export function runAgentCommand(args: readonly string[]): Promise<number> {
   return runToExitCode(() => {
     const program = createBaseProgram(context)
     addAgentCommand(program, context, async (flags) => {
-      letApplicationFinish = await startAgent(flags, context)
+      letApplicationFinish = await startAgent(flags, context, onStarted)
     })
     return program.parseAsync(args, { from: 'user' })
   }, context).finally(() => {

@@ -13,12 +13,14 @@ import type { CommandContext } from './command-context.js'
 /**
  * Runs an agent until it stops.
  *
+ * @param onStarted is called once the agent has started
  * @returns whether the agent had a `--program`, which may still be running
  * @throws {CommandFailure} if a setting is invalid or the agent failed
  */
 export async function startAgent(
   { check, json, ...flags }: Record<string, unknown>,
   context: CommandContext,
+  onStarted?: () => void,
 ): Promise<boolean> {
   if (json === true && check !== true)
     throw usageError('--json needs --check. For a log in JSON, use --log-format json.')
@@ -44,7 +46,7 @@ export async function startAgent(
   }
   // LevelDB sets no mode for its files: with this umask only this user can read them.
   process.umask(0o077)
-  const exitCode = await runAgentProcess(loaded.configuration, process, loaded)
+  const exitCode = await runAgentProcess(loaded.configuration, process, loaded, onStarted)
   // The agent has already logged the cause, so the failure needs no message.
   if (exitCode !== 0) throw new CommandFailure('', exitCode)
   return loaded.configuration.program !== ''

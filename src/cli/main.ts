@@ -37,9 +37,8 @@ void dispatch(process.argv.slice(2)).then((code) => {
 
 async function dispatch(args: readonly string[]): Promise<number> {
   if (args[0] === 'agent') {
-    const { loadAgent } = await import('./code-cache/agent-loader.js')
-    const { runAgentCommand } = await loadAgent()
-    return runAgentCommand(args)
+    const { loadAndRunAgent } = await import('./code-cache/agent-loader.js')
+    return loadAndRunAgent(args)
   }
   const { runCli } = await import('./run.js')
   return runCli(args)

@@ -63,11 +63,14 @@ type LoadDiagnostics = Partial<
 
 /**
  * Runs an agent until it stops, and returns the exit code. Operator errors are logged, not thrown.
+ *
+ * @param onStarted is called once the agent has started, before its program runs
  */
 export async function runAgentProcess(
   configuration: Configuration,
   host: ProcessHost = process,
   { warnings = [], misread = {} }: LoadDiagnostics = {},
+  onStarted?: () => void,
 ): Promise<number> {
   const { program } = configuration
   host.on(FILE_SIZE_SIGNAL, ignoreSignal)
@@ -86,6 +89,7 @@ export async function runAgentProcess(
     logIdentity.name = agent.name
     logIdentity.hostId = agent.hostId
     signals.setAgent(agent)
+    onStarted?.()
     if ((host.env['NOTIFY_SOCKET'] ?? '') !== '')
       scope.spawn(() =>
         notifySystemd(scope, agent, host.env, (level, text) => log.say(level, text)),

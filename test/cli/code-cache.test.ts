@@ -1,11 +1,13 @@
 /** Tests that a script runs alike whatever the state of its code cache, and who may supply one. */
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
+import { spawnSync } from 'node:child_process'
 import { chmodSync, mkdirSync, mkdtempSync, readFileSync, readdirSync, renameSync } from 'node:fs'
-import { rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
+import { rmSync, statSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { assertDefined } from '../../src/base/assert.js'
 import { CachedScript } from '../../src/cli/code-cache/cached-script.js'
+import { StartMarker } from '../../src/cli/code-cache/start-marker.js'
 
 let folder = ''
 let script = ''
@@ -22,7 +24,10 @@ beforeEach(() => {
 afterEach(() => rmSync(folder, { recursive: true }))
 
 function open(): CachedScript {
-  return assertDefined(CachedScript.open(script), 'a script')
+  return assertDefined(
+    CachedScript.open(script, () => true),
+    'a script',
+  )
 }
 
 /** Runs the script, and then saves its cache. */
@@ -91,5 +96,60 @@ test('a failed write of the cache leaves no file behind', () => {
 })
 
 test('a missing script is not opened', () => {
-  expect(CachedScript.open(join(folder, 'absent.cjs'))).toBeUndefined()
+  expect(CachedScript.open(join(folder, 'absent.cjs'), () => true)).toBeUndefined()
+})
+
+test('a cache keeps its ID until it is written again, and is loaded only with permission', () => {
+  const readId = (): number | undefined => {
+    let id: number | undefined
+    const opened = CachedScript.open(script, (cacheId) => ((id = cacheId), false))
+    expect(opened?.isCached).toBe(false)
+    return id
+  }
+  start()
+  utimesSync(cache, 0, 0)
+  const first = readId()
+  expect(readId()).toBe(first)
+  start()
+  expect([first, undefined]).not.toContain(readId())
+})
+
+/** Leaves the marker of a start from cache 1, as if the given process had created it. */
+function leaveMarker(pid: number, ageMs: number): void {
+  new StartMarker(folder, script).create(1)
+  const name = assertDefined(listMarkers()[0], 'a marker')
+  const path = join(folder, name.replace(/\d+$/, String(pid)))
+  renameSync(join(folder, name), path)
+  const time = new Date(Date.now() - ageMs)
+  utimesSync(path, time, time)
+}
+
+const listMarkers = (): string[] => readdirSync(folder).filter((name) => name !== 'script.cjs')
+
+test.each([
+  ['is still starting', () => process.ppid, 0, true],
+  ['has exited', () => spawnSync(process.execPath, ['--version']).pid, 0, false],
+  ['had the ID of this process', () => process.pid, 0, false],
+  ['has been starting for an hour', () => process.ppid, 3_600_000, false],
+])(
+  'the marker of a process that %s decides whether its cache is loaded',
+  (_, getPid, ageMs, mayLoad) => {
+    leaveMarker(getPid(), ageMs)
+    expect(new StartMarker(folder, script).create(1)).toBe(mayLoad)
+  },
+)
+
+test('an abandoned marker applies only to its own installation, and ends with its cache', () => {
+  leaveMarker(process.pid, 0)
+  const other = new StartMarker(folder, join(folder, 'other.cjs'))
+  expect(other.create(2)).toBe(true)
+  other.remove()
+  const marker = new StartMarker(folder, script)
+  expect([marker.create(1), marker.create(2)]).toEqual([false, true])
+  marker.remove()
+  expect(listMarkers()).toEqual([])
+})
+
+test('a cache is not loaded if its marker cannot be written', () => {
+  expect(new StartMarker(join(folder, 'absent'), script).create(1)).toBe(false)
 })

@@ -17,6 +17,8 @@ const AGENT_ENTRIES = [
 ]
 /** The keyring has its own permission rules, and may be a link to a file that other users need. */
 const KEYRING = 'keyring'
+/** A starting agent has such a file in its home directory, which may also be its data directory. */
+export const START_MARKER_PREFIX = '.murmur-start-'
 
 /** The sticky and set-group-ID bits, which mark a directory as shared between users, like /tmp. */
 const MULTI_USER_MODE_BITS = 0o3000
@@ -53,7 +55,8 @@ async function isShared(directory: string): Promise<boolean> {
   )
     return true
   return (await readdir(directory)).some(
-    (name) => name !== KEYRING && !AGENT_ENTRIES.includes(name),
+    (name) =>
+      name !== KEYRING && !AGENT_ENTRIES.includes(name) && !name.startsWith(START_MARKER_PREFIX),
   )
 }
 

@@ -7,11 +7,13 @@ import { createRequire } from 'node:module'
 import { fileURLToPath } from 'node:url'
 import type * as AgentScript from './agent-script.js'
 import { CachedScript } from './cached-script.js'
+import { StartMarker } from './start-marker.js'
 
 /** By then an agent has usually joined its cluster, and V8 has not yet discarded unused bytecode. */
 const SAVE_DELAY_MS = 10_000
 /** This file is bundled into the launcher, which lies next to the script. */
 const SCRIPT_URL = new URL('murmur-agent.cjs', import.meta.url)
+const SCRIPT_PATH = fileURLToPath(SCRIPT_URL)
 
 /** The function that `agentScriptOptions` in scripts/bundle.mjs wraps around the bundle. */
 type ScriptFunction = (
@@ -20,17 +22,27 @@ type ScriptFunction = (
   importModule: (url: string) => Promise<unknown>,
 ) => typeof AgentScript
 
-export async function loadAgent(): Promise<Pick<typeof AgentScript, 'runAgentCommand'>> {
-  const script = openAgentScript()
-  if (script === undefined) return import('../agent-main.js')
+/**
+ * Runs `murmur agent`.
+ * @returns the exit code
+ */
+export async function loadAndRunAgent(args: readonly string[]): Promise<number> {
+  const marker = StartMarker.prepare(SCRIPT_PATH)
+  const script = marker && openAgentScript((cacheId) => marker.create(cacheId))
+  if (marker === undefined || script === undefined)
+    return (await import('../agent-main.js')).runAgentCommand(args)
   if (!script.isCached) setTimeout(() => script.saveCache(), SAVE_DELAY_MS).unref()
-  return runAgentScript(script)
+  const exitCode = await runAgentScript(script).runAgentCommand(args, () => marker.remove())
+  // The command may have ended without starting an agent, for example because a port is in use.
+  marker.remove()
+  return exitCode
 }
 
-export function openAgentScript(): CachedScript | undefined {
+/** @param mayLoad decides whether a valid cache is loaded */
+export function openAgentScript(mayLoad: (cacheId: number) => boolean): CachedScript | undefined {
   // Most options of V8 invalidate a cache, so only a process without options uses one.
   if (process.execArgv.length > 0 || (process.env['NODE_OPTIONS'] ?? '') !== '') return undefined
-  return CachedScript.open(fileURLToPath(SCRIPT_URL))
+  return CachedScript.open(SCRIPT_PATH, mayLoad)
 }
 
 export function runAgentScript(script: CachedScript): typeof AgentScript {

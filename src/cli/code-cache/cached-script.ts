@@ -16,11 +16,16 @@ const CHECKSUM_BYTES = 4
 const WRITABLE_BY_OTHERS = constants.S_IWGRP | constants.S_IWOTH
 const PERMISSION_BITS = 0o777
 
+interface Cache {
+  readonly id: number
+  readonly data: Buffer
+}
+
 export class CachedScript {
   private readonly path: string
   private readonly cachePath: string
   private readonly stats: Stats
-  /** Covers the script and the Node build. */
+  /** Covers the script and the Node.js executable. */
   private readonly sourceChecksum: number
   private readonly script: Script
   /** Whether the script was compiled from its cache. */
@@ -28,14 +33,17 @@ export class CachedScript {
 
   /**
    * Compiles a script.
+   * @param mayLoad is asked just before a valid cache is loaded. Each written cache has a new ID.
    * @returns undefined if the script is missing, or has no cache and this process cannot write one
    */
-  static open(path: string): CachedScript | undefined {
+  static open(path: string, mayLoad: (cacheId: number) => boolean): CachedScript | undefined {
     const stats = statSync(path, { throwIfNoEntry: false })
-    if (stats === undefined) return undefined
+    const runtime = identifyRuntime()
+    if (stats === undefined || runtime === undefined) return undefined
     const source = readFileSync(path)
-    const sourceChecksum = crc32(source, crc32(`${process.version} ${process.arch}`))
-    const cachedData = readCache(getCachePath(path), stats, sourceChecksum)
+    const sourceChecksum = crc32(source, crc32(runtime))
+    const cache = readCache(getCachePath(path), stats, sourceChecksum)
+    const cachedData = cache !== undefined && mayLoad(cache.id) ? cache.data : undefined
     if (cachedData === undefined && !canWriteCache(path, stats)) return undefined
     const script = new Script(source.toString(), {
       filename: path,
@@ -83,20 +91,38 @@ export class CachedScript {
   }
 }
 
+/**
+ * Identifies the executable, because builds of one Node.js version can differ in their bytecode, and
+ * V8 does not notice. Hashing the file would take longer than the cache saves.
+ * @returns undefined if the executable is no longer accessible
+ */
+function identifyRuntime(): string | undefined {
+  const { execPath, arch, versions } = process
+  try {
+    const { size, mtimeMs } = statSync(execPath)
+    // The layers of a container image store whole seconds.
+    return JSON.stringify([execPath, size, Math.floor(mtimeMs / 1000), arch, versions])
+  } catch {
+    return undefined
+  }
+}
+
 /** The name begins with a dot, which keeps the cache out of the npm package. */
 function getCachePath(scriptPath: string): string {
   return join(dirname(scriptPath), `.${basename(scriptPath)}.cache`)
 }
 
 /** Returns undefined if the cache is missing, stale, corrupt or less protected than the script. */
-function readCache(path: string, script: Stats, sourceChecksum: number): Buffer | undefined {
+function readCache(path: string, script: Stats, sourceChecksum: number): Cache | undefined {
   try {
     const cache = lstatSync(path)
     const extraWriters = cache.mode & ~script.mode & WRITABLE_BY_OTHERS
     if (!cache.isFile() || cache.uid !== script.uid || extraWriters !== 0) return undefined
     const bytes = readFileSync(path)
     const data = bytes.subarray(CHECKSUM_BYTES)
-    return bytes.readUInt32LE() === crc32(data, sourceChecksum) ? data : undefined
+    const checksum = crc32(data, sourceChecksum)
+    if (bytes.readUInt32LE() !== checksum) return undefined
+    return { id: crc32(String(cache.mtimeMs), checksum), data }
   } catch {
     return undefined
   }

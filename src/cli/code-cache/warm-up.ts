@@ -13,7 +13,8 @@ process.exitCode = 1
 void warmUp()
 
 async function warmUp(): Promise<void> {
-  const script = openAgentScript()
+  // The existing cache may be bad.
+  const script = openAgentScript(() => false)
   if (script === undefined) return
   // The settings of a real agent must not lead these agents to its cluster or its supervisor.
   for (const name of Object.keys(process.env))

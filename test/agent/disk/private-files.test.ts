@@ -4,6 +4,7 @@ import { chmodSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } 
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { openDataDirectory } from '../../../src/agent/disk/data-directory.js'
+import { StartMarker } from '../../../src/cli/code-cache/start-marker.js'
 import { LevelStorage } from '../../../src/features/kv/agent/level-storage.js'
 import { RecordingFiles } from '../../../src/features/recording/agent/files.js'
 import { MAGIC } from '../../../src/features/recording/agent/segment.js'
@@ -29,6 +30,8 @@ test('data directories and recordings of released builds are made private at the
     const rows = await LevelStorage.open(join(dataDir, 'rows'))
     await rows.close()
     for (const name of ['record', 'record.1']) writeFileSync(join(base, name), MAGIC)
+    // In the Linux packages, the data directory is also the home directory.
+    expect(new StartMarker(dataDir, 'script').create(1)).toBe(true)
     chmodSync(dataDir, 0o755)
     expect(listNonPrivate(base).length).toBeGreaterThan(8)
     process.umask(0o077)
