@@ -44,7 +44,10 @@ export const feature: Feature = {
         // A Unix socket has no remote address and is always local.
         const from = socket.remoteAddress?.replace(/^::ffff:/, '')
         const isLocal = from === undefined || isLoopback(from)
-        return listScrapeTargets(sources.view(), { isLocal, isSecure: 'encrypted' in socket })
+        return listScrapeTargets(sources.view(), sources.ring(), {
+          isLocal,
+          isSecure: 'encrypted' in socket,
+        })
       },
       'GET /metrics': async () => {
         const { renderMetrics, METRICS_CONTENT_TYPE } = await loadMetrics()

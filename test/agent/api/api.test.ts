@@ -461,13 +461,24 @@ test.each(['prototype', 'constructor'])(
   },
 )
 
+test('an agent that has stopped stays a scrape target as long as it is a ring member', async () => {
+  const facts = [{ key: 'apiAddress', version: 1, value: Buffer.from('10.0.0.1:7980') }]
+  const stopped = ['n2', 'n3'].map((name) =>
+    createMember(2, name, { hostId: hostIdFor(name), facts, gone: 'left', liveness: 'down' }),
+  )
+  currentView = { ...view, members: [createMember(1, 'n1'), ...stopped] }
+  expect((await sendRequest('/v1/sd')).body).toEqual([])
+  ring = { ...noRing, current: bootstrapRing('n2') }
+  expect((await sendRequest('/v1/sd')).body).toMatchObject([{ labels: { agent: 'n2' } }])
+})
+
 test('loopback agents are scrape targets only for a local requester', () => {
   const members = [1, 2].map((i) => {
     const facts = [{ key: 'apiAddress', version: 1, value: Buffer.from(`127.0.0.${i}:7980`) }]
     return createMember(i, `n${i}`, { address: `127.0.0.${i}:7946`, facts })
   })
   const listTargets = (isLocal: boolean) =>
-    listScrapeTargets({ ...view, members }, { isLocal, isSecure: false })
+    listScrapeTargets({ ...view, members }, noRing, { isLocal, isSecure: false })
   expect([listTargets(true).length, listTargets(false).length]).toEqual([2, 0])
 })
 
@@ -477,9 +488,9 @@ test('an HTTPS agent is listed as an HTTPS scrape target, even over plain HTTP',
     { key: 'apiAddress', version: 2, value: Buffer.from('10.0.0.1:7980') },
   ]
   const members = [createMember(1, 'n1', { facts })]
-  expect(listScrapeTargets({ ...view, members }, { isLocal: true, isSecure: false })).toMatchObject(
-    [{ labels: { __scheme__: 'https' } }],
-  )
+  expect(
+    listScrapeTargets({ ...view, members }, noRing, { isLocal: true, isSecure: false }),
+  ).toMatchObject([{ labels: { __scheme__: 'https' } }])
 })
 
 test.each([
@@ -491,9 +502,9 @@ test.each([
     { key: 'murmur.build', version: 2, value: Buffer.from(build) },
   ]
   const members = [createMember(1, 'n1', { facts })]
-  expect(listScrapeTargets({ ...view, members }, { isLocal: true, isSecure: true })).toMatchObject([
-    { labels: { __scheme__: scheme } },
-  ])
+  expect(
+    listScrapeTargets({ ...view, members }, noRing, { isLocal: true, isSecure: true }),
+  ).toMatchObject([{ labels: { __scheme__: scheme } }])
 })
 
 test.each([

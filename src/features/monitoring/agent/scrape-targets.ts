@@ -6,6 +6,8 @@ import { SCHEME_METADATA_KEY } from '../../../base/metadata-keys.js'
 import { isLoopback, isSameHost, splitAddress } from '../../../base/address.js'
 import { assertDefined } from '../../../base/assert.js'
 import { findBuild } from '../../../cluster/reports/build-info.js'
+import { describeCluster } from '../../../cluster/reports/cluster-description.js'
+import type { RingView } from '../../../cluster/reports/ring-view.js'
 import type { GossipView, MemberView } from '../../../gossip/view.js'
 import { getMemberApiAddress } from '../../../agent/api/api-metadata.js'
 
@@ -23,16 +25,20 @@ interface ScraperInfo {
 }
 
 export function listScrapeTargets(
-  { cluster, members }: Pick<GossipView, 'cluster' | 'members'>,
+  view: GossipView,
+  ring: RingView,
   { isLocal, isSecure }: ScraperInfo,
 ): ScrapeTarget[] {
+  const { cluster, members } = view
   const self = assertDefined(
     members.find((member) => member.self),
     'the local member',
   )
-  return members
-    .filter(({ gone }) => gone === null)
-    .flatMap(({ name, address, dc, rack, facts }) => {
+  const metadataByHost = new Map(members.map(({ hostId, facts }) => [hostId, facts]))
+  return describeCluster(view, ring)
+    .nodes.filter(({ state }) => state !== 'left')
+    .flatMap(({ hostId, name, address, dc, rack }) => {
+      const facts = metadataByHost.get(hostId) ?? []
       const api = getMemberApiAddress({ facts }) ?? ''
       const host = splitAddress(api)?.host
       const isOnScraperHost = isLocal && isSameHost(address, self.address)
