@@ -160,7 +160,9 @@ async function release(repository) {
     })
   }
   console.log(
-    [`release/ has`, ...[...names, 'SHA256SUMS'].map((name) => `  ${name}`), ...warnings].join('\n'),
+    [`release/ has`, ...[...names, 'SHA256SUMS'].map((name) => `  ${name}`), ...warnings].join(
+      '\n',
+    ),
   )
   console.log(formatPublishingInstructions(packed))
 }
