@@ -253,6 +253,22 @@ describe('when joined resolves', () => {
     },
   )
 
+  test.each([1, 2, 3, 4, 5, 6, 7])(
+    'a member is listed although its first %d acks were lost',
+    (lost) => {
+      const { world, seed, hosts } = formMembers(3, { seed: 12, settings: { indirectProbes: 0 } })
+      const late = addMember(world, 'late', seed)
+      const member = nth(hosts, 2)
+      let pings = 0
+      world.network.onSent = ({ from, to }) => {
+        if (from === late && to === member.address) pings++
+      }
+      world.network.passes = (from, to) => from !== member || to !== late || pings > lost
+      world.run(10_000)
+      expect(getLibrary(late).membersAtJoin?.map(({ name }) => name)).toContain('m2')
+    },
+  )
+
   test('a member that the seed lists but that is unreachable has been given up', () => {
     const { world, seed } = formMembers(3, { seed: 12, settings: { indirectProbes: 0 } })
     const late = addMember(world, 'late', seed)

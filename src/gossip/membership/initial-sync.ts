@@ -122,7 +122,7 @@ export class InitialSync {
   private isAwaited(instanceId: InstanceId, member: AwaitedMember): boolean {
     const { members, unverifiedMembers } = this.deps
     const index = members.indexOfInstance(instanceId)
-    if (index === NO_MEMBER) return !member.isIntroduced || unverifiedMembers.mayRespond(instanceId)
+    if (index === NO_MEMBER) return !member.isIntroduced || unverifiedMembers.has(instanceId)
     if (index === SELF || !members.isPresent(index)) return false
     return members.metadataVersion(index) < member.metadataVersion
   }

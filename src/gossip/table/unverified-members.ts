@@ -165,10 +165,9 @@ export class UnverifiedMembers {
     this.defer({ ...member, tries: tries + 1, notBefore })
   }
 
-  /** Whether a member is being verified, and has not yet failed to respond through a relay. */
-  mayRespond(instanceId: InstanceId): boolean {
-    const member = this.find(instanceId)
-    return member !== undefined && member.tries <= DIRECT_ATTEMPTS
+  /** Whether a member is still being verified. */
+  has(instanceId: InstanceId): boolean {
+    return this.find(instanceId) !== undefined
   }
 
   /**
