@@ -22,6 +22,7 @@ const HELP = `npm run soak -- [PART...] [--runs N] [--seed N] [--rounds N] [--fr
   decoders    30,000 malformed inputs for each decoder, with limits on time and memory
   long        the tests outside CI (*.soak.ts): other projects' clients, the Debian package
   samples     property tests with new seeds, and the full size of tests that CI only samples
+  shifted     the simulated tests with all their seeds shifted, --rounds times
   stalls      the portable tests of agents and clients, with a stall after each TCP connect
   processes   real agents are killed, replaced and removed under load, --rounds times
   judge       fault injection with real agents in network namespaces: test/linearizability/README.md
@@ -42,17 +43,26 @@ const SEEDS_PER_ROUND = 1000
 const PROGRESS_FILE = join(root, '.murmur/soak.json')
 /** Above CI's seeds, and different for each commit. It stays the same while a soak is resumed. */
 const DEFAULT_SEED = 1_000_000 + (parseInt(readCommit() ?? '0', 16) % 10_000) * 100_000
+const TESTS = readdirSync(join(root, 'test'), { recursive: true, encoding: 'utf8' })
+  .filter((path) => path.endsWith('.test.ts'))
+  .map((path) => ({ path: `test/${path}`, text: readFileSync(join(root, 'test', path), 'utf8') }))
 /**
  * Property tests, and tests that scale their size with `sample` from test/harness/soak.ts. Decoders, seeds
  * and planted bugs have their own parts.
  */
-const SAMPLED_TESTS = readdirSync(join(root, 'test'), { recursive: true, encoding: 'utf8' })
-  .map((path) => `test/${path}`)
-  .filter((path) => path.endsWith('.test.ts') && !/swarm\/(seeds|planted)|decoders/.test(path))
-  .filter((path) => /soak\.js|fast-check/.test(readFileSync(join(root, path), 'utf8')))
+const SAMPLED_TESTS = TESTS.filter(
+  ({ path, text }) =>
+    !/swarm\/(seeds|planted)|decoders/.test(path) && /soak\.js|fast-check/.test(text),
+).map(({ path }) => path)
+/** The tests in the folders `simulated`, and the portable tests that import a simulator. */
+const SIMULATED_TESTS = TESTS.filter(
+  ({ path, text }) =>
+    path.includes('/simulated/') ||
+    (!path.includes('.slow.') && /from '.*\/(simulations|simulated|data-cluster)\b/.test(text)),
+).map(({ path }) => path)
 
 /**
- * @typedef {{ rounds: number, what: (round: number) => string, args: (round: number) => string[], needs?: string[], program?: string }} Part
+ * @typedef {{ rounds: number, what: (round: number) => string, args: (round: number) => string[], env?: (round: number) => Record<string, string>, needs?: string[], program?: string }} Part
  * @typedef {{ call: string, done: number, failed: string[], seconds: number }} Progress
  */
 
@@ -75,6 +85,7 @@ const parts = {
   decoders: { rounds: 1, what: () => 'all', args: () => [JEST, 'test/decoders'] },
   long: { rounds: 1, what: () => 'all', args: () => [JEST, '[.]soak[.]ts$'] },
   samples: { rounds: 1, what: () => 'all', args: () => [JEST, ...SAMPLED_TESTS] },
+  shifted: shiftedPart(),
   stalls: {
     rounds: 1,
     what: () => 'all',
@@ -136,7 +147,7 @@ async function runPart(name, part) {
     console.log(`\n${name} is skipped, because it needs ${missing.join(', ')}.`)
     return
   }
-  const call = JSON.stringify([part.args(0), part.rounds])
+  const call = JSON.stringify([part.args(0), part.env?.(0), part.rounds])
   const saved = state[name]
   const progress = saved?.call === call ? saved : { call, done: 0, failed: [], seconds: 0 }
   state[name] = progress
@@ -144,7 +155,7 @@ async function runPart(name, part) {
     const what = part.what(progress.done)
     console.log(`\n${name}, round ${progress.done + 1} of ${part.rounds}: ${what}`)
     const startedAt = performance.now()
-    const ok = await runRound(part.args(progress.done), part.program)
+    const ok = await runRound(part, progress.done)
     if (ok === null) return
     if (!ok) progress.failed.push(what)
     progress.done++
@@ -181,6 +192,17 @@ function judgePart() {
     what: (round) => judgeArgs(round).join(' '),
     args: (round) => ['--import', 'tsx', 'test/linearizability/run.ts', ...judgeArgs(round)],
     needs: ['root', 'go', 'cc', 'ip', 'nft'],
+  }
+}
+
+/** @returns {Part} the simulated tests at the sizes of CI, with another shift in each round */
+function shiftedPart() {
+  const shift = (/** @type {number} */ round) => String((seed ?? 0) + round * SEEDS_PER_ROUND)
+  return {
+    rounds: rounds ?? 0,
+    what: (round) => `TESTS_SEED_SHIFT=${shift(round)}`,
+    args: () => [JEST, '--runTestsByPath', ...SIMULATED_TESTS],
+    env: (round) => ({ MURMUR_SOAK: '0', TESTS_SEED_SHIFT: shift(round) }),
   }
 }
 
@@ -263,12 +285,17 @@ function loadProgress() {
 }
 
 /**
- * @param {readonly string[]} args
+ * @param {Part} part
+ * @param {number} round
  * @returns {Promise<boolean | null>} whether the round passed, or null if it was interrupted
  */
-function runRound(args, program = process.execPath) {
-  const env = { ...process.env, MURMUR_SOAK: '1' }
-  const child = spawn(program, args, { cwd: root, stdio: 'inherit', env })
+function runRound(part, round) {
+  const env = { ...process.env, MURMUR_SOAK: '1', ...part.env?.(round) }
+  const child = spawn(part.program ?? process.execPath, part.args(round), {
+    cwd: root,
+    stdio: 'inherit',
+    env,
+  })
   const stop = () => {
     run.stopped = true
     child.kill('SIGINT')

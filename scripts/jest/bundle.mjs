@@ -4,7 +4,7 @@
  */
 import { build } from 'esbuild'
 import { existsSync, readFileSync, readdirSync, rmSync } from 'node:fs'
-import { dirname, join, relative } from 'node:path'
+import { dirname, join, relative, sep } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { root } from '../run.mjs'
 import { createInstrumenter } from './coverage.mjs'
@@ -27,6 +27,7 @@ export async function bundleTests(tests, { coverage }) {
   for (const name of leftovers.filter((name) => !isRunning(parseInt(name))))
     removeBundle(join(CACHE_FOLDER, name))
   const outdir = join(CACHE_FOLDER, `${process.pid}-${++runCount}`)
+  const transform = coverage ? createInstrumenter() : readSourceOverrides()
   const { metafile } = await build({
     entryPoints: [...tests],
     absWorkingDir: root,
@@ -44,7 +45,7 @@ export async function bundleTests(tests, { coverage }) {
     metafile: true,
     logLevel: 'warning',
     plugins: [
-      preserveImportMeta(coverage ? createInstrumenter() : readSourceOverrides()),
+      preserveImportMeta((code, path) => shiftSeeds(transform(code, path), path)),
       { name: 'globals', setup: redirectJestGlobals },
     ],
   })
@@ -62,6 +63,22 @@ function readSourceOverrides() {
   /** @type {Record<string, string>} */
   const overrides = file === undefined ? {} : JSON.parse(readFileSync(file, 'utf8'))
   return (code, path) => overrides[path] ?? code
+}
+
+/**
+ * Adds TESTS_SEED_SHIFT to the seeds of the tests and the simulator. The variable is read at each
+ * call, so that test/harness/seed-shift.ts can exempt tests. The product derives its seeds from its
+ * inputs, and stays unchanged.
+ *
+ * @param {string} code
+ * @param {string} path
+ */
+function shiftSeeds(code, path) {
+  if (process.env['TESTS_SEED_SHIFT'] === undefined || path.startsWith(join(root, 'src', sep)))
+    return code
+  const shifted = '((seed) => Random.from(seed + Number(process.env.TESTS_SEED_SHIFT)))('
+  // `Object` returns the function. A leading parenthesis would continue the previous statement.
+  return code.replace(/\bRandom\.from\(/g, `Object${shifted}`)
 }
 
 /** @param {number} pid the process of an earlier test run; a killed run leaves its folder behind */

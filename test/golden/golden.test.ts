@@ -6,7 +6,10 @@ import { describe, expect, test } from '@jest/globals'
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { keepSeeds } from '../harness/seed-shift.js'
 import { commands, runScript } from './script.js'
+
+keepSeeds('the scripts are golden traces')
 
 const folder = fileURLToPath(new URL('scripts/', import.meta.url))
 const scripts = readdirSync(folder).filter((name) => name.endsWith('.txt'))

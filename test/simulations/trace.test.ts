@@ -1,10 +1,11 @@
 /** Tests that the simulator is deterministic: a seed gives the same trace hash on any machine. */
-import { expect, test } from '@jest/globals'
+import { describe, expect, test } from '@jest/globals'
 import type { Channel, Effect, Machine } from '../../src/base/machine.js'
 import type { Random } from '../../src/base/random.js'
 import { injectFault } from '../../simulations/fault.js'
 import { Kernel } from '../../simulations/kernel.js'
 import { World } from '../../simulations/world.js'
+import { keepSeeds } from '../harness/seed-shift.js'
 
 /**
  * Runs ten nodes for ten seconds with faults and several delay distributions, and returns the trace
@@ -73,14 +74,18 @@ class Relay implements Machine<number, Count> {
   }
 }
 
-/** The hash is portable because it depends only on integers and exact arithmetic. */
-test('the kernel runs a custom state machine and produces a fixed trace hash', () => {
-  const kernel = new Kernel<Relay, number, Count>({
-    seed: 1,
-    createMachine: (_, __, random) => new Relay(random),
+describe('a recorded run', () => {
+  keepSeeds('the test replays a golden trace')
+
+  /** The hash is portable because it depends only on integers and exact arithmetic. */
+  test('the kernel runs a custom state machine and produces a fixed trace hash', () => {
+    const kernel = new Kernel<Relay, number, Count>({
+      seed: 1,
+      createMachine: (_, __, random) => new Relay(random),
+    })
+    for (const name of ['a', 'b', 'c']) kernel.startProcess(kernel.add(name), [1])
+    kernel.run(1000)
+    expect(kernel.events.length).toBeGreaterThan(50)
+    expect(kernel.traceHash).toBe('2ce61821939ad254')
   })
-  for (const name of ['a', 'b', 'c']) kernel.startProcess(kernel.add(name), [1])
-  kernel.run(1000)
-  expect(kernel.events.length).toBeGreaterThan(50)
-  expect(kernel.traceHash).toBe('2ce61821939ad254')
 })

@@ -5,6 +5,9 @@
 import { expect, test } from '@jest/globals'
 import { runLockScenario } from '../../../simulations/locks/lock-run.js'
 import type { LockScenario, LockStep } from '../../../simulations/locks/lock-scenario.js'
+import { keepSeeds } from '../../harness/seed-shift.js'
+
+keepSeeds('each test replays a recorded failure')
 
 const BASE_SCENARIO = {
   agents: ['n1', 'n2', 'n3', 'n4'],

@@ -5,6 +5,9 @@
 import { expect, test } from '@jest/globals'
 import { runScenario } from '../../../simulations/run.js'
 import type { Scenario } from '../../../simulations/scenario.js'
+import { keepSeeds } from '../../harness/seed-shift.js'
+
+keepSeeds('each test replays a recorded failure')
 
 interface Regression {
   readonly title: string
