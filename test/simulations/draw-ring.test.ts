@@ -4,15 +4,17 @@ import { drawRingScenario } from '../../simulations/data/draw-ring.js'
 
 const SEEDS = 400
 
-test('row corruption or loss is never combined with a permanently lost disk', () => {
+test('row corruption or loss is never combined with a permanently lost disk that held rows', () => {
   const runs = Array.from({ length: SEEDS }, (_, seed) => drawRingScenario(seed))
-  const losing = runs.filter(({ steps }) =>
-    steps.some(
+  const losing = runs.filter(({ nodes, steps }) => {
+    const holdsRows = (name: string): boolean =>
+      nodes.some((node) => node.name === name && node.tieBreaker !== true)
+    return steps.some(
       ({ action }) =>
         (action.kind === 'trap' && action.what === 'lost disk') ||
-        (action.kind === 'restart' && action.disk === 'lost'),
-    ),
-  )
+        (action.kind === 'restart' && action.disk === 'lost' && action.nodes.some(holdsRows)),
+    )
+  })
   expect(losing.length).toBeGreaterThan(SEEDS / 40)
   for (const { name, steps, finalRowFaults } of losing) {
     const isDamaging = steps.some(({ action }) => action.kind === 'corrupt rows')

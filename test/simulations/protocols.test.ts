@@ -162,8 +162,8 @@ describe('rapid', () => {
   })
 
   test('has the conflict rates of Figure 11 of the paper', () => {
-    expect(Math.abs(conflictRate(6, 4, 3000) - 36.7)).toBeLessThan(2.5)
-    expect(Math.abs(conflictRate(9, 4, 3000) - 2)).toBeLessThan(0.7)
+    expect(Math.abs(conflictRate(6, 4) - 36.7)).toBeLessThan(2.5)
+    expect(Math.abs(conflictRate(9, 4) - 2)).toBeLessThan(0.7)
   })
 
   test('delays the cut for an unstable subject until an alert is implied or reinforced', () => {

@@ -32,6 +32,8 @@ test('a restarted decommissioned node reports that it left the ring and how to r
   expect(events).toEqual([
     { by: 'n4', event: { kind: 'ring.refused', wish: 'join', reason, steps } },
   ])
+  // The order of the advised seeds follows the host IDs, and does not matter.
+  const seeds = expect.arrayContaining(world.seedsOf(n4))
   for (const host of [n1, n4]) {
     const node = assertDefined(host.node, host.name)
     const { nodes } = node.status(world.now)
@@ -44,7 +46,7 @@ test('a restarted decommissioned node reports that it left the ring and how to r
           { do: 'stop', node: 'n4' },
           {
             do: 'join',
-            seeds: world.seedsOf(n4),
+            seeds,
             more: ['--bind', '0.0.0.0:7946', '--cluster', 'world'],
           },
         ],

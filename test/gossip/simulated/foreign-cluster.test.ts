@@ -127,7 +127,9 @@ describe('two rings with the same cluster name', () => {
   test('report each other and do not merge if one uses the other as a seed (seed 5)', () => {
     const { world, hosts, foreignHosts } = bootstrapTwoRings(5)
     const listMemberNames = (host: VirtualHost) =>
-      getGossipView(world, host).members.map(({ name }) => name)
+      getGossipView(world, host)
+        .members.map(({ name }) => name)
+        .sort()
     world.sendCommand(nth(hosts, 0), { kind: 'seeds', addresses: [nth(foreignHosts, 0).address] })
     world.run(40_000)
     for (const host of hosts) expect(listMemberNames(host)).toEqual(['n1', 'n2'])
@@ -160,6 +162,7 @@ describe('two rings with the same cluster name', () => {
       getGossipView(world, host)
         .members.map(({ name }) => name)
         .filter((name) => name !== 'between')
+        .sort()
     for (const host of hosts) expect(listMemberNames(host)).toEqual(['n1', 'n2'])
     for (const foreignHost of foreignHosts)
       expect(listMemberNames(foreignHost)).toEqual(['g1', 'g2'])

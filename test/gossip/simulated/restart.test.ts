@@ -107,15 +107,6 @@ describe.each(seeds(6, 7))(
       expect(listObservedStates(world, others, host)).toEqual(others.map(() => 'up'))
     })
 
-    test('causes both a name conflict and an address conflict', () => {
-      const names = findEvents(world, 'name.conflict', since).map(({ event }) => event.name)
-      const addresses = findEvents(world, 'address.conflict', since).map(
-        ({ event }) => event.address,
-      )
-      expect(new Set(names)).toEqual(new Set([host.name]))
-      expect(new Set(addresses)).toEqual(new Set([host.address]))
-    })
-
     test('gets only the old instance marked down, within six seconds', () => {
       expect(detectedAfterMs).toBeLessThanOrEqual(6000)
       const downs = findEvents(world, 'member.down', since).map(({ event }) => event.member.hostId)
@@ -124,6 +115,20 @@ describe.each(seeds(6, 7))(
     })
   },
 )
+
+test('a restart with an empty disk causes a name conflict and an address conflict while the old instance counts as alive (seed 6)', () => {
+  const settings = { crashTimeout: 0, phiAcceptablePause: 30_000 }
+  const { world, hosts } = formCluster(6, { seed: 6, settings })
+  const host = nth(hosts, 3)
+  world.crash(host)
+  world.loseDisk(host)
+  world.start(host, [nth(hosts, 0).address])
+  world.run(15_000)
+  const names = findEvents(world, 'name.conflict').map(({ event }) => event.name)
+  const addresses = findEvents(world, 'address.conflict').map(({ event }) => event.address)
+  expect(new Set(names)).toEqual(new Set([host.name]))
+  expect(new Set(addresses)).toEqual(new Set([host.address]))
+})
 
 test.each(seeds(6, 7))(
   'with liveness connections, the old instance of a wiped node is marked down within 3 s (seed %i)',
