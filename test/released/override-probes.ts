@@ -202,7 +202,12 @@ export const PROBES: readonly Probe[] = [
     { member: 'stamped', successor: 'timestampWrite', readers: /put/, run: startWrite },
     { member: 'knowsMoments', successor: 'canQueryTimestamps', readers: /put/, run: startWrite },
     { member: 'timed', successor: 'handleLatestTimestamp', readers: /given/, run: startWrite },
-    { member: 'given', successor: 'translateEffects', readers: /drain/, run: startWrite },
+    {
+      member: 'given',
+      successor: 'translateEffects',
+      readers: /drain|translateEffects/,
+      run: startWrite,
+    },
   ]),
 
   ...defineProbes('HybridClock', HybridClock, [
