@@ -138,13 +138,17 @@ function addCommonOptions(command: Command): Command {
         'run a sweep of only these protocols, written as for --compare: push,pull,push-pull',
       ).conflicts('compare'),
     )
-    .option(
-      '--measure <NAME,...>',
-      'run a sweep that ends each run once these measures are known; print them, and plot the first',
-    )
+    .option('--measure <NAME,...>', 'run a sweep, print these measures, and plot the first')
     .option('--against <NAME>', 'run a sweep, and plot --measure against this measure')
     .addOption(
       new Option('--all-measures', 'run to the end, and print every measure').conflicts('measure'),
+    )
+    .addOption(
+      new Option(
+        '--end-early',
+        'with --json, --csv, --data or --report: end each run once the main measures, or those ' +
+          'of --measure, are known, and omit the others',
+      ).conflicts('allMeasures'),
     )
     .option('--dry-run', 'describe the scenario without running it')
     .option('--json', 'print JSON (stable; see docs/simulations.md)')

@@ -9,6 +9,7 @@ import { ignoresSetting, type ProtocolVariant } from '../configurations.js'
 import { UNUSED_BY_SWIM } from '../variants.js'
 import type { SimulateOptions } from './options.js'
 import { formatParameterValue, toBareValue } from './parameters.js'
+import { reportsWholeRuns } from './requested-measures.js'
 
 type OptionName = keyof SimulateOptions
 
@@ -45,6 +46,7 @@ export function listOptionWarnings(
     'measure',
     'against',
     'allMeasures',
+    'endEarly',
   ]
   const separate = variants.flatMap(({ name, implementation, inheritsDefaults }) =>
     implementation && inheritsDefaults !== true ? [name] : [],
@@ -58,6 +60,11 @@ export function listOptionWarnings(
             options.json ?? options.csv,
             ['allMeasures'],
             'on --json and --csv, which contain all measures',
+          ),
+          ...unusedIf(
+            !reportsWholeRuns(options),
+            ['endEarly'],
+            'here: these runs end early anyway',
           ),
           ...unusedIf(!isSweep && options.json, ['csv'], 'with --json'),
         ]),

@@ -25,6 +25,8 @@ export interface SimulateOptions extends ShowOptions {
   /** The measure on the x axis of a plot. */
   readonly against?: string
   readonly allMeasures?: true
+  /** Whether a run ends once the printed measures are known, even if an output could hold others. */
+  readonly endEarly?: true
   readonly compare?: string | undefined
   /** Like `compare`, but without the default protocol. */
   readonly protocols?: string | undefined

@@ -32,17 +32,16 @@ export function resolveRequestedMeasures(
   if (against !== undefined && (measures[0] ?? against) === against)
     throw usageError('--against needs --measure with another measure, for the y axis.')
   const named = [...measures, ...(against === undefined ? [] : [against])]
+  const needed = named.map((key) => (key === INFORMED_CURVE ? 'factLastMs' : key))
   const scope =
-    named.length > 0
-      ? findScope(named.map((key) => (key === INFORMED_CURVE ? 'factLastMs' : key)))
-      : reportsWholeRuns(options)
-        ? 'all'
-        : findScope(plan.measures)
+    reportsWholeRuns(options) && options.endEarly !== true
+      ? 'all'
+      : findScope(needed.length > 0 ? needed : plan.measures)
   return { measures, against, scope }
 }
 
-/** Whether some output has more than the scenario's main measures, unless measures are named. */
-function reportsWholeRuns(options: SimulateOptions): boolean {
+/** Whether some output has room for more than the printed measures. */
+export function reportsWholeRuns(options: SimulateOptions): boolean {
   const { allMeasures, json, csv, data, report } = options
   return (allMeasures ?? json ?? csv ?? data ?? report ?? toTranscriptFilter(options)) !== undefined
 }

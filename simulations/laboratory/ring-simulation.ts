@@ -22,6 +22,7 @@ const GOSSIP_ONLY_OPTIONS = [
   'measure',
   'against',
   'allMeasures',
+  'endEarly',
   'compare',
   'protocols',
   'report',

@@ -11,6 +11,7 @@ import type { SimulationPlan } from '../plan.js'
 import { formatRepeatCommand } from '../requested-measures.js'
 import { findWorkerUrl } from '../runner/runner.js'
 import { createRunTask, type RunTask } from '../runner/task.js'
+import { orderColumns } from './column-order.js'
 import type { RunRow } from './data-folder.js'
 import type { EarlierRun } from './earlier-release.js'
 import type { Sweep } from './plan.js'
@@ -63,7 +64,7 @@ export class SweepRuns {
   toRow(run: number, { scope, summary, traceHash, violation }: SavedRun): RunRow {
     const { plan, variant } = this.resolve(run)
     const { scenario, options, profile, seed, settings } = plan
-    return {
+    const row = {
       run: run + 1,
       scenario: scenario.name,
       protocol: variant.name,
@@ -80,6 +81,7 @@ export class SweepRuns {
       violation,
       repeat: formatRepeatCommand(plan, scope),
     }
+    return orderColumns(row, scenario.name, Object.keys(settings))
   }
 
   /**

@@ -8,7 +8,6 @@ import { createColours, type CommandContext } from '../../../src/cli/command-con
 import { CommandFailure } from '../../../src/cli/failure.js'
 import { describeSweepConditions } from '../conditions.js'
 import { warn } from '../ignored-input.js'
-import { getShortName } from '../measure-option.js'
 import { writeReport, type SimulateOptions } from '../options.js'
 import type { SimulationPlan } from '../plan.js'
 import { limitThreadsByMemory, runBatch } from '../run-plan.js'
@@ -69,10 +68,7 @@ export async function runSweep(
 
   await writeOutcome(first, sweep, outcome, options, context)
   if (outcome.runs < outcome.planned)
-    throw createInterruptedError(
-      options.data,
-      keptBackup && formatResumeFlags(keptBackup, first, sweep),
-    )
+    throw createInterruptedError(options.data, keptBackup && formatResumeFlags(keptBackup, sweep))
   if (outcome.failures.length > 0)
     throw new CommandFailure('some runs failed: see the commands that reproduce them.')
 }
@@ -166,9 +162,8 @@ function removeFolder(path: string): Promise<void> {
 }
 
 /** `--data` alone would ask for whole runs, and so could not use those that ended early. */
-function formatResumeFlags(path: string, plan: SimulationPlan, { measures, scope }: Sweep): string {
-  if (scope === 'all' || measures.length > 0) return `--data ${path}`
-  return `--data ${path} --measure ${plan.measures.map(getShortName).join()}`
+function formatResumeFlags(path: string, { scope }: Sweep): string {
+  return scope === 'all' ? `--data ${path}` : `--data ${path} --end-early`
 }
 
 function createInterruptedError(

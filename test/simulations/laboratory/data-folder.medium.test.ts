@@ -44,12 +44,12 @@ test.each([
 )
 
 test('a whole run serves a sweep of one measure, but a run that ended early serves no whole one', async () => {
-  await simulate(`${SWEEP} --measure rounds`)
-  await simulate(`${SWEEP} --measure messages`)
+  await simulate(`${SWEEP} --measure rounds --end-early`)
+  await simulate(`${SWEEP} --measure messages --end-early`)
   expect(countStoredRuns()).toBe(1)
   await simulate(`${SWEEP} --seeds 1-2`)
   expect(countStoredRuns()).toBe(3)
-  await simulate(`${SWEEP} --seeds 1-2 --measure rounds`)
+  await simulate(`${SWEEP} --seeds 1-2 --measure rounds --end-early`)
   expect(countStoredRuns()).toBe(3)
 })
 

@@ -61,7 +61,9 @@ async function runAsCsv(commandLine: string): Promise<Record<string, string | un
 
 test.each([
   { flags: '', hasJoin: true },
-  { flags: ' --measure rounds', hasJoin: false },
+  { flags: ' --measure rounds', hasJoin: true },
+  { flags: ' --end-early', hasJoin: false },
+  { flags: ' --measure rounds --end-early', hasJoin: false },
 ])(
   'the row of a sweep with the flags "$flags" has a command that gives its trace',
   async ({ flags, hasJoin }) => {

@@ -51,6 +51,7 @@ const COMMON_VALUES: Record<string, string[]> = {
   '--measure': ['suspicions'],
   '--against': ['suspicions'],
   '--all-measures': [],
+  '--end-early': [],
   '--dry-run': [],
   '--json': [],
   '--csv': [],
