@@ -69,7 +69,7 @@ export class SweepRuns {
       scenario: scenario.name,
       protocol: variant.name,
       seed,
-      ...Object.fromEntries(options.map(toTypedEntry)),
+      ...Object.fromEntries(options.map(([name, text]) => toTypedEntry([toColumn(name), text]))),
       profile: variant.implementation === undefined ? profile : null,
       ...Object.fromEntries(
         Object.entries(settings).map(([key, value]) =>
@@ -121,6 +121,11 @@ export function identifyBuild(): string {
 
 function digest(content: string | Uint8Array): string {
   return createHash('sha256').update(content).digest('hex').slice(0, 32)
+}
+
+/** `stall` has an option `--run`, but the column `run` numbers the runs. */
+function toColumn(option: string): string {
+  return option === 'run' ? 'runMs' : option
 }
 
 /** Converts numeric strings to numbers, so that they are unquoted in JSON. */

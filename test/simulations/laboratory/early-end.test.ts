@@ -74,3 +74,8 @@ test.each([
     expect(context.out.text).toContain(`trace ${row['traceHash']}`)
   },
 )
+
+test('the option --run of stall does not overwrite the number of a run', async () => {
+  const row = await runAsCsv('simulate stall --nodes 3 --stalled 1 --run 70 --span 1s --seeds 1')
+  expect(row).toMatchObject({ run: '1', runMs: '70' })
+})
