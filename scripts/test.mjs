@@ -1,6 +1,7 @@
 /**
  * `npm test [-- FILTER... JEST_FLAG...]`: installs what is missing, and runs one or both tiers of
- * tests, which test/README.md describes. Prints failures, and then one line with the totals.
+ * tests, which test/README.md describes. Prints failures, then their names, each on a line that starts
+ * with `FAILED`, and last one line with the totals.
  *
  * By default it runs the quick tier. `--slow` selects the slow tier, and `--all` both. `--platform`
  * selects what CI runs on the oldest Node. A filter is a folder under test/ or a pattern for paths;
@@ -11,6 +12,7 @@ import { readdirSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { join, relative } from 'node:path'
 import { install } from './install.mjs'
+import { listFailures } from './jest/failures.mjs'
 import { captureTool, root } from './run.mjs'
 
 /**
@@ -84,19 +86,23 @@ if (selections.length === 0) {
 
 /** @type {Totals} */
 const totals = { passed: 0, failed: 0, skipped: 0 }
+/** @type {string[]} */
+const failureNames = []
 for (const { tier, files } of selections)
   await Promise.all([runTests(tier, files), filters.length === 0 && runStaticChecks(tier)])
 
 if (totals.passed + totals.failed + totals.skipped === 0) {
-  console.error('FAIL no test was run')
+  failureNames.push('no test was run')
   totals.failed++
 }
 
 const skips = totals.skipped > 0 ? `, ${totals.skipped} skipped` : ''
+const summary = [
+  ...failureNames.map((name) => `FAILED ${name}`),
+  `${totals.passed} passed, ${totals.failed} failed${skips}`,
+]
 // Exits explicitly, because Jest runs a single file in this process, where it may leave a handle.
-process.stdout.write(`${totals.passed} passed, ${totals.failed} failed${skips}\n`, () =>
-  process.exit(totals.failed === 0 ? 0 : 1),
-)
+process.stdout.write(`${summary.join('\n')}\n`, () => process.exit(totals.failed === 0 ? 0 : 1))
 
 /** @param {readonly string[]} all the command line: filters first, and then flags for Jest */
 function parseArguments(all) {
@@ -142,14 +148,19 @@ async function runTests(tier, files) {
   argv.maxWorkers ??= availableParallelism() + EXTRA_WORKERS
   const { results } = await runCLI(argv, [root])
 
-  const failed = results.numFailedTests + results.numRuntimeErrorTestSuites
+  const failures = listFailures(results.testResults)
+  if (failures.length === 0 && !results.success) failures.push('Jest, outside any test file')
   totals.passed += results.numPassedTests
-  totals.failed += failed === 0 && !results.success ? 1 : failed
+  totals.failed += failures.length
+  failureNames.push(...failures)
   // Jest counts the tests that a name pattern excludes as skipped.
   if (argv.testNamePattern !== undefined) return
-  for (const { testFilePath, numPendingTests } of results.testResults)
-    if (numPendingTests > 0)
-      console.error(`SKIP ${relative(root, testFilePath)}: ${numPendingTests} skipped`)
+  for (const { testFilePath, numPendingTests } of results.testResults) {
+    if (numPendingTests === 0) continue
+    const skipped = `${relative(root, testFilePath)}: ${numPendingTests} skipped`
+    if (tier.allowsSkips) console.error(`SKIP ${skipped}`)
+    else failureNames.push(skipped)
+  }
   totals[tier.allowsSkips ? 'skipped' : 'failed'] += results.numPendingTests
 }
 
@@ -157,7 +168,10 @@ async function runTests(tier, files) {
 async function runStaticChecks(tier) {
   for (const [name, check] of Object.entries(tier.staticChecks)) {
     const { ok, output } = await check()
-    if (!ok) console.error(`FAIL ${name}\n${output}`)
+    if (!ok) {
+      console.error(`FAIL ${name}\n${output}`)
+      failureNames.push(name)
+    }
     totals[ok ? 'passed' : 'failed']++
   }
 }

@@ -1,5 +1,6 @@
 /** Tests what the reporter of `npm test` prints. */
 import { expect, jest, test } from '@jest/globals'
+import { listFailures } from '../../scripts/jest/failures.mjs'
 import Reporter from '../../scripts/jest/reporter.mjs'
 
 type FileResult = Parameters<Reporter['onTestResult']>[1]
@@ -37,4 +38,17 @@ test('the reporter lists files by their CPU time, the heaviest first', () => {
     { testFilePath: 'c.test.ts', cpuSeconds: 4 },
   )
   expect(output.match(/\w\.test\.ts/g)).toEqual(['b.test.ts', 'c.test.ts', 'a.test.ts'])
+})
+
+test('the summary names each failed test on one line, and a file that fails outside its tests', () => {
+  const testResults = [
+    { status: 'passed', fullName: 'good' },
+    { status: 'failed', fullName: 'two\nlines' },
+  ]
+  expect(
+    listFailures([
+      { testFilePath: 'a.test.ts', testResults },
+      { testFilePath: 'b.test.ts', testResults: [], testExecError: new Error('cannot load') },
+    ]),
+  ).toEqual(['a.test.ts: two lines', expect.stringMatching(/^b\.test\.ts/)])
 })
