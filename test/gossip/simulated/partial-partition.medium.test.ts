@@ -82,10 +82,13 @@ describe('detection of broken links', () => {
     const isLeft = (host: VirtualHost): boolean => hosts.indexOf(host) < 4
     world.network.passes = (from, to) =>
       from === bridge || to === bridge || isLeft(from) === isLeft(to)
-    world.run(60_000)
-    for (const left of hosts.slice(0, 4))
-      for (const right of hosts.slice(4, 8))
-        expect(left.node?.findRelays(right.hostId)).toEqual([bridge.hostId])
+    const listRelays = () =>
+      hosts
+        .slice(0, 4)
+        .flatMap((left) => hosts.slice(4, 8).map((right) => left.node?.findRelays(right.hostId)))
+    // Relays are drawn at random, so the last of the links is found after 20 to 70 s in most runs.
+    world.until(() => !listRelays().includes(undefined), 300_000, 1000)
+    expect(listRelays()).toEqual(Array.from({ length: 16 }, () => [bridge.hostId]))
   })
 
   test('requests for rows are relayed only by members with a key-value store', () => {
