@@ -69,18 +69,22 @@ const scenarios = {
 } satisfies Record<string, Scenario>
 type ScenarioName = keyof typeof scenarios
 
-function run(scenario: Scenario): RunMeasurements {
-  const measuredRun = new MeasuredRun(scenario, 1, { checked: false })
+function run(scenario: Scenario, seed = 1): RunMeasurements {
+  const measuredRun = new MeasuredRun(scenario, seed, { checked: false })
   while (measuredRun.step(1000)) continue
   return measuredRun.measured
 }
 
-const murmurRuns = new Map<ScenarioName, RunMeasurements>()
+const murmurRuns = new Map<string, RunMeasurements>()
 
-function runMurmur(name: ScenarioName): RunMeasurements {
-  const measured = murmurRuns.get(name) ?? run(scenarios[name])
-  murmurRuns.set(name, measured)
+function runMurmur(name: ScenarioName, seed: number): RunMeasurements {
+  const measured = murmurRuns.get(`${name} ${seed}`) ?? run(scenarios[name], seed)
+  murmurRuns.set(`${name} ${seed}`, measured)
   return measured
+}
+
+function listSeeds(count: number): number[] {
+  return Array.from({ length: count }, (_, i) => i + 1)
 }
 
 const SWITCHES: Record<keyof BaselineSwitches, [ScenarioName, 'raises' | 'lowers', MeasureName]> = {
@@ -99,14 +103,19 @@ const SWITCHES: Record<keyof BaselineSwitches, [ScenarioName, 'raises' | 'lowers
   allOrNoConfirmations: ['smallOutage', 'lowers', 'detectionFirstMs'],
 }
 
+/** These have an effect in only about half of the runs, so their mean needs more seeds. */
+const OCCASIONAL_SWITCHES = ['trustsRumors', 'allOrNoConfirmations']
+
 test.each(Object.entries(SWITCHES))(
-  'the switch %s shows in %j',
+  'the switch %s shows in the mean of %j',
   (name, [scenario, effect, measure]) => {
-    const before = runMurmur(scenario).summary[measure] ?? NaN
-    // A run that did not finish counts as the slowest.
-    const after =
-      run({ ...scenarios[scenario], baseline: { [name]: true } }).summary[measure] ?? Infinity
-    expect(effect === 'raises' ? after - before : before - after).toBeGreaterThan(0)
+    const switched = { ...scenarios[scenario], baseline: { [name]: true } }
+    const increase = listSeeds(OCCASIONAL_SWITCHES.includes(name) ? 16 : 5).reduce((sum, seed) => {
+      const before = runMurmur(scenario, seed).summary[measure] ?? NaN
+      // A run that did not finish counts as the slowest.
+      return sum + (run(switched, seed).summary[measure] ?? Infinity) - before
+    }, 0)
+    expect(effect === 'raises' ? increase : -increase).toBeGreaterThan(0)
   },
 )
 
@@ -144,12 +153,17 @@ test('every setting in which plain SWIM differs from murmur has a scenario', () 
   expect(differing.map(([key]) => key).sort()).toEqual(Object.keys(SETTINGS).sort())
 })
 
-test.each(Object.entries(SETTINGS))("SWIM's %s changes the run of the scenario %s", (key, name) => {
-  const scenario = scenarios[name]
-  const value: unknown = Reflect.get(plainSwim, key)
-  const changed = run({ ...scenario, settings: { ...scenario.settings, [key]: value } })
-  expect(changed.traceHash).not.toBe(runMurmur(name).traceHash)
-})
+test.each(Object.entries(SETTINGS))(
+  "SWIM's %s changes some runs of the scenario %s",
+  (key, name) => {
+    const scenario = scenarios[name]
+    const value: unknown = Reflect.get(plainSwim, key)
+    const changed = { ...scenario, settings: { ...scenario.settings, [key]: value } }
+    const differs = (seed: number): boolean =>
+      run(changed, seed).traceHash !== runMurmur(name, seed).traceHash
+    expect(listSeeds(16).some(differs)).toBe(true)
+  },
+)
 
 test('the baselines have all switches, and murmur and its ablations have none', () => {
   for (const variant of protocolVariants) {

@@ -10,6 +10,9 @@ import { getProtocolStyle } from '../../../simulations/laboratory/report/protoco
 import { builtInProtocols } from '../../../simulations/protocols/catalogue.js'
 import { runCli } from '../../../src/cli/run.js'
 import { FakeContext } from '../../cli/fake-context.js'
+import { keepSeeds } from '../../harness/seed-shift.js'
+
+keepSeeds('each published figure is the recording of one run')
 
 /** One figure of each kind that a single run draws. Each takes about a second. */
 const QUICK_FIGURES = ['convergence', 'rolling', 'small']
