@@ -40,8 +40,8 @@ test('a movement waits until a majority of external stores serve its epoch', () 
   const laggingStores = diagnose(getGossipView(world, one), getRingView(one), 0).filter(
     ({ code }) => code === 'store.behind',
   )
-  expect(laggingStores.map(({ evidence }) => evidence)).toEqual(
-    ['n2', 'n3'].map((node) => ({ node, servingEpoch: initialEpoch, epoch: joinEpoch })),
+  expect(new Set(laggingStores.map(({ evidence }) => evidence))).toEqual(
+    new Set(['n2', 'n3'].map((node) => ({ node, servingEpoch: initialEpoch, epoch: joinEpoch }))),
   )
   world.sendCommand(two, { kind: 'served', epoch: joinEpoch })
   expect(world.until(() => getRingView(n4).copies.length > 0, 10_000)).toBeDefined()
