@@ -94,10 +94,14 @@ test('two joiners that die once they are read block the batch until the advice i
   world.run(40_000)
   expect(getRingRecord(n1).moves).toMatchObject([{ stage: 'back' }])
   // The barrier may leave out only one joiner of a range by itself.
-  const { hostId, name } = nth(dead, 1)
-  expect(getRingView(n1).blockedChanges.flatMap(({ steps = [] }) => steps)).toContainEqual(
-    expect.objectContaining({ argv: ['murmur', 'remove', name, '--accept-data-loss'] }),
+  const commands = getRingView(n1)
+    .blockedChanges.flatMap(({ steps = [] }) => steps)
+    .flatMap((step) => (step.do === 'run' ? step.argv.join(' ') : []))
+  const advised = dead.filter(({ name }) =>
+    commands.includes(`murmur remove ${name} --accept-data-loss`),
   )
+  expect(advised).toHaveLength(1)
+  const { hostId } = nth(advised, 0)
 
   submitChange(world, n1, { kind: 'remove', hostIds: [hostId], loseData: true })
   world.run(5000)

@@ -125,6 +125,8 @@ test.each(cases)(
     })
     const mayGrow = (location: string): boolean =>
       HAS_HIGH_LIMIT.test(location) ||
+      // A counter appears when its event first occurs, and the code has a fixed set of them.
+      location === 'Counters.counts' ||
       HAS_ENTRY_PER_DEAD_HOLDER.test(location) ||
       (departure !== 'decommissioned' && HAS_ENTRY_PER_MEMBER.test(location))
     expect(growing).toContain('RecordLog.records[].record.banned')
