@@ -1,12 +1,15 @@
 /**
- * The Helm chart's hook Jobs: node ring.mjs found|shrink PREFIX POD... [--statefulset=BASE64]...
+ * The Helm chart's Jobs: node ring.mjs found|shrink PREFIX POD... [--statefulset=BASE64]...
  *
  * `shrink` runs before an upgrade, against the running agents (RUNNING_API, RUNNING_PODS). It first
  * checks the new SETTINGS, the new StatefulSets, and that the nodes whose pods will be removed can
  * leave. Only then does it decommission those nodes, and pause the rollout of the RACKS.
  *
- * `found` runs afterwards. It rolls the change out one rack at a time, and bootstraps the ring, if
- * there is none, once all pods are up.
+ * `found` with ROLLOUT_ONLY is the rollout Job, which Helm creates together with the StatefulSets. It
+ * rolls the change out one rack at a time, whether or not Helm still waits.
+ *
+ * `found` without it is the hook that runs afterwards. It makes Helm wait for the ROLLOUT_JOB, and
+ * bootstraps the ring, if there is none, once all pods are up.
  */
 import { execFileSync } from 'node:child_process'
 import { existsSync, writeFileSync } from 'node:fs'
@@ -14,7 +17,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
-import { findUpdateError, pauseRollout, rollOutByRack, statefulSets } from './turns.mjs'
+import { RolloutEnded, awaitRolloutJob, findUpdateError, pauseRollout } from './turns.mjs'
+import { readJobState, rollOutByRack, statefulSets } from './turns.mjs'
 
 /**
  * @typedef {{ name: string, hostId: string, liveness: string, state: string, dc: string, rack: string }} Member
@@ -27,9 +31,10 @@ const { values: options, positionals } = parseArgs({
 })
 const [task, prefix = '', ...pods] = positionals
 const { RUNNING_API, RUNNING_PODS = '', RACKS = '', SETTINGS } = process.env
+const { REVISION = Infinity, ROLLOUT_JOB, ROLLOUT_ONLY } = process.env
 const POLL_INTERVAL_MS = 1000
 /** On this exit code, Kubernetes does not retry the Job. See templates/ring.yaml. */
-const REJECTED_EXIT_CODE = 2
+const FINAL_EXIT_CODE = 2
 /** Allows for agents that are restarting. */
 const STATUS_ATTEMPTS = 20
 
@@ -72,9 +77,23 @@ async function fetchStatus(tries) {
   return undefined
 }
 
-async function rollOutAndBootstrap() {
+async function rollOut() {
+  if (ROLLOUT_JOB !== undefined) {
+    console.log(`For the rollout, see \`kubectl logs job/${ROLLOUT_JOB}\`.`)
+    // A rollback can find its Job complete from an earlier run, and Helm does not restart it.
+    if (await awaitRolloutJob(() => readJobState(ROLLOUT_JOB), pause)) return
+  }
   const hasReserve = () => (runCliJson('doctor') ?? { mayFail: 0 }).mayFail !== 0
-  await rollOutByRack(statefulSets(splitWords(RACKS)), { pause, hasReserve })
+  await rollOutByRack(statefulSets(splitWords(RACKS)), {
+    revision: Number(REVISION),
+    pause,
+    hasReserve,
+  })
+}
+
+async function rollOutAndBootstrap() {
+  await rollOut()
+  if (ROLLOUT_ONLY !== undefined) return
   for (;;) {
     const result = await fetchStatus(Infinity)
     if (result?.epoch !== null) return
@@ -221,5 +240,6 @@ try {
 } catch (error) {
   const why = error instanceof Error ? error.message : String(error)
   console.error(error instanceof UpgradeRejected ? `Nothing was changed. ${why}` : why)
-  process.exitCode = error instanceof UpgradeRejected ? REJECTED_EXIT_CODE : 1
+  const isFinal = error instanceof UpgradeRejected || error instanceof RolloutEnded
+  process.exitCode = isFinal ? FINAL_EXIT_CODE : 1
 }

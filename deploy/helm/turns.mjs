@@ -16,10 +16,13 @@ import { text } from 'node:stream/consumers'
  * @property {boolean} isNew whether all existing pods are up to date
  * @property {boolean} isSeen whether the controller has observed the latest spec
  * @property {number} partition pods with a lower ordinal are not updated
+ * @property {number} revision the revision of the Helm release that last applied the StatefulSet
  *
  * @typedef {object} Racks
  * @property {() => Promise<Rack[]>} read lists the racks that exist
  * @property {(name: string, partition: number) => Promise<unknown>} set
+ *
+ * @typedef {'running' | 'complete' | 'failed' | 'absent'} JobState
  */
 
 /**
@@ -28,13 +31,17 @@ import { text } from 'node:stream/consumers'
  */
 const MAX_DEGRADED_RACK_POLLS = 60
 
+/** The rollout must not be retried, which could release racks that a newer upgrade has paused. */
+export class RolloutEnded extends Error {}
+
+const SUPERSEDED = 'Superseded by a newer Helm operation.'
+
 /**
  * Runs `action`, and then pauses the racks whose pods are all ready. If that fails, the racks get
  * their partitions back.
  *
- * A rack with an unready pod is released instead, because the upgrade may be its repair. With
- * `--wait`, Helm starts the Job that releases the other racks only once every pod is ready. Pods
- * that the upgrade removes need not be ready: an earlier attempt may have decommissioned them.
+ * A rack with an unready pod is released instead, because the upgrade may be its repair. Pods that
+ * the upgrade removes need not be ready: an earlier attempt may have decommissioned them.
  *
  * @param {Racks} racks
  * @param {readonly string[]} pods the names of all pods after the upgrade
@@ -58,13 +65,21 @@ export async function pauseRollout(racks, pods, action) {
 
 /**
  * @param {Racks} racks
- * @param {{ pause: () => Promise<unknown>, hasReserve: () => boolean, say?: (text: string) => void
- *   }} ring
- *   `hasReserve`: whether the ring tolerates the loss of any one more node
+ * @param {object} options
+ * @param {number} options.revision the revision of the Helm release to roll out
+ * @param {() => Promise<unknown>} options.pause
+ * @param {() => boolean} options.hasReserve whether the ring tolerates the loss of any one more node
+ * @param {(text: string) => void} [options.say]
+ * @throws {RolloutEnded} if a newer Helm operation has taken over
  */
-export async function rollOutByRack(racks, { pause, hasReserve, say = console.log }) {
-  let first = await racks.read()
-  for (; first.some(({ isSeen }) => !isSeen); first = await racks.read()) await pause()
+export async function rollOutByRack(racks, { revision, pause, hasReserve, say = console.log }) {
+  const read = async () => {
+    const all = await racks.read()
+    if (all.some((rack) => rack.revision > revision)) throw new RolloutEnded(SUPERSEDED)
+    return all
+  }
+  let first = await read()
+  for (; first.some(({ isSeen }) => !isSeen); first = await read()) await pause()
   const degraded = first.filter(({ ready, wanted }) => ready < wanted).map(({ name }) => name)
   /** @type {string[]} */
   const released = []
@@ -74,9 +89,8 @@ export async function rollOutByRack(racks, { pause, hasReserve, say = console.lo
   }
   const waitFor = async (/** @type {readonly string[]} */ names) => {
     for (let pauses = 0; ; pauses++) {
-      const now = (await racks.read()).filter(({ name }) => names.includes(name))
-      if (now.some(({ partition }) => partition > 0))
-        throw new Error('Superseded by a newer Helm operation.')
+      const now = (await read()).filter(({ name }) => names.includes(name))
+      if (now.some(({ partition }) => partition > 0)) throw new RolloutEnded(SUPERSEDED)
       const open = now
         .filter((rack) => !rack.isNew || rack.ready < rack.wanted)
         .map(({ name }) => name)
@@ -106,6 +120,37 @@ export async function rollOutByRack(racks, { pause, hasReserve, say = console.lo
 }
 
 /**
+ * Waits for a Job that is rolling out the racks, because two rollouts would not take turns.
+ *
+ * @param {() => Promise<JobState>} readState
+ * @param {() => Promise<unknown>} pause
+ * @returns {Promise<boolean>} false if the Job was not running, and so has left the racks to the caller
+ * @throws {RolloutEnded} if the Job fails or is deleted
+ */
+export async function awaitRolloutJob(readState, pause) {
+  let state = await readState()
+  if (state !== 'running') return false
+  for (; state === 'running'; state = await readState()) await pause()
+  if (state !== 'complete') throw new RolloutEnded(`The rollout Job is ${state}.`)
+  return true
+}
+
+/**
+ * @param {string} name a Job in this pod's namespace
+ * @returns {Promise<JobState>}
+ */
+export async function readJobState(name) {
+  const job = await callApi('GET', 'batch', `jobs/${name}`)
+  if (job === undefined) return 'absent'
+  /** @type {{ type: string, status: string }[]} */
+  const conditions = job.status.conditions ?? []
+  const has = (/** @type {string} */ wanted) =>
+    conditions.some(({ type, status }) => type === wanted && status === 'True')
+  if (has('Complete')) return 'complete'
+  return has('Failed') ? 'failed' : 'running'
+}
+
+/**
  * Accesses the named StatefulSets in this pod's namespace.
  *
  * @param {readonly string[]} names
@@ -114,7 +159,9 @@ export async function rollOutByRack(racks, { pause, hasReserve, say = console.lo
 export function statefulSets(names) {
   return {
     read: async () => {
-      const all = await Promise.all(names.map((name) => callStatefulSetApi('GET', name)))
+      const all = await Promise.all(
+        names.map((name) => callApi('GET', 'apps', `statefulsets/${name}`)),
+      )
       return all.flatMap((found) => {
         if (found === undefined) return []
         const { metadata, spec, status } = found
@@ -126,11 +173,12 @@ export function statefulSets(names) {
           isNew: (status.updatedReplicas ?? 0) >= Math.min(spec.replicas, status.replicas),
           isSeen: status.observedGeneration >= metadata.generation,
           partition: spec.updateStrategy.rollingUpdate?.partition ?? 0,
+          revision: Number(metadata.annotations?.['murmur/revision'] ?? 0),
         }
       })
     },
     set: (name, partition) =>
-      callStatefulSetApi('PATCH', name, {
+      callApi('PATCH', 'apps', `statefulsets/${name}`, {
         spec: { updateStrategy: { rollingUpdate: { partition } } },
       }),
   }
@@ -147,7 +195,7 @@ class InvalidObject extends Error {}
  */
 export async function findUpdateError({ metadata, spec }) {
   try {
-    await callStatefulSetApi('PATCH', `${metadata.name}?dryRun=All`, { spec })
+    await callApi('PATCH', 'apps', `statefulsets/${metadata.name}?dryRun=All`, { spec })
     return undefined
   } catch (error) {
     if (error instanceof InvalidObject) return error.message
@@ -157,11 +205,12 @@ export async function findUpdateError({ metadata, spec }) {
 
 /**
  * @param {'GET' | 'PATCH'} method
- * @param {string} name may be followed by a query
+ * @param {'apps' | 'batch'} group
+ * @param {string} path the object's resource and name, which may be followed by a query
  * @param {object} [change]
- * @returns {Promise<any>} the StatefulSet, or undefined if it does not exist
+ * @returns {Promise<any>} the object, or undefined if it does not exist
  */
-async function callStatefulSetApi(method, name, change) {
+async function callApi(method, group, path, change) {
   // Read on every call, because Kubernetes rotates the token while the pod runs.
   const readServiceAccountFile = (/** @type {string} */ file) =>
     readFileSync(`/var/run/secrets/kubernetes.io/serviceaccount/${file}`, 'utf8')
@@ -169,7 +218,7 @@ async function callStatefulSetApi(method, name, change) {
     method,
     host: process.env['KUBERNETES_SERVICE_HOST'],
     port: process.env['KUBERNETES_SERVICE_PORT'],
-    path: `/apis/apps/v1/namespaces/${readServiceAccountFile('namespace')}/statefulsets/${name}`,
+    path: `/apis/${group}/v1/namespaces/${readServiceAccountFile('namespace')}/${path}`,
     headers: {
       authorization: `Bearer ${readServiceAccountFile('token')}`,
       'content-type': 'application/merge-patch+json',

@@ -21,7 +21,7 @@ racks:
   - { name: r1, replicas: 2, nodeSelector: {} }
   - { name: r2, replicas: 2, nodeSelector: {} }
   - { name: r3, replicas: 1, nodeSelector: {} }
-# Tolerations of all pods, including the hook Jobs.
+# Tolerations of all pods, including those of the Jobs.
 tolerations: []
 # Annotations of the agent pods.
 podAnnotations: {}
@@ -50,6 +50,6 @@ resources:
 # Deprecated name of stopTimeout. It applies if stopTimeout is not set.
 patience: 600
 
-# Upgrade one rack at a time while Helm waits. The chart then creates Roles that let its Jobs patch its StatefulSets.
+# Upgrade one rack at a time. The chart then creates Roles that let its Jobs patch its StatefulSets.
 # If false, all racks start upgrading at once, and only the wait set by `stopTimeout` keeps pods from stopping together.
 inTurn: true

@@ -115,7 +115,7 @@ wrong() {
     before=$(pods | grep -v a-1)
     # The timeout exceeds the longest time that a pod waits before it stops.
     ! upgrade 'a=2 b=1' --set resources.requests.cpu=500 --timeout 100s && [ "$(pods | grep -v a-1)" = "$before" ] &&
-      run_in_cluster "$(doc_command docs/kubernetes.md 'kubectl logs job/orders-found')" | grep 'Waiting until all pods of orders-a'
+      run_in_cluster "$(doc_command docs/kubernetes.md 'kubectl logs --selector')" | grep 'Waiting until all pods of orders-a'
   }
   check 'the rollout halts at a pod that cannot start, and no request fails' no_request_fails rollout_halts
   repair_rollout() { upgrade 'a=2 b=1' && ready 120 && status_shows '3 up; settled'; }

@@ -3,7 +3,9 @@
  * Kubernetes.
  */
 import { expect, test } from '@jest/globals'
-import { pauseRollout, rollOutByRack, type Rack } from '../../deploy/helm/turns.mjs'
+import { RolloutEnded, awaitRolloutJob, pauseRollout } from '../../deploy/helm/turns.mjs'
+import { rollOutByRack, type JobState, type Rack } from '../../deploy/helm/turns.mjs'
+import { assertDefined } from '../../src/base/assert.js'
 import { errorMessage } from '../../src/base/error-details.js'
 
 /** The pods after each upgrade. */
@@ -18,7 +20,7 @@ async function simulateRollout({
   ready,
   stuck = '',
   toleratesAnotherFailure = false,
-  helmWaits = false,
+  supersededAt = Infinity,
   pausedBefore = '',
 }: RolloutSetup) {
   const rackStates = Object.entries(ready).map(([name, count]): Rack => {
@@ -28,6 +30,7 @@ async function simulateRollout({
       ready: count,
       isNew: false,
       isSeen: true,
+      revision: 1,
       partition: pausedBefore.includes(name) ? 2 : 0,
     }
   })
@@ -49,17 +52,19 @@ async function simulateRollout({
     for (const rack of updatable)
       if (stuck.includes(rack.name)) rack.ready = Math.min(rack.ready, 1)
       else Object.assign(rack, { isNew: true, ready: 2 })
+    if (pauses === supersededAt) for (const rack of rackStates) Object.assign(rack, { revision: 2 })
     return ++pauses < 500 ? Promise.resolve() : Promise.reject(new Error('waits'))
   }
   const upgrade = async (): Promise<void> => {
     await pauseRollout(racks, PODS, () => undefined)
-    if (helmWaits) while (rackStates.some((rack) => rack.ready < rack.wanted)) await pause()
     const hasReserve = (): boolean => toleratesAnotherFailure
-    await rollOutByRack(racks, { pause, hasReserve, say: () => undefined })
+    await rollOutByRack(racks, { revision: 1, pause, hasReserve, say: () => undefined })
+    // Kubernetes also updates the racks that the Job does not wait for.
+    await pause()
   }
   const outcome = await upgrade().then(
     () => 'done',
-    (error: unknown) => errorMessage(error),
+    (error: unknown) => (error instanceof RolloutEnded ? 'ended' : errorMessage(error)),
   )
   return [...started, outcome].join(' ')
 }
@@ -70,8 +75,8 @@ interface RolloutSetup {
   /** The racks whose new pods never become ready, one letter each. */
   readonly stuck?: string
   readonly toleratesAnotherFailure?: boolean
-  /** Whether the second Job starts only once all pods are ready, as with `--wait`. */
-  readonly helmWaits?: boolean
+  /** The number of sleeps after which Helm applies a later revision. */
+  readonly supersededAt?: number
   /** The racks that an earlier upgrade has left paused. */
   readonly pausedBefore?: string
 }
@@ -101,18 +106,23 @@ test.each<[string, RolloutSetup, string]>([
     { ready: { a: 2, b: 2, c: 0 }, stuck: 'c' },
     'c waits',
   ],
+  [
+    'a later revision ends the rollout, although the rack that it awaits is then ready',
+    { ready: { a: 2, b: 1, c: 2 }, supersededAt: 0 },
+    'b ended',
+  ],
 ])('rollout: %s', async (_, input, expectedOrder) => {
   expect(await simulateRollout(input)).toBe(expectedOrder)
 })
 
-test('with --wait, an upgrade repairs any unready pods, and the intact racks then take turns', async () => {
+test('an upgrade repairs any unready pods, and the intact racks then take turns', async () => {
   for (const pausedBefore of ['', 'abc'])
     for (let i = 0; i < 3 ** 3; i++) {
       const ready = { a: i % 3, b: Math.floor(i / 3) % 3, c: Math.floor(i / 9) }
       const list = (isIntact: boolean): string[] =>
         Object.entries(ready).flatMap(([name, count]) => ((count === 2) === isIntact ? name : []))
       const expected = [list(false).join(''), ...list(true), 'done'].join(' ').trim()
-      const order = await simulateRollout({ ready, helmWaits: true, pausedBefore })
+      const order = await simulateRollout({ ready, pausedBefore })
       expect({ ready, order }).toEqual({ ready, order: expected })
     }
 })
@@ -122,7 +132,7 @@ test.each([
   ['a rack that shrinks is released if a pod that it keeps is unready', 3, 1, 0],
   ['a rack that grows is paused', 1, 1, 1],
 ])('%s', async (_, wanted, ready, expectedPartition) => {
-  const rack = { name: 'a', wanted, ready, isNew: true, isSeen: true, partition: 0 }
+  const rack = { name: 'a', wanted, ready, isNew: true, isSeen: true, revision: 1, partition: 0 }
   const partitions: number[] = []
   const racks = {
     read: () => Promise.resolve([rack]),
@@ -133,7 +143,15 @@ test.each([
 })
 
 test('no rack is paused while nodes are decommissioned', async () => {
-  const rack = { name: 'a', wanted: 2, ready: 2, isNew: true, isSeen: true, partition: 0 }
+  const rack = {
+    name: 'a',
+    wanted: 2,
+    ready: 2,
+    isNew: true,
+    isSeen: true,
+    revision: 1,
+    partition: 0,
+  }
   const steps: string[] = []
   const racks = {
     read: () => Promise.resolve([rack]),
@@ -152,7 +170,7 @@ test.each(['a', 'b', 'c', 'the action'])(
       if (step === failsAt) throw new Error(step)
     }
     const states = [...partitions].map(([name, partition]): Rack => {
-      return { name, wanted: 2, ready: 2, isNew: true, isSeen: true, partition }
+      return { name, wanted: 2, ready: 2, isNew: true, isSeen: true, revision: 1, partition }
     })
     const racks = {
       read: () => Promise.resolve(states),
@@ -164,3 +182,19 @@ test.each(['a', 'b', 'c', 'the action'])(
     expect(Object.fromEntries(partitions)).toEqual(before)
   },
 )
+
+test.each<[readonly JobState[], boolean | 'ended']>([
+  [['running', 'running', 'complete'], true],
+  [['running', 'failed'], 'ended'],
+  [['running', 'absent'], 'ended'],
+  [['complete'], false],
+  [['failed'], false],
+  [['absent'], false],
+])('waiting for a rollout Job whose states are %j gives %s', async (states, expected) => {
+  const remaining = [...states]
+  const readState = () => Promise.resolve(assertDefined(remaining.shift(), 'a state'))
+  const outcome = await awaitRolloutJob(readState, () => Promise.resolve()).catch(
+    (error: unknown) => (error instanceof RolloutEnded ? 'ended' : error),
+  )
+  expect({ outcome, remaining }).toEqual({ outcome: expected, remaining: [] })
+})

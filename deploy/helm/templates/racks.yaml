@@ -11,6 +11,8 @@ metadata:
   labels: &labels
     {{- include "murmur.labels" $ | nindent 4 }}
     murmur/rack: {{ $rack.name }}
+  # Ends the rollout Job of an earlier revision.
+  annotations: { murmur/revision: {{ quote $.Release.Revision }} }
 spec:
   serviceName: {{ $.Release.Name }}
   replicas: {{ $rack.replicas }}

@@ -3,13 +3,17 @@
 {{- if $pods }}
 {{- /* With --reuse-values, a release of an older chart has no inTurn value. */}}
 {{- $inTurn := and (gt (len .Values.racks) 1) (ne (toString .Values.inTurn) "false") }}
+{{- /* A Job runs once and cannot change, so each revision has its own. The hash is for `helm template`, whose revision is always 1. */}}
+{{- $hash := list .Release.Name .Chart.Version .Values | toJson | sha256sum | trunc 6 }}
+{{- $rolloutJob := printf "%s-rollout-%d-%s" (trunc 40 .Release.Name | trimSuffix ".") .Release.Revision $hash }}
 {{- $sets := list }}
 {{- range .Values.racks }}
   {{- $sets = append $sets (printf "%s-%s" $.Release.Name .name) }}
 {{- end }}
-{{- range $task, $when := dict "found" "post-install,post-upgrade,post-rollback" "shrink" "pre-upgrade,pre-rollback" }}
-{{- $name := printf "%s-%s" $.Release.Name $task }}
+{{- $hooks := dict "found" "post-install,post-upgrade,post-rollback" "shrink" "pre-upgrade,pre-rollback" }}
 {{- if $inTurn }}
+{{- range $task, $when := $hooks }}
+{{- $name := printf "%s-%s" $.Release.Name $task }}
 {{- range $kind := list "ServiceAccount" "Role" "RoleBinding" }}
 ---
 apiVersion: {{ ternary "v1" "rbac.authorization.k8s.io/v1" (eq $kind "ServiceAccount") }}
@@ -17,7 +21,7 @@ kind: {{ $kind }}
 metadata:
   name: {{ $name }}
   labels: {{- include "murmur.labels" $ | nindent 4 }}
-  {{- /* The found Job's RBAC objects are not hooks, because that Job continues after Helm times out. */}}
+  {{- /* The other RBAC objects are not hooks, because their Jobs continue after Helm has given up. */}}
   {{- if eq $task "shrink" }}
   annotations:
     helm.sh/hook: {{ $when }}
@@ -27,27 +31,46 @@ metadata:
 {{- if eq $kind "Role" }}
 rules:
   - { apiGroups: [apps], resources: [statefulsets], resourceNames: {{ toJson $sets }}, verbs: [get, patch] }
+  {{- if eq $task "found" }}
+  - { apiGroups: [batch], resources: [jobs], resourceNames: [{{ quote $rolloutJob }}], verbs: [get] }
+  {{- end }}
 {{- else if eq $kind "RoleBinding" }}
 roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }} }
 subjects: [{ kind: ServiceAccount, name: {{ $name }}, namespace: {{ quote $.Release.Namespace }} }]
 {{- end }}
 {{- end }}
 {{- end }}
+{{- end }}
+{{- /* The rollout Job is not a hook, because Helm skips the later hooks if its --wait fails. */}}
+{{- range $job := concat (list "found" "shrink") (ternary (list "rollout") (list) $inTurn) }}
+{{- /* The script of an older image would take an unknown task for shrink. */}}
+{{- $task := ternary "found" $job (eq $job "rollout") }}
+{{- $name := printf "%s-%s" $.Release.Name $task }}
 ---
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: {{ $name }}
+  name: {{ ternary $rolloutJob $name (eq $job "rollout") }}
   labels: {{- include "murmur.labels" $ | nindent 4 }}
+  {{- with get $hooks $job }}
   annotations:
-    helm.sh/hook: {{ $when }}
+    helm.sh/hook: {{ . }}
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
     helm.sh/hook-output-log-policy: hook-failed
+  {{- end }}
 spec:
+  {{- if eq $job "rollout" }}
+  # Helm does not delete the resources that only a failed revision has.
+  ttlSecondsAfterFinished: 86400
+  {{- end }}
   backoffLimit: 1
-  # Do not retry a rejected upgrade.
+  # Do not retry an upgrade that was rejected or superseded.
   podFailurePolicy: { rules: [{ action: FailJob, onExitCodes: { operator: In, values: [2] } }] }
   template:
+    {{- if eq $job "rollout" }}
+    metadata:
+      labels: { murmur/rollout: {{ quote $.Release.Name }} }
+    {{- end }}
     spec:
       # Keep a failed pod, so that its log can be read.
       restartPolicy: Never
@@ -74,6 +97,12 @@ spec:
             {{- include "murmur.clientEnv" $ | nindent 12 }}
             {{- if $inTurn }}
             - { name: RACKS, value: {{ join " " $sets | quote }} }
+            - { name: REVISION, value: {{ quote $.Release.Revision }} }
+            {{- if eq $job "rollout" }}
+            - { name: ROLLOUT_ONLY, value: 'true' }
+            {{- else if eq $job "found" }}
+            - { name: ROLLOUT_JOB, value: {{ quote $rolloutJob }} }
+            {{- end }}
             {{- end }}
             {{- if eq $task "shrink" }}
             - { name: TMPDIR, value: /dev/shm }

@@ -1,6 +1,6 @@
 /**
  * Stands in for the kubelets of all hosts, and for a storage driver. It runs each scheduled pod in
- * a `PodSandbox`, reports its readiness and exit code, and calls its preStop hook.
+ * a `PodSandbox`, reports its readiness, crash loops and exit code, and calls its preStop hook.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { assertDefined } from '../../../src/base/assert.js'
@@ -117,10 +117,8 @@ class PodWorker {
     const exitCode = await this.runContainers(deleted)
     this.isFinished = true
     this.sandbox.disconnect()
-    const { name, image } = this.container
-    await this.updateStatus({
-      phase: exitCode === 0 ? 'Succeeded' : 'Failed',
-      containerStatuses: [{ name, image, state: { terminated: { exitCode } } }],
+    await this.reportContainer(exitCode === 0 ? 'Succeeded' : 'Failed', {
+      terminated: { exitCode },
     })
     await deleted
     const { uid, name: podName } = this.pod.metadata
@@ -133,7 +131,7 @@ class PodWorker {
     return this.sandbox.start(this.container, command).exit
   }
 
-  /** Ends the main container at once and for good, like the loss of its host. */
+  /** Ends the main container at once and for good. The pod stays in `CrashLoopBackOff`. */
   async kill(): Promise<void> {
     this.isLost = true
     this.main?.kill('SIGKILL')
@@ -163,15 +161,16 @@ class PodWorker {
       if (exitCode !== 0) throw new Error(`an init container failed: ${this.logs.at(-1)}`)
     }
     let exitCode = 0
-    while (!this.deletion.signal.aborted) {
+    while (!this.isTerminating()) {
       this.main = this.sandbox.start(this.container)
       const exit = this.waitAndLog(this.container.name, this.main).finally(
         () => (this.main = undefined),
       )
-      await this.updateStatus({ phase: 'Running', podIP: this.sandbox.address })
+      await this.reportContainer('Running', { running: {} })
       await this.probeUntilExit(exit)
       exitCode = await exit
-      if (this.pod.spec.restartPolicy === 'Never') break
+      if (this.pod.spec.restartPolicy === 'Never' || this.isTerminating()) break
+      await this.reportContainer('Running', { waiting: { reason: 'CrashLoopBackOff' } })
       await Promise.race([sleep(RESTART_BACKOFF_MS), deleted])
       if (this.isLost) await deleted
     }
@@ -200,12 +199,22 @@ class PodWorker {
     await this.setReady(false)
   }
 
+  private isTerminating(): boolean {
+    return this.deletion.signal.aborted
+  }
+
   private async setReady(isReady: boolean): Promise<void> {
     if (isReady === this.isReady) return
     this.isReady = isReady
     const lastTransitionTime = new Date().toISOString()
     const status = isReady ? 'True' : 'False'
     await this.updateStatus({ conditions: [{ type: 'Ready', status, lastTransitionTime }] })
+  }
+
+  private async reportContainer(phase: string, state: object): Promise<void> {
+    const { name, image } = this.container
+    const containerStatuses = [{ name, image, state }]
+    await this.updateStatus({ phase, podIP: this.sandbox.address, containerStatuses })
   }
 
   private async updateStatus(status: object): Promise<void> {

@@ -138,11 +138,19 @@ function assertRacksShareNoZone(): void {
     )
 }
 
+interface RolloutOptions {
+  readonly maxUnavailable?: number
+  /** What the operator does after the restarts. */
+  readonly finish?: () => Promise<void>
+}
+
 /**
  * Runs a command that restarts all pods, and checks that they take turns and keep their identity.
- * @param finish what the operator does after the restarts
  */
-async function rollOut(command: () => Promise<void>, finish?: () => Promise<void>): Promise<void> {
+async function rollOut(
+  command: () => Promise<void>,
+  { maxUnavailable = 1, finish }: RolloutOptions = {},
+): Promise<void> {
   const hostIds = await listHostIds()
   const oldPods = kubelet.pods
   let fewestServing = Infinity
@@ -150,7 +158,7 @@ async function rollOut(command: () => Promise<void>, finish?: () => Promise<void
     fewestServing = Math.min(fewestServing, kubelet.pods.filter((it) => it.isServing).length)
   }, 50)
   await command().finally(() => clearInterval(sampler))
-  assert.equal(fewestServing, oldPods.length - 1)
+  assert.equal(fewestServing, oldPods.length - maxUnavailable)
   assert.ok(oldPods.every(({ isFinished }) => isFinished))
   await finish?.()
   await waitUntilHealthy()
@@ -204,7 +212,7 @@ async function scheduleTrialOnOneHost(): Promise<void> {
   await waitUntilEqual(
     async () => {
       await provisionVolumes('trial')
-      const pods = await listObjects<Pod>('/api/v1/namespaces/trial/pods')
+      const pods = await listObjects<Pod>('/api/v1/namespaces/trial/pods?labelSelector=murmur/rack')
       return pods.map(({ metadata, spec }) => `${metadata.name} on ${spec.nodeName}`)
     },
     ['r1-0', 'r1-1', 'r2-0', 'r2-1', 'r3-0'].map((pod) => `trial-${pod} on trial`),
@@ -226,7 +234,7 @@ async function installPreviousRelease(): Promise<void> {
 async function upgradeUnderMemoryQuota(): Promise<void> {
   await runScript('kubectl create quota memory --hard requests.memory=100Gi,limits.memory=100Gi')
   await runScript('kubectl wait quota memory --for jsonpath={.status.used} --timeout 5m')
-  await rollOut(() => upgrade('--set image=current'), raiseFeatureLevel)
+  await rollOut(() => upgrade('--set image=current'), { finish: raiseFeatureLevel })
 }
 
 /** Follows the doctor's advice, if this build has a level above that of the previous release. */
@@ -267,17 +275,31 @@ async function rejectUnsafeUpgrades(): Promise<void> {
   }
 }
 
-/** The pod stays unready until it is replaced, and Helm waits for it before the second Job. */
-async function repairPodByChangingSetting(): Promise<void> {
-  await rollOut(async () => {
-    await kubelet.getPod('orders-b-0').kill()
-    await waitUntilEqual(async () => {
-      const sets = await listObjects<StatefulSet>(STATEFUL_SETS)
-      return sets.map(({ status }) => status.readyReplicas ?? 0)
-    }, [1, 0, 1])
-    await upgrade('--set settings.cleanupDelay=1000 --wait')
-  })
+/**
+ * Kubernetes replaces the healthy orders-b-1 first, so Helm's `--wait` sees the crash loop, gives
+ * up, and runs no further hook.
+ */
+async function repairCrashLoopByChangingSetting(): Promise<void> {
+  const change = '--set settings.cleanupDelay=1000 --wait'
+  const oldPods = kubelet.pods
+  await rollOut(
+    async () => {
+      await kubelet.getPod('orders-b-0').kill()
+      await waitUntilEqual(async () => {
+        const sets = await listObjects<StatefulSet>(STATEFUL_SETS)
+        return sets.map(({ status }) => status.readyReplicas ?? 0)
+      }, [2, 1, 2])
+      await upgrade(change, 1)
+      for (const pod of oldPods)
+        await until(() => pod.isFinished || sleep(OBSERVATION_PAUSE_MS, false))
+    },
+    { maxUnavailable: 2 },
+  )
   assert.equal(await readCleanupDelay(), '1000')
+  // As the manual advises, because `--reuse-values` ignores a failed revision.
+  const newPods = kubelet.pods
+  await upgrade(change)
+  assert.ok(newPods.every(({ isServing }) => isServing))
 }
 
 async function scaleUp(): Promise<void> {
@@ -323,7 +345,9 @@ async function uninstall(): Promise<void> {
   await until(() => kubelet.pods.every(({ isServing }) => !isServing))
   // As the manual advises, because it is never safe for all pods to stop.
   await Promise.all(kubelet.pods.map((pod) => pod.exec(['murmur', 'drain'])))
-  await waitUntilEqual(async () => (await listObjects<Pod>(`${NAMESPACE}/pods`)).length, 0)
+  // The finished Job of the failed revision remains until its time to live has passed.
+  const path = `${NAMESPACE}/pods?fieldSelector=status.phase!=Succeeded`
+  await waitUntilEqual(async () => (await listObjects<Pod>(path)).length, 0)
   assert.equal((await listObjects(`${NAMESPACE}/persistentvolumeclaims`)).length, 6)
 }
 
@@ -340,8 +364,8 @@ try {
   for (const step of [
     installPreviousRelease,
     upgradeUnderMemoryQuota,
-    repairPodByChangingSetting,
     scaleUp,
+    repairCrashLoopByChangingSetting,
     rejectUnsafeUpgrades,
     scaleDown,
     loseVolume,
