@@ -21,8 +21,8 @@ import { nth, findEvents } from '../../gossip/simulated/cluster-helpers.js'
  * Creates a ring in which a join is blocked because n3 is down and holds the only replica of some
  * ranges.
  */
-function createBlockedJoin() {
-  const { world, hosts } = bootstrapCluster(3, { seed: 1 })
+function createBlockedJoin(seed = 1) {
+  const { world, hosts } = bootstrapCluster(3, { seed })
   createShopKeyspace(world, hosts, 1)
   const n1 = nth(hosts, 0)
   const n3 = nth(hosts, 2)
@@ -34,12 +34,25 @@ function createBlockedJoin() {
   return { world, n1, n3, joiningNode }
 }
 
-test('a joining node with a rolled-back disk is advised to start over, and joins with an empty disk', () => {
-  const { world, n1, n3, joiningNode } = createBlockedJoin()
+/**
+ * Restarts a joining node without its ring record. It may fetch the record again before a peer reports
+ * the rollback. It has lost no vote, so it must then join, and the next seed is tried.
+ */
+function createDetectedRollback(seed = 1): ReturnType<typeof createBlockedJoin> {
+  const blocked = createBlockedJoin(seed)
+  const { world, n1, n3, joiningNode } = blocked
   world.crash(joiningNode)
   joiningNode.disk.delete(ringKeys.record)
   for (const host of [joiningNode, n3]) world.start(host, world.seedsOf(host))
   world.run(10_000)
+  const hasJoined = getRingRecord(n1).members.some(({ hostId }) => hostId === joiningNode.hostId)
+  if (!hasJoined || seed === 10) return blocked
+  expect(findEvents(world, 'ring.muted')).toEqual([])
+  return createDetectedRollback(seed + 1)
+}
+
+test('a joining node whose rolled-back disk is detected is advised to start over, and joins with an empty disk', () => {
+  const { world, n1, joiningNode } = createDetectedRollback()
   expect(findEvents(world, 'ring.muted').map(({ by }) => by)).toEqual(['n4'])
   expect(findEvents(world, 'ring.refused').map(({ event }) => event)).toMatchObject([
     { wish: 'join', steps: [{ do: 'stop', node: 'n4' }, { do: 'join' }] },
