@@ -3,7 +3,8 @@
  * show the descriptions, see `schema.ts`.
  */
 import * as v from 'valibot'
-import { DURATION_PATTERN, parseQuantity, PERCENT_PATTERN } from '../units.js'
+import { parseQuantity } from '../../src/base/quantity.js'
+import { QUANTITY_PATTERNS } from '../units.js'
 
 export const name = v.pipe(
   v.string('must be a name'),
@@ -24,16 +25,24 @@ export const names = v.pipe(
 
 const MAX_DURATION_MS = 30 * 86_400_000
 
-/** A number of milliseconds, or a string with a unit. It may be negative. */
-export const signedSpan = v.union(
-  [
-    v.number(),
-    v.pipe(
-      v.string(),
-      v.regex(DURATION_PATTERN),
-      v.transform((text) => parseQuantity(text, 'ms') ?? 0),
-    ),
-  ],
+/** A number of this unit, or a string with any unit of its kind. The metadata names the unit. */
+function quantity(
+  unit: keyof typeof QUANTITY_PATTERNS,
+  message: string,
+  number: v.GenericSchema<number> = v.number(),
+) {
+  const text = v.pipe(
+    v.string(),
+    v.regex(QUANTITY_PATTERNS[unit], message),
+    v.transform((written) => parseQuantity(written, unit) ?? NaN),
+    number,
+  )
+  return v.pipe(v.union([number, text], message), v.metadata({ unit }))
+}
+
+/** It may be negative. */
+export const signedSpan = quantity(
+  'ms',
   'must be a duration: a number of milliseconds, or a string such as 250 ms, 20 s, 1.5 min',
 )
 
@@ -45,17 +54,16 @@ export const span = v.pipe(
 
 const SHARE_MESSAGE = 'must be a fraction from 0 to 1, or a percentage such as 30%'
 
-export const share = v.union(
-  [
-    v.pipe(v.number(), v.minValue(0, SHARE_MESSAGE), v.maxValue(1, SHARE_MESSAGE)),
-    v.pipe(
-      v.string(),
-      v.regex(PERCENT_PATTERN, SHARE_MESSAGE),
-      v.transform((text) => (parseQuantity(text, '%') ?? 0) / 100),
-      v.maxValue(1, SHARE_MESSAGE),
-    ),
-  ],
+export const share = quantity(
+  'fraction',
   SHARE_MESSAGE,
+  v.pipe(v.number(), v.minValue(0, SHARE_MESSAGE), v.maxValue(1, SHARE_MESSAGE)),
+)
+
+const bandwidth = quantity(
+  'B/s',
+  'must be a number of bytes per second, or a string such as 50 kB/s, 1 MiB/s',
+  v.pipe(v.number(), v.minValue(1, 'must be at least 1')),
 )
 export const factor = v.pipe(v.number('must be a number'), v.minValue(0, 'cannot be negative'))
 export const rate = v.pipe(factor, v.minValue(0.01, 'must be at least 0.01'), v.maxValue(100))
@@ -133,7 +141,7 @@ export const link = v.strictObject({
   lateMax: v.exactOptional(span),
   capacity: v.exactOptional(
     v.pipe(
-      v.nullable(v.pipe(v.number(), v.minValue(1, 'must be at least 1'))),
+      v.nullable(bandwidth),
       v.description('Bandwidth of each sender in bytes per second; null for no limit.'),
     ),
   ),

@@ -1,9 +1,10 @@
 /** The options and settings of an experiment, as its outputs name them and print their values. */
+import { parseQuantity } from '../../src/base/quantity.js'
 import type { SettingDeclarations } from '../../src/base/settings.js'
 import { gossipSettings } from '../../src/gossip/settings.js'
 import { namedScenarios } from '../scenarios/catalogue.js'
 import { linkOptions } from '../scenarios/link-options.js'
-import { findUnit, formatQuantity, parseQuantity } from '../units.js'
+import { findUnit, formatQuantity } from '../units.js'
 
 /** An option has the same unit in every scenario that has it. */
 const DECLARATIONS: SettingDeclarations = {

@@ -12,7 +12,7 @@ import {
   type Setting,
 } from '../../src/base/settings.js'
 import { gossipSettings } from '../../src/gossip/settings.js'
-import { DURATION_PATTERN } from '../units.js'
+import { QUANTITY_PATTERNS } from '../units.js'
 import { GOSSIP_ALIASES } from './deprecated-names.js'
 import {
   NODE_FORMS,
@@ -122,7 +122,7 @@ function toSettingSchema(setting: Setting): object {
       const type = setting.fraction === true ? 'number' : 'integer'
       const forms =
         setting.unit === 'ms'
-          ? { type: [type, 'string'], pattern: DURATION_PATTERN.source }
+          ? { type: [type, 'string'], pattern: QUANTITY_PATTERNS.ms.source }
           : { type }
       return { ...common, ...forms, minimum: setting.min, maximum: setting.max }
     }

@@ -3,6 +3,7 @@
  */
 import { InvalidArgumentError, Option, type Command } from 'commander'
 import { escapeText } from '../../src/base/escape-text.js'
+import { parseQuantity } from '../../src/base/quantity.js'
 import type { TranscriptFilter } from '../transcript.js'
 
 export interface ShowOptions {
@@ -46,8 +47,9 @@ export function formatTranscript(lines: readonly string[]): string {
 }
 
 function parseTimeRange(text: string): NonNullable<TranscriptFilter['during']> {
-  const [, from, to] = /^(\d+(?:\.\d+)?)-(\d+(?:\.\d+)?)$/.exec(text) ?? []
-  const span = { from: Number(from) * 1000, to: Number(to) * 1000 }
+  const [, from = '', to = ''] = /^([^-]+)-([^-]+)$/.exec(text) ?? []
+  const toMillis = (time: string): number => 1000 * (parseQuantity(time, 's') ?? NaN)
+  const span = { from: toMillis(from), to: toMillis(to) }
   if (span.from <= span.to) return span
   throw new InvalidArgumentError('Expected two times in seconds, such as 12-14.5.')
 }

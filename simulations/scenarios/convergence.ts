@@ -7,7 +7,7 @@ import type { Millis } from '../../src/base/machine.js'
 import { protocolSettings } from '../../src/gossip/protocol-settings.js'
 import type { FaultStep } from '../fault.js'
 import { nodeName, createNodes, WARM_UP_MS, createScenario } from './cluster.js'
-import { defineScenario, nodesOption } from './named.js'
+import { defineScenario, nodesOption, percentOption } from './named.js'
 
 /**
  * An update spreads as fast from then on as in a cluster that has long been idle. In the first
@@ -35,15 +35,12 @@ export const convergenceScenario = defineScenario({
   settings: ['gossipFanout', 'gossipPeriod', 'retransmitFactor', 'syncDelay'],
   options: {
     nodes: nodesOption(100, 3, MAX_TEXTBOOK_NODES),
-    loss: {
-      kind: 'number',
-      unit: '%',
+    loss: percentOption({
       default: 0,
       min: 0,
       max: 90,
-      fraction: true,
       why: 'Share of datagrams lost on every link while the update spreads.',
-    },
+    }),
   },
   make: ({ nodes: count, loss: percent }) => {
     const loss = percent / 100

@@ -5,7 +5,7 @@
  */
 import type { Fault, FaultStep } from '../fault.js'
 import { listNodeNames, createNodes, WARM_UP_MS, createScenario } from './cluster.js'
-import { defineScenario, nodesOption } from './named.js'
+import { defineScenario, nodesOption, percentOption } from './named.js'
 
 const FAULT_DURATION_MS = 120_000
 const HALF_PERIOD_MS = 20_000
@@ -28,15 +28,12 @@ export const flipflopScenario = defineScenario({
         'ingress: all incoming traffic is dropped for 20 s of every 40 s. egress: 80 % of ' +
         'outgoing packets are lost.',
     },
-    faulty: {
-      kind: 'number',
-      unit: '%',
+    faulty: percentOption({
       default: 1,
       min: 0,
       max: 50,
-      fraction: true,
       why: 'Share of nodes with the fault; at least one node.',
-    },
+    }),
   },
   make: ({ nodes: count, fault, faulty }) => {
     const nodes = createNodes(count)

@@ -4,7 +4,7 @@
  */
 import type { FaultStep } from '../fault.js'
 import { nodeName, createNodes, WARM_UP_MS, createScenario } from './cluster.js'
-import { defineScenario, nodesOption } from './named.js'
+import { defineScenario, nodesOption, percentOption } from './named.js'
 
 export const lossScenario = defineScenario({
   name: 'loss',
@@ -15,14 +15,12 @@ export const lossScenario = defineScenario({
   settings: ['phiThreshold', 'indirectProbes', 'tcpPing'],
   options: {
     nodes: nodesOption(50),
-    loss: {
-      kind: 'number',
-      unit: '%',
+    loss: percentOption({
       default: 30,
       min: 0,
       max: 90,
       why: 'Share of datagrams lost on every link, both ways.',
-    },
+    }),
     span: {
       kind: 'number',
       unit: 'ms',

@@ -80,3 +80,10 @@ export function nodesOption(count: number, min = 2, max = MAX_NODES) {
     why: 'Cluster size.',
   } as const satisfies NumberSetting
 }
+
+/** An option in percent, which need not be a whole number. */
+export function percentOption(
+  values: Pick<NumberSetting, 'default' | 'min' | 'max' | 'why'>,
+): NumberSetting {
+  return { kind: 'number', unit: '%', fraction: true, ...values }
+}

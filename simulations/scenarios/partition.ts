@@ -3,7 +3,7 @@
  */
 import type { FaultStep } from '../fault.js'
 import { listNodeNames, createNodes, WARM_UP_MS, createScenario } from './cluster.js'
-import { defineScenario, nodesOption } from './named.js'
+import { defineScenario, nodesOption, percentOption } from './named.js'
 
 export const partitionScenario = defineScenario({
   name: 'partition',
@@ -22,14 +22,12 @@ export const partitionScenario = defineScenario({
       max: 3_600_000,
       why: 'Duration of the partition.',
     },
-    minority: {
-      kind: 'number',
-      unit: '%',
+    minority: percentOption({
       default: 50,
       min: 1,
       max: 50,
       why: 'Share of nodes on the smaller side; at least one node.',
-    },
+    }),
   },
   make: ({ nodes: count, span, minority }) => {
     const nodes = createNodes(count)

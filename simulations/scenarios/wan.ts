@@ -4,7 +4,7 @@
  */
 import type { FaultStep } from '../fault.js'
 import { nodeName, createNodes, WARM_UP_MS, createScenario } from './cluster.js'
-import { defineScenario, nodesOption } from './named.js'
+import { defineScenario, nodesOption, percentOption } from './named.js'
 
 const DATACENTERS = ['frankfurt', 'virginia', 'tokyo'] as const
 
@@ -27,15 +27,12 @@ export const wanScenario = defineScenario({
   settings: ['gossipFanout', 'gossipPeriod', 'probePeriod', 'phiThreshold'],
   options: {
     nodes: nodesOption(60, 3),
-    loss: {
-      kind: 'number',
-      unit: '%',
+    loss: percentOption({
       default: 1,
       min: 0,
       max: 50,
-      fraction: true,
       why: 'Share of datagrams lost between datacenters.',
-    },
+    }),
   },
   make: ({ nodes: count, loss }) => {
     const publishAt = WARM_UP_MS + 5000

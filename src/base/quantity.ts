@@ -1,4 +1,55 @@
-/** Human-readable formatting of counts, sizes and durations. */
+/** Parses and formats counts, sizes and durations as people write them. */
+
+/** The amount and the unit of a quantity such as `250ms`, `0.5 %` or `32 MiB/s`. */
+const QUANTITY_PATTERN = /^(-?\d+(?:\.\d+)?) ?([a-z%/]*)$/i
+const SIZE_UNIT_PATTERN = /^(?:([kmgtp])(i?))?b?(\/s)?$/i
+const SIZE_PREFIXES = ['', 'k', 'm', 'g', 't', 'p']
+
+interface Unit {
+  readonly dimension: 'time' | 'ratio' | 'size' | 'rate'
+  /** In the smallest unit of the dimension. */
+  readonly size: number
+}
+
+const NAMED_UNITS = new Map<string, Unit>([
+  ['ms', { dimension: 'time', size: 1 }],
+  ['s', { dimension: 'time', size: 1000 }],
+  ['min', { dimension: 'time', size: 60_000 }],
+  ['h', { dimension: 'time', size: 3_600_000 }],
+  ['bytes', { dimension: 'size', size: 1 }],
+  ['%', { dimension: 'ratio', size: 1 }],
+  ['fraction', { dimension: 'ratio', size: 100 }],
+])
+
+/**
+ * Parses a number with or without a unit, such as `1.5 min`, `30%`, `2TiB` or `50 MB/s`. A size also
+ * stands for that size per second.
+ *
+ * @param unit that of the result, and of a bare number: a unit of time, `%`, `fraction`, or a unit of
+ *   size or of size per second
+ * @returns undefined if the text is no such quantity
+ */
+export function parseQuantity(text: string, unit: string): number | undefined {
+  const [, amount, written] = QUANTITY_PATTERN.exec(text.trim()) ?? []
+  if (amount === undefined || written === undefined) return undefined
+  if (written === '') return Number(amount)
+  const from = findUnit(written)
+  const to = findUnit(unit)
+  if (from === undefined || to === undefined) return undefined
+  if (from.dimension !== to.dimension && (from.dimension !== 'size' || to.dimension !== 'rate'))
+    return undefined
+  const value = (Number(amount) * from.size) / to.size
+  // Without rounding, 1.1 s would not be a whole number of milliseconds.
+  return Number.isInteger(value) ? value : Number(value.toPrecision(15))
+}
+
+function findUnit(name: string): Unit | undefined {
+  const [match, prefix = '', binary, perSecond] = SIZE_UNIT_PATTERN.exec(name) ?? []
+  if (!match) return NAMED_UNITS.get(name)
+  const factors = SIZE_PREFIXES.slice(0, SIZE_PREFIXES.indexOf(prefix.toLowerCase()))
+  const size = factors.reduce((product) => product * (binary ? 1024 : 1000), 1)
+  return { dimension: perSecond === undefined ? 'size' : 'rate', size }
+}
 
 /** Formats a count with its noun: `1 node`, `3 nodes`. */
 export function formatCount(count: number, noun: string): string {

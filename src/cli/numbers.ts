@@ -1,21 +1,23 @@
 /** Parsers for numeric flags. */
 import { InvalidArgumentError } from 'commander'
+import { parseQuantity } from '../base/quantity.js'
 
 function createRangeParser(
   expected: string,
   min: number,
   max: number,
   isValid: (value: number) => boolean,
+  unit = '',
 ) {
   return (text: string): number => {
-    const value = Number(text)
+    const value = parseQuantity(text, unit) ?? Number(text)
     if (text.trim() !== '' && isValid(value) && value >= min && value <= max) return value
     throw new InvalidArgumentError(`Expected ${expected} from ${min} to ${max}.`)
   }
 }
 
 export const secondsParser = (min = 0, max = 1e6) =>
-  createRangeParser('seconds', min, max, Number.isFinite)
+  createRangeParser('seconds', min, max, Number.isFinite, 's')
 export const integerParser = (min: number, max: number) =>
   createRangeParser('an integer', min, max, Number.isInteger)
 export const numberParser = (min: number, max: number) =>

@@ -4,7 +4,8 @@ import { parseGossipScenario } from '../../../simulations/laboratory/gossip-file
 import { resolveScenario } from '../../../simulations/laboratory/library/resolve.js'
 import { getParameterUnit } from '../../../simulations/laboratory/parameters.js'
 import { namedScenarios } from '../../../simulations/scenarios/catalogue.js'
-import { findUnit, formatQuantity, parseQuantity } from '../../../simulations/units.js'
+import { findUnit, formatQuantity } from '../../../simulations/units.js'
+import { parseQuantity } from '../../../src/base/quantity.js'
 import { runCli } from '../../../src/cli/run.js'
 import { FakeContext } from '../../cli/fake-context.js'
 

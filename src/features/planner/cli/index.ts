@@ -3,6 +3,7 @@
  * imported lazily.
  */
 import { InvalidArgumentError, Option, type Command } from 'commander'
+import { parseQuantity } from '../../../base/quantity.js'
 import { DEFAULT_RACK } from '../../../ring/member.js'
 import { DEFAULT_TOKENS } from '../../../ring/weight.js'
 import type { WhatIf } from '../../../ring/what-if.js'
@@ -25,7 +26,7 @@ Examples:
   murmur plan replicas --keyspace orders --json
   murmur plan ownership --topology nodetool-ring.txt --replication dc1=3
   murmur plan change --topology ring.json --add n7:dc1:r2 --html out.html
-  murmur plan change --topology ring.json --remove n3 --rebalance --data 2TiB --rate 50MiB
+  murmur plan change --topology ring.json --remove n3 --rebalance --data 2TiB --rate 50MiB/s
 `
 
 export const commands: FeatureCommands = { groups: { Plan: [addPlanCommands] } }
@@ -152,21 +153,16 @@ function parseTokenCount(text: string): number {
   return count
 }
 
-const SIZE_PREFIXES = ['', 'k', 'm', 'g', 't', 'p']
-
 /** Parses `2TiB`, `500 GB` or `1048576` into bytes. */
 function parseSize(text: string): number {
-  const [, digits, unit = '', binary] = /^(\d+(?:\.\d+)?) ?([kmgtp]?)(i?)b?$/i.exec(text) ?? []
-  if (digits === undefined) throw new InvalidArgumentError('Expected a size such as 2TiB or 500GB.')
-  const step = binary === '' ? 1000 : 1024
-  let size = Number(digits)
-  for (let i = SIZE_PREFIXES.indexOf(unit.toLowerCase()); i > 0; i--) size *= step
-  return size
+  const size = parseQuantity(text, 'B')
+  if (size !== undefined && size >= 0) return size
+  throw new InvalidArgumentError('Expected a size such as 2TiB or 500GB.')
 }
 
-/** Parses a size that must be positive, since streaming at rate 0 would never finish. */
+/** A rate must be positive, since streaming at rate 0 would never finish. */
 function parseRate(text: string): number {
-  const rate = parseSize(text)
-  if (rate > 0) return rate
-  throw new InvalidArgumentError('Expected a size above 0, such as 50MiB.')
+  const rate = parseQuantity(text, 'B/s')
+  if (rate !== undefined && rate > 0) return rate
+  throw new InvalidArgumentError('Expected a rate above 0, such as 50MiB/s.')
 }
