@@ -136,7 +136,7 @@ type LinkFault =
       readonly late: Millis
       readonly span: Millis
     }
-  /** Overrides every link, or the link between two datacenters. */
+  /** Overrides properties of the selected links. */
   | ({ readonly kind: 'link'; readonly span: Millis } & LinkOverride)
 
 /**

@@ -1,12 +1,13 @@
 /**
  * Models messages in flight. Datagrams may be delayed, lost, duplicated, reordered and queued.
- * Stream frames are never lost; packet loss only delays them. A link connects two datacenters.
+ * Stream frames are never lost; packet loss only delays them.
  */
-import { assertDefined } from '../src/base/assert.js'
 import { NEVER, type Millis } from '../src/base/machine.js'
 import type { Random } from '../src/base/random.js'
 import { toMicros, type Micros } from './clock.js'
 import { drawDelay, type Delay } from './delay.js'
+import type { LinkSelector, LocatedNode } from './link-selection.js'
+import { LinkTable } from './link-table.js'
 
 export interface Link {
   readonly delay: Delay
@@ -32,20 +33,12 @@ export const FAULT_FREE_LINK: Link = {
 }
 
 /** Overrides some properties of every link, or of the selected links. */
-export interface LinkOverride {
-  /** Two datacenters, in both directions. */
-  readonly between?: readonly [string, string]
-  /** The sending nodes. */
-  readonly from?: readonly string[]
-  /** The receiving nodes. */
-  readonly to?: readonly string[]
+export interface LinkOverride extends LinkSelector {
   readonly link: Partial<Link>
 }
 
-export interface LinkEndpoint {
+export interface LinkEndpoint extends LocatedNode {
   readonly index: number
-  readonly name: string
-  readonly dc: string
 }
 
 /** A stream breaks after this long without an acknowledgement. */
@@ -62,10 +55,7 @@ export class Links {
   private base: Link
   /** Later overrides take precedence; bounded by the scenario. */
   private readonly overrides: LinkOverride[] = []
-  /** The overrides for specific nodes, which are applied last; bounded by the scenario. */
-  private nodeOverrides: readonly NodeOverride[] = []
-  /** Caches the effective link between two datacenters; bounded by their pairs. */
-  private readonly effective = new Map<string, Map<string, Link>>()
+  private table: LinkTable
   /**
    * The arrival time of the last frame for each pair of hosts; bounded, because past entries are
    * pruned.
@@ -79,7 +69,7 @@ export class Links {
     this.random = random
     this.base = link
     this.overrides.push(...overrides)
-    this.invalidate()
+    this.table = new LinkTable(link, overrides)
   }
 
   /** The default link, before overrides. */
@@ -89,43 +79,23 @@ export class Links {
 
   set link(link: Link) {
     this.base = link
-    this.invalidate()
+    this.rebuildTable()
   }
 
   /** Applies an override until `removeOverride` is called. */
   addOverride(override: LinkOverride): void {
     this.overrides.push(override)
-    this.invalidate()
+    this.rebuildTable()
   }
 
   removeOverride(override: LinkOverride): void {
     const index = this.overrides.indexOf(override)
     if (index >= 0) this.overrides.splice(index, 1)
-    this.invalidate()
+    this.rebuildTable()
   }
 
-  getLink(from: LinkEndpoint, to: LinkEndpoint): Link {
-    const link = this.getDatacenterLink(from.dc, to.dc)
-    if (this.nodeOverrides.length === 0) return link
-    const applies = (each: NodeOverride): boolean =>
-      (each.from?.has(from.name) ?? true) &&
-      (each.to?.has(to.name) ?? true) &&
-      (each.between === undefined || connects(each.between, from.dc, to.dc))
-    return applyOverrides(link, this.nodeOverrides.filter(applies))
-  }
-
-  /** The link between two datacenters, ignoring overrides for specific nodes. */
-  getDatacenterLink(from: string, to: string): Link {
-    const cached = this.effective.get(from)?.get(to)
-    if (cached !== undefined) return cached
-    const applicable = this.overrides.filter(
-      (each) =>
-        !isNodeOverride(each) && (each.between === undefined || connects(each.between, from, to)),
-    )
-    const link = applyOverrides(this.base, applicable)
-    if (!this.effective.has(from)) this.effective.set(from, new Map())
-    assertDefined(this.effective.get(from), 'a row').set(to, link)
-    return link
+  getLink(from: LocatedNode, to: LocatedNode): Link {
+    return this.table.get(from, to)
   }
 
   /**
@@ -206,13 +176,8 @@ export class Links {
     return share > 0 && this.random.between(0, 1) < share
   }
 
-  private invalidate(): void {
-    this.effective.clear()
-    this.nodeOverrides = this.overrides.filter(isNodeOverride).map(({ from, to, ...others }) => ({
-      ...others,
-      from: from && new Set(from),
-      to: to && new Set(to),
-    }))
+  private rebuildTable(): void {
+    this.table = new LinkTable(this.base, this.overrides)
   }
 
   /** Drops the entries of frames that have arrived, which can no longer delay others. */
@@ -221,23 +186,4 @@ export class Links {
       if (arrival <= now) this.lastFrameArrivals.delete(pair)
     this.pruneThreshold = Math.max(STREAM_PRUNE_THRESHOLD, this.lastFrameArrivals.size * 2)
   }
-}
-
-/** An override for specific nodes, with sets for a fast lookup on each message. */
-interface NodeOverride extends Pick<LinkOverride, 'between' | 'link'> {
-  readonly from: ReadonlySet<string> | undefined
-  readonly to: ReadonlySet<string> | undefined
-}
-
-function isNodeOverride({ from, to }: LinkOverride): boolean {
-  return from !== undefined || to !== undefined
-}
-
-function applyOverrides(link: Link, changes: readonly Pick<LinkOverride, 'link'>[]): Link {
-  return changes.reduce((sum, { link: part }) => ({ ...sum, ...part }), link)
-}
-
-function connects(between: readonly [string, string], from: string, to: string): boolean {
-  const [one, other] = between
-  return (one === from && other === to) || (one === to && other === from)
 }

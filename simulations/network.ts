@@ -103,8 +103,8 @@ export class Network<M> {
     if (target === undefined || !this.passes(from, target)) return
     if (this.faults.refuses(from.index, target.index, 'datagrams')) return
     const loss = this.faults.getLossRate(from.index, target.index, now)
-    if (loss === 1) return
     const link = this.links.getLink(from, target)
+    if (loss === 1 || link.loss === 1) return
     const sentAt = this.links.enqueue(link, from, target, size, now)
     const first = sentAt === NEVER ? NEVER : this.links.drawDatagramArrival(link, loss, sentAt)
     if (first === NEVER) return
@@ -181,8 +181,9 @@ export class Network<M> {
     const forwardLoss = faults.getLossRate(from.index, target.index, now)
     const reverseLoss = faults.getLossRate(target.index, from.index, now)
     const loss = 1 - (1 - forwardLoss) * (1 - reverseLoss)
-    if (loss === 1) return NEVER
     const link = links.getLink(from, target)
+    // A stream needs both directions, whether a fault or the link's own loss cuts one.
+    if (loss === 1 || link.loss === 1 || links.getLink(target, from).loss === 1) return NEVER
     const sentAt = links.enqueue(link, from, target, size, now)
     if (sentAt === NEVER) return NEVER
     const lag = faults.getLag(from.index, target.index)

@@ -7,7 +7,8 @@ import type { BaselineSwitches } from '../src/gossip/baseline.js'
 import type { ProtocolSettings } from '../src/gossip/protocol-settings.js'
 import type { Profile } from '../src/gossip/settings.js'
 import type { Fault, FaultStep } from './fault.js'
-import type { LinkOverride } from './links.js'
+import { listLinks } from './link-table.js'
+import { FAULT_FREE_LINK, type LinkOverride } from './links.js'
 
 export interface PlannedNode {
   readonly name: string
@@ -76,4 +77,9 @@ export function isPermanentFault(fault: Fault): boolean {
 /** Returns 0 for instantaneous and permanent faults. */
 export function getFaultDuration(fault: Fault): Millis {
   return 'span' in fault ? (fault.span ?? 0) : 0
+}
+
+/** The highest loss of any link while no fault is active, 0..1. */
+export function findLastingLoss({ nodes, links }: Pick<Scenario, 'nodes' | 'links'>): number {
+  return listLinks(nodes, FAULT_FREE_LINK, links).reduce((max, { loss }) => Math.max(max, loss), 0)
 }

@@ -10,7 +10,8 @@ import {
   ignoresSetting,
   type ProtocolVariant,
 } from '../configurations.js'
-import type { Delay } from '../delay.js'
+import { typicalDelay, type Delay } from '../delay.js'
+import { listLinks } from '../link-table.js'
 import { FAULT_FREE_LINK } from '../links.js'
 import { findBuiltInProtocol } from '../protocols/catalogue.js'
 import type { Scenario } from '../scenario.js'
@@ -103,16 +104,11 @@ function findEffectiveValue(
   return ownName === undefined ? undefined : Number(implementation.settings[ownName])
 }
 
-function describeLinkDelays({ links }: Scenario): string {
-  const lastForAll = links.findLastIndex(
-    ({ between, from, to, link }) => link.delay !== undefined && !(between ?? from ?? to),
-  )
-  const delays = links.flatMap(({ from, to, link }, index) =>
-    index >= lastForAll || (from ?? to) !== undefined ? (link.delay ?? []) : [],
-  )
-  const texts = [
-    ...new Set([...(lastForAll < 0 ? [FAULT_FREE_LINK.delay] : []), ...delays].map(formatDelay)),
-  ]
+function describeLinkDelays({ nodes, links }: Scenario): string {
+  const delays = listLinks(nodes, FAULT_FREE_LINK, links).map(({ delay }) => delay)
+  const ascending = delays.sort((one, other) => typicalDelay(one) - typicalDelay(other))
+  const texts = [...new Set(ascending.map(formatDelay))]
+  if (texts.length === 0) return 'no links'
   const value = texts.length > MAX_LISTED_DELAYS ? 'as set for each link' : texts.join(' or ')
   return `${getParameterLabel('delay')} ${value}`
 }

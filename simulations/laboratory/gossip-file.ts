@@ -3,7 +3,6 @@
  * the whole, and reports all problems at once.
  */
 import * as v from 'valibot'
-import { findClosestName } from '../../src/base/closest-name.js'
 import { Random } from '../../src/base/random.js'
 import {
   gossipSettings,
@@ -23,6 +22,7 @@ import {
   validateNodeNames,
   type FileProblem,
 } from './file-problems.js'
+import type { NetworkDescription } from './idle-links.js'
 import { expandLocations, indexLocations } from './locations.js'
 import { STEP_KIND_NAMES, gossipScenarioSchema } from './scenario-schema.js'
 import type { GossipScenarioFile } from './scenario-schema.js'
@@ -32,6 +32,8 @@ export type GossipFileResult =
       readonly kind: 'scenario'
       /** Builds the scenario for a seed, which determines the churn. */
       readonly buildScenario: (seed: number) => Scenario
+      /** The links and faults with their paths in the file, without the churn. */
+      readonly network: NetworkDescription
     }
   | { readonly kind: 'invalid'; readonly problems: readonly FileProblem[] }
 
@@ -73,7 +75,14 @@ function validateScenario(value: unknown, defaultName: string): GossipFileResult
   if (problems.length > 0) return { kind: 'invalid', problems }
   const scenarioOf = (seed: number): Scenario =>
     buildScenario(file, nodes, defaultName, Random.from(seed).fork('churn'))
-  return { kind: 'scenario', buildScenario: scenarioOf }
+  const network = {
+    nodes,
+    links: file.links.map((link, i) => ({ ...link, path: `links.${i}` })),
+    steps: file.steps.flatMap(({ at, fault }, i) =>
+      fault.kind === 'churn' ? [] : [{ at, fault, path: `steps.${i}.fault` }],
+    ),
+  }
+  return { kind: 'scenario', buildScenario: scenarioOf, network }
 }
 
 /** Returns the node names used in seeds, steps and links, with their paths. */
@@ -91,23 +100,6 @@ function listNodeReferences({ steps, links }: GossipScenarioFile, nodes: readonl
     names: [...toNodeReferences('from', from), ...toNodeReferences('to', to)],
   }))
   return [...seedReferences, ...stepReferences, ...linkReferences]
-}
-
-/**
- * Warns about links to datacenters that have no nodes. Released versions accept such files, so this
- * is not an error.
- */
-export function listDatacenterWarnings({ nodes, links }: Scenario): string[] {
-  const dcs = [...new Set(nodes.map(({ dc }) => dc))]
-  return links.flatMap(({ between = [] }, i) =>
-    between
-      .filter((name) => !dcs.includes(name))
-      .map((name) => {
-        const closest = findClosestName(name, dcs)
-        const hint = closest === undefined ? 'the link has no effect.' : `did you mean ${closest}?`
-        return `links.${i}.between: no node is in the datacenter ${name}, ${hint}`
-      }),
-  )
 }
 
 /** A formed cluster is preloaded with one table of agents, and has no seeds. */
@@ -203,11 +195,17 @@ function buildScenario(
   }
 }
 
-/** A churn without `nodes` affects the nodes that no other step references. */
+/**
+ * A churn without `nodes` affects the nodes that no other step references. A `link` fault references
+ * links, whether or not it selects them by node.
+ */
 function findUnreferencedNodes(
   nodes: readonly PlannedNode[],
   steps: readonly FaultStep[],
 ): string[] {
-  const named = new Set(steps.flatMap(({ fault }) => listFaultNodes(fault).map(([, name]) => name)))
+  const references = steps.flatMap(({ fault }) =>
+    fault.kind === 'link' ? [] : listFaultNodes(fault),
+  )
+  const named = new Set(references.map(([, name]) => name))
   return nodes.flatMap(({ name }) => (named.has(name) ? [] : [name]))
 }

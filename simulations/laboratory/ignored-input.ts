@@ -2,11 +2,14 @@
  * Finds options and settings that have no effect, or probably not the intended one. Released versions accepted them, so they cause
  * warnings instead of errors.
  */
+import { escapeText } from '../../src/base/escape-text.js'
 import { formatList } from '../../src/base/format-list.js'
 import { flagName, type SettingDeclarations } from '../../src/base/settings.js'
 import type { CommandContext } from '../../src/cli/command-context.js'
 import { ignoresSetting, type ProtocolVariant } from '../configurations.js'
+import { FAULT_FREE_LINK } from '../links.js'
 import { UNUSED_BY_SWIM } from '../variants.js'
+import { listIdleLinkSettings, type NetworkDescription } from './idle-links.js'
 import type { SimulateOptions } from './options.js'
 import { formatParameterValue, toBareValue } from './parameters.js'
 import { reportsWholeRuns } from './requested-measures.js'
@@ -71,6 +74,20 @@ export function listOptionWarnings(
     ...unusedIf(options.hasSeed === true && options.seeds !== undefined, ['seed'], 'with --seeds'),
     ...unusedIf(separate.length > 0, ['profile'], `on ${formatList(separate)}`),
   ]
+}
+
+/** Returns a warning for each part of a scenario file that has no effect on any link. */
+export function listLinkWarnings(
+  file: string,
+  network: NetworkDescription,
+  { delay }: SimulateOptions,
+): string[] {
+  // Only the fact that the option sets a delay matters here, and not its value.
+  const option = { path: '--delay', link: { delay: FAULT_FREE_LINK.delay } }
+  const links = delay === undefined ? network.links : [...network.links, option]
+  return listIdleLinkSettings({ ...network, links }).map(({ path, message }) =>
+    escapeText(`${file}: ${path}: ${message}`),
+  )
 }
 
 /** A time below a second, and this many times below its default, was probably meant in seconds. */

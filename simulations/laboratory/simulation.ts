@@ -11,7 +11,13 @@ import type { NamedScenario } from '../scenarios/named.js'
 import { CommandFailure, usageError } from '../../src/cli/failure.js'
 import { createColours, type CommandContext } from '../../src/cli/command-context.js'
 import { describeRunConditions } from './conditions.js'
-import { listOptionWarnings, listSettingWarnings, listUnitNotes, warn } from './ignored-input.js'
+import {
+  listLinkWarnings,
+  listOptionWarnings,
+  listSettingWarnings,
+  listUnitNotes,
+  warn,
+} from './ignored-input.js'
 import { writeReport, type SimulateOptions } from './options.js'
 import { createJsonOutcome } from './outcome.js'
 import { toBareValue } from './parameters.js'
@@ -120,7 +126,6 @@ export async function simulateFile(
   context: CommandContext,
 ): Promise<void> {
   const { readScenarioFile } = await import('./scenario-file.js')
-  const { listDatacenterWarnings } = await import('./gossip-file.js')
   const loaded = await readScenarioFile(file, context.cwd)
   if (loaded.kind !== 'scenario') {
     if (options.seeds !== undefined)
@@ -135,8 +140,7 @@ export async function simulateFile(
   }
   const { buildScenario } = loaded
   const scenario = buildScenario(options.seeds?.at(0) ?? options.seed)
-  for (const text of listDatacenterWarnings(scenario))
-    context.err.write(`murmur: ${escapeText(`${file}: ${text}`)}\n`)
+  warn(listLinkWarnings(file, loaded.network, options), context)
   const description = {
     question: `${escapeText(file)}, ${scenario.steps.length} steps`,
     figure: 'tables',

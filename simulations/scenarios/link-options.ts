@@ -24,7 +24,7 @@ export const linkOptions = {
   },
 } as const satisfies SettingDeclarations
 
-/** Sets the delay of all links, if one is given. Overrides for single nodes still apply. */
+/** Sets the delay of all links, if one is given. A fault can still change it for a while. */
 export function applyLinkDelay(scenario: Scenario, delay: unknown): BuildResult {
   if (delay === undefined) return { kind: 'scenario', scenario }
   const { values, problems } = resolveSettings(linkOptions, convertUnits(linkOptions, { delay }))

@@ -230,12 +230,14 @@ describe('network faults', () => {
   test('link temporarily overrides the delay between two datacenters', () => {
     const { world } = formCluster(3, { seed: 12 })
     const { links } = world.network
+    const getDelay = (from: string, to: string) =>
+      links.getLink({ name: 'a', dc: from }, { name: 'b', dc: to }).delay
     const link = { delay: { kind: 'constant', of: 50 } } as const
     injectFault(world, { kind: 'link', between: ['dc1', 'dc2'], link, span: 1000 })
-    expect(links.getDatacenterLink('dc2', 'dc1').delay).toEqual(link.delay)
-    expect(links.getDatacenterLink('dc1', 'dc1').delay.kind).toBe('uniform')
+    expect(getDelay('dc2', 'dc1')).toEqual(link.delay)
+    expect(getDelay('dc1', 'dc1').kind).toBe('uniform')
     world.run(1000)
-    expect(links.getDatacenterLink('dc2', 'dc1').delay.kind).toBe('uniform')
+    expect(getDelay('dc2', 'dc1').kind).toBe('uniform')
   })
 
   test('link temporarily adds loss from one node to another, in one direction', () => {

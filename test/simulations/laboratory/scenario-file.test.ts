@@ -11,10 +11,8 @@ import { parse } from 'yaml'
 import { assertDefined } from '../../../src/base/assert.js'
 import { runCli } from '../../../src/cli/run.js'
 import { delays } from '../../../simulations/laboratory/common-schema.js'
-import {
-  parseGossipScenario,
-  listDatacenterWarnings,
-} from '../../../simulations/laboratory/gossip-file.js'
+import { parseGossipScenario } from '../../../simulations/laboratory/gossip-file.js'
+import { listIdleLinkSettings } from '../../../simulations/laboratory/idle-links.js'
 import { stepSchemas } from '../../../simulations/laboratory/scenario-schema.js'
 import { scenarioSchema } from '../../../simulations/laboratory/schema.js'
 import type { Scenario } from '../../../simulations/scenario.js'
@@ -132,11 +130,9 @@ test('an unknown node in a link is rejected', () => {
 
 test('an unknown datacenter in a link is only a warning, since earlier releases accepted it', () => {
   const links = [{ between: ['east', 'wesst'], link: { loss: 0.1 } }]
-  const warnings = listDatacenterWarnings(
-    parseScenario({ nodes: { count: 4, dcs: ['east', 'west'] }, links }),
-  )
-  expect(warnings).toEqual([
-    expect.stringMatching(/^links.0.between: .* wesst, did you mean west\?$/),
+  const parsed = parseGossipScenario({ nodes: { count: 4, dcs: ['east', 'west'] }, links }, 'mine')
+  expect(parsed.kind === 'scenario' && listIdleLinkSettings(parsed.network)).toEqual([
+    { path: 'links.0', message: expect.stringMatching(/ wesst, did you mean west\?$/) },
   ])
 })
 
