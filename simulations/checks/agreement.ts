@@ -1,15 +1,18 @@
 /**
  * Checks at the end of a run that all live nodes of a cluster agree: every member table lists exactly the live
- * nodes as alive, with their latest metadata, and all tables have the same digest.
+ * nodes as alive, with their latest metadata, and all tables have the same digest. Under heavy lasting
+ * loss, a difference that has only just arisen is excused, see `passing-differences.ts`.
  */
 import { groupBy } from '../../src/base/group-by.js'
+import type { Millis } from '../../src/base/machine.js'
 import type { Node } from '../../src/cluster/node.js'
 import { SELF, type MemberIndex, type ReadonlyMemberTable } from '../../src/gossip/table/members.js'
 import type { HostId } from '../../src/gossip/identity.js'
 import { isPresent } from '../../src/gossip/precedence.js'
 import type { VirtualHost } from '../host.js'
-import type { Check } from './check.js'
+import type { Check, MemberChange } from './check.js'
 import type { CheckContext } from './check-context.js'
+import { PassingDifferences } from './passing-differences.js'
 
 /** A host with a running node, and that node's member table. */
 export interface LiveNode {
@@ -17,35 +20,48 @@ export interface LiveNode {
   readonly table: ReadonlyMemberTable
 }
 
+/** A difference between a member table and the actual set of live nodes. */
+interface TableError {
+  readonly message: string
+  /** Set if the table has an entry for a live node, but an outdated one. */
+  readonly outdated?: { readonly index: MemberIndex; readonly member: LiveNode }
+}
+
 export class AgreementCheck implements Check {
   readonly name = 'agreement'
   private readonly context: CheckContext
+  private readonly passing: PassingDifferences
 
   constructor(context: CheckContext) {
     this.context = context
+    this.passing = new PassingDifferences(context)
   }
 
-  onEnd(hosts: readonly VirtualHost[]): void {
-    for (const liveNodes of findLiveClusters(hosts)) this.checkCluster(liveNodes)
+  onChange(change: MemberChange): void {
+    this.passing.record(change)
   }
 
-  private checkCluster(liveNodes: readonly LiveNode[]): void {
-    const [first, ...others] = liveNodes
+  onEnd(hosts: readonly VirtualHost[], now: Millis): void {
+    for (const liveNodes of findLiveClusters(hosts)) this.checkCluster(liveNodes, now)
+  }
+
+  private checkCluster(liveNodes: readonly LiveNode[], now: Millis): void {
+    const [first] = liveNodes
     if (first === undefined) return
     const byHostId = indexByHostId(liveNodes)
-    const firstErrors = findTableErrors(first.table, byHostId)
-    for (const message of firstErrors) this.context.report(first.host, message)
-    let tablesCorrect = firstErrors.length === 0
-    for (const { host, table } of others) {
-      const errors =
-        firstErrors.length === 0
-          ? findErrorsByComparison(table, first.table, byHostId)
-          : findTableErrors(table, byHostId)
-      for (const message of errors) this.context.report(host, message)
+    const isFirstCorrect = findTableErrors(first.table, byHostId).length === 0
+    let tablesCorrect = true
+    for (const observer of liveNodes) {
+      const errors = isFirstCorrect
+        ? findErrorsByComparison(observer.table, first.table, byHostId)
+        : findTableErrors(observer.table, byHostId)
       tablesCorrect &&= errors.length === 0
+      for (const { message, outdated } of errors)
+        if (!outdated || !this.passing.excusesEntry(observer, outdated.index, outdated.member, now))
+          this.context.report(observer.host, message)
     }
-    const divergent = others.find(({ table }) => table.digest !== first.table.digest)
-    if (tablesCorrect && divergent !== undefined)
+    const divergent = liveNodes.find(({ table }) => table.digest !== first.table.digest)
+    if (tablesCorrect && divergent !== undefined && !this.passing.excusesDigests(now))
       this.context.report(divergent.host, 'has a different digest than the first node')
   }
 }
@@ -88,8 +104,7 @@ function indexByHostId(liveNodes: readonly LiveNode[]): LiveNodesByHostId {
   return new Map(liveNodes.map((live) => [live.table.identity(SELF).hostId, live]))
 }
 
-/** Describes each difference between a member table and the actual set of live nodes. */
-function findTableErrors(table: ReadonlyMemberTable, liveNodes: LiveNodesByHostId): string[] {
+function findTableErrors(table: ReadonlyMemberTable, liveNodes: LiveNodesByHostId): TableError[] {
   const indexes = Array.from({ length: table.end }, (_, index) => index)
   return findEntryErrors(table, indexes, new Map(liveNodes))
 }
@@ -102,7 +117,7 @@ function findErrorsByComparison(
   table: ReadonlyMemberTable,
   correct: ReadonlyMemberTable,
   liveNodes: LiveNodesByHostId,
-): string[] {
+): TableError[] {
   const indexes = table.listDifferences(correct)
   const expected = new Map<HostId, LiveNode>()
   for (const index of indexes) {
@@ -119,8 +134,8 @@ function findEntryErrors(
   table: ReadonlyMemberTable,
   indexes: readonly MemberIndex[],
   expected: Map<HostId, LiveNode>,
-): string[] {
-  const errors: string[] = []
+): TableError[] {
+  const errors: TableError[] = []
   for (const index of indexes) {
     if (!table.has(index)) continue
     const { hostId, name } = table.identity(index)
@@ -128,13 +143,17 @@ function findEntryErrors(
     const other = expected.get(hostId)
     expected.delete(hostId)
     if (other === undefined) {
-      if (isPresent(state)) errors.push(`holds ${name} ${state}, which is not running`)
-    } else if (state !== 'alive') errors.push(`holds ${name} ${state}, which is running`)
+      if (isPresent(state)) errors.push({ message: `holds ${name} ${state}, which is not running` })
+      continue
+    }
+    const outdated = { index, member: other }
+    if (state !== 'alive')
+      errors.push({ message: `holds ${name} ${state}, which is running`, outdated })
     else if (!hasSameMetadata(table, index, other.table))
-      errors.push(`lacks the metadata of ${name}`)
+      errors.push({ message: `lacks the metadata of ${name}`, outdated })
   }
   for (const { host } of expected.values())
-    errors.push(`does not know ${host.name}, which is running`)
+    errors.push({ message: `does not know ${host.name}, which is running` })
   return errors
 }
 

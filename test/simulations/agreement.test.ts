@@ -1,5 +1,5 @@
 /** The final agreement check compares tables with the first one, and must miss no error. */
-import { expect, test } from '@jest/globals'
+import { describe, expect, test } from '@jest/globals'
 import { AgreementCheck } from '../../simulations/checks/agreement.js'
 import { Inspector } from '../../simulations/checks/inspector.js'
 import { createNodes, createScenario } from '../../simulations/scenarios/cluster.js'
@@ -35,4 +35,49 @@ test.each([
   { what: 'a missing member', observer: 'n135', damage: forget },
 ])('the agreement check reports $what, and no other node', ({ observer, damage }) => {
   expect(listReportedHosts(observer, damage)).toEqual([observer])
+})
+
+describe('at the end of a run whose last fault ends at 10 s', () => {
+  /** At `at`, n1 changes its entry for n2. The nodes exchange nothing, so the entry stays so. */
+  function isReported({ loss, at, end, state }: Case): boolean {
+    const nodes = createNodes(3)
+    const fields = { nodes, links: [{ link: { loss } }], faultPhase: 10_000, recoveryPhase: 0 }
+    const world = new World({ seed: 1 })
+    world.settle(nodes.map(({ name }) => world.add(name)))
+    const scenario = createScenario('test', { ...fields, steps: [] })
+    const inspector = new Inspector(world, scenario, 'world', [(it) => new AgreementCheck(it)])
+    world.run(at - world.now)
+    for (const host of world.hosts) world.stall(host, end)
+    if (state === 'crashed') world.crash(world.host('n2'))
+    else
+      world.drive(world.host('n1'), ({ table }, now) => {
+        if (!(table instanceof MemberTable)) throw new TypeError('the node has a member table')
+        table.set(table.indexOfHost(world.host('n2').hostId), state, 0, now)
+        return []
+      })
+    world.run(end - at)
+    inspector.end()
+    return inspector.violations.length > 0
+  }
+
+  interface Case {
+    readonly loss: number
+    readonly at: number
+    readonly end: number
+    readonly state: 'suspect' | 'down' | 'left' | 'crashed'
+  }
+  const passing: Case = { loss: 0.4, at: 12_000, end: 14_000, state: 'suspect' }
+
+  test.each(['suspect', 'down'] as const)(
+    'a member that has just become %s under heavy lasting loss is excused',
+    (state) => expect(isReported({ ...passing, state })).toBe(false),
+  )
+
+  test.each<[string, Partial<Case>]>([
+    ['a suspicion under light loss', { loss: 0.05 }],
+    ['a suspicion that a fault left behind', { at: 9000 }],
+    ['a suspicion that persists', { end: 28_000 }],
+    ['a running member that is listed as left', { state: 'left' }],
+    ['a crashed member that is listed as alive', { state: 'crashed' }],
+  ])('%s is reported', (_, change) => expect(isReported({ ...passing, ...change })).toBe(true))
 })

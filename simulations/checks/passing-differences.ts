@@ -1,0 +1,80 @@
+/**
+ * Under heavy lasting loss, running members are suspected and refute for ever, so the end of a run
+ * may fall into such an episode. A difference between tables is then no violation if it arose after
+ * the last fault and shortly before the end. One that a fault left behind, or that persists, still is.
+ */
+import type { Millis } from '../../src/base/machine.js'
+import { isGone } from '../../src/gossip/precedence.js'
+import { SELF, type MemberIndex } from '../../src/gossip/table/members.js'
+import { findLastingLoss, getFaultPhaseEnd } from '../scenario.js'
+import type { LiveNode } from './agreement.js'
+import type { MemberChange } from './check.js'
+import type { CheckContext } from './check-context.js'
+
+/** Up to this loss, the protocol must hide it completely. The swarm's links lose no more. */
+const MAX_HIDDEN_LOSS = 0.05
+/** A difference that is older should have been repaired, despite the loss. */
+const MAX_PASSING_MS: Millis = 15_000
+
+export class PassingDifferences {
+  private readonly context: CheckContext
+  /** Earlier changes are not recorded; Infinity if the scenario has no heavy lasting loss. */
+  private readonly recordsAfter: Millis
+  /** When an entry last ceased to be `alive`, by observer and member; bounded by their pairs. */
+  private readonly suspectedAt = new Map<string, Millis>()
+  /** When a node replaced a version of its metadata, by node and version; bounded by the run. */
+  private readonly supersededAt = new Map<string, Millis>()
+  private lastChangeAt: Millis | undefined
+
+  constructor(context: CheckContext) {
+    const { scenario } = context
+    this.context = context
+    this.recordsAfter =
+      findLastingLoss(scenario) > MAX_HIDDEN_LOSS ? getFaultPhaseEnd(scenario) : Infinity
+  }
+
+  record({ host, change: { row, before, after }, now }: MemberChange): void {
+    if (now <= this.recordsAfter || before === null || after === null) return
+    this.lastChangeAt = now
+    if (row === SELF && after.version !== before.version)
+      this.supersededAt.set(`${before.identity.tag} ${before.version}`, now)
+    if (before.state === 'alive' && after.state !== 'alive')
+      this.suspectedAt.set(`${host.name} ${after.identity.tag}`, now)
+  }
+
+  /** Whether all that is wrong with the observer's entry for a running member is recent. */
+  excusesEntry(
+    { host, table }: LiveNode,
+    index: MemberIndex,
+    member: LiveNode,
+    now: Millis,
+  ): boolean {
+    const { tag } = table.identity(index)
+    const state = table.state(index)
+    const version = table.metadataVersion(index)
+    if (isGone(state) || tag !== member.table.identity(SELF).tag) return false
+    const wrongSince = [
+      ...(state === 'alive' ? [] : [this.suspectedAt.get(`${host.name} ${tag}`)]),
+      ...(version === member.table.metadataVersion(SELF)
+        ? []
+        : [this.supersededAt.get(`${tag} ${version}`)]),
+    ]
+    return (
+      wrongSince.length > 0 &&
+      wrongSince.every((since) => isRecent(since, now)) &&
+      this.context.exemptions.allow('passing difference under lasting loss')
+    )
+  }
+
+  /** Whether correct tables may differ, because a refutation may still be spreading. */
+  excusesDigests(now: Millis): boolean {
+    return (
+      isRecent(this.lastChangeAt, now) &&
+      this.context.exemptions.allow('passing difference under lasting loss')
+    )
+  }
+}
+
+function isRecent(time: Millis | undefined, now: Millis): boolean {
+  return time !== undefined && now - time <= MAX_PASSING_MS
+}
