@@ -62,6 +62,8 @@ export class Kernel<M extends Machine<C, E>, C, E extends MachineEvent> {
   onEvent: (entry: KernelEvent<E>) => void = (entry) => void this.events.push(entry)
   /** Called after every step of a host's machine. */
   onStep: (host: VirtualHost<M>) => void = () => undefined
+  /** Called when a host's process has crashed or exited. */
+  onStop: (host: VirtualHost<M>) => void = () => undefined
   /**
    * Set by runs whose machines have async code. Resolves once all of that code is blocked, or
    * returns undefined if none is runnable.
@@ -190,6 +192,7 @@ export class Kernel<M extends Machine<C, E>, C, E extends MachineEvent> {
   crash(host: VirtualHost<M>): void {
     if (host.node !== undefined) host.diedAt = this.now
     host.stopProcess()
+    this.onStop(host)
     this.network.closeConnections(host, this.scheduler.now)
   }
 

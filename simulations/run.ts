@@ -95,7 +95,8 @@ export class GossipRun {
   private nodeMillis = 0
   /** A step that reaches its event limit at exactly this time leaves the check to the next step. */
   private nextCheckAt: Millis
-  private convergedAt: Millis | null = null
+  /** The first of the latest checks that all found agreement, and the change that had brought it. */
+  private convergence: { readonly checkedAt: Millis; readonly reachedAt: Millis } | null = null
 
   constructor(scenario: Scenario, seed: number, options: RunOptions) {
     this.scenario = scenario
@@ -185,8 +186,8 @@ export class GossipRun {
     this.nodeMillis += CHECK_INTERVAL_MS * world.live.length
     const sinceFaults = world.now - getFaultPhaseEnd(this.scenario)
     if (sinceFaults < 0) return
-    if (!this.isConverged()) this.convergedAt = null
-    else this.convergedAt ??= world.now
+    if (!this.isConverged()) this.convergence = null
+    else this.convergence ??= { checkedAt: world.now, reachedAt: this.tally.lastChangeAt }
   }
 
   private resolveSeeds(): void {
@@ -208,22 +209,23 @@ export class GossipRun {
   }
 
   private get canStopEarly(): boolean {
-    const { world, options, convergedAt } = this
+    const { world, options, convergence } = this
     return (
       options.stopEarly === true &&
-      convergedAt !== null &&
-      world.now - convergedAt >= STABLE_CONVERGENCE_MS &&
+      convergence !== null &&
+      world.now - convergence.checkedAt >= STABLE_CONVERGENCE_MS &&
       !this.inspector.hasPendingCheck
     )
   }
 
   private computeMeasures(): RunMeasures {
-    const { world, convergedAt } = this
+    const { world, convergence } = this
+    const faultsEndAt = getFaultPhaseEnd(this.scenario)
     return {
       seconds: world.now / 1000,
       nodeHours: this.nodeMillis / 3_600_000,
       bytes: world.hosts.reduce((sum, { bytesSent }) => sum + bytesSent, 0),
-      agreedAfter: convergedAt === null ? null : convergedAt - getFaultPhaseEnd(this.scenario),
+      agreedAfter: convergence && Math.max(0, Math.round(convergence.reachedAt - faultsEndAt)),
     }
   }
 }

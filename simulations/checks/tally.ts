@@ -2,6 +2,7 @@
  * Coverage counters for a run. A count that stays 0 across a whole swarm means that the case was
  * never tested.
  */
+import type { Millis } from '../../src/base/machine.js'
 import type { Node, NodeEvent } from '../../src/cluster/node.js'
 import { SELF } from '../../src/gossip/table/members.js'
 import { isGone } from '../../src/gossip/precedence.js'
@@ -42,6 +43,8 @@ export type RunCounts = Record<CountName, number>
 export class RunTally implements Check {
   readonly name = 'tally'
   readonly counts: RunCounts = { ...INITIAL_COUNTS }
+  /** When any member table last changed. */
+  lastChangeAt: Millis = 0
   /** The last node of each host; bounded by the hosts. */
   private readonly nodes = new Map<VirtualHost, Node>()
 
@@ -52,7 +55,8 @@ export class RunTally implements Check {
     if (node.table.size > 1) this.counts['starts from disk']++
   }
 
-  onChange({ change: { row, before, after } }: MemberChange): void {
+  onChange({ change: { row, before, after }, now }: MemberChange): void {
+    this.lastChangeAt = now
     const { counts } = this
     if (after === null) counts['tombstones dropped']++
     else if (row === SELF) {

@@ -95,6 +95,8 @@ export class CustomProtocolRun implements MeasurableRun {
       createMachine: (host, now, random) => this.createNode(host, now, random),
     })
     this.kernel.onEvent = ({ at, by, event }) => this.handleEvent(this.kernel.host(by), event, at)
+    this.kernel.onStep = (host) => this.recorder.recordTable(host)
+    this.kernel.onStop = (host) => this.recorder.recordTable(host)
     this.kernel.network.onSent = (message) => this.recorder.onSend(message)
     this.end = getFaultPhaseEnd(scenario) + scenario.recoveryPhase
     this.schedule(onSetup)

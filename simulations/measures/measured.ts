@@ -76,6 +76,7 @@ export class MeasuredRun implements MeasurableRun {
       extraChecks: [() => this.recorder],
     })
     this.recorder.observe(this.run.world)
+    this.run.world.onStop = (host) => this.recorder.recordTable(host)
     this.scheduleRecorder()
   }
 

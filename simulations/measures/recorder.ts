@@ -1,6 +1,7 @@
 /**
  * Records the data for a run's report: update propagation, false alarms, traffic, the number of
- * distinct member tables, and phi for one monitored peer. It does not influence the run.
+ * distinct member tables, and phi for one monitored peer. It does not influence the run. All
+ * times come from events; the samples serve only to draw curves.
  */
 import type { Millis } from '../../src/base/machine.js'
 import type { NodeEvent } from '../../src/cluster/node.js'
@@ -10,18 +11,20 @@ import { FalseAlarmCounter, type Alarms } from './alarms.js'
 import { PartitionDetection, type Partition } from './partition-detection.js'
 import { PropagationTracker, type UpdateKind, type Propagation } from './propagation.js'
 import type { Reachability } from './reachability.js'
+import { TableAgreement, type TableHistory, type TableSummary } from './table-agreement.js'
 import { TrafficMeter, type TrafficWindow } from './traffic.js'
 import { UpdateCostMeter, type UpdateCost } from './update-cost.js'
 
 /** The subset of a host that the recorder reads. */
 export interface RecordedHost {
+  /** The host's position among the hosts of its world. */
+  readonly index: number
   readonly name: string
   readonly hostId: string
   readonly bytesSent: number
   readonly node:
     | {
-        /** Equal digests mean equal tables. */
-        readonly table: { readonly digest: number; readonly present: number }
+        readonly table: TableSummary
         phi(hostId: string, now: Millis): number | null
       }
     | undefined
@@ -49,23 +52,21 @@ export type RecordedEvent =
     }
   | { readonly kind: 'view.changed'; readonly size: number }
 
-export interface RunRecording {
+export interface RunRecording extends TableHistory {
+  /** The time up to which the run was recorded. */
+  readonly until: Millis
   readonly propagations: readonly Propagation[]
   /** What all nodes sent while metadata updates were spreading. */
   readonly updateCost: UpdateCost
   readonly alarms: Readonly<Alarms>
   readonly traffic: readonly TrafficWindow[]
-  /** The number of distinct member tables among the running nodes, over time. */
+  /** The number of distinct member tables among the running nodes, sampled for a curve. */
   readonly tables: readonly Sample[]
   /** The number of distinct sizes in `view.changed` events. */
   readonly viewSizes: number
   /** The observer and the monitored peer whose phi was recorded. */
   readonly monitoredPair: { readonly by: string; readonly of: string } | null
   readonly phi: readonly Sample[]
-  /** When all member tables first contained all nodes; null if they never did. */
-  readonly formedAt: Millis | null
-  /** The largest fraction of the nodes whose tables contained all nodes at the same time. */
-  readonly formedFraction: number
 }
 
 export interface Sample {
@@ -115,8 +116,7 @@ export class RunRecorder implements Check {
   private readonly tables: Sample[] = [] // bounded by the length of the run
   private readonly phi: Sample[] = [] // bounded by the length of the run
   private monitoredPair: { readonly by: RecordedHost; readonly of: RecordedHost } | undefined
-  private formedAt: Millis | null = null
-  private formedFraction = 0
+  private agreement = new TableAgreement(0, 0)
   private sampleCount = 0
 
   constructor(options: RunRecorderOptions) {
@@ -131,6 +131,17 @@ export class RunRecorder implements Check {
     this.world = world
     this.hosts = hosts
     this.byName = new Map(hosts.map((host) => [host.name, host]))
+    this.agreement = new TableAgreement(hosts.length, world.now)
+    for (const host of hosts) this.recordTable(host)
+  }
+
+  onStep({ host }: { readonly host: RecordedHost }): void {
+    this.recordTable(host)
+  }
+
+  /** Must be called after each step of a host's node, and when that node has stopped. */
+  recordTable({ index, node }: RecordedHost): void {
+    this.agreement.update(index, node?.table, this.world?.now ?? 0)
   }
 
   /**
@@ -212,16 +223,12 @@ export class RunRecorder implements Check {
 
   /** Takes a sample of the tables and of phi. */
   private sample(now: Millis): void {
-    const running = this.listRunningHosts()
-    const digests = new Set(running.map(({ node }) => node?.table.digest))
-    this.tables.push({ at: now, value: digests.size })
-    const formed = running.filter(({ node }) => node?.table.present === this.hosts.length).length
-    this.formedFraction = Math.max(this.formedFraction, formed / this.hosts.length)
-    if (digests.size === 1 && formed > 0) this.formedAt ??= now
+    this.tables.push({ at: now, value: this.agreement.distinctTables })
     this.samplePhi(now)
     for (const partition of this.partitions) partition.endIfHealed(now)
     this.sampleCount++
-    if (this.sampleCount % SAMPLES_PER_WINDOW === 0) this.traffic.closeWindow(running, now)
+    if (this.sampleCount % SAMPLES_PER_WINDOW === 0)
+      this.traffic.closeWindow(this.hosts, this.listRunningHosts().length, now)
   }
 
   /** When an incomplete metadata update last reached a node; -Infinity if there is none. */
@@ -235,14 +242,16 @@ export class RunRecorder implements Check {
     return this.listSpreadingUpdates().some((tracker) => tracker.kind === kind)
   }
 
-  /** Whether all updates have arrived, and the last sample found equal tables. */
+  /** Whether all updates have arrived, and all tables are equal. */
   get hasConverged(): boolean {
-    return this.listSpreadingUpdates().length === 0 && (this.tables.at(-1)?.value ?? 0) <= 1
+    return this.listSpreadingUpdates().length === 0 && this.agreement.distinctTables <= 1
   }
 
   get recorded(): RunRecording {
     const { monitoredPair } = this
     return {
+      ...this.agreement.history,
+      until: this.world?.now ?? 0,
       propagations: this.trackers.map(({ result }) => result),
       updateCost: this.updateCost.total,
       alarms: { ...this.alarms.counts },
@@ -254,8 +263,6 @@ export class RunRecorder implements Check {
           ? null
           : { by: monitoredPair.by.name, of: monitoredPair.of.name },
       phi: this.phi,
-      formedAt: this.formedAt,
-      formedFraction: this.formedFraction,
     }
   }
 

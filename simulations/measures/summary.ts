@@ -3,9 +3,9 @@
  * scenario.
  */
 import type { Millis } from '../../src/base/machine.js'
-import { getFaultPhaseEnd, type Scenario } from '../scenario.js'
+import { findLastingLoss, getFaultPhaseEnd, type Scenario } from '../scenario.js'
 import { sortAscending, mean, maximum, quantile } from './statistics.js'
-import { SAMPLE_INTERVAL_MS, type RunRecording } from './recorder.js'
+import type { RunRecording } from './recorder.js'
 import type { Propagation, UpdateKind } from './propagation.js'
 
 /** A measure is absent if the run had nothing to measure. A time is null if it was never reached. */
@@ -20,13 +20,15 @@ export const MEASURE_BY_UPDATE: readonly (readonly [kind: UpdateKind, measure: s
   ['partition', 'partition'],
 ]
 
+/** Half a tick of the virtual clock. Adding a delay to a time can be off by less than this. */
+const TIME_RESOLUTION_MS: Millis = 0.0005
+
 /** @param gossipPeriod the length of a round */
 export function summarizeRun(
   recorded: RunRecording,
   scenario: Scenario,
   gossipPeriod: Millis,
 ): Summary {
-  const faultsEndAt = getFaultPhaseEnd(scenario)
   const settled = scenario.settled === true
   const { alarms, traffic } = recorded
   return {
@@ -39,15 +41,18 @@ export function summarizeRun(
     ...computeUpdateCost(recorded),
     ...(settled
       ? {}
-      : { wholeMs: recorded.formedAt, wholeCoverage: toPercent(recorded.formedFraction) }),
-    agreedMs: roundOrNull(computeConvergenceTime(recorded, faultsEndAt)),
+      : {
+          wholeMs: roundOrNull(recorded.formedAt),
+          wholeCoverage: toPercent(recorded.formedFraction),
+        }),
+    agreedMs: roundOrNull(computeConvergenceTime(recorded, scenario)),
     falseAlarms: alarms.falseAlarms,
     falseAlarmsAtHealthy: alarms.falseAlarmsAtHealthy,
     troubledCalledDown: alarms.impairedMarkedDown,
     suspicions: alarms.suspicions,
     refutations: alarms.refutations,
     viewSizes: recorded.viewSizes,
-    mostTables: maximum(recorded.tables.map(({ value }) => value)),
+    mostTables: recorded.mostTables,
     steadyBytesPerSecond: roundOrNull(quantile(sortAscending(traffic.map((w) => w.mean)), 0.5)),
     bytesPerSecond: roundOrNull(mean(traffic.map((window) => window.mean))),
     mostBytesPerSecond: roundOrNull(maximum(traffic.map((window) => window.most))),
@@ -115,24 +120,24 @@ function computeUpdateCost({ propagations, updateCost }: RunRecording): Summary 
 }
 
 /**
- * The time from the last fault until all tables were permanently equal and correct; null if they
- * never were. Propagation times count too, because all tables may change between two samples.
+ * The time from the last fault until all nodes had all updates and equal tables; null if they never
+ * did. The tables must stay equal, as far as the links allow: under lasting loss, new suspicions arise
+ * for ever, and the last of them would only measure the length of the run.
  */
 function computeConvergenceTime(
-  { tables, propagations }: RunRecording,
-  faultsEndAt: Millis,
+  { agreements, propagations, until }: RunRecording,
+  scenario: Scenario,
 ): Millis | null {
-  const endedBeforeLastFault = (tables.at(-1)?.at ?? 0) + SAMPLE_INTERVAL_MS <= faultsEndAt
-  if (endedBeforeLastFault) return null
-  const lastDiffering = tables.findLastIndex(({ value }) => value > 1)
-  const firstAgreement = tables[lastDiffering + 1]
-  if (
-    firstAgreement === undefined ||
-    propagations.some(({ delays, audience }) => delays.length < audience)
-  )
+  const faultsEndAt = getFaultPhaseEnd(scenario)
+  if (until < faultsEndAt || propagations.some(({ delays, audience }) => delays.length < audience))
     return null
-  const completionTimes = propagations.map(({ since, delays }) => since + (delays.at(-1) ?? 0))
-  return Math.max(0, firstAgreement.at - faultsEndAt, (maximum(completionTimes) ?? 0) - faultsEndAt)
+  const informedAt = propagations.reduce(
+    (last, { since, delays }) => Math.max(last, since + (delays.at(-1) ?? 0)),
+    faultsEndAt,
+  )
+  const mustLastBeyond = findLastingLoss(scenario) > 0 ? informedAt + TIME_RESOLUTION_MS : until
+  const agreement = agreements.find(({ to }) => to > mustLastBeyond)
+  return agreement === undefined ? null : Math.max(agreement.from, informedAt) - faultsEndAt
 }
 
 function roundOrNull(value: number | null): number | null {

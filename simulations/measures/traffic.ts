@@ -21,19 +21,22 @@ export class TrafficMeter {
   private readonly sentBefore = new Map<Sender, number>()
   private since: Millis = 0
 
-  /** Ends the current window and starts the next. */
-  closeWindow(running: readonly Sender[], now: Millis): void {
+  /**
+   * Ends the current window and starts the next.
+   * @param senders all nodes, because one that has stopped may have sent earlier in the window
+   */
+  closeWindow(senders: readonly Sender[], runningCount: number, now: Millis): void {
     const seconds = (now - this.since) / 1000
     if (seconds <= 0) return
     let sum = 0
     let most = 0
-    for (const sender of running) {
+    for (const sender of senders) {
       const sent = sender.bytesSent - (this.sentBefore.get(sender) ?? 0)
       this.sentBefore.set(sender, sender.bytesSent)
       sum += sent
       most = Math.max(most, sent)
     }
-    const mean = sum / Math.max(1, running.length) / seconds
+    const mean = sum / Math.max(1, runningCount) / seconds
     this.windows.push({ at: now, mean, most: most / seconds })
     this.since = now
   }

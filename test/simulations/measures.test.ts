@@ -8,12 +8,14 @@ import { isUnfinished } from '../../simulations/measures/labels.js'
 import { Reachability } from '../../simulations/measures/reachability.js'
 import { RunRecorder, type RecordedEvent } from '../../simulations/measures/recorder.js'
 import { summarizeRun, type Summary } from '../../simulations/measures/summary.js'
+import type { Scenario } from '../../simulations/scenario.js'
 import { createNodes, createScenario } from '../../simulations/scenarios/cluster.js'
 import { assertDefined } from '../../src/base/assert.js'
 
 /** Five nodes whose events, tables and traffic the test sets. Its faults begin at 1 s. */
 class Trace {
-  readonly hosts = createNodes(5).map(({ name }) => ({
+  readonly hosts = createNodes(5).map(({ name }, index) => ({
+    index,
     name,
     hostId: name,
     bytesSent: 0,
@@ -27,14 +29,14 @@ class Trace {
   private readonly scenario
   private next: { at: number; callback: () => void } | undefined
 
-  constructor(faults: Fault[] = [], settled = true) {
+  constructor(faults: Fault[] = [], fields: Partial<Scenario> = {}) {
     const steps = faults.map((fault) => ({ at: 1000, fault }))
     this.scenario = createScenario('trace', {
       nodes: createNodes(5),
       steps,
-      settled,
       faultPhase: 1000,
       recoveryPhase: 0,
+      ...fields,
     })
     this.recorder = new RunRecorder({
       reachability: new Reachability(this.scenario),
@@ -71,8 +73,15 @@ class Trace {
     this.recorder.onSend({ from: this.host(by) })
   }
 
+  setTable(at: number, name: string, digest: number, present = 5): void {
+    this.now = at
+    this.host(name).node.table = { digest, present }
+    this.recorder.recordTable(this.host(name))
+  }
+
   sampleUntil(end: number): void {
     while (this.next !== undefined && this.next.at <= end) this.next.callback()
+    this.now = end
   }
 
   get summary(): Summary {
@@ -229,21 +238,41 @@ test.each([
 )
 
 describe('tables and traffic', () => {
-  test('the cluster has formed and converged at the first sample with equal, complete tables', () => {
-    const trace = new Trace([], false)
-    trace.host('n1').node.table = { digest: 1, present: 1 }
-    trace.host('n2').node.table = { digest: 2, present: 4 }
+  test('the cluster has formed and converged at the change that makes all tables equal and complete', () => {
+    const trace = new Trace([], { settled: false })
+    trace.setTable(0, 'n1', 1, 1)
+    trace.setTable(0, 'n2', 2, 4)
     trace.sampleUntil(1500)
     expect(trace.summary).toMatchObject({ wholeMs: null, wholeCoverage: 60, agreedMs: null })
-    for (const { node } of trace.hosts) node.table = { digest: 0, present: 5 }
+    trace.setTable(1503, 'n1', 0)
+    trace.setTable(1507, 'n2', 0)
     trace.sampleUntil(3000)
     expect(trace.summary).toMatchObject({
-      wholeMs: 1750,
+      wholeMs: 1507,
       wholeCoverage: 100,
-      agreedMs: 750,
+      agreedMs: 507,
       mostTables: 3,
     })
   })
+
+  test.each([
+    { loss: 0, agreedMs: 1012 },
+    { loss: 0.3, agreedMs: 20 },
+  ])(
+    'with a lasting loss of $loss, a relapse between two samples gives a convergence time of $agreedMs ms',
+    ({ loss, agreedMs }) => {
+      const trace = new Trace([], { links: [{ link: { loss } }] })
+      for (const [at, digest] of [
+        [900, 1],
+        [1020, 0],
+        [2010, 2],
+        [2012, 0],
+      ] as const)
+        trace.setTable(at, 'n1', digest)
+      trace.sampleUntil(3000)
+      expect(trace.summary).toMatchObject({ agreedMs })
+    },
+  )
 
   test('traffic is the median and the mean over the seconds, and the peak of one node', () => {
     const trace = new Trace()
@@ -277,6 +306,9 @@ describe('marking a running node down', () => {
     cut: { kind: 'cut', from: ['n1'], to: ['n2'], span },
     flipflop: { kind: 'flipflop', from: all, to: ['n1'], on: 1000, off: 7000, span },
     loss: { kind: 'link', link: { loss: 0.5 }, span },
+    deafness: { kind: 'link', to: ['n1'], link: { loss: 0.5 }, span },
+    distance: { kind: 'link', from: ['n1'], link: { delay: { kind: 'constant', of: 40 } }, span },
+    lag: { kind: 'lag', from: ['n1'], to: all, by: 900, span },
     blackout: { kind: 'link', link: { loss: 1 }, span },
   } satisfies Record<string, Fault>
   const counts = {
@@ -306,6 +338,10 @@ describe('marking a running node down', () => {
     ['flipflop', 7000, 'n2', 'n1', 'a false alarm'],
     ['flipflop', 1500, 'n1', 'n2', 'a false alarm of an impaired node'],
     ['loss', 5000, 'n1', 'n2', 'a false alarm'],
+    ['deafness', 5000, 'n2', 'n1', 'excused'],
+    ['deafness', 5000, 'n1', 'n2', 'a false alarm of an impaired node'],
+    ['distance', 5000, 'n2', 'n1', 'a false alarm'],
+    ['lag', 5000, 'n2', 'n1', 'excused'],
     ['blackout', 5000, 'n1', 'n2', 'excused'],
   ])('under %s at %d ms, the verdict of %s on %s is %s', (fault, at, by, about, expected) => {
     const trace = new Trace([faults[fault]])
