@@ -63,7 +63,7 @@ export function renderChart(chart: Chart, width: number, conditions?: string): s
     },
     x: { ...x, label: null },
     y: { labelArrow: 'none', ...area.y },
-    marks: [...marks, ...area.marks, ...footer.marks],
+    marks: [chart.drawXAxis?.(width), ...marks, ...area.marks, ...footer.marks],
   })
   // A standalone SVG file needs the namespace, unlike inline SVG.
   return String(Reflect.get(Object(drawn), 'outerHTML'))
@@ -168,7 +168,7 @@ class Footer {
   }
 }
 
-function measureText({ length }: string): number {
+export function measureText({ length }: string): number {
   return Math.ceil(LETTER_WIDTH_PX * length)
 }
 

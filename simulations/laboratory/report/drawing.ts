@@ -19,6 +19,8 @@ export interface Chart extends Pick<Plot.PlotOptions, 'x' | 'y' | 'marks' | 'mar
   readonly label: string
   /** The height of the area within the axes, or the names of the rows that it consists of. */
   readonly area: number | readonly string[]
+  /** Replaces the default x axis by one whose labels fit a plot of this width. */
+  readonly drawXAxis?: (width: number) => Plot.Markish
   readonly legend?: readonly LegendEntry[]
   /** Explains the marks, so that an exported figure needs no other text. */
   readonly note?: string

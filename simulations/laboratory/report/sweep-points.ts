@@ -19,6 +19,8 @@ export interface MeasurePlotInput {
   readonly measure: string
   readonly title: string
   readonly unit: string
+  /** All groups of the sweep, also those without a point. */
+  readonly groups: readonly RunGroup[]
   readonly points: readonly SweepPoint[]
   /** Names the groups that have no point, because some of their runs did not finish. */
   readonly warning: string | undefined
@@ -46,6 +48,7 @@ export function createPlotInput(measure: string, groups: readonly RunGroup[]): M
     measure,
     title: capitalize(description),
     unit: UNIT_LABELS[unit],
+    groups,
     points,
     warning: unfinished && `No point: ${unfinished}`,
   }

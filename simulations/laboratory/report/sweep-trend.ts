@@ -4,10 +4,10 @@
  */
 import * as Plot from '@observablehq/plot'
 import type { Theory } from '../../measures/theory.js'
-import { getParameterLabel, getParameterUnit } from '../parameters.js'
 import type { RunGroup } from '../sweep/tally.js'
 import { drawMarkers } from './curve-styles.js'
 import type { Drawing } from './drawing.js'
+import { createParameterAxis } from './parameter-axis.js'
 import {
   clampIntervals,
   createMeasureAxis,
@@ -27,9 +27,6 @@ export interface TrendOptions {
   readonly others: readonly string[]
   readonly getTheory: (group: RunGroup) => Theory | undefined
 }
-
-/** The x axis is logarithmic if its largest value is at least this many times the smallest. */
-const LOG_AXIS_RATIO = 8
 
 const HEIGHT_PX = 300
 const INSET_BOTTOM_PX = 6
@@ -60,7 +57,9 @@ interface Trend {
 export function plotTrend(input: MeasurePlotInput, options: TrendOptions): Drawing {
   const { measure, title } = input
   const groups = input.points.map(({ group }) => group)
-  const { scale, getX } = createParameterAxis(groups, options)
+  const getValue = ({ varied }: RunGroup): string => varied[options.axis] ?? ''
+  const xAxis = createParameterAxis(options.axis, [...new Set(input.groups.map(getValue))])
+  const getX = ({ group }: Row): number => xAxis.getPosition(getValue(group))
   const points = input.points.toSorted((one, other) => getX(one) - getX(other))
   const curves = groupIntoCurves(groups, options.others)
   const theory = measure === 'factRounds' ? listTheoryPoints(points, options) : []
@@ -72,7 +71,8 @@ export function plotTrend(input: MeasurePlotInput, options: TrendOptions): Drawi
   const chart = {
     label: title,
     area: HEIGHT_PX,
-    x: scale,
+    x: { ...xAxis.scale, inset: MAX_SPREAD_PX / 2 + 4 },
+    drawXAxis: xAxis.draw,
     y: { ...yAxis.scale, nice: false, insetBottom: INSET_BOTTOM_PX },
     marks: [
       ...yAxis.marks,
@@ -127,28 +127,4 @@ function computeOffset(index: number, curveCount: number): number {
 
 function selectRows<R extends Row>(rows: readonly R[], curve: Curve): R[] {
   return rows.filter(({ group }) => curve.groups.includes(group))
-}
-
-/** Numbers get a linear or logarithmic axis. Other values are spaced evenly, in their order. */
-function createParameterAxis(groups: readonly RunGroup[], { axis }: TrendOptions) {
-  const texts = [...new Set(groups.map(({ varied }) => varied[axis] ?? ''))]
-  const isNumeric = texts.every((text) => Number.isFinite(Number(text)))
-  const toPosition = (text = ''): number => (isNumeric ? Number(text) : texts.indexOf(text))
-  const getX = ({ group }: Row): number => toPosition(group.varied[axis])
-  const ticks = texts.map(toPosition)
-  const isLogarithmic =
-    Math.min(...ticks) > 0 && Math.max(...ticks) / Math.min(...ticks) >= LOG_AXIS_RATIO
-  const notes = [
-    isNumeric ? getParameterUnit(axis) : '',
-    isLogarithmic ? 'logarithmic' : '',
-  ].filter((note) => note !== axis && note !== '')
-  const name = getParameterLabel(axis)
-  const scale: Plot.ScaleOptions = {
-    label: notes.length === 0 ? name : `${name} (${notes.join(', ')})`,
-    type: isLogarithmic ? 'log' : 'linear',
-    ticks,
-    tickFormat: (position: number) => texts[ticks.indexOf(position)],
-    inset: MAX_SPREAD_PX / 2 + 4,
-  }
-  return { scale, getX }
 }

@@ -94,3 +94,19 @@ test.each(['--seed 1', '--seed 1 --measure rounds', '--seed 1 --measure rounds -
     expect(title).toContain(getTitle('factCoverage'))
   },
 )
+
+test.each(['1,5,50,500', '0,1,10,100,1000', '100,101,102,900', '500,5,50'])(
+  'the x axis labels each of the delays %s',
+  async (delays) => {
+    const { xTicks } = await plot(
+      `convergence --nodes 3 --protocols push --seed 1 --delay ${delays}`,
+    )
+    expect(xTicks).toEqual(delays.split(',').sort((one, other) => Number(one) - Number(other)))
+  },
+)
+
+test('of forty values, the x axis labels the first, the last and as many others as fit', async () => {
+  const delays = Array.from({ length: 40 }, (_, i) => 100 + i).join()
+  const { xTicks } = await plot(`convergence --nodes 3 --protocols push --seed 1 --delay ${delays}`)
+  expect([xTicks[0], xTicks.at(-1), xTicks.length]).toEqual(['100', '139', 20])
+})

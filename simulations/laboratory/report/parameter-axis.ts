@@ -1,0 +1,80 @@
+/**
+ * The x axis of a swept parameter. It labels every value, and leaves its scale if only that makes the
+ * labels fit. Of very many values, it labels those that are far enough apart.
+ */
+import * as Plot from '@observablehq/plot'
+import { ln } from '../../../src/base/math.js'
+import { getParameterLabel, getParameterUnit } from '../parameters.js'
+import { measureText, WIDE_PLOT_PX } from './chart.js'
+
+/** The axis is logarithmic if its largest value is at least this many times the smallest. */
+const LOG_AXIS_RATIO = 8
+/** What the margins and insets take of a plot's width. */
+const MARGINS_PX = 116
+const LABEL_GAP_PX = 8
+
+type Spacing = 'linear' | 'logarithmic' | 'not to scale'
+
+interface Tick {
+  readonly text: string
+  readonly position: number
+}
+
+export interface ParameterAxis {
+  readonly scale: Plot.ScaleOptions
+  readonly getPosition: (text: string) => number
+  /** @param width that of the whole plot */
+  readonly draw: (width: number) => Plot.Markish
+}
+
+/** @param texts the distinct values of the parameter, without units */
+export function createParameterAxis(name: string, texts: readonly string[]): ParameterAxis {
+  const isNumeric = texts.every((text) => Number.isFinite(Number(text)))
+  const sorted = isNumeric ? texts.toSorted((one, other) => Number(one) - Number(other)) : texts
+  const spacing = isNumeric ? chooseSpacing(sorted) : 'not to scale'
+  const ticks = createTicks(sorted, spacing)
+  const notes = isNumeric ? [getParameterUnit(name), spacing] : []
+  const shown = notes.filter((note) => !['', 'linear', name].includes(note))
+  const label = getParameterLabel(name)
+  return {
+    scale: {
+      label: shown.length === 0 ? label : `${label} (${shown.join(', ')})`,
+      type: 'linear',
+      domain: [ticks[0]?.position, ticks.at(-1)?.position],
+    },
+    getPosition: (text) => ticks.find((tick) => tick.text === text)?.position ?? NaN,
+    draw: (width) =>
+      Plot.axisX(selectReadable(ticks, width), { x: 'position', text: 'text', label: null }),
+  }
+}
+
+function chooseSpacing(sorted: readonly string[]): Spacing {
+  const least = Number(sorted[0])
+  const natural =
+    least > 0 && Number(sorted.at(-1)) / least >= LOG_AXIS_RATIO ? 'logarithmic' : 'linear'
+  const labelsAll = (spacing: Spacing): boolean =>
+    selectReadable(createTicks(sorted, spacing), WIDE_PLOT_PX).length === sorted.length
+  return labelsAll(natural) || !labelsAll('not to scale') ? natural : 'not to scale'
+}
+
+function createTicks(texts: readonly string[], spacing: Spacing): Tick[] {
+  return texts.map((text, index) => {
+    if (spacing === 'not to scale') return { text, position: index }
+    return { text, position: spacing === 'linear' ? Number(text) : ln(Number(text)) }
+  })
+}
+
+/** Selects the first and the last tick, and between them as many as do not overlap. */
+function selectReadable(ticks: readonly Tick[], width: number): Tick[] {
+  const [first, ...others] = ticks
+  const last = others.pop()
+  if (first === undefined || last === undefined) return [...ticks]
+  const pixelsPerUnit = (width - MARGINS_PX) / (last.position - first.position)
+  const areApart = (left: Tick, right: Tick): boolean =>
+    (right.position - left.position) * pixelsPerUnit >=
+    (measureText(left.text) + measureText(right.text)) / 2 + LABEL_GAP_PX
+  const selected = [first]
+  for (const tick of others)
+    if (areApart(selected.at(-1) ?? first, tick) && areApart(tick, last)) selected.push(tick)
+  return [...selected, last]
+}
