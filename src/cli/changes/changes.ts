@@ -27,6 +27,7 @@ import {
 } from '../../client/replication-factors.js'
 import { getStreamItemSchema, buildHttpRequest } from '../../client/route-types.js'
 import type { ChangeBody } from '../../client/request-schemas.js'
+import { noteOwnership } from './ownership-change.js'
 import { waitForRing, type StableRing } from './ring-wait.js'
 import { printLine, type CommandContext } from '../command-context.js'
 import { resolveTargetUrl } from '../client/target.js'
@@ -105,6 +106,7 @@ export async function changeRing(
   const changes = shouldWait
     ? new ChangeTracker(await callAgent(url, 'GET /v1/moves', {}))
     : undefined
+  const printOwnership = shouldWait ? await noteOwnership(url, options, context) : undefined
   const request = dry ? { ...change, dry } : change
   const { body, data } = await callAgentWithBody(url, 'POST /v1/changes', { body: request })
   const { next, steps, ids, nodes, waitsFor, warnings } = dry
@@ -117,7 +119,9 @@ export async function changeRing(
     // Advice for unblocking the change is printed before waiting, since it is useless afterwards.
     const isBlocked = waitsFor !== undefined && next !== undefined
     if (isBlocked) printLine(context.err, msg`The change is blocked: ${waitsFor}. ${advice}`)
-    printCompletion(await waitForRing(url, changes, context), options, context)
+    const ring = await waitForRing(url, changes, context)
+    await printOwnership?.()
+    printCompletion(ring, options, context)
     if (!options.json && !isBlocked && next !== undefined) printLine(context.out, advice)
     return
   }

@@ -15,8 +15,8 @@ import { callAgent, isAgentUnavailable, MAX_FAILED_POLLS } from '../client/api.j
 import { followAgent } from '../client/follow.js'
 import type { CommandContext } from '../command-context.js'
 import { CommandFailure } from '../failure.js'
-import { wrapParagraph } from '../terminal/clip.js'
 import { command, msg } from '../../base/message.js'
+import { createWaitDisplay } from './wait-display.js'
 
 const POLL_INTERVAL_MS = 250
 /**
@@ -57,7 +57,7 @@ type RingState =
   | { readonly kind: 'stable'; readonly ring: StableRing }
 
 /**
- * Waits for changes to complete, and prints each new progress message to stderr.
+ * Waits for changes to complete, and shows their progress on stderr.
  *
  * @param changes undefined to wait for the ring to be bootstrapped
  * @throws {CommandFailure} if a change has an unexpected outcome, if the agent stops responding
@@ -72,7 +72,7 @@ export async function waitForRing(
   const stop = new AbortController()
   const removeStopHandler = context.onStop(() => stop.abort())
   if (changes !== undefined) void followRingRecords(url, changes, stop.signal, pollIntervalMs)
-  const printProgress = createProgressPrinter(context)
+  const display = createWaitDisplay(context)
   let failedPolls = 0
   let pollsWithoutRing = 0
   try {
@@ -84,8 +84,11 @@ export async function waitForRing(
         failedPolls = 0
         changes?.handlePoll(poll.moves)
         const state = assessRing(poll, changes, until)
-        if (state.kind === 'stable') return state.ring
-        if (state.kind === 'changing') printProgress(state.progress)
+        if (state.kind === 'stable') {
+          display.end(true)
+          return state.ring
+        }
+        if (state.kind === 'changing') display.show({ ...poll, pending: state.progress })
         else if (++pollsWithoutRing >= MAX_BOOTSTRAP_POLLS) throw notBootstrappedError()
       }
       await abortableSleep(pollIntervalMs, stop.signal)
@@ -94,6 +97,7 @@ export async function waitForRing(
       msg`Stopped waiting. The change continues; follow it with ${command('moves')}.`,
     )
   } finally {
+    display.end(false)
     removeStopHandler()
     stop.abort()
   }
@@ -136,17 +140,6 @@ function assessRing(
   const isStable = progress === undefined && epoch === moves.epoch
   if (isStable && result !== undefined) return { kind: 'stable', ring: result }
   return { kind: 'changing', progress }
-}
-
-/** Returns a function that prints a progress message, unless it repeats the previous one. */
-function createProgressPrinter({ err }: CommandContext): (progress: string | undefined) => void {
-  let lastProgress = ''
-  return (progress) => {
-    if (progress === undefined || progress === lastProgress) return
-    const text = escapeText(progress)
-    err.write(`${err.terminal ? wrapParagraph(text, err.columns).join('\n') : text}\n`)
-    lastProgress = progress
-  }
 }
 
 /** Feeds `changes` every ring record since the changes were requested. */

@@ -13,15 +13,11 @@ import { createCommandStyle, renderReceivedAdvice } from '../../../cli/client/co
 import { abortableSleep } from '../../../client/when-aborted.js'
 import { formatWaitReasons } from '../../../cli/layout/names.js'
 import { formatShare, getShownShare } from '../../../cli/layout/ownership.js'
+import { formatStreamingProgress } from '../../../cli/layout/range-movement.js'
 import { getApiArguments, findRequiredApi, listActiveAgents } from './cluster.js'
 import { getDirArguments } from './invocation.js'
 import { followJoin } from './join-events.js'
-import {
-  formatJoinSummary,
-  formatProgress,
-  formatStreamingEnd,
-  type ReceivedBytes,
-} from './join-summary.js'
+import { formatJoinSummary, formatStreamingEnd, type ReceivedBytes } from './join-summary.js'
 import { readStderrTail } from './process.js'
 import { isRunning } from '../../../cli/client/local-agents.js'
 import { statePath, type LocalAgent } from '../../../cli/client/local-cluster-state.js'
@@ -141,7 +137,7 @@ async function printEvents(
 
 async function fetchProgress(queried: LocalAgent, name: string): Promise<string | undefined> {
   return callAgent(parseApiUrl(queried.api), 'GET /v1/moves', {}).then(
-    (moves) => formatProgress(moves, name),
+    (moves) => formatStreamingProgress(moves, name),
     () => undefined,
   )
 }

@@ -1,0 +1,83 @@
+/** Shows on stderr what `--wait` is waiting for: as a progress bar in a terminal, or else as a log. */
+import { escapeText } from '../../base/escape-text.js'
+import type { ClusterResponse, MovesResponse } from '../../client/change-schemas.js'
+import type { CommandContext } from '../command-context.js'
+import { formatProgressBar, formatStreamingProgress } from '../layout/range-movement.js'
+import { wrapParagraph } from '../terminal/clip.js'
+
+export interface WaitProgress {
+  readonly moves: MovesResponse
+  readonly cluster: Pick<ClusterResponse, 'epoch' | 'why'>
+  /** Describes the pending work, if the agent reports any. */
+  readonly pending: string | undefined
+}
+
+export interface WaitDisplay {
+  /** Called after each poll that finds the ring still changing. */
+  show(progress: WaitProgress): void
+  end(isComplete: boolean): void
+}
+
+/** A terminal explains a wait only after this many polls without progress. Most waits end sooner. */
+const POLLS_BEFORE_NOTICE = 12
+
+const CLEAR_LINE = '\r\u001b[K'
+
+export function createWaitDisplay({ err }: CommandContext): WaitDisplay {
+  return err.terminal ? new TerminalDisplay(err) : createLog(err)
+}
+
+/** Prints each description of the pending work, unless it repeats the previous one. */
+function createLog(err: CommandContext['err']): WaitDisplay {
+  let last: string | undefined
+  return {
+    show({ pending }) {
+      if (pending === undefined || pending === last) return
+      err.write(`${escapeText(pending)}\n`)
+      last = pending
+    },
+    end: () => undefined,
+  }
+}
+
+/** Prints each epoch of a range movement, and redraws one line while rows are streamed. */
+class TerminalDisplay implements WaitDisplay {
+  private readonly err: CommandContext['err']
+  private epoch: number | null = null
+  /** The progress bar on the unfinished last line, if there is one. */
+  private bar: string | undefined
+  private idle = { state: '', polls: 0 }
+
+  constructor(err: CommandContext['err']) {
+    this.err = err
+  }
+
+  show({ moves, cluster, pending }: WaitProgress): void {
+    const bar = formatStreamingProgress(moves)
+    if (moves.moves.length > 0 && cluster.epoch === moves.epoch && cluster.epoch !== this.epoch) {
+      this.end(moves.moves.every(({ stage }) => stage === 'read-new'))
+      this.epoch = cluster.epoch
+      this.printSentence(`Epoch ${cluster.epoch}: ${cluster.why.join('; ')}.`)
+    }
+    const state = `${pending} ${bar}`
+    this.idle = { state, polls: state === this.idle.state ? this.idle.polls + 1 : 0 }
+    if (pending !== undefined && this.idle.polls === POLLS_BEFORE_NOTICE) {
+      this.end(false)
+      this.printSentence(pending)
+    }
+    if (bar === undefined || bar === this.bar) return
+    this.err.write(`${CLEAR_LINE}${bar}`)
+    this.bar = bar
+  }
+
+  /** Finishes the line of the progress bar. The last report of a node precedes the end of streaming. */
+  end(isComplete: boolean): void {
+    if (this.bar === undefined) return
+    this.err.write(isComplete ? `${CLEAR_LINE}${formatProgressBar(1)}\n` : '\n')
+    this.bar = undefined
+  }
+
+  private printSentence(text: string): void {
+    this.err.write(`${wrapParagraph(escapeText(text), this.err.columns).join('\n')}\n`)
+  }
+}

@@ -1,0 +1,55 @@
+/** Formats the progress of a range movement, and how it has changed the ownership of the ring. */
+import { escapeText } from '../../base/escape-text.js'
+import { compareNatural } from '../../base/natural-order.js'
+import { formatBytes } from '../../base/quantity.js'
+import type { MovesResponse } from '../../client/change-schemas.js'
+import type { ClusterStatus } from '../../cluster/reports/status.js'
+import { formatShare, getShownShare } from './ownership.js'
+
+type OwnerStatus = Pick<ClusterStatus, 'nodes'>
+
+const BAR_WIDTH = 20
+
+/**
+ * Returns a line with the progress of streaming, if any node has reported some.
+ * @param receiver counts only what this node receives
+ */
+export function formatStreamingProgress(
+  { moves }: MovesResponse,
+  receiver?: string,
+): string | undefined {
+  const streams = moves
+    .flatMap(({ stage, copies }) => (stage === 'prepare' ? copies : []))
+    .filter(({ node }) => receiver === undefined || node === receiver)
+  const sum = (getValue: (stream: (typeof streams)[number]) => number): number =>
+    streams.reduce((total, stream) => total + getValue(stream), 0)
+  const ranges = sum((stream) => stream.ranges)
+  if (ranges === 0) return undefined
+  const fraction = sum((stream) => stream.fraction * stream.ranges) / ranges
+  const done = sum(({ rangesDone }) => rangesDone)
+  return `${formatProgressBar(fraction)}, ${done} of ${ranges} ranges, ${formatBytes(sum(({ bytes }) => bytes))}`
+}
+
+export function formatProgressBar(fraction: number): string {
+  const bar = '#'.repeat(Math.round(fraction * BAR_WIDTH)).padEnd(BAR_WIDTH, '.')
+  return `  [${bar}] ${formatShare(fraction, 0)}`
+}
+
+export const OWNERSHIP_HEADINGS = ['Node', 'Owned before', 'Owns now'] as const
+
+/** Returns a row for each node that owned a part of the ring before a change, or does after it. */
+export function listOwnershipRows(
+  before: OwnerStatus | undefined,
+  after: OwnerStatus,
+): [name: string, before: string, after: string][] {
+  const old = indexShares(before)
+  const now = indexShares(after)
+  return [...new Set([...old.keys(), ...now.keys()])]
+    .sort(compareNatural)
+    .map((name) => [escapeText(name), old.get(name) ?? '-', now.get(name) ?? '-'])
+}
+
+function indexShares(status: OwnerStatus | undefined): Map<string, string> {
+  const owners = (status?.nodes ?? []).filter(({ state, tokens }) => state !== 'left' && tokens > 0)
+  return new Map(owners.map((node) => [node.name, formatShare(getShownShare(node))]))
+}
