@@ -137,7 +137,7 @@ ${groups.join('\n')}
 }
 
 try {
-  await murmur('local up --sample --detach --base-port 17946 -- --tokens 3')
+  await murmur('local up --sample --detach --base-port 17946')
   writeFileSync(join(root, 'docs/session.svg'), drawAnimation(await recordJoin()))
 } finally {
   await murmur('local down')

@@ -30,6 +30,8 @@ const stateSchema = v.object({
   flags: v.array(v.string()),
   /** Set if the cluster was created with --sample. `pending` until all rows are written. */
   sample: v.optional(v.picklist(['pending', 'written'])),
+  /** The tokens of each agent, unless a flag says otherwise. Absent for the agent's default. */
+  tokens: v.optional(v.pipe(v.number(), v.integer())),
   agents: v.array(localAgentSchema),
 })
 

@@ -246,9 +246,10 @@ describe('concurrent local commands', () => {
     if (previous !== undefined) writeLocalState(dir, { ...stateWith(agent(1)), ...previous })
     const basePort = (await findFreeBasePort(20_000, 1)) ?? 0
     await startCluster({ dir, count: 1, basePort, flags: [], withSample })
-    expect(buildAgentArguments(requireLocalState(dir), agent(1), dir).includes('--kv')).toBe(
-      hasStore,
-    )
+    const args = buildAgentArguments(requireLocalState(dir), agent(1), dir)
+    expect(args.includes('--kv')).toBe(hasStore)
+    // A ring member cannot change its tokens, so a cluster of an earlier release keeps its own.
+    expect(args.includes('--tokens')).toBe(previous === undefined && withSample)
   })
 
   test('startup notices a cluster that was started while it searched for free ports', async () => {

@@ -35,6 +35,9 @@ const POLL_MS = 50
  */
 const GRACE_MS = 10_000
 
+/** With the agent's default of 16 tokens, the ranges would be too small to tell apart in a drawing. */
+const NEW_SAMPLE_CLUSTER = { sample: 'pending', tokens: 3 } as const
+
 export interface LocalClusterOptions {
   readonly dir: string
   readonly count?: number | undefined
@@ -132,8 +135,9 @@ export async function startCluster(options: LocalClusterOptions): Promise<LocalA
   // have bound their ports yet.
   checkNotRunning(dir)
   const agents = planAgents(basePort, count, previous)
-  const sample = before === undefined && options.withSample === true ? 'pending' : before?.sample
-  const state: LocalState = { ...createLocalState(basePort, options.flags), sample, agents }
+  const { sample, tokens }: Pick<LocalState, 'sample' | 'tokens'> =
+    before ?? (options.withSample === true ? NEW_SAMPLE_CLUSTER : {})
+  const state: LocalState = { ...createLocalState(basePort, options.flags), sample, tokens, agents }
   writeLocalState(dir, state)
   const first = agents.slice(0, count)
   const members = first.filter(({ name }) => !hasLeftMarker(getAgentPaths(dir, name).data))

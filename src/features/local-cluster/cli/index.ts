@@ -97,8 +97,9 @@ function defineUpCommand(local: Command, context: CommandContext, program: Comma
 }
 
 const UP_EXAMPLES = `
---sample starts the agents with --kv --stream-throughput 1, now and later, so that streaming is slow
-enough to watch, and writes 1,000 rows to the keyspace sample. Agent flags can set another rate.
+--sample starts the agents with --kv --tokens 3 --stream-throughput 1, now and later, so that the ring
+is easy to read and streaming is slow enough to watch. Agent flags can set other values. It also
+writes 1,000 rows to the keyspace sample.
 
 Examples:
   murmur local up --sample --watch

@@ -50,6 +50,7 @@ export function buildAgentArguments(
     ...['--cluster', LOCAL_CLUSTER_NAME],
     ...(seeds.length > 0 ? ['--seeds', seeds.join(',')] : []),
     ...(state.sample === undefined ? [] : SAMPLE_FLAGS),
+    ...(state.tokens === undefined ? [] : ['--tokens', String(state.tokens)]),
     ...state.flags,
     ...(agent.flags ?? []),
   ]

@@ -151,8 +151,7 @@ export class LocalUp {
     if (hasNewRows) this.print(LOAD_NOTE)
     if (status === undefined) this.print('Stopped waiting; the agents keep running.')
     else this.print(this.renderStatus(status))
-    const stopHint = `Stop it with:  ${getInvocationName()} local down${this.dirFlag()}`
-    this.print(['', ...this.formatHints(status), stopHint].join('\n'))
+    this.print(['', ...this.formatHints(status, true)].join('\n'))
   }
 
   /** Waits until the agents have met and, if requested, have agreed on a ring. */
@@ -322,8 +321,10 @@ export class LocalUp {
     return [...table, ...formatProvisionalNote(status)].join('\n')
   }
 
-  private formatHints(status: ClusterStatus | undefined): string[] {
-    return formatHints(status, this.dir, this.context.cwd)
+  private formatHints(status: ClusterStatus | undefined, isDetached = false): string[] {
+    const { cwd, out } = this.context
+    const columns = out.terminal ? out.columns : Infinity
+    return formatHints(status, { dir: this.dir, cwd, columns, isDetached })
   }
 
   /** Suggested commands name an agent of this cluster, unless they would reach it by default. */
