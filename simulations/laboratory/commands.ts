@@ -122,7 +122,8 @@ function addCommonOptions(command: Command): Command {
     .option('--delay <TIME,...>', linkOptions.delay.why)
     .option(
       '--set <KEY=VALUE>',
-      'override a gossip setting, such as suspicionFactor=2; repeatable. A list of values ' +
+      'override a gossip setting (suspicionFactor=2) or a field of a scenario file ' +
+        '(steps.0.fault.every=5s); repeatable. A list of values ' +
         "(1,1.4,2), here or in a scenario's option, runs a sweep",
       (text: string, before: readonly string[] | undefined) => [...(before ?? []), text],
     )
@@ -139,7 +140,10 @@ function addCommonOptions(command: Command): Command {
       ).conflicts('compare'),
     )
     .option('--measure <NAME,...>', 'run a sweep, print these measures, and plot the first')
-    .option('--against <NAME>', 'run a sweep, and plot --measure against this measure')
+    .option(
+      '--against <NAME>',
+      'run a sweep, and put this swept option, setting or field, or this measure, on the x axis',
+    )
     .addOption(
       new Option('--all-measures', 'run to the end, and print every measure').conflicts('measure'),
     )

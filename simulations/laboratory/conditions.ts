@@ -17,6 +17,7 @@ import { findBuiltInProtocol } from '../protocols/catalogue.js'
 import type { Scenario } from '../scenario.js'
 import { formatQuantity } from '../units.js'
 import { formatCores } from './describe-fault.js'
+import { isFieldPath } from './file-fields.js'
 import { formatParameter, formatParameterValue, getParameterLabel } from './parameters.js'
 import type { SimulationPlan } from './plan.js'
 import type { Sweep } from './sweep/plan.js'
@@ -32,15 +33,18 @@ export function describeRunConditions(plan: SimulationPlan): string {
   return [...listConditions(plan, plan.variants, []), `seed ${plan.seed}`].join(', ')
 }
 
-/** @param plan that of any run of the sweep */
-export function describeSweepConditions(plan: SimulationPlan, sweep: Sweep): string {
-  const { variants, parameters, seeds } = sweep
-  const conditions = listConditions(plan, variants, parameters.map(getDocumentedName))
+/** Lists the conditions that all runs of the sweep share. */
+export function describeSweepConditions(sweep: Sweep): string {
+  const { variants, parameters, seeds, combinations, buildPlan } = sweep
+  const varied = parameters.map(getDocumentedName)
+  const conditions = combinations
+    .map((combination) => listConditions(buildPlan(combination, seeds.at(0)), variants, varied))
+    .reduce((shared, own) => shared.filter((condition) => own.includes(condition)))
   return [...conditions, `${seeds.count === 1 ? 'seed' : 'seeds'} ${seeds.text}`].join(', ')
 }
 
 function listConditions(
-  { scenario, options }: SimulationPlan,
+  { scenario, options, settings: assigned }: SimulationPlan,
   variants: readonly ProtocolVariant[],
   varied: readonly string[],
 ): string[] {
@@ -61,7 +65,13 @@ function listConditions(
     ...(scenario.cores === undefined ? [] : [`${formatCores(scenario.cores)} in all`]),
     ...(variants.some(({ implementation }) => !implementation) ? [`profile ${profile}`] : []),
     ...formatFixed(settings),
+    ...formatFixed(Object.entries(assigned).filter(([name]) => isUnstatedField(name))),
   ]
+}
+
+/** Whether `--set` addresses a field of a scenario file that no other condition states. */
+function isUnstatedField(name: string): boolean {
+  return isFieldPath(name) && !['nodes', 'nodes.count', 'cores', 'settings.profile'].includes(name)
 }
 
 /** Names the protocols unless all have the same value. Says nothing of those that follow a sweep. */

@@ -15,6 +15,7 @@ import { createNodes } from '../scenarios/cluster.js'
 import { drawPoissonChurn } from '../scenarios/poisson-churn.js'
 import { convertUnits } from '../units.js'
 import { GOSSIP_ALIASES, TranslatedDocument } from './deprecated-names.js'
+import { setFields, type FieldValues } from './file-fields.js'
 import {
   toNodeReferences,
   listFaultNodes,
@@ -41,10 +42,19 @@ export type GossipFileResult =
 const MAX_CHURN_EVENTS = 100_000
 const PROFILES: readonly Profile[] = ['lan', 'calm', 'wan']
 
-/** @param defaultName the scenario's name if the file gives none */
-export function parseGossipScenario(value: unknown, defaultName: string): GossipFileResult {
+/**
+ * @param defaultName the scenario's name if the file gives none
+ * @param fields values that replace those of the file
+ */
+export function parseGossipScenario(
+  value: unknown,
+  defaultName: string,
+  fields: FieldValues = {},
+): GossipFileResult {
   const document = new TranslatedDocument(value, GOSSIP_ALIASES)
-  const result = validateScenario(document.value, defaultName)
+  const changed = setFields(document.value, fields)
+  if (changed.problems.length > 0) return { kind: 'invalid', problems: changed.problems }
+  const result = validateScenario(changed.value, defaultName)
   if (result.kind !== 'invalid') return result
   return { kind: 'invalid', problems: document.restorePaths(result.problems) }
 }

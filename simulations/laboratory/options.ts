@@ -22,8 +22,8 @@ export interface SimulateOptions extends ShowOptions {
   readonly delay?: string
   /** One or more names, separated by commas. The first is plotted. */
   readonly measure?: string
-  /** The measure on the x axis of a plot. */
-  readonly against?: string
+  /** The measure or the swept parameter on the x axis of a plot. */
+  readonly against?: string | undefined
   readonly allMeasures?: true
   /** Whether a run ends once the printed measures are known, even if an output could hold others. */
   readonly endEarly?: true

@@ -1,10 +1,11 @@
-/** The options and settings of an experiment, as its outputs name them and print their values. */
+/** The options, settings and fields of an experiment, as its outputs name them and print their values. */
 import { parseQuantity } from '../../src/base/quantity.js'
 import type { SettingDeclarations } from '../../src/base/settings.js'
 import { gossipSettings } from '../../src/gossip/settings.js'
 import { namedScenarios } from '../scenarios/catalogue.js'
 import { linkOptions } from '../scenarios/link-options.js'
 import { findUnit, formatQuantity } from '../units.js'
+import { findFieldUnit } from './file-fields.js'
 
 /** An option has the same unit in every scenario that has it. */
 const DECLARATIONS: SettingDeclarations = {
@@ -24,7 +25,7 @@ export function getParameterLabel(name: string): string {
 }
 
 export function getParameterUnit(name: string): string {
-  return findUnit(DECLARATIONS, name)
+  return findUnit(DECLARATIONS, name) || findFieldUnit(name)
 }
 
 /** Converts a value with a unit to a bare number, as data files and JSON hold it. */

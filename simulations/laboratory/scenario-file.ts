@@ -10,16 +10,23 @@ import { describeInvisibleSpace } from '../../src/client/text-encoding.js'
 import { parseYamlDocument, toPlainValue } from '../../src/agent/configuration/bounded-yaml.js'
 import { readTextFile, errorAsSentence } from '../../src/cli/text-files.js'
 import { usageError } from '../../src/cli/failure.js'
+import type { FieldValues } from './file-fields.js'
+import type { FileProblem } from './file-problems.js'
 import { parseGossipScenario, type GossipFileResult } from './gossip-file.js'
-import { isLockScenario, parseLockScenario, type LockFileResult } from './lock-file.js'
-import { isRingScenario, parseRingScenario, type RingFileResult } from './ring-file.js'
+import { isLockScenario, parseLockScenario } from './lock-file.js'
+import { isRingScenario, parseRingScenario } from './ring-file.js'
 
 const MAX_PRINTED_PROBLEMS = 50
 /** Twenty times what the swarm writes for a thousand nodes. */
 export const MAX_SCENARIO_BYTES = 4 * 1024 * 1024
 
+export type GossipFile = Exclude<GossipFileResult, { kind: 'invalid' }>
+
 export type LoadedScenario =
-  | Exclude<GossipFileResult, { kind: 'invalid' }>
+  | (GossipFile & {
+      /** @throws {CommandFailure} if the file is invalid with these values */
+      readonly withFields: (fields: FieldValues) => GossipFile
+    })
   | { readonly kind: 'ring'; readonly ring: RingScenario }
   | { readonly kind: 'locks'; readonly locks: LockScenario }
 
@@ -35,19 +42,25 @@ export async function readScenarioFile(file: string, cwd: string): Promise<Loade
   const value = parseDocument(text, file)
   // The name is printed, and becomes a cell of CSV, in which a leading `=` would start a formula.
   const defaultName = basename(file, extname(file)).replace(/^[=+@-]|[\p{C}\p{Zl}\p{Zp}]/gu, '_')
-  const parsed: GossipFileResult | RingFileResult | LockFileResult = isRingScenario(value)
-    ? parseRingScenario(value, defaultName)
-    : isLockScenario(value)
-      ? parseLockScenario(value, defaultName)
-      : parseGossipScenario(value, defaultName)
-  if (parsed.kind !== 'invalid') return parsed
-  const { problems } = parsed
+  const parseGossip = (fields: FieldValues, subject: string): GossipFile => {
+    const parsed = parseGossipScenario(value, defaultName, fields)
+    return parsed.kind === 'invalid' ? throwProblems(subject, parsed.problems) : parsed
+  }
+  if (!isRingScenario(value) && !isLockScenario(value)) {
+    const withFields = (fields: FieldValues) => parseGossip(fields, `with --set, ${file}`)
+    return { ...parseGossip({}, file), withFields }
+  }
+  const parsed = (isRingScenario(value) ? parseRingScenario : parseLockScenario)(value, defaultName)
+  return parsed.kind === 'invalid' ? throwProblems(file, parsed.problems) : parsed
+}
+
+function throwProblems(subject: string, problems: readonly FileProblem[]): never {
   const lines = problems
     .slice(0, MAX_PRINTED_PROBLEMS)
     .map(({ path, message }) => escapeText(`  ${path}: ${message}`))
   if (problems.length > lines.length) lines.push(`  and ${problems.length - lines.length} more`)
   const count = `${problems.length} problem${problems.length === 1 ? '' : 's'}`
-  throw usageError(`${escapeText(file)} has ${count}:\n${lines.join('\n')}`)
+  throw usageError(`${escapeText(subject)} has ${count}:\n${lines.join('\n')}`)
 }
 
 function parseDocument(text: string, file: string): unknown {

@@ -1,6 +1,8 @@
 /** `murmur simulate`: builds a plan from the options, runs it, and outputs the measurements. */
+import { assertDefined } from '../../src/base/assert.js'
 import { escapeText } from '../../src/base/escape-text.js'
 import { shellQuote } from '../../src/base/shell-quote.js'
+import { formatCount } from '../../src/base/quantity.js'
 import { Random } from '../../src/base/random.js'
 import { flagName } from '../../src/base/settings.js'
 import { DEFAULT_VARIANT, withEqualSettings } from '../configurations.js'
@@ -18,13 +20,14 @@ import {
   listUnitNotes,
   warn,
 } from './ignored-input.js'
+import { splitAssignments } from './file-fields.js'
 import { writeReport, type SimulateOptions } from './options.js'
 import { createJsonOutcome } from './outcome.js'
 import { toBareValue } from './parameters.js'
 import { loadComparedModules } from './custom-protocols.js'
 import { selectVariants, formatProblems, applySettingOptions, type SimulationPlan } from './plan.js'
 import { formatProtocolArgument, parseComparedProtocols } from './protocol-list.js'
-import { expandCombinations, type Combination } from './sweep/combinations.js'
+import { expandCombinations, findAxisParameter, type Combination } from './sweep/combinations.js'
 import { parseSeeds, singleSeed } from './sweep/seeds.js'
 import type { Sweep } from './sweep/plan.js'
 import {
@@ -90,11 +93,19 @@ export async function simulateNamed(
       ...named.findLimits(combination.given),
     }
     const description = { question, figure, measures, options: listOptionValues(values) }
+    const runOptions = {
+      ...options,
+      seeds: undefined,
+      set: combination.set,
+      seed,
+      compare,
+      protocols,
+    }
     return createPlan(
       description,
-      built.scenario,
-      { ...options, seeds: undefined, set: combination.set, seed, compare, protocols },
-      (runOptions) => formatReproCommand(name, combination.given, runOptions),
+      applySettingOptions(built.scenario, runOptions),
+      runOptions,
+      formatReproCommand(name, combination.given, runOptions),
     )
   }
   const combinations = expandCombinations(declarations, given, options.set ?? [])
@@ -138,33 +149,48 @@ export async function simulateFile(
       : simulateLocks(loaded.locks, options, context))
     return
   }
-  const { buildScenario } = loaded
-  const scenario = buildScenario(options.seeds?.at(0) ?? options.seed)
-  warn(listLinkWarnings(file, loaded.network, options), context)
-  const description = {
-    question: `${escapeText(file)}, ${scenario.steps.length} steps`,
-    figure: 'tables',
-    measures: FILE_MEASURES,
-  } as const
   const given = pickDefined({ ...options }, Object.keys(linkOptions))
+  // `settings.NAME` is the file's way to write the setting NAME.
+  const set = options.set?.map((text) => text.replace(/^settings\.(?!profile=)/, ''))
+  const combinations = expandCombinations(linkOptions, given, set ?? [])
+  const files = new Map(
+    combinations.map((each) => [each, loaded.withFields(splitAssignments(each.set).fields)]),
+  )
+  const warnings = [...files.values()].flatMap(({ network }) =>
+    listLinkWarnings(file, network, options),
+  )
+  warn([...new Set(warnings)], context)
   const buildPlan = (
     combination: Combination,
     seed: number,
     { compare, protocols }: ProtocolSelection,
   ): SimulationPlan => {
-    const built = applyLinkDelay(buildScenario(seed), combination.given['delay'])
+    const scenario = assertDefined(files.get(combination), 'a parsed file').buildScenario(seed)
+    const built = applyLinkDelay(scenario, combination.given['delay'])
     if (built.kind === 'refused') throw usageError(formatProblems(built.problems))
+    const runOptions = {
+      ...options,
+      seeds: undefined,
+      set: combination.set,
+      seed,
+      compare,
+      protocols,
+    }
     return createPlan(
       {
-        ...description,
+        question: `${escapeText(file)}, ${formatCount(scenario.steps.length, 'step')}`,
+        figure: 'tables',
+        measures: FILE_MEASURES,
         options: listOptionValues({ nodes: scenario.nodes.length, ...combination.given }),
       },
-      built.scenario,
-      { ...options, seeds: undefined, set: combination.set, seed, compare, protocols },
-      (runOptions) => formatReproCommand(file, combination.given, runOptions),
+      applySettingOptions(built.scenario, {
+        ...options,
+        set: splitAssignments(combination.set).settings,
+      }),
+      runOptions,
+      formatReproCommand(file, combination.given, runOptions),
     )
   }
-  const combinations = expandCombinations(linkOptions, given, options.set ?? [])
   await simulateAll(
     {
       name: file,
@@ -174,7 +200,7 @@ export async function simulateFile(
       combinations,
       buildPlan,
     },
-    options,
+    { ...options, ...(set && { set }) },
     context,
   )
 }
@@ -188,11 +214,10 @@ function listOptionValues(values: Readonly<Record<string, unknown>>): Simulation
 
 function createPlan(
   description: Pick<SimulationPlan, 'question' | 'figure' | 'measures' | 'options'>,
-  baseScenario: Scenario,
+  scenario: Scenario,
   options: SimulateOptions,
-  command: (options: SimulateOptions) => string,
+  command: string,
 ): SimulationPlan {
-  const scenario = applySettingOptions(baseScenario, options)
   return {
     ...description,
     scenario,
@@ -206,7 +231,7 @@ function createPlan(
     ),
     profile: scenario.settings.profile,
     variants: [DEFAULT_VARIANT],
-    command: command(options),
+    command,
   }
 }
 
@@ -252,7 +277,11 @@ async function simulateAll(
   // A protocol that the user names keeps its own defaults, for which its theory is usually given.
   const variants = (protocols ?? compare) === undefined ? selected.map(withEqualSettings) : selected
   const plan = { ...firstPlan, variants }
-  const measures = resolveRequestedMeasures(options, plan)
+  const axis = findAxisParameter(options, first)
+  const measures = resolveRequestedMeasures(
+    axis === undefined ? options : { ...options, against: undefined },
+    plan,
+  )
   warn(listOptionWarnings(options, variants, isSweep), context)
   warn(listSettingWarnings(options, variants, flag), context)
   if (options.dryRun === true) {
@@ -270,7 +299,7 @@ async function simulateAll(
       context,
     )
   }
-  await simulateSweep(runs, { variants, ...measures }, { ...options, seeds }, context)
+  await simulateSweep(runs, { variants, ...measures }, axis, { ...options, seeds }, context)
 }
 
 function getDefaultComparison(
@@ -285,6 +314,7 @@ function getDefaultComparison(
 async function simulateSweep(
   { name, given, givenInTypedOrder, combinations, buildPlan }: RunSet,
   selection: Pick<Sweep, 'variants'> & RequestedMeasures,
+  axis: string | undefined,
   options: SimulateOptions,
   context: CommandContext,
 ): Promise<void> {
@@ -307,7 +337,7 @@ async function simulateSweep(
           : { protocols: formatProtocolArgument(variant) },
       ),
     command: [formatReproCommand(name, given, options), ...measureFlags].join(' '),
-    parameters: [...new Set([...typed, ...varied])],
+    parameters: [...new Set([axis ?? [], typed, varied].flat())],
     ...selection,
   }
   const plotCommand = [formatReproCommand(name, givenInTypedOrder, options), ...measureFlags].join(

@@ -25,6 +25,7 @@ import type { Scenario } from '../../scenario.js'
 import { namedScenarios } from '../../scenarios/catalogue.js'
 import { linkOptions } from '../../scenarios/link-options.js'
 import { convertUnits } from '../../units.js'
+import { isFieldPath } from '../file-fields.js'
 import { parseGossipScenario } from '../gossip-file.js'
 import type { ExperimentOptions, ParameterValues, ProtocolChoice } from './types.js'
 
@@ -85,15 +86,15 @@ function buildScenario(
   seed: number,
 ): Scenario {
   if (typeof source === 'string') return buildNamedScenario(source, options, seed)
-  const [option] = Object.keys(options)
+  const option = Object.keys(options).find((name) => !isFieldPath(name))
   if (typeof source !== 'function' && option !== undefined)
     throw new RangeError(
-      `a scenario object has no option ${option}; pass a function that builds it`,
+      `a scenario object has no option ${option}; give the path of a field, or pass a function that builds it`,
     )
-  const parsed = parseGossipScenario(
-    typeof source === 'function' ? source(options) : source,
-    'custom',
-  )
+  const parsed =
+    typeof source === 'function'
+      ? parseGossipScenario(source(options), 'custom')
+      : parseGossipScenario(source, 'custom', options)
   if (parsed.kind === 'scenario') return parsed.buildScenario(seed)
   const problems = parsed.problems.map(({ path, message }) => `${path}: ${message}`)
   throw new RangeError(`invalid scenario: ${problems.join('; ')}`)

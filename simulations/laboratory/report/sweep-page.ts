@@ -33,7 +33,7 @@ export function renderSweepReport(
   const { command, seeds } = sweep
   const { groups, runs, planned, failures } = outcome
   const { name } = plan.scenario
-  const conditions = describeSweepConditions(plan, sweep)
+  const conditions = describeSweepConditions(sweep)
   const head = {
     title: `${name}, seeds ${seeds.text}`,
     heading: `${name}: ${formatOutcome(outcome)}`,

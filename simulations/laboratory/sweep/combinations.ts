@@ -1,12 +1,13 @@
 /** Expands the option and setting values of a sweep into their Cartesian product. */
 import type { SettingDeclarations } from '../../../src/base/settings.js'
 import { usageError } from '../../../src/cli/failure.js'
+import type { SimulateOptions } from '../options.js'
 import { toBareValue } from '../parameters.js'
 
 export interface Combination {
   /** The scenario options given on the command line. */
   readonly given: Readonly<Record<string, unknown>>
-  /** Settings of the nodes as `key=value`, as for `--set`. */
+  /** Settings of the nodes and fields of a scenario file, as `key=value`, as for `--set`. */
   readonly set: readonly string[]
   /** This combination's values of the options and settings that vary in the sweep, without units. */
   readonly varied: Readonly<Record<string, string>>
@@ -54,6 +55,21 @@ export function expandCombinations(
       axis.values.map((value) => withValue(combination, axis, value)),
     )
   return combinations
+}
+
+/**
+ * Returns the swept option, setting or field that `--against` names; undefined if it names a measure.
+ * @throws {CommandFailure} if that parameter has only one value
+ */
+export function findAxisParameter(
+  { against }: SimulateOptions,
+  { given, set, varied }: Combination,
+): string | undefined {
+  const name = against === 'fanout' ? 'gossipFanout' : against?.replace(/^settings\./, '')
+  if (name === undefined || Object.hasOwn(varied, name)) return name
+  if (Object.hasOwn(given, name) || set.some((text) => text.startsWith(`${name}=`)))
+    throw usageError(`--against ${against}: an axis needs several values, separated by commas.`)
+  return undefined
 }
 
 function withValue(

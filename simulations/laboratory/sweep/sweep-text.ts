@@ -112,7 +112,7 @@ export function formatSweepResult(
         ]),
     ...formatHeading(
       plan,
-      `${describeSweepConditions(plan, sweep)}, ${formatCount(runs, 'run')}`,
+      `${describeSweepConditions(sweep)}, ${formatCount(runs, 'run')}`,
       colours,
     ),
     ...names.flatMap((name) => ['', ...formatMeasureTable(name, sweep, groups, colours)]),

@@ -219,7 +219,7 @@ async function writeOutcome(
     await writeFigure(
       figure,
       createSweepPlots(plan, sweep, outcome.groups),
-      { command: plotCommand, conditions: describeSweepConditions(plan, sweep) },
+      { command: plotCommand, conditions: describeSweepConditions(sweep) },
       context,
     )
   }
