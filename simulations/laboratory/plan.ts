@@ -105,7 +105,11 @@ export function selectVariants(
       : resolveVariants(each, flag, modules),
   )
   if (!isComparison && named.length === 0) throw usageError(`${flag}: expected a protocol.`)
-  return [...new Set(isComparison ? [DEFAULT_VARIANT, ...named] : named)]
+  const variants = isComparison ? [DEFAULT_VARIANT, ...named] : named
+  return variants.filter(
+    ({ name, file }, i) =>
+      i === variants.findIndex((each) => each.name === name && each.file === file),
+  )
 }
 
 function resolveVariants(

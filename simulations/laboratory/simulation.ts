@@ -261,7 +261,7 @@ async function simulateAll(
   const [first] = combinations
   if (first === undefined) return
   const { seed, compare, protocols } = options
-  const isSweep = combinations.length > 1 || requestsSweep(options)
+  const isSweep = Object.keys(first.varied).length > 0 || requestsSweep(options)
   const isPlotted = options.figure !== undefined || options.report !== undefined
   const seeds =
     options.seeds ?? (isSweep && isPlotted && !options.hasSeed ? DEFAULT_PLOT_SEEDS : undefined)

@@ -58,15 +58,10 @@ export function sweep<P extends string = never>(
   options: ParameterSweepOptions<P>,
 ): Promise<SweepGroup<P>[]>
 export async function sweep(options: ParameterSweepOptions): Promise<SweepGroup[]> {
-  const {
-    vary = {},
-    seeds = DEFAULT_SEEDS,
-    protocols = ['murmur'],
-    threads = Infinity,
-    signal,
-    onProgress,
-  } = options
+  const { vary = {}, protocols = ['murmur'], threads = Infinity, signal, onProgress } = options
   validateSweep(options)
+  // A seed that is listed again would give the same run.
+  const seeds = [...new Set(options.seeds ?? DEFAULT_SEEDS)]
   const resolved = await Promise.all(protocols.map(resolveProtocolChoice))
   const groups = expandParameters(vary).flatMap((parameters) =>
     resolved.map((protocol) => ({ parameters, protocol })),

@@ -24,7 +24,8 @@ interface Axis {
 const MAX_COMBINATIONS = 10_000
 
 /**
- * Returns all combinations of the given values; just one if nothing has several values.
+ * Returns all combinations of the given values; just one if nothing has several values. A value
+ * that is listed again counts once.
  *
  * @param options the scenario's declared options
  * @param given their values
@@ -54,7 +55,7 @@ export function expandCombinations(
     combinations = combinations.flatMap((combination) =>
       axis.values.map((value) => withValue(combination, axis, value)),
     )
-  return combinations
+  return [...new Map(combinations.map((each) => [JSON.stringify(each.varied), each])).values()]
 }
 
 /**

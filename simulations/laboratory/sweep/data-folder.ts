@@ -7,9 +7,11 @@
 import { existsSync } from 'node:fs'
 import { appendFile, mkdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { formatList } from '../../../src/base/format-list.js'
 import { CommandFailure } from '../../../src/cli/failure.js'
 import { formatCsvLine, SERIES_COLUMNS, type SeriesLine } from '../series.js'
 import { COMMAND_FILE, EARLIER_RELEASE_FOLDER, moveEarlierRelease } from './earlier-release.js'
+import { listForeignFiles } from './foreign-files.js'
 import { RunStore } from './run-store.js'
 import { toStatisticsColumns, type RunGroup } from './tally.js'
 
@@ -17,6 +19,7 @@ import { toStatisticsColumns, type RunGroup } from './tally.js'
 export type RunRow = Readonly<Record<string, string | number | boolean | null>>
 
 export const STORE_FILE = 'results.jsonl'
+const TABLE_FILES = ['series.csv', 'runs.csv', 'runs.jsonl', 'summary.csv'] as const
 
 export interface SweepIdentity {
   /** The sweep's command line. */
@@ -48,21 +51,29 @@ export class DataFolder {
 
   /**
    * Opens or creates a folder, and empties the files that the sweep writes again.
-   * @throws {CommandFailure} if the folder holds the data of another scenario
+   * @throws {CommandFailure} if the folder holds the data of another scenario, or a file that would be
+   *   overwritten although no sweep wrote it
    */
   static async open(path: string, { command, build, columns }: SweepIdentity): Promise<DataFolder> {
     await mkdir(path, { recursive: true })
     const commandFile = join(path, COMMAND_FILE)
-    const isUsed = existsSync(commandFile)
-    const storedCommand = isUsed ? (await readFile(commandFile, 'utf8')).trim() : command
-    if (storedCommand !== '' && removeFlags(storedCommand) !== removeFlags(command))
-      throw new CommandFailure(
-        `${path} holds the results of another scenario (${storedCommand}). Use another folder.`,
-      )
+    const storedCommand = existsSync(commandFile)
+      ? (await readFile(commandFile, 'utf8')).trim()
+      : ''
     const isOfEarlierRelease =
-      isUsed &&
+      storedCommand !== '' &&
       ![STORE_FILE, join(EARLIER_RELEASE_FOLDER, COMMAND_FILE)].some((file) =>
         existsSync(join(path, file)),
+      )
+    const overwritten = isOfEarlierRelease ? [] : TABLE_FILES
+    const foreign = await listForeignFiles(path, [COMMAND_FILE, STORE_FILE, ...overwritten])
+    if (foreign.length > 0)
+      throw new CommandFailure(
+        `the sweep would overwrite ${formatList(foreign)} in ${path}, which no sweep wrote. Use another folder.`,
+      )
+    if (storedCommand !== '' && getScenarioName(storedCommand) !== getScenarioName(command))
+      throw new CommandFailure(
+        `${path} holds the results of another scenario (${storedCommand}). Use another folder.`,
       )
     if (isOfEarlierRelease) await moveEarlierRelease(path)
     const store = await RunStore.open(join(path, STORE_FILE), build)
@@ -105,6 +116,7 @@ export class DataFolder {
   }
 }
 
-function removeFlags(command: string): string {
-  return command.replace(/ --.*/s, '')
+/** The name of the scenario or its file, however the command spells the path of that file. */
+function getScenarioName(command: string): string {
+  return command.replace(/'? --.*/s, '').replace(/^murmur simulate '?(?:.*\/)?/, '')
 }

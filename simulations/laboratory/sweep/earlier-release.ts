@@ -23,6 +23,7 @@ const FILES = [
 const rowSchema = v.looseObject({
   run: v.number(),
   protocol: v.string(),
+  seed: v.optional(v.number()),
   traceHash: v.string(),
   violation: v.nullable(v.string()),
 })
@@ -40,6 +41,7 @@ export interface EarlierRun {
   /** Zero-based. */
   readonly run: number
   readonly protocol: string
+  readonly seed: number | undefined
   readonly summary: SavedRun['summary']
   readonly load: () => Promise<SavedRun>
 }
@@ -73,7 +75,7 @@ function toEarlierRun(
   row: v.InferOutput<typeof rowSchema>,
   loadSeries: () => Promise<readonly SeriesLine[]>,
 ): EarlierRun {
-  const { run, protocol, traceHash, violation } = row
+  const { run, protocol, seed, traceHash, violation } = row
   const summary = Object.fromEntries(
     Object.keys(measureLabels).flatMap((name): [string, number | null][] => {
       const value = row[name]
@@ -83,6 +85,7 @@ function toEarlierRun(
   return {
     run: run - 1,
     protocol,
+    seed,
     summary,
     load: async () => ({ scope: 'all', summary, traceHash, violation, series: await loadSeries() }),
   }

@@ -1,5 +1,5 @@
 /** The runs of a sweep, by their zero-based numbers: their tasks, their keys and their rows. */
-import { createHash } from 'node:crypto'
+import { createHash, randomUUID } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { getVersion } from '../../../src/agent/system/release.js'
 import { at } from '../../../src/base/assert.js'
@@ -15,23 +15,27 @@ import { orderColumns } from './column-order.js'
 import type { RunRow } from './data-folder.js'
 import type { EarlierRun } from './earlier-release.js'
 import type { Sweep } from './plan.js'
+import { readProtocolSources } from './protocol-sources.js'
 import type { SavedRun } from './run-store.js'
 
 export class SweepRuns {
   readonly count: number
+  /** The custom protocols whose runs are never reused, each with the input that cannot be checked. */
+  readonly uncheckedInputs = new Map<string, string>()
   private readonly sweep: Sweep
-  /** The digest of each custom protocol's file, by its URL. It does not cover what the file imports. */
+  /** The digest of each custom protocol's code, by its URL; a unique value if that is not enough. */
   private readonly moduleDigests = new Map<string, string>()
 
   constructor(sweep: Sweep) {
     this.sweep = sweep
     this.count = sweep.combinations.length * sweep.variants.length * sweep.seeds.count
-    for (const { implementation } of sweep.variants)
-      if (implementation !== undefined && 'url' in implementation)
-        this.moduleDigests.set(
-          implementation.url,
-          digest(readFileSync(new URL(implementation.url))),
-        )
+    for (const { name, implementation } of sweep.variants) {
+      if (implementation === undefined || !('url' in implementation)) continue
+      const sources = readProtocolSources(implementation.url)
+      if (sources.kind === 'incomplete') this.uncheckedInputs.set(name, sources.input)
+      const code = sources.kind === 'complete' ? JSON.stringify(sources.texts) : randomUUID()
+      this.moduleDigests.set(implementation.url, digest(code))
+    }
   }
 
   /** All runs have the same columns, so a run without results suffices. */
@@ -86,14 +90,17 @@ export class SweepRuns {
 
   /**
    * Whether a run that an earlier release stored for the same command can stand for this sweep's.
-   * It cannot if it lacks a named measure.
+   * It cannot if it lacks a named measure, or came from a file that may have been edited since.
    */
-  accepts({ run, protocol, summary }: EarlierRun): boolean {
-    const { variants, seeds, measures, against } = this.sweep
-    const variant = variants[Math.floor(run / seeds.count) % variants.length]
+  accepts({ run, protocol, seed, summary }: EarlierRun): boolean {
+    if (run >= this.count) return false
+    const { plan, variant } = this.resolve(run)
+    const { measures, against } = this.sweep
     return (
-      run < this.count &&
-      variant?.name === protocol &&
+      plan.scenario.isBuiltIn === true &&
+      variant.file === undefined &&
+      variant.name === protocol &&
+      (seed ?? plan.seed) === plan.seed &&
       [...measures, against].every(
         (name) => name === undefined || name === INFORMED_CURVE || name in summary,
       )

@@ -9,6 +9,11 @@ export interface SeedSeries {
   readonly text: string
 }
 
+interface SeedRange {
+  readonly from: number
+  readonly count: number
+}
+
 /** Limits memory: a sweep retains 8 bytes for each measure of each run. */
 const MAX_SEEDS = 10_000_000
 
@@ -18,17 +23,18 @@ export function singleSeed(seed: number): SeedSeries {
 }
 
 /**
- * Parses seeds such as `7`, `1-100` or `1-10,50-59`.
+ * Parses seeds such as `7`, `1-100` or `1-10,50-59`. A seed that is listed again counts once,
+ * because it gives the same run.
  * @returns undefined if the text is invalid or has too many seeds
  */
 export function parseSeeds(text: string): SeedSeries | undefined {
-  const ranges: { from: number; count: number }[] = []
+  const ranges: SeedRange[] = []
   for (const part of text.split(',')) {
     const [, first, last = first] = /^(\d{1,16})(?:-(\d{1,16}))?$/.exec(part.trim()) ?? []
     const from = Number(first)
     const to = Number(last)
     if (!Number.isSafeInteger(from) || !Number.isSafeInteger(to) || to < from) return undefined
-    ranges.push({ from, count: to - from + 1 })
+    ranges.push(...ranges.reduce(subtract, [{ from, count: to - from + 1 }]))
   }
   const count = ranges.reduce((sum, range) => sum + range.count, 0)
   if (count > MAX_SEEDS) return undefined
@@ -41,4 +47,16 @@ export function parseSeeds(text: string): SeedSeries | undefined {
     throw new RangeError(`there are ${count} seeds, not ${index + 1}`)
   }
   return { count, at, text }
+}
+
+/** Returns the parts of the ranges that lie before or after `taken`. */
+function subtract(ranges: readonly SeedRange[], taken: SeedRange): SeedRange[] {
+  const parts = ranges.flatMap(({ from, count }) => {
+    const resumeAt = Math.max(from, taken.from + taken.count)
+    return [
+      { from, count: Math.min(count, taken.from - from) },
+      { from: resumeAt, count: from + count - resumeAt },
+    ]
+  })
+  return parts.filter(({ count }) => count > 0)
 }

@@ -3,6 +3,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { at } from '../../../src/base/assert.js'
+import { escapeText } from '../../../src/base/escape-text.js'
 import { formatCount } from '../../../src/base/quantity.js'
 import { createColours, type CommandContext } from '../../../src/cli/command-context.js'
 import { CommandFailure } from '../../../src/cli/failure.js'
@@ -96,6 +97,11 @@ async function resumeFrom(
     outdated > 0 &&
       `${dataPath} holds ${formatCount(outdated, 'run')} of this sweep from another build. ` +
         `Those results stay in ${STORE_FILE}, but this build measures again.`,
+    ...[...runs.uncheckedInputs].map(([name, input]) =>
+      escapeText(
+        `saved runs of ${name} are never reused, because its code depends on "${input}", which cannot be checked for changes.`,
+      ),
+    ),
     collector.finished > 0 && `reusing ${formatCount(collector.finished, 'run')} from ${dataPath}.`,
   ]
   warn(

@@ -16,7 +16,11 @@ const SWEEP = {
   seeds: { count: 3, at: (index: number) => index, text: '0-2' },
   scope: 'all' as const,
 }
-const IDENTITY = { command: 'command', build: 'build', columns: ['run', 'factLastMs'] }
+const IDENTITY = {
+  command: 'murmur simulate small',
+  build: 'build',
+  columns: ['run', 'scenario', 'protocol', 'seed', 'factLastMs'],
+}
 
 let root = ''
 beforeAll(async () => {
@@ -28,7 +32,11 @@ function createCollector(): SweepCollector {
   const runs = {
     count: RUNS.length,
     computeKey: String,
-    toRow: (run: number, { summary }: SavedRun) => ({ run: run + 1, ...summary }),
+    toRow: (run: number, { summary }: SavedRun) => ({
+      run: run + 1,
+      scenario: 'small',
+      ...summary,
+    }),
   }
   return new SweepCollector(SWEEP, runs, () => undefined)
 }

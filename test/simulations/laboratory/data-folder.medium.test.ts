@@ -1,5 +1,5 @@
 /** A sweep with `--data` computes only the runs that its folder lacks, and loses none that it has. */
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
@@ -135,4 +135,66 @@ test('the command that stored runs with an earlier release still uses them', asy
 test('a folder of another scenario is rejected and left as it is', async () => {
   const { result } = await simulate(SWEEP)
   expect((await simulate('small --seeds 1')).result).toEqual({ ...result, code: 1, out: '' })
+})
+
+test.each([...TABLES, STORE_FILE, 'command.txt'])(
+  "the user's own %s is left as it is, in a new folder and in one that a sweep has used",
+  async (file) => {
+    mkdirSync(join(cwd, 'new'))
+    await simulate(SWEEP, 'used')
+    for (const folder of ['new', 'used']) {
+      writeFileSync(join(cwd, folder, file), 'run,ms\n{"run":1}')
+      const readAll = () => readdirSync(join(cwd, folder)).map((name) => [name, read(folder, name)])
+      const before = readAll()
+      const context = new FakeContext()
+      context.cwd = cwd
+      expect(await runCli(['simulate', ...SWEEP.split(' '), '--data', folder], context)).toBe(1)
+      expect(readAll()).toEqual(before)
+    }
+  },
+)
+
+test.each([
+  { repeated: '--seeds 2-3,1-5,4', distinct: '--seeds 2,3,1,4,5' },
+  { repeated: '--loss 10,20,10%,10.0', distinct: '--loss 10,20' },
+  { repeated: '--protocols push:fanout=1,2,1', distinct: '--protocols push:fanout=1,2' },
+])('$repeated counts each run once', async ({ repeated, distinct }) => {
+  await simulate(`${SWEEP} ${repeated}`)
+  await simulate(`${SWEEP} ${distinct}`, 'new')
+  expect(read('data', 'summary.csv')).toBe(read('new', 'summary.csv'))
+})
+
+test('a scenario file keeps its runs if its path is spelled in another way', async () => {
+  writeFileSync(join(cwd, 'mine.json'), JSON.stringify({ nodes: 2, recoveryPhase: 500 }))
+  for (const path of ['mine.json', './mine.json', join(cwd, 'mine.json')])
+    expect((await simulate(`${path} --protocols push`)).result.code).toBe(0)
+  expect(countStoredRuns()).toBe(1)
+})
+
+test.each([
+  {
+    input: 'a file that it imports indirectly',
+    code: "export * from './more.mjs'",
+    runs: [1, 1, 2],
+  },
+  { input: 'a module of Node.js', code: "import 'node:fs'", runs: [1, 2, 3] },
+  {
+    input: 'a dynamic import',
+    code: "export const load = () => import('./more.mjs')",
+    runs: [1, 2, 3],
+  },
+  { input: 'the environment', code: 'export const { HOME } = process.env', runs: [1, 2, 3] },
+])('a protocol that depends on $input reuses no run after an edit', async ({ code, runs }) => {
+  writeFileSync(join(cwd, 'base.mjs'), `/** @import { Type } from 'types' */\n${code}`)
+  writeFileSync(
+    join(cwd, 'mine.mjs'),
+    "import './base.mjs'\nexport const start = () => ({ wakeAt: Infinity, receive: () => [], wake: () => [] })",
+  )
+  const stored: number[] = []
+  for (const timeout of [1, 1, 2]) {
+    writeFileSync(join(cwd, 'more.mjs'), `export const timeout = ${timeout}`)
+    await simulate('bootstrap --nodes 2 --protocols ./mine.mjs')
+    stored.push(countStoredRuns())
+  }
+  expect(stored).toEqual(runs)
 })
