@@ -84,10 +84,7 @@ export async function waitForRing(
         failedPolls = 0
         changes?.handlePoll(poll.moves)
         const state = assessRing(poll, changes, until)
-        if (state.kind === 'stable') {
-          display.end(true)
-          return state.ring
-        }
+        if (state.kind === 'stable') return state.ring
         if (state.kind === 'changing') display.show({ ...poll, pending: state.progress })
         else if (++pollsWithoutRing >= MAX_BOOTSTRAP_POLLS) throw notBootstrappedError()
       }
@@ -97,7 +94,7 @@ export async function waitForRing(
       msg`Stopped waiting. The change continues; follow it with ${command('moves')}.`,
     )
   } finally {
-    display.end(false)
+    display.end()
     removeStopHandler()
     stop.abort()
   }

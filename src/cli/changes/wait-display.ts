@@ -2,7 +2,12 @@
 import { escapeText } from '../../base/escape-text.js'
 import type { ClusterResponse, MovesResponse } from '../../client/change-schemas.js'
 import type { CommandContext } from '../command-context.js'
-import { formatProgressBar, formatStreamingProgress } from '../layout/range-movement.js'
+import {
+  formatProgressBar,
+  formatStreamingProgress,
+  listStreams,
+  type StreamProgress,
+} from '../layout/range-movement.js'
 import { wrapParagraph } from '../terminal/clip.js'
 
 export interface WaitProgress {
@@ -15,7 +20,7 @@ export interface WaitProgress {
 export interface WaitDisplay {
   /** Called after each poll that finds the ring still changing. */
   show(progress: WaitProgress): void
-  end(isComplete: boolean): void
+  end(): void
 }
 
 /** A terminal explains a wait only after this many polls without progress. Most waits end sooner. */
@@ -46,6 +51,8 @@ class TerminalDisplay implements WaitDisplay {
   private epoch: number | null = null
   /** The progress bar on the unfinished last line, if there is one. */
   private bar: string | undefined
+  /** The last report of each receiving node; bounded by the nodes. */
+  private readonly streams = new Map<string, StreamProgress>()
   private idle = { state: '', polls: 0 }
 
   constructor(err: CommandContext['err']) {
@@ -53,16 +60,19 @@ class TerminalDisplay implements WaitDisplay {
   }
 
   show({ moves, cluster, pending }: WaitProgress): void {
-    const bar = formatStreamingProgress(moves)
     if (moves.moves.length > 0 && cluster.epoch === moves.epoch && cluster.epoch !== this.epoch) {
-      this.end(moves.moves.every(({ stage }) => stage === 'read-new'))
+      // A node's last report precedes the end of its streaming.
+      if (this.bar !== undefined && moves.moves.every(({ stage }) => stage === 'read-new'))
+        this.err.write(`${CLEAR_LINE}${formatProgressBar(1)}`)
+      this.end()
       this.epoch = cluster.epoch
       this.printSentence(`Epoch ${cluster.epoch}: ${cluster.why.join('; ')}.`)
     }
+    const bar = formatStreamingProgress(this.updateStreams(moves))
     const state = `${pending} ${bar}`
     this.idle = { state, polls: state === this.idle.state ? this.idle.polls + 1 : 0 }
     if (pending !== undefined && this.idle.polls === POLLS_BEFORE_NOTICE) {
-      this.end(false)
+      this.end()
       this.printSentence(pending)
     }
     if (bar === undefined || bar === this.bar) return
@@ -70,11 +80,20 @@ class TerminalDisplay implements WaitDisplay {
     this.bar = bar
   }
 
-  /** Finishes the line of the progress bar. The last report of a node precedes the end of streaming. */
-  end(isComplete: boolean): void {
-    if (this.bar === undefined) return
-    this.err.write(isComplete ? `${CLEAR_LINE}${formatProgressBar(1)}\n` : '\n')
+  /** Finishes the line of the progress bar. */
+  end(): void {
+    if (this.bar !== undefined) this.err.write('\n')
     this.bar = undefined
+  }
+
+  /** A node that no longer reports has finished. Without it, the totals would shrink. */
+  private updateStreams(moves: MovesResponse): StreamProgress[] {
+    const { streams } = this
+    if (!moves.moves.some(({ stage }) => stage === 'prepare')) streams.clear()
+    for (const [node, last] of streams)
+      streams.set(node, { ...last, fraction: 1, rangesDone: last.ranges })
+    for (const stream of listStreams(moves)) streams.set(stream.node, stream)
+    return [...streams.values()]
   }
 
   private printSentence(text: string): void {

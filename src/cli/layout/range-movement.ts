@@ -10,18 +10,17 @@ type OwnerStatus = Pick<ClusterStatus, 'nodes'>
 
 const BAR_WIDTH = 20
 
-/**
- * Returns a line with the progress of streaming, if any node has reported some.
- * @param receiver counts only what this node receives
- */
-export function formatStreamingProgress(
-  { moves }: MovesResponse,
-  receiver?: string,
-): string | undefined {
-  const streams = moves
-    .flatMap(({ stage, copies }) => (stage === 'prepare' ? copies : []))
-    .filter(({ node }) => receiver === undefined || node === receiver)
-  const sum = (getValue: (stream: (typeof streams)[number]) => number): number =>
+/** What one node has received so far. */
+export type StreamProgress = MovesResponse['moves'][number]['copies'][number]
+
+/** Lists the nodes that are receiving rows. A node that has all of its rows may be missing. */
+export function listStreams({ moves }: MovesResponse): StreamProgress[] {
+  return moves.flatMap(({ stage, copies }) => (stage === 'prepare' ? copies : []))
+}
+
+/** Returns a line with the joint progress of the streams, if they have reported any. */
+export function formatStreamingProgress(streams: readonly StreamProgress[]): string | undefined {
+  const sum = (getValue: (stream: StreamProgress) => number): number =>
     streams.reduce((total, stream) => total + getValue(stream), 0)
   const ranges = sum((stream) => stream.ranges)
   if (ranges === 0) return undefined

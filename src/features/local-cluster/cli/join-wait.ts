@@ -13,7 +13,7 @@ import { createCommandStyle, renderReceivedAdvice } from '../../../cli/client/co
 import { abortableSleep } from '../../../client/when-aborted.js'
 import { formatWaitReasons } from '../../../cli/layout/names.js'
 import { formatShare, getShownShare } from '../../../cli/layout/ownership.js'
-import { formatStreamingProgress } from '../../../cli/layout/range-movement.js'
+import { formatStreamingProgress, listStreams } from '../../../cli/layout/range-movement.js'
 import { getApiArguments, findRequiredApi, listActiveAgents } from './cluster.js'
 import { getDirArguments } from './invocation.js'
 import { followJoin } from './join-events.js'
@@ -137,7 +137,7 @@ async function printEvents(
 
 async function fetchProgress(queried: LocalAgent, name: string): Promise<string | undefined> {
   return callAgent(parseApiUrl(queried.api), 'GET /v1/moves', {}).then(
-    (moves) => formatStreamingProgress(moves, name),
+    (moves) => formatStreamingProgress(listStreams(moves).filter(({ node }) => node === name)),
     () => undefined,
   )
 }
