@@ -53,7 +53,7 @@ const churn = describedVariant(
   'churn',
   'nodes stop at random times, on average one per `every`, and return after `away`. ' +
     '`how` is `crash`, `outage`, `drain` or `leave`. Without `nodes`, it affects all nodes ' +
-    'that no other step names',
+    'that no other step names, except in a `link` fault',
   {
     every: v.pipe(span, v.minValue(1, 'must be at least 1 ms')),
     away: span,
