@@ -762,6 +762,50 @@
     }
   }
 
+  // simulations/link-selection.ts
+  function createLinkMatcher({ between, from, to }) {
+    const senders = from && new Set(from);
+    const receivers = to && new Set(to);
+    return (sender, receiver) => (senders?.has(sender.name) ?? true) && (receivers?.has(receiver.name) ?? true) && (between === void 0 || connects(between, sender.dc, receiver.dc));
+  }
+  function connects([one, other], from, to) {
+    return one === from && other === to || one === to && other === from;
+  }
+
+  // simulations/link-table.ts
+  var LinkTable = class {
+    base;
+    /** Bounded by the scenario. */
+    overrides;
+    /** The nodes that some override names; bounded by the scenario. */
+    namedNodes;
+    /** Caches the links between all other nodes, by their datacenters; bounded by their pairs. */
+    byDatacenters = /* @__PURE__ */ new Map();
+    constructor(base, overrides) {
+      this.base = base;
+      this.overrides = overrides.map((each) => ({
+        matches: createLinkMatcher(each),
+        link: each.link
+      }));
+      this.namedNodes = new Set(overrides.flatMap(({ from = [], to = [] }) => [...from, ...to]));
+    }
+    get(from, to) {
+      const { namedNodes, byDatacenters } = this;
+      if (namedNodes.has(from.name) || namedNodes.has(to.name)) return this.compute(from, to);
+      const cached = byDatacenters.get(from.dc)?.get(to.dc);
+      if (cached !== void 0) return cached;
+      const link = this.compute(from, to);
+      const row2 = byDatacenters.get(from.dc) ?? /* @__PURE__ */ new Map();
+      byDatacenters.set(from.dc, row2.set(to.dc, link));
+      return link;
+    }
+    compute(from, to) {
+      let link = this.base;
+      for (const each of this.overrides) if (each.matches(from, to)) link = { ...link, ...each.link };
+      return link;
+    }
+  };
+
   // simulations/links.ts
   var FAULT_FREE_LINK = {
     delay: { kind: "uniform", from: 0.2, to: 0.8 },
@@ -780,10 +824,7 @@
     base;
     /** Later overrides take precedence; bounded by the scenario. */
     overrides = [];
-    /** The overrides for specific nodes, which are applied last; bounded by the scenario. */
-    nodeOverrides = [];
-    /** Caches the effective link between two datacenters; bounded by their pairs. */
-    effective = /* @__PURE__ */ new Map();
+    table;
     /**
      * The arrival time of the last frame for each pair of hosts; bounded, because past entries are
      * pruned.
@@ -796,7 +837,7 @@
       this.random = random;
       this.base = link;
       this.overrides.push(...overrides);
-      this.invalidate();
+      this.table = new LinkTable(link, overrides);
     }
     /** The default link, before overrides. */
     get link() {
@@ -804,35 +845,20 @@
     }
     set link(link) {
       this.base = link;
-      this.invalidate();
+      this.rebuildTable();
     }
     /** Applies an override until `removeOverride` is called. */
     addOverride(override) {
       this.overrides.push(override);
-      this.invalidate();
+      this.rebuildTable();
     }
     removeOverride(override) {
       const index = this.overrides.indexOf(override);
       if (index >= 0) this.overrides.splice(index, 1);
-      this.invalidate();
+      this.rebuildTable();
     }
     getLink(from, to) {
-      const link = this.getDatacenterLink(from.dc, to.dc);
-      if (this.nodeOverrides.length === 0) return link;
-      const applies = (each) => (each.from?.has(from.name) ?? true) && (each.to?.has(to.name) ?? true) && (each.between === void 0 || connects(each.between, from.dc, to.dc));
-      return applyOverrides(link, this.nodeOverrides.filter(applies));
-    }
-    /** The link between two datacenters, ignoring overrides for specific nodes. */
-    getDatacenterLink(from, to) {
-      const cached = this.effective.get(from)?.get(to);
-      if (cached !== void 0) return cached;
-      const applicable = this.overrides.filter(
-        (each) => !isNodeOverride(each) && (each.between === void 0 || connects(each.between, from, to))
-      );
-      const link = applyOverrides(this.base, applicable);
-      if (!this.effective.has(from)) this.effective.set(from, /* @__PURE__ */ new Map());
-      assertDefined(this.effective.get(from), "a row").set(to, link);
-      return link;
+      return this.table.get(from, to);
     }
     /**
      * Returns a datagram's arrival time, or `NEVER` if it is lost.
@@ -895,13 +921,8 @@
     chance(share) {
       return share > 0 && this.random.between(0, 1) < share;
     }
-    invalidate() {
-      this.effective.clear();
-      this.nodeOverrides = this.overrides.filter(isNodeOverride).map(({ from, to, ...others }) => ({
-        ...others,
-        from: from && new Set(from),
-        to: to && new Set(to)
-      }));
+    rebuildTable() {
+      this.table = new LinkTable(this.base, this.overrides);
     }
     /** Drops the entries of frames that have arrived, which can no longer delay others. */
     pruneStreams(now) {
@@ -910,16 +931,6 @@
       this.pruneThreshold = Math.max(STREAM_PRUNE_THRESHOLD, this.lastFrameArrivals.size * 2);
     }
   };
-  function isNodeOverride({ from, to }) {
-    return from !== void 0 || to !== void 0;
-  }
-  function applyOverrides(link, changes) {
-    return changes.reduce((sum, { link: part }) => ({ ...sum, ...part }), link);
-  }
-  function connects(between, from, to) {
-    const [one, other] = between;
-    return one === from && other === to || one === to && other === from;
-  }
 
   // simulations/network-faults.ts
   var NetworkFaults = class {
@@ -1077,8 +1088,8 @@
       if (target === void 0 || !this.passes(from, target)) return;
       if (this.faults.refuses(from.index, target.index, "datagrams")) return;
       const loss = this.faults.getLossRate(from.index, target.index, now);
-      if (loss === 1) return;
       const link = this.links.getLink(from, target);
+      if (loss === 1 || link.loss === 1) return;
       const sentAt = this.links.enqueue(link, from, target, size, now);
       const first = sentAt === NEVER ? NEVER : this.links.drawDatagramArrival(link, loss, sentAt);
       if (first === NEVER) return;
@@ -1138,8 +1149,8 @@
       const forwardLoss = faults.getLossRate(from.index, target.index, now);
       const reverseLoss = faults.getLossRate(target.index, from.index, now);
       const loss = 1 - (1 - forwardLoss) * (1 - reverseLoss);
-      if (loss === 1) return NEVER;
       const link = links.getLink(from, target);
+      if (loss === 1 || link.loss === 1 || links.getLink(target, from).loss === 1) return NEVER;
       const sentAt = links.enqueue(link, from, target, size, now);
       if (sentAt === NEVER) return NEVER;
       const lag = faults.getLag(from.index, target.index);
@@ -1593,6 +1604,8 @@
     onEvent = (entry) => void this.events.push(entry);
     /** Called after every step of a host's machine. */
     onStep = () => void 0;
+    /** Called when a host's process has crashed or exited. */
+    onStop = () => void 0;
     /**
      * Set by runs whose machines have async code. Resolves once all of that code is blocked, or
      * returns undefined if none is runnable.
@@ -1702,6 +1715,7 @@
     crash(host) {
       if (host.node !== void 0) host.diedAt = this.now;
       host.stopProcess();
+      this.onStop(host);
       this.network.closeConnections(host, this.scheduler.now);
     }
     /** Closes the connection between two hosts at both ends. */
