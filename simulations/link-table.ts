@@ -4,11 +4,13 @@ import {
   groupAlikeNodes,
   listRepresentativeLinks,
   type LinkMatcher,
+  type LinkSelector,
   type LocatedNode,
 } from './link-selection.js'
-import type { Link, LinkOverride } from './links.js'
 
-export class LinkTable {
+type Override<Link> = LinkSelector & { readonly link: Partial<Link> }
+
+export class LinkTable<Link> {
   private readonly base: Link
   /** Bounded by the scenario. */
   private readonly overrides: readonly { matches: LinkMatcher; link: Partial<Link> }[]
@@ -17,7 +19,7 @@ export class LinkTable {
   /** Caches the links between all other nodes, by their datacenters; bounded by their pairs. */
   private readonly byDatacenters = new Map<string, Map<string, Link>>()
 
-  constructor(base: Link, overrides: readonly LinkOverride[]) {
+  constructor(base: Link, overrides: readonly Override<Link>[]) {
     this.base = base
     this.overrides = overrides.map((each) => ({
       matches: createLinkMatcher(each),
@@ -45,10 +47,10 @@ export class LinkTable {
 }
 
 /** Returns the properties that the links between these nodes have, each at least once. */
-export function listLinks(
+export function listLinks<Link>(
   nodes: readonly LocatedNode[],
   base: Link,
-  overrides: readonly LinkOverride[],
+  overrides: readonly Override<Link>[],
 ): Link[] {
   const table = new LinkTable(base, overrides)
   const pairs = listRepresentativeLinks(groupAlikeNodes(nodes, overrides))

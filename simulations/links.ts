@@ -55,7 +55,7 @@ export class Links {
   private base: Link
   /** Later overrides take precedence; bounded by the scenario. */
   private readonly overrides: LinkOverride[] = []
-  private table: LinkTable
+  private table: LinkTable<Link>
   /**
    * The arrival time of the last frame for each pair of hosts; bounded, because past entries are
    * pruned.

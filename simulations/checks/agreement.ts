@@ -51,14 +51,16 @@ export class AgreementCheck implements Check {
     const byHostId = indexByHostId(liveNodes)
     const isFirstCorrect = findTableErrors(first.table, byHostId).length === 0
     let tablesCorrect = true
-    for (const observer of liveNodes) {
+    for (const { host, table } of liveNodes) {
       const errors = isFirstCorrect
-        ? findErrorsByComparison(observer.table, first.table, byHostId)
-        : findTableErrors(observer.table, byHostId)
+        ? findErrorsByComparison(table, first.table, byHostId)
+        : findTableErrors(table, byHostId)
       tablesCorrect &&= errors.length === 0
-      for (const { message, outdated } of errors)
-        if (!outdated || !this.passing.excusesEntry(observer, outdated.index, outdated.member, now))
-          this.context.report(observer.host, message)
+      for (const { message, outdated } of errors) {
+        const entry = outdated && { observer: host.name, table, ...outdated }
+        if (entry === undefined || !this.passing.excusesEntry(entry, entry.member.table, now))
+          this.context.report(host, message)
+      }
     }
     const divergent = liveNodes.find(({ table }) => table.digest !== first.table.digest)
     if (tablesCorrect && divergent !== undefined && !this.passing.excusesDigests(now))

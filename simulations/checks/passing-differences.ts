@@ -5,11 +5,17 @@
  */
 import type { Millis } from '../../src/base/machine.js'
 import { isGone } from '../../src/gossip/precedence.js'
-import { SELF, type MemberIndex } from '../../src/gossip/table/members.js'
+import { SELF, type MemberIndex, type ReadonlyMemberTable } from '../../src/gossip/table/members.js'
 import { findLastingLoss, getFaultPhaseEnd } from '../scenario.js'
-import type { LiveNode } from './agreement.js'
 import type { MemberChange } from './check.js'
 import type { CheckContext } from './check-context.js'
+
+/** One entry of one node's member table. */
+interface TableEntry {
+  readonly observer: string
+  readonly table: ReadonlyMemberTable
+  readonly index: MemberIndex
+}
 
 /** Up to this loss, the protocol must hide it completely. The swarm's links lose no more. */
 const MAX_HIDDEN_LOSS = 0.05
@@ -42,20 +48,22 @@ export class PassingDifferences {
       this.suspectedAt.set(`${host.name} ${after.identity.tag}`, now)
   }
 
-  /** Whether all that is wrong with the observer's entry for a running member is recent. */
+  /**
+   * Whether all that is wrong with an entry for a running member is recent.
+   * @param ownTable the table of that member
+   */
   excusesEntry(
-    { host, table }: LiveNode,
-    index: MemberIndex,
-    member: LiveNode,
+    { observer, table, index }: TableEntry,
+    ownTable: ReadonlyMemberTable,
     now: Millis,
   ): boolean {
     const { tag } = table.identity(index)
     const state = table.state(index)
     const version = table.metadataVersion(index)
-    if (isGone(state) || tag !== member.table.identity(SELF).tag) return false
+    if (isGone(state) || tag !== ownTable.identity(SELF).tag) return false
     const wrongSince = [
-      ...(state === 'alive' ? [] : [this.suspectedAt.get(`${host.name} ${tag}`)]),
-      ...(version === member.table.metadataVersion(SELF)
+      ...(state === 'alive' ? [] : [this.suspectedAt.get(`${observer} ${tag}`)]),
+      ...(version === ownTable.metadataVersion(SELF)
         ? []
         : [this.supersededAt.get(`${tag} ${version}`)]),
     ]

@@ -6,7 +6,7 @@ import type { FileProblem } from './file-problems.js'
 import { gossipScenarioSchema, NODE_FORMS } from './scenario-schema.js'
 
 /** New values by path, as the file would give them. */
-export type FieldValues = Readonly<Record<string, unknown>>
+export type FieldOverrides = Readonly<Record<string, unknown>>
 
 /** No gossip setting has the name of a top-level field. */
 export function isFieldPath(name: string): boolean {
@@ -15,7 +15,7 @@ export function isFieldPath(name: string): boolean {
 
 /** Separates the values of `--set` that address fields from those that are gossip settings. */
 export function splitAssignments(set: readonly string[]): {
-  readonly fields: FieldValues
+  readonly fields: FieldOverrides
   readonly settings: readonly string[]
 } {
   const fields: Record<string, unknown> = {}
@@ -34,7 +34,7 @@ export function splitAssignments(set: readonly string[]): {
  */
 export function setFields(
   document: unknown,
-  fields: FieldValues,
+  fields: FieldOverrides,
 ): { readonly value: unknown; readonly problems: readonly FileProblem[] } {
   const problems: FileProblem[] = []
   const replace = (parent: unknown, path: string, depth: number): unknown => {

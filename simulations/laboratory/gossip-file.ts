@@ -15,7 +15,7 @@ import { createNodes } from '../scenarios/cluster.js'
 import { drawPoissonChurn } from '../scenarios/poisson-churn.js'
 import { convertUnits } from '../units.js'
 import { GOSSIP_ALIASES, TranslatedDocument } from './deprecated-names.js'
-import { setFields, type FieldValues } from './file-fields.js'
+import { setFields, type FieldOverrides } from './file-fields.js'
 import {
   toNodeReferences,
   listFaultNodes,
@@ -49,7 +49,7 @@ const PROFILES: readonly Profile[] = ['lan', 'calm', 'wan']
 export function parseGossipScenario(
   value: unknown,
   defaultName: string,
-  fields: FieldValues = {},
+  fields: FieldOverrides = {},
 ): GossipFileResult {
   const document = new TranslatedDocument(value, GOSSIP_ALIASES)
   const changed = setFields(document.value, fields)

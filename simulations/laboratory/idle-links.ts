@@ -36,8 +36,6 @@ export function listIdleLinkSettings({ nodes, links, steps }: NetworkDescription
   const faults = steps
     .flatMap(({ at, fault, path }) => (isLinkFault(fault) ? [{ at, fault, path }] : []))
     .sort((one, other) => one.at - other.at)
-  const selectors = [...links, ...faults.flatMap(({ fault }) => listSelectors(fault))]
-  const pairs = listRepresentativeLinks(groupAlikeNodes(nodes, selectors))
   const overrides = [
     ...links.map((link) => ({ ...link, start: 0, end: Infinity })),
     ...faults.flatMap(({ at, fault, path }) =>
@@ -45,16 +43,30 @@ export function listIdleLinkSettings({ nodes, links, steps }: NetworkDescription
     ),
   ]
   const selectNothing = [
-    ...links.map((link) => ({ ...link, matches: createLinkMatcher(link) })),
-    ...faults.map(({ fault, path }) => ({ ...fault, path, matches: matchFault(fault) })),
-  ].filter(({ matches }) => !pairs.some((pair) => matches(...pair)))
+    ...links.filter((link) => listSelected(nodes, createLinkMatcher(link), [link]).length === 0),
+    ...faults
+      .filter(
+        ({ fault }) => listSelected(nodes, matchFault(fault), listSelectors(fault)).length === 0,
+      )
+      .map(({ fault, path }) => ({ ...fault, path })),
+  ]
   return [
     ...selectNothing.map((entry) => ({
       path: entry.path,
       message: `selects no link${'between' in entry ? explainDatacenters(entry, nodes) : '.'}`,
     })),
-    ...listIdleProperties(overrides, pairs),
+    ...listIdleProperties(overrides, nodes),
   ]
+}
+
+/** Returns a matching link of each kind that the selectors distinguish. */
+function listSelected(
+  nodes: readonly LocatedNode[],
+  matches: LinkMatcher,
+  selectors: readonly LinkSelector[],
+): NodePair[] {
+  const pairs = listRepresentativeLinks(groupAlikeNodes(nodes, selectors))
+  return pairs.filter((pair) => matches(...pair))
 }
 
 function explainDatacenters({ between }: LinkSelector, nodes: readonly LocatedNode[]): string {
@@ -69,16 +81,17 @@ function explainDatacenters({ between }: LinkSelector, nodes: readonly LocatedNo
 /** @param overrides in the order in which they take effect */
 function listIdleProperties(
   overrides: readonly TimedOverride[],
-  pairs: readonly NodePair[],
+  nodes: readonly LocatedNode[],
 ): FileProblem[] {
   const matchers = overrides.map((each): TimedOverride & { matches: LinkMatcher } => ({
     ...each,
     matches: createLinkMatcher(each),
   }))
   const usesLateMax = overrides.some(({ link }) => (link.late ?? link.repeated) !== undefined)
-  return matchers.flatMap(({ path, link, matches, start, end }, index) => {
-    const selected = pairs.filter((pair) => matches(...pair))
-    if (selected.length === 0) return []
+  return matchers.flatMap((override, index) => {
+    const { path, link, matches, start, end } = override
+    const [example] = listSelected(nodes, matches, [override])
+    if (example === undefined) return []
     if (Object.keys(link).length === 0) return [{ path, message: 'sets no property.' }]
     const covering = matchers.slice(index + 1).filter((it) => it.start <= start && it.end >= end)
     return Object.keys(link).flatMap((property): FileProblem[] => {
@@ -86,6 +99,9 @@ function listIdleProperties(
       if (property === 'lateMax' && !usesLateMax) return report(' without late or repeated')
       const findWinner = (pair: NodePair) =>
         covering.findLast((later) => property in later.link && later.matches(...pair))
+      // Most entries are cleared by one link, which saves listing all.
+      if (findWinner(example) === undefined) return []
+      const selected = listSelected(nodes, matches, [override, ...covering])
       if (!selected.every(findWinner)) return []
       const winners = new Set(selected.map((pair) => findWinner(pair)?.path))
       return report(`, because it is overridden by ${[...winners].join(', ')}`)

@@ -44,6 +44,7 @@ function validateScenario(value: unknown, defaultName: string): RingFileResult {
   const locations = indexLocations(parsed.output.nodes)
   const file = {
     ...parsed.output,
+    links: parsed.output.links.map((link) => expandLocations(link, locations)),
     steps: parsed.output.steps.map((step) => ({
       ...step,
       action: expandLocations(step.action, locations),

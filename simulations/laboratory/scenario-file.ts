@@ -10,7 +10,7 @@ import { describeInvisibleSpace } from '../../src/client/text-encoding.js'
 import { parseYamlDocument, toPlainValue } from '../../src/agent/configuration/bounded-yaml.js'
 import { readTextFile, errorAsSentence } from '../../src/cli/text-files.js'
 import { usageError } from '../../src/cli/failure.js'
-import type { FieldValues } from './file-fields.js'
+import type { FieldOverrides } from './file-fields.js'
 import type { FileProblem } from './file-problems.js'
 import { parseGossipScenario, type GossipFileResult } from './gossip-file.js'
 import { isLockScenario, parseLockScenario } from './lock-file.js'
@@ -25,7 +25,7 @@ export type GossipFile = Exclude<GossipFileResult, { kind: 'invalid' }>
 export type LoadedScenario =
   | (GossipFile & {
       /** @throws {CommandFailure} if the file is invalid with these values */
-      readonly withFields: (fields: FieldValues) => GossipFile
+      readonly withFields: (fields: FieldOverrides) => GossipFile
     })
   | { readonly kind: 'ring'; readonly ring: RingScenario }
   | { readonly kind: 'locks'; readonly locks: LockScenario }
@@ -42,12 +42,12 @@ export async function readScenarioFile(file: string, cwd: string): Promise<Loade
   const value = parseDocument(text, file)
   // The name is printed, and becomes a cell of CSV, in which a leading `=` would start a formula.
   const defaultName = basename(file, extname(file)).replace(/^[=+@-]|[\p{C}\p{Zl}\p{Zp}]/gu, '_')
-  const parseGossip = (fields: FieldValues, subject: string): GossipFile => {
+  const parseGossip = (fields: FieldOverrides, subject: string): GossipFile => {
     const parsed = parseGossipScenario(value, defaultName, fields)
     return parsed.kind === 'invalid' ? throwProblems(subject, parsed.problems) : parsed
   }
   if (!isRingScenario(value) && !isLockScenario(value)) {
-    const withFields = (fields: FieldValues) => parseGossip(fields, `with --set, ${file}`)
+    const withFields = (fields: FieldOverrides) => parseGossip(fields, `with --set, ${file}`)
     return { ...parseGossip({}, file), withFields }
   }
   const parsed = (isRingScenario(value) ? parseRingScenario : parseLockScenario)(value, defaultName)

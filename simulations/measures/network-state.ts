@@ -15,7 +15,7 @@ import {
   type LocatedNode,
 } from '../link-selection.js'
 import { LinkTable } from '../link-table.js'
-import { FAULT_FREE_LINK, type LinkOverride } from '../links.js'
+import { FAULT_FREE_LINK, type Link, type LinkOverride } from '../links.js'
 
 export type ActiveLinkFault = Extract<
   Fault,
@@ -37,7 +37,7 @@ const DATAGRAM_BYTES = 1400
 export class NetworkState {
   /** The nodes whose links to all others, or from all others, are poor. */
   readonly impaired: ReadonlySet<string>
-  private readonly table: LinkTable
+  private readonly table: LinkTable<Link>
   private readonly cuts: readonly LinkMatcher[]
   private readonly lags: readonly { matches: LinkMatcher; by: Millis }[]
 

@@ -6,7 +6,7 @@ import {
   formatProgressBar,
   formatStreamingProgress,
   listStreams,
-  type StreamProgress,
+  type ReceiverProgress,
 } from '../layout/range-movement.js'
 import { wrapParagraph } from '../terminal/clip.js'
 
@@ -52,7 +52,7 @@ class TerminalDisplay implements WaitDisplay {
   /** The progress bar on the unfinished last line, if there is one. */
   private bar: string | undefined
   /** The last report of each receiving node; bounded by the nodes. */
-  private readonly streams = new Map<string, StreamProgress>()
+  private readonly streams = new Map<string, ReceiverProgress>()
   private idle = { state: '', polls: 0 }
 
   constructor(err: CommandContext['err']) {
@@ -87,7 +87,7 @@ class TerminalDisplay implements WaitDisplay {
   }
 
   /** A node that no longer reports has finished. Without it, the totals would shrink. */
-  private updateStreams(moves: MovesResponse): StreamProgress[] {
+  private updateStreams(moves: MovesResponse): ReceiverProgress[] {
     const { streams } = this
     if (!moves.moves.some(({ stage }) => stage === 'prepare')) streams.clear()
     for (const [node, last] of streams)

@@ -11,16 +11,16 @@ type OwnerStatus = Pick<ClusterStatus, 'nodes'>
 const BAR_WIDTH = 20
 
 /** What one node has received so far. */
-export type StreamProgress = MovesResponse['moves'][number]['copies'][number]
+export type ReceiverProgress = MovesResponse['moves'][number]['copies'][number]
 
 /** Lists the nodes that are receiving rows. A node that has all of its rows may be missing. */
-export function listStreams({ moves }: MovesResponse): StreamProgress[] {
+export function listStreams({ moves }: MovesResponse): ReceiverProgress[] {
   return moves.flatMap(({ stage, copies }) => (stage === 'prepare' ? copies : []))
 }
 
 /** Returns a line with the joint progress of the streams, if they have reported any. */
-export function formatStreamingProgress(streams: readonly StreamProgress[]): string | undefined {
-  const sum = (getValue: (stream: StreamProgress) => number): number =>
+export function formatStreamingProgress(streams: readonly ReceiverProgress[]): string | undefined {
+  const sum = (getValue: (stream: ReceiverProgress) => number): number =>
     streams.reduce((total, stream) => total + getValue(stream), 0)
   const ranges = sum((stream) => stream.ranges)
   if (ranges === 0) return undefined

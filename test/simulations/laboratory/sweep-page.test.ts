@@ -37,7 +37,8 @@ test.each([
 ])(
   'the report heading gives the outcome of a sweep: $outcomeName',
   ({ runs, failures, heading }) => {
-    const sweep = { combinations: [], seeds: singleSeed(1), variants: [], buildPlan: createPlan }
+    const combinations = [{ given: {}, set: [], varied: {} }]
+    const sweep = { combinations, seeds: singleSeed(1), variants: [], buildPlan: createPlan }
     const outcome = { groups: [], runs, planned: 40, failures }
     const page = renderSweepReport(
       createPlan(),

@@ -12,7 +12,7 @@ export function formatProvisionalNote(status: ClusterStatus | undefined): string
   return status?.epoch === null ? ['There is no ring yet, so the ownership is provisional.'] : []
 }
 
-export interface HintOptions {
+interface HintOptions {
   readonly dir: string
   readonly cwd: string
   readonly columns: number
