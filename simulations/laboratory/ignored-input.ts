@@ -80,7 +80,7 @@ export function listOptionWarnings(
 export function listLinkWarnings(
   file: string,
   network: NetworkDescription,
-  { delay }: SimulateOptions,
+  { delay }: Pick<SimulateOptions, 'delay'>,
 ): string[] {
   // Only the fact that the option sets a delay matters here, and not its value.
   const option = { path: '--delay', link: { delay: FAULT_FREE_LINK.delay } }

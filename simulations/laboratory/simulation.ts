@@ -143,6 +143,11 @@ export async function simulateFile(
       throw usageError(
         `--seeds: ${file} runs with a single seed. For many seeds, use murmur simulate swarm.`,
       )
+    if (loaded.kind === 'ring') {
+      const { nodes, links } = loaded.ring
+      const entries = links.map((link, i) => ({ ...link, path: `links.${i}` }))
+      warn(listLinkWarnings(file, { nodes, links: entries, steps: [] }, {}), context)
+    }
     const { simulateRing, simulateLocks } = await import('./ring-simulation.js')
     await (loaded.kind === 'ring'
       ? simulateRing(loaded.ring, options, context)
