@@ -66,10 +66,10 @@ export class DataFolder {
         existsSync(join(path, file)),
       )
     const overwritten = isOfEarlierRelease ? [] : TABLE_FILES
-    const foreign = await listForeignFiles(path, [COMMAND_FILE, STORE_FILE, ...overwritten])
+    const foreign = await listForeignFiles(path, overwritten)
     if (foreign.length > 0)
       throw new CommandFailure(
-        `the sweep would overwrite ${formatList(foreign)} in ${path}, which no sweep wrote. Use another folder.`,
+        `the sweep would overwrite ${formatList(foreign)} in ${path}, which no sweep wrote there. Use another folder.`,
       )
     if (storedCommand !== '' && getScenarioName(storedCommand) !== getScenarioName(command))
       throw new CommandFailure(

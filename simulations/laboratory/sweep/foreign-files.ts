@@ -14,22 +14,34 @@ const SIGNATURES = {
   'summary.csv': /^(?:.*,)?protocol,figure,/,
 } as const
 
-export type SweepFile = keyof typeof SIGNATURES
+type SweepFile = keyof typeof SIGNATURES
+
+/** The files that show that a sweep has used a folder. */
+const MARKERS = ['command.txt', 'results.jsonl'] as const
 
 const INSPECTED_BYTES = 1024 * 1024
 
-/** Returns those of the files that exist in the folder with content that no sweep wrote. */
+/**
+ * Returns the files that a sweep would change in the folder, although no sweep wrote them there. The
+ * content of a table does not prove that alone, because `--csv` prints the same as `runs.csv` holds.
+ */
 export async function listForeignFiles(
   folder: string,
-  files: readonly SweepFile[],
+  tables: readonly SweepFile[],
 ): Promise<SweepFile[]> {
-  const foreign: SweepFile[] = []
-  for (const file of files) {
-    const path = join(folder, file)
-    const start = existsSync(path)
-      ? await text(createReadStream(path, { end: INSPECTED_BYTES }))
-      : ''
-    if (start !== '' && !SIGNATURES[file].test(start)) foreign.push(file)
+  const markers = await Promise.all(MARKERS.map((file) => inspect(folder, file)))
+  const isUsed = markers.includes('sweep')
+  const foreign: SweepFile[] = MARKERS.filter((_, i) => markers[i] === 'foreign')
+  for (const table of tables) {
+    const origin = await inspect(folder, table)
+    if (origin === 'foreign' || (origin === 'sweep' && !isUsed)) foreign.push(table)
   }
   return foreign
+}
+
+async function inspect(folder: string, file: SweepFile): Promise<'empty' | 'sweep' | 'foreign'> {
+  const path = join(folder, file)
+  const start = existsSync(path) ? await text(createReadStream(path, { end: INSPECTED_BYTES })) : ''
+  if (start === '') return 'empty'
+  return SIGNATURES[file].test(start) ? 'sweep' : 'foreign'
 }

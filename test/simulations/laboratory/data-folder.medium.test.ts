@@ -198,3 +198,17 @@ test.each([
   }
   expect(stored).toEqual(runs)
 })
+
+test.each(TABLES)(
+  "a copy of a sweep's %s in the user's own folder is left as it is",
+  async (file) => {
+    await simulate(SWEEP)
+    mkdirSync(join(cwd, 'mine'))
+    writeFileSync(join(cwd, 'mine', file), read('data', file))
+    const context = new FakeContext()
+    context.cwd = cwd
+    const args = ['simulate', ...SWEEP.split(' '), '--seeds', '2', '--data', 'mine']
+    expect(await runCli(args, context)).toBe(1)
+    expect(read('mine', file)).toBe(read('data', file))
+  },
+)
