@@ -23,9 +23,21 @@ export function splitAssignments(set: readonly string[]): {
   for (const text of set) {
     const [, name = '', value = ''] = /^([^=]+)=(.*)$/s.exec(text) ?? []
     if (!isFieldPath(name)) settings.push(text)
-    else fields[name] = value.trim() === '' || Number.isNaN(Number(value)) ? value : Number(value)
+    else fields[name] = parseScalar(value)
   }
   return { fields, settings }
+}
+
+const KEYWORDS = new Map([
+  ['true', true],
+  ['false', false],
+  ['null', null],
+])
+
+/** Reads a value as a scenario file would give it. */
+function parseScalar(text: string): unknown {
+  if (KEYWORDS.has(text)) return KEYWORDS.get(text)
+  return text.trim() === '' || Number.isNaN(Number(text)) ? text : Number(text)
 }
 
 /**

@@ -44,6 +44,7 @@ async function listRuns(commandLine: string): Promise<Record<string, unknown>[]>
 
 test.each([
   ['nodes.count', 4, '5', 5],
+  ['settled', true, 'false', false],
   ['cores', 1.5, '0.05', 0.05],
   ['links.0.link.delay.of', 33, '0.1s', 100],
   ['links.0.link.loss', 0.02, '60%', 0.6],
