@@ -37,10 +37,10 @@ function connects([one, other]: readonly [string, string], from: string, to: str
 }
 
 /** Groups the nodes that no selector distinguishes. The nodes of a group have equal links. */
-export function groupAlikeNodes(
-  nodes: readonly LocatedNode[],
+export function groupAlikeNodes<Node extends LocatedNode>(
+  nodes: readonly Node[],
   selectors: readonly LinkSelector[],
-): LocatedNode[][] {
+): Node[][] {
   const lists = selectors.flatMap(({ from = [], to = [] }) => [from, to])
   const listsByNode = new Map<string, number[]>(nodes.map(({ name }) => [name, []]))
   for (const [index, names] of lists.entries())

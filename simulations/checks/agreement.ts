@@ -1,7 +1,8 @@
 /**
  * Checks at the end of a run that all live nodes of a cluster agree: every member table lists exactly the live
  * nodes as alive, with their latest metadata, and all tables have the same digest. Under heavy lasting
- * loss, a difference that has only just arisen is excused, see `passing-differences.ts`.
+ * loss, a difference that has only just arisen is excused, see `passing-differences.ts`. If links are
+ * cut for the whole run, each side must agree on all but the running nodes of the other sides.
  */
 import { groupBy } from '../../src/base/group-by.js'
 import type { Millis } from '../../src/base/machine.js'
@@ -10,6 +11,7 @@ import { SELF, type MemberIndex, type ReadonlyMemberTable } from '../../src/goss
 import type { HostId } from '../../src/gossip/identity.js'
 import { isPresent } from '../../src/gossip/precedence.js'
 import type { VirtualHost } from '../host.js'
+import { LastingCuts } from '../lasting-cuts.js'
 import type { Check, MemberChange } from './check.js'
 import type { CheckContext } from './check-context.js'
 import { PassingDifferences } from './passing-differences.js'
@@ -23,8 +25,10 @@ export interface LiveNode {
 /** A difference between a member table and the actual set of live nodes. */
 interface TableError {
   readonly message: string
-  /** Set if the table has an entry for a live node, but an outdated one. */
-  readonly outdated?: { readonly index: MemberIndex; readonly member: LiveNode }
+  /** Set if the error is about a live node. */
+  readonly member?: LiveNode
+  /** Set if the table has an entry for that node, but an outdated one. */
+  readonly index?: MemberIndex
 }
 
 export class AgreementCheck implements Check {
@@ -42,13 +46,23 @@ export class AgreementCheck implements Check {
   }
 
   onEnd(hosts: readonly VirtualHost[], now: Millis): void {
-    for (const liveNodes of findLiveClusters(hosts)) this.checkCluster(liveNodes, now)
+    for (const cluster of findLiveClusters(hosts)) {
+      const byHostId = indexByHostId(cluster)
+      const liveHosts = cluster.map(({ host }) => host)
+      for (const side of new LastingCuts(liveHosts, this.context.scenario.links).listSides())
+        this.checkSide(new Set(side), cluster, byHostId, now)
+    }
   }
 
-  private checkCluster(liveNodes: readonly LiveNode[], now: Millis): void {
+  private checkSide(
+    side: ReadonlySet<VirtualHost>,
+    cluster: readonly LiveNode[],
+    byHostId: LiveNodesByHostId,
+    now: Millis,
+  ): void {
+    const liveNodes = cluster.filter(({ host }) => side.has(host))
     const [first] = liveNodes
     if (first === undefined) return
-    const byHostId = indexByHostId(liveNodes)
     const isFirstCorrect = findTableErrors(first.table, byHostId).length === 0
     let tablesCorrect = true
     for (const { host, table } of liveNodes) {
@@ -56,10 +70,13 @@ export class AgreementCheck implements Check {
         ? findErrorsByComparison(table, first.table, byHostId)
         : findTableErrors(table, byHostId)
       tablesCorrect &&= errors.length === 0
-      for (const { message, outdated } of errors) {
-        const entry = outdated && { observer: host.name, table, ...outdated }
-        if (entry === undefined || !this.passing.excusesEntry(entry, entry.member.table, now))
-          this.context.report(host, message)
+      for (const { message, member, index } of errors) {
+        if (member !== undefined && !side.has(member.host)) continue
+        const isPassing =
+          member !== undefined &&
+          index !== undefined &&
+          this.passing.excusesEntry({ observer: host.name, table, index }, member.table, now)
+        if (!isPassing) this.context.report(host, message)
       }
     }
     const divergent = liveNodes.find(({ table }) => table.digest !== first.table.digest)
@@ -148,14 +165,14 @@ function findEntryErrors(
       if (isPresent(state)) errors.push({ message: `holds ${name} ${state}, which is not running` })
       continue
     }
-    const outdated = { index, member: other }
+    const outdated = { member: other, index }
     if (state !== 'alive')
-      errors.push({ message: `holds ${name} ${state}, which is running`, outdated })
+      errors.push({ message: `holds ${name} ${state}, which is running`, ...outdated })
     else if (!hasSameMetadata(table, index, other.table))
-      errors.push({ message: `lacks the metadata of ${name}`, outdated })
+      errors.push({ message: `lacks the metadata of ${name}`, ...outdated })
   }
-  for (const { host } of expected.values())
-    errors.push({ message: `does not know ${host.name}, which is running` })
+  for (const member of expected.values())
+    errors.push({ message: `does not know ${member.host.name}, which is running`, member })
   return errors
 }
 

@@ -1,8 +1,9 @@
-/** Checks that no node still reports a broken link after the final quiet period. */
+/** Checks that after the final quiet period, only a node with a link that is still cut reports one. */
 import { BROKEN_LINKS_METADATA_KEY } from '../../src/base/metadata-keys.js'
 import { SELF } from '../../src/gossip/table/members.js'
 import { findMetadataEntry } from '../../src/gossip/wire/metadata-set.js'
 import type { VirtualHost } from '../host.js'
+import { LastingCuts } from '../lasting-cuts.js'
 import { findLiveNodes } from './agreement.js'
 import type { Check } from './check.js'
 import type { CheckContext } from './check-context.js'
@@ -16,8 +17,10 @@ export class HealedLinksCheck implements Check {
   }
 
   onEnd(hosts: readonly VirtualHost[]): void {
-    for (const { host, table } of findLiveNodes(hosts))
-      if (findMetadataEntry(table.metadata(SELF), BROKEN_LINKS_METADATA_KEY)?.value)
-        this.context.report(host, 'still reports a broken link')
+    const cuts = new LastingCuts(hosts, this.context.scenario.links)
+    for (const { host, table } of findLiveNodes(hosts)) {
+      const report = findMetadataEntry(table.metadata(SELF), BROKEN_LINKS_METADATA_KEY)?.value
+      if (report && !cuts.touches(host)) this.context.report(host, 'still reports a broken link')
+    }
   }
 }

@@ -1,7 +1,8 @@
 /**
  * Under heavy lasting loss, running members are suspected and refute for ever, so the end of a run
  * may fall into such an episode. A difference between tables is then no violation if it arose after
- * the last fault and shortly before the end. One that a fault left behind, or that persists, still is.
+ * the last fault and shortly before the end. A wrong entry that a fault left behind, or that persists,
+ * still is. Digests do not tell which entry differs, so any recent change excuses unequal ones.
  */
 import type { Millis } from '../../src/base/machine.js'
 import { isGone } from '../../src/gossip/precedence.js'

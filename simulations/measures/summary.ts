@@ -3,6 +3,7 @@
  * scenario.
  */
 import type { Millis } from '../../src/base/machine.js'
+import { LastingCuts } from '../lasting-cuts.js'
 import { findLastingLoss, getFaultPhaseEnd, type Scenario } from '../scenario.js'
 import { sortAscending, mean, maximum, quantile } from './statistics.js'
 import type { RunRecording } from './recorder.js'
@@ -122,7 +123,8 @@ function computeUpdateCost({ propagations, updateCost }: RunRecording): Summary 
 /**
  * The time from the last fault until all nodes had all updates and equal tables; null if they never
  * did. The tables must stay equal, as far as the links allow: under lasting loss, new suspicions arise
- * for ever, and the last of them would only measure the length of the run.
+ * for ever, and the last of them would only measure the length of the run. Nodes that the links keep apart
+ * are equal only until they notice, which is no convergence.
  */
 function computeConvergenceTime(
   { agreements, propagations, until }: RunRecording,
@@ -135,7 +137,9 @@ function computeConvergenceTime(
     (last, { since, delays }) => Math.max(last, since + (delays.at(-1) ?? 0)),
     faultsEndAt,
   )
-  const mustLastBeyond = findLastingLoss(scenario) > 0 ? informedAt + TIME_RESOLUTION_MS : until
+  const isConnected = new LastingCuts(scenario.nodes, scenario.links).listSides().length === 1
+  const mayRelapse = isConnected && findLastingLoss(scenario) > 0
+  const mustLastBeyond = mayRelapse ? informedAt + TIME_RESOLUTION_MS : until
   const agreement = agreements.find(({ to }) => to > mustLastBeyond)
   return agreement === undefined ? null : Math.max(agreement.from, informedAt) - faultsEndAt
 }
