@@ -1,6 +1,6 @@
 /**
  * Checks at the end of a run that all live nodes of a cluster agree: every member table lists exactly the live
- * nodes as alive, with their latest metadata, and all tables have the same digest. Under heavy lasting
+ * nodes as alive, with their latest metadata, and all tables have the same digest. Under lasting
  * loss, a difference that has only just arisen is excused, see `passing-differences.ts`. If links are
  * cut for the whole run, each side must agree on all but the running nodes of the other sides.
  */

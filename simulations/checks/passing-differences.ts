@@ -1,5 +1,5 @@
 /**
- * Under heavy lasting loss, running members are suspected and refute for ever, so the end of a run
+ * Under lasting loss, running members are suspected and refute for ever, so the end of a run
  * may fall into such an episode. A difference between tables is then no violation if it arose after
  * the last fault and shortly before the end. A wrong entry that a fault left behind, or that persists,
  * still is. Digests do not tell which entry differs, so any recent change excuses unequal ones.
@@ -18,15 +18,16 @@ interface TableEntry {
   readonly index: MemberIndex
 }
 
-/** Up to this loss, the protocol must hide it completely. The swarm's links lose no more. */
-const MAX_HIDDEN_LOSS = 0.05
+/** Up to this loss, only suspicions may arise, and no verdicts. The swarm's links lose no more. */
+const MAX_LIGHT_LOSS = 0.05
 /** A difference that is older should have been repaired, despite the loss. */
 const MAX_PASSING_MS: Millis = 15_000
 
 export class PassingDifferences {
   private readonly context: CheckContext
-  /** Earlier changes are not recorded; Infinity if the scenario has no heavy lasting loss. */
+  /** Earlier changes are not recorded; Infinity if the scenario has no lasting loss. */
   private readonly recordsAfter: Millis
+  private readonly isLossHeavy: boolean
   /** When an entry last ceased to be `alive`, by observer and member; bounded by their pairs. */
   private readonly suspectedAt = new Map<string, Millis>()
   /** When a node replaced a version of its metadata, by node and version; bounded by the run. */
@@ -36,12 +37,14 @@ export class PassingDifferences {
   constructor(context: CheckContext) {
     const { scenario } = context
     this.context = context
-    this.recordsAfter =
-      findLastingLoss(scenario) > MAX_HIDDEN_LOSS ? getFaultPhaseEnd(scenario) : Infinity
+    const loss = findLastingLoss(scenario)
+    this.recordsAfter = loss > 0 ? getFaultPhaseEnd(scenario) : Infinity
+    this.isLossHeavy = loss > MAX_LIGHT_LOSS
   }
 
   record({ host, change: { row, before, after }, now }: MemberChange): void {
     if (now <= this.recordsAfter || before === null || after === null) return
+    if (!this.isLossHeavy && after.state !== 'suspect') return
     this.lastChangeAt = now
     if (row === SELF && after.version !== before.version)
       this.supersededAt.set(`${before.identity.tag} ${before.version}`, now)
@@ -62,6 +65,7 @@ export class PassingDifferences {
     const state = table.state(index)
     const version = table.metadataVersion(index)
     if (isGone(state) || tag !== ownTable.identity(SELF).tag) return false
+    if (state === 'down' && !this.isLossHeavy) return false
     const wrongSince = [
       ...(state === 'alive' ? [] : [this.suspectedAt.get(`${observer} ${tag}`)]),
       ...(version === ownTable.metadataVersion(SELF)

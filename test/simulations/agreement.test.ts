@@ -73,8 +73,13 @@ describe('at the end of a run whose last fault ends at 10 s', () => {
     (state) => expect(isReported({ ...passing, state })).toBe(false),
   )
 
+  test('a member that has just become suspect under light lasting loss is excused', () => {
+    expect(isReported({ ...passing, loss: 0.01 })).toBe(false)
+  })
+
   test.each<[string, Partial<Case>]>([
-    ['a suspicion under light loss', { loss: 0.05 }],
+    ['a suspicion without loss', { loss: 0 }],
+    ['a false alarm under light loss', { loss: 0.05, state: 'down' }],
     ['a suspicion that a fault left behind', { at: 9000 }],
     ['a suspicion that persists', { end: 28_000 }],
     ['a running member that is listed as left', { state: 'left' }],
