@@ -113,6 +113,7 @@ describe.each([1, 2, 3])('with seed %d, the measures are equal', (seed) => {
     const { delay } = link
     const overridden = { from: ['n1'], link: { delay: { kind: 'constant', of: 3 } } }
     const asField = measure({ links: [overridden, { link: { delay } }], steps }, seed)
+    expect(measure({ links: [{ link: { delay } }], steps }, seed)).toEqual(asField)
     expect(measure({ links: [overridden], steps }, seed, `${millis / 1000}s`)).toEqual(asField)
     const fault = { kind: 'link', link: { delay }, span: RUN_MS }
     expect(measure({ links: [overridden], steps: [{ at: 0, fault }, ...steps] }, seed)).toEqual(
