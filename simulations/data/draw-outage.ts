@@ -21,6 +21,7 @@ const OUTAGE_SECONDS: Readonly<Record<OutageChoices['outlasts'], readonly [numbe
   autoReplaceAfter: [320, 400],
   tombstones: [440, 480],
 }
+const BRIEF_RETURN: Millis = 20 * SECOND
 const REPLICATION_FACTOR = 3
 
 /** Earlier seeds keep their scenarios, because planted bugs and CI's coverage depend on them. */
@@ -162,13 +163,15 @@ function listOutageSteps(random: Random, outage: OutageChoices, timeline: Timeli
   const restarts = outage.cause === 'power' || outage.addresses === 'new'
   const coresPerNode = random.pick([0.0001, 0.0002, 0.001])
   const fail = (nodes: readonly string[], span: Millis): RingAction => {
-    if (outage.cause === 'power') return { kind: 'outage', nodes }
     if (outage.cause === 'cpu')
       return { kind: 'cpu contention', nodes, cores: coresPerNode * nodes.length, span }
     const sides = outage.scope === 'everything' ? nodes.map((name) => [name]) : [nodes]
     return { kind: 'partition', sides, span }
   }
-  const steps: RingStep[] = [{ at: 0, action: fail(failed, duration) }]
+  const steps: RingStep[] =
+    outage.cause === 'power'
+      ? drawPowerFailure(random.fork('power'), timeline)
+      : [{ at: 0, action: fail(failed, duration) }]
   const stopped = failed.filter((name) => restarts || !returning.includes(name))
   if (stopped.length > 0) steps.push({ at: duration, action: { kind: 'outage', nodes: stopped } })
   if (outage.addresses === 'new')
@@ -180,6 +183,26 @@ function listOutageSteps(random: Random, outage: OutageChoices, timeline: Timeli
     else if (gap > 0 && later.length > 0) steps.push({ at, action: fail(later, gap) })
   }
   return steps
+}
+
+/**
+ * The hosts of an outage rarely share one downtime. The first to return has either outlasted the
+ * others, as on a battery, or has booted once in between.
+ */
+function drawPowerFailure(random: Random, { failed, returning, duration }: Timeline): RingStep[] {
+  const powerOff = (at: Millis, nodes: readonly string[]): RingStep => {
+    return { at, action: { kind: 'outage', nodes } }
+  }
+  const [first] = returning
+  if (first === undefined || failed.length === 1) return [powerOff(0, failed)]
+  const at = Math.round(random.between(0.85, 0.95) * Math.min(duration, AUTO_REPLACE_AFTER))
+  const others = failed.filter((name) => name !== first)
+  if (random.int(3) > 0) return [powerOff(0, others), powerOff(at, [first])]
+  const boot: RingStep = {
+    at: at - Math.min(at / 2, BRIEF_RETURN),
+    action: { kind: 'start', nodes: [first] },
+  }
+  return [powerOff(0, failed), boot, powerOff(at, [first])]
 }
 
 function getName({ name }: PlannedNode): string {

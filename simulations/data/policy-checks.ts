@@ -2,7 +2,7 @@
  * Checks the requests that nodes make by themselves:
  *
  * - downtime: autoReplace removes a member only after a running quorum has missed it long enough.
- * - way back: it removes no member that is up, nor one of an outage from which another has just returned.
+ * - way back: it removes no member that is up, nor one whose removal was forbidden until recently.
  * - rule cache: evaluating the rules without their cache yields nothing new.
  * - own place: a node with an empty disk replaces its predecessor instead of joining beside it.
  * - policies: every automatic policy finishes once the faults have ended.
@@ -10,6 +10,7 @@
 import { memoize } from '../../src/base/cache.js'
 import type { Millis } from '../../src/base/machine.js'
 import { parseClusterSettings } from '../../src/cluster/cluster-settings.js'
+import { getTokenRing } from '../../src/cluster/plan/layout.js'
 import {
   findBannedNode,
   findRingMember,
@@ -19,6 +20,7 @@ import {
   type RingRecord,
 } from '../../src/cluster/record/record.js'
 import type { HostId } from '../../src/gossip/identity.js'
+import { getPlacement } from '../../src/ring/placement.js'
 import { majority } from '../checks/quorums.js'
 import type { VirtualHost } from '../host.js'
 import { DataNode } from './data-node.js'
@@ -33,8 +35,6 @@ const SAMPLE_INTERVAL: Millis = 2000
  */
 const TOLERANCE: Millis = 60_000
 
-/** Members whose downtimes differ by no more than this have failed together. */
-const SAME_FAILURE: Millis = 20_000
 /** The voters must have rolled back a removal within this time of its target's return. */
 const ROLLBACK_TIME: Millis = 10_000
 
@@ -56,8 +56,8 @@ export class PolicyChecks {
   private readonly lastDueAt = new Map<HostId, Millis>()
   /** Since when a quorum of voters has seen each member without a break. */
   private readonly seenSince = new Map<HostId, Millis>()
-  /** For each member that is down, the last return of one in its datacenter that failed with it. */
-  private readonly returnsInSameOutage = new Map<HostId, { hostId: HostId; at: Millis }>()
+  /** When the removal of each member was last found to be forbidden. */
+  private readonly lastForbiddenAt = new Map<HostId, Millis>()
   private readonly operatorRequests = new Set<string>()
   /** Nodes whose join was rejected with a reason. */
   private readonly rejected = new Set<HostId>()
@@ -98,30 +98,18 @@ export class PolicyChecks {
     const seen = record.members.filter(
       ({ hostId }) => running.filter((node) => node.isPresent(hostId)).length >= quorum,
     )
-    for (const member of seen) this.noteReturn(member, record, now)
+    for (const hostId of autoReplace ? listIndispensable(record, seen) : [])
+      this.lastForbiddenAt.set(hostId, now)
     for (const member of record.members) {
       const { hostId } = member
       const isSeen = seen.includes(member)
-      if (isSeen) this.returnsInSameOutage.delete(hostId)
+      if (isSeen) this.seenSince.set(hostId, this.seenSince.get(hostId) ?? now)
       else this.seenSince.delete(hostId)
       const downtime = isSeen ? 0 : (this.downtimes.get(hostId) ?? 0) + elapsed
       this.downtimes.set(hostId, downtime)
       if (autoReplace && downtime >= autoReplaceAfter * 1000 - TOLERANCE)
         this.lastDueAt.set(hostId, now)
     }
-  }
-
-  private noteReturn({ hostId, dc }: RecordMember, { members }: RingRecord, now: Millis): void {
-    if (this.seenSince.has(hostId)) return
-    this.seenSince.set(hostId, now)
-    const downtime = this.downtimes.get(hostId) ?? 0
-    if (downtime < TOLERANCE) return
-    for (const other of members)
-      if (
-        other.dc === dc &&
-        Math.abs((this.downtimes.get(other.hostId) ?? 0) - downtime) <= SAME_FAILURE
-      )
-        this.returnsInSameOutage.set(other.hostId, { hostId, at: now })
   }
 
   /** Checks the automatic removals that begin or complete with a new record. */
@@ -145,17 +133,12 @@ export class PolicyChecks {
       const isNew = parent.moves.every((move) => move.id !== id)
       if (kind !== 'remove' || !isNew || this.operatorRequests.has(id)) continue
       for (const hostId of nodes) {
-        const returned = this.returnsInSameOutage.get(hostId)
-        // A removal that includes the returned member was proposed before its return.
-        if (
-          returned !== undefined &&
-          !nodes.includes(returned.hostId) &&
-          now - returned.at < autoReplaceAfter * 1000 - TOLERANCE
-        )
+        const allowedFor = Math.round(now - (this.lastForbiddenAt.get(hostId) ?? -Infinity))
+        if (allowedFor < autoReplaceAfter * 1000 - TOLERANCE)
           this.report(
             'way back',
             host,
-            `${getNodeName(parent, hostId)} is removed ${Math.round(now - returned.at)} ms after the return of ${getNodeName(parent, returned.hostId)}`,
+            `${getNodeName(parent, hostId)} is removed ${allowedFor} ms after that was forbidden`,
           )
         if (now - (this.lastDueAt.get(hostId) ?? -Infinity) <= TOLERANCE) continue
         const downtime = Math.round(this.downtimes.get(hostId) ?? 0)
@@ -227,4 +210,35 @@ function isLastOfNeededRack({ members, keyspaces }: RingRecord, member: RecordMe
         racks.size < (replication.factors.get(member.dc)?.all ?? 0),
     )
   )
+}
+
+/**
+ * Returns absent members that autoReplace must not remove now: those with a range that lacks a
+ * majority, and those of an absent rack that holds one of each range's replicas.
+ */
+function listIndispensable(record: RingRecord, seen: readonly RecordMember[]): HostId[] {
+  if (seen.length === record.members.length) return []
+  const ring = getTokenRing(record)
+  const isAbsent = ({ id }: { readonly id: HostId }): boolean =>
+    seen.every(({ hostId }) => hostId !== id)
+  return record.keyspaces.flatMap(({ replication }) => {
+    if (replication.kind !== 'network') return []
+    const placement = getPlacement(ring, replication)
+    const ranges = Array.from({ length: ring.size }, (_, i) => placement.replicasAt(i))
+    return ring.members
+      .filter((member) => {
+        if (!isAbsent(member)) return false
+        const local = ring.members.filter(({ dc }) => dc === member.dc)
+        const racks = new Set(local.map(({ rack }) => rack))
+        const isRackNeeded = racks.size === replication.factors.get(member.dc)?.all
+        if (isRackNeeded && local.filter(({ rack }) => rack === member.rack).every(isAbsent))
+          return true
+        return ranges.some((all) => {
+          const replicas = all.filter(({ dc }) => dc === member.dc)
+          const running = replicas.filter((each) => !isAbsent(each))
+          return replicas.includes(member) && running.length < majority(replicas.length)
+        })
+      })
+      .map(({ id }) => id)
+  })
 }

@@ -158,6 +158,8 @@ describe('autoReplace', () => {
     world.run(30 * SECOND)
     world.crash(n5)
     world.run(5.5 * MINUTE)
+    expect(listBans()).toEqual(['n5 cancelled'])
+    world.run(5 * MINUTE)
     expect(listBans().sort()).toEqual(['n4 removed', 'n5 cancelled'])
   })
 })

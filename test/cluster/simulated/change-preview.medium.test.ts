@@ -96,7 +96,7 @@ test.each([
   expect(request(false).body).toMatchObject({ accepted: true, warnings })
 })
 
-test('autoReplace waits while the rows do not fit, and starts once they do', () => {
+test('autoReplace waits while the rows do not fit, and counts down once they do', () => {
   const { world, first } = createCluster(FOUR_NODES, { dc1: 3 })
   configure(world, AUTO_REPLACE)
   publishSpace(world, 1)
@@ -109,7 +109,9 @@ test('autoReplace waits while the rows do not fit, and starts once they do', () 
   ])
 
   publishSpace(world, 30)
-  world.run(40_000)
+  world.run(280_000)
+  expect(getRingRecord(first).members).toHaveLength(4)
+  world.run(AUTO_REPLACE_MS - 280_000)
   expect(listRingMembers(getRingRecord(first))).toEqual(['n1', 'n2', 'n3'])
 })
 

@@ -76,10 +76,11 @@ describe('a rack that autoReplace has held back', () => {
     crash('a11 a12 a13')
     world.run(OVERDUE)
     expect(listEvidence('policy.waits')).toHaveLength(1)
+    expect(listEvidence('node.expiring')).toEqual([])
     start('a11')
-    world.run(250 * SECOND)
+    world.run(50 * SECOND)
     start('a12')
-    world.run(100 * SECOND)
+    world.run(50 * SECOND)
     expect(listEvidence('policy.waits')).toEqual([])
     expect(listEvidence('node.expiring')).toEqual([
       { node: 'a13', secondsLeft: expect.closeTo(200, -1) },
@@ -90,16 +91,20 @@ describe('a rack that autoReplace has held back', () => {
     expect(listBanned()).toEqual(['a13'])
   })
 
-  test('loses its dead nodes although the one that has returned keeps restarting', () => {
+  test('loses its dead nodes once the one that has returned stops crashing', () => {
     const { world, start, crash, listBanned } = createRing(LARGE_RACK)
     crash('a11 a12 a13')
     world.run(OVERDUE)
-    for (let i = 0; i < 4; i++) {
+    for (let i = 0; i < 2; i++) {
       start('a11')
-      world.run(70 * SECOND)
+      world.run(200 * SECOND)
       crash('a11')
       world.run(20 * SECOND)
     }
+    start('a11')
+    world.run(290 * SECOND)
+    expect(listBanned()).toEqual([])
+    world.run(OVERDUE - 290 * SECOND)
     expect(listBanned()).toEqual(['a12', 'a13'])
   })
 
@@ -113,6 +118,60 @@ describe('a rack that autoReplace has held back', () => {
     expect(listBanned()).toEqual(['a11'])
     world.run(80 * SECOND)
     expect(listBanned()).toEqual(['a11', 'a12', 'a13'])
+  })
+})
+
+describe('the countdown of a dead node starts from zero', () => {
+  type Ring = ReturnType<typeof createRing>
+  const setAutoReplace = ({ world, observer }: Ring, value: string) =>
+    submitChange(world, observer, { kind: 'configure', name: 'autoReplace', value })
+  const stopAndStart = (names: string) => ({
+    forbid: (ring: Ring) => ring.crash(names),
+    allow: (ring: Ring) => ring.start(names),
+  })
+
+  test.each([
+    { when: 'the rest of its rack returns', ...stopAndStart('a12') },
+    { when: 'another replica of its ranges returns', ...stopAndStart('a31') },
+    { when: 'the voters regain their quorum', ...stopAndStart('a31 a12') },
+    {
+      when: 'a node that takes over its ranges returns after a leave',
+      forbid: ({ world }: Ring) => world.sendCommand(world.host('a12'), { kind: 'leave' }),
+      allow: (ring: Ring) => {
+        ring.crash('a12')
+        ring.start('a12')
+      },
+    },
+    {
+      when: 'autoReplace is turned on again',
+      forbid: (ring: Ring) => setAutoReplace(ring, 'false'),
+      allow: (ring: Ring) => setAutoReplace(ring, 'true'),
+    },
+  ])('when $when', ({ forbid, allow }) => {
+    const ring = createRing(FOUR_NODES)
+    const { world, crash, listBanned, countRemovals, listEvidence } = ring
+    crash('a11')
+    world.run(250 * SECOND)
+    forbid(ring)
+    world.run(100 * SECOND)
+    expect(listEvidence('node.expiring')).toEqual([])
+    allow(ring)
+    world.run(290 * SECOND)
+    expect(countRemovals()).toBe(0)
+    world.run(OVERDUE - 290 * SECOND)
+    expect(listBanned()).toEqual(['a11'])
+  })
+
+  test('when its removal comes to need a later failure, so that both are removed together', () => {
+    const { world, crash, listBanned, listEvidence } = createRing(LARGE_RACK)
+    crash('a11')
+    world.run(200 * SECOND)
+    crash('a12')
+    world.run(200 * SECOND)
+    const secondsLeft = expect.closeTo(100, -1)
+    expect(listEvidence('node.expiring')).toMatchObject([{ secondsLeft }, { secondsLeft }])
+    world.run(OVERDUE - 200 * SECOND)
+    expect(listBanned()).toEqual(['a11', 'a12'])
   })
 })
 

@@ -9,14 +9,13 @@ import {
 } from '../../../src/base/metadata-keys.js'
 import { rejectOperation } from '../../../src/cluster/plan/step.js'
 import { expect, test } from '@jest/globals'
-import { formatSteps, type AdvisedStep } from '../../../src/base/advice.js'
+import { formatSteps } from '../../../src/base/advice.js'
 import { assertDefined } from '../../../src/base/assert.js'
 import { encodeUtf8 } from '../../../src/base/utf8.js'
 import { encodeStreamProgress } from '../../../src/cluster/changes/wire/streaming-metadata.js'
 import { diagnose } from '../../../src/features/doctor/core/doctor.js'
 import type { FindingCode } from '../../../src/cluster/reports/finding.js'
 import { encodeMissedWrites } from '../../../src/cluster/reports/missed-writes-metadata.js'
-import type { EncodedRecord } from '../../../src/cluster/record/record-codec.js'
 import type { RingView } from '../../../src/cluster/reports/ring-view.js'
 import type { GossipView, MemberView } from '../../../src/gossip/view.js'
 import { createFirstRecord } from '../../../src/cluster/plan/first-record.js'
@@ -380,6 +379,7 @@ test.each<DoctorCase>([
     view: createGossipView(...membersWithDown('n4')),
     ringView: createRingView(
       applyChanges(fourNodeRing, [{ kind: 'configure', name: 'autoReplace', value: 'true' }]),
+      { autoReplaceFrom: new Map([[hostIdFor('n4'), NOW - 60_000]]) },
     ),
     isCritical: false,
     evidence: { node: 'n4', secondsLeft: 3540 },
@@ -641,23 +641,6 @@ test('a removed node is not reported as foreign once a new node runs at its addr
   expect(codes({ ...createMember('n8'), address })).not.toContain('ring.foreign')
 })
 
-test('node.expiring is not reported for a node that is already being replaced', () => {
-  const withAutoReplace = applyChanges(fourNodeRing, [
-    { kind: 'configure', name: 'autoReplace', value: 'true' },
-  ])
-  const by = createJoiningNode('n9')
-  const encoded = applyChanges(withAutoReplace, [
-    { kind: 'replace', hostId: hostIdFor('n4'), by, loseData: false },
-  ])
-  const codes = (record: EncodedRecord): string[] =>
-    diagnose(createGossipView(...membersWithDown('n4')), createRingView(record), NOW).map(
-      ({ code }) => code,
-    )
-  expect(codes(withAutoReplace)).toContain('node.expiring')
-  expect(codes(encoded)).toContain('node.down')
-  expect(codes(encoded)).not.toContain('node.expiring')
-})
-
 test('key.unknown is listed before the quorum loss that it causes', () => {
   const others = ['n2', 'n3', 'n4'].map((name) => createMember(name, { liveness: 'down' }))
   const found = diagnose(
@@ -668,20 +651,14 @@ test('key.unknown is listed before the quorum loss that it causes', () => {
   expect(found.map(({ code }) => code).slice(0, 2)).toEqual(['key.unknown', 'ring.frozen'])
 })
 
-test('node.expiring is not reported for nodes that autoReplace will not remove', () => {
-  const on = { kind: 'configure', name: 'autoReplace', value: 'true' } as const
-  const expiring = (encoded: EncodedRecord, ...members: MemberView[]): readonly AdvisedStep[] =>
-    findAdvisedSteps('node.expiring', createGossipView(...members), createRingView(encoded))
-  const stopped = createMember('n4', { liveness: 'down', gone: 'left' })
-  const single = applyChanges(withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4'), 1), [on])
-  const joining = applyChanges(applyChanges(fourNodeRing, [on]), [
-    { kind: 'join', who: createJoiningNode('n5') },
+test('node.expiring is not reported for a node that is down but has no countdown', () => {
+  const encoded = applyChanges(fourNodeRing, [
+    { kind: 'configure', name: 'autoReplace', value: 'true' },
   ])
-  expect([
-    expiring(applyChanges(fourNodeRing, [on]), ...allMembers.slice(0, 3), stopped),
-    expiring(single, ...membersWithDown('n4')),
-    expiring(joining, ...allMembers, createMember('n5', { liveness: 'down' })),
-  ]).toEqual([[], [], []])
+  const found = diagnose(createGossipView(...membersWithDown('n4')), createRingView(encoded), NOW)
+  const codes = found.map(({ code }) => code)
+  expect(codes).toContain('node.down')
+  expect(codes).not.toContain('node.expiring')
 })
 
 test('a ring in which every node replicates all data is not uneven, whatever the token counts', () => {

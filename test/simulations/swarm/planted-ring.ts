@@ -318,8 +318,8 @@ export const ringBugs: readonly PlantedBug[] = [
     also: [
       {
         file: 'cluster/changes/rules/policy-objections.ts',
-        right: `(peers.downtime.downFor(hostId, now) ?? 0) < minDowntime`,
-        wrong: `(peers.downtime.downFor(hostId, now) ?? 0) < 0`,
+        right: `(peers.downtime.countedFor(hostId, now) ?? 0) < minDowntime`,
+        wrong: `(peers.downtime.countedFor(hostId, now) ?? 0) < 0`,
       },
     ],
   },
@@ -361,6 +361,13 @@ export const ringBugs: readonly PlantedBug[] = [
     file: 'cluster/changes/state/downtime.ts',
     right: `return Math.max(since ?? this.observedFrom, this.observedFrom)`,
     wrong: `return since ?? this.observedFrom`,
+    also: [
+      {
+        file: 'cluster/changes/state/downtime.ts',
+        right: `Math.min(downFor, this.measureObserved(start, now))`,
+        wrong: `downFor`,
+      },
+    ],
   },
   {
     bug: 'the rules do not run again when other changes become blocked',
@@ -382,8 +389,8 @@ export const ringBugs: readonly PlantedBug[] = [
     seed: 312,
     scenarioFilter: isOutage,
     file: 'cluster/changes/state/downtime.ts',
-    right: `other.lastReturnAt = now`,
-    wrong: `other.lastReturnAt = undefined`,
+    right: `Math.min(downFor, this.measureObserved(start, now))`,
+    wrong: `downFor`,
   },
   {
     bug: 'a rack that autoReplace holds back keeps dead nodes of other datacenters in the ring',

@@ -1,6 +1,6 @@
 /**
- * Decides which overdue members autoReplace removes, and when it takes a removal back. The voters'
- * rule and the doctor's prediction both use these functions.
+ * Decides which members autoReplace may remove, and when it takes a removal back. The countdowns,
+ * the voters' rule and the doctor all use these functions.
  */
 import { memoize } from '../../../base/cache.js'
 import { groupBy } from '../../../base/group-by.js'
@@ -55,10 +55,9 @@ export function chooseAutoRemoval(
   const candidates = findSafelyRemovable(record, overdue, down).slice(0, MAX_HOSTS_PER_REQUEST)
   const choice = holdBackRiskyRacks(record, candidates, loads)
   const datacenters = groupMembers(record, choice.hostIds, ({ dc }) => dc)
-  if (datacenters.length < 2 || !awaitsDownMembers(record, choice.hostIds, down)) return choice
+  if (datacenters.length === 0 || !awaitsDownMembers(record, choice.hostIds, down)) return choice
   const ready = datacenters.filter((hostIds) => !awaitsDownMembers(record, hostIds, down))
-  // If all of them wait, the request shows the operator what for.
-  return ready.length === 0 ? choice : { ...choice, hostIds: ready.flat().sort() }
+  return { ...choice, hostIds: ready.flat().sort() }
 }
 
 function holdBackRiskyRacks(
@@ -83,7 +82,7 @@ function holdBackRiskyRacks(
 }
 
 /** Whether the removal of these members cannot start without others that are down. */
-export function awaitsDownMembers(
+function awaitsDownMembers(
   record: RingRecord,
   hostIds: readonly HostId[],
   down: ReadonlySet<HostId>,

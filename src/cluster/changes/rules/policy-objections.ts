@@ -19,6 +19,7 @@ import { findJoinMove } from '../preview/preview.js'
 /** Nodes that went down within this window are removed together. */
 export const CORRELATED_FAILURE_WINDOW_MS: Millis = DETECTION_SPREAD_MS
 export const SECOND_MS: Millis = 1000
+export const RISK_POLL_INTERVAL_MS: Millis = 30_000
 
 /**
  * Returns why this node sees no grounds for an automatic request of the voters. Undefined if it
@@ -44,12 +45,12 @@ export function findPolicyObjection(
       )
       if (exempt !== undefined) return `the removal of ${getNodeName(record, exempt)} was cancelled`
       const minDowntime = autoReplaceAfter * SECOND_MS - CORRELATED_FAILURE_WINDOW_MS
-      const recentlyUp = hostIds.find(
-        (hostId) => (peers.downtime.downFor(hostId, now) ?? 0) < minDowntime,
+      const notDue = hostIds.find(
+        (hostId) => (peers.downtime.countedFor(hostId, now) ?? 0) < minDowntime,
       )
-      return recentlyUp === undefined
+      return notDue === undefined
         ? findRiskObjection(change, record, peers)
-        : `${getNodeName(record, recentlyUp)} has not been down long enough, as seen by this voter`
+        : `${getNodeName(record, notDue)} has not been down long enough, as seen by this voter`
     }
     case 'rebalance':
       if (!autoRebalance) return 'autoRebalance is off'

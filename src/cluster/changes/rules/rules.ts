@@ -57,12 +57,14 @@ import { shouldAbandonRing } from './lost-ring.js'
 import { isNonVoterInLargeRing } from '../state/member-groups.js'
 import {
   CORRELATED_FAILURE_WINDOW_MS,
+  RISK_POLL_INTERVAL_MS,
   SECOND_MS,
   findPolicyObjection,
   findRiskObjection,
   getGeneration,
   getPublishedLoads,
 } from './policy-objections.js'
+import { RemovalCountdowns } from './removal-countdowns.js'
 import type { RuleDeps, RuleContext } from './rule-inputs.js'
 import { findSafelyRemovable } from './safe-removal.js'
 
@@ -78,7 +80,6 @@ const MAX_REMOVAL_DEFERRAL_MS: Millis = 60_000
  * the node's locks should expire first, because new voters treat its session as just renewed.
  */
 const LOCK_VOTER_REPLACEMENT_DELAY_MS: Millis = 60_000
-const RISK_POLL_INTERVAL_MS: Millis = 30_000
 
 type RuleName =
   | 'join'
@@ -113,6 +114,7 @@ export class AutomaticRules {
   private readonly deps: RuleDeps
   private readonly settings: RuleSettings
   readonly joinRule: JoinRule
+  private readonly countdowns: RemovalCountdowns
   /**
    * How long an ephemeral member must be absent before it is removed. This should be short, because
    * the member still counts as a voter and one more failure may cost the majority. But its locks
@@ -141,6 +143,7 @@ export class AutomaticRules {
     this.settings = settings
     this.ephemeralRemovalDelay = Math.max(settings.silentFor, settings.lockTtl + WORK_STOP_MS)
     this.joinRule = new JoinRule(self, deps, settings)
+    this.countdowns = new RemovalCountdowns(self, deps)
   }
 
   get wakeAt(): Millis {
@@ -190,10 +193,9 @@ export class AutomaticRules {
     peers.downtime.update(record, context.now, !isNonVoterInLargeRing(record, this.self))
     this.dueAt = NEVER
     const isVoting = isVoter(record, this.self)
-    // Other members need the downtimes only to predict what autoReplace will do.
-    const tracksReturns = isVoting || parseClusterSettings(record.config).autoReplace
-    const absent = tracksReturns ? peers.listAbsentMembers(record, this.self) : []
-    peers.downtime.trackReturns(record, absent, context.now)
+    // Other members need the countdowns only to predict what autoReplace will do.
+    this.countdowns.update(context)
+    this.scheduleEvaluation(this.countdowns.wakeAt, context.now)
     this.isRingLost = this.detectLostRing(context)
     this.reconcileRequests('join', this.joinRule.evaluate(context), context)
     this.scheduleEvaluation(this.joinRule.wakeAt, context.now)
@@ -380,22 +382,22 @@ export class AutomaticRules {
   }
 
   /**
-   * With autoReplace, removes members that have been down for long. Members that failed together
+   * With autoReplace, removes the members whose countdown has ended. Members that failed together
    * are removed together.
    */
   private planAutoReplace(context: RuleContext): readonly ChangeRequest[] {
     const { record, now } = context
     const { peers } = this.deps
-    const { autoReplace, autoReplaceAfter } = parseClusterSettings(record.config)
-    const downMembers = peers.listAbsentMembers(record, this.self).flatMap(({ hostId, state }) => {
-      const downFor = state === 'joining' ? undefined : peers.downtime.downFor(hostId, now)
+    const { autoReplaceAfter } = parseClusterSettings(record.config)
+    const downMembers = peers.listAbsentMembers(record, this.self).flatMap(({ hostId }) => {
+      const downFor = peers.downtime.countedFor(hostId, now)
       return downFor === undefined ? [] : [{ hostId, wait: autoReplaceAfter * SECOND_MS - downFor }]
     })
     const stableSince = this.trackStableSince('autoReplace', this.fingerprint(downMembers), now)
     const existing = this.listStillValidRequests('autoReplace', context)
     const deferredSince = Math.min(this.removalDeferredSince, now)
     this.removalDeferredSince = NEVER
-    if (!autoReplace || !peers.downtime.isObserving) return existing
+    if (downMembers.length === 0) return existing
     const overdue = downMembers.filter(({ wait }) => wait <= 0)
     const untilNextDue = Math.min(...downMembers.flatMap(({ wait }) => (wait > 0 ? wait : [])))
     // The overdue members may not be removable. Then no new record follows, and nothing else would
@@ -422,20 +424,9 @@ export class AutomaticRules {
     const { record, now } = context
     const { peers, requests } = this.deps
     const pending = requests.refreshPending(record, now)
-    // Skip nodes that are in a movement or that a pending request replaces.
-    const alreadyHandled = new Set(record.moves.flatMap(({ nodes }) => nodes))
-    for (const { change } of pending)
-      if (change.kind === 'replace') alreadyHandled.add(change.hostId)
-    const candidates = overdue
-      .map(({ hostId }) => hostId)
-      .filter(
-        (id) =>
-          !alreadyHandled.has(id) && !isExemptFromAutoReplace(record, id, getGeneration(id, peers)),
-      )
-    if (candidates.length === 0) return undefined
+    const candidates = overdue.map(({ hostId }) => hostId)
     const down = new Set(peers.listAbsentMembers(record, this.self).map(({ hostId }) => hostId))
-    const { hostIds, held } = chooseAutoRemoval(record, candidates, down, getPublishedLoads(peers))
-    if (held.length > 0) this.scheduleEvaluation(now + RISK_POLL_INTERVAL_MS, now)
+    const { hostIds } = chooseAutoRemoval(record, candidates, down, getPublishedLoads(peers))
     const removedByOperators = pending.flatMap(({ author, change }) =>
       author !== NO_AUTHOR && change.kind === 'remove' ? change.hostIds : [],
     )

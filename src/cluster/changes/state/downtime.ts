@@ -6,20 +6,13 @@
  * off, paused or partitioned cannot tell whether a member was down, so that time is no evidence.
  * The measurements are not persisted: after a restart they begin at zero.
  *
- * Members of a datacenter that are down together are one outage, and rarely all return at the same
- * moment. When one returns, the downtime of the others therefore begins again.
+ * The countdown of autoReplace is the part of a downtime since the member's removal was last
+ * forbidden. The rules decide whose countdown runs.
  */
 import type { Millis, MonotonicMillis } from '../../../base/machine.js'
 import type { HostId } from '../../../gossip/identity.js'
 import { isGone, isPresent, type MemberState } from '../../../gossip/precedence.js'
-import {
-  majority,
-  findBannedNode,
-  findRingMember,
-  getRingVoters,
-  type RecordMember,
-  type RingRecord,
-} from '../../record/record.js'
+import { majority, findRingMember, getRingVoters, type RingRecord } from '../../record/record.js'
 
 /** The gossiped state of each member, and when it last changed. Unknown members give undefined. */
 interface MemberStates {
@@ -38,13 +31,6 @@ interface Gap {
   to: Millis
 }
 
-interface Absence {
-  readonly dc: string
-  readonly since: Millis
-  /** When the last other member of the same outage returned. */
-  lastReturnAt: Millis | undefined
-}
-
 export class DowntimeTracker {
   private readonly members: MemberStates
   private observedFrom: Millis
@@ -58,8 +44,8 @@ export class DowntimeTracker {
    * unknown member may have left on purpose so long ago that gossip has dropped its tombstone.
    */
   private readonly presumedDown: Set<HostId>
-  /** The ring members that were absent at the last call of `trackReturns`. */
-  private absences: ReadonlyMap<HostId, Absence> = new Map()
+  /** When each running countdown began. Bounded by the ring's members. */
+  private countdownStarts: ReadonlyMap<HostId, Millis> = new Map()
 
   /** @param expected the members that an earlier run of this node knew, and that had not left */
   constructor(members: MemberStates, startedAt: Millis, expected: readonly HostId[]) {
@@ -98,28 +84,12 @@ export class DowntimeTracker {
     else if (lastGap?.to === Infinity) lastGap.to = now
   }
 
-  /**
-   * Notes the members that have returned or been replaced since the last call. A return belongs to
-   * the outage of another member if it ends an absence at least half as long. So a member that keeps
-   * restarting cannot put off the removal of a dead one for ever.
-   */
-  trackReturns(record: RingRecord, absent: readonly RecordMember[], now: Millis): void {
-    const previous = this.absences
-    this.absences = new Map(
-      absent.map(({ hostId, dc }) => {
-        const { lastReturnAt } = previous.get(hostId) ?? {}
-        return [hostId, { dc, since: this.findStart(hostId), lastReturnAt }]
-      }),
-    )
-    for (const [hostId, { dc, since }] of previous) {
-      if (this.absences.has(hostId)) continue
-      const isReplaced = findBannedNode(record, hostId)?.as === 'replaced'
-      if (!isReplaced && !isPresent(this.members.state(hostId) ?? 'down')) continue
-      const missedFor = this.measureObserved(since, now)
-      for (const other of this.absences.values())
-        if (other.dc === dc && 2 * missedFor >= this.measureObserved(other.since, now))
-          other.lastReturnAt = now
-    }
+  /** Lets these countdowns continue, starts others from zero, and ends all the rest. */
+  setCountdowns(continued: readonly HostId[], started: readonly HostId[], now: Millis): void {
+    this.countdownStarts = new Map([
+      ...[...this.countdownStarts].filter(([hostId]) => continued.includes(hostId)),
+      ...started.map((hostId) => [hostId, now] as const),
+    ])
   }
 
   /**
@@ -163,28 +133,28 @@ export class DowntimeTracker {
     return observed
   }
 
-  /**
-   * The downtime that counts towards autoReplace. Like `absentFor`, but only since the last return in
-   * the member's outage, and also undefined if the member has left on purpose, or may have.
-   */
+  /** Like `absentFor`, but also undefined if the member has left on purpose, or may have. */
   downFor(hostId: HostId, now: Millis): Millis | undefined {
     const isDown = this.members.state(hostId) === 'down' || this.isPresumedDown(hostId)
-    return isDown ? this.measureObserved(this.findDowntimeStart(hostId), now) : undefined
+    return isDown ? this.absentFor(hostId, now) : undefined
   }
 
-  /** When a member would have gone down if all its downtime had been observed without a gap. */
-  findEffectiveDownSince(hostId: HostId): MonotonicMillis | undefined {
-    // Any time after the last closed gap gives the same result.
-    const lastGap = this.gaps.at(-1)
-    const end = lastGap?.to === Infinity ? lastGap.from : (lastGap?.to ?? 0)
-    const at = Math.max(end, this.findDowntimeStart(hostId))
-    const downFor = this.downFor(hostId, at)
-    return downFor === undefined ? undefined : at - downFor
+  /** For how long the countdown to a member's removal has run; undefined if it does not run. */
+  countedFor(hostId: HostId, now: Millis): Millis | undefined {
+    const start = this.countdownStarts.get(hostId)
+    const downFor = this.downFor(hostId, now)
+    if (start === undefined || downFor === undefined) return undefined
+    return Math.min(downFor, this.measureObserved(start, now))
   }
 
-  private findDowntimeStart(hostId: HostId): Millis {
-    const start = this.findStart(hostId)
-    return Math.max(start, this.absences.get(hostId)?.lastReturnAt ?? start)
+  /** When a member's countdown would have begun if this process had never paused. */
+  findEffectiveCountdownStart(hostId: HostId): MonotonicMillis | undefined {
+    const start = this.countdownStarts.get(hostId)
+    if (start === undefined || !this.isObserving) return undefined
+    // Any time after the last gap gives the same result.
+    const at = Math.max(this.gaps.at(-1)?.to ?? 0, start, this.findStart(hostId))
+    const countedFor = this.countedFor(hostId, at)
+    return countedFor === undefined ? undefined : at - countedFor
   }
 
   private findStart(hostId: HostId): Millis {

@@ -72,6 +72,7 @@ export { KeyspaceFollowUp } from '../../../cluster/changes/recovery/keyspace-fol
 export { OnlineRecovery } from '../../../cluster/changes/recovery/online-recovery.js'
 export { PresumedDownStore } from '../../../cluster/changes/state/presumed-down.js'
 export { RingEvidence } from '../../../cluster/changes/paxos/ring-evidence.js'
+export { RemovalCountdowns } from '../../../cluster/changes/rules/removal-countdowns.js'
 export { DowntimeTracker } from '../../../cluster/changes/state/downtime.js'
 export { RingBootstrap } from '../../../cluster/changes/paxos/bootstrap.js'
 export { Learner } from '../../../cluster/changes/paxos/learner.js'
