@@ -2,6 +2,7 @@
 import { isLiveMember } from '../../gossip/member-status.js'
 import type { AdvisedStep } from '../../base/advice.js'
 import { formatList } from '../../base/format-list.js'
+import { command, msg, setting } from '../../base/message.js'
 import { adviseDatacenterRemoval } from '../../cluster/changes/recovery/datacenter-removal.js'
 import { getMemberLoads } from '../../cluster/changes/wire/load-metadata.js'
 import {
@@ -21,6 +22,9 @@ import { adviseOnBlockedChange, assessOutage } from '../../cluster/reports/outag
 import { findNonVotingMembers } from '../../cluster/reports/quorum-loss.js'
 import { addClusterFlags } from '../../cluster/reports/start-flags.js'
 import type { EncodedRecord } from '../../cluster/record/record-codec.js'
+import { findRingMember, type RingRecord } from '../../cluster/record/record.js'
+import { getCommandLineName } from '../../cluster/recovery-advice.js'
+import type { GossipView } from '../../gossip/view.js'
 import type { ApiSources } from './sources.js'
 
 export interface ChangeForecast {
@@ -28,7 +32,14 @@ export interface ChangeForecast {
   readonly preview:
     PreviewResult | { readonly kind: 'cycle'; readonly why: string; readonly reason?: undefined }
   readonly advisedSteps: readonly AdvisedStep[]
-  readonly warnings: readonly ChangeRisk[]
+  readonly warnings: readonly (ChangeRisk | DownNodeWarning)[]
+}
+
+/** The API returns this as JSON, so the field names and the code are frozen. */
+interface DownNodeWarning {
+  readonly code: 'node-down'
+  readonly what: string
+  readonly node: string
 }
 
 /**
@@ -43,11 +54,32 @@ export function forecastChange(
 ): ChangeForecast {
   const outcome = forecastOutcome(changes, record, sources, isDryRun)
   const { preview } = outcome
-  const loads = getMemberLoads(sources.view())
-  if (preview.kind === 'done')
-    return { ...outcome, warnings: findChangeRisks(record.record, preview.record, loads) }
-  const warnings = preview.kind === 'waits' ? predictChangeRisks(record.record, changes, loads) : []
-  return { ...outcome, warnings }
+  if (preview.kind !== 'done' && preview.kind !== 'waits') return { ...outcome, warnings: [] }
+  const view = sources.view()
+  const loads = getMemberLoads(view)
+  const risks =
+    preview.kind === 'done'
+      ? findChangeRisks(record.record, preview.record, loads)
+      : predictChangeRisks(record.record, changes, loads)
+  return { ...outcome, warnings: [...warnOfDownLeavers(changes, record.record, view), ...risks] }
+}
+
+/** A node that is down can be decommissioned, but the operator may not know that it is down. */
+function warnOfDownLeavers(
+  changes: readonly RingChange[],
+  record: RingRecord,
+  { members }: GossipView,
+): DownNodeWarning[] {
+  return changes.flatMap((change) => {
+    const leaver = change.kind === 'leave' ? findRingMember(record, change.hostId) : undefined
+    if (leaver === undefined) return []
+    if (members.some((each) => each.hostId === leaver.hostId && isLiveMember(each))) return []
+    const name = getCommandLineName(record, leaver)
+    const what = msg`${leaver.name} is down, so it cannot hand over its rows and hints. If it will
+      not return, use ${command('remove', name)}, or start a new agent with
+      ${setting('replace', name)}`.text
+    return { code: 'node-down', what, node: leaver.name }
+  })
 }
 
 function forecastOutcome(

@@ -5,7 +5,7 @@ import { formatList } from '../../base/format-list.js'
 import { command, msg } from '../../base/message.js'
 import { toSentence } from '../../base/sentence.js'
 import type { requestSchemas } from '../../client/request-schemas.js'
-import { findChangeRisks, type ChangeRisk } from '../../cluster/changes/preview/change-risks.js'
+import { findChangeRisks } from '../../cluster/changes/preview/change-risks.js'
 import {
   listChanges,
   planDatacenterRemoval,
@@ -23,7 +23,7 @@ import type { EncodedRecord } from '../../cluster/record/record-codec.js'
 import { findNonVotingMembers } from '../../cluster/reports/quorum-loss.js'
 import { isLiveMember } from '../../gossip/member-status.js'
 import { rejectChange } from './change-input.js'
-import { forecastChange } from './change-forecast.js'
+import { forecastChange, type ChangeForecast } from './change-forecast.js'
 import { errorResponse, noRingResponse } from './error-response.js'
 import { HttpResponse } from './http-response.js'
 import { resolveRingMembers } from './resolve-node.js'
@@ -101,7 +101,7 @@ export function serveDatacenterRemoval(body: RemovalBody, sources: ApiSources): 
 interface RemovalForecast {
   readonly waitsFor?: string
   readonly steps: readonly AdvisedStep[]
-  readonly warnings: readonly ChangeRisk[]
+  readonly warnings: ChangeForecast['warnings']
 }
 
 /** A recovery waits for no other change, but streams like any removal. */

@@ -96,6 +96,20 @@ test.each([
   expect(request(false).body).toMatchObject({ accepted: true, warnings })
 })
 
+test.each([{ node: 'n4' }, { nodes: ['n4'] }])(
+  'a decommission of %j warns if the node is down, in its dry run and in its reply',
+  (target) => {
+    const { world, sources } = createCluster(FOUR_NODES, { dc1: 3 })
+    const request = (dry: boolean) =>
+      serveChange({ kind: 'leave', ...target, force: false, dry }, sources).body
+    expect(request(true)).not.toHaveProperty('warnings')
+    crash(world, 'n4')
+    const warnings = [{ code: 'node-down', node: 'n4' }]
+    expect(request(true)).toMatchObject({ warnings })
+    expect(request(false)).toMatchObject({ accepted: true, warnings })
+  },
+)
+
 test('autoReplace waits while the rows do not fit, and counts down once they do', () => {
   const { world, first } = createCluster(FOUR_NODES, { dc1: 3 })
   configure(world, AUTO_REPLACE)
