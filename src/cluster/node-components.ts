@@ -78,6 +78,10 @@ export function createComponents(
     ]),
   ]
   const peers = new Peers(gossip, highWaterMarks, restored.ephemeral, now, expected)
+  peers.lastAddresses.restore(
+    restored.lastAddresses ?? [],
+    options.restored?.members.map(({ identity }) => identity) ?? [],
+  )
   const ttl = options.lockTtl ?? DEFAULT_LOCK_TTL_MS
   const consensusOptions = {
     self,

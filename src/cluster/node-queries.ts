@@ -11,7 +11,6 @@ import type { Peers } from './changes/state/peers.js'
 import type { Keyspace } from './keyspace.js'
 import type { ExitMessage, Locks, LockVoterStatus } from './locks/lock-subsystem.js'
 import type { NodeComponents, NodeOptions } from './node-components.js'
-import { withCurrentNames } from './record/current-names.js'
 import type { EncodedRecord } from './record/record-codec.js'
 import { addDeprecatedAliases, type RingViewWithAliases } from './reports/deprecated-ring-view.js'
 import { resolveKnownRing } from './reports/known-ring.js'
@@ -113,9 +112,9 @@ export abstract class NodeQueries {
     return this.consensus.current
   }
 
-  /** The current record with the nodes' current names, for display. */
+  /** The current record with the nodes' current names and absent members' last addresses, for display. */
   get namedRecord(): EncodedRecord | undefined {
-    return this.record && withCurrentNames(this.record, this.peers)
+    return this.record && this.peers.toDisplayedRecord(this.record)
   }
 
   /** The retained records, without gaps. The last is the current one. */

@@ -15,7 +15,7 @@ const RETRY_DELAY_MS: Millis = 1000
 
 interface ManifestWriterDeps {
   readonly configuration: Configuration
-  readonly node: Pick<Node, 'record' | 'addressOf'>
+  readonly node: Pick<Node, 'record' | 'namedRecord' | 'addressOf'>
   readonly log: Log
   /** Owns the retry timer, and waits for the last write. */
   readonly scope: Scope
@@ -50,7 +50,7 @@ export class ManifestWriter {
     const { hostId, generation, address } = identity
     const { dataDir, cluster, kv: keepsRows, dc, rack, tokens } = this.deps.configuration
     const { node } = this.deps
-    const record = node.record?.record
+    const record = node.namedRecord?.record
     const others = (record?.members ?? [])
       .slice(0, MANIFEST_PEER_COUNT + 1)
       .filter((member) => member.hostId !== hostId)

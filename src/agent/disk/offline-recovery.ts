@@ -3,7 +3,11 @@
  * replaces it, clearing the state that belonged to the old ring, or undoes the node's own removal.
  */
 import { encodeRecoveryFence, ringKeys } from '../../cluster/changes/wire/durable-ring.js'
-import { lookUpInStoredTable, type AddressLookup } from '../../cluster/record/member-address.js'
+import {
+  lookUpInStoredTable,
+  lookUpInView,
+  type AddressLookup,
+} from '../../cluster/record/member-address.js'
 import type { EncodedRecord } from '../../cluster/record/record-codec.js'
 import { getClusterId } from '../../cluster/record/record.js'
 import type { HostId } from '../../gossip/identity.js'
@@ -56,7 +60,9 @@ export async function openStoppedNode(directory: string): Promise<StoppedNode> {
   return {
     hostId,
     record,
-    lookUpAddress: lookUpInStoredTable(opened.restored),
+    lookUpAddress: (member) =>
+      lookUpInStoredTable(opened.restored)(member) ??
+      lookUpInView(opened.restoredRing.lastAddresses ?? [])(member),
     isRemoved: lost.includes(hostId),
     unfence: async () => {
       const others = lost.filter((each) => each !== hostId)

@@ -42,7 +42,7 @@ export function lookUpInStoredTable(stored: StoredMemberTable | null): AddressLo
   return lookUpInView(stored?.members.map(({ identity }) => identity) ?? [])
 }
 
-/** Returns a member's address in gossip or, only if gossip has none, the one at which it joined. */
+/** Returns a member's address in gossip or, only if gossip has none, the one in the record. */
 export function getLastKnownAddress(member: JoinedMember, lookUp: AddressLookup): Address {
   const joinedAt: string = member.address
   return lookUp(member.hostId) ?? joinedAt

@@ -23,6 +23,9 @@ import { findMetadataEntry, type MetadataSet } from '../../../gossip/wire/metada
 import type { HostId, Identity } from '../../../gossip/identity.js'
 import { isGone, type MemberState } from '../../../gossip/precedence.js'
 import { DowntimeTracker } from './downtime.js'
+import { LastAddresses } from './last-addresses.js'
+import { withCurrentNames } from '../../record/current-names.js'
+import type { EncodedRecord } from '../../record/record-codec.js'
 import { decodeChangeRequests, type ChangeRequest } from '../../change-request.js'
 import type { RingMessageHeader, RingMessageOf } from '../wire/message.js'
 import {
@@ -145,6 +148,7 @@ export class Peers {
   ephemeral: ReadonlySet<HostId>
   private readonly startedAt: Millis
   readonly downtime: DowntimeTracker
+  readonly lastAddresses = new LastAddresses()
   /** Incremented on every change, so that callers can cache their results. */
   revision = 0
   /** Incremented when a member's presence or disk status changes. */
@@ -345,7 +349,12 @@ export class Peers {
   }
 
   getLastKnownAddress(member: RecordMember): Address {
-    return getLastKnownAddress(member, (hostId) => this.address(hostId))
+    return getLastKnownAddress(member, (id) => this.address(id) ?? this.lastAddresses.get(id))
+  }
+
+  /** Returns the record as operators see it: with current names, and absent members' last addresses. */
+  toDisplayedRecord(encoded: EncodedRecord): EncodedRecord {
+    return this.lastAddresses.applyTo(withCurrentNames(encoded, this), this)
   }
 
   /**
@@ -405,6 +414,7 @@ export class Peers {
     if (this.absenceCache && findRingMember(this.absenceCache.record, hostId))
       this.absenceCache.maybeAbsent.add(hostId)
     this.downtime.markKnown(hostId)
+    this.lastAddresses.handleStateChange(hostId)
     this.refreshPeer(hostId)
     this.revision++
     this.presenceRevision++

@@ -3,6 +3,7 @@
  * records, acceptor state, bootstrap vote, local change requests, completed streams, the store's
  * epoch, stale-disk detection data, and the registers of a lock voter.
  */
+import { address } from '../../../base/address.js'
 import { list, nullable, decodeBytes, struct, type Codec, type Infer } from '../../../base/codec.js'
 import { decodeChangeRequests, type ChangeRequest } from '../../change-request.js'
 import { AcceptedRecord, Ballot, MAX_BODY_BYTES } from './message.js'
@@ -37,6 +38,8 @@ export const ringKeys = {
   ephemeral: 'ring/ephemeral',
   /** Members that count as down, although gossip discarded its entries after a long outage. */
   presumedDown: 'ring/presumed-down',
+  /** The last address of each member that has moved since it joined. */
+  lastAddresses: 'ring/last-addresses',
   /** Present if this node, before it had a record, discovered a ring that it must join. */
   metRing: 'ring/met-ring',
   /** The members that an online recovery removes, with the ID of the ring that it ends. */
@@ -114,6 +117,11 @@ const HighWaterMarkList = list(VoterHighWaterMark, MAX_RECORD_MEMBERS)
 
 const HostIdList = list(hostId, MAX_RECORD_MEMBERS)
 
+const MemberAddress = struct({ hostId, address })
+export type MemberAddress = Infer<typeof MemberAddress>
+
+const MemberAddressList = list(MemberAddress, MAX_RECORD_MEMBERS)
+
 const DatacenterList = list(name, MAX_RECORD_MEMBERS)
 
 const RecoveryFence = struct({ clusterId: digest, lost: HostIdList })
@@ -141,6 +149,8 @@ export interface RestoredRing {
   readonly ephemeral: readonly HostId[]
   /** See `ringKeys.presumedDown`. */
   readonly presumedDown?: readonly HostId[]
+  /** See `ringKeys.lastAddresses`. */
+  readonly lastAddresses?: readonly MemberAddress[]
   /** See `ringKeys.metRing`. */
   readonly hasMetRing?: boolean
   /** See `ringKeys.recoveryFence`. */
@@ -162,6 +172,7 @@ export const NOTHING_RESTORED: RestoredRing = {
   highWaterMarks: [],
   ephemeral: [],
   presumedDown: [],
+  lastAddresses: [],
   hasMetRing: false,
   recoveryFence: null,
   removedDatacenters: [],
@@ -203,6 +214,7 @@ export function restoreRing(stored: ReadonlyMap<string, Uint8Array>): RingRestor
     highWaterMarks: decode(ringKeys.highWaterMarks, [], HighWaterMarkList),
     ephemeral: decode(ringKeys.ephemeral, [], HostIdList),
     presumedDown: decode(ringKeys.presumedDown, [], HostIdList),
+    lastAddresses: decode(ringKeys.lastAddresses, [], MemberAddressList),
     hasMetRing: stored.has(ringKeys.metRing),
     recoveryFence: read(ringKeys.recoveryFence, null, (bytes) => decodeBytes(RecoveryFence, bytes)),
     removedDatacenters: decode(ringKeys.removedDatacenters, [], DatacenterList),
@@ -222,6 +234,10 @@ export function encodeHighWaterMarks(marks: readonly VoterHighWaterMark[]): Uint
 
 export function encodeHostIds(hostIds: readonly HostId[]): Uint8Array {
   return encodeOrThrow(HostIdList, hostIds)
+}
+
+export function encodeMemberAddresses(addresses: readonly MemberAddress[]): Uint8Array {
+  return encodeOrThrow(MemberAddressList, addresses)
 }
 
 export function encodeDatacenters(datacenters: readonly string[]): Uint8Array {

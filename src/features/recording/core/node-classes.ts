@@ -73,6 +73,7 @@ export { OnlineRecovery } from '../../../cluster/changes/recovery/online-recover
 export { PresumedDownStore } from '../../../cluster/changes/state/presumed-down.js'
 export { RingEvidence } from '../../../cluster/changes/paxos/ring-evidence.js'
 export { RemovalCountdowns } from '../../../cluster/changes/rules/removal-countdowns.js'
+export { LastAddresses } from '../../../cluster/changes/state/last-addresses.js'
 export { DowntimeTracker } from '../../../cluster/changes/state/downtime.js'
 export { RingBootstrap } from '../../../cluster/changes/paxos/bootstrap.js'
 export { Learner } from '../../../cluster/changes/paxos/learner.js'
