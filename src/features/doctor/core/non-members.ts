@@ -1,15 +1,11 @@
 /** Findings about nodes in gossip that have not joined this ring, or were permanently removed. */
-import { manualStep, type AdvisedStep } from '../../../base/advice.js'
+import type { AdvisedStep } from '../../../base/advice.js'
 import type { HostId } from '../../../gossip/identity.js'
 import type { MemberView } from '../../../gossip/view.js'
 import { getJoiningNode } from '../../../cluster/change-request.js'
-import {
-  adviseStoreChange,
-  getStoreKinds,
-} from '../../../cluster/changes/wire/streaming-metadata.js'
 import { findBannedNode, findRingMember, type RingRecord } from '../../../cluster/record/record.js'
 import { getCommandLineName, listRejoinAsNewNodeSteps } from '../../../cluster/recovery-advice.js'
-import { adviseOnBlockedLink } from '../../../cluster/reports/blocked-links.js'
+import { adviseOnJoinObstacle } from '../../../cluster/reports/blocked-changes.js'
 import { createFinding, type Finding } from '../../../cluster/reports/finding.js'
 import { decodeMemberFindings } from '../../../cluster/reports/findings-metadata.js'
 import { findHostsInOtherRings, JOINS_AUTOMATICALLY } from '../../../cluster/reports/no-ring.js'
@@ -20,15 +16,7 @@ const JOIN_REQUEST_GRACE_MS = 30_000
 
 export function checkNonMembers(assessment: RingAssessment): Finding[] {
   const { view, record, ring, now, progress } = assessment
-  const storeByHost = getStoreKinds(view)
-  const context: NonMemberContext = {
-    ...assessment,
-    storeByHost,
-    memberStoreKinds: new Set(
-      record.members.flatMap(({ hostId }) => storeByHost.get(hostId) ?? []),
-    ),
-    hostsInOtherRings: findHostsInOtherRings(ring),
-  }
+  const context = { ...assessment, hostsInOtherRings: findHostsInOtherRings(ring) }
   // A request that is stuck has its own finding.
   const requesting = new Set(
     ring.pendingRequests.map(({ change }) => getJoiningNode(change)?.hostId),
@@ -48,8 +36,6 @@ export function checkNonMembers(assessment: RingAssessment): Finding[] {
 }
 
 interface NonMemberContext extends RingAssessment {
-  readonly storeByHost: ReadonlyMap<HostId, string>
-  readonly memberStoreKinds: ReadonlySet<string>
   readonly hostsInOtherRings: ReadonlySet<HostId>
 }
 
@@ -71,7 +57,7 @@ function createNonMemberFinding(
 }
 
 function adviseOnNonMember(member: MemberView, context: NonMemberContext): readonly AdvisedStep[] {
-  const { view, record, outage, storeByHost, memberStoreKinds, hostsInOtherRings } = context
+  const { view, record, outage, hostsInOtherRings } = context
   const { hostId, liveness } = member
   const forget: AdvisedStep = {
     do: 'run',
@@ -104,11 +90,7 @@ function adviseOnNonMember(member: MemberView, context: NonMemberContext): reado
       { do: 'start', nodes: [member.name] },
       { ...forget, when: 'gone' },
     ]
-  const storeKind = storeByHost.get(hostId) ?? ''
-  const [memberStoreKind] = memberStoreKinds
-  if (memberStoreKind !== undefined && !memberStoreKinds.has(storeKind))
-    return [manualStep(adviseStoreChange(storeKind, memberStoreKind))]
   // No node joins a ring without a quorum.
   if (outage.quorumLoss === 'voters' && outage.steps.length > 0) return outage.steps
-  return adviseOnBlockedLink(view, [hostId]) ?? [JOINS_AUTOMATICALLY]
+  return adviseOnJoinObstacle(member, record, view) ?? [JOINS_AUTOMATICALLY]
 }

@@ -1,8 +1,5 @@
 /** Findings about ring changes and streams that make no progress. */
-import { manualStep, type AdvisedStep } from '../../../base/advice.js'
-import { formatList } from '../../../base/format-list.js'
-import { sortUnique } from '../../../base/sort-unique.js'
-import type { GossipView } from '../../../gossip/view.js'
+import type { AdvisedStep } from '../../../base/advice.js'
 import { previewChange } from '../../../cluster/changes/preview/preview.js'
 import {
   formatChangeLabel,
@@ -10,7 +7,6 @@ import {
   type ChangeRequest,
 } from '../../../cluster/change-request.js'
 import { listStreamProgress } from '../../../cluster/changes/wire/streaming-metadata.js'
-import { findRequiredAbsentNodes } from '../../../cluster/plan/barriers.js'
 import { formatMoveLabel } from '../../../cluster/plan/stages.js'
 import { selectPartsOf, toMoveId } from '../../../cluster/record/batch.js'
 import type { EncodedRecord } from '../../../cluster/record/record-codec.js'
@@ -19,14 +15,11 @@ import { createFinding, type Finding } from '../../../cluster/reports/finding.js
 import { hasReported } from '../../../cluster/reports/findings-metadata.js'
 import { getCommandLineName, listStaleJoinerSteps } from '../../../cluster/recovery-advice.js'
 import type { HostId } from '../../../gossip/identity.js'
-import { NO_ABANDONED_NODES } from '../../../cluster/plan/step.js'
 import type { BlockedChange } from '../../../cluster/plan/planner-result.js'
-import { adviseOnBlockedLink } from '../../../cluster/reports/blocked-links.js'
 import {
   listBlockedChanges,
   type ExplainedChange,
 } from '../../../cluster/reports/blocked-changes.js'
-import { adviseStoreStart } from '../../../cluster/reports/findings/store-findings.js'
 import type { RingAssessment } from './ring-assessment.js'
 
 const CONTINUES_AUTOMATICALLY: AdvisedStep = {
@@ -44,7 +37,7 @@ export function listStuckChanges(assessment: RingAssessment): readonly Explained
   if (outage.quorumLoss === 'voters') return all
   const isMove = ({ id }: BlockedChange): boolean => record.moves.some((move) => move.id === id)
   const stuckMoves = all.filter(
-    (each) => isMove(each) && (hasObstacle(each, assessment) || !progress.isMoveAdvancing(each.id)),
+    (each) => isMove(each) && (each.obstacle !== undefined || !progress.isMoveAdvancing(each.id)),
   )
   const isRequestStuck = ({ reason, behind }: BlockedChange): boolean => {
     if (behind !== undefined) return stuckMoves.some(({ id }) => id === behind)
@@ -54,25 +47,11 @@ export function listStuckChanges(assessment: RingAssessment): readonly Explained
   return all.filter((each) => (isMove(each) ? stuckMoves.includes(each) : isRequestStuck(each)))
 }
 
-/** Whether a movement waits for something that is known to need an operator. */
-function hasObstacle(blocked: ExplainedChange, { view, record, outage }: RingAssessment): boolean {
-  const awaited = listAwaitedMembers(blocked, record, outage.down)
-  return (
-    (blocked.steps ?? []).length > 0 ||
-    awaited.some((hostId) => outage.down.has(hostId)) ||
-    adviseOnBlockedLink(view, awaited) !== undefined ||
-    listStreamProgress(view).some(
-      ({ move, causes = [] }) => toMoveId(move) === blocked.id && causes.some((it) => it !== ''),
-    )
-  )
-}
-
 /** A stuck change, with the movement or the pending request that it refers to. */
 interface StuckChange {
   readonly blocked: ExplainedChange
   readonly move: Move | undefined
   readonly request: ChangeRequest | undefined
-  readonly awaited: readonly HostId[]
 }
 
 export function checkBlockedChanges(
@@ -80,13 +59,12 @@ export function checkBlockedChanges(
   stuck: readonly ExplainedChange[],
   assessment: RingAssessment,
 ): Finding[] {
-  const { ring, record, outage } = assessment
+  const { ring, record } = assessment
   return stuck.map((blocked) => {
-    const { id, why } = blocked
-    const awaited = listAwaitedMembers(blocked, record, outage.down)
+    const { id, why, awaited } = blocked
     const move = record.moves.find((other) => other.id === id)
     const request = ring.pendingRequests.find((other) => other.id === id)
-    const change = { blocked, move, request, awaited }
+    const change = { blocked, move, request }
     return createFinding(
       move ? 'movement.waits' : 'intent.waits',
       { id, change: formatStuckChange(change, record), reason: why, waitingFor: awaited },
@@ -106,11 +84,11 @@ function adviseOnStuckChange(
   assessment: RingAssessment,
 ): readonly (AdvisedStep | string)[] {
   const { view, record, outage } = assessment
-  const { blocked, move, request, awaited } = change
-  const { id, next, steps: ownSteps = [] } = blocked
+  const { blocked, move, request } = change
+  const { id, next, steps: ownSteps = [], awaited, obstacle } = blocked
   // The change waits not for a node but for space in the ring record, which only an operator can
   // free.
-  if (awaited.length === 0 && ownSteps.length > 0) return ownSteps
+  if (awaited.length === 0 && obstacle?.kind === 'planner') return ownSteps
   if (move?.stage === 'back' && next !== undefined) return [next]
   if (outage.blockedRemovals.some((each) => each.id === id)) return outage.steps
 
@@ -134,9 +112,10 @@ function adviseOnStuckChange(
     return [{ do: 'start', nodes: startable }, removeAll, createCancelStep(id)]
 
   const cancelIds = mayCancel(change, current, view.self) ? listIdsToCancel(change, down) : []
-  const fullNodes = listNodesWithoutSpace(view, id)
-  if (downNames.length === 0 && fullNodes.length > 0) return adviseOnSpace(fullNodes, cancelIds)
-  const steps = adviseOnStaleJoiner(change, assessment) ?? adviseResumption(change, downNames, view)
+  if (obstacle?.kind === 'no-space')
+    return [...obstacle.steps, ...cancelIds.map(adviseCancelForSpace)]
+  const steps = adviseOnStaleJoiner(change, assessment) ??
+    obstacle?.steps ?? [CONTINUES_AUTOMATICALLY]
   return [...steps, ...cancelIds.map(createCancelStep)]
 }
 
@@ -154,34 +133,10 @@ function adviseOnStaleJoiner(
   return isStale ? listStaleJoinerSteps(joiner.name, kind) : undefined
 }
 
-/** Returns the names of the nodes whose streaming for a movement waits for disk space. */
-function listNodesWithoutSpace(view: GossipView, moveId: string): string[] {
-  const waiting = listStreamProgress(view).filter(
-    ({ move, causes = [] }) => toMoveId(move) === moveId && causes.includes('full'),
-  )
-  return sortUnique(waiting.map(({ name }) => name))
-}
-
-/** Waiting does not help here. While the movement lasts, no node deletes ranges that it has lost. */
-function adviseOnSpace(nodes: readonly string[], cancelIds: readonly string[]): AdvisedStep[] {
-  return [
-    manualStep(`Free or add disk space on ${formatList(nodes)}. The change then continues`),
-    ...cancelIds.map((id): AdvisedStep => ({
-      do: 'run',
-      argv: ['murmur', 'cancel', id],
-      why: 'if the change does not fit, and to get back the space that it took',
-    })),
-  ]
-}
-
-function adviseResumption(
-  { blocked, awaited }: StuckChange,
-  downNames: readonly string[],
-  view: GossipView,
-): readonly AdvisedStep[] {
-  if (downNames.length > 0) return [{ do: 'start', nodes: downNames }]
-  if (blocked.storesDown !== undefined) return [adviseStoreStart(blocked.storesDown)]
-  return adviseOnBlockedLink(view, awaited) ?? [CONTINUES_AUTOMATICALLY]
+/** While the movement lasts, no node deletes ranges that it has lost. */
+function adviseCancelForSpace(id: string): AdvisedStep {
+  const why = 'if the change does not fit, and to get back the space that it took'
+  return { do: 'run', argv: ['murmur', 'cancel', id], why }
 }
 
 /**
@@ -202,26 +157,6 @@ function listIdsToCancel({ blocked, move }: StuckChange, down: readonly HostId[]
   if (move?.batch === undefined) return [blocked.id]
   const parts = selectPartsOf(move, down)
   return parts.length < move.batch.parts.length ? parts.map(({ id }) => id) : [blocked.id]
-}
-
-/**
- * The planner names the members that a movement waits for next. If those are up, they may in turn
- * need members that are down: the sources of their rows, or the previous lock voters.
- */
-function listAwaitedMembers(
-  { id, missing }: BlockedChange,
-  record: RingRecord,
-  down: ReadonlySet<HostId>,
-): readonly HostId[] {
-  const move = record.moves.find((other) => other.id === id)
-  const isDown = (hostId: HostId): boolean => down.has(hostId)
-  if (move === undefined || down.size === 0 || missing.some(isDown)) return missing
-  const required = findRequiredAbsentNodes(record, move, isDown, {
-    getAppliedEpoch: () => move.since,
-    hasStreamed: (_, hostId) => !missing.includes(hostId),
-    abandoned: NO_ABANDONED_NODES,
-  })
-  return [...missing, ...required]
 }
 
 function createCancelStep(id: string): AdvisedStep {
