@@ -97,6 +97,16 @@ groups:
           runbook: docs/runbook.md#nodestalled
           agents: '{{ $value }}'
 
+      - alert: node.unstable
+        expr: count by (cluster, node, grave) (murmur_findings{code="node.unstable"})
+        for: 0s
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a member fails repeatedly, as in a crash loop'
+          runbook: docs/runbook.md#nodeunstable
+          agents: '{{ $value }}'
+
       - alert: log.unwritable
         expr: count by (cluster, node, grave) (murmur_findings{code="log.unwritable"})
         for: 5m

@@ -9,7 +9,7 @@ import { HttpResponse } from './http-response.js'
 
 /** Codes of doctor findings that a node is absent or, below, that its peers suspect it. */
 const ABSENCE_CODES = /^node\.(down|outside|banned)$/
-const SUSPICION_CODES = /^(member\.unreached|member\.suspected|node\.stalled)$/
+const SUSPICION_CODES = /^(member\.unreached|member\.suspected|node\.stalled|node\.unstable)$/
 
 export function serveExplanation(reference: string, sources: AgentSources) {
   const subject = resolveNode(reference, sources)

@@ -1,21 +1,17 @@
 /**
- * Findings about flapping members, which are suspected repeatedly and refute it each time: their
- * own messages arrive, but messages to them are lost or late. A cause is named only with evidence:
+ * Findings about unstable members. A flapping one is suspected repeatedly and refutes it each time:
+ * its own messages arrive, but messages to it are lost or late. A cause is named only with evidence:
  * a TCP connection to the member's advertised address failed, or the member itself reports process
  * pauses.
  */
 import { findInternalAddressUsedBy } from '../../gossip/internal-address.js'
 import { isLiveMember } from '../../gossip/member-status.js'
-import type { Millis, WallMillis } from '../../base/machine.js'
+import type { WallMillis } from '../../base/machine.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { Evidence, GossipView, MemberView } from '../../gossip/view.js'
 import { createFinding, type Finding } from './finding.js'
 import { hasReported } from './findings-metadata.js'
-
-/** Refutations are counted over five minutes, as the text of the finding states. */
-const REFUTATION_WINDOW_MS: Millis = 300_000
-/** One or two refutations can come from a busy moment or a lost packet, and are not reported. */
-const MIN_REPORTED_REFUTATIONS = 3
+import { findInstability, MIN_INCIDENTS } from './stability.js'
 
 /** The result of a test TCP connection to a member's advertised address. */
 export type ConnectTestResult = 'open' | 'refused' | 'silent'
@@ -56,24 +52,29 @@ export function checkFlappingMember(
 }
 // ANCHOR_END: text
 
-/**
- * Counts the refutations within `REFUTATION_WINDOW_MS`. Returns 0 if there are fewer than
- * `MIN_REPORTED_REFUTATIONS`.
- */
+/** Counts a member's recent refutations. Returns 0 unless they alone make it unstable. */
 export function countRecentRefutations(evidence: readonly Evidence[], now: WallMillis): number {
-  const recent = evidence.filter(
-    ({ kind, time }) => kind === 'refuted' && now - time < REFUTATION_WINDOW_MS,
-  )
-  return recent.length < MIN_REPORTED_REFUTATIONS ? 0 : recent.length
+  const { suspicions = 0 } = findInstability(evidence, now) ?? {}
+  return suspicions < MIN_INCIDENTS ? 0 : suspicions
 }
 
-export function checkFlappingMembers(
+/** A member that keeps failing is reported also while it is down, so that an alert can fire. */
+export function checkUnstableMembers(
   { members }: GossipView,
   observations: MemberObservations,
   now: WallMillis,
 ): Finding[] {
   const self = members.find((member) => member.self)
-  return members
-    .filter(isLiveMember)
-    .flatMap((member) => checkFlappingMember(member, observations, now, self) ?? [])
+  return members.flatMap((member) => {
+    const { name: node, hostId, gone } = member
+    const instability = findInstability(observations.evidence(hostId), now)
+    if (instability === undefined || gone !== null) return []
+    const flapping = isLiveMember(member) && checkFlappingMember(member, observations, now, self)
+    return [
+      ...(instability.failures > 0
+        ? [createFinding('node.unstable', { node, ...instability })]
+        : []),
+      ...(flapping ? [flapping] : []),
+    ]
+  })
 }

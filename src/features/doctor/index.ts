@@ -1,7 +1,7 @@
 /** Diagnoses the cluster, and serves the findings of all features. */
 import type { Feature, FeatureState } from '../../agent/feature.js'
 import { monotonic, wallTime } from '../../agent/system/clock.js'
-import { checkFlappingMembers } from '../../cluster/reports/suspected.js'
+import { checkUnstableMembers } from '../../cluster/reports/suspected.js'
 import { createDoctorReport } from './agent/doctor-report.js'
 import { checkUnevenSettings } from './agent/uneven-settings.js'
 import { diagnose } from './core/doctor.js'
@@ -30,7 +30,7 @@ export const feature: Feature<DoctorState> = {
     const progress = sources.features.find(feature)?.tracker.observe(ring, () => view, monotonic())
     return [
       ...diagnose(view, ring, now, progress),
-      ...checkFlappingMembers(view, sources, now),
+      ...checkUnstableMembers(view, sources, now),
       ...checkUnevenSettings(view, ring),
     ]
   },

@@ -117,8 +117,10 @@ export class Admission {
       return this.deps.detector.handleDirectMessage(index, incarnation, now)
     if (this.settings.periodicSync && !isFirstHand && (state === 'suspect' || state === 'down'))
       return this.deps.detector.suspectFromTable(index, incarnation, now)
-    if (isFirstHand && state === 'down' && this.members.isPresent(index))
+    if (isFirstHand && state === 'down' && this.members.isPresent(index)) {
+      this.deps.transitions.logAnnouncedShutdown(index, now)
       this.deps.detector.handleAnnouncedShutdown(index)
+    }
     if (state === 'left' && !isGone(this.members.state(index))) {
       this.markGone(index, state, now, now - introduction.age * 1000)
       return this.deps.rumors.spread(index, RUMOR_CONTENT.introduction) // Includes the tombstone's age.

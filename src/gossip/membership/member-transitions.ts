@@ -295,6 +295,16 @@ export class MemberTransitions {
     this.deps.evidence.append(hostId, { kind, by, phi: null, detail }, now)
   }
 
+  /**
+   * Logs that a member has announced its stop, once. That tells a planned restart from a crash, also
+   * if the member is back before it is marked down.
+   */
+  logAnnouncedShutdown(index: MemberIndex, now: Millis): void {
+    const { hostId } = this.members.identity(index)
+    if (this.deps.evidence.getEntries(hostId).at(-1)?.kind !== 'shutdown')
+      this.logEvidence(index, 'shutdown', 'it announced that it is stopping', now)
+  }
+
   rejectCommand(command: string, reason: string): void {
     this.deps.outbox.event({ kind: 'command.refused', command, reason })
   }

@@ -10,7 +10,7 @@ import {
 } from '../../../src/agent/health/connectivity-monitor.js'
 import type { Finding, FindingCode } from '../../../src/cluster/reports/finding.js'
 import { encodeFindings } from '../../../src/cluster/reports/findings-metadata.js'
-import { checkFlappingMembers } from '../../../src/cluster/reports/suspected.js'
+import { checkUnstableMembers } from '../../../src/cluster/reports/suspected.js'
 import type { Identity } from '../../../src/gossip/identity.js'
 import type { Evidence, GossipView, MemberView } from '../../../src/gossip/view.js'
 
@@ -103,7 +103,7 @@ async function startSilentServer(): Promise<{ address: string; close: () => void
 
 describe('a member that refutes three suspicions in five minutes', () => {
   const listFlappingCodes = ({ monitor, view }: ReturnType<typeof createFixture>, now = NOW) =>
-    checkFlappingMembers(view, monitor, now).map(({ code }) => code)
+    checkUnstableMembers(view, monitor, now).map(({ code }) => code)
 
   async function afterThreeRefutations(
     overrides: Partial<MemberView>,

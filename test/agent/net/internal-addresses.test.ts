@@ -8,7 +8,7 @@ import { EndpointParser } from '../../../src/agent/net/endpoints.js'
 import { InternalAddresses } from '../../../src/agent/net/internal-addresses.js'
 import { INTERNAL_ADDRESS_METADATA_KEY } from '../../../src/base/metadata-keys.js'
 import {
-  checkFlappingMembers,
+  checkUnstableMembers,
   type MemberObservations,
 } from '../../../src/cluster/reports/suspected.js'
 import {
@@ -152,7 +152,7 @@ test('the doctor names the internal address of a member that refuses connections
     getConnectResult: () => 'refused',
   }
   const view = getGossipView(world, nth(world.hosts, 0))
-  expect(checkFlappingMembers(view, observations, 0)).toMatchObject([
+  expect(checkUnstableMembers(view, observations, 0)).toMatchObject([
     { code: 'member.unreached', evidence: { internalAddress: INTERNAL } },
   ])
 })

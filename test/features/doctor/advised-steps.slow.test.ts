@@ -350,6 +350,7 @@ const CASES_BY_FINDING: Readonly<
   'member.unreached': 'manual',
   'member.suspected': 'manual',
   'node.stalled': 'manual',
+  'node.unstable': 'manual',
   'log.unwritable': 'manual',
   'settings.conflict': 'manual',
   'api.open': 'manual',

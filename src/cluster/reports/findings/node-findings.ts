@@ -1,9 +1,11 @@
 /** Findings about single nodes: liveness, membership, clocks, settings and services. */
 import { formatList } from '../../../base/format-list.js'
 import { command, msg, remoteCommand, setting } from '../../../base/message.js'
+import { formatCount } from '../../../base/quantity.js'
 import type { HostId } from '../../../gossip/identity.js'
 import type { BannedNode } from '../../record/record.js'
 import { describeBan } from '../../recovery-advice.js'
+import type { Instability } from '../stability.js'
 import {
   defineFinding,
   formatDuration,
@@ -127,6 +129,19 @@ export const NODE_FINDINGS = {
     impact: 'Requests to the node are delayed, and other nodes may mark it down.',
     steps: () => [
       'Check the CPU load, memory and swap of its host, and whether its virtual machine is being paused',
+    ],
+  }),
+
+  'node.unstable': defineFinding<NodeEvidence & Instability>({
+    summary: 'a member fails repeatedly, as in a crash loop',
+    critical: false,
+    cause: ({ node, failures, suspicions }) =>
+      `${node} has crashed or stopped responding ${formatCount(failures, 'time')} in 5 minutes` +
+      (suspicions === 0 ? '' : `, and has refuted ${formatCount(suspicions, 'suspicion')}`),
+    impact: 'No safe stop counts on the node, so its fellow replicas may have to keep running.',
+    steps: ({ node }) => [
+      msg`Run ${command('explain', node)} for the times`,
+      "Read the agent's log and the kernel's log on its host. A lack of memory is a common cause",
     ],
   }),
 

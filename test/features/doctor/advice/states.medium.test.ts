@@ -60,6 +60,7 @@ const FINDINGS_TESTED_ELSEWHERE: Readonly<Record<string, readonly FindingCode[]>
   'test/gossip/simulated/clocks.medium.test.ts': ['clock.differs'],
   'test/features/kv/agent/corrupt-rows.test.ts': ['copy.waits'],
   'test/cluster/repair-status.test.ts': ['copies.unproved'],
+  'test/cluster/simulated/stability.test.ts': ['node.unstable'],
   'test/agent/health/reachability.test.ts': ['member.suspected', 'member.unreached'],
 }
 
