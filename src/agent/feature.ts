@@ -7,6 +7,7 @@ import type { Service } from '../base/rpc.js'
 import type { Node, NodeCommand, NodeEvent } from '../cluster/node.js'
 import type { Finding } from '../cluster/reports/finding.js'
 import type { RingView } from '../cluster/reports/ring-view.js'
+import type { SafeStopDeps } from '../cluster/stops/safe-stop.js'
 import type { HostId } from '../gossip/identity.js'
 import type { Evidence, GossipView } from '../gossip/view.js'
 import type { AgentOptions } from './agent-interface.js'
@@ -60,6 +61,7 @@ export interface FeatureState {
   /** Sockets that the agent reopens if they stop listening. */
   readonly listeners?: readonly ListeningAddress[]
   readonly dataPlane?: DataPlaneHooks
+  readonly peerRpc?: PeerRpc
   /** Runs just before gossip starts, so peers see what it publishes from the beginning. */
   start?(): void
   /** Receives every event of the node. */
@@ -155,6 +157,11 @@ export interface DataPlaneHooks extends DataPlaneStatus {
   /** Starts background work. It runs before the node publishes any other metadata. */
   connect(): void
   /** Adds an RPC service. The data plane accepts all of the agent's RPC connections. */
+  serve(prefix: string, service: Partial<Service>): void
+}
+
+/** Provided by the feature that has an RPC transport on every agent. Safe stops need it. */
+export interface PeerRpc extends Pick<SafeStopDeps, 'call'> {
   serve(prefix: string, service: Partial<Service>): void
 }
 

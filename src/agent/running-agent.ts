@@ -35,6 +35,8 @@ import { createFinding, type Finding } from '../cluster/reports/finding.js'
 import { encodeFindings } from '../cluster/reports/findings-metadata.js'
 import { addClusterFlags, isStartAgentStep } from '../cluster/reports/start-flags.js'
 import { checkUpgradePath } from '../cluster/reports/upgrade-path.js'
+import type { SafeStop } from '../cluster/stops/safe-stop.js'
+import { STOP_SERVICE } from '../cluster/stops/stop-messages.js'
 import type { HostId } from '../gossip/identity.js'
 import { describeConflicts } from './configuration/conflicts.js'
 import type { Ring } from '../ring/ring.js'
@@ -84,6 +86,7 @@ import { retireStaleConnections } from './net/stale-connections.js'
 import type { AgentTransport } from './net/transport.js'
 import type { AgentComponents } from './runtime/components.js'
 import { createJoinToken } from './runtime/create-join-token.js'
+import { createSafeStop } from './runtime/create-safe-stop.js'
 import { JoinStatus } from './runtime/join-status.js'
 import { NetworkChecks } from './runtime/network-checks.js'
 import { NodeStorage } from './runtime/node-storage.js'
@@ -125,6 +128,7 @@ export class RunningAgent implements AgentCore, Host {
   private readonly seeds: SeedContact
   private readonly joinStatus: JoinStatus
   private readonly shutdown: Shutdown
+  private readonly safeStop: SafeStop
   private readonly recordPause: (durationMs: Millis) => void
   private readonly logEvent: AgentEventListener
   private readonly becameReady = deferred<undefined>()
@@ -203,6 +207,7 @@ export class RunningAgent implements AgentCore, Host {
       isStalled: () => this.dataPlane?.isStalled === true,
     })
     this.shutdown = this.createShutdown()
+    this.safeStop = createSafeStop(this, () => this.findHook('peerRpc'))
     this.sources = this.createApiSources()
     this.ready = this.becameReady.promise
     this.joined = this.joinStatus.joined.promise
@@ -235,6 +240,7 @@ export class RunningAgent implements AgentCore, Host {
     if (internalAddress !== undefined)
       this.publish(INTERNAL_ADDRESS_METADATA_KEY, Buffer.from(internalAddress))
     this.dataPlane?.connect()
+    this.findHook('peerRpc')?.serve(STOP_SERVICE, this.safeStop)
     // Publish the scheme first, so that no peer sees the API address without it.
     if (api?.certificate !== undefined) this.publish(SCHEME_METADATA_KEY, Buffer.from('https'))
     const apiAddress = encodeApiAddress(this.api, this.address)
@@ -560,6 +566,7 @@ export class RunningAgent implements AgentCore, Host {
       command: (command) => this.submitCommand(command),
       addSeeds: (seeds) => this.background.spawn(() => this.seeds.lookup.add(seeds)),
       auditOperatorAction: (action) => this.emit('operator.acted', { ...action }),
+      safeStop: this.safeStop,
       stop: (how) => void this.stop(how),
       certificateExpiry: () => this.components.api?.certificate?.expiresAt,
       keyring: configuration.keyring === '' ? undefined : resolve(configuration.keyring),

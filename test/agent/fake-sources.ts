@@ -1,8 +1,10 @@
 /** Combines a fake agent with the real features, so that a test can serve the whole API. */
+import { getRecentActivity } from '../../src/agent/api/ring-reports.js'
 import type { ApiSources } from '../../src/agent/api/sources.js'
 import type { AgentSources } from '../../src/agent/feature.js'
 import { LoadedFeatures } from '../../src/agent/loaded-features.js'
 import { checkNotJoined } from '../../src/cluster/reports/no-ring.js'
+import { SafeStop } from '../../src/cluster/stops/safe-stop.js'
 import { feature as dashboard } from '../../src/features/dashboard/index.js'
 import { feature as doctor } from '../../src/features/doctor/index.js'
 import type { RowStores } from '../../src/features/kv/agent/kv-sources.js'
@@ -18,8 +20,12 @@ import { createTestScope } from './test-scope.js'
 
 /** The kernel's state, and the components of the features. */
 export interface FakeSources
-  extends Omit<ApiSources, 'scope' | 'dataPlane' | 'heldLocks' | 'notInRingFinding'>, RowStores {
+  extends
+    Omit<ApiSources, 'scope' | 'dataPlane' | 'heldLocks' | 'notInRingFinding' | 'safeStop'>,
+    RowStores {
   readonly cleanedEpoch?: number
+  /** By default, no other node responds. */
+  readonly safeStop?: ApiSources['safeStop']
   readonly locks: AgentLocks
   readonly services: ServiceSources
 }
@@ -37,6 +43,16 @@ export function withFeatures(fake: FakeSources): AgentSources {
     ...fake,
     scope: createTestScope(),
     features,
+    safeStop:
+      fake.safeStop ??
+      new SafeStop({
+        self: () => fake.view().self,
+        view: () => fake.view(),
+        ring: () => fake.ring(),
+        recent: () => getRecentActivity(fake),
+        isStopping: () => false,
+        call: () => Promise.reject(new Error('there is no other agent')),
+      }),
     notInRingFinding: () => checkNotJoined(fake.view(), fake.ring()),
     heldLocks: () => ({ count: fake.locks.size, names: fake.locks.listHeldNames(10) }),
     dataPlane: () =>

@@ -99,6 +99,27 @@ test('drain --wait tolerates one failed request, but fails if the agent stays un
   })
 })
 
+test.each([
+  { args: ['--wait', '60'], code: 0, methods: ['GET', 'POST', 'GET', 'POST'] },
+  { args: [], code: 1, methods: ['GET', 'POST'] },
+])(
+  'drain --if-safe $args exits with $code if another node stops between its check and its request',
+  async ({ args, code, methods }) => {
+    const requests: string[] = []
+    const handleRequest = ({ method = '' }: IncomingMessage, response: ServerResponse): void => {
+      const error = { code: 'stop.unsafe', message: 'It is not safe.', next: '' }
+      if (requests.push(method) === 2) sendJson(response, { error }, 409)
+      else sendJson(response, { safe: true, node: 'n5', reasons: [] }, method === 'GET' ? 200 : 202)
+    }
+    await withServer(handleRequest, async (api) => {
+      expect(await runCli(['drain', '--if-safe', ...args, '--api', api], new FakeContext())).toBe(
+        code,
+      )
+    })
+    expect(requests).toEqual(methods)
+  },
+)
+
 test('Ctrl-C during the safety check stops no node', async () => {
   const context = new FakeContext()
   const requests: string[] = []

@@ -14,10 +14,10 @@ import { getTokenRing } from '../../src/cluster/plan/layout.js'
 import { getNodeName } from '../../src/cluster/record/record.js'
 import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import type { PeerView, RingView } from '../../src/cluster/reports/ring-view.js'
+import type { RecentObservations } from '../../src/cluster/reports/availability.js'
 import {
   findStopObjections,
   computeFailureTolerance,
-  type RecentObservations,
 } from '../../src/cluster/reports/stop-safety.js'
 import { encodeFindings } from '../../src/cluster/reports/findings-metadata.js'
 import { createFinding, type Finding } from '../../src/cluster/reports/finding.js'
@@ -70,6 +70,7 @@ function createViews(
     current: encoded,
     votedDigest: '',
     peers: [],
+    blockedChanges: [],
     ...ringOverrides,
   } as unknown as RingView
   return [view, ring]

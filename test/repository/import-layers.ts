@@ -102,7 +102,7 @@ const allowedImportsByLayer: Readonly<Record<string, readonly string[]>> = {
 /** The sublayers of each layer, lowest first. Each may import only those listed before it. */
 const sublayers: Readonly<Record<string, readonly string[]>> = {
   'src/gossip': ['wire', 'table', 'dissemination', 'probes', 'membership', 'detector', 'dispatch'],
-  'src/cluster': ['record', 'plan', 'locks', 'changes', 'reports'],
+  'src/cluster': ['record', 'plan', 'locks', 'changes', 'reports', 'stops'],
   'src/cluster/changes': [
     ...['wire', 'state', 'streaming', 'paxos', 'preview'],
     ...['requests', 'rules', 'proposals', 'recovery'],

@@ -5,7 +5,7 @@
 import { containsToken } from '../../base/secrets.js'
 import { misplacedTokenResponse } from './audit.js'
 import { checkApplicationKey } from '../../base/metadata-keys.js'
-import { command, msg, setting } from '../../base/message.js'
+import { msg, setting } from '../../base/message.js'
 import { toSentence } from '../../base/sentence.js'
 import { ROLES } from '../../client/route-declaration.js'
 import { coreAgentSettings } from '../configuration/settings.js'
@@ -31,12 +31,11 @@ import {
   createConfigReport,
   createCriticalCounter,
   createRepairReport,
-  createStopSafetyReport,
 } from './ring-reports.js'
 import type { ApiSources } from './sources.js'
 import type { Throughput } from './throughput.js'
 import { createTrafficReport } from './traffic.js'
-import { rejectUnknownField } from './request-validation.js'
+import { serveStop, serveStopCheck } from './stopping.js'
 
 /** @param access undefined if authentication is disabled */
 export function createKernelRoutes(
@@ -90,12 +89,9 @@ export function createKernelRoutes(
       return new HttpResponse(report.ready ? 200 : 503, report)
     },
 
-    'GET /v1/drain': () => {
-      const report = createStopSafetyReport(sources)
-      return new HttpResponse(report.safe ? 200 : 503, report)
-    },
-    'POST /v1/drain': (routeRequest) => handleStop(routeRequest, sources, 'drain'),
-    'POST /v1/leave': (routeRequest) => handleStop(routeRequest, sources, 'leave'),
+    'GET /v1/drain': () => serveStopCheck(sources),
+    'POST /v1/drain': (routeRequest) => serveStop(routeRequest, sources, 'drain'),
+    'POST /v1/leave': (routeRequest) => serveStop(routeRequest, sources, 'leave'),
     'POST /v1/join': ({ body: { seeds } }) => {
       const problem = seeds
         .map((seed) => coreAgentSettings.seeds.problem(seed))
@@ -136,42 +132,6 @@ export function createKernelRoutes(
 function getLastEventId({ headers }: RouteRequest['request']): string | undefined {
   const rawValue = headers['last-event-id']
   return typeof rawValue === 'string' ? rawValue : undefined
-}
-
-/**
- * Matches a form field that requests a safe stop or a dry run: `{safe:true}`, `--if-safe`,
- * `dry-run=1`, but not `the kernel is unsafe`.
- */
-const SAFETY_FIELD_PATTERN =
-  /^\W*(if.?)?(safe|dry(.?run)?)\W*$|\b(if.?)?(safe|dry(.?run)?)\W*(true|yes|1)\b/i
-
-function handleStop(
-  { query }: RouteRequest<'POST /v1/drain'>,
-  sources: ApiSources,
-  how: 'leave' | 'drain',
-): HttpResponse {
-  // The body is parsed as a form, and unknown fields are ignored for backward compatibility. A
-  // misspelled safety condition is rejected, though, so that it does not cause an unconditional
-  // stop.
-  const conditions = Object.entries(query).filter((field) =>
-    SAFETY_FIELD_PATTERN.test(field.join('=')),
-  )
-  const unknownFieldError = rejectUnknownField(Object.fromEntries(conditions), ['safe'])
-  if (unknownFieldError !== undefined) return unknownFieldError
-  const safeParam = query.safe ?? 'false'
-  if (safeParam !== 'true' && safeParam !== 'false') {
-    const message = `The parameter \`safe\` must be true or false, not ${JSON.stringify(safeParam)}.`
-    return errorResponse(400, 'request.unknown', message, 'Nothing was changed.')
-  }
-  const { safe, node, reasons } = createStopSafetyReport(sources)
-  if (safeParam === 'true' && !safe) {
-    const message = `It is not safe to stop ${node} now: ${reasons.map(({ what }) => what).join('; ')}.`
-    const next = msg`The agent is still running. Run ${command('doctor')} for details. To stop it anyway,
-        repeat the request without \`safe\`.`
-    return errorResponse(409, 'stop.unsafe', message, next)
-  }
-  sources.stop(how)
-  return new HttpResponse(202, { stopping: how, node, reasons })
 }
 
 function publishMetadata(sources: ApiSources, key: string, value: Uint8Array | null): HttpResponse {

@@ -9,6 +9,7 @@ import type { EncodedRecord } from '../../cluster/record/record-codec.js'
 import type { ReplicaState } from '../../cluster/reports/replica-state.js'
 import type { RingView } from '../../cluster/reports/ring-view.js'
 import type { ConnectTestResult } from '../../cluster/reports/suspected.js'
+import type { SafeStop } from '../../cluster/stops/safe-stop.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { Evidence, GossipView } from '../../gossip/view.js'
 import type { Journal } from '../events/journal.js'
@@ -80,6 +81,7 @@ export interface ApiSources {
   addSeeds(seeds: readonly string[]): void
   /** Records an authenticated operator request. */
   auditOperatorAction(action: OperatorAction): void
+  readonly safeStop: Pick<SafeStop, 'check' | 'stopIfSafe'>
   /** Starts stopping the agent, without waiting for it. */
   stop(how: StopMode): void
   /** The API certificate's expiry in epoch milliseconds, or undefined for plain HTTP. */

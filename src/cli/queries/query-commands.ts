@@ -263,12 +263,13 @@ Examples:
 `
 
 const DRAIN_NOTES = `${OWNERSHIP_NOTE}
-A node is safe to stop if, without it, every range has a quorum in each datacenter, the ring and
-the locks have a quorum, every service with several instances has a healthy one, and it takes part
-in no range movement. Without --check or --if-safe the node stops regardless, and the command
-reports what is unavailable until it returns.
+A node is safe to stop if the others confirm that, without it, every range has a quorum in each
+datacenter, the ring and the locks have a quorum, and every service with several instances has a
+healthy one. No range movement may be held up by it. --if-safe excludes other safe stops, whereas
+--check reserves nothing. Without either, the node stops regardless, and the command reports what
+is unavailable until it returns.
 
 Examples:
   murmur drain n5
-  murmur drain --check --wait 600 && systemctl restart murmur
+  murmur drain --if-safe --wait 600 && systemctl restart murmur
 `

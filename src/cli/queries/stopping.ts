@@ -22,6 +22,8 @@ import { resolveNodeUrl } from './url-of-node.js'
 import type { QueryOptions } from '../query-options.js'
 
 const POLL_INTERVAL_MS = 500
+/** The agent itself waits up to four seconds for the confirmations of other nodes. */
+const CHECK_TIMEOUT_MS = 10_000
 
 export type StopOptions = QueryOptions & { ifSafe?: true; wait?: number }
 
@@ -36,12 +38,17 @@ export async function stopNode(
   if (options.wait !== undefined && !ifSafe)
     throw usageError('--wait requires --if-safe. Without it the node stops immediately.')
   const url = await resolveAgentUrl(node, ifSafe ? [mode, '--if-safe'] : [mode], options, context)
-  // An old agent would ignore the `safe` parameter and stop anyway. It lacks the route for this
-  // check, so the command fails first.
-  if (ifSafe) checkSafe(await waitUntilSafe(url, wait, context))
-  const requestStop = (access?: AgentCallOptions) =>
-    callAgentWithBody(url, `POST /v1/${mode}`, ifSafe ? { safe: true } : {}, access)
-  const { body, data } = await (mode === 'drain' ? withLocalToken(url, requestStop) : requestStop())
+  const requestStop = () => {
+    const send = (access?: AgentCallOptions) =>
+      callAgentWithBody(url, `POST /v1/${mode}`, ifSafe ? { safe: true } : {}, {
+        ...access,
+        timeoutMs: CHECK_TIMEOUT_MS,
+      })
+    return mode === 'drain' ? withLocalToken(url, send) : send()
+  }
+  const { body, data } = await (ifSafe
+    ? stopWhenSafe(url, wait, requestStop, context)
+    : requestStop())
   const { node: name = 'The agent', reasons } = escapeDeep(data)
   const verb = mode === 'leave' ? 'leaving' : 'draining'
   const text = [
@@ -49,6 +56,31 @@ export async function stopNode(
     ...reasons.map(({ what }) => `Warning, until it returns: ${what}.`),
   ]
   context.out.write(`${json ? JSON.stringify(body, null, 2) : text.join('\n')}\n`)
+}
+
+/**
+ * Requests the stop once the check passes. If the agent refuses after all, because another node got
+ * there first, the wait goes on.
+ */
+async function stopWhenSafe<Response>(
+  url: string,
+  seconds: number,
+  requestStop: () => Promise<Response>,
+  context: CommandContext,
+): Promise<Response> {
+  const deadline = performance.now() + seconds * 1000
+  const getSecondsLeft = (): number => Math.max(0, deadline - performance.now()) / 1000
+  for (;;) {
+    // An old agent would ignore the `safe` parameter and stop anyway. It lacks the route for this
+    // check, so the command fails first.
+    checkSafe(await waitUntilSafe(url, getSecondsLeft(), context))
+    try {
+      return await requestStop()
+    } catch (error) {
+      const isRefused = error instanceof CommandFailure && error.code === 'stop.unsafe'
+      if (!isRefused || getSecondsLeft() === 0) throw error
+    }
+  }
 }
 
 /**
@@ -148,7 +180,9 @@ function formatReasons(response: StopSafetyResponse): string {
 
 async function fetchStopSafety(url: string): Promise<StopSafetyResponse> {
   try {
-    return await withLocalToken(url, (access) => callAgent(url, 'GET /v1/drain', {}, access))
+    return await withLocalToken(url, (access) =>
+      callAgent(url, 'GET /v1/drain', {}, { ...access, timeoutMs: CHECK_TIMEOUT_MS }),
+    )
   } catch (error) {
     const isOld = error instanceof CommandFailure && error.code === 'route.unknown'
     throw isOld ? agentTooOldError(url) : error

@@ -32,6 +32,8 @@ interface AffectedReplicas {
   readonly oldGroups: readonly ReplicaGroup[]
   /** The same after the movement. */
   readonly newGroups: readonly ReplicaGroup[]
+  /** The replica sets after the movement that span datacenters, in which QUORUM counts. */
+  readonly newCrossDcGroups: readonly ReplicaGroup[]
   /** Data streamed, as a fraction of the ring, summed over all keyspaces. */
   readonly streamedFraction: number
 }
@@ -120,6 +122,7 @@ function computeAffectedReplicas(record: RingRecord, move: Move): AffectedReplic
   /** Replica sets before and after, keyed by host IDs. At most one per range and datacenter. */
   const oldGroups = new Map<string, ReplicaGroup>()
   const newGroups = new Map<string, ReplicaGroup>()
+  const newCrossDcGroups: ReplicaGroup[] = []
   /** Keyspaces with the same replication share their placements, so each pair is processed once. */
   const seen = new Map<Placement, Placement>()
   for (const keyspace of record.keyspaces) {
@@ -143,6 +146,7 @@ function computeAffectedReplicas(record: RingRecord, move: Move): AffectedReplic
         continue
       addGroups(oldGroups, replicas.oldReplicas, before)
       addGroups(newGroups, replicas.newReplicas, after)
+      if (after.quotas.length > 1) newCrossDcGroups.push(replicas.newReplicas.map(({ id }) => id))
     }
   }
   let share: number | undefined
@@ -153,6 +157,7 @@ function computeAffectedReplicas(record: RingRecord, move: Move): AffectedReplic
     ].sort(),
     oldGroups: [...oldGroups.values()],
     newGroups: [...newGroups.values()],
+    newCrossDcGroups,
     // Computed on demand: reports show it, and no plan needs it.
     get streamedFraction() {
       return (share ??= computeStreamedFraction(record, move))

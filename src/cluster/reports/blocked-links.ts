@@ -24,11 +24,19 @@ export function adviseOnBlockedLink(
   return undefined
 }
 
+/** Returns, for each live member that reports `tcp.blocked`, the members that it cannot connect to. */
+export function listBlockedLinks({ members }: Pick<GossipView, 'members'>): [HostId, HostId[]][] {
+  return members.filter(isLiveMember).flatMap((member): [HostId, HostId[]][] => {
+    const finding = decodeMemberFindings(member).find(({ code }) => code === 'tcp.blocked')
+    return finding === undefined ? [] : [[member.hostId, listTargets(finding.evidence)]]
+  })
+}
+
 /** Gossiped evidence may be absent, or have the form of another version. */
-function listTargets(evidence: object): unknown[] {
+function listTargets(evidence: object): HostId[] {
   const links: unknown[] =
     'links' in evidence && Array.isArray(evidence.links) ? evidence.links : []
-  return links.map(
-    (link) => typeof link === 'object' && link !== null && 'hostId' in link && link.hostId,
-  )
+  return links
+    .map((link) => typeof link === 'object' && link !== null && 'hostId' in link && link.hostId)
+    .filter((hostId) => typeof hostId === 'string')
 }

@@ -1,40 +1,34 @@
 /**
- * Decides whether a node can stop safely, by finding what the cluster could not do until the node
- * is back. Majorities are counted for QUORUM and for LOCAL_QUORUM. A suspected member counts as
- * absent, and so does one that was suspected recently; otherwise a flapping member could be counted
- * at a lucky moment. A member counts as a replica only if its `ReplicaState` says so, and its
- * database is up. A lock voter that has just restarted does not count for locks. In a partial
- * partition, each node counts only the members that it reaches directly.
+ * Finds what the cluster could not do while a node is stopped, given the members that count. With
+ * those that count by gossip, this is the doctor's prediction. `stops/safe-stop.ts` repeats it with
+ * those that have confirmed, and only that approves a stop.
  */
 import { toNounPhrase } from '../../base/change-labels.js'
-import { getMemberStatus } from '../../gossip/member-status.js'
-import { at } from '../../base/assert.js'
+import { getOrCompute } from '../../base/cache.js'
 import { groupBy } from '../../base/group-by.js'
 import { formatList } from '../../base/format-list.js'
-import type { Millis, WallMillis } from '../../base/machine.js'
+import { command } from '../../base/message.js'
 import type { HostId } from '../../gossip/identity.js'
-import type { Evidence, GossipView } from '../../gossip/view.js'
-import { getPlacement } from '../../ring/placement.js'
+import type { GossipView } from '../../gossip/view.js'
 import { hasDatacenterMajority } from '../changes/paxos/datacenter-check.js'
 import { getStoreKinds } from '../changes/wire/streaming-metadata.js'
-import { computeStartupGrace } from '../locks/timing.js'
-import { formatMoveLabel } from '../plan/stages.js'
 import { getAffectedReplicas } from '../plan/affected-ranges.js'
-import { getTokenRing } from '../plan/layout.js'
+import { isIrrevocable } from '../plan/barriers.js'
+import { formatMoveLabel } from '../plan/stages.js'
+import { hasFeature } from '../record/features.js'
 import {
   majority,
   findRingMember,
-  getNodeName,
   getRingVoters,
-  type RecordKeyspace,
+  type Move,
   type RingRecord,
 } from '../record/record.js'
-import { findPartialPartition, type PartialPartition } from './partial-partition.js'
-import { findNonVotingMembers } from './quorum-loss.js'
-import { findImpairedReplicas, REPLICA_RULES, type ReplicaState } from './replica-state.js'
+import { findAvailability, type Availability, type RecentObservations } from './availability.js'
+import { listBlockedChanges, type ChangeObstacle } from './blocked-changes.js'
+import { computeQuorumMargins, type QuorumShortfall } from './quorum-margins.js'
+import { listQuorumGroups, type QuorumGroup, type QuorumPurpose } from './quorums.js'
 import type { RingView } from './ring-view.js'
 import { listClusterServices, type ServiceInstance } from './service-metadata.js'
-import { describeDownStores } from './findings/store-findings.js'
 
 /** A reason why a node should not stop. `what` describes the consequence. */
 export interface StopObjection {
@@ -46,6 +40,7 @@ export interface StopObjection {
     | 'locks.frozen'
     | 'movement.waits'
     | 'ring.founding'
+    | 'stop.concurrent'
   readonly what: string
 }
 
@@ -59,24 +54,21 @@ export interface FailureTolerance {
   readonly needed: ReadonlyMap<HostId, readonly StopObjection[]>
 }
 
-/** What the responding agent has observed about the members in the last few minutes. */
-export interface RecentObservations {
-  readonly now: WallMillis
-  readonly evidence: (hostId: HostId) => readonly Evidence[]
-  /** The responding agent's lock TTL, which the other agents are assumed to share. */
-  readonly lockTtl: Millis
+/** What one assessment is based on. */
+export interface StopAssessment {
+  readonly record: RingRecord
+  readonly view: GossipView
+  readonly ring: RingView
+  readonly availability: Availability
 }
 
-/**
- * A member counts as absent for this long after its last suspicion, which covers several rounds in
- * which it could be suspected again.
- */
-const SUSPICION_COOLDOWN_MS: Millis = 15_000
+/** A node that must not stop, with one reason. */
+type Need = readonly [HostId, StopObjection]
 
-/** Bounds the work in a partial partition. The nodes that reach the fewest members come first. */
-const MAX_ASSESSED_VIEWPOINTS = 16
+/** Further members that do not count are not named. */
+const MAX_NOTES = 5
 
-/** Returns the reasons why this node should not stop now. Empty if it is safe to stop. */
+/** Predicts from gossip why this node should not stop now. Empty if it seems safe to stop. */
 export function findStopObjections(
   view: GossipView,
   ring: RingView,
@@ -84,7 +76,21 @@ export function findStopObjections(
 ): readonly StopObjection[] {
   const record = ring.current?.record
   if (record === undefined) return checkPendingBootstrap(ring)
-  return computeFailureTolerance(record, view, ring, recent).needed.get(view.self) ?? []
+  const availability = findAvailability(record, view, ring, recent)
+  const assessment = { record, view, ring, availability }
+  return selectObjections(view.self, [
+    ...assessMembers(assessment, listGroupsOf(record, view.self)).needs,
+    ...assessRing(assessment),
+  ])
+}
+
+/** Like `findStopObjections`, but only those that depend on which other members count. */
+export function findObjectionsWithout(assessment: StopAssessment): readonly StopObjection[] {
+  const { record, view } = assessment
+  return selectObjections(
+    view.self,
+    assessMembers(assessment, listGroupsOf(record, view.self)).needs,
+  )
 }
 
 export function computeFailureTolerance(
@@ -94,197 +100,23 @@ export function computeFailureTolerance(
   recent?: RecentObservations,
 ): FailureTolerance {
   const availability = findAvailability(record, view, ring, recent)
-  const assessWithout = (unreachable: ReadonlySet<HostId>): FailureTolerance =>
-    assessQuorums(record, view, availability, unreachable)
-  const quorums = assessWithout(new Set())
-  const partition = findPartialPartition(view)
-  return combine([
-    quorums,
-    assessOnlyRelays(partition),
-    assessViewpoints(partition, assessWithout, quorums),
-    assessMovements(record, availability.serving),
-    assessServices(record, view, availability.up),
-  ])
-}
-
-/** The members that count for each kind of majority. */
-interface Availability {
-  /** Up, and not recently suspected. The other sets are subsets of this one. */
-  readonly up: ReadonlySet<HostId>
-  /** Count as replicas. */
-  readonly serving: ReadonlySet<HostId>
-  /** Can vote on ring changes. */
-  readonly voting: ReadonlySet<HostId>
-  /** Can vote on locks. */
-  readonly granting: ReadonlySet<HostId>
-  /** Explains why some nodes that are up do not serve; '' if their stores are healthy. */
-  readonly unhealthySummary: string
-}
-
-function findAvailability(
-  record: RingRecord,
-  view: GossipView,
-  ring: RingView,
-  recent: RecentObservations | undefined,
-): Availability {
-  const up = view.members.filter(
-    (member) =>
-      getMemberStatus(member) === 'up' &&
-      (member.self || hasNoRecentSuspicion(member.hostId, recent)),
-  )
-  const nonVoting = findNonVotingMembers(ring)
-  const unhealthy = findUnhealthyStoreServices(view)
-  const impaired = findImpairedReplicas(record, view, nonVoting)
-  const notServing = new Set([...impaired.keys(), ...toHostIds(unhealthy)])
-  const voting = up.filter(({ hostId }) => !nonVoting.has(hostId))
-  const serving = voting.filter(({ hostId }) => !notServing.has(hostId))
-  const granting = voting.filter(
-    ({ since }) => !recent || recent.now - since >= computeStartupGrace(recent.lockTtl),
-  )
-  return {
-    up: toHostIds(up),
-    serving: toHostIds(serving),
-    voting: toHostIds(voting),
-    granting: toHostIds(granting),
-    unhealthySummary: describeUnhealthyStores(record, impaired, unhealthy),
-  }
-}
-
-function toHostIds(nodes: readonly { readonly hostId: HostId }[]): Set<HostId> {
-  return new Set(nodes.map(({ hostId }) => hostId))
-}
-
-function describeUnhealthyStores(
-  record: RingRecord,
-  impaired: ReadonlyMap<HostId, ReplicaState>,
-  unhealthy: readonly ServiceInstance[],
-): string {
-  const replicas = [...impaired].map(([hostId, state]) => ({
-    name: getNodeName(record, hostId),
-    state,
-  }))
-  const storesDown = replicas.filter(({ state }) => state === 'store-down').map(({ name }) => name)
-  return formatList([
-    ...unhealthy.map(({ name, node, state }) => `${name} on ${node} is ${state}`),
-    ...(storesDown.length === 0 ? [] : [describeDownStores(storesDown)]),
-    ...replicas
-      .filter(({ state }) => state !== 'store-down')
-      .map(({ name, state }) => `${name} does not count (${REPLICA_RULES[state].reason})`),
-  ])
-}
-
-/** Assesses the majorities of ranges, ring voters and lock voters, as one node sees them. */
-function assessQuorums(
-  record: RingRecord,
-  view: GossipView,
-  { serving, voting, granting, unhealthySummary }: Availability,
-  unreachable: ReadonlySet<HostId>,
-): FailureTolerance {
-  const reachable = (hostIds: ReadonlySet<HostId>): Set<HostId> =>
-    new Set([...hostIds].filter((hostId) => !unreachable.has(hostId)))
-  return combine([
-    ...record.keyspaces.map((keyspace) =>
-      assessKeyspace(record, keyspace, reachable(serving), unhealthySummary),
-    ),
-    assessRingVoters(record, view, reachable(voting)),
-    assessLockVoters(record, record.locks?.voters, reachable(granting)),
-    assessLockVoters(record, record.locks?.before, reachable(granting)),
-  ])
-}
-
-function combine(assessments: readonly FailureTolerance[]): FailureTolerance {
+  const assessment = { record, view, ring, availability }
+  const { margin, needs } = assessMembers(assessment, listQuorumGroups(record))
   const needed = new Map<HostId, StopObjection[]>()
-  for (const assessment of assessments)
-    for (const [hostId, reasons] of assessment.needed) addObjections(needed, hostId, reasons)
-  const mayFail = assessments.reduce(
-    (least, assessment) => Math.min(least, assessment.mayFail),
-    Infinity,
-  )
-  return { mayFail: Math.max(0, mayFail), needed }
+  for (const [hostId, objection] of [...needs, ...assessRing(assessment)])
+    getOrCompute(needed, hostId, () => []).push(objection)
+  return { mayFail: Math.max(0, Math.min(margin, record.members.length - 1)), needed }
 }
 
-function addObjections(
-  needed: Map<HostId, StopObjection[]>,
-  hostId: HostId,
-  objections: readonly StopObjection[],
-): void {
-  needed.set(hostId, [...(needed.get(hostId) ?? []), ...objections])
+export function listGroupsOf(record: RingRecord, hostId: HostId): QuorumGroup[] {
+  const groups: QuorumGroup[] = []
+  for (const group of listQuorumGroups(record))
+    if (group.members.includes(hostId)) groups.push(group)
+  return groups
 }
 
-/** Finds the nodes that are the only path between two members. */
-function assessOnlyRelays({ links }: PartialPartition): FailureTolerance {
-  const needed = new Map<HostId, StopObjection[]>()
-  for (const { ends, relays } of links) {
-    const [relay] = relays
-    if (relay === undefined || relays.length > 1 || needed.has(relay.hostId)) continue
-    const what = `${ends[0].name} and ${ends[1].name} reach each other only through it`
-    needed.set(relay.hostId, [{ code: 'link.broken', what }])
-  }
-  return { mayFail: needed.size === 0 ? Infinity : 0, needed }
-}
-
-/**
- * Assesses the quorums as the nodes with broken links see them. Relayed requests are not counted,
- * because ring changes, locks and streaming use only direct links.
- *
- * @param baseline the assessment without broken links, whose objections are not repeated
- */
-function assessViewpoints(
-  { unreachable }: PartialPartition,
-  assessWithout: (unreachable: ReadonlySet<HostId>) => FailureTolerance,
-  baseline: FailureTolerance,
-): FailureTolerance {
-  const needed = new Map<HostId, StopObjection[]>()
-  let mayFail = Infinity
-  // Nodes that miss the same members see the same quorums.
-  const observers = [...unreachable].map(([observer, missed]) => ({ observer, missed }))
-  const viewpoints = groupBy(observers, ({ missed }) =>
-    [...missed]
-      .map(({ hostId }) => hostId)
-      .sort()
-      .join(),
-  )
-  const worstFirst = [...viewpoints.values()].sort(
-    (a, b) => at(b, 0).missed.size - at(a, 0).missed.size,
-  )
-  for (const group of worstFirst.slice(0, MAX_ASSESSED_VIEWPOINTS)) {
-    const missed = [...at(group, 0).missed]
-    const missedIds = toHostIds(missed)
-    const missedNames = formatList(missed.map(({ name }) => name))
-    const assessment = assessWithout(missedIds)
-    mayFail = Math.min(mayFail, assessment.mayFail)
-    for (const [hostId, objections] of assessment.needed) {
-      // A node that stops needs no quorum itself, and is no loss to nodes that do not reach it.
-      const observer = group.find((each) => each.observer.hostId !== hostId)?.observer
-      if (observer === undefined || missedIds.has(hostId)) continue
-      const known = [...(baseline.needed.get(hostId) ?? []), ...(needed.get(hostId) ?? [])]
-      const prefix = `at ${observer.name}, which cannot reach ${missedNames}`
-      const added = objections
-        .filter(({ code }) => known.every((other) => other.code !== code))
-        .map(({ code, what }) => ({ code, what: `${prefix}, ${what}` }))
-      if (added.length > 0) addObjections(needed, hostId, added)
-    }
-  }
-  return { mayFail, needed }
-}
-
-/**
- * Returns the services that are not up on agents without the built-in store. On such agents, the
- * ring's data is held by those services.
- */
-function findUnhealthyStoreServices(view: GossipView): readonly ServiceInstance[] {
-  const storeKinds = getStoreKinds(view)
-  return listClusterServices(view).filter(
-    ({ state, hostId }) => state !== 'up' && state !== 'down' && storeKinds.get(hostId) !== 'kv',
-  )
-}
-
-function hasNoRecentSuspicion(hostId: HostId, recent: RecentObservations | undefined): boolean {
-  if (recent === undefined) return true
-  const { evidence, now } = recent
-  return evidence(hostId).every(
-    ({ kind, time }) => kind !== 'refuted' || now - time >= SUSPICION_COOLDOWN_MS,
-  )
+function selectObjections(self: HostId, needs: readonly Need[]): StopObjection[] {
+  return needs.flatMap(([hostId, objection]) => (hostId === self ? objection : []))
 }
 
 function checkPendingBootstrap({ votedDigest }: RingView): StopObjection[] {
@@ -292,182 +124,178 @@ function checkPendingBootstrap({ votedDigest }: RingView): StopObjection[] {
   return [{ code: 'ring.founding', what: 'the bootstrap of the ring would have to wait for it' }]
 }
 
-/**
- * Finds the ranges that would lose a majority without one of their replicas: that of its
- * datacenter, or that of all replicas.
- * @param unhealthySummary explains why some nodes that are up do not count
- */
-function assessKeyspace(
-  record: RingRecord,
-  { name, replication }: RecordKeyspace,
-  available: ReadonlySet<HostId>,
-  unhealthySummary: string,
-): FailureTolerance {
-  const placement = getPlacement(getTokenRing(record), replication)
-  const { size, members } = placement.ring
-  const isAvailable = Uint8Array.from(members, ({ id }) => (available.has(id) ? 1 : 0))
-  const needed = new Map<HostId, StopObjection[]>()
-  const object = (criticalRanges: Uint32Array, where: string): void =>
-    members.forEach(({ id }, member) => {
-      const count = at(criticalRanges, member)
-      if (count === 0 || needed.has(id)) return
-      const what =
-        `${count} of ${size} ranges of keyspace ${name} would have no quorum${where}` +
-        (unhealthySummary && `, while ${unhealthySummary}`)
-      needed.set(id, [{ code: 'rows.unavailable', what }])
-    })
-  const group: number[] = []
-  /** For each range, its replicas in all datacenters, and how many of those are available. */
-  const totalReplicas = new Uint32Array(size)
-  const totalAvailable = new Uint32Array(size)
-  let mayFail = Infinity
-  placement.quotas.forEach(({ dc }, quota) => {
-    /** For each member, the number of ranges that would have no majority without it. */
-    const criticalRanges = new Uint32Array(members.length)
-    for (let i = 0; i < size; i++) {
-      group.length = placement.groupInto(group, i, quota)
-      let availableCount = 0
-      for (const member of group) availableCount += at(isAvailable, member)
-      totalReplicas[i] = at(totalReplicas, i) + group.length
-      totalAvailable[i] = at(totalAvailable, i) + availableCount
-      const surplus = availableCount - majority(group.length)
-      mayFail = Math.min(mayFail, surplus)
-      for (const member of group)
-        if (surplus < at(isAvailable, member))
-          criticalRanges[member] = at(criticalRanges, member) + 1
-    }
-    object(criticalRanges, dc === '' ? '' : ` in ${dc}`)
-  })
-  // While one datacenter lacks its majority, QUORUM may need more than a majority of the others. If
-  // QUORUM fails already, that is no reason to forbid maintenance in the datacenters that work.
-  const criticalRanges = new Uint32Array(members.length)
-  for (let i = 0; i < size; i++) {
-    if (at(totalAvailable, i) !== majority(at(totalReplicas, i))) continue
-    for (const quota of placement.quotas.keys()) {
-      group.length = placement.groupInto(group, i, quota)
-      for (const member of group)
-        criticalRanges[member] = at(criticalRanges, member) + at(isAvailable, member)
-    }
+// ---- Needs that other members can meet in a node's place ----
+
+function assessMembers(
+  assessment: StopAssessment,
+  groups: Iterable<QuorumGroup>,
+): { readonly margin: number; readonly needs: readonly Need[] } {
+  const { margin, shortfalls } = computeQuorumMargins(groups, assessment.availability)
+  const describe = createShortfallFormatter(assessment)
+  const quorumNeeds = [...shortfalls].flatMap(([hostId, byPurpose]) =>
+    // A shortfall across datacenters follows from one in a datacenter, so the first is enough.
+    [...groupBy([...byPurpose], ([purpose]) => getSubject(purpose)).values()].flatMap((alike) =>
+      alike.slice(0, 1).map((shortfall): Need => [hostId, describe(hostId, ...shortfall)]),
+    ),
+  )
+  const relayNeeds = assessRelays(assessment)
+  return {
+    margin: relayNeeds.length > 0 ? 0 : margin,
+    needs: [...quorumNeeds, ...relayNeeds, ...assessServices(assessment)],
   }
-  object(criticalRanges, ' across datacenters')
-  return { mayFail, needed }
 }
 
-/** @param available the members that are up and voting */
-function assessRingVoters(
+function getSubject(purpose: QuorumPurpose): unknown {
+  if (purpose.kind === 'ranges') return purpose.keyspaces
+  return purpose.kind === 'movement' ? purpose.move : purpose.kind
+}
+
+function createShortfallFormatter({ record, view, ring, availability }: StopAssessment) {
+  const names = new Map(view.members.map(({ hostId, name }) => [hostId, name]))
+  const getName = (hostId: HostId): string => names.get(hostId) ?? hostId
+  const obstacles = findObstacles(view, ring)
+  const { unreliableNotes, replicaNotes } = availability
+  return (hostId: HostId, purpose: QuorumPurpose, shortfall: QuorumShortfall): StopObjection => {
+    const { code, what } = describeShortfall(purpose, shortfall, record, obstacles)
+    const notes = [...(purpose.role === 'replica' ? replicaNotes : []), ...unreliableNotes]
+    const { observers = [], missed = [] } = shortfall.viewpoint ?? {}
+    const observer = observers.find((each) => each !== hostId)
+    const missedNames = formatList([...missed].map(getName))
+    const prefix = observer ? `at ${getName(observer)}, which cannot rely on ${missedNames}, ` : ''
+    const suffix = notes.length > 0 ? `, while ${formatList(notes.slice(0, MAX_NOTES))}` : ''
+    return { code, what: prefix + what + suffix }
+  }
+}
+
+function describeShortfall(
+  purpose: QuorumPurpose,
+  { groups, size, left }: QuorumShortfall,
+  record: RingRecord,
+  obstacles: ReadonlyMap<string, ChangeObstacle>,
+): StopObjection {
+  const needed = `${majority(size)} needed`
+  switch (purpose.kind) {
+    case 'ranges': {
+      const { keyspaces, ranges, dc } = purpose
+      const of = `${keyspaces.length > 1 ? 'keyspaces' : 'keyspace'} ${formatList(keyspaces)}`
+      const where = dc === null ? ' across datacenters' : dc && ` in ${dc}`
+      const what = `${groups} of ${ranges} ranges of ${of} would have no quorum${where}`
+      return { code: 'rows.unavailable', what }
+    }
+    case 'movement': {
+      const { move } = purpose
+      const obstacle = obstacles.get(move.id)
+      const wayOut = isIrrevocable(record, move)
+        ? ''
+        : ` (${command('cancel', move.id).text} ends it)`
+      const stuck = obstacle ? `, which cannot proceed because ${obstacle.why}${wayOut}` : ''
+      const what = `writes would have no quorum of the new replicas in the ${nameMove(record, move)}`
+      return { code: 'rows.unavailable', what: what + stuck }
+    }
+    case 'ring': {
+      const what = `the ring would have no quorum: ${left} of ${size} voters left, ${needed}`
+      return { code: 'ring.frozen', what }
+    }
+    case 'locks': {
+      const what = `no lock could be granted: ${left} of ${size} lock voters left, ${needed}`
+      return { code: 'locks.frozen', what }
+    }
+  }
+}
+
+/** Finds the nodes that are the only reliable path between two members. */
+function assessRelays({ availability: { brokenLinks, reliable } }: StopAssessment): Need[] {
+  const needs = new Map<HostId, StopObjection>()
+  for (const { ends, relays } of brokenLinks)
+    for (const { hostId } of relays) {
+      const hasOther = relays.some((other) => other.hostId !== hostId && reliable.has(other.hostId))
+      if (hasOther || needs.has(hostId)) continue
+      const what = `${ends[0].name} and ${ends[1].name} reach each other only through it`
+      needs.set(hostId, { code: 'link.broken', what })
+    }
+  return [...needs]
+}
+
+/** Returns the instances of each service, by its name. */
+export function groupServices(
   record: RingRecord,
   view: GossipView,
-  available: ReadonlySet<HostId>,
-): FailureTolerance {
-  const voters = getRingVoters(record).map(({ hostId }) => hostId)
-  const quorum = majority(voters.length)
-  const createObjection = (left: number): StopObjection => ({
-    code: 'ring.frozen',
-    what: `the ring would have no quorum: ${left} of ${voters.length} voters left, ${quorum} needed`,
-  })
-  const tolerance = assessVoterSet(record, voters, available, createObjection)
-  if (tolerance.mayFail >= 0 || record.members.length < 2) return tolerance
-  // Without a quorum, only the built-in store serves after a restart, and only if a majority of its
-  // datacenter confirms that the disk is not stale.
-  const storeKinds = getStoreKinds(view)
-  const wouldNotServe = record.members.filter(
-    ({ hostId }) =>
-      storeKinds.get(hostId) !== 'kv' ||
-      !hasDatacenterMajority(record, hostId, (peer) => available.has(peer)),
+): Map<string, ServiceInstance[]> {
+  // A member that was drained has left gossip, and comes back with its services.
+  const members = view.members.map((each) =>
+    findRingMember(record, each.hostId) === undefined ? each : { ...each, gone: null },
   )
-  const frozen: StopObjection = {
-    code: 'ring.frozen',
-    what: 'the ring has no quorum, so the node would serve no rows after its restart',
-  }
-  return { ...tolerance, needed: new Map(wouldNotServe.map(({ hostId }) => [hostId, [frozen]])) }
-}
-
-/**
- * The lock voters also store Patroni's keys.
- *
- * @param voters the current lock voters, or the previous ones: new voters grant nothing until they
- *   have the state from a majority of those
- */
-function assessLockVoters(
-  record: RingRecord,
-  voters: readonly HostId[] = [],
-  available: ReadonlySet<HostId>,
-): FailureTolerance {
-  const createObjection = (left: number): StopObjection => ({
-    code: 'locks.frozen',
-    what: `no lock could be granted: ${left} of ${voters.length} lock voters left, ${majority(voters.length)} needed`,
-  })
-  // `mayFail` covers only ranges and the ring, which can install new lock voters by removing the
-  // failed ones.
-  return { ...assessVoterSet(record, voters, available, createObjection), mayFail: Infinity }
-}
-
-/**
- * Finds the voters without which there would be no majority. A single-node ring is exempt, because
- * no other node depends on its vote.
- */
-function assessVoterSet(
-  { members }: RingRecord,
-  voters: readonly HostId[],
-  available: ReadonlySet<HostId>,
-  createObjection: (left: number) => StopObjection,
-): FailureTolerance {
-  const count = voters.filter((hostId) => available.has(hostId)).length
-  const without = (hostId: HostId): number => count - (available.has(hostId) ? 1 : 0)
-  const quorum = majority(voters.length)
-  const essential = voters.filter((hostId) => members.length > 1 && without(hostId) < quorum)
-  return {
-    mayFail: count - quorum,
-    needed: new Map(essential.map((hostId) => [hostId, [createObjection(without(hostId))]])),
-  }
+  return groupBy(listClusterServices({ members }), ({ name }) => name)
 }
 
 /**
  * Finds nodes that run the only healthy instance of a service that has several. A service that runs
  * nowhere else is expected to stop with its node.
  */
-function assessServices(
-  record: RingRecord,
-  view: GossipView,
-  available: ReadonlySet<HostId>,
-): FailureTolerance {
-  const needed = new Map<HostId, StopObjection[]>()
-  // A member that was drained has left gossip, and comes back with its services.
-  const members = view.members.map((each) =>
-    findRingMember(record, each.hostId) === undefined ? each : { ...each, gone: null },
-  )
-  for (const [name, instances] of groupBy(
-    listClusterServices({ members }),
-    (service) => service.name,
-  )) {
-    const up = instances.filter(({ state, hostId }) => state === 'up' && available.has(hostId))
+function assessServices({ record, view, availability: { reliable } }: StopAssessment): Need[] {
+  return [...groupServices(record, view)].flatMap(([name, instances]): Need[] => {
+    const up = instances.filter(({ state, hostId }) => state === 'up' && reliable.has(hostId))
     const [hostId, ...more] = new Set(up.map((service) => service.hostId))
     const others = new Set(
       instances.filter((each) => each.hostId !== hostId).map(({ node }) => node),
     )
-    if (hostId === undefined || more.length > 0 || others.size === 0) continue
+    if (hostId === undefined || more.length > 0 || others.size === 0) return []
     const what = `it runs the only healthy instance of ${name} (check ${formatList([...others])})`
-    addObjections(needed, hostId, [{ code: 'service.last', what }])
-  }
-  return { mayFail: Infinity, needed }
+    return [[hostId, { code: 'service.last', what }]]
+  })
+}
+
+// ---- Needs that follow from the state of the ring ----
+
+function assessRing(assessment: StopAssessment): Need[] {
+  return [...assessRestarts(assessment), ...assessMovements(assessment)]
 }
 
 /**
- * Finds the nodes that a range movement needs. While it runs, requests also need a majority of the
- * new replicas.
+ * Finds the nodes that would serve no rows after a restart. Without a ring quorum, only the built-in
+ * store does, and only if a majority of its datacenter confirms that the disk is not stale.
  */
-function assessMovements(record: RingRecord, available: ReadonlySet<HostId>): FailureTolerance {
-  const needed = new Map<HostId, StopObjection[]>()
-  let mayFail = Infinity
-  for (const move of record.moves) {
-    const { targets, oldGroups, newGroups } = getAffectedReplicas(record, move)
-    for (const group of newGroups) {
-      const left = group.filter((hostId) => available.has(hostId))
-      mayFail = Math.min(mayFail, left.length - majority(group.length))
-    }
-    const what = `the ${toNounPhrase(formatMoveLabel(record, move))} would have to wait for it`
-    for (const hostId of new Set([...targets, ...oldGroups.flat()]))
-      addObjections(needed, hostId, [{ code: 'movement.waits', what }])
-  }
-  return { mayFail, needed }
+function assessRestarts({ record, view, availability }: StopAssessment): Need[] {
+  const canVote = (hostId: HostId): boolean => availability.counted.ringVoter.has(hostId)
+  const voters = getRingVoters(record)
+  const voting = voters.filter(({ hostId }) => canVote(hostId))
+  if (voting.length >= majority(voters.length) || record.members.length < 2) return []
+  const storeKinds = getStoreKinds(view)
+  const what = 'the ring has no quorum, so the node would serve no rows after its restart'
+  return record.members
+    .filter(
+      ({ hostId }) =>
+        storeKinds.get(hostId) !== 'kv' || !hasDatacenterMajority(record, hostId, canVote),
+    )
+    .map(({ hostId }) => [hostId, { code: 'ring.frozen', what }])
+}
+
+/**
+ * Finds the nodes that a movement would have to wait for. One that cannot proceed anyway loses
+ * nothing by a stop. Agents of earlier versions wait for it too, so among them all agents do.
+ */
+function assessMovements({ record, view, ring }: StopAssessment): Need[] {
+  const isUniform = record.members.every(({ features }) => hasFeature(features, 'confirmedStops'))
+  const obstacles = findObstacles(view, ring)
+  return record.moves
+    .filter(({ id }) => !isUniform || !obstacles.has(id))
+    .flatMap((move) => {
+      const { targets, oldGroups } = getAffectedReplicas(record, move)
+      const what = `the ${nameMove(record, move)} would have to wait for it`
+      const objection = { code: 'movement.waits', what } as const
+      return [...new Set([...targets, ...oldGroups.flat()])].map((id): Need => [id, objection])
+    })
+}
+
+/** Returns what holds up each change that cannot proceed, by its ID. */
+function findObstacles(view: GossipView, ring: RingView): Map<string, ChangeObstacle> {
+  return new Map(
+    listBlockedChanges(view, ring).flatMap(({ id, obstacle }) =>
+      obstacle === undefined ? [] : [[id, obstacle] as const],
+    ),
+  )
+}
+
+function nameMove(record: RingRecord, move: Move): string {
+  return toNounPhrase(formatMoveLabel(record, move))
 }

@@ -1,7 +1,11 @@
 /** Messages between the instances of an application, and the URLs of those instances. */
 import { APPLICATION_METADATA_KEY } from '../../base/metadata-keys.js'
 import type { Feature, FeatureState, Host } from '../../agent/feature.js'
-import { openApplicationRpc, type ApplicationRpc } from './agent/application-rpc.js'
+import {
+  callOverNewConnection,
+  openApplicationRpc,
+  type ApplicationRpc,
+} from './agent/application-rpc.js'
 import { decodeApplicationMetadata } from './agent/channel-codec.js'
 import { ChannelError } from './agent/channel-error.js'
 import { createRelayService, RELAY_SERVICE_PREFIX } from './agent/channel-relay.js'
@@ -25,7 +29,7 @@ export interface ChannelsFacade {
 }
 
 interface ChannelsState extends FeatureState {
-  /** Returns the RPC between application instances, which is opened on first use. */
+  /** Returns the RPC between application instances. */
   getRpc(): ApplicationRpc
 }
 
@@ -33,25 +37,21 @@ export const feature: Feature<ChannelsState> = { open: openChannels }
 
 function openChannels(host: Host): ChannelsState {
   const { node, owners, scope, options } = host
-  let rpc: ApplicationRpc | undefined
+  const rpc = openApplicationRpc(host)
+  // An agent without an application can still be the relay between two that have one.
+  rpc.serve(RELAY_SERVICE_PREFIX, createRelayService(rpc))
   let channels: Channels | undefined
   scope.defer(() => {
     channels?.close()
-    void rpc?.close()
+    void rpc.close()
   })
-  const getRpc = (): ApplicationRpc => {
-    if (rpc !== undefined) return rpc
-    rpc = openApplicationRpc(host)
-    rpc.serve(RELAY_SERVICE_PREFIX, createRelayService(rpc))
-    return rpc
-  }
   const getChannels = (): Channels =>
     (channels ??= new Channels({
       scope,
       get hostId() {
         return node.self
       },
-      rpc: getRpc(),
+      rpc,
       endpoint: (hostId) => owners.findNode(hostId),
       getGeneration: (hostId) => node.identityOf(hostId)?.generation ?? 0,
       findRelays: (to) => node.findRelays(to),
@@ -75,14 +75,13 @@ function openChannels(host: Host): ChannelsState {
   }
   return {
     facade,
-    getRpc,
+    getRpc: () => rpc,
+    peerRpc: {
+      serve: (prefix, service) => rpc.serve(prefix, service),
+      call: (...request) => callOverNewConnection(host, ...request),
+    },
     start() {
       if (options.server !== undefined) publishServerUrl(options.server, host.address, facade)
-    },
-    onEvent(event) {
-      // An agent without an application can still be the relay between two that have one.
-      const isInUse = event.kind === 'member.facts' && event.keys.includes(APPLICATION_METADATA_KEY)
-      if (isInUse && !scope.isClosed) getRpc()
     },
     getMemberUrls: () =>
       new Map(

@@ -144,6 +144,7 @@ test('every class in src/gossip and src/cluster is registered for snapshots', ()
     [...text.matchAll(classes)].map(([, name = '']) => name),
   )
   expect(declared.length).toBeGreaterThan(20)
-  const registered = [...Object.keys(nodeClasses), 'MoveNotifier']
+  // `SafeStop` belongs to the agent, and is no part of a node's state.
+  const registered = [...Object.keys(nodeClasses), 'MoveNotifier', 'SafeStop']
   expect(declared.filter((name) => !registered.includes(name))).toEqual([])
 })

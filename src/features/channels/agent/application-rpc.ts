@@ -8,7 +8,7 @@ import { ServiceRouter } from '../../common/core/rpc/service-router.js'
 import type { HostId } from '../../../gossip/identity.js'
 import type { AgentEventListener } from '../../../agent/events/journal.js'
 import { deferred, type Deferred } from '../../../agent/system/deferred.js'
-import type { Host } from '../../../agent/feature.js'
+import type { Host, PeerRpc } from '../../../agent/feature.js'
 import { createNodeRpc } from '../../common/agent/rpc/node-rpc.js'
 
 interface ApplicationRpcDeps {
@@ -94,4 +94,17 @@ export function openApplicationRpc(host: Host): ApplicationRpc {
     serve: (prefix, service) =>
       (dataPlane ?? { serve: services.add.bind(services) }).serve(prefix, service),
   })
+}
+
+/** Sends one request over a connection of its own, which shows that such a connection can be made. */
+export async function callOverNewConnection(
+  { node, transport, configuration, address }: Host,
+  ...[to, method, body, timeout]: Parameters<PeerRpc['call']>
+): Promise<Uint8Array> {
+  const rpc = createNodeRpc(node, transport, configuration.cluster, address)
+  try {
+    return await rpc.ask(to, method, body, { timeout })
+  } finally {
+    await rpc.close()
+  }
 }
