@@ -18,6 +18,10 @@ import type { EpochFenceDecision } from '../../src/features/kv/core/requests/epo
 import type { RingRecord } from '../../src/cluster/record/record.js'
 import { encodeFindings } from '../../src/cluster/reports/findings-metadata.js'
 import { ExternalStoreView } from '../../src/features/kv/core/repair/external-store.js'
+import { DEFAULT_LOCK_TTL_MS } from '../../src/cluster/locks/timing.js'
+import type { RecentObservations } from '../../src/cluster/reports/availability.js'
+import { SafeStop } from '../../src/cluster/stops/safe-stop.js'
+import { STOP_SERVICE } from '../../src/cluster/stops/stop-messages.js'
 import { STREAM_TIMEOUT_MS } from '../links.js'
 import { isDataFrame, decodeStoreFrame } from './frames.js'
 import type { RingCount } from './ring-counts.js'
@@ -88,6 +92,17 @@ export interface DataNodeOptions {
   readonly markRunnable: () => void
   /** Called for each message that the node sends. */
   readonly onSend: (bytes: Uint8Array) => void
+  /** Whether the data plane's messages from this address are lost, while gossip's arrive. */
+  readonly isDataLinkBlocked: (from: Address) => boolean
+}
+
+/** Returns what an agent passes to the checks of stability. */
+export function getRecentObservations(node: Node, now: Millis): RecentObservations {
+  return {
+    now: node.time(now),
+    evidence: (hostId) => node.evidence(hostId),
+    lockTtl: DEFAULT_LOCK_TTL_MS,
+  }
 }
 
 export class DataNode extends Node {
@@ -95,6 +110,9 @@ export class DataNode extends Node {
   private readonly dataOptions: DataNodeOptions
   private readonly process: VirtualProcess
   private isFailing = false
+  /** Whether a safe stop was approved. The drill then drains the node. */
+  private isStopping = false
+  private readonly safeStop: SafeStop
   /** Serves the rows, from the built-in store or through an external one. */
   private readonly dataService: SimulatedRowServices | StoreAgent
   /** The ring as the external store knows it. */
@@ -136,6 +154,31 @@ export class DataNode extends Node {
             },
             firstRpcId,
           )
+    this.safeStop = this.createSafeStop()
+    this.dataService.serve(STOP_SERVICE, this.safeStop)
+  }
+
+  private createSafeStop(): SafeStop {
+    const { process } = this
+    return new SafeStop({
+      self: () => this.self,
+      view: () => this.view(process.now),
+      ring: () => this.ringView(),
+      recent: () => getRecentObservations(this, process.now),
+      isStopping: () => this.isStopping,
+      call: (to, method, body, timeout) =>
+        process.rpc.ask(to, method, body, { timeout, lane: STOP_SERVICE }),
+    })
+  }
+
+  /** Requests a safe stop, as `drain --if-safe` does, and reports whether it was approved. */
+  requestSafeStop(onDone: (isApproved: boolean) => void, now: Millis): Effects {
+    this.process.now = now
+    void this.safeStop
+      .stopIfSafe(() => (this.isStopping = true))
+      .then(() => onDone(this.isStopping))
+    this.process.markRunnable()
+    return []
   }
 
   override receive(from: Address, bytes: Uint8Array, via: Channel, now: Millis): Effects {
@@ -143,6 +186,7 @@ export class DataNode extends Node {
     process.now = now
     if (via !== 'stream' || !isDataFrame(bytes))
       return this.forwardEffects(super.receive(from, bytes, via, now))
+    if (this.dataOptions.isDataLinkBlocked(from)) return []
     const frame = decodeStoreFrame(bytes)
     const store = dataService instanceof StoreAgent ? dataService : undefined
     if (frame?.kind === 'rpc') {

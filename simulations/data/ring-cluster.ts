@@ -50,6 +50,8 @@ export class RingCluster {
   isRecoveryPhase = false
   /** Whether repair makes no progress, as if it had very many rows to compare. */
   isRepairHeld = false
+  /** Two hosts between which gossip works, but no message of the data plane arrives. */
+  blockedDataLink: readonly VirtualHost[] = []
   /** The time that `advance` has simulated, summed over the running nodes. */
   nodeMillis = 0
   /** The highest epoch that a node has applied. */
@@ -251,6 +253,9 @@ export class RingCluster {
       onScanned: (rows) => checks.onRowsScanned(host, rows),
       onChunkStreamed: (chunkId) => checks.onChunkStreamed(host, chunkId),
       onSend: (bytes) => checks.onSend(host, bytes),
+      isDataLinkBlocked: (from) =>
+        this.blockedDataLink.includes(host) &&
+        this.blockedDataLink.some((other) => other !== host && other.address === from),
       onRangeCleaned: (range, deleted, record) =>
         checks.serving.checkRangeCleanup(host, range, deleted, record),
       markRunnable: () => this.promises.markRunnable(host.name, () => this.flush(host)),

@@ -79,6 +79,8 @@ export const INITIAL_RING_COUNTS = {
   'lost logs repaired': 0,
   /** The verdicts that drills acted on. */
   'safe stops': 0,
+  'stops refused beside another': 0,
+  'stops refused for a blocked link': 0,
   'tolerated failures': 0,
   'verdicts while a movement waits': 0,
   'outages compared': 0,

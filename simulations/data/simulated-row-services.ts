@@ -21,7 +21,7 @@ import type { WriteOrigin, WriteResult } from '../../src/features/kv/core/store/
 import { VersionedStore, type Removal } from '../../src/features/kv/core/store/versioned-store.js'
 import type { ClusterView } from '../../src/features/kv/core/cluster-view.js'
 import { decodeRowLocation } from '../../src/features/kv/core/row.js'
-import type { Rpc } from '../../src/base/rpc.js'
+import type { Rpc, Service } from '../../src/base/rpc.js'
 import type { Entry, Storage } from '../../src/base/storage.js'
 import type { NodeCommand, NodeEvent } from '../../src/cluster/node.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
@@ -179,6 +179,10 @@ export class SimulatedRowServices {
     if (event.kind === 'ring.copy') this.epochs.set(event.move, event.epoch)
     if (event.kind === 'ring.drop') this.obsoleteRanges = event.spares
     this.whenOpen((services) => services.handleEvent(event))
+  }
+
+  serve(prefix: string, service: Partial<Service>): void {
+    this.whenOpen((services) => services.serve(prefix, service))
   }
 
   /** Runs a client operation with this node as coordinator. */

@@ -14,7 +14,7 @@ import {
 import { Repairer } from '../../src/features/kv/core/repair/repairer.js'
 import { ServiceRouter } from '../../src/features/common/core/rpc/service-router.js'
 import type { ClusterView } from '../../src/features/kv/core/cluster-view.js'
-import { RpcError } from '../../src/base/rpc.js'
+import { RpcError, type Service } from '../../src/base/rpc.js'
 import type { Entry } from '../../src/base/storage.js'
 import { MoveNotifier } from '../../src/cluster/changes/streaming/move-notifier.js'
 import type { Node, NodeCommand, NodeEvent } from '../../src/cluster/node.js'
@@ -98,6 +98,7 @@ export interface StoreAgentDeps {
 }
 
 export class StoreAgent implements StoreAgentApi {
+  private readonly router = new ServiceRouter()
   private readonly deps: StoreAgentDeps
   private readonly keyValue: KeyValue
   private readonly missedLog: MissedLog
@@ -340,8 +341,12 @@ export class StoreAgent implements StoreAgentApi {
     })
   }
 
+  serve(prefix: string, service: Partial<Service>): void {
+    this.router.add(prefix, service)
+  }
+
   private serveRpc(responder: RepairResponder): void {
-    const router = new ServiceRouter()
+    const { router } = this
     router.add('repair', new RepairService(responder))
     router.add('kv', {
       answer: (method, body) => this.failIfStoreDown(this.keyValue.answer(method, body)),

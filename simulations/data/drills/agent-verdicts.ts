@@ -1,7 +1,6 @@
 /** Asks a simulated agent for its verdicts, with the arguments that the API passes. */
 import { assertDefined } from '../../../src/base/assert.js'
 import type { Millis } from '../../../src/base/machine.js'
-import { DEFAULT_LOCK_TTL_MS } from '../../../src/cluster/locks/timing.js'
 import type { Finding } from '../../../src/cluster/reports/finding.js'
 import {
   createRepairStatus,
@@ -14,6 +13,8 @@ import {
 import { diagnose } from '../../../src/features/doctor/core/doctor.js'
 import type { VirtualHost } from '../../host.js'
 import type { World } from '../../world.js'
+import { DataNode, getRecentObservations } from '../data-node.js'
+import type { RingCluster } from '../ring-cluster.js'
 
 /**
  * A verdict must be true this long after the last fault. That covers the detection of the fault,
@@ -21,9 +22,36 @@ import type { World } from '../../world.js'
  */
 export const GOSSIP_SPREAD_MS: Millis = 15_000
 
-export function isSafeToStop(world: World, host: VirtualHost): boolean {
+/** Longer than an agent waits for the confirmations of a stop. */
+const STOP_REPLY_TIMEOUT_MS: Millis = 10_000
+const STOP_POLL_MS: Millis = 50
+
+/** Whether the agent's gossip speaks for a stop, so that a request would ask the other nodes. */
+export function seemsSafeToStop(world: World, host: VirtualHost): boolean {
   const { view, ring, recent } = readSources(world, host)
   return findStopObjections(view, ring, recent).length === 0
+}
+
+/**
+ * Requests a safe stop of each host.
+ * @param gap the time from one request to the next
+ * @returns the hosts whose stop was approved
+ */
+export async function requestSafeStops(
+  cluster: RingCluster,
+  hosts: readonly VirtualHost[],
+  gap: Millis,
+): Promise<VirtualHost[]> {
+  const verdicts = new Map<VirtualHost, boolean>()
+  for (const host of hosts) {
+    const onDone = (isApproved: boolean): unknown => verdicts.set(host, isApproved)
+    cluster.world.drive(host, (node, now) =>
+      node instanceof DataNode ? node.requestSafeStop(onDone, now) : [],
+    )
+    await cluster.advance(gap)
+  }
+  await cluster.waitFor(() => verdicts.size === hosts.length, STOP_REPLY_TIMEOUT_MS, STOP_POLL_MS)
+  return hosts.filter((host) => verdicts.get(host) === true)
 }
 
 export function getMayFail(world: World, host: VirtualHost): number {
@@ -47,10 +75,6 @@ function readSources({ now }: World, host: VirtualHost) {
     record: assertDefined(node.record, 'a ring record').record,
     view: node.view(now),
     ring: node.ringView(),
-    recent: {
-      now: node.time(now),
-      evidence: (hostId: string) => node.evidence(hostId),
-      lockTtl: DEFAULT_LOCK_TTL_MS,
-    },
+    recent: getRecentObservations(node, now),
   }
 }

@@ -19,7 +19,7 @@ import { EPISODES } from './episodes.js'
 import { Probes } from './probes.js'
 import { imposeFault } from './replica-faults.js'
 import { checkRepairStatus, checkSnapshotAt } from './row-checks.js'
-import { checkStopSafety } from './stop-checks.js'
+import { checkStopSafety, checkStopsInHealthyRing } from './stop-checks.js'
 
 /** The time for a movement to start, and to end despite the fault. It may have to wait instead. */
 const MOVEMENT_WAIT_MS: Millis = 12_000
@@ -114,7 +114,7 @@ class DrillRun {
 
   /** While a fault lasts, few nodes are safe to stop. */
   checkHealthyStop(): Promise<void> {
-    return checkStopSafety(this.cluster, this.probes, this.random)
+    return checkStopsInHealthyRing(this.cluster, this.probes, this.random)
   }
 
   /** The checks of rows come first, because the probes of the doctor's verdicts write. */

@@ -1,9 +1,15 @@
 /** Acts on the verdicts "safe to stop" and `mayFail`: what worked before must still work. */
 import type { ConsistencyLevel } from '../../../src/base/consistency-level.js'
+import type { Millis } from '../../../src/base/machine.js'
 import type { Random } from '../../../src/base/random.js'
 import type { VirtualHost } from '../../host.js'
 import type { RingCluster } from '../ring-cluster.js'
-import { GOSSIP_SPREAD_MS, getMayFail, isSafeToStop } from './agent-verdicts.js'
+import {
+  GOSSIP_SPREAD_MS,
+  getMayFail,
+  requestSafeStops,
+  seemsSafeToStop,
+} from './agent-verdicts.js'
 import {
   describeRequest,
   findKeyPerRange,
@@ -16,9 +22,20 @@ import { RESTART_TIMEOUT_MS } from './replica-faults.js'
 /** Stop safety promises nothing at TWO and ALL, which ask for more than a quorum. */
 const LEVELS: readonly ConsistencyLevel[] = ['QUORUM', 'LOCAL_QUORUM', 'EACH_QUORUM']
 
+/** The times between two requests to stop: none, about a round trip, and until the first is approved. */
+const REQUEST_GAPS_MS: readonly Millis[] = [0, 0, 1, 20, 1000]
+
+interface Stop {
+  /** The nodes that may stop. They coordinate no probe. */
+  readonly candidates: readonly VirtualHost[]
+  readonly verdict: string
+  /** Stops nodes, and returns them. */
+  readonly perform: () => Promise<readonly VirtualHost[]>
+}
+
 /**
- * Stops a node that calls itself safe to stop, or as many as the most confident agent says may
- * fail, and starts them again.
+ * Requests the safe stop of two nodes at once, or crashes as many as the most confident agent says
+ * may fail. Then starts them again.
  *
  * @param impaired a node whose stop is the least likely to cost anything, so it is tried less often
  */
@@ -33,34 +50,77 @@ export async function checkStopSafety(
   const triesImpaired = random.int(3) === 0
   const candidates = members.filter((host) => triesImpaired || host !== impaired)
   const mayFail = Math.max(...members.map((host) => getMayFail(world, host)))
-  const safe = candidates.filter((host) => isSafeToStop(world, host))
+  const safe = candidates.filter((host) => seemsSafeToStop(world, host))
   if (mayFail > 0 && (safe.length === 0 || random.int(2) === 0)) {
     checks.count('tolerated failures')
     const hosts = random.sample(candidates, mayFail)
-    await checkStop(cluster, probes, hosts, 'crash', `${mayFail} may fail`)
-  } else if (safe.length > 0) {
-    checks.count('safe stops')
-    // The stop of a replica is the better test.
-    const owners = safe.filter(({ isTieBreaker }) => !isTieBreaker)
-    const host = random.pick(owners.length > 0 ? owners : safe)
-    await checkStop(cluster, probes, [host], 'drain', 'it is safe to stop')
+    const perform = () => Promise.resolve(hosts)
+    await checkStop(cluster, probes, { candidates: hosts, verdict: `${mayFail} may fail`, perform })
+  } else await checkSafeStops(cluster, probes, random, safe)
+}
+
+/**
+ * Requests safe stops in a ring without faulty replicas. Two replicas first cannot exchange data,
+ * which gossip does not notice.
+ */
+export async function checkStopsInHealthyRing(
+  cluster: RingCluster,
+  probes: Probes,
+  random: Random,
+): Promise<void> {
+  const { world, checks } = cluster
+  const listSafe = () => cluster.members.filter((host) => seemsSafeToStop(world, host))
+  if (!checks.isEphemeral) {
+    const ends = random.sample(cluster.tokenOwners, 2)
+    cluster.blockedDataLink = ends
+    const others = listSafe().filter((host) => !ends.includes(host))
+    await checkSafeStops(cluster, probes, random, others)
+    cluster.blockedDataLink = []
+    await cluster.advance(GOSSIP_SPREAD_MS)
+    if (cluster.shouldStop) return
   }
+  await checkSafeStops(cluster, probes, random, listSafe())
+}
+
+/** Requests the stop of up to two of these nodes, and acts on every approval. */
+async function checkSafeStops(
+  cluster: RingCluster,
+  probes: Probes,
+  random: Random,
+  hosts: readonly VirtualHost[],
+): Promise<void> {
+  const { world, checks } = cluster
+  // The stop of a replica is the better test.
+  const owners = hosts.filter(({ isTieBreaker }) => !isTieBreaker)
+  const preferred = owners.length > 0 ? owners : hosts
+  const candidates = random.sample(preferred, Math.min(2, preferred.length))
+  if (candidates.length === 0) return
+  const perform = async (): Promise<VirtualHost[]> => {
+    const approved = await requestSafeStops(cluster, candidates, random.pick(REQUEST_GAPS_MS))
+    const refused = candidates.length - approved.length
+    checks.count('safe stops', approved.length)
+    if (cluster.blockedDataLink.length > 0)
+      checks.count('stops refused for a blocked link', refused)
+    else if (approved.length > 0) checks.count('stops refused beside another', refused)
+    for (const host of approved) world.sendCommand(host, { kind: 'drain' })
+    await cluster.advance(1000)
+    return approved
+  }
+  await checkStop(cluster, probes, { candidates, verdict: 'the stop was approved', perform })
 }
 
 async function checkStop(
   cluster: RingCluster,
   probes: Probes,
-  hosts: readonly VirtualHost[],
-  how: 'crash' | 'drain',
-  verdict: string,
+  { candidates, verdict, perform }: Stop,
 ): Promise<void> {
   const { world, checks } = cluster
-  const coordinators = probes.pickCoordinators(hosts)
+  const coordinators = [...probes.pickCoordinators(candidates), ...cluster.blockedDataLink]
   const [client] = coordinators
   if (client === undefined || checks.newest === undefined) return
   const keys = checks.isEphemeral ? [] : findKeyPerRange(checks.newest, 'probe')
   // With one datacenter, the three levels are the same.
-  const levels = coordinators.length > 1 ? LEVELS : LEVELS.slice(0, 1)
+  const levels = coordinators.some(({ dc }) => dc !== client.dc) ? LEVELS : LEVELS.slice(0, 1)
   const requests = coordinators.flatMap((host) =>
     levels.flatMap((level) => listRequests(host, keys, level)),
   )
@@ -69,10 +129,8 @@ async function checkStop(
   const hadLocks = (await probes.acquireLock(client)) !== undefined
   const hadRingChanges = await probes.changeSetting(client)
 
-  if (how === 'drain') {
-    for (const host of hosts) world.sendCommand(host, { kind: 'drain' })
-    await cluster.advance(1000)
-  }
+  const hosts = await perform()
+  if (hosts.length === 0) return
   for (const host of hosts) world.crash(host)
   await cluster.advance(GOSSIP_SPREAD_MS)
 

@@ -20,7 +20,6 @@ const UNREACHED_FILES: Readonly<Record<string, readonly string[]>> = {
     'cluster/reports/findings/network-findings.ts',
     'cluster/reports/findings/security-findings.ts',
     'cluster/reports/repair-metadata.ts',
-    'cluster/reports/stop-safety.ts',
     'cluster/reports/suspected.ts',
     'cluster/reports/vote-metadata.ts',
     'cluster/reports/waiting.ts',

@@ -10,9 +10,32 @@ export const verdictBugs: readonly PlantedBug[] = [
     bug: 'stop safety counts a node with lost rows as a replica',
     seed: 7,
     scenarioFilter: drillsFault('lost rows'),
-    file: 'cluster/reports/stop-safety.ts',
+    file: 'cluster/reports/availability.ts',
     right: `...impaired.keys(), ...toHostIds(unhealthy)`,
     wrong: `...[...impaired.keys()].filter((id) => impaired.get(id) !== 'lost-rows'), ...toHostIds(unhealthy)`,
+  },
+  {
+    bug: 'a node that intends to stop confirms the stop of another',
+    seed: 7,
+    scenarioFilter: drillsFault('lost rows'),
+    file: 'cluster/stops/safe-stop.ts',
+    right: `this.intentions.has(intention) ? this.decide(replies) : [YIELDED]`,
+    wrong: `this.decide(replies)`,
+    also: [
+      {
+        file: 'cluster/stops/safe-stop.ts',
+        right: `if (this.intentions.size > 0)`,
+        wrong: `if (this.intentions.size < 0)`,
+      },
+    ],
+  },
+  {
+    bug: 'a safe stop ignores that the other replicas cannot connect to each other',
+    seed: 7,
+    scenarioFilter: drillsFault('lost rows'),
+    file: 'cluster/stops/confirmations.ts',
+    right: `unreachable.push([hostId, reply.missed])`,
+    wrong: `unreachable.push([hostId, []])`,
   },
   {
     bug: 'a node with lost rows counts as repaired without the rows from fast clocks',
