@@ -21,8 +21,8 @@ Options:
   --new           create an encrypted cluster: write FOLDER/join and bootstrap
                   the ring. Anyone who can read that file can join the cluster.
   --dry-run       print the planned changes without applying them
-  --wait SECONDS  how long to wait until `murmur drain --check` allows a running
-                  agent to stop (default: 600)
+  --wait SECONDS  how long to wait until a running agent is safe to stop
+                  (default: 600)
 
 Hosts that are up to date are skipped, so it is safe to rerun after an error.
 

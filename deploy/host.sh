@@ -129,6 +129,9 @@ ln -sf "$home/dist/murmur.js" /usr/local/bin/murmur.new
 mv /usr/local/bin/murmur.new /usr/local/bin/murmur
 systemctl daemon-reload
 systemctl --quiet enable murmur
+# The check above reserved nothing. This comes last, so that no failure can leave the agent stopped.
+[ "$runs" = no ] || murmur drain --if-safe --wait "$wait" >/dev/null ||
+  fail 'installed but not restarted: the agent can no longer be stopped safely'
 systemctl restart murmur || fail 'the agent failed to start; see journalctl -u murmur'
 select_local_api
 tries=60

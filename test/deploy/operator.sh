@@ -140,7 +140,7 @@ start_by_hand() {
   on "$1" "$2 --tokens-file tokens </dev/null >/var/agent.log 2>&1 &"
 }
 
-restart_safely() { on "$1" "$(doc_command docs/restart.md 'murmur drain --check')"; }
+restart_safely() { on "$1" "$(doc_command docs/restart.md 'murmur drain --if-safe')"; }
 
 # ---- The procedures ----
 

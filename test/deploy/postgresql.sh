@@ -73,7 +73,7 @@ no_write_fails() { # COMMAND...: succeeds if no write fails while it runs
   wait $busy && [ $lost = 0 ]
 }
 # The documented command waits for `murmur health` without a limit.
-restart_command=$(doc_command docs/restart.md 'murmur drain --check')
+restart_command=$(doc_command docs/restart.md 'murmur drain --if-safe')
 check 'the agents restart, and no write fails' no_write_fails on_all "timeout 720 bash -ec ${restart_command@Q}"
 stop_agents_while_paused() {
   on 1 "$(doc_command docs/postgresql.md 'patronictl -c /etc/patroni/config.yml pause')" && on_all 'systemctl stop murmur' || return
