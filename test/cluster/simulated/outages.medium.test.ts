@@ -199,6 +199,20 @@ describe('a dead node of another datacenter is removed', () => {
     expect(listBanned()).toEqual(['b11'])
   })
 
+  test('although its removal is rolled back for a node that returns, whose rack starts over', () => {
+    const ring = createRing(`b21 b31 b12 b11 ${LARGE_RACK}`)
+    const { world, start, crash, slowDatacenters, listBanned, countMoves } = ring
+    slowDatacenters.add('a')
+    crash('a11 a12 b11')
+    world.run(OVERDUE)
+    expect(countMoves()).toBe(1)
+    start('a11')
+    world.run(10 * SECOND)
+    slowDatacenters.clear()
+    world.run(60 * SECOND)
+    expect(listBanned()).toEqual(['b11'])
+  })
+
   test('while a removal waits for a node that has left', () => {
     const { world, crash, listBanned } = createRing(TWO_DATACENTERS)
     world.sendCommand(world.host('a12'), { kind: 'leave' })

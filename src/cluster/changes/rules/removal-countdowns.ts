@@ -8,9 +8,9 @@
 import { NEVER, type Millis } from '../../../base/machine.js'
 import type { HostId } from '../../../gossip/identity.js'
 import { parseClusterSettings } from '../../cluster-settings.js'
-import type { RingRecord } from '../../record/record.js'
+import { findRingMember, type RingRecord } from '../../record/record.js'
 import { isExemptFromAutoReplace } from '../requests/cancel-requests.js'
-import { chooseAutoRemoval } from './auto-replace.js'
+import { chooseAutoRemoval, isAutoRemoval } from './auto-replace.js'
 import {
   CORRELATED_FAILURE_WINDOW_MS,
   getGeneration,
@@ -44,8 +44,7 @@ export class RemovalCountdowns {
     if (now < this.wakeAt && lastInputs?.record === record && lastInputs.members === members) return
     this.lastInputs = { record, members }
     this.wakeAt = candidates.length === 0 ? NEVER : now + RISK_POLL_INTERVAL_MS
-    if (candidates.length === 0) peers.downtime.setCountdowns([], [], now)
-    else this.decide(record, candidates, new Set(down), now)
+    this.decide(record, candidates, new Set(down), now)
   }
 
   /** Leaves out the members that were stopped on purpose, or that another change deals with. */
@@ -74,16 +73,16 @@ export class RemovalCountdowns {
     now: Millis,
   ): void {
     const { peers } = this.deps
-    const loads = getPublishedLoads(peers)
     const continued: HostId[] = []
     const selectRemovable = (due: readonly HostId[]): HostId[] => {
       if (due.length === 0) return []
+      const loads = getPublishedLoads(peers)
       const { hostIds } = chooseAutoRemoval(record, [...continued, ...due], down, loads)
       return due.filter((hostId) => hostIds.includes(hostId))
     }
     for (const due of this.groupByDueTime(candidates, now)) continued.push(...selectRemovable(due))
     const started = selectRemovable(candidates.filter((hostId) => !continued.includes(hostId)))
-    peers.downtime.setCountdowns(continued, started, now)
+    peers.downtime.setCountdowns([...continued, ...listBeingRemoved(record, down)], started, now)
   }
 
   /** Groups the members whose countdowns end together, earliest first. */
@@ -103,4 +102,16 @@ export class RemovalCountdowns {
     }
     return groups
   }
+}
+
+/**
+ * Returns the members whose automatic removal is under way, and so not forbidden. The return of one
+ * rolls back the removal of all, but like any wait, it holds back only its own datacenter.
+ */
+function listBeingRemoved(record: RingRecord, down: ReadonlySet<HostId>): HostId[] {
+  const targets = record.moves
+    .filter(isAutoRemoval)
+    .flatMap(({ nodes }) => nodes.flatMap((hostId) => findRingMember(record, hostId) ?? []))
+  const held = new Set(targets.filter(({ hostId }) => !down.has(hostId)).map(({ dc }) => dc))
+  return targets.filter(({ dc }) => !held.has(dc)).map(({ hostId }) => hostId)
 }

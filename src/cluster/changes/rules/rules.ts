@@ -390,7 +390,8 @@ export class AutomaticRules {
     const { peers } = this.deps
     const { autoReplaceAfter } = parseClusterSettings(record.config)
     const downMembers = peers.listAbsentMembers(record, this.self).flatMap(({ hostId }) => {
-      const downFor = peers.downtime.countedFor(hostId, now)
+      const isMoving = record.moves.some(({ nodes }) => nodes.includes(hostId))
+      const downFor = isMoving ? undefined : peers.downtime.countedFor(hostId, now)
       return downFor === undefined ? [] : [{ hostId, wait: autoReplaceAfter * SECOND_MS - downFor }]
     })
     const stableSince = this.trackStableSince('autoReplace', this.fingerprint(downMembers), now)
