@@ -16,8 +16,8 @@ export const verdictBugs: readonly PlantedBug[] = [
   },
   {
     bug: 'a node that intends to stop confirms the stop of another',
-    seed: 7,
-    scenarioFilter: drillsFault('lost rows'),
+    seed: 15,
+    scenarioFilter: ({ drill }) => drill !== undefined,
     file: 'cluster/stops/safe-stop.ts',
     right: `this.intentions.has(intention) ? this.decide(replies) : [YIELDED]`,
     wrong: `this.decide(replies)`,
