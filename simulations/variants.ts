@@ -72,7 +72,7 @@ export const swimSwitches: Required<BaselineSwitches> = {
   slowReconnect: true,
   noLinkTracking: true,
   noPauseDetection: true,
-  uncappedSlowdown: true,
+  lifeguardHealth: true,
   allOrNoConfirmations: true,
 }
 

@@ -4,7 +4,7 @@
  */
 import type { Millis } from '../../src/base/machine.js'
 import { log10 } from '../../src/base/math.js'
-import { suspicionTimeout } from '../../src/gossip/detector/suspicions.js'
+import { suspicionTimeout } from '../../src/gossip/detector/silence-estimate.js'
 import { computeSyncInterval } from '../../src/gossip/dissemination/periodic-sync.js'
 import type { ProtocolSettings } from '../../src/gossip/protocol-settings.js'
 import { createProtocolSettings } from '../../src/gossip/settings.js'

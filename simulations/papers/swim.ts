@@ -3,7 +3,7 @@
  * independent of the group size.
  */
 import { Random } from '../../src/base/random.js'
-import { suspicionTimeout } from '../../src/gossip/detector/suspicions.js'
+import { suspicionTimeout } from '../../src/gossip/detector/silence-estimate.js'
 import { protocolSettings } from '../../src/gossip/protocol-settings.js'
 import { mean } from '../measures/statistics.js'
 import type { Summary } from '../measures/summary.js'

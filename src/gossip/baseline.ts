@@ -25,12 +25,15 @@ export interface BaselineSwitches {
   readonly periodicSync?: boolean
   /** Each down member is tried about once in 30 s, whatever `reconnectRate` is. */
   readonly slowReconnect?: boolean
-  /** A member that acked only through a relay gets no extra probes and no preferred relay. */
+  /** All relays are random, and a member that acked only through one gets no extra probes. */
   readonly noLinkTracking?: boolean
   /** Timeouts that expire during a pause of this process count like any other. */
   readonly noPauseDetection?: boolean
-  /** The local health score slows probing by its full value, also if no member responds. */
-  readonly uncappedSlowdown?: boolean
+  /**
+   * Each relay that sends no nack raises the local health score. The score multiplies the timeouts of
+   * probes, and their interval by its full value.
+   */
+  readonly lifeguardHealth?: boolean
   /** A cluster that is too small for all confirmations uses the minimum suspicion timeout. */
   readonly allOrNoConfirmations?: boolean
 }

@@ -3,7 +3,7 @@ import type { Millis } from '../base/machine.js'
 import type { ClockView, GossipView, Liveness, MemberView } from './view.js'
 import type { Counters } from './counters.js'
 import type { FailureDetector } from './detector/failure-detector.js'
-import type { SilenceHistory } from './detector/silence-history.js'
+import type { Suspicions } from './detector/suspicions.js'
 import type { ReplyHandler } from './dispatch/reply-handler.js'
 import type { AntiEntropy } from './dissemination/anti-entropy.js'
 import { isGossipOnly } from './identity.js'
@@ -12,6 +12,7 @@ import type { LocalMember } from './membership/local-member.js'
 import type { SeedList } from './membership/seeds.js'
 import type { MonitoredPeers } from './probes/monitored-peers.js'
 import type { LocalHealth } from './probes/local-health.js'
+import type { OverloadDetector } from './probes/overload.js'
 import type { RttEstimator } from './probes/round-trip.js'
 import type { ClusterClock } from './table/cluster-clock.js'
 import type { PastInstances } from './table/past-instances.js'
@@ -44,7 +45,8 @@ interface ViewDeps {
   readonly monitoredPeers: MonitoredPeers
   readonly rtt: RttEstimator
   readonly detector: FailureDetector
-  readonly silences: SilenceHistory
+  readonly suspicions: Suspicions
+  readonly overload: OverloadDetector
   readonly replyHandler: ReplyHandler
 }
 
@@ -73,6 +75,8 @@ export function buildGossipView(
     differing: antiEntropy.listDifferingMembers().map((index) => members.identity(index).hostId),
     health: health.score,
     phiThreshold,
+    toleratedSilence: deps.suspicions.tolerance(SELF, now),
+    overload: deps.overload.extraTime(now),
     clocks: buildClockViews(deps),
     seeds: seeds.views(),
     ...(fullTable && { fullTable }),
@@ -103,8 +107,9 @@ function buildMemberView(
   observers: readonly MemberIndex[],
   now: Millis,
 ): MemberView {
-  const { members, detector, silences, rtt, wallTime } = deps
-  const extraTolerance = silences.extraTolerance(index, now)
+  const { members, detector, suspicions, rtt, wallTime } = deps
+  const toleratedSilence = suspicions.tolerance(index, now)
+  const extraTolerance = toleratedSilence.history
   const silence = deps.replyHandler.getSilence(index, now)
   const identity = members.identity(index)
   const { hostId, name, address, dc, rack, generation, tokenCount } = identity
@@ -123,6 +128,7 @@ function buildMemberView(
     ...(isGossipOnly(identity) && { gossipOnly: true }),
     phi: detector.phi(index, now),
     ...(extraTolerance > 0 && { extraTolerance }),
+    ...((extraTolerance > 0 || suspicions.has(index)) && { toleratedSilence }),
     ...(silence !== undefined && { silence }),
     rtt: rtt.getMean(index),
     since: wallTime.at(deps.pastInstances.getChangeTime(index, now)),

@@ -23,7 +23,7 @@ const featureSwitches = {
     kind: 'flag',
     default: true,
     why:
-      'For experiments. If false, indirect probes send no nacks, and every failed probe raises ' +
+      'For experiments. If false, indirect probes send no nacks, so more failed probes raise ' +
       'the local health score (Lifeguard IV-A).',
   },
   buddy: {
@@ -128,8 +128,8 @@ export const protocolSettings = {
     min: 1,
     max: 60000,
     why:
-      'Direct probe timeout until a round-trip time has been measured. If the acks of several ' +
-      'members take longer, the cluster counts as overloaded.',
+      'Direct probe timeout until a round-trip time has been measured. If the acks of three ' +
+      'members take this much longer than usual, the cluster counts as overloaded.',
   },
   maxProbeTimeout: {
     kind: 'number',
@@ -146,9 +146,9 @@ export const protocolSettings = {
     min: 0,
     max: 600000,
     why:
-      'Upper limit of the extra time that a member gets if it has been slow or irregular, or if ' +
-      'the cluster is overloaded. Longer silences are outages, and are not learned. 0 gives no ' +
-      'extra time.',
+      'Upper limit of the extra time, at a phiThreshold of 8, that a member gets if it has been slow ' +
+      'or irregular, or if the cluster is overloaded. Longer silences are outages, and are not ' +
+      'learned. 0 gives no extra time.',
   },
   indirectProbeTimeout: {
     kind: 'number',
@@ -247,7 +247,7 @@ export const protocolSettings = {
     max: 4,
     fraction: true,
     why:
-      'Fraction by which each point of the local health score extends a suspicion timeout. ' +
+      'Fraction by which each point of the local health score extends the tolerated silence. ' +
       'Lower values cause more false positives.',
   },
   isolationTimeout: {

@@ -2,7 +2,7 @@
  * Finds gossip settings that are valid one by one but contradict each other. They cause warnings
  * and never errors, because released versions accept them.
  */
-import { suspicionTimeout } from './detector/suspicions.js'
+import { suspicionTimeout } from './detector/silence-estimate.js'
 import type { ProtocolSettings } from './protocol-settings.js'
 import { toProtocolSettings, type GossipSettings } from './settings.js'
 

@@ -5,6 +5,23 @@ import type { HostId } from './identity.js'
 /** A member's liveness according to this node's failure detector. */
 export type Liveness = 'up' | 'suspect' | 'down'
 
+/** How long a suspected member may be silent before it is marked down, and the terms of that sum. */
+export interface ToleratedSilence {
+  readonly total: Millis
+  /** For gossip to cross a cluster of this size. */
+  readonly size: Millis
+  /** For confirmations of the suspicion that are still missing. */
+  readonly confirmations: Millis
+  /** For the member's recent silences. */
+  readonly history: Millis
+  /** For a rise of round trips in the cluster. */
+  readonly overload: Millis
+  /** For this node's local health score. */
+  readonly health: Millis
+  /** What the other terms lack to reach `phiAcceptablePause`. */
+  readonly acceptablePause: Millis
+}
+
 /** One member as a node sees it. */
 export interface MemberView {
   readonly hostId: HostId
@@ -27,6 +44,8 @@ export interface MemberView {
   readonly phi: number | null
   /** Set if the member has been irregular: how much longer than others it may be silent. */
   readonly extraTolerance?: Millis
+  /** Set if the member is suspected or has been irregular. Otherwise that of the view applies. */
+  readonly toleratedSilence?: ToleratedSilence
   /** The time since this node last heard from the member, directly or through a relay, if it has. */
   readonly silence?: Millis
   /** The smoothed round-trip time, or null if none has been measured. */
@@ -76,6 +95,10 @@ export interface GossipView {
   readonly health: number
   /** The phi at which this node marks a suspect down. */
   readonly phiThreshold?: number
+  /** For a regular member, once its suspicion is confirmed. */
+  readonly toleratedSilence?: ToleratedSilence
+  /** By how much the acks of several members are late, or 0 if the cluster is not overloaded. */
+  readonly overload?: Millis
   /** Wall clocks that differ from the median by more than a minute, sorted by host ID. */
   readonly clocks: readonly ClockView[]
   readonly seeds: readonly SeedView[]

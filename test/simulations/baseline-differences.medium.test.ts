@@ -99,7 +99,7 @@ const SWITCHES: Record<keyof BaselineSwitches, [ScenarioName, 'raises' | 'lowers
   slowReconnect: ['partition', 'raises', 'agreedMs'],
   noLinkTracking: ['brokenLink', 'lowers', 'bytesPerSecond'],
   noPauseDetection: ['repeatedPauses', 'raises', 'bytesPerSecond'],
-  uncappedSlowdown: ['soleSurvivor', 'raises', 'detectionLastMs'],
+  lifeguardHealth: ['soleSurvivor', 'raises', 'detectionLastMs'],
   allOrNoConfirmations: ['smallOutage', 'lowers', 'detectionFirstMs'],
 }
 

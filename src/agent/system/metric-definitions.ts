@@ -46,7 +46,9 @@ const CLUSTER = {
     'database',
     'severity',
   ),
-  health_score: gauge('Local health score: 0 is healthy; higher values lengthen probe timeouts.'),
+  health_score: gauge(
+    'Local health score: 0 is healthy; higher values lengthen the tolerated silence.',
+  ),
   differing_views: gauge("Live members whose membership view differs from this agent's."),
   services: gauge('Service instances in the cluster.', 'service', 'state'),
   streaming_remaining_bytes: gauge(

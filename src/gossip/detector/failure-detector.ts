@@ -2,7 +2,7 @@
  * Suspicion and refutation (SWIM section 4.2). This node suspects a member after a failed probe or
  * an overdue heartbeat, and gossips the suspicion. The member refutes it with a higher incarnation.
  * Otherwise it is marked down when the phi of its silence reaches the threshold, unless it acks one
- * of two final pings. `suspicions.ts` computes that time and keeps the timers.
+ * of two final pings. `silence-estimate.ts` has that rule, and `suspicions.ts` the timers.
  *
  * Gossip alone can raise or clear a suspicion. Unlike in SWIM, it cannot mark a member down or
  * bring it back up. For example, if B gossips that C is down, A forwards the report but marks C
@@ -22,31 +22,28 @@ import type { MemberTransitions } from '../membership/member-transitions.js'
 import { isGone, isPresent, supersedes } from '../precedence.js'
 import type { MonitoredPeers } from '../probes/monitored-peers.js'
 import type { LocalHealth, IsolationGuard } from '../probes/local-health.js'
-import type { OverloadDetector } from '../probes/overload.js'
+import type { VerificationPurpose } from '../probes/pending-pings.js'
 import type { Probe, Prober } from '../probes/prober.js'
 import type { RttEstimator } from '../probes/round-trip.js'
 import type { MemberTable, MemberIndex } from '../table/members.js'
 import type { UnverifiedMembers } from '../table/unverified-members.js'
+import type { ToleratedSilence } from '../view.js'
 import type { MemberUpdate } from '../wire/member-update.js'
 import { hasCrashProof, type Accusation } from '../accusation.js'
 import type { SilenceHistory } from './silence-history.js'
 import type { Suspicions } from './suspicions.js'
+import { describeToleratedSilence, formatSeconds } from './tolerated-silence.js'
+import { computeToleratedSilence, type ToleranceSettings } from './tolerated-silence.js'
 
-interface FailureDetectorSettings extends BaselineSwitches {
+interface FailureDetectorSettings extends ToleranceSettings, BaselineSwitches {
   /** The interval between the final pings. 0 disables them. */
   readonly verifyTimeout: Millis
-  readonly probePeriod: Millis
-  /** How long to wait for an ack through a relay or over TCP. */
-  readonly indirectProbeTimeout: Millis
-  readonly phiThreshold: number
   /** Whether an overdue heartbeat alone raises a suspicion. */
   readonly phiSuspicion: boolean
   /** Whether relays send a nack if their own ping fails (Lifeguard section IV-A). */
   readonly nacks: boolean
   /** Whether a packet from a suspect can end the suspicion. */
   readonly implicitRefutation: boolean
-  /** Whether a node with degraded local health probes twice before it suspects a member. */
-  readonly secondChance: boolean
 }
 
 interface FailureDetectorDeps {
@@ -59,14 +56,10 @@ interface FailureDetectorDeps {
   readonly prober: Prober
   readonly monitoredPeers: MonitoredPeers
   readonly rtt: RttEstimator
-  readonly overload: OverloadDetector
   readonly health: LocalHealth
   readonly isolation: IsolationGuard
   readonly counters: Counters
 }
-
-/** If a suspicion times out while this node seems isolated, it is rechecked after this delay. */
-const ISOLATED_RECHECK_MS: Millis = 500
 
 export class FailureDetector {
   private readonly settings: FailureDetectorSettings
@@ -97,27 +90,25 @@ export class FailureDetector {
 
   /** Handles a probe that was acked neither directly nor through a relay. */
   handleProbeFailure(probe: Probe, now: Millis): void {
-    const { health, counters, isolation } = this.deps
+    const { counters, isolation } = this.deps
     counters.add('probes.failed')
     if (!this.members.isPresentAs(probe.index, probe.instanceId)) return
-    if (probe.connectionRefused)
-      return this.suspect(probe.index, this.computeProbePhi(probe, now), now)
-    if (isolation.isIsolatedSince(probe.startedAt, now, this.members.present)) {
-      counters.add('probes.void')
-      return health.worsen(1)
-    }
-    health.worsen(this.settings.nacks ? this.countMissedNacks(probe) : 1)
-    if (this.needsSecondProbe && !probe.isRetry)
-      return this.deps.prober.probe(probe.index, now, true)
+    if (!probe.connectionRefused) this.updateHealth(probe)
+    if (isolation.isIsolatedSince(probe.startedAt, now, this.members.present))
+      return counters.add('probes.void')
     this.suspect(probe.index, this.computeProbePhi(probe, now), now)
   }
 
   /**
-   * Whether this node's local health is degraded. If so, a member is suspected only after two
-   * consecutive failed probes.
+   * A failed probe counts against this node only if no member at all responded meanwhile. Lifeguard
+   * counts each relay that sent no nack, and so takes the loss of many members for a local fault.
    */
-  private get needsSecondProbe(): boolean {
-    return this.deps.health.score > 0 && this.settings.secondChance
+  private updateHealth(probe: Probe): void {
+    const { health, isolation } = this.deps
+    if (this.settings.lifeguardHealth)
+      health.worsen(this.settings.nacks ? this.countMissedNacks(probe) : 1)
+    else if (isolation.hasNoResponseSince(probe.startedAt, this.members.present)) health.worsen(1)
+    else health.improve()
   }
 
   /**
@@ -154,10 +145,6 @@ export class FailureDetector {
       if (!this.members.isPresent(index) || this.isSuspectedBySelf(index)) continue
       if (isolation.isIsolatedSince(since, now, this.members.present)) {
         monitoredPeers.resetSilence(index, now)
-        continue
-      }
-      if (this.needsSecondProbe || this.deps.overload.extraTime(now) > 0) {
-        this.deps.prober.probe(index, now)
         continue
       }
       counters.add('suspicions.phi')
@@ -199,38 +186,21 @@ export class FailureDetector {
     now: Millis,
   ): void {
     this.deps.silences.beginSilence(index, this.members.present, now)
-    this.suspicions.start(index, now, this.extraTolerance(index, now))
+    this.suspicions.start(index, now)
     this.suspicions.addAccuser(index, accusation)
     this.deps.transitions.markSuspect(index, incarnation, accusation, now)
     this.deps.counters.add('suspicions')
-    this.updateDeadline(index)
-  }
-
-  /** How much longer than usual a member may be silent, because it or the cluster has been slow. */
-  private extraTolerance(index: MemberIndex, now: Millis): Millis {
-    const { silences, overload } = this.deps
-    return Math.max(silences.extraTolerance(index, now), overload.extraTime(now))
+    this.suspicions.schedule(index, now)
   }
 
   /** Each additional accuser shortens the remaining timeout (Lifeguard section IV-B). */
   private confirmSuspicion(index: MemberIndex, accusers: readonly Accusation[], now: Millis): void {
     for (const accusation of accusers) {
       if (!this.suspicions.addAccuser(index, accusation)) continue
-      this.updateDeadline(index)
+      this.suspicions.schedule(index, now)
       const phi = this.suspicions.phi(index, now) ?? 0
       this.deps.transitions.addAccuser(index, accusation, 'confirm', phi, now)
     }
-  }
-
-  private updateDeadline(index: MemberIndex): void {
-    const { present } = this.members
-    this.suspicions.updateDeadline(index, present, this.deps.health.suspicionMultiplier(present))
-  }
-
-  /** Recomputes all suspicion deadlines after a change in local health or cluster size. */
-  updateDeadlines(): void {
-    const { present } = this.members
-    this.suspicions.updateDeadlines(present, this.deps.health.suspicionMultiplier(present))
   }
 
   /** Sends the final pings and handles the suspicion timeouts that are due. */
@@ -248,20 +218,16 @@ export class FailureDetector {
   }
 
   private handleSuspicionTimeout(index: MemberIndex, now: Millis): void {
-    const { isolation, suspicions, counters } = this.deps
+    const { suspicions } = this
     const { state, incarnation } = this.members.member(index)
     if (state !== 'suspect') return suspicions.end(index)
-    if (isolation.isIsolatedSince(now - this.isolationWindow(), now, this.members.present)) {
-      counters.add('verdicts.postponed')
-      return suspicions.postpone(index, now, ISOLATED_RECHECK_MS)
-    }
-    const detail = `${suspicions.describePhi(index, now)}, and two final pings went unanswered`
+    const phi = (suspicions.phi(index, now) ?? 0).toFixed(1)
+    const silence = formatSeconds(now - (suspicions.silentSince(index) ?? now))
+    const reasons = describeToleratedSilence(suspicions.tolerance(index, now))
+    const detail =
+      `phi reached ${phi} (threshold ${this.settings.phiThreshold}) after ${silence} without a ` +
+      `refutation (${reasons}), and two final pings went unanswered`
     this.markDown(index, incarnation, suspicions.accusers(index), now, detail)
-  }
-
-  /** The period within which some member would have responded unless this node is isolated. */
-  private isolationWindow(): Millis {
-    return 2 * this.settings.probePeriod * this.deps.health.multiplier
   }
 
   markDown(
@@ -275,7 +241,6 @@ export class FailureDetector {
     this.deps.prober.cancelProbe(index)
     this.deps.counters.add('verdicts.down')
     this.deps.transitions.markDown(index, incarnation, accusers, now, detail)
-    this.updateDeadlines()
   }
 
   // Direct evidence that a member is alive.
@@ -286,7 +251,7 @@ export class FailureDetector {
   handleAck(index: MemberIndex, now: Millis): void {
     this.monitoredPeers.getAccrual(index)?.resetSilence(now)
     this.suspicions.verifying.delete(index)
-    if (this.settings.implicitRefutation) this.suspicions.postpone(index, now)
+    if (this.settings.implicitRefutation) this.suspicions.restartSilence(index, now)
   }
 
   /**
@@ -378,43 +343,74 @@ export class FailureDetector {
     return this.members.state(index) === 'down'
   }
 
-  private verifyDownReport(index: MemberIndex, update: MemberUpdate, now: Millis): void {
+  /**
+   * Pings a member that is reported down. This can only end a suspicion sooner, since that runs on
+   * meanwhile. A report without accusers is no proof: it may come from the disk of a node that was
+   * partitioned before it restarted.
+   */
+  private verifyDownReport(index: MemberIndex, report: MemberUpdate, now: Millis): void {
     const { suspicions, rumors, prober, counters } = this.deps
     if (suspicions.verifying.has(index)) return
     counters.add('verdicts.heard')
-    suspicions.verifying.set(index, update)
-    rumors.spreadDownReport(index, update.accusers)
-    if (this.settings.verifyTimeout === 0) return this.acceptDownReport(index, update, now)
-    const purpose = { kind: 'verify', index, report: update } as const
-    const sent = prober.pingOnce(index, purpose, now, this.verificationTimeout(index, update, now))
-    if (!sent) suspicions.verifying.delete(index)
+    suspicions.verifying.set(index, report)
+    rumors.spreadDownReport(index, report.accusers)
+    const { verifyTimeout } = this.settings
+    if (verifyTimeout === 0) return this.acceptDownReport(index, report, now)
+    const timeout = this.isProved(index, report) ? 0 : prober.ackTimeout(index)
+    const purpose = { kind: 'verify', index, report, receivedAt: now } as const
+    this.sendVerification(purpose, now, Math.max(verifyTimeout, timeout))
+  }
+
+  private sendVerification(purpose: VerificationPurpose, now: Millis, timeout: Millis): void {
+    const isSent = this.deps.prober.pingOnce(purpose.index, purpose, now, timeout)
+    if (!isSent) this.suspicions.verifying.delete(purpose.index)
+  }
+
+  /** Whether an accuser has crash proof, or the member announced its shutdown. */
+  private isProved(index: MemberIndex, { accusers }: MemberUpdate): boolean {
+    return this.suspicions.announcedShutdown.has(index) || accusers.some(hasCrashProof)
+  }
+
+  /** Accepts a down report, or pings again if the member's silence is still plausible. */
+  handleVerificationTimeout(purpose: VerificationPurpose, now: Millis): void {
+    const { index, report, receivedAt } = purpose
+    if (this.suspicions.verifying.get(index) !== report) return
+    if (this.isProved(index, report)) return this.acceptDownReport(index, report, now)
+    const tolerated = this.toleranceAfterReport(index, report, now)
+    const deadline = (this.suspicions.silentSince(index) ?? receivedAt) + tolerated.total
+    if (now >= deadline) return this.acceptDownReport(index, report, now, tolerated)
+    this.sendVerification(purpose, now, Math.max(this.settings.verifyTimeout, deadline - now))
   }
 
   /**
-   * The timeout of the ping that verifies a down report. All members ping the accused at once, so
-   * it is allowed its usual response time or silence, unless an accuser has crash proof or the
-   * member announced its shutdown. A report without accusers is no proof: it may come from the disk
-   * of a node that was partitioned before it restarted.
+   * The reporter has already waited for confirmations, and for a refutation to spread. What only
+   * this node knows still counts, and so does its own acceptable pause.
    */
-  private verificationTimeout(index: MemberIndex, { accusers }: MemberUpdate, now: Millis): Millis {
-    const { verifyTimeout } = this.settings
-    const isProved = this.suspicions.announcedShutdown.has(index) || accusers.some(hasCrashProof)
-    if (isProved) return verifyTimeout
-    const { rtt, health } = this.deps
-    const extraTime = Math.max(rtt.timeBeyondCap(index), this.extraTolerance(index, now))
-    const responseTime = rtt.probeTimeout(index) * health.multiplier + extraTime
-    // The reporter may accept shorter pauses than this node. If no node suspects the member, the
-    // report passes on its announced shutdown or an old verdict, and is not about a pause.
+  private toleranceAfterReport(
+    index: MemberIndex,
+    { accusers }: MemberUpdate,
+    now: Millis,
+  ): ToleratedSilence {
+    const terms = { ...this.suspicions.estimate(index, now), size: 0, confirmations: 0 }
+    // If no node suspects the member, the report passes on its announced shutdown or an old
+    // verdict, and is not about a pause.
     const isAboutSilence = accusers.length > 0 || this.suspicions.has(index)
-    const pause = isAboutSilence ? this.suspicions.remainingAcceptablePause(index, now) : 0
-    return Math.max(verifyTimeout, responseTime, pause)
+    const phiAcceptablePause = isAboutSilence ? this.settings.phiAcceptablePause : 0
+    const { phiThreshold } = this.settings
+    return computeToleratedSilence({ phiThreshold, phiAcceptablePause }, terms)
   }
 
   /**
    * Marks the member down after the verification ping failed, unless the report was resolved in the
    * meantime.
+   * @param tolerated what this node waited for, if the report has no proof
    */
-  acceptDownReport(index: MemberIndex, update: MemberUpdate, now: Millis): void {
+  acceptDownReport(
+    index: MemberIndex,
+    update: MemberUpdate,
+    now: Millis,
+    tolerated?: ToleratedSilence,
+  ): void {
     if (this.suspicions.verifying.get(index) !== update) return
     this.suspicions.verifying.delete(index)
     const current = this.members.member(index)
@@ -424,9 +420,11 @@ export class FailureDetector {
       for (const accusation of update.accusers)
         transitions.logAccuser(index, accusation, 'suspect', 0, now)
     const isAnnounced = this.suspicions.announcedShutdown.has(index)
-    const detail = isAnnounced
+    const reason = isAnnounced
       ? 'it announced its shutdown'
       : transitions.describeDownReason(update.accusers)
+    const waited = tolerated && describeToleratedSilence({ ...tolerated, acceptablePause: 0 })
+    const detail = waited ? `${reason} (after ${waited})` : reason
     this.markDown(index, update.incarnation, update.accusers, now, detail)
   }
 

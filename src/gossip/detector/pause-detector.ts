@@ -103,7 +103,7 @@ export class PauseDetector {
     const { pauseThreshold, noPauseDetection } = this.settings
     if (lateness < pauseThreshold * TOLERATED_LATENESS_FRACTION || noPauseDetection) return
     this.dueAt = now
-    this.compensateForPause(lateness, now)
+    this.compensateForPause(lateness)
     antiEntropy.postponeUntil(now + OVERLOAD_BACKOFF_FACTOR * lateness)
     rounds.postponeUntil(now + OVERLOAD_BACKOFF_FACTOR * lateness)
     if (lateness < pauseThreshold) return
@@ -113,14 +113,13 @@ export class PauseDetector {
   }
 
   /** Extends all deadlines by a period in which this node could not receive messages. */
-  compensateForPause(duration: Millis, now: Millis): void {
+  compensateForPause(duration: Millis): void {
     this.deps.pendingPings.compensateForPause(duration)
     if (duration > LONG_PAUSE_MS) this.deps.pendingPings.forgetSendTimes()
     this.deps.prober.compensateForPause(duration)
     this.deps.monitoredPeers.compensateForPause(duration)
     this.deps.suspicions.compensateForPause(duration)
     this.deps.silences.compensateForPause(duration)
-    if (duration >= this.settings.pauseThreshold) this.deps.suspicions.grantGracePeriod(now)
     this.deps.isolation.compensateForPause(duration)
     this.deps.viewDebouncer.compensateForPause(duration)
     this.deps.crashDetector.compensateForPause(duration)

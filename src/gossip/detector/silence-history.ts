@@ -3,24 +3,21 @@
  * until the member proves to be alive. Suspicions and refutations are gossiped, so every node
  * learns about every member, and not only about the peers that it monitors.
  *
- * Silences are modelled as exponentially distributed, as in Cassandra: phi = silence / (mean ×
- * ln 10). The mean is taken over the last `phiWindow` heartbeat periods, of which those without a
- * suspicion count as 0.
+ * The mean silence is an input of `silence-estimate.ts`. It is taken over the last `phiWindow`
+ * heartbeat periods, of which those without a suspicion count as 0.
  *
  * A silence that many members shared, as in a partition, has a common cause. It says nothing about
  * any one of them, and is not learned.
  */
 import type { Millis } from '../../base/machine.js'
 import type { MemberLifetime } from '../../base/member-lifetime.js'
-import { LN10 } from '../probes/phi.js'
 import type { MemberIndex } from '../table/members.js'
 
 interface SilenceSettings {
-  readonly phiThreshold: number
   readonly phiWindow: number
   /** The interval between heartbeats. */
   readonly monitorPeriod: Millis
-  /** Limits the extra time, and the silences that are learned. */
+  /** Longer silences are not learned. */
   readonly slowMemberTimeout: Millis
 }
 
@@ -74,11 +71,10 @@ export class SilenceHistory {
     this.silences.set(index, silences.slice(-this.settings.phiWindow))
   }
 
-  /** How much later phi reaches the threshold because of the member's recent silences. */
-  extraTolerance(index: MemberIndex, now: Millis): Millis {
-    const { phiThreshold, phiWindow, slowMemberTimeout } = this.settings
+  /** The member's recent silences, averaged over all heartbeat periods of the window. */
+  meanSilence(index: MemberIndex, now: Millis): Millis {
     const total = this.listRecent(index, now).reduce((sum, { duration }) => sum + duration, 0)
-    return Math.min(slowMemberTimeout, phiThreshold * LN10 * (total / phiWindow))
+    return total / this.settings.phiWindow
   }
 
   /** Drops the history of a member that left or was banned. */

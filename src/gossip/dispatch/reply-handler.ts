@@ -8,7 +8,7 @@ import type { Counters } from '../counters.js'
 import type { CrashDetector } from '../detector/crash-detector.js'
 import type { FailureDetector } from '../detector/failure-detector.js'
 import type { AntiEntropy, MessageOrigin } from '../dissemination/anti-entropy.js'
-import type { HostId, InstanceId } from '../identity.js'
+import type { HostId } from '../identity.js'
 import type { InitialSync } from '../membership/initial-sync.js'
 import type { Admission } from '../membership/admission.js'
 import type { Discovery } from '../membership/discovery.js'
@@ -60,7 +60,7 @@ export class ReplyHandler {
   /** Handles a direct ack, for a probe or for a single ping. */
   handleAck(seq: number, message: Message, { index, via, to }: MessageOrigin, now: Millis): void {
     const { prober, detector, pendingPings, counters, isolation, rtt, seeds } = this.deps
-    if (via === 'datagram') this.recordDelay(seq, message.sender, now)
+    if (via === 'datagram' && index !== NO_MEMBER) this.recordDelay(seq, index, now)
     const result = prober.handleAck(seq, { index, instanceId: message.sender }, via, now)
     if (result === 'acked') return detector.handleAck(index, now)
     if (result === 'wrong-instance') return
@@ -78,9 +78,9 @@ export class ReplyHandler {
     if (seeds.isUnjoined(to)) this.handleSeedAck(to, index, message, now)
   }
 
-  private recordDelay(seq: number, sender: InstanceId, now: Millis): void {
+  private recordDelay(seq: number, index: MemberIndex, now: Millis): void {
     const sentAt = this.deps.pendingPings.findSendTime(seq)
-    if (sentAt !== undefined) this.deps.overload.recordAck(sender, now - sentAt, now)
+    if (sentAt !== undefined) this.deps.overload.recordAck(index, now - sentAt, now)
   }
 
   /** Handles an ack that a relay forwards, for a probe or for a single ping. */
@@ -153,7 +153,7 @@ export class ReplyHandler {
       case 'running':
         return
       case 'verify':
-        return detector.acceptDownReport(purpose.index, purpose.report, now)
+        return detector.handleVerificationTimeout(purpose, now)
       case 'unverified-member':
         return discovery.handleTimeout(purpose.identity, sentAt, now)
       case 'seed':

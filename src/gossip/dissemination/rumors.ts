@@ -252,6 +252,9 @@ const MAX_URGENT_ROUNDS_PER_SECOND = 5
  */
 const MAX_POSTPONEMENT_MS: Millis = 2000
 
+/** In an overload, the interval of rounds grows by this multiple of the acks' lateness. */
+const OVERLOAD_FACTOR = 3
+
 /** How long a baseline keeps gossiping to a down member, as memberlist does. */
 const GOSSIP_TO_THE_DEAD_MS: Millis = 30_000
 
@@ -354,7 +357,7 @@ export class GossipRounds {
     const { gossipPeriod } = this.settings
     const gap = urgent
       ? Math.min(URGENT_ROUND_INTERVAL_MS, gossipPeriod)
-      : gossipPeriod + Math.min(MAX_POSTPONEMENT_MS, this.overload.extraTime(now))
+      : gossipPeriod + Math.min(MAX_POSTPONEMENT_MS, OVERLOAD_FACTOR * this.overload.extraTime(now))
     const ticks = this.settings.fixedRounds
       ? Math.max(1, Math.ceil((now - this.lastRoundAt) / gap))
       : 1

@@ -33,7 +33,6 @@ interface LivenessTracker {
   suspectFromTable(index: MemberIndex, incarnation: Incarnation, now: Millis): void
   forgetInstance(index: MemberIndex): void
   forgetMember(index: MemberIndex): void
-  updateDeadlines(): void
 }
 
 interface AdmissionDeps {
@@ -244,7 +243,6 @@ export class Admission {
     const isNewer = introduction.identity.generation > this.members.identity(SELF).generation
     if ((isNew || isNewer) && isLarge && !this.settings.noFeedback)
       this.deps.rumors.piggybackOnly(index)
-    this.deps.detector.updateDeadlines()
   }
 
   /**

@@ -8,13 +8,12 @@ import type { Outbox } from '../outbox.js'
 interface HealthSettings {
   /** The maximum score. 0 disables local health awareness. */
   readonly maxHealthScore: number
-  /** The fraction by which each point of the score extends a suspicion timeout. */
-  readonly suspicionHealthFactor: number
 }
 
 /**
- * The local health score (Lifeguard, section IV-A). Missed nacks, having to refute a suspicion,
- * isolation and pauses raise it; acked probes lower it. A higher score lengthens timeouts.
+ * The local health score (Lifeguard, section IV-A). Having to refute a suspicion, pauses, and probes
+ * to which no member responds raise it; other probes lower it. A higher score slows probing, and is
+ * an input of `../detector/silence-estimate.ts`.
  */
 export class LocalHealth {
   private readonly settings: HealthSettings
@@ -35,7 +34,6 @@ export class LocalHealth {
     this.setScore(this.current + amount)
   }
 
-  /** Called when a probe is acked. */
   improve(): void {
     this.setScore(this.current - 1)
   }
@@ -44,18 +42,9 @@ export class LocalHealth {
     this.setScore(0)
   }
 
-  /** The multiplier for probe timeouts and the probe interval. */
+  /** By how much this node slows its probes, and its retries of other requests. */
   get multiplier(): number {
     return 1 + this.current
-  }
-
-  /**
-   * The multiplier for suspicion timeouts. It is 1 in clusters of up to four members, in which one
-   * dead member is half of the available relays and its missing nacks raise the score of a healthy
-   * node.
-   */
-  suspicionMultiplier(present: number): number {
-    return present <= 4 ? 1 : 1 + this.settings.suspicionHealthFactor * this.current
   }
 
   private setScore(to: number): void {
@@ -94,16 +83,17 @@ export class IsolationGuard {
 
   // ANCHOR: explains
   /**
-   * Whether isolation explains the failure of a probe that started at `since`.
+   * Whether no member has responded since a probe started.
    * @param present the number of present members. With only two, no third node could have
-   *   responded, so the guard is disabled.
+   *   responded, so the silence says nothing about this node.
    */
+  hasNoResponseSince(since: Millis, present: number): boolean {
+    return present > 2 && this.lastConnectivityAt < since
+  }
+
+  /** Whether isolation explains the failure of a probe that started at `since`. */
   isIsolatedSince(since: Millis, now: Millis, present: number): boolean {
-    return (
-      present > 2 &&
-      this.lastConnectivityAt < since &&
-      now - this.lastConnectivityAt <= this.timeout
-    )
+    return this.hasNoResponseSince(since, present) && !this.hasTimedOut(now)
   }
   // ANCHOR_END: explains
 

@@ -1,64 +1,88 @@
 /**
- * Detects that the cluster is overloaded, from the delays of acks. Local health covers a node that is
- * slow itself. But the nodes that still have time can keep the slow ones saturated with their gossip
- * rounds and indirect probes, and then suspect them, which causes more of both.
+ * Detects that the cluster is overloaded: the round trips of several members have risen above their
+ * own long-term level. Local health covers a node that is slow itself. But the nodes that still have
+ * time can keep the slow ones saturated with gossip, and then suspect them, which causes more of it.
  *
- * One slow member is no overload: `round-trip.ts` gives it more time, and the others are unaffected.
+ * A distant or permanently slow member is no sign of overload, because its level is high too.
  */
 import { BoundedMap } from '../../base/bounded-map.js'
 import type { Millis } from '../../base/machine.js'
-import type { InstanceId } from '../identity.js'
+import { exp } from '../../base/math.js'
+import type { MemberIndex, MemberTable } from '../table/members.js'
 
 interface OverloadSettings {
-  /** An ack that takes longer is slow. */
+  /** An ack is late if it exceeds the member's level by more than this. */
   readonly initialProbeTimeout: Millis
   /** Limits the extra time. */
   readonly slowMemberTimeout: Millis
 }
 
-interface SlowAck {
-  /** By how much the ack was slow. */
-  readonly excess: Millis
+/** The long-term level of a round trip. */
+interface Level {
+  readonly roundTrip: Millis
+  readonly updatedAt: Millis
+}
+
+interface LateAck {
+  readonly lateness: Millis
   readonly receivedAt: Millis
 }
 
-/** A slow ack counts for this long, which is two heartbeats by default. */
+/** A late ack counts for this long, which is two heartbeats by default. */
 const WINDOW_MS: Millis = 6000
-const MAX_TRACKED_MEMBERS = 16
-/** A rumor passes through about this many queues on its way to a member. */
-const EXCESS_FACTOR = 3
-const MAX_EXTRA_TIME_MS: Millis = 4000
+/** The time constant with which a level follows longer round trips. */
+const LEVEL_RISE_MS: Millis = 30_000
+/** This many members must be late, or both others in a cluster of three. */
+const MIN_LATE_MEMBERS = 3
+const MAX_LATE_ACKS = 16
+const MAX_DATACENTERS = 64
 
 export class OverloadDetector {
   private readonly settings: OverloadSettings
-  /** The members whose latest ack was slow. */
-  private readonly slowAcks = new BoundedMap<InstanceId, SlowAck>(MAX_TRACKED_MEMBERS)
+  private readonly members: MemberTable
+  /** Survives a member's restart, which is when it is most likely to be overloaded. */
+  private readonly levels: Map<MemberIndex, Level>
+  /** Stands in for the level of a member that has not been measured yet. */
+  private readonly datacenterLevels = new BoundedMap<string, Level>(MAX_DATACENTERS)
+  /** The members whose latest ack was late. */
+  private readonly lateAcks = new BoundedMap<MemberIndex, LateAck>(MAX_LATE_ACKS)
 
-  constructor(settings: OverloadSettings) {
+  constructor(settings: OverloadSettings, members: MemberTable) {
     this.settings = settings
+    this.members = members
+    this.levels = members.untilIndexFreed.createMap()
   }
 
-  recordAck(sender: InstanceId, delay: Millis, now: Millis): void {
-    const excess = delay - this.settings.initialProbeTimeout
-    this.slowAcks.delete(sender)
-    if (excess > 0) this.slowAcks.set(sender, { excess, receivedAt: now })
+  recordAck(index: MemberIndex, roundTrip: Millis, now: Millis): void {
+    const { dc } = this.members.identity(index)
+    const datacenterLevel = this.datacenterLevels.get(dc)
+    const level = this.levels.get(index) ?? datacenterLevel
+    this.datacenterLevels.set(dc, updateLevel(datacenterLevel, roundTrip, now))
+    this.levels.set(index, updateLevel(level, roundTrip, now))
+    const rise = roundTrip - (level?.roundTrip ?? roundTrip)
+    const lateness = rise - this.settings.initialProbeTimeout
+    this.lateAcks.delete(index)
+    if (lateness > 0) this.lateAcks.set(index, { lateness, receivedAt: now })
   }
 
-  /**
-   * The time to add to the interval of gossip rounds, and to each wait for a member. It is 0 unless
-   * two members have recently been slow, and follows the faster of the two slowest.
-   */
+  /** By how much the latest acks of several members were late, or 0 if there is no overload. */
   extraTime(now: Millis): Millis {
-    let highest = 0
-    let secondHighest = 0
-    for (const [sender, { excess, receivedAt }] of this.slowAcks) {
-      if (now - receivedAt > WINDOW_MS) this.slowAcks.delete(sender)
-      else {
-        secondHighest = Math.max(secondHighest, Math.min(highest, excess))
-        highest = Math.max(highest, excess)
-      }
-    }
-    const limit = Math.min(MAX_EXTRA_TIME_MS, this.settings.slowMemberTimeout)
-    return Math.min(limit, EXCESS_FACTOR * secondHighest)
+    const needed = Math.min(MIN_LATE_MEMBERS, Math.max(2, this.members.presentOthers))
+    if (this.lateAcks.size < needed) return 0
+    const latenesses = [...this.lateAcks.values()]
+      .filter(({ receivedAt }) => now - receivedAt <= WINDOW_MS)
+      .map(({ lateness }) => lateness)
+      .sort((a, b) => b - a)
+    return Math.min(this.settings.slowMemberTimeout, latenesses[needed - 1] ?? 0)
   }
+}
+
+/**
+ * A level falls at once and rises slowly. Queues make round trips vary, so some stay short and keep
+ * the level low for as long as an overload lasts. A longer link makes all of them longer.
+ */
+function updateLevel(level: Level | undefined, roundTrip: Millis, now: Millis): Level {
+  if (level === undefined || roundTrip <= level.roundTrip) return { roundTrip, updatedAt: now }
+  const remaining = (roundTrip - level.roundTrip) * exp((level.updatedAt - now) / LEVEL_RISE_MS)
+  return { roundTrip: roundTrip - remaining, updatedAt: now }
 }

@@ -30,7 +30,12 @@ export type PingPurpose =
   /** A ping over TCP, to open or refresh a liveness connection or to test a new connection. */
   | { readonly kind: 'tcp'; readonly index: MemberIndex }
   /** Verifies another node's down report before accepting it. */
-  | { readonly kind: 'verify'; readonly index: MemberIndex; readonly report: MemberUpdate }
+  | {
+      readonly kind: 'verify'
+      readonly index: MemberIndex
+      readonly report: MemberUpdate
+      readonly receivedAt: Millis
+    }
   /** Verifies a node that is alive only according to gossip, before admitting or reviving it. */
   | {
       readonly kind: 'unverified-member'
@@ -49,6 +54,8 @@ export type PingPurpose =
       readonly originSeq: number
       readonly target: InstanceId
     }
+
+export type VerificationPurpose = Extract<PingPurpose, { readonly kind: 'verify' }>
 
 /** The purposes for which a single ping may go through a relay. */
 export type RelayedPingPurpose = Extract<PingPurpose, { readonly identity: Identity }>

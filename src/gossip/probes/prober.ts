@@ -21,7 +21,6 @@ import type { BrokenLinks } from './broken-links.js'
 import type { PendingPings, PingPurpose, RelayedPingPurpose } from './pending-pings.js'
 import type { MonitoredPeers } from './monitored-peers.js'
 import type { LocalHealth, IsolationGuard } from './local-health.js'
-import type { OverloadDetector } from './overload.js'
 import type { ProbeOrder } from './probe-order.js'
 import type { RttEstimator } from './round-trip.js'
 
@@ -56,16 +55,9 @@ export interface Probe {
   readonly instanceId: InstanceId
   /** Whether the ack counts as a heartbeat of a monitored peer. */
   readonly isHeartbeat: boolean
-  /**
-   * Whether this is the second consecutive probe, which a node with degraded local health sends
-   * before suspecting.
-   */
-  readonly isRetry: boolean
   readonly startedAt: Millis
   stage: 'direct' | 'indirect'
   deadline: Millis
-  /** The part of the wait for a direct ack that is due to an overload. */
-  extraTime: Millis
   /** Relays that have not responded yet; bounded by `indirectProbes`. */
   pendingRelays: readonly MemberIndex[]
   /**
@@ -100,7 +92,6 @@ interface ProberDeps {
   readonly health: LocalHealth
   readonly isolation: IsolationGuard
   readonly rtt: RttEstimator
-  readonly overload: OverloadDetector
   readonly probeOrder: ProbeOrder
   readonly monitoredPeers: MonitoredPeers
   readonly brokenLinks: BrokenLinks
@@ -116,7 +107,6 @@ export class Prober {
   private readonly health: LocalHealth
   private readonly isolation: IsolationGuard
   private readonly rtt: RttEstimator
-  private readonly overload: OverloadDetector
   private readonly probeOrder: ProbeOrder
   private readonly monitoredPeers: MonitoredPeers
   private readonly brokenLinks: BrokenLinks
@@ -127,6 +117,8 @@ export class Prober {
    */
   private probes: Probe[] = []
   private nextPeriodAt: Millis
+  /** The member that last responded as quickly as a relay must. */
+  private lastResponder: InstanceId = NO_INSTANCE
 
   constructor(settings: ProbeSettings, deps: ProberDeps, random: Random, now: Millis) {
     this.settings = settings
@@ -136,7 +128,6 @@ export class Prober {
     this.health = deps.health
     this.isolation = deps.isolation
     this.rtt = deps.rtt
-    this.overload = deps.overload
     this.probeOrder = deps.probeOrder
     this.monitoredPeers = deps.monitoredPeers
     this.brokenLinks = deps.brokenLinks
@@ -174,30 +165,27 @@ export class Prober {
   // ANCHOR_END: wake
 
   /** Probes a member now, unless a probe of it is already in flight. */
-  probe(index: MemberIndex, now: Millis, isRetry = false): void {
-    this.startProbe(index, now, false, isRetry)
+  probe(index: MemberIndex, now: Millis): void {
+    this.startProbe(index, now, false)
   }
 
   /**
    * Tombstoned members are never probed, although they stay monitored briefly. A probe could
    * outlive the tombstone, and its index could by then belong to another member.
    */
-  private startProbe(index: MemberIndex, now: Millis, isHeartbeat: boolean, isRetry = false): void {
+  private startProbe(index: MemberIndex, now: Millis, isHeartbeat: boolean): void {
     if (index === SELF || isGone(this.members.state(index)) || this.isProbing(index)) return
     const seq = this.pendingPings.nextSeq(now)
     const instanceId = this.members.instanceId(index)
-    const timeout = this.rtt.probeTimeout(index) * this.health.multiplier
-    const extraTime = this.overload.extraTime(now)
+    const timeout = this.rtt.probeTimeout(index) * this.timeoutMultiplier
     this.probes.push({
       seq,
       index,
       instanceId,
       isHeartbeat,
-      isRetry,
       startedAt: now,
       stage: 'direct',
-      deadline: now + timeout + extraTime,
-      extraTime,
+      deadline: now + timeout,
       pendingRelays: NO_RELAYS,
       connectionRefused: false,
     })
@@ -212,10 +200,9 @@ export class Prober {
   private sendPingReq(probe: Probe, now: Millis): void {
     const { seq, index, instanceId: target } = probe
     const { address } = this.members.identity(index)
-    const timeout = this.settings.indirectProbeTimeout * this.health.multiplier
+    const timeout = this.settings.indirectProbeTimeout * this.timeoutMultiplier
     const relays = this.pickRelays(index, target)
     probe.stage = 'indirect'
-    probe.extraTime = 0
     probe.deadline = now + timeout + this.rtt.timeBeyondCap(index)
     probe.pendingRelays = relays
     if (this.settings.tcpPing)
@@ -234,14 +221,18 @@ export class Prober {
   }
 
   /**
-   * Picks random relays, but keeps the one that last reached the target. In a partial partition few
-   * members may reach it, and a purely random choice would often raise a false suspicion.
+   * Picks random relays, but includes one that is known to work: the one that last reached the
+   * target, or else the member that last responded. In a partial partition, few members may reach
+   * the target. After a mass failure few are alive, and their nacks show that this node is not isolated.
    */
   private pickRelays(index: MemberIndex, target: InstanceId): readonly MemberIndex[] {
-    const relays = pickRandomMembers(this.members, this.random, this.settings.indirectProbes, index)
+    const { members, settings } = this
+    const relays = pickRandomMembers(members, this.random, settings.indirectProbes, index)
     const lastRelay = this.brokenLinks.getLastRelay(target)
-    if (lastRelay === NO_MEMBER || relays.includes(lastRelay)) return relays
-    return [lastRelay, ...relays].slice(0, this.settings.indirectProbes)
+    const known = lastRelay === NO_MEMBER ? members.indexOfInstance(this.lastResponder) : lastRelay
+    const isUsable = known !== NO_MEMBER && known !== index && members.isPresent(known)
+    if (!isUsable || relays.includes(known) || settings.noLinkTracking) return relays
+    return [known, ...relays].slice(0, settings.indirectProbes)
   }
 
   /** Handles an ack, received directly or through a relay. */
@@ -257,6 +248,8 @@ export class Prober {
     if (probe.instanceId !== instanceId || index === NO_MEMBER) return 'wrong-instance'
     this.health.improve()
     if (via === 'datagram') this.rtt.recordAck(index, probe.startedAt, now)
+    const nackSlack = this.settings.indirectProbeTimeout * (1 - NACK_TIMEOUT_FRACTION)
+    if (now - probe.startedAt < nackSlack) this.lastResponder = instanceId
     if (probe.isHeartbeat) this.monitoredPeers.recordHeartbeat(index, now)
     return 'acked'
   }
@@ -270,20 +263,17 @@ export class Prober {
     if (probe?.pendingRelays.includes(relay) !== true) return NO_MEMBER
     probe.pendingRelays = probe.pendingRelays.filter((other) => other !== relay)
     this.isolation.recordConnectivity(now)
+    this.lastResponder = this.members.instanceId(relay)
     return probe.index
   }
 
   /**
    * Records that an address refused a connection. Probes to it continue, because relays may still
-   * reach the member. They get no extra time, because an overloaded process refuses no connection.
+   * reach the member.
    */
   handleConnectionRefused(address: Address): void {
-    for (const probe of this.probes) {
-      if (this.members.identity(probe.index).address !== address) continue
-      probe.connectionRefused = true
-      probe.deadline -= probe.extraTime
-      probe.extraTime = 0
-    }
+    for (const probe of this.probes)
+      if (this.members.identity(probe.index).address === address) probe.connectionRefused = true
   }
 
   /** Returns the member that a probe in flight is for, or `NO_MEMBER`. */
@@ -445,6 +435,11 @@ export class Prober {
 
   // Scheduling.
 
+  /** The delay at which a member's ack is overdue. */
+  ackTimeout(index: MemberIndex): Millis {
+    return this.rtt.probeTimeout(index) + this.rtt.timeBeyondCap(index)
+  }
+
   /** How long a reply may take. It is longer while this node or the member is slow. */
   responseTime(index: MemberIndex): Millis {
     return this.rtt.probeTimeout(index) * this.health.multiplier + this.rtt.timeBeyondCap(index)
@@ -473,9 +468,14 @@ export class Prober {
    */
   private periodMultiplier(now: Millis): number {
     const { multiplier } = this.health
-    return this.isolation.hasTimedOut(now) && !this.settings.uncappedSlowdown
+    return this.isolation.hasTimedOut(now) && !this.settings.lifeguardHealth
       ? Math.min(MAX_ISOLATED_SLOWDOWN, multiplier)
       : multiplier
+  }
+
+  /** Only a baseline lengthens its probes. Otherwise local health lengthens the tolerated silence. */
+  private get timeoutMultiplier(): number {
+    return this.settings.lifeguardHealth ? this.health.multiplier : 1
   }
 
   private findProbePosition(seq: number): number {

@@ -46,27 +46,26 @@ export class RttEstimator {
   private readonly deviations: number
   /** In order of first measurement; bounded by `MAX_TRACKED_MEMBERS`. */
   private readonly estimates: Map<MemberIndex, RttEstimate>
-  /** Recovery times of members that have not been measured since; bounded by the members. */
-  private readonly recoveredAt: Map<MemberIndex, Millis>
+  /** When each member was last measured or came back up; bounded by the members. */
+  private readonly measuredAt: Map<MemberIndex, Millis>
   private pooledMean = 0
   private pooledDeviation = 0
 
   /** @param untilRestart a restarted member may run on another host, so it is measured again */
   constructor(settings: RoundTripSettings, untilRestart: MemberLifetime<MemberIndex>) {
     this.estimates = untilRestart.createMap()
-    this.recoveredAt = untilRestart.createMap()
+    this.measuredAt = untilRestart.createMap()
     this.settings = settings
     this.deviations = deviationsForPhi(settings.phiThreshold)
   }
 
   /**
-   * Adds a sample from an acked ping. Pings sent before the member came back up are ignored,
-   * because they measure its downtime.
+   * Adds a sample from an acked ping. Pings sent before the last sample, or before the member came
+   * back up, are ignored: all pings that waited for the end of one stall measure that same stall.
    */
   recordAck(index: MemberIndex, sentAt: Millis, now: Millis): void {
-    const recoveredAt = this.recoveredAt.get(index)
-    if (recoveredAt !== undefined && sentAt < recoveredAt) return
-    this.recoveredAt.delete(index)
+    if (sentAt < (this.measuredAt.get(index) ?? -Infinity)) return
+    this.measuredAt.set(index, now)
     const maxSample =
       OUTLIER_FACTOR * Math.max(this.settings.maxProbeTimeout, this.overdueDelay(index))
     this.addSample(index, Math.min(now - sentAt, maxSample))
@@ -86,7 +85,7 @@ export class RttEstimator {
   /** Resets the estimate of a member that was down and is up again. */
   handleRecovery(index: MemberIndex, now: Millis): void {
     this.estimates.delete(index)
-    this.recoveredAt.set(index, now)
+    this.measuredAt.set(index, now)
   }
 
   /** The smoothed round-trip time, or null if none has been measured. */
