@@ -124,6 +124,11 @@ export class RumorQueue {
     if (this.byMember.get(index)?.content === RUMOR_CONTENT.introduction) this.passive.add(index)
   }
 
+  /** Undoes `piggybackOnly`. */
+  includeInRounds(index: MemberIndex): void {
+    this.passive.delete(index)
+  }
+
   /**
    * Counts an introduction received from other nodes as if this node had sent it (feedback; Demers
    * et al., 1987). Otherwise, when a whole cluster starts at once, every node would gossip about

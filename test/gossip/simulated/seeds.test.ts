@@ -3,6 +3,7 @@
  * each other.
  */
 import { describe, expect, test } from '@jest/globals'
+import { injectFault } from '../../../simulations/fault.js'
 import { World } from '../../../simulations/world.js'
 import { seeds } from '../../harness/soak.js'
 import {
@@ -134,3 +135,20 @@ test('with a full member table, a responding seed is shown as refused, and membe
     { event: { member: { name: 'full' }, membersMax: 1, by: seed.address } },
   ])
 })
+
+test.each([8, 40])(
+  'a node joins %i members although its only seed dies just after admitting it (seed 1)',
+  (size) => {
+    const world = new World({ seed: 1 })
+    const hosts = Array.from({ length: size }, (_, index) => world.add(`n${index + 1}`))
+    world.settle(hosts)
+    world.run(12_000)
+    const seed = nth(hosts, 0)
+    const joiner = world.add('joiner')
+    world.start(joiner, [seed.address])
+    world.until(() => seed.node?.isPresent(joiner.hostId) === true, 1000, 0.1)
+    injectFault(world, { kind: 'outage', nodes: [seed.name] })
+    const hasJoined = () => (joiner.node?.table.present ?? 0) >= size
+    expect(world.until(hasJoined, 30_000, 250)).toBeDefined()
+  },
+)
