@@ -5,6 +5,7 @@
 import { describe, expect, test } from '@jest/globals'
 import type { Effect, Millis } from '../../src/base/machine.js'
 import { Random } from '../../src/base/random.js'
+import type { BaselineSwitches } from '../../src/gossip/baseline.js'
 import type { GossipEvent } from '../../src/gossip/event.js'
 import { SELF, type MemberIndex } from '../../src/gossip/table/members.js'
 import { Gossip } from '../../src/gossip/gossip.js'
@@ -27,11 +28,12 @@ function createProber(
   pendingRelays: MemberIndex[] = [],
   overrides: Partial<Probe> = {},
   settingOverrides: Partial<ProtocolSettings> = {},
+  baseline: BaselineSwitches = {},
 ): { gossip: Gossip; probe: Probe } {
   const self = createTestIdentity(0)
   const settings = createGossipSettings('lan', settingOverrides)
   const options = { ...self, settings, cluster: 'test', restored: null, wall: 1_000_000 }
-  const gossip = new Gossip({ ...options, random: Random.from(1) }, 0)
+  const gossip = new Gossip({ ...options, baseline, random: Random.from(1) }, 0)
   for (let i = 1; i < 8; i++) gossip.transitions.admit(createTestIdentity(i), 0, 0)
   gossip.isolation.recordConnectivity(600)
   const { tag } = createTestIdentity(TARGET)
@@ -40,13 +42,11 @@ function createProber(
     index: TARGET,
     instanceId: tag,
     isHeartbeat: false,
-    isRetry: false,
     startedAt: 500,
   }
   const outcome = {
     stage: 'indirect',
     deadline: 1000,
-    extraTime: 0,
     pendingRelays,
     connectionRefused: false,
   } as const
@@ -58,33 +58,42 @@ function getTargetState({ members }: Gossip): string {
 }
 
 describe('a failed probe', () => {
-  test('worsens local health by one for each relay that sent no nack', () => {
+  test('suspects the target at once, and improves local health, if any member responded meanwhile', () => {
     const { gossip, probe } = createProber([2, 3])
+    gossip.health.worsen(3)
     gossip.detector.handleProbeFailure(probe, 1000)
-    expect(gossip.health.score).toBe(2)
+    expect([gossip.health.score, getTargetState(gossip)]).toEqual([2, 'suspect'])
   })
 
-  test('does not count relays that have since gone down or left', () => {
-    const { gossip, probe } = createProber([2, 3])
-    gossip.members.set(2, 'down', 0, 900)
-    gossip.members.set(3, 'left', 0, 900)
-    gossip.detector.handleProbeFailure(probe, 1000)
-    expect([gossip.health.score, getTargetState(gossip)]).toEqual([0, 'suspect'])
+  test('to which no member responded worsens local health, and suspects only after isolationTimeout', () => {
+    const { gossip, probe } = createProber([2, 3], { startedAt: 700 })
+    gossip.detector.handleProbeFailure(probe, 6600)
+    expect([gossip.health.score, getTargetState(gossip)]).toEqual([1, 'alive'])
+    gossip.detector.handleProbeFailure(probe, 6601)
+    expect([gossip.health.score, getTargetState(gossip)]).toEqual([2, 'suspect'])
   })
 
-  test('with a refused connection suspects the target at once, even with degraded local health', () => {
+  test('with a refused connection suspects the target, and leaves local health unchanged', () => {
     const { gossip, probe } = createProber([2, 3], { connectionRefused: true })
     gossip.health.worsen(3)
     gossip.detector.handleProbeFailure(probe, 1000)
     expect([gossip.health.score, getTargetState(gossip)]).toEqual([3, 'suspect'])
   })
+})
 
-  test('needs a second failure before suspicion if local health is degraded', () => {
-    const { gossip, probe } = createProber([2])
+describe('a failed probe of the Lifeguard baseline', () => {
+  test('worsens local health by one for each relay that sent no nack', () => {
+    const { gossip, probe } = createProber([2, 3], {}, {}, { lifeguardHealth: true })
     gossip.detector.handleProbeFailure(probe, 1000)
-    expect([gossip.prober.size, getTargetState(gossip)]).toEqual([1, 'alive'])
-    gossip.detector.handleProbeFailure({ ...probe, isRetry: true }, 2000)
-    expect(getTargetState(gossip)).toBe('suspect')
+    expect(gossip.health.score).toBe(2)
+  })
+
+  test('does not count relays that have since gone down or left', () => {
+    const { gossip, probe } = createProber([2, 3], {}, {}, { lifeguardHealth: true })
+    gossip.members.set(2, 'down', 0, 900)
+    gossip.members.set(3, 'left', 0, 900)
+    gossip.detector.handleProbeFailure(probe, 1000)
+    expect([gossip.health.score, getTargetState(gossip)]).toEqual([0, 'suspect'])
   })
 })
 

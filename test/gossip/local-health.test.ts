@@ -1,6 +1,6 @@
 /**
- * Tests the local health score (Lifeguard, section IV-A): its bounds, its events and its timeout
- * multipliers.
+ * Tests the local health score (Lifeguard, section IV-A): its bounds, its events and its
+ * multiplier.
  */
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
@@ -34,22 +34,16 @@ describe('the local health score', () => {
   test('is disabled by a maximum of 0', () => {
     const health = new LocalHealth(createProtocolSettings({ maxHealthScore: 0 }), new Outbox())
     health.worsen(5)
-    expect([health.score, health.multiplier, health.suspicionMultiplier(30)]).toEqual([0, 1, 1])
+    expect([health.score, health.multiplier]).toEqual([0, 1])
   })
 })
 
 test.each([
-  { score: 0, probeMultiplier: 1, suspicionMultiplier: 1 },
-  { score: 1, probeMultiplier: 2, suspicionMultiplier: 1.25 },
-  { score: 4, probeMultiplier: 5, suspicionMultiplier: 2 },
-  { score: 8, probeMultiplier: 9, suspicionMultiplier: 3 },
-])(
-  'a score of $score multiplies probe timeouts by $probeMultiplier and suspicion timeouts by $suspicionMultiplier',
-  ({ score, probeMultiplier, suspicionMultiplier }) => {
-    const health = new LocalHealth(createProtocolSettings(), new Outbox())
-    health.worsen(score)
-    expect(health.multiplier).toBe(probeMultiplier)
-    expect(health.suspicionMultiplier(5)).toBe(suspicionMultiplier)
-    for (const present of [1, 2, 3, 4]) expect(health.suspicionMultiplier(present)).toBe(1)
-  },
-)
+  { score: 0, multiplier: 1 },
+  { score: 1, multiplier: 2 },
+  { score: 8, multiplier: 9 },
+])('a local health score of $score slows probing $multiplier times', ({ score, multiplier }) => {
+  const health = new LocalHealth(createProtocolSettings(), new Outbox())
+  health.worsen(score)
+  expect(health.multiplier).toBe(multiplier)
+})

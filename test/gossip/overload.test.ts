@@ -2,45 +2,100 @@
 import { expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { OverloadDetector } from '../../src/gossip/probes/overload.js'
+import { MemberTable } from '../../src/gossip/table/members.js'
+import { createTestIdentity } from './fixture.js'
 
 const settings = { initialProbeTimeout: 200, slowMemberTimeout: 20_000 }
 
-/** Records one ack from each of several members at time 0. */
-function createDetector(delays: readonly number[], overrides = {}): OverloadDetector {
-  const detector = new OverloadDetector({ ...settings, ...overrides })
-  delays.forEach((delay, member) => detector.recordAck(member, delay, 0))
+/** The members with odd indexes are in one datacenter, and those with even ones in another. */
+function createDetector(size = 12, overrides = {}): OverloadDetector {
+  const members = new MemberTable()
+  for (let i = 0; i < size; i++) {
+    const identity = createTestIdentity(i, { dc: `dc${i % 2}` })
+    members.add({ identity, state: 'alive', incarnation: 0 }, 0)
+  }
+  return new OverloadDetector({ ...settings, ...overrides }, members)
+}
+
+/** Records an instant ack, and then one with the given round trip, from members 1, 2 and so on. */
+function recordRise(detector: OverloadDetector, roundTrips: readonly number[]): OverloadDetector {
+  roundTrips.forEach((_, i) => detector.recordAck(i + 1, 0, 0))
+  roundTrips.forEach((roundTrip, i) => detector.recordAck(i + 1, roundTrip, 0))
   return detector
 }
 
-test('one slow member among prompt ones never counts as an overload', () => {
-  const ack = fc.record({ member: fc.nat(40), delay: fc.nat(60_000) })
+const anyAcks = fc.array(
+  fc.record({ member: fc.integer({ min: 1, max: 11 }), delay: fc.nat(60_000) }),
+  { size: 'medium' },
+)
+
+test('two slow members among prompt ones never count as an overload', () => {
   fc.assert(
-    fc.property(fc.array(ack), (acks) => {
-      const detector = createDetector([])
+    fc.property(anyAcks, (acks) => {
+      const detector = createDetector()
       acks.forEach(({ member, delay }, now) => {
-        detector.recordAck(member, member === 0 ? delay : delay % 201, now)
-        expect(detector.extraTime(now)).toBe(0)
+        detector.recordAck(member, member <= 2 ? delay : delay % 201, 100 * now)
+        expect(detector.extraTime(100 * now)).toBe(0)
+      })
+    }),
+  )
+})
+
+test('no distance between two datacenters counts as an overload', () => {
+  fc.assert(
+    fc.property(anyAcks, fc.nat(5000), (acks, distance) => {
+      const detector = createDetector()
+      acks.forEach(({ member, delay }, now) => {
+        detector.recordAck(member, (member % 2) * distance + (delay % 200), 100 * now)
+        expect(detector.extraTime(100 * now)).toBe(0)
       })
     }),
   )
 })
 
 test.each([
-  { delays: [900, 1, 700, 300], extraTime: 1500 },
-  { delays: [700, 900], extraTime: 1500 },
-  { delays: [9000, 9000], extraTime: 4000 },
-])('acks after $delays ms give $extraTime ms of extra time', ({ delays, extraTime }) => {
-  expect(createDetector(delays).extraTime(0)).toBe(extraTime)
+  { size: 12, roundTrips: [900, 1, 700, 300], extraTime: 100 },
+  { size: 12, roundTrips: [9000, 700, 900], extraTime: 500 },
+  { size: 12, roundTrips: [700, 900], extraTime: 0 },
+  { size: 3, roundTrips: [700, 900], extraTime: 500 },
+  { size: 2, roundTrips: [700], extraTime: 0 },
+])(
+  'among $size members, a rise to $roundTrips ms is an overload of $extraTime ms',
+  ({ size, roundTrips, extraTime }) => {
+    expect(recordRise(createDetector(size), roundTrips).extraTime(0)).toBe(extraTime)
+  },
+)
+
+test("a member's first ack is compared with the level of its datacenter", () => {
+  const detector = createDetector()
+  detector.recordAck(1, 0, 0)
+  for (const member of [3, 5, 7]) detector.recordAck(member, 700, 0)
+  expect(detector.extraTime(0)).toBe(500)
 })
 
-test.each([0, 1000])('a slowMemberTimeout of %i limits the extra time', (slowMemberTimeout) => {
-  expect(createDetector([900, 900], { slowMemberTimeout }).extraTime(0)).toBe(slowMemberTimeout)
+test.each([0, 300])('a slowMemberTimeout of %i limits the extra time', (slowMemberTimeout) => {
+  const detector = recordRise(createDetector(12, { slowMemberTimeout }), [900, 900, 900])
+  expect(detector.extraTime(0)).toBe(slowMemberTimeout)
 })
 
 test('an overload ends with a prompt ack, or when the slow members fall silent', () => {
-  const recovered = createDetector([700, 700])
-  recovered.recordAck(0, 1, 100)
+  const recovered = recordRise(createDetector(), [700, 700, 700])
+  recovered.recordAck(1, 1, 100)
   expect(recovered.extraTime(100)).toBe(0)
-  const silent = createDetector([700, 700])
-  expect([silent.extraTime(6000), silent.extraTime(6001)]).toEqual([1500, 0])
+  const silent = recordRise(createDetector(), [700, 700, 700])
+  expect([silent.extraTime(6000), silent.extraTime(6001)]).toEqual([500, 0])
 })
+
+test.each([
+  { links: 'stay equally long', roundTrips: [1600], isOverloaded: false },
+  { links: 'vary as in a queue', roundTrips: [1600, 50, 900, 1600], isOverloaded: true },
+])(
+  'after two minutes of round trips that $links, the cluster is overloaded: $isOverloaded',
+  ({ roundTrips, isOverloaded }) => {
+    const detector = recordRise(createDetector(), [0, 0, 0])
+    for (let i = 0; i <= 40; i++)
+      for (const member of [1, 2, 3])
+        detector.recordAck(member, roundTrips[i % roundTrips.length] ?? 0, 3000 * i)
+    expect(detector.extraTime(120_000) > 0).toBe(isOverloaded)
+  },
+)

@@ -84,6 +84,13 @@ describe('the smoothed round-trip time', () => {
     expect(estimator.getMean(2)).toBeNull()
   })
 
+  test('takes one sample from all pings that waited for the end of the same stall', () => {
+    const estimator = new RttEstimator(settings, new MemberLifetime())
+    estimator.recordAck(1, 0, 8)
+    for (const sentAt of [1000, 2000, 3000]) estimator.recordAck(1, sentAt, 9000)
+    expect(estimator.getMean(1)).toBe(8 + (1000 - 8) / 8)
+  })
+
   test('stays within the range of the samples', () => {
     fc.assert(
       fc.property(fc.array(roundTripMs, { minLength: 1 }), (measured) => {

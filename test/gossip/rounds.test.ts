@@ -121,7 +121,7 @@ describe('gossip rounds', () => {
   })
 
   test.each([
-    { extraTime: 500, interval: 700 },
+    { extraTime: 200, interval: 800 },
     { extraTime: 4000, interval: 2200 },
   ])('are $interval ms apart in an overload of $extraTime ms', ({ extraTime, interval }) => {
     const fixture = createRounds(20, {}, extraTime)

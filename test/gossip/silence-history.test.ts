@@ -1,4 +1,4 @@
-/** Tests how a member's past silences extend the silence that phi tolerates. */
+/** Tests which of a member's past silences count towards its mean silence. */
 import { expect, test } from '@jest/globals'
 import { MemberLifetime } from '../../src/base/member-lifetime.js'
 import { SilenceHistory } from '../../src/gossip/detector/silence-history.js'
@@ -21,37 +21,29 @@ function createHistory(durations: readonly number[], overrides: Partial<Protocol
   return { history, untilRestart }
 }
 
-test.each([4, 8, 16])(
-  'the extra tolerance is the silence that an exponential distribution exceeds with probability 10^-%i',
-  (phiThreshold) => {
-    const { history } = createHistory([2400, 4000], { phiThreshold })
-    const mean = 6400 / 64
-    const probability = Math.exp(-history.extraTolerance(MEMBER, 0) / mean)
-    expect(-Math.log10(probability)).toBeCloseTo(phiThreshold, 6)
-  },
-)
+test('the mean silence is taken over all heartbeat periods of the window', () => {
+  expect(createHistory([2400, 4000]).history.meanSilence(MEMBER, 0)).toBe(6400 / 64)
+})
 
-test("one member's silences give other members no extra tolerance", () => {
-  expect(createHistory([5000]).history.extraTolerance(MEMBER + 1, 0)).toBe(0)
+test("one member's silences do not count for other members", () => {
+  expect(createHistory([5000]).history.meanSilence(MEMBER + 1, 0)).toBe(0)
 })
 
 test('a silence is forgotten when it leaves the window', () => {
   const { history } = createHistory([5000])
-  expect(history.extraTolerance(MEMBER, WINDOW_MS - 1)).toBeGreaterThan(0)
-  expect(history.extraTolerance(MEMBER, WINDOW_MS)).toBe(0)
+  expect(history.meanSilence(MEMBER, WINDOW_MS - 1)).toBeGreaterThan(0)
+  expect(history.meanSilence(MEMBER, WINDOW_MS)).toBe(0)
 })
 
 test('silences are forgotten when the member restarts', () => {
   const { history, untilRestart } = createHistory([5000])
   untilRestart.end(MEMBER)
-  expect(history.extraTolerance(MEMBER, 0)).toBe(0)
+  expect(history.meanSilence(MEMBER, 0)).toBe(0)
 })
 
-test('slowMemberTimeout limits the extra tolerance, and a longer silence is not learned', () => {
-  const tolerance = (durations: number[]) =>
-    createHistory(durations).history.extraTolerance(MEMBER, 0)
-  expect(tolerance([19_000, 19_000, 19_000, 19_000])).toBe(20_000)
-  expect(tolerance([20_001])).toBe(0)
+test('a silence longer than slowMemberTimeout is not learned', () => {
+  const learn = (duration: number) => createHistory([duration]).history.meanSilence(MEMBER, 0)
+  expect([learn(20_000), learn(20_001)]).toEqual([20_000 / 64, 0])
 })
 
 test("a pause of the local process does not count as the member's silence", () => {
@@ -59,9 +51,7 @@ test("a pause of the local process does not count as the member's silence", () =
   history.beginSilence(MEMBER, PRESENT, -9000)
   history.compensateForPause(8000)
   history.endSilence(MEMBER, 0)
-  expect(history.extraTolerance(MEMBER, 0)).toBe(
-    createHistory([1000]).history.extraTolerance(MEMBER, 0),
-  )
+  expect(history.meanSilence(MEMBER, 0)).toBe(createHistory([1000]).history.meanSilence(MEMBER, 0))
 })
 
 test.each([
@@ -76,7 +66,7 @@ test.each([
     const members = Array.from({ length: silent }, (_, i) => i + 1)
     for (const index of members) history.beginSilence(index, present, 100 * index)
     for (const index of members) history.endSilence(index, 5000 + 100 * index)
-    for (const index of members) expect(history.extraTolerance(index, 6000) > 0).toBe(isLearned)
+    for (const index of members) expect(history.meanSilence(index, 6000) > 0).toBe(isLearned)
   },
 )
 
@@ -85,5 +75,5 @@ test('members that have long been down share no later silence', () => {
   for (const index of [4, 5, 6, 7]) history.beginSilence(index, PRESENT, 0)
   history.beginSilence(MEMBER, PRESENT, 30_000)
   history.endSilence(MEMBER, 32_000)
-  expect(history.extraTolerance(MEMBER, 32_000)).toBeGreaterThan(0)
+  expect(history.meanSilence(MEMBER, 32_000)).toBeGreaterThan(0)
 })

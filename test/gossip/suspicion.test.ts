@@ -5,10 +5,13 @@
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import {
+  estimateSilence,
   expectedConfirmations,
-  Suspicions,
   suspicionTimeout,
-} from '../../src/gossip/detector/suspicions.js'
+  type SilenceConditions,
+} from '../../src/gossip/detector/silence-estimate.js'
+import { Suspicions } from '../../src/gossip/detector/suspicions.js'
+import type { ProtocolSettings } from '../../src/gossip/protocol-settings.js'
 import { createProtocolSettings } from './fixture.js'
 
 const settings = createProtocolSettings()
@@ -79,27 +82,131 @@ describe('the suspicion timeout', () => {
   })
 })
 
-function startSuspicion(now: number, present = 30, extraTolerance = 0): Suspicions {
-  const suspicions = new Suspicions(settings)
-  suspicions.start(MEMBER_INDEX, now, extraTolerance)
-  suspicions.addAccuser(MEMBER_INDEX, { by: 1, phi: 9 })
-  suspicions.updateDeadline(MEMBER_INDEX, present, 1)
-  return suspicions
+type Conditions = { -readonly [Key in keyof Omit<SilenceConditions, 'accusers'>]: number }
+
+/** Starts a suspicion at time 0. Its estimate follows later changes of `conditions`. */
+function startSuspicion(
+  changes: Partial<Conditions> = {},
+  overrides: Partial<ProtocolSettings> = {},
+) {
+  const conditions = { present: 30, meanSilence: 0, roundTripRise: 0, healthScore: 0, ...changes }
+  const own = { ...settings, ...overrides }
+  const suspicions = new Suspicions(own, {
+    estimate: (_, accusers) => estimateSilence(own, { ...conditions, accusers }),
+  })
+  suspicions.start(MEMBER_INDEX, 0)
+  confirm(suspicions, 1)
+  return { suspicions, conditions }
 }
+
+function confirm(suspicions: Suspicions, by: number, now = 0): void {
+  suspicions.addAccuser(MEMBER_INDEX, { by, phi: 9 })
+  suspicions.schedule(MEMBER_INDEX, now)
+}
+
+function findTimeout(suspicions: Suspicions): number {
+  return collectDueActions(suspicions).find(([, action]) => action === 'timeout')?.[0] ?? NaN
+}
+
+const anyConditions = fc.record({
+  present: fc.integer({ min: 2, max: 20_000 }),
+  meanSilence: fc.nat(2000),
+  roundTripRise: fc.nat(10_000),
+  healthScore: fc.nat(8),
+})
+const anyThreshold = fc.integer({ min: 1, max: 16 })
 
 /** Returns each action with its time, assuming that every wake-up is punctual. */
 function collectDueActions(suspicions: Suspicions): [number, string][] {
   const actions: [number, string][] = []
-  for (let now = suspicions.wakeAt; actions.length < 9 && now < Infinity; now = suspicions.wakeAt) {
+  for (
+    let now = Math.max(0, suspicions.wakeAt);
+    actions.length < 9 && now < Infinity;
+    now = Math.max(now, suspicions.wakeAt)
+  ) {
     for (const { action } of suspicions.takeDueActions(now)) actions.push([Math.round(now), action])
   }
   return actions
 }
 
+describe('under any conditions', () => {
+  test('the tolerated silence is proportional to the threshold, above phiAcceptablePause', () => {
+    const accusers = fc.integer({ min: 1, max: 4 })
+    fc.assert(
+      fc.property(
+        anyConditions,
+        anyThreshold,
+        accusers,
+        fc.nat(30_000),
+        (conditions, phiThreshold, count, phiAcceptablePause) => {
+          const measure = (overrides: Partial<ProtocolSettings>): number => {
+            const { suspicions } = startSuspicion(conditions, overrides)
+            for (let by = 2; by <= count; by++) confirm(suspicions, by)
+            return findTimeout(suspicions)
+          }
+          const perUnit = measure({ phiThreshold: 16, phiAcceptablePause: 0 }) / 16
+          const finalPings = 2 * settings.verifyTimeout
+          const expected = Math.max(finalPings, phiAcceptablePause, phiThreshold * perUnit)
+          expect(
+            Math.abs(measure({ phiThreshold, phiAcceptablePause }) - expected),
+          ).toBeLessThanOrEqual(1)
+        },
+      ),
+    )
+  })
+
+  test('phi does not depend on the threshold', () => {
+    fc.assert(
+      fc.property(anyConditions, anyThreshold, fc.nat(60_000), (conditions, phiThreshold, now) => {
+        const [usual, changed] = [{}, { phiThreshold }].map((overrides) =>
+          startSuspicion(conditions, overrides).suspicions.phi(MEMBER_INDEX, now),
+        )
+        expect(changed).toBe(usual)
+      }),
+    )
+  })
+
+  test('a suspicion times out exactly when its phi reaches the threshold', () => {
+    fc.assert(
+      fc.property(anyConditions, anyThreshold, (conditions, phiThreshold) => {
+        const overrides = { phiThreshold, verifyTimeout: 0, phiAcceptablePause: 0 }
+        const { suspicions } = startSuspicion(conditions, overrides)
+        expect(suspicions.phi(MEMBER_INDEX, 0)).toBe(0)
+        expect(suspicions.phi(MEMBER_INDEX, suspicions.wakeAt)).toBeCloseTo(phiThreshold, 6)
+      }),
+    )
+  })
+
+  test('a suspicion uses the conditions at its end, whatever they were at its start', () => {
+    fc.assert(
+      fc.property(anyConditions, anyConditions, (before, after) => {
+        const { suspicions, conditions } = startSuspicion(before)
+        Object.assign(conditions, after)
+        const expected = findTimeout(startSuspicion(after).suspicions)
+        // An estimate that has grown is noticed when the timer fires.
+        if (expected < findTimeout(startSuspicion(before).suspicions)) suspicions.scheduleAll(0)
+        expect(Math.abs(findTimeout(suspicions) - expected)).toBeLessThanOrEqual(1)
+      }),
+    )
+  })
+
+  test('the terms that a view shows add up to the silence that is tolerated', () => {
+    fc.assert(
+      fc.property(anyConditions, fc.nat(30_000), (conditions, phiAcceptablePause) => {
+        const { suspicions } = startSuspicion(conditions, { phiAcceptablePause })
+        const { total, ...terms } = suspicions.tolerance(MEMBER_INDEX, 0)
+        expect(Object.values(terms).reduce((sum, term) => sum + term)).toBeCloseTo(total, 6)
+        expect(terms.history + terms.overload).toBeLessThan(settings.slowMemberTimeout + 1e-6)
+        expect(Math.abs(findTimeout(suspicions) - total)).toBeLessThanOrEqual(1)
+      }),
+    )
+  })
+})
+
 describe('a suspicion', () => {
   test('ends with two final checks and then marks the member down', () => {
     const timeoutMs = Math.round(suspicionTimeout(settings, 30, 1))
-    expect(collectDueActions(startSuspicion(0))).toEqual([
+    expect(collectDueActions(startSuspicion().suspicions)).toEqual([
       [timeoutMs - 240, 'final-ping'],
       [timeoutMs - 120, 'final-ping'],
       [timeoutMs, 'timeout'],
@@ -107,16 +214,14 @@ describe('a suspicion', () => {
   })
 
   test('is shortened by confirmations, measured from its start', () => {
-    const suspicions = startSuspicion(0)
-    suspicions.addAccuser(MEMBER_INDEX, { by: 2, phi: 9 })
-    suspicions.updateDeadline(MEMBER_INDEX, 30, 1)
-    suspicions.addAccuser(MEMBER_INDEX, { by: 3, phi: 9 })
-    suspicions.updateDeadline(MEMBER_INDEX, 30, 1)
+    const { suspicions } = startSuspicion()
+    confirm(suspicions, 2, 500)
+    confirm(suspicions, 3, 1000)
     expect(collectDueActions(suspicions).map(([at]) => at)).toEqual([1828, 1948, 2068])
   })
 
   test('ignores duplicate confirmations and those beyond what an update can carry', () => {
-    const suspicions = startSuspicion(0)
+    const { suspicions } = startSuspicion()
     expect(suspicions.addAccuser(MEMBER_INDEX, { by: 1, phi: 25 })).toBe(false)
     for (const by of [2, 3, 4])
       expect(suspicions.addAccuser(MEMBER_INDEX, { by, phi: 9 })).toBe(true)
@@ -125,83 +230,56 @@ describe('a suspicion', () => {
   })
 
   test('is never extended by confirmations, in any order', () => {
-    const confirmation = fc.record({ by: fc.integer({ min: 1, max: 5 }), at: fc.nat(12000) })
     fc.assert(
-      fc.property(fc.array(confirmation, { maxLength: 30 }), (confirmations) => {
-        const suspicions = startSuspicion(0)
-        const before = collectDueActions(startSuspicion(0)).at(-1)?.[0] ?? NaN
-        for (const { by } of confirmations) {
-          suspicions.addAccuser(MEMBER_INDEX, { by, phi: 8 })
-          suspicions.updateDeadline(MEMBER_INDEX, 30, 1)
-        }
-        const end = collectDueActions(suspicions).at(-1)
-        expect(end?.[1]).toBe('timeout')
-        expect(end?.[0]).toBeLessThanOrEqual(before)
+      fc.property(fc.array(fc.integer({ min: 1, max: 5 }), { maxLength: 30 }), (accusers) => {
+        const { suspicions } = startSuspicion()
+        for (const by of accusers) confirm(suspicions, by)
+        expect(findTimeout(suspicions)).toBeLessThanOrEqual(
+          findTimeout(startSuspicion().suspicions),
+        )
       }),
     )
   })
 
-  test('scales with the current local health multiplier', () => {
-    const suspicions = startSuspicion(0)
-    suspicions.updateDeadlines(30, 3)
-    suspicions.updateDeadlines(30, 1)
-    suspicions.updateDeadlines(30, 2)
-    expect(collectDueActions(suspicions).at(-1)?.[0]).toBe(
-      Math.round(2 * suspicionTimeout(settings, 30, 1)),
-    )
+  test.each([
+    { changes: { healthScore: 4 }, timeout: 2 * 8400 },
+    { changes: { roundTripRise: 500 }, timeout: 8400 + 3000 },
+    { changes: { meanSilence: 100 }, timeout: 8400 + 3684 },
+    { changes: { meanSilence: 1000, roundTripRise: 9000 }, timeout: 8400 + 20_000 },
+  ])('among ten members lasts $timeout ms with $changes', ({ changes, timeout }) => {
+    expect(findTimeout(startSuspicion({ present: 10, ...changes }).suspicions)).toBe(timeout)
   })
 
-  test("is extended by the member's extra tolerance", () => {
-    const timeoutMs = Math.round(suspicionTimeout(settings, 30, 1))
-    expect(collectDueActions(startSuspicion(0, 30, 7000)).at(-1)).toEqual([
-      timeoutMs + 7000,
-      'timeout',
-    ])
-  })
-
-  test('times out exactly when its phi reaches the threshold', () => {
-    const threshold = fc.integer({ min: 1, max: 16 })
-    const extra = fc.nat(20_000)
-    fc.assert(
-      fc.property(
-        threshold,
-        extra,
-        fc.integer({ min: 2, max: 1000 }),
-        (phiThreshold, extraMs, size) => {
-          const suspicions = new Suspicions({ ...settings, phiThreshold, verifyTimeout: 0 })
-          suspicions.start(MEMBER_INDEX, 500, extraMs)
-          suspicions.updateDeadline(MEMBER_INDEX, size, 1)
-          expect(suspicions.phi(MEMBER_INDEX, 500)).toBe(0)
-          expect(suspicions.phi(MEMBER_INDEX, suspicions.wakeAt)).toBeCloseTo(phiThreshold, 6)
-        },
-      ),
-    )
-  })
-
-  test('gets a grace period and new checks if a final check is acked', () => {
-    const suspicions = startSuspicion(0, 10)
-    expect(suspicions.takeDueActions(8160)).toEqual([{ index: MEMBER_INDEX, action: 'final-ping' }])
-    suspicions.postpone(MEMBER_INDEX, 8200)
+  test('repeats its final pings if the estimate grows after the first', () => {
+    const { suspicions, conditions } = startSuspicion({ present: 10 })
+    expect(suspicions.takeDueActions(8161)).toEqual([{ index: MEMBER_INDEX, action: 'final-ping' }])
+    conditions.roundTripRise = 500
     expect(collectDueActions(suspicions)).toEqual([
-      [8960, 'final-ping'],
-      [9080, 'final-ping'],
-      [9200, 'timeout'],
+      [11_160, 'final-ping'],
+      [11_280, 'final-ping'],
+      [11_400, 'timeout'],
     ])
   })
 
-  test('is extended by a process pause, and has at least one second left after it', () => {
-    const suspicions = startSuspicion(0, 10)
-    suspicions.compensateForPause(20000)
-    suspicions.grantGracePeriod(20100)
-    expect(collectDueActions(suspicions).at(-1)).toEqual([28400, 'timeout'])
-    const almostExpired = startSuspicion(0, 10)
-    almostExpired.compensateForPause(1)
-    almostExpired.grantGracePeriod(8390)
-    expect(collectDueActions(almostExpired).at(-1)).toEqual([9390, 'timeout'])
+  test('counts the silence from an ack that did not refute it', () => {
+    const { suspicions } = startSuspicion({ present: 10 })
+    expect(suspicions.takeDueActions(8161)).toEqual([{ index: MEMBER_INDEX, action: 'final-ping' }])
+    suspicions.restartSilence(MEMBER_INDEX, 8200)
+    expect(collectDueActions(suspicions)).toEqual([
+      [16_360, 'final-ping'],
+      [16_480, 'final-ping'],
+      [16_600, 'timeout'],
+    ])
+  })
+
+  test('is extended by a process pause', () => {
+    const { suspicions } = startSuspicion({ present: 10 })
+    suspicions.compensateForPause(20_000)
+    expect(findTimeout(suspicions)).toBe(28_400)
   })
 
   test('that has ended has no pending actions', () => {
-    const suspicions = startSuspicion(0)
+    const { suspicions } = startSuspicion()
     suspicions.end(MEMBER_INDEX)
     expect([
       suspicions.has(MEMBER_INDEX),
@@ -213,10 +291,7 @@ describe('a suspicion', () => {
   })
 
   test('skips the final checks if verifyTimeout is 0', () => {
-    const suspicions = new Suspicions({ ...settings, verifyTimeout: 0 })
-    suspicions.start(MEMBER_INDEX, 0)
-    suspicions.addAccuser(MEMBER_INDEX, { by: 1, phi: 9 })
-    suspicions.updateDeadline(MEMBER_INDEX, 2, 1)
+    const { suspicions } = startSuspicion({ present: 2 }, { verifyTimeout: 0 })
     expect(collectDueActions(suspicions)).toEqual([[1400, 'timeout']])
   })
 })

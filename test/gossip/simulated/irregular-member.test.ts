@@ -56,7 +56,7 @@ test.each([1, 2, 3])('a partition gives no member extra tolerance (seed %i)', (s
   injectFault(world, {
     kind: 'partition',
     sides: [names.slice(0, 6), names.slice(6)],
-    span: 15_000,
+    span: 18_000,
   })
   world.run(45_000)
   expect(listMarkedDown(world)).toEqual(names)

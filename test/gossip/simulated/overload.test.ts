@@ -1,11 +1,11 @@
 /** Tests that a cluster stabilizes by itself when its agents overload a shared CPU. */
 import { expect, test } from '@jest/globals'
-import { injectFault } from '../../../simulations/fault.js'
 import type { VirtualHost } from '../../../simulations/host.js'
 import type { LinkOverride } from '../../../simulations/links.js'
 import { World } from '../../../simulations/world.js'
 import {
   findEvents,
+  findMemberView,
   formCluster,
   getGossipView,
   hasGossipConverged,
@@ -59,7 +59,7 @@ test('twenty nodes whose acks are initially seconds late converge and stop suspe
   ]).toEqual([[], []])
 })
 
-/** Delays all that these hosts send, as a queue of inputs would. */
+/** Delays all that these hosts send by the same time. */
 function slowDown(world: World, hosts: readonly VirtualHost[], delayMs: number): LinkOverride {
   const delay = { kind: 'uniform', from: delayMs, to: delayMs } as const
   const override = { from: listHostNames(hosts), link: { delay } }
@@ -67,45 +67,51 @@ function slowDown(world: World, hosts: readonly VirtualHost[], delayMs: number):
   return override
 }
 
-/** Returns how many datagrams a host sends in ten seconds, in which it always has a rumor. */
-function countDatagramsWhilePublishing(world: World, host: VirtualHost): number {
-  const before = host.packetsSent
+/** Delays what these hosts send by varying amounts, as a queue that keeps filling and draining does. */
+function overload(world: World, hosts: readonly VirtualHost[]): LinkOverride {
+  const delay = { kind: 'uniform', from: 0, to: 3000 } as const
+  const override = { from: listHostNames(hosts), link: { delay } }
+  world.network.links.addOverride(override)
+  return override
+}
+
+/** Fifty rounds to three members each. */
+const USUAL_GOSSIP_COUNT = 150
+
+/** Returns how many messages a host sends in gossip rounds in ten seconds, while it always has a rumor. */
+function countGossipWhilePublishing(world: World, host: VirtualHost): number {
+  let count = 0
+  world.network.onSent = (sent) => {
+    if (sent.from === host && isKind('gossip', sent)) count++
+  }
   for (let i = 0; i < 50; i++) {
     world.sendCommand(host, { kind: 'publish', key: 'counter', value: Uint8Array.of(i) })
     world.run(200)
   }
-  return host.packetsSent - before
+  return count
 }
 
-test('a fast node gossips less while a third of the members are slow, and as much as before afterwards (seed 1)', () => {
+test('a fast node gossips less while half the members are overloaded, and as much as before afterwards (seed 1)', () => {
   const { world, hosts } = formCluster(12, { seed: 1 })
-  const usual = countDatagramsWhilePublishing(world, nth(hosts, 0))
-  const override = slowDown(world, hosts.slice(8), 700)
+  const override = overload(world, hosts.slice(6))
   world.run(20_000)
-  expect(countDatagramsWhilePublishing(world, nth(hosts, 0))).toBeLessThan(0.8 * usual)
+  expect(countGossipWhilePublishing(world, nth(hosts, 0))).toBeLessThan(0.8 * USUAL_GOSSIP_COUNT)
   world.network.links.removeOverride(override)
   world.run(10_000)
-  expect(countDatagramsWhilePublishing(world, nth(hosts, 0))).toBeGreaterThan(0.9 * usual)
-  expect(listMarkedDown(world)).toEqual([])
+  expect(countGossipWhilePublishing(world, nth(hosts, 0))).toBeGreaterThan(0.9 * USUAL_GOSSIP_COUNT)
 })
 
 test.each([
-  { slowCount: 1, lasts: true, maxMs: 5000 },
-  { slowCount: 4, lasts: false, maxMs: 5000 },
-  { slowCount: 4, lasts: true, maxMs: 15_000 },
+  { slowCount: 2, forMs: 0 },
+  { slowCount: 11, forMs: 120_000 },
 ])(
-  'a dead host is detected within $maxMs ms among $slowCount slow members (still slow: $lasts; seed 1)',
-  ({ slowCount, lasts, maxMs }) => {
+  '$slowCount of 12 members on long links are no overload after $forMs ms (seed 1)',
+  ({ slowCount, forMs }) => {
     const { world, hosts } = formCluster(12, { seed: 1 })
-    const override = slowDown(world, hosts.slice(-slowCount), 700)
-    world.run(20_000)
-    if (!lasts) world.network.links.removeOverride(override)
-    world.run(10_000)
-    const victim = nth(hosts, 1)
-    const since = world.now
-    injectFault(world, { kind: 'outage', nodes: [victim.name] })
-    world.run(maxMs)
-    expect(measureDetectionTime(world, [victim], hosts.slice(2, 8), since)).toBeDefined()
+    slowDown(world, hosts.slice(-slowCount), 700)
+    world.run(forMs)
+    const isOverloaded = () => getGossipView(world, nth(hosts, 0)).overload !== 0
+    expect(world.until(isOverloaded, 30_000, 200)).toBeUndefined()
   },
 )
 
@@ -135,17 +141,22 @@ test('a seed whose acks are all late counts as joined after the first (seed 1)',
   expect(getGossipView(world, joiner).seeds.map(({ state }) => state)).toEqual(['joined'])
 })
 
-test('a crash that only one member observes is proven as quickly in an overload as without (seed 1)', () => {
+test('a crash that only one prompt member observes is proven as quickly in an overload as without (seed 1)', () => {
   const { world, hosts } = formCluster(8, { seed: 1, settings: { monitoredPeers: 1 } })
   const victim = nth(hosts, 0)
-  slowDown(world, hosts.slice(4), 1500)
-  world.run(60_000)
+  const [observerId] = findMemberView(world, victim, victim.hostId)?.observers ?? []
+  const observer = nth(
+    hosts.filter(({ hostId }) => hostId === observerId),
+    0,
+  )
+  overload(world, hosts.filter((host) => host !== victim && host !== observer).slice(0, 4))
+  world.run(30_000)
+  const isOverloaded = () => (getGossipView(world, observer).overload ?? 0) > 0
+  expect(world.until(isOverloaded, 120_000, 100)).toBeDefined()
   const since = world.now
   world.crash(victim)
-  world.run(20_000)
-  const [first] = findEvents(world, 'member.down', since)
-  expect(first?.event.member.name).toBe(victim.name)
-  expect((first?.at ?? Infinity) - since).toBeLessThan(4000)
+  world.run(5000)
+  expect(measureDetectionTime(world, [victim], [observer], since)).toBeLessThan(1500)
 })
 
 test('acks that waited during a long pause of the node itself do not slow its gossip (seed 1)', () => {

@@ -144,16 +144,17 @@ test.each(seeds(12, 13))(
   },
 )
 
-test('a node that paused just before a suspicion expired waits another second (seed 1)', () => {
+test('a node that paused just before a suspicion expired pings the member twice more (seed 1)', () => {
   const { world, hosts } = formCluster(2, { seed: 1, settings: { crashTimeout: 0 } })
   world.crash(nth(hosts, 1))
-  world.until(() => findEvents(world, 'member.suspect').length > 0, 10_000, 10)
-  world.run(1100)
+  world.until(() => findEvents(world, 'member.suspect').length > 0, 10_000, 1)
+  world.run(1390)
   world.stall(nth(hosts, 0), 2000)
   world.run(6000)
   const stalls = findEvents(world, 'node.stalled')
   const downEvents = findEvents(world, 'member.down')
-  expect(Math.round(nth(downEvents, 0).at - nth(stalls, 0).at)).toBeGreaterThanOrEqual(1000)
+  // The pause adds two points to the local health score, and so half of the usual 1.4 s.
+  expect(nth(downEvents, 0).at - nth(stalls, 0).at).toBeGreaterThanOrEqual(700)
 })
 
 test('a node without peers keeps a health score of 0 after a pause, since no ack could restore it (seed 1)', () => {

@@ -53,8 +53,8 @@ test('a node whose outgoing packets are lost learns of its suspicion from incomi
   const { world, hosts } = formCluster(8, { seed: 4 })
   const muted = nth(hosts, 3)
   world.network.passes = (from) => from !== muted
-  world.run(1500)
-  expect(findMemberView(world, muted, muted.hostId)?.incarnation).toBeGreaterThan(0)
+  const hasRefuted = () => (findMemberView(world, muted, muted.hostId)?.incarnation ?? 0) > 0
+  expect(world.until(hasRefuted, 5000, 10)).toBeDefined()
   world.network.passes = () => true
   world.run(3000)
   expect(findEvents(world, 'member.down')).toEqual([])

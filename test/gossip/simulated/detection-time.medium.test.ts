@@ -1,0 +1,97 @@
+/** Tests which conditions lengthen the detection of a dead host, and that the threshold scales it. */
+import { expect, test } from '@jest/globals'
+import { injectFault } from '../../../simulations/fault.js'
+import { World } from '../../../simulations/world.js'
+import type { ProtocolSettings } from '../../../src/gossip/protocol-settings.js'
+import { findEvents, listHostNames, measureDetectionTime, nth } from './cluster-helpers.js'
+
+const SEEDS = [1, 2, 3, 4, 5, 6, 7]
+
+type Condition = (world: World) => void
+
+function createCluster(size: number, seed: number, settings: Partial<ProtocolSettings> = {}) {
+  const world = new World({ seed, settings })
+  const hosts = Array.from({ length: size }, (_, index) => world.add(`n${index + 1}`))
+  world.settle(hosts)
+  world.run(10_000)
+  return { world, hosts }
+}
+
+function delayLast(count: number, from: number, to: number): Condition {
+  return (world) => {
+    const names = listHostNames(world.hosts.slice(-count))
+    world.network.links.addOverride({ from: names, link: { delay: { kind: 'uniform', from, to } } })
+    world.run(60_000)
+  }
+}
+
+const calm: Condition = (world) => world.run(60_000)
+const twoSlowMembers = delayLast(2, 1600, 1600)
+
+const irregularVictim: Condition = (world) => {
+  for (let i = 0; i < 5; i++) {
+    world.stall(nth(world.hosts, 0), 4000)
+    world.run(12_000)
+  }
+}
+
+/**
+ * Powers off the first of twelve hosts.
+ * @returns the medians over all seeds of the time until the next five hosts have marked it down, from
+ *   its death and from its first suspicion
+ */
+function measureDetection(condition: Condition, settings: Partial<ProtocolSettings> = {}) {
+  const runs = SEEDS.map((seed) => {
+    const { world, hosts } = createCluster(12, seed, settings)
+    const victim = nth(hosts, 0)
+    condition(world)
+    const since = world.now
+    injectFault(world, { kind: 'outage', nodes: [victim.name] })
+    const measure = () => measureDetectionTime(world, [victim], hosts.slice(1, 6), since)
+    world.until(() => measure() !== undefined, 90_000, 1000)
+    const suspicions = findEvents(world, 'member.suspect', since)
+    const suspectedAt = suspicions.find(({ event }) => event.member.name === victim.name)?.at ?? NaN
+    const total = measure() ?? Infinity
+    return { total, suspected: since + total - suspectedAt }
+  })
+  const median = (times: number[]) =>
+    nth(
+      times.sort((a, b) => a - b),
+      times.length >> 1,
+    )
+  return {
+    total: median(runs.map(({ total }) => total)),
+    suspected: median(runs.map(({ suspected }) => suspected)),
+  }
+}
+
+test('two slow members do not delay the detection of a fast host, in the median of seven seeds', () => {
+  const { suspected } = measureDetection(twoSlowMembers)
+  expect(suspected).toBeLessThan(1.3 * measureDetection(calm).suspected)
+})
+
+test.each([
+  { name: 'a calm cluster', condition: calm },
+  { name: 'two slow members', condition: twoSlowMembers },
+  { name: 'an overload', condition: delayLast(6, 0, 1500) },
+  { name: 'an irregular member', condition: irregularVictim },
+])(
+  'with $name, half the threshold nearly halves the time from a suspicion to the verdict, in the median of seven seeds',
+  ({ condition }) => {
+    const [half = NaN, full = NaN] = [8, 16].map(
+      (phiThreshold) => measureDetection(condition, { phiThreshold }).suspected,
+    )
+    expect(half).toBeLessThan(0.75 * full)
+  },
+)
+
+test.each([1, 2, 3])(
+  'three survivors of 30 hosts mark the others down within 30 s (seed %i)',
+  (seed) => {
+    const { world, hosts } = createCluster(30, seed)
+    const since = world.now
+    injectFault(world, { kind: 'outage', nodes: listHostNames(hosts.slice(3)) })
+    world.run(30_000)
+    expect(measureDetectionTime(world, hosts.slice(3), hosts.slice(0, 3), since)).toBeDefined()
+  },
+)
