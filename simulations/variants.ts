@@ -41,7 +41,6 @@ export const plainSwim: Variant = {
   // let many suspicions reach every node except the one that could refute them.
   skipSuspects: false,
   implicitRefutation: false,
-  secondChance: false,
   tcpPing: false,
 }
 

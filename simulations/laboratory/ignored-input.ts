@@ -6,6 +6,7 @@ import { escapeText } from '../../src/base/escape-text.js'
 import { formatList } from '../../src/base/format-list.js'
 import { flagName, type SettingDeclarations } from '../../src/base/settings.js'
 import type { CommandContext } from '../../src/cli/command-context.js'
+import { listRetiredSettingWarnings } from '../../src/gossip/settings.js'
 import { ignoresSetting, type ProtocolVariant } from '../configurations.js'
 import { FAULT_FREE_LINK } from '../links.js'
 import { UNUSED_BY_SWIM } from '../variants.js'
@@ -140,5 +141,9 @@ export function listSettingWarnings(
       isSwim && key in settings ? [`${key} has no effect on ${name}.`] : [],
     ),
   )
-  return [...shared, ...own]
+  const retired = listRetiredSettingWarnings([
+    ...set.flatMap((text) => text.split('=', 1)),
+    ...variants.flatMap(({ settings }) => Object.keys(settings)),
+  ])
+  return [...shared, ...own, ...retired]
 }

@@ -5,6 +5,7 @@ import { shellQuote } from '../../src/base/shell-quote.js'
 import { formatCount } from '../../src/base/quantity.js'
 import { Random } from '../../src/base/random.js'
 import { flagName } from '../../src/base/settings.js'
+import { listRetiredSettingWarnings } from '../../src/gossip/settings.js'
 import { DEFAULT_VARIANT, withEqualSettings } from '../configurations.js'
 import type { RunScope } from '../measures/scope.js'
 import { getClusterSize, type Scenario } from '../scenario.js'
@@ -161,9 +162,10 @@ export async function simulateFile(
   const files = new Map(
     combinations.map((each) => [each, loaded.withFields(splitAssignments(each.set).fields)]),
   )
-  const warnings = [...files.values()].flatMap(({ network }) =>
-    listLinkWarnings(file, network, options),
-  )
+  const warnings = [...files.values()].flatMap(({ network, buildScenario }) => [
+    ...listLinkWarnings(file, network, options),
+    ...listRetiredSettingWarnings(Object.keys(buildScenario(options.seed).settings)),
+  ])
   warn([...new Set(warnings)], context)
   const buildPlan = (
     combination: Combination,

@@ -23,8 +23,8 @@ const featureSwitches = {
     kind: 'flag',
     default: true,
     why:
-      'For experiments. If false, indirect probes send no nacks, so more failed probes raise ' +
-      'the local health score (Lifeguard IV-A).',
+      'For experiments. If false, indirect probes send no nacks, so more failed probes look ' +
+      'like a fault of this node (Lifeguard IV-A).',
   },
   buddy: {
     kind: 'flag',
@@ -44,13 +44,6 @@ const featureSwitches = {
     why:
       'For experiments. If false, only a gossiped refutation ends a suspicion (SWIM 4.2), not ' +
       'an ack or another packet from the suspect.',
-  },
-  secondChance: {
-    kind: 'flag',
-    default: true,
-    why:
-      "For experiments. If false, one failed probe raises a suspicion even while this node's " +
-      'local health score is above 0.',
   },
   tcpPing: {
     kind: 'flag',
@@ -217,7 +210,9 @@ export const protocolSettings = {
     min: 1,
     max: 100,
     fraction: true,
-    why: 'Maximum suspicion timeout, as a multiple of the minimum (beta in Lifeguard IV-B).',
+    why:
+      'Tolerated silence of a suspect without confirmations, as a multiple of that with all ' +
+      '(beta in Lifeguard IV-B).',
   },
   confirmations: {
     kind: 'number',
@@ -226,7 +221,7 @@ export const protocolSettings = {
     min: 0,
     max: 3,
     why:
-      'Number of independent confirmations that reduce a suspicion timeout to its minimum (K in ' +
+      'Number of independent confirmations that reduce the tolerated silence to its minimum (K in ' +
       'Lifeguard IV-B).',
   },
   maxHealthScore: {
@@ -420,6 +415,17 @@ export const protocolSettings = {
       'when they learn of a new version.',
   },
   ...featureSwitches,
+} as const satisfies SettingDeclarations
+
+const RETIRED =
+  'Has no effect, and causes a warning. It is accepted because earlier releases had it.'
+
+/**
+ * The settings of mechanisms that no longer exist. Each keeps its released default and range, so
+ * that configurations, recordings and JSON output stay valid, but the protocol never sees it.
+ */
+export const retiredSettings = {
+  secondChance: { kind: 'flag', default: true, why: RETIRED },
 } as const satisfies SettingDeclarations
 
 /** A value for every gossip setting, by its documented name. */

@@ -10,10 +10,12 @@ import type {
   SettingProblem,
   SettingValues,
 } from '../base/settings.js'
-import { profiles, protocolSettings } from './protocol-settings.js'
+import { profiles, protocolSettings, retiredSettings } from './protocol-settings.js'
 import type { Profile, ProtocolSettings } from './protocol-settings.js'
 
 export type { Profile }
+
+const acceptedSettings = { ...protocolSettings, ...retiredSettings }
 
 /** The released key of each setting that was renamed, by its documented name. Frozen. */
 const RELEASED_KEYS = {
@@ -49,7 +51,7 @@ const RELEASED_KEYS = {
   phiSuspicion: 'phiAccuses',
   implicitRefutation: 'lifeProof',
   tcpPing: 'streamPing',
-} as const satisfies Partial<Record<keyof ProtocolSettings, string>>
+} as const satisfies Partial<Record<keyof typeof acceptedSettings, string>>
 
 type RenamedSetting = keyof typeof RELEASED_KEYS
 type ReleasedKey<Name> = Name extends RenamedSetting ? (typeof RELEASED_KEYS)[Name] : Name
@@ -77,7 +79,7 @@ function toReleasedDeclarations(table: SettingDeclarations): object {
 }
 
 /** The gossip settings, each with its unit, default, range and description. */
-export const gossipSettings = toReleasedDeclarations(protocolSettings)
+export const gossipSettings = toReleasedDeclarations(acceptedSettings)
 
 /** A value for every gossip setting. */
 export type GossipSettings = SettingValues<typeof gossipSettings>
@@ -96,7 +98,7 @@ export function createGossipSettings(
   return withDefaults(gossipSettings, { ...profileValues, ...values })
 }
 
-/** Returns the same values by their documented names. */
+/** Returns the same values by their documented names, without those of retired settings. */
 export function toProtocolSettings(settings: GossipSettings): ProtocolSettings
 export function toProtocolSettings(settings: Readonly<Record<string, unknown>>): object {
   return Object.fromEntries(
@@ -115,6 +117,13 @@ export function createProtocolSettings(
 /** Returns the documented name for a released key, and any other name unchanged. */
 export function getDocumentedName(name: string): string {
   return Object.entries(RELEASED_KEYS).find(([, key]) => key === name)?.[0] ?? name
+}
+
+/** Returns a warning for each retired setting among these names, which may be released keys. */
+export function listRetiredSettingWarnings(names: readonly string[]): string[] {
+  return [...new Set(names.map(getDocumentedName))]
+    .filter((name) => Object.hasOwn(retiredSettings, name))
+    .map((name) => `The setting ${name} no longer has any effect. Remove it.`)
 }
 
 /** Validates overrides that are given under either name, and returns them by documented name. */

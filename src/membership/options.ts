@@ -7,7 +7,11 @@ import { isPlainObject } from './plain-object.js'
 import { resolveSettings } from '../base/settings.js'
 import type { SettingDeclarations, SettingOverrides, SettingValues } from '../base/settings.js'
 import { DEFAULT_CLUSTER_NAME, DEFAULT_LOCATION } from '../gossip/identity.js'
-import { createGossipSettings, gossipSettings } from '../gossip/settings.js'
+import {
+  createGossipSettings,
+  listRetiredSettingWarnings,
+  gossipSettings,
+} from '../gossip/settings.js'
 import type { GossipSettings, Profile } from '../gossip/settings.js'
 import { MembershipError } from './error.js'
 import type { MemberMetadata } from './metadata.js'
@@ -85,6 +89,8 @@ export async function resolveOptions(options: MembershipOptions): Promise<Resolv
   if (messages.length > 0) throw createOptionsError(messages.join('; '))
 
   const settings = createGossipSettings(values.profile, options.gossip)
+  for (const warning of listRetiredSettingWarnings(Object.keys(options.gossip ?? {})))
+    process.emitWarning(warning, { type: 'MurmurationWarning' })
   if (options.key === undefined && options.join === undefined)
     return { ...values, settings, keyring: undefined }
 

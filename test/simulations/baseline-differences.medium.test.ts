@@ -141,7 +141,6 @@ const SETTINGS: Record<string, ScenarioName> = {
   buddy: 'pause',
   skipSuspects: 'outage',
   implicitRefutation: 'heavyLoss',
-  secondChance: 'heavyLoss',
   tcpPing: 'heavyLoss',
 }
 

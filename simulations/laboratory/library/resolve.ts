@@ -7,9 +7,11 @@ import {
   suggestName,
   type SettingProblem,
 } from '../../../src/base/settings.js'
+import { warnOnce } from '../../../src/client/warn-once.js'
 import {
   createProtocolSettings,
   gossipSettings,
+  listRetiredSettingWarnings,
   resolveProtocolOverrides,
 } from '../../../src/gossip/settings.js'
 import { protocolVariants, type ProtocolVariant } from '../../configurations.js'
@@ -67,6 +69,8 @@ export function resolveScenario(
   const { profile = ownProfile } = experiment
   if (!PROFILES.includes(profile)) throw createUnknownNameError('profile', profile, PROFILES)
   const settings = { ...ownSettings, ...values }
+  for (const warning of listRetiredSettingWarnings(Object.keys(settings)))
+    warnOnce(warning, warning)
   // Throws here, instead of in a worker thread, if the settings contradict each other.
   createProtocolSettings(profile, settings)
   return { ...scenario, settings: { ...settings, profile } }

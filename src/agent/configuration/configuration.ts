@@ -11,8 +11,10 @@ import { msg, setting } from '../../base/message.js'
 import { acceptedNames, flagName, indexByKey } from '../../base/settings.js'
 import { resolveSettings, resolveOverrides } from '../../base/settings.js'
 import type { SettingProblem, Setting, SettingValues } from '../../base/settings.js'
+import { warnOnce } from '../../client/warn-once.js'
 import { ringSettings, type RingSettings } from '../../cluster/ring-settings.js'
 import { gossipSettings, createGossipSettings, type GossipSettings } from '../../gossip/settings.js'
+import { listRetiredSettingWarnings } from '../../gossip/settings.js'
 import type { AgentSettings, RuntimeKeys, RuntimeText, UsualSettings } from './agent-settings.js'
 import { readConfigurationFile, type FileContent, type ReadFile } from './configuration-file.js'
 import { describeConflicts } from './conflicts.js'
@@ -103,6 +105,7 @@ export async function loadConfiguration(
   warnings.push(
     ...warnOfWildcardAddress(configuration),
     ...describeConflicts(configuration).map((description) => `${description}.`),
+    ...listRetiredSettingWarnings(Object.keys(configuration.origins.of)),
     ...warnOfMisplacedTokens(settings),
   )
   return { kind: 'settled', configuration, warnings, misread: findMisreadValues(layers) }
@@ -194,6 +197,8 @@ export function configurationOf<Text extends string>(
   settings: AgentSettings<RuntimeText<Text>>,
 ): Configuration
 export function configurationOf(settings: RawSettings): Configuration {
+  for (const warning of listRetiredSettingWarnings(Object.keys(omitUndefined(settings))))
+    warnOnce(warning, warning)
   return buildConfiguration(
     settings,
     { usual: 'program', of: expandOriginAliases(assignOrigin(settings, 'program')) },

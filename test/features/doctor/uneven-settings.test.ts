@@ -13,6 +13,7 @@ import { runCli } from '../../../src/cli/run.js'
 import { clusterSettings } from '../../../src/cluster/cluster-settings.js'
 import { ringSettings } from '../../../src/cluster/ring-settings.js'
 import { checkUnevenSettings } from '../../../src/features/doctor/agent/uneven-settings.js'
+import { retiredSettings } from '../../../src/gossip/protocol-settings.js'
 import { gossipSettings } from '../../../src/gossip/settings.js'
 import type { MemberView } from '../../../src/gossip/view.js'
 import { FakeContext } from '../../cli/fake-context.js'
@@ -52,7 +53,7 @@ test('the profile and all protocol settings are gossiped', () => {
 test('each setting that is wrong or missing on one node is named, with the value that fixes it', () => {
   for (const [key, declaration] of Object.entries(uniformSettings)) {
     const setting = documentedName(key, declaration)
-    if (LOCAL_LIMITS.includes(setting)) continue
+    if (LOCAL_LIMITS.includes(setting) || setting in retiredSettings) continue
     const values = [declaration.default, chooseOtherValue(declaration)]
     for (const [usual, odd] of [values, values.toReversed()]) {
       const common = { [setting]: usual }

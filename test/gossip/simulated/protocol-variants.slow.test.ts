@@ -136,13 +136,3 @@ test("without implicitRefutation, only rumors clear a suspicion, not the suspect
   expect(collectRefutations({}, 3).some(isDirectEvidence)).toBe(true)
   expect(collectRefutations({ implicitRefutation: false }, 3).some(isDirectEvidence)).toBe(false)
 })
-
-test('without secondChance, fewer failed probes are needed per suspicion', () => {
-  const computeFailuresPerSuspicion = (settings: Variant): number => {
-    const { world } = runOutage(20, 12, settings, 4)
-    return sumCounter(world, 'probes.failed') / findEvents(world, 'member.suspect').length
-  }
-  expect(computeFailuresPerSuspicion({})).toBeGreaterThan(
-    1.2 * computeFailuresPerSuspicion({ secondChance: false }),
-  )
-})

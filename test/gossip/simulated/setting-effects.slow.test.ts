@@ -183,7 +183,6 @@ const effects: { readonly [Key in keyof ProtocolSettings]: Effect<ProtocolSettin
     raises: experiment([dropDatagrams(0.55)], countEvents('member.down')),
     given: { tcpPing: false },
   },
-  secondChance: { value: false, raises: suspicionsUnderLoss },
   tcpPing: { value: false, raises: suspicionsUnderLoss },
 }
 
