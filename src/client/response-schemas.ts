@@ -165,6 +165,22 @@ const evidence = v.looseObject({
   detail: v.string(),
 })
 
+/**
+ * How many ms a suspected member may be silent before it is marked down: the `total`, and the terms
+ * of that sum. Absent from agents before 0.6.0.
+ */
+const toleratedSilence = v.optional(
+  v.looseObject({
+    total: v.number(),
+    size: v.number(),
+    confirmations: v.number(),
+    history: v.number(),
+    overload: v.number(),
+    health: v.number(),
+    acceptablePause: v.number(),
+  }),
+)
+
 const explanation = v.looseObject({
   node: v.string(),
   hostId: v.string(),
@@ -172,6 +188,8 @@ const explanation = v.looseObject({
   verdict: v.string(),
   since: v.nullable(time),
   evidence: v.array(evidence),
+  /** Set for another member that is up or suspected. */
+  toleratedSilence,
   next: v.nullish(v.string()),
   steps,
 })
@@ -273,6 +291,8 @@ const gossipMember = v.looseObject({
   rtt: v.optional(v.nullable(v.number())),
   /** Set if the member has been irregular: how many ms longer than others it may be silent. */
   extraTolerance: v.optional(v.number()),
+  /** Set if the member is suspected or has been irregular. Otherwise that of the table applies. */
+  toleratedSilence,
   /** How many ms ago the agent last heard from the member, if it has. */
   silence: v.optional(v.number()),
   /** Set if the agent has marked the member down: what decided that. */
@@ -291,6 +311,10 @@ const gossip = v.looseObject({
   digest: v.optional(v.string()),
   health: v.optional(count),
   phiThreshold,
+  /** For a regular member, once its suspicion is confirmed. */
+  toleratedSilence,
+  /** By how many ms the acks of several members are late, or 0 if the cluster is not overloaded. */
+  overload: v.optional(v.number()),
   differing: v.optional(v.array(v.string())),
   seeds: v.optional(
     v.array(

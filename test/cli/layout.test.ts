@@ -164,6 +164,45 @@ test('failuredetector has a note for each node that is down, suspected or irregu
   ])
 })
 
+const USUAL_WAIT = {
+  total: 1400,
+  size: 1400,
+  confirmations: 0,
+  history: 0,
+  overload: 0,
+  health: 0,
+  acceptablePause: 0,
+}
+const listSeconds = (text: string) => text.match(/\d+\.\d(?= s)/g)
+
+test.each(['overload', 'health', 'acceptablePause'])(
+  'failuredetector has a note with the total and its terms only while %s lengthens every wait',
+  (term) => {
+    const members = [member(2)]
+    expect(formatDetectorNotes({ members, toleratedSilence: USUAL_WAIT })).toEqual([])
+    const toleratedSilence = { ...USUAL_WAIT, total: 3900, [term]: 2500 }
+    expect(formatDetectorNotes({ members, toleratedSilence }).map(listSeconds)).toEqual([
+      ['3.9', '1.4', '2.5'],
+    ])
+  },
+)
+
+test("failuredetector and explain give the total and the terms of a member's own wait", () => {
+  const suspect = { ...USUAL_WAIT, total: 8400, confirmations: 7000 }
+  const irregular = { ...USUAL_WAIT, total: 4300, history: 2900 }
+  const members = [
+    member(2, { liveness: 'suspect', toleratedSilence: suspect }),
+    member(3, { extraTolerance: 2900, toleratedSilence: irregular }),
+  ]
+  expect(formatDetectorNotes({ members, toleratedSilence: USUAL_WAIT }).map(listSeconds)).toEqual([
+    ['8.4', '1.4', '7.0'],
+    ['4.3', '1.4', '2.9'],
+  ])
+  const explanation = { node: 'n2', hostId: 'id', verdict: 'suspect', since: null, evidence: [] }
+  const lines = formatExplanation({ ...explanation, toleratedSilence: suspect }, 'a', 0)
+  expect(listSeconds(lines.join(' '))).toEqual(['8.4', '1.4', '7.0'])
+})
+
 test('failuredetector lists suspects first, with silence, phi, threshold and monitors, and no ?', () => {
   const observers = [makeHostId('1'), makeHostId('2')]
   const members = [

@@ -1,6 +1,7 @@
 /** `GET /v1/explain/NODE`: the evidence behind a node's liveness status, in order. */
 import { toApiStep } from '../../base/advice.js'
-import type { Evidence } from '../../gossip/view.js'
+import type { Evidence, GossipView, ToleratedSilence } from '../../gossip/view.js'
+import type { HostId } from '../../gossip/identity.js'
 import type { AgentSources } from '../feature.js'
 import { wallTime } from '../system/clock.js'
 import { resolveNode, type KnownNode } from './resolve-node.js'
@@ -15,8 +16,9 @@ export function serveExplanation(reference: string, sources: AgentSources) {
   const subject = resolveNode(reference, sources)
   if (subject instanceof HttpResponse) return subject
   const { name, hostId } = subject
+  const view = sources.view()
   // A finding with a host ID may be about another node with the same name.
-  const nodeFindings = collectFindings(sources).filter(
+  const nodeFindings = collectFindings(sources, view).filter(
     ({ node, evidence }) =>
       node === name && (!('hostId' in evidence) || evidence.hostId === hostId),
   )
@@ -39,8 +41,16 @@ export function serveExplanation(reference: string, sources: AgentSources) {
       [...gossipEvidence, ...suspicions, ...fromFeatures],
       absence?.next,
     ),
+    toleratedSilence: findToleratedSilence(view, hostId),
     steps,
   }
+}
+
+/** @returns undefined for this node and for one that is down, since no silence of theirs is timed */
+function findToleratedSilence(view: GossipView, hostId: HostId): ToleratedSilence | undefined {
+  const member = view.members.find((each) => each.hostId === hostId)
+  if (member === undefined || member.self || member.liveness === 'down') return undefined
+  return member.toleratedSilence ?? view.toleratedSilence
 }
 
 function createNeverSeenEvidence(): Evidence {

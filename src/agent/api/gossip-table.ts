@@ -43,6 +43,8 @@ export function createGossipTable(
     digest,
     health,
     phiThreshold,
+    toleratedSilence: view.toleratedSilence,
+    overload: view.overload,
     differing,
     seeds,
     members: memberJson,

@@ -20,7 +20,7 @@ export function formatEventLine(event: DisplayEvent, colours: Colours = NO_COLOU
   return `${colours.dim(when)}  ${kind}  ${nodeColumn}  ${details}`.trimEnd()
 }
 
-/** A bare score reads as a fault of the cluster, but it only lengthens this agent's timeouts. */
+/** A bare score reads as a fault of the cluster, but it only makes this agent wait longer. */
 function explainHealthScore({ event, score }: DisplayEvent): string {
   if (event !== 'health.changed') return ''
   return score === 0 ? ' (normal timeouts)' : ' (gives its peers more time)'

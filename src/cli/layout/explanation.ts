@@ -7,6 +7,7 @@ import { formatSteps, type TextFormat } from './advice.js'
 import { formatPhi, noteCrashProof } from './phi.js'
 import { formatPaddedTable } from './table.js'
 import { formatAge, formatClockTime, formatDateTime } from './time.js'
+import { formatWait } from './tolerated-silence.js'
 
 const STATE_PHRASES: Readonly<Record<string, string>> = {
   up: 'has been up',
@@ -43,6 +44,7 @@ export function formatExplanation(
     formatVerdict(explanation, now, colours),
     `Host ID ${explanation.hostId}`,
     ...wrapParagraph(formatReporters(explanation), columns),
+    ...describeWait(explanation).flatMap((sentence) => wrapParagraph(sentence, columns)),
     '',
     ...formatEvidence(explanation.evidence, now, colours, columns),
     '',
@@ -84,6 +86,13 @@ function formatReporters({ verdict, since, evidence }: Explanation): string {
     return 'This agent saw no suspicion: the node announced its shutdown, or others reported it down.'
   const more = reporters.length - MAX_REPORTERS
   return `Suspected by ${reporters.slice(0, MAX_REPORTERS).join(', ')}${more > 0 ? ` and ${more} more` : ''}.`
+}
+
+function describeWait({ verdict, toleratedSilence }: Explanation): string[] {
+  if (toleratedSilence === undefined) return []
+  const condition =
+    verdict === 'suspect' ? 'If it stays silent' : 'If it falls silent and others confirm that'
+  return [`${condition}, it is marked down ${formatWait(toleratedSilence)}.`]
 }
 
 function formatEvidence(

@@ -1,16 +1,18 @@
 /**
  * The output of `failuredetector`: a table for people, and nodetool's two columns for scripts.
- * Both show the phi that decides, which `gossip/detector/suspicions.ts` defines.
+ * Both show the phi that decides, which `gossip/detector/silence-estimate.ts` defines.
  */
 import { at } from '../../base/assert.js'
 import { compareNatural } from '../../base/natural-order.js'
 import type { GossipMember, GossipTable } from '../../client/response-schemas.js'
+import { formatSeconds } from '../../gossip/detector/tolerated-silence.js'
 import type { Colours } from '../command-context.js'
 import { wrapParagraph } from '../terminal/clip.js'
 import { formatNameList } from './names.js'
 import { formatPhi } from './phi.js'
 import { formatTable } from './table.js'
 import { formatElapsed } from './time.js'
+import { formatWait } from './tolerated-silence.js'
 
 /** The values of phi that a watch has seen during each member's latest suspicion, by host ID. */
 export type PhiTrails = ReadonlyMap<string, readonly number[]>
@@ -21,56 +23,73 @@ const DOWN_NOTE = 'A down member needs no monitor: it is marked up as soon as it
 /** Rising phi comes first, so that a screen that cannot hold all members still shows it. */
 const LIVENESS_ORDER = { suspect: 0, down: 1, up: 2 } as const
 
+interface Column {
+  readonly heading: string
+  readonly isShown: boolean
+  readonly formatCell: (member: GossipMember) => string
+}
+
 export function formatDetectorTable(
   table: GossipTable,
-  columns: number,
+  width: number,
   colours: Colours,
   trails: PhiTrails = new Map(),
 ): string[] {
-  const { phiThreshold } = table
-  const names = new Map(table.members.map(({ hostId, name }) => [hostId, name]))
   const members = [...listOthers(table), ...table.members.filter(isStoppedRingMember)].sort(
     (a, b) =>
       LIVENESS_ORDER[a.liveness] - LIVENESS_ORDER[b.liveness] || compareNatural(a.name, b.name),
   )
   const hasMonitors = members.some(({ observers = [] }) => observers.length > 0)
-  // Agents before 0.5.0 report neither their threshold nor when they last heard from a member.
-  const hasSilences = phiThreshold !== undefined
-  const paint = { up: colours.green, suspect: colours.yellow, down: colours.red }
-  const rows = members.map((member) => {
-    const { name, liveness, silence, observers = [] } = member
-    const monitors = formatNameList(observers.flatMap((hostId) => names.get(hostId) ?? []))
-    const lastHeard = silence === undefined ? 'not yet' : `${formatElapsed(silence)} ago`
-    return [
-      name,
-      paint[liveness](liveness),
-      ...(hasSilences ? [lastHeard] : []),
-      formatPhiCell(member, phiThreshold),
-      ...(hasMonitors ? [monitors || (liveness === 'down' ? '-' : 'nobody')] : []),
-    ]
-  })
-  const self = table.members.find((member) => member.self)?.name ?? 'this agent'
-  const limit = phiThreshold === undefined ? 'the threshold' : `${phiThreshold}`
+  const columns = declareColumns(table, colours, hasMonitors).filter(({ isShown }) => isShown)
   const notes = [
-    `As seen by ${self}. Phi is 0 until a silent member is suspected. It then rises, and at ${limit} the member is marked down.`,
     ...members.flatMap((member) => describeTrail(member, trails.get(member.hostId))),
     ...formatDetectorNotes(table),
     ...(hasMonitors && members.some(({ liveness }) => liveness === 'down') ? [DOWN_NOTE] : []),
   ]
-  const headings = [
-    'Member',
-    'State',
-    ...(hasSilences ? ['Last heard'] : []),
-    'Phi',
-    ...(hasMonitors ? ['Monitored by'] : []),
-  ]
   return [
-    ...notes.slice(0, 1).flatMap((note) => wrapParagraph(note, columns)),
+    ...wrapParagraph(formatIntroduction(table), width),
     '',
-    ...formatTable([headings, ...rows]),
-    ...(notes.length > 1 ? [''] : []),
-    ...notes.slice(1).flatMap((note) => wrapParagraph(note, columns)),
+    ...formatTable([
+      columns.map(({ heading }) => heading),
+      ...members.map((member) => columns.map(({ formatCell }) => formatCell(member))),
+    ]),
+    ...(notes.length > 0 ? [''] : []),
+    ...notes.flatMap((note) => wrapParagraph(note, width)),
   ]
+}
+
+function declareColumns(table: GossipTable, colours: Colours, hasMonitors: boolean): Column[] {
+  const { phiThreshold } = table
+  const names = new Map(table.members.map(({ hostId, name }) => [hostId, name]))
+  const paint = { up: colours.green, suspect: colours.yellow, down: colours.red }
+  return [
+    { heading: 'Member', isShown: true, formatCell: ({ name }) => name },
+    { heading: 'State', isShown: true, formatCell: ({ liveness }) => paint[liveness](liveness) },
+    {
+      heading: 'Last heard',
+      // Agents before 0.5.0 report neither their threshold nor when they last heard from a member.
+      isShown: phiThreshold !== undefined,
+      formatCell: ({ silence }) =>
+        silence === undefined ? 'not yet' : `${formatElapsed(silence)} ago`,
+    },
+    { heading: 'Phi', isShown: true, formatCell: (member) => formatPhiCell(member, phiThreshold) },
+    {
+      heading: 'Monitored by',
+      isShown: hasMonitors,
+      formatCell: ({ liveness, observers = [] }) =>
+        formatNameList(observers.flatMap((hostId) => names.get(hostId) ?? [])) ||
+        (liveness === 'down' ? '-' : 'nobody'),
+    },
+  ]
+}
+
+function formatIntroduction({ members, phiThreshold, toleratedSilence }: GossipTable): string {
+  const self = members.find((member) => member.self)?.name ?? 'this agent'
+  const usualWait =
+    toleratedSilence === undefined
+      ? ''
+      : ` Once others confirm a suspicion, that takes ${formatSeconds(toleratedSilence.total)}.`
+  return `As seen by ${self}. Phi is 0 until a silent member is suspected. It then rises, and at ${phiThreshold ?? 'the threshold'} the member is marked down.${usualWait}`
 }
 
 /** `[####......] 3.1 of 8`. Agents before 0.5.0 do not report their threshold. */
@@ -122,16 +141,33 @@ export function formatNodetoolFailureDetector(table: GossipTable): string[] {
   ]
 }
 
-/** One line for each node that is down, suspected, or tolerated for longer than the others. */
+/** Names what lengthens the wait for all members, and each that is down, suspected or irregular. */
 export function formatDetectorNotes(table: GossipTable): string[] {
-  return listOthers(table).flatMap(({ name, liveness, downReason, extraTolerance }) => {
-    if (liveness === 'down') return [`${name} is down${downReason ? `: ${downReason}` : ''}.`]
-    if (liveness === 'suspect')
-      return [`${name} is suspected, and will be marked down if its phi reaches the threshold.`]
-    if (extraTolerance === undefined) return []
-    const seconds = (extraTolerance / 1000).toFixed(1)
-    return [`${name} has been irregular, and may be silent for ${seconds} s longer than others.`]
-  })
+  return [...describeSharedWait(table), ...listOthers(table).flatMap(describeMember)]
+}
+
+function describeSharedWait({ toleratedSilence }: GossipTable): string[] {
+  if (toleratedSilence === undefined) return []
+  const { overload, health, acceptablePause } = toleratedSilence
+  if (overload + health + acceptablePause === 0) return []
+  return [`No silent member is marked down sooner than ${formatWait(toleratedSilence)}.`]
+}
+
+/** Agents before 0.6.0 report no `toleratedSilence`. */
+function describeMember(member: GossipMember): string[] {
+  const { name, liveness, downReason, extraTolerance, toleratedSilence } = member
+  if (liveness === 'down') return [`${name} is down${downReason ? `: ${downReason}` : ''}.`]
+  const wait = toleratedSilence && formatWait(toleratedSilence)
+  if (liveness === 'suspect')
+    return [
+      `${name} is suspected, and will be marked down ${wait ?? 'if its phi reaches the threshold'}.`,
+    ]
+  if (extraTolerance === undefined) return []
+  const effect =
+    wait === undefined
+      ? `may be silent for ${formatSeconds(extraTolerance)} longer than others`
+      : `would be marked down ${wait}`
+  return [`${name} has been irregular, and ${effect}.`]
 }
 
 /** Such a member has left gossip, but `status` shows it as down. */
