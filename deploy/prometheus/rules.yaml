@@ -347,6 +347,16 @@ groups:
           runbook: docs/runbook.md#memberunreached
           agents: '{{ $value }}'
 
+      - alert: cluster.overloaded
+        expr: count by (cluster, node, grave) (murmur_findings{code="cluster.overloaded"})
+        for: 5m
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}several members keep responding later than usual'
+          runbook: docs/runbook.md#clusteroverloaded
+          agents: '{{ $value }}'
+
       - alert: member.suspected
         expr: count by (cluster, node, grave) (murmur_findings{code="member.suspected"})
         for: 5m

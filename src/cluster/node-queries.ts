@@ -55,6 +55,14 @@ export abstract class NodeQueries {
     return this.gossip.view(now)
   }
 
+  /**
+   * Returns the `overload` of the view, without the cost of building one.
+   * @internal
+   */
+  getOverload(now: MonotonicMillis): Millis {
+    return this.gossip.overload.extraTime(now)
+  }
+
   /** Returns the wall time in epoch milliseconds, by the clocks of most members. */
   time(now: MonotonicMillis): WallMillis {
     return this.gossip.time(now)

@@ -18,8 +18,10 @@ async function findObstacle() {
   const isServing = members.every(({ state, liveness }) => state === 'normal' && liveness === 'up')
   if (epoch === null || !settled || !isServing || members.length !== Number(memberCount))
     return members.map(({ name, state, liveness }) => `${name} ${state} ${liveness}`).join(', ')
-  // node.stalled reports the load of the test machine.
-  const findings = (await client.doctor()).findings.filter(({ code }) => code !== 'node.stalled')
+  // These two findings report the load of the test machine.
+  const findings = (await client.doctor()).findings.filter(
+    ({ code }) => code !== 'node.stalled' && code !== 'cluster.overloaded',
+  )
   if (findings.some(({ code = '' }) => !tolerated.includes(code)))
     return findings.map(({ code, what }) => `${code} ${what}`).join('\n')
   for (const { code } of findings) console.log(code)

@@ -13,8 +13,8 @@ url=$(doc_command docs/postgresql.md 'postgresql://')
 sql() { on "${by:-1}" "PGPASSWORD=secret PGCONNECT_TIMEOUT=3 timeout 10 psql '$url' -XAtc '$1'"; }
 write() { sql 'insert into sold values (1)'; }
 doctor() { on "$1" 'murmur doctor' | grep -m 1 '^!! \|^ - ' | grep "$2"; }
-# Ignores node.stalled, which only reflects the load on this machine.
-doctor_is_clean() { on "$1" 'murmur doctor >report || true; grep "No problems found\|node.stalled" report && ! grep "^ - \|^!!" report | grep -v node.stalled'; }
+# Ignores node.stalled and cluster.overloaded, which only reflect the load on this machine.
+doctor_is_clean() { on "$1" 'murmur doctor >report || true; grep "No problems found\|node.stalled\|cluster.overloaded" report && ! grep "^ - \|^!!" report | grep -v "node.stalled\|cluster.overloaded"'; }
 
 build_systemd_image "$suite"
 image_with "postgresql-$suite" "host-$suite" "$(doc_command docs/postgresql.md 'apt install postgresql')"

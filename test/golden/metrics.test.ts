@@ -60,7 +60,9 @@ test('the gossip metrics are exactly the counters that src/gossip increments', (
     oversized: 'junk.oversized',
   }
   const literals = [...source.matchAll(/counters\.add\('([^']+)'/g)].map(([, name = '']) => name)
-  const counted = [...literals, ...Object.values(decodeErrors)]
+  // Its mechanism is gone. The name stays declared, because it was released.
+  const retired = 'verdicts.postponed'
+  const counted = [...literals, ...Object.values(decodeErrors), retired]
   expect(new Set(counted.map((name) => findGossipMetric(name) ?? `undeclared: ${name}`))).toEqual(
     new Set(Object.keys(METRICS).filter((name) => name.startsWith('gossip_'))),
   )

@@ -49,6 +49,9 @@ const CLUSTER = {
   health_score: gauge(
     'Local health score: 0 is healthy; higher values lengthen the tolerated silence.',
   ),
+  overload_seconds: gauge(
+    'By how much the acks of several members are late; 0 if the cluster is not overloaded.',
+  ),
   differing_views: gauge("Live members whose membership view differs from this agent's."),
   services: gauge('Service instances in the cluster.', 'service', 'state'),
   streaming_remaining_bytes: gauge(
@@ -143,7 +146,7 @@ const GOSSIP = {
   gossip_verdicts_down: counter('Members marked down.'),
   gossip_verdicts_proved: counter('Process exits confirmed.'),
   gossip_verdicts_heard: counter('Failure reports verified with a probe.'),
-  gossip_verdicts_postponed: counter('Suspicion timeouts extended during isolation.'),
+  gossip_verdicts_postponed: counter('Deprecated: no longer counted.'),
   gossip_lines_ended: counter('Liveness connections lost.'),
   gossip_stalls: counter('Process pauses detected.'),
   gossip_reborn: counter("Changes of this agent's generation."),

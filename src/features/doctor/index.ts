@@ -5,12 +5,14 @@ import { checkUnstableMembers } from '../../cluster/reports/suspected.js'
 import { createDoctorReport } from './agent/doctor-report.js'
 import { checkUnevenSettings } from './agent/uneven-settings.js'
 import { diagnose } from './core/doctor.js'
+import { OVERLOAD_SAMPLE_INTERVAL_MS, OverloadTracker } from './core/overload-tracker.js'
 import { ProgressTracker } from './core/progress-tracker.js'
 
 const PROGRESS_INTERVAL_MS = 10_000
 
 interface DoctorState extends FeatureState {
   readonly tracker: ProgressTracker
+  readonly overload: OverloadTracker
 }
 
 export const feature: Feature<DoctorState> = {
@@ -20,17 +22,28 @@ export const feature: Feature<DoctorState> = {
       const { sources } = host
       tracker.observe(sources.ring(), () => sources.view(), monotonic())
     }
-    return { tracker, start: () => void host.scope.every(PROGRESS_INTERVAL_MS, observe) }
+    const overload = new OverloadTracker()
+    const sampleOverload = (): void => overload.addSample(host.node.getOverload(monotonic()))
+    return {
+      tracker,
+      overload,
+      start() {
+        host.scope.every(PROGRESS_INTERVAL_MS, observe)
+        host.scope.every(OVERLOAD_SAMPLE_INTERVAL_MS, sampleOverload)
+      },
+    }
   },
 
   routes: (sources) => [{ handlers: { 'GET /v1/doctor': () => createDoctorReport(sources) } }],
 
   findings(sources, { view, ring }) {
     const now = wallTime()
-    const progress = sources.features.find(feature)?.tracker.observe(ring, () => view, monotonic())
+    const state = sources.features.find(feature)
+    const progress = state?.tracker.observe(ring, () => view, monotonic())
     return [
       ...diagnose(view, ring, now, progress),
       ...checkUnstableMembers(view, sources, now),
+      ...(state?.overload.listFindings() ?? []),
       ...checkUnevenSettings(view, ring),
     ]
   },

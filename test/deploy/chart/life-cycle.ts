@@ -107,8 +107,10 @@ async function waitUntilHealthy(): Promise<void> {
       return {
         settled,
         nodes: members.map(({ name, state, liveness }) => `${name} ${state} ${liveness}`).sort(),
-        // node.stalled reports the load of the test machine.
-        findings: findings.filter(({ code }) => code !== 'node.stalled'),
+        // These two findings report the load of the test machine.
+        findings: findings.filter(
+          ({ code }) => code !== 'node.stalled' && code !== 'cluster.overloaded',
+        ),
       }
     },
     { settled: true, nodes: names.map((name) => `${name} normal up`), findings: [] },

@@ -348,6 +348,7 @@ const CASES_BY_FINDING: Readonly<
   'address.family': 'manual',
   'link.broken': 'manual',
   'member.unreached': 'manual',
+  'cluster.overloaded': 'manual',
   'member.suspected': 'manual',
   'node.stalled': 'manual',
   'node.unstable': 'manual',

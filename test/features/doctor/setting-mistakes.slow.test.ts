@@ -31,7 +31,7 @@ const Report = v.object({
 })
 
 /** A busy machine can cause these in any test. */
-const LOAD_CODES = ['node.stalled', 'member.suspected', 'node.unstable']
+const LOAD_CODES = ['node.stalled', 'member.suspected', 'node.unstable', 'cluster.overloaded']
 
 async function listFindings(agent: Agent) {
   const { findings } = v.parse(Report, JSON.parse(await runCommand(agent, 'doctor --json')))

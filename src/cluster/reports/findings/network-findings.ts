@@ -193,6 +193,17 @@ export const NETWORK_FINDINGS = {
     ],
   }),
 
+  'cluster.overloaded': defineFinding<{ readonly latenessMs: number }>({
+    summary: 'several members keep responding later than usual',
+    critical: false,
+    cause: ({ latenessMs }) =>
+      `Several members have answered the probes of this agent late for a minute or more, most recently by ${latenessMs} ms`,
+    impact: 'Gossip spreads more slowly, and a dead host is marked down later.',
+    steps: () => [
+      "Check the CPU load of the agents' hosts, including this one, and whether the network between them is congested",
+    ],
+  }),
+
   'member.suspected': defineFinding<RefutedSuspicions & { readonly hasAnsweredUdp: boolean }>({
     summary: 'a member is suspected repeatedly and refutes each suspicion',
     critical: false,

@@ -206,6 +206,7 @@ function reportAgentMetrics(report: MetricReporter, sources: AgentSources, view:
     ]),
   )
   report('health_score', view.health)
+  report('overload_seconds', (view.overload ?? 0) / 1000)
   report('ready', sources.readiness().ready ? 1 : 0)
   report('differing_views', view.differing.length)
   report('uptime_seconds', sources.uptime())

@@ -56,6 +56,7 @@ const FINDINGS_TESTED_ELSEWHERE: Readonly<Record<string, readonly FindingCode[]>
   'test/cluster/simulated/change-preview.medium.test.ts': ['policy.waits'],
   'test/features/doctor/data-balance.medium.test.ts': ['data.uneven'],
   'test/features/doctor/uneven-settings.test.ts': ['settings.uneven'],
+  'test/features/doctor/overload.test.ts': ['cluster.overloaded'],
   'test/cluster/upgrade-path.test.ts': ['upgrade.unsupported'],
   'test/gossip/simulated/clocks.medium.test.ts': ['clock.differs'],
   'test/features/kv/agent/corrupt-rows.test.ts': ['copy.waits'],

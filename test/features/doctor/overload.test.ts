@@ -1,0 +1,74 @@
+/** Tests when the doctor reports a lasting overload, and when it stops. */
+import { expect, test } from '@jest/globals'
+import type { Delay } from '../../../simulations/delay.js'
+import {
+  OVERLOAD_SAMPLE_INTERVAL_MS,
+  OverloadTracker,
+} from '../../../src/features/doctor/core/overload-tracker.js'
+import { formCluster, getGossipView, nth } from '../../gossip/simulated/cluster-helpers.js'
+
+const MINUTE = 60_000
+/** Like the wait in a queue, it differs from one message to the next. */
+const QUEUEING: Delay = { kind: 'uniform', from: 0, to: 1500 }
+
+/** Returns `!` for each sample after which there is a finding. An `x` is an overloaded sample. */
+function track(samples: string): string {
+  const tracker = new OverloadTracker()
+  return samples.replaceAll(/./g, (sample) => {
+    tracker.addSample(sample === 'x' ? 300 : 0)
+    return tracker.listFindings().length > 0 ? '!' : '.'
+  })
+}
+
+test.each([
+  ['xxxxxx.......', '.....!!!!!!..'],
+  ['xxxxx......xxxxx', '................'],
+  ['xx.xx.xx.....x.....x', '.......!!!!!!!!!!!!!'],
+])('a minute of overload raises a finding, and a calm minute ends it: %s', (samples, expected) => {
+  expect(track(samples)).toBe(expected)
+})
+
+/** A cluster of eight, whose first node has a tracker. */
+function observeCluster() {
+  const { world, hosts } = formCluster(8, { seed: 1 })
+  const tracker = new OverloadTracker()
+  return {
+    /** Delays all that the last `count` hosts send, until the returned function is called. */
+    delay(count: number, delay: Delay): () => void {
+      const from = hosts.slice(hosts.length - count).map(({ name }) => name)
+      const override = { from, link: { delay } }
+      world.network.links.addOverride(override)
+      return () => world.network.links.removeOverride(override)
+    },
+    /** Returns the codes that were reported at any time. */
+    run(duration: number): string[] {
+      const codes = new Set<string>()
+      for (let elapsed = 0; elapsed < duration; elapsed += OVERLOAD_SAMPLE_INTERVAL_MS) {
+        world.run(OVERLOAD_SAMPLE_INTERVAL_MS)
+        tracker.addSample(getGossipView(world, nth(hosts, 0)).overload ?? 0)
+        for (const { code } of tracker.listFindings()) codes.add(code)
+      }
+      return [...codes]
+    },
+  }
+}
+
+test('cluster.overloaded is reported while most members queue their acks, and ends afterwards', () => {
+  const cluster = observeCluster()
+  const end = cluster.delay(7, QUEUEING)
+  expect(cluster.run(2 * MINUTE)).toEqual(['cluster.overloaded'])
+  expect(cluster.run(MINUTE)).toEqual(['cluster.overloaded'])
+  end()
+  cluster.run(MINUTE)
+  expect(cluster.run(MINUTE)).toEqual([])
+})
+
+test.each<[string, number, Delay]>([
+  ['a healthy cluster', 7, { kind: 'uniform', from: 0.2, to: 0.8 }],
+  ['a move of all other members to a distance of 400 ms', 7, { kind: 'constant', of: 400 }],
+  ['two slow members', 2, QUEUEING],
+])('no overload is reported for %s', (_, count, delay) => {
+  const cluster = observeCluster()
+  cluster.delay(count, delay)
+  expect(cluster.run(3 * MINUTE)).toEqual([])
+})
