@@ -78,7 +78,7 @@ function formatSum(spreads) {
 /** @param {number} seconds */
 const formatSeconds = (seconds) => `${seconds.toFixed(1)} s`
 
-/** Rewrites the table of thresholds in docs/detection.md. */
+/** Rewrites the table of thresholds in docs/benchmarks.md. */
 function writeThresholdTable() {
   const rows = ['pauses', 'jitter'].flatMap((noise) => {
     const groups = measureNoise(`--noise ${noise} --set phiThreshold=4,8,12,16`)
@@ -90,10 +90,10 @@ function writeThresholdTable() {
       ['Live nodes marked down', ...groups.map(({ verdicts }) => verdicts)],
     ]
   })
-  replaceRows('docs/detection.md', '| `phiThreshold` | 4 |', rows)
+  replaceRows('docs/benchmarks.md', '| `phiThreshold` | 4 |', rows)
 }
 
-/** Rewrites the comparison with a fixed timeout in docs/detection.md. */
+/** Rewrites the comparison with a fixed timeout in docs/benchmarks.md. */
 function writeTimeoutTable() {
   const factors = { pauses: '2.1', jitter: '3', 'moving-pauses': '2.1' }
   const rows = Object.entries(factors).map(([noise, factor]) => {
@@ -106,7 +106,7 @@ function writeTimeoutTable() {
     })
     return [`\`${noise}\`, F = ${factor}`, ...cells]
   })
-  replaceRows('docs/detection.md', '| Noise |', rows)
+  replaceRows('docs/benchmarks.md', '| Noise |', rows)
 }
 
 /**

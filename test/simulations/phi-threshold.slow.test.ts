@@ -1,4 +1,4 @@
-/** Asserts the shape of the failure detector's trade-off, which docs/detection.md tabulates. */
+/** Asserts the shape of the failure detector's trade-off, which docs/benchmarks.md tabulates. */
 import { describe, expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
 import { Random } from '../../src/base/random.js'
