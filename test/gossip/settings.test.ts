@@ -1,6 +1,7 @@
 /** Tests that the default gossip settings and every profile are valid and consistent. */
 import { describe, expect, test } from '@jest/globals'
 import { documentedName, resolveSettings } from '../../src/base/settings.js'
+import { retiredSettings } from '../../src/gossip/protocol-settings.js'
 import { findSettingConflicts } from '../../src/gossip/setting-conflicts.js'
 import {
   gossipSettings,
@@ -23,7 +24,7 @@ describe('gossip settings', () => {
     },
   )
 
-  test.each(declared)(
+  test.each(declared.filter(([key, each]) => !(documentedName(key, each) in retiredSettings)))(
     '%s reaches the protocol if a program replaces it by that key',
     (key, declaration) => {
       const value = declaration.kind === 'number' ? declaration.default + 1 : !declaration.default
