@@ -88,8 +88,8 @@ function formatIntroduction({ members, phiThreshold, toleratedSilence }: GossipT
   const usualWait =
     toleratedSilence === undefined
       ? ''
-      : ` Once others confirm a suspicion, that takes ${formatSeconds(toleratedSilence.total)}.`
-  return `As seen by ${self}. Phi is 0 until a silent member is suspected. It then rises, and at ${phiThreshold ?? 'the threshold'} the member is marked down.${usualWait}`
+      : `, normally after ${formatSeconds(toleratedSilence.total)}`
+  return `As seen by ${self}. Phi is 0 until a silent member is suspected. It then rises, and at ${phiThreshold ?? 'the threshold'} the member is marked down${usualWait}.`
 }
 
 /** `[####......] 3.1 of 8`. Agents before 0.5.0 do not report their threshold. */
@@ -150,7 +150,9 @@ function describeSharedWait({ toleratedSilence }: GossipTable): string[] {
   if (toleratedSilence === undefined) return []
   const { overload, health, acceptablePause } = toleratedSilence
   if (overload + health + acceptablePause === 0) return []
-  return [`No silent member is marked down sooner than ${formatWait(toleratedSilence)}.`]
+  return [
+    `Every wait is longer now. A regular member would be marked down ${formatWait(toleratedSilence)}.`,
+  ]
 }
 
 /** Agents before 0.6.0 report no `toleratedSilence`. */
