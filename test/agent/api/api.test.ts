@@ -71,6 +71,17 @@ function createMember(
   }
 }
 
+const usualWait = {
+  total: 2900,
+  size: 1400,
+  confirmations: 0,
+  history: 0,
+  overload: 1500,
+  health: 0,
+  acceptablePause: 0,
+}
+const irregularWait = { ...usualWait, total: 3900, history: 1000 }
+
 const view: GossipView = {
   cluster: 'blue',
   self: createMember(1, 'n1').hostId,
@@ -78,7 +89,7 @@ const view: GossipView = {
   members: [
     createMember(1, 'n1'),
     createMember(2, 'n2', { liveness: 'down' }),
-    createMember(3, 'twin'),
+    createMember(3, 'twin', { toleratedSilence: irregularWait }),
     createMember(4, 'twin'),
     createMember(5, 'old', { gone: 'left', liveness: 'down' }),
     createMember(6, 'old'),
@@ -87,6 +98,8 @@ const view: GossipView = {
   differing: [],
   clocks: [],
   health: 1,
+  toleratedSilence: usualWait,
+  overload: 250,
   seeds: [],
   counters: { stalls: 3, 'junk.version': 2 },
 }
@@ -246,7 +259,10 @@ test('/v1/status, /v1/gossip and /v1/info return the expected fields', async () 
   expect((await sendRequest('/v1/gossip')).body).toMatchObject({
     cluster: 'blue',
     digest: '0000beef',
+    toleratedSilence: usualWait,
+    overload: 250,
     members: expect.arrayContaining([
+      expect.objectContaining({ name: 'twin', toleratedSilence: irregularWait }),
       expect.objectContaining({
         name: 'n2',
         since: '2026-11-23T12:00:00.000Z',
@@ -312,6 +328,14 @@ test('/v1/explain reports a ring member unknown to gossip as down', async () => 
     })
 })
 
+test("/v1/explain gives a member's own tolerated silence, or else the usual one", async () => {
+  const explain = async (number: number) =>
+    (await sendRequest(`/v1/explain/${createMember(number, '').hostId}`)).body
+  expect(await explain(3)).toMatchObject({ toleratedSilence: irregularWait })
+  expect(await explain(4)).toMatchObject({ toleratedSilence: usualWait })
+  expect(await explain(1)).not.toHaveProperty('toleratedSilence')
+})
+
 test('/v1/explain prefers a live node to a departed node with the same name', async () => {
   expect((await sendRequest('/v1/explain/old')).body).toMatchObject({
     hostId: createMember(6, '').hostId,
@@ -359,6 +383,7 @@ test('/metrics reports members, counters, traffic and events without double coun
     'murmur_members{liveness="up"} 4',
     'murmur_members{liveness="gone"} 1',
     'murmur_health_score 1',
+    'murmur_overload_seconds 0.25',
     'murmur_datagrams_sent_total 7',
     'murmur_gossip_stalls_total 3',
     'murmur_gossip_junk_version_total 2',

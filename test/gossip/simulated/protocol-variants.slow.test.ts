@@ -11,7 +11,6 @@ import { assertDefined } from '../../../src/base/assert.js'
 import { sample } from '../../harness/soak.js'
 import {
   listMarkedDown,
-  sumCounter,
   formCluster,
   measureDetectionTime,
   nth,
