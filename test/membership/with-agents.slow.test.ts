@@ -14,7 +14,7 @@ const { base, start: startAgent } = setUpAgentFixture({ api: '127.0.0.1:0' })
 const startMember = setUpMembershipFixture()
 
 /** Findings that a busy test machine can cause. */
-const LOAD_FINDINGS = /^(node\.stalled|member\.(suspected|unreached))$/
+const LOAD_FINDINGS = /^(node\.stalled|cluster\.overloaded|member\.(suspected|unreached))$/
 
 function findLiveness(agent: Agent, name: string): string | undefined {
   return agent.node.view(agent.now()).members.find((member) => member.name === name)?.liveness
