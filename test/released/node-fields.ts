@@ -60,11 +60,11 @@ class Cluster {
     this.build = build
   }
 
-  start(number: number): void {
+  start(number: number, overrides: Parameters<Build['createGossipSettings']>[1] = {}): void {
     const { Node, Random, createGossipSettings } = this.build
     const address = getAddress(number)
     const options = {
-      settings: createGossipSettings('lan'),
+      settings: createGossipSettings('lan', overrides),
       cluster: 'test',
       hostId: getHostId(number),
       name: `n${number}`,
@@ -142,6 +142,11 @@ export function listNodeFields(build: Build): string[] {
   cluster.start(4)
   cluster.run()
   cluster.crash(3)
+  cluster.run()
+  // The probes of this node fail late, so that an overdue heartbeat raises its suspicion.
+  cluster.start(5, { relayWait: 60_000, suspicionFactor: 10 })
+  cluster.run()
+  for (const number of [1, 2]) cluster.crash(number)
   cluster.run()
   return [...cluster.paths].sort()
 }
