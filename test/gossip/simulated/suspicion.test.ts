@@ -7,6 +7,7 @@ import type { VirtualHost } from '../../../simulations/host.js'
 import type { World } from '../../../simulations/world.js'
 import { seeds } from '../../harness/soak.js'
 import { encodeCraftedMessage } from './crafted-messages.js'
+import { isKind } from './setting-effects.js'
 import {
   listDistinctDigests,
   formCluster,
@@ -64,6 +65,20 @@ test('a node whose outgoing packets are lost learns of its suspicion from incomi
 /** Effectively disables probing, so that only injected messages cause suspicions. */
 const NO_PROBING = { probePeriod: 60_000, monitoredPeers: 0, maxHealthScore: 0 }
 
+/** Six nodes that each probe once a minute leave a gap of at least ten seconds. */
+function runUntilLongestGapInProbes(world: World): void {
+  const times: number[] = []
+  world.network.onSent = (sent) => {
+    if (isKind('ping', sent)) times.push(sent.at)
+  }
+  world.run(NO_PROBING.probePeriod)
+  const next = times.map((time) => time + NO_PROBING.probePeriod)
+  const gapAfter = (i: number) =>
+    (next[i + 1] ?? nth(next, 0) + NO_PROBING.probePeriod) - nth(next, i)
+  const longest = next.reduce((best, _, i) => (gapAfter(i) > gapAfter(best) ? i : best), 0)
+  world.run(nth(next, longest) + 100 - world.now)
+}
+
 /**
  * Forms six nodes and crashes the third. The returned function delivers a suspicion of it,
  * confirmed by the given hosts, to the first node.
@@ -77,6 +92,7 @@ function createWithCrashedNode(seed: number): {
   const observer = nth(hosts, 0)
   const victim = nth(hosts, 2)
   const about = getInstanceId(world, observer, victim)
+  runUntilLongestGapInProbes(world)
   world.crash(victim)
   const injectSuspicion = (suspectingHosts: readonly VirtualHost[]): void => {
     const accusers = suspectingHosts.map((host) => ({
