@@ -1,5 +1,5 @@
 /**
- * Checks that joins, updates and a member's death are known everywhere within the bounds of
+ * Checks that joins, updates and deaths are known everywhere within the bounds of
  * `time-bounds.ts`. It judges the calm part of a run, which begins when the nodes have agreed after
  * the last disturbance. Packet loss on all links may last throughout.
  */
@@ -8,24 +8,41 @@ import type { NodeEvent } from '../../src/cluster/node.js'
 import type { InstanceId } from '../../src/gossip/identity.js'
 import { isPresent } from '../../src/gossip/precedence.js'
 import { NO_MEMBER, SELF, type ReadonlyMemberTable } from '../../src/gossip/table/members.js'
+import { AGENT_CPU_COSTS_US } from '../cpu-costs.js'
 import type { FaultStep } from '../fault.js'
 import type { VirtualHost } from '../host.js'
+import { STREAM_TIMEOUT_MS } from '../links.js'
+import type { SentMessage } from '../network.js'
 import { getFaultDuration, isPermanentFault, type Scenario } from '../scenario.js'
 import { findLiveClusters, findLiveNodes, isConverged } from './agreement.js'
 import type { CheckContext } from './check-context.js'
 import type { Check, HostStep, MemberChange } from './check.js'
+import { DetectionStages, type Deaths } from './detection-stages.js'
+import { RoundTrips } from './round-trips.js'
 import {
+  computeAckBound,
   computeCrashBound,
   computeJoinBound,
   computeSilenceBound,
   computeSpreadBound,
   findWorstLoss,
+  LEARNING_TIME_MS,
   type Conditions,
 } from './time-bounds.js'
 
 const POLL_INTERVAL_MS: Millis = 250
 /** After the nodes agree, they need this long to choose monitored peers and connect to them. */
 const MONITORING_SETUP_MS: Millis = 3000
+
+/** The acks that a fault has delayed can show an overload for this long after it. */
+const OVERLOAD_MEMORY_MS: Millis = 10_000
+
+/** The last step of a scenario, if it ends members. */
+interface DeathStep {
+  readonly at: Millis
+  readonly kind: 'crash' | 'outage'
+  readonly nodes: readonly string[]
+}
 
 /** A metadata version that some member still lacks. */
 interface PendingUpdate {
@@ -41,9 +58,10 @@ export class TimelinessCheck implements Check {
   private readonly disturbedUntil: Millis
   /** Whether anything but starts precedes the calm part. */
   private readonly hasFaults: boolean
-  /** The last step, if it ends one member. Several deaths are detected one after another. */
-  private readonly deathStep: FaultStep | undefined
-  private death: { readonly about: InstanceId; readonly since: Millis } | undefined
+  private readonly roundTrips: RoundTrips
+  private readonly stages: DetectionStages
+  private readonly deathStep: DeathStep | undefined
+  private deaths: (Deaths & { readonly since: Millis }) | undefined
   /** Bounded by the scenario, like the other collections. */
   private readonly hosts = new Set<VirtualHost>()
   private readonly lastInstances = new Map<string, InstanceId>()
@@ -59,14 +77,16 @@ export class TimelinessCheck implements Check {
   constructor(context: CheckContext) {
     this.context = context
     const { scenario, settings } = context
-    this.deathStep = findLoneDeath(scenario)
-    const disturbances = scenario.steps.filter(
-      (step) => step !== this.deathStep && step.fault.kind !== 'publish' && !isUniformLoss(step),
+    this.roundTrips = new RoundTrips(scenario.links)
+    this.stages = new DetectionStages(settings)
+    const steps = scenario.steps.toSorted((one, other) => one.at - other.at)
+    this.deathStep = toDeathStep(steps.at(-1))
+    const disturbances = (this.deathStep === undefined ? steps : steps.slice(0, -1)).filter(
+      (step) => step.fault.kind !== 'publish' && !isUniformLoss(step),
     )
     this.hasFaults = disturbances.some(({ fault }) => fault.kind !== 'start')
     this.disturbedUntil = Math.max(
-      scenario.cores === undefined ? 0 : NEVER,
-      ...scenario.nodes.map(({ startAt }) => startAt ?? 0),
+      ...scenario.nodes.map(({ startAt }) => (startAt ?? 0) + computeStartupTime(scenario)),
       ...disturbances.map(({ at, fault }) =>
         isPermanentFault(fault) ? NEVER : at + getFaultDuration(fault),
       ),
@@ -76,18 +96,28 @@ export class TimelinessCheck implements Check {
       isUniformLoss(step) && step.fault.kind === 'link' ? [step.fault] : [],
     )
     const loss = findWorstLoss(scenario.links) + findWorstLoss(addedLoss)
-    this.conditions = { settings, size: scenario.nodes.length, loss }
+    this.conditions = {
+      settings,
+      size: scenario.nodes.length,
+      loss,
+      roundTrip: this.roundTrips.longest,
+    }
   }
 
   onStart({ host }: HostStep): void {
     this.hosts.add(host)
+    this.stages.onStart(host)
   }
 
-  onEvent(event: NodeEvent): void {
+  onEvent(event: NodeEvent, host: VirtualHost, now: Millis): void {
+    this.stages.onEvent(event, host, now)
     if (event.kind === 'health.changed') this.healthScore = Math.max(this.healthScore, event.score)
   }
 
-  onChange({ change: { before, after }, now }: MemberChange): void {
+  onChange(memberChange: MemberChange): void {
+    this.stages.onChange(memberChange)
+    const { change, now } = memberChange
+    const { before, after } = change
     if (after === null) return
     if (after.state === 'suspect' && now < (this.deathStep?.at ?? NEVER))
       this.suspected.add(after.identity.tag)
@@ -95,6 +125,10 @@ export class TimelinessCheck implements Check {
     const until = now + this.context.settings.syncDelay
     this.excludedTime += until - Math.max(now, this.excludedUntil)
     this.excludedUntil = until
+  }
+
+  onSend(sent: SentMessage): void {
+    if (this.deaths !== undefined) this.stages.onSend(sent, this.deaths)
   }
 
   onStep({ now }: HostStep): void {
@@ -106,7 +140,7 @@ export class TimelinessCheck implements Check {
       this.lastInstances.set(host.name, table.identity(SELF).tag)
       this.checkUpdate(host, table, now)
     }
-    this.checkDeath(now)
+    this.checkDeaths(now)
   }
 
   private awaitAgreement(now: Millis): void {
@@ -133,22 +167,46 @@ export class TimelinessCheck implements Check {
       this.report(behind, `lacks version ${version} of the metadata of ${owner.name}`, bound)
   }
 
-  private checkDeath(now: Millis): void {
+  private checkDeaths(now: Millis): void {
     const { deathStep, conditions, healthScore } = this
-    if (deathStep === undefined || now < deathStep.at || !('nodes' in deathStep.fault)) return
-    const [name = ''] = deathStep.fault.nodes
-    const about = this.lastInstances.get(name)
-    if (about === undefined) return
-    this.death ??= { about, since: this.readClock(now) }
-    const unaware = this.findHolder(about, () => true)
-    const wasIrregular = this.hasFaults || this.suspected.has(about)
-    // A lost segment can break a liveness connection, which is reopened only much later.
-    const isProvable = deathStep.fault.kind === 'crash' && !wasIrregular && conditions.loss === 0
-    const bound = isProvable
-      ? computeCrashBound(conditions)
-      : computeSilenceBound(conditions, { healthScore, wasIrregular })
-    if (unaware !== undefined && this.readClock(now) - this.death.since > bound)
-      this.report(unaware, `has not noticed the death of ${name}`, bound)
+    if (deathStep === undefined || now < deathStep.at) return
+    this.deaths ??= { ...this.describeDeaths(deathStep), since: this.readClock(now) }
+    const { members, since } = this.deaths
+    const late = this.stages.findLateStage(this.deaths, now)
+    if (late !== undefined) return this.report(late.host, late.what, late.bound)
+    for (const [about, name] of members) {
+      const unaware = this.findHolder(about, () => true)
+      if (unaware === undefined) continue
+      const wasIrregular = this.hasFaults || this.suspected.has(about)
+      // A lost segment can break a liveness connection, which is reopened only much later.
+      const isProvable =
+        deathStep.kind === 'crash' && members.size === 1 && !wasIrregular && conditions.loss === 0
+      const bound = isProvable
+        ? computeCrashBound(conditions)
+        : computeSilenceBound(conditions, { healthScore, wasIrregular }, members.size)
+      if (this.readClock(now) - since > bound)
+        return this.report(unaware, `has not noticed the death of ${name}`, bound)
+    }
+  }
+
+  /** Leaves out members that were not running in the calm part. */
+  private describeDeaths({ at, nodes }: DeathStep): Deaths {
+    const { longest, jitter, lateness } = this.roundTrips
+    const { settings, loss } = this.conditions
+    const calmFor = at - this.disturbedUntil
+    const isLearned = calmFor >= LEARNING_TIME_MS
+    const isOverloaded = this.hasFaults && calmFor < OVERLOAD_MEMORY_MS
+    // A start on shared cores delays acks, as a fault does.
+    const hadCpuShortage = this.context.scenario.cores !== undefined && !isLearned
+    const hasRegularAcks = !this.hasFaults && loss === 0 && !hadCpuShortage
+    const instances = [...this.lastInstances].filter(([name]) => nodes.includes(name))
+    return {
+      members: new Map(instances.map(([name, instance]) => [instance, name])),
+      // An ack may pass through a relay, or be retransmitted.
+      silentFrom: at + 2 * (longest + lateness) + (loss > 0 ? STREAM_TIMEOUT_MS : 0),
+      roundTripRise: isOverloaded ? Infinity : (isLearned ? jitter : longest) + lateness,
+      ackBound: hasRegularAcks ? computeAckBound(settings, longest, isLearned) : undefined,
+    }
   }
 
   /** Finds a running node that holds an instance as present, with an entry that matches. */
@@ -181,8 +239,12 @@ function isUniformLoss({ fault }: FaultStep): boolean {
   return Object.keys(fault.link).join() === 'loss'
 }
 
-function findLoneDeath({ steps }: Scenario): FaultStep | undefined {
-  const last = steps.toSorted((one, other) => one.at - other.at).at(-1)
-  if (last?.fault.kind !== 'crash' && last?.fault.kind !== 'outage') return undefined
-  return last.fault.nodes.length === 1 ? last : undefined
+function toDeathStep(step: FaultStep | undefined): DeathStep | undefined {
+  if (step?.fault.kind !== 'crash' && step?.fault.kind !== 'outage') return undefined
+  return { at: step.at, kind: step.fault.kind, nodes: step.fault.nodes }
+}
+
+/** The time that shared cores need to start all processes. */
+function computeStartupTime({ nodes, cores = Infinity }: Scenario): Millis {
+  return (nodes.length * AGENT_CPU_COSTS_US.start) / 1000 / cores
 }
