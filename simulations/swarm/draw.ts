@@ -14,6 +14,7 @@ import { drawOutage, type OutageChoices } from '../outage.js'
 import type { PlannedNode, Scenario } from '../scenario.js'
 import { addChurn } from './draw-churn.js'
 import { makeDnsDeployment } from './draw-dns.js'
+import { makeLasting } from './draw-lasting.js'
 import { planOutage } from './draw-outage.js'
 import { makeTimed } from './draw-timed.js'
 import { drawRefusals } from './draw-refusals.js'
@@ -52,6 +53,8 @@ const DNS_SHARE = 0.06
 
 /** Every seed that is a multiple of this has an outage in place of other faults. */
 const SEEDS_PER_OUTAGE = 10
+/** `makeLasting` replaces the nodes and faults of every seed that ends in this digit. */
+const LASTING_DIGIT = 4
 
 export function findOutage(seed: number): OutageChoices | undefined {
   const position = seed / SEEDS_PER_OUTAGE
@@ -80,6 +83,7 @@ export function drawScenario(seed: number): Scenario {
     const plan = planOutage(random.fork('outage'), outage, scenario.settings)
     return { ...scenario, ...plan, links: drawLinks(random.fork('links'), plan.nodes) }
   }
+  if (seed % 10 === LASTING_DIGIT) return makeLasting(random.fork('lasting'), scenario)
   const theme = random.fork('theme')
   const drawn = theme.between(0, 1)
   if (drawn < TIMED_SHARE) return makeTimed(theme, scenario)

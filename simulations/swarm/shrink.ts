@@ -87,7 +87,15 @@ function restrictToNodes(scenario: Scenario, names: readonly string[]): Scenario
     const rest = restrictFault(fault, names)
     return rest === undefined ? [] : [{ at, fault: rest }]
   })
-  return { ...scenario, nodes, steps }
+  const isKept = (name: string): boolean => nodes.some((node) => node.name === name)
+  const links = scenario.links
+    .map(({ from, to, ...others }) => ({
+      ...others,
+      ...(from && { from: from.filter(isKept) }),
+      ...(to && { to: to.filter(isKept) }),
+    }))
+    .filter(({ from, to }) => from?.length !== 0 && to?.length !== 0)
+  return { ...scenario, nodes, links, steps }
 }
 
 /** Restricts a fault to the given nodes; undefined if none of its nodes remains. */

@@ -5,6 +5,7 @@
 import { expect, test } from '@jest/globals'
 import { findMissingOutagePairs } from '../../../simulations/outage.js'
 import { runScenario } from '../../../simulations/run.js'
+import type { Scenario } from '../../../simulations/scenario.js'
 import { drawScenario, findOutage } from '../../../simulations/swarm/draw.js'
 import { shrink } from '../../../simulations/swarm/shrink.js'
 import { SEEDS_PER_SWARM } from './seed-counts.js'
@@ -23,6 +24,55 @@ test('generated scenarios and their outcomes are determined by the seed', () => 
 test("CI's gossip seeds reach every possible pair of choices for an outage", () => {
   const seeds = Array.from({ length: SEEDS_PER_SWARM.gossip }, (_, index) => index + 1)
   expect(findMissingOutagePairs(seeds.flatMap((seed) => findOutage(seed) ?? []))).toEqual([])
+})
+
+test("CI's gossip seeds lose one host and most hosts, beside slow members, far apart and on shared cores", () => {
+  const reached = new Set<string>()
+  for (let seed = 4; seed <= SEEDS_PER_SWARM.gossip; seed += 10) {
+    const { nodes, links, cores, steps } = drawScenario(seed)
+    const dead = steps.flatMap(({ fault }) => (fault.kind === 'outage' ? fault.nodes : [])).length
+    if (dead > 1 && dead < nodes.length / 2) continue
+    const loss = dead === 1 ? 'one' : 'most'
+    if (links.some(({ from = [] }) => from.length >= 3)) reached.add(`${loss}, slow members`)
+    if (links.some(({ between }) => between !== undefined)) reached.add(`${loss}, far apart`)
+    if (cores !== undefined) reached.add(`${loss}, shared cores`)
+  }
+  expect([...reached].sort()).toEqual([
+    'most, far apart',
+    'most, shared cores',
+    'most, slow members',
+    'one, far apart',
+    'one, shared cores',
+    'one, slow members',
+  ])
+})
+
+test('the trust check accepts that a node distrusts itself when all its relays are too distant', () => {
+  const names = ['n1', 'n2', 'n3', 'n4', 'n5', 'n6']
+  const scenario: Scenario = {
+    name: 'distant relays',
+    nodes: names.map((name, i) => ({ name, dc: `dc${i + 1}`, rack: 'rack1', startAt: 0 })),
+    links: [{ link: { delay: { kind: 'constant', of: 150 } } }],
+    settings: { profile: 'lan' },
+    steps: [{ at: 42_000, fault: { kind: 'outage', nodes: ['n6'] } }],
+    faultPhase: 43_000,
+    recoveryPhase: 60_000,
+  }
+  let highestScore = 0
+  const { violations } = runScenario(scenario, 1, {
+    stopEarly: true,
+    extraChecks: [
+      () => ({
+        name: 'highest score',
+        onEvent: (event, _host, now) => {
+          if (event.kind === 'health.changed' && now > 42_000)
+            highestScore = Math.max(highestScore, event.score)
+        },
+      }),
+    ],
+  })
+  expect(highestScore).toBeGreaterThan(0)
+  expect(violations).toEqual([])
 })
 
 test('a failing scenario shrinks to what makes it fail', async () => {
