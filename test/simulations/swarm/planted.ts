@@ -105,8 +105,8 @@ export const gossipBugs: readonly PlantedBug[] = [
   {
     bug: 'a suspicion never expires in a cluster of two',
     seed: 31,
-    file: 'gossip/detector/suspicions.ts',
-    right: `if (expected === 0) return minTimeout`,
+    file: 'gossip/detector/silence-estimate.ts',
+    right: `if (expected === 0) return 1`,
     wrong: `if (expected === 0) return Infinity`,
   },
   {
@@ -147,19 +147,19 @@ export const gossipBugs: readonly PlantedBug[] = [
     bug: 'a nack counts as no response',
     seed: 42,
     file: 'gossip/probes/prober.ts',
-    right: `probe.pendingRelays = probe.pendingRelays.filter((other) => other !== relay)`,
+    right: `probe.pendingRelays = probe.pendingRelays.filter((other) => other !== relay)
+    this.isolation.recordConnectivity(now)`,
     wrong: ``,
   },
   {
     bug: 'a suspicion expires after a quarter of its timeout',
     seed: 1,
     file: 'gossip/detector/suspicions.ts',
-    right: `suspicion.startedAt + timeout`,
-    wrong: `suspicion.startedAt + timeout / 4`,
+    right: `silentSince + computeToleratedTotal(this.settings, this.estimate(index, now))`,
+    wrong: `silentSince + computeToleratedTotal(this.settings, this.estimate(index, now)) / 4`,
   },
   {
     bug: 'a tombstone is not stored when its member was down already',
-    seed: 19,
     file: 'gossip/membership/member-transitions.ts',
     right: `    else this.persist(index, now)
     this.deps.counters.add('tombstones.made')`,
@@ -247,10 +247,60 @@ export const gossipBugs: readonly PlantedBug[] = [
       // Late acks would also make the nodes wait longer.
       {
         file: 'gossip/probes/overload.ts',
-        right: `if (excess > 0) this.slowAcks.set(sender, { excess, receivedAt: now })`,
-        wrong: `this.slowAcks.delete(sender)`,
+        right: `if (lateness > 0) this.lateAcks.set(index, { lateness, receivedAt: now })`,
+        wrong: ``,
       },
     ],
+  },
+  {
+    bug: 'the overload detector is stuck at 4 s',
+    seed: 4,
+    file: 'gossip/probes/overload.ts',
+    right: `if (this.lateAcks.size < needed) return 0`,
+    wrong: `if (needed > 0) return 4000`,
+  },
+  {
+    bug: 'the overload detector is stuck at 500 ms',
+    seed: 34,
+    file: 'gossip/probes/overload.ts',
+    right: `if (this.lateAcks.size < needed) return 0`,
+    wrong: `if (needed > 0) return 500`,
+  },
+  {
+    bug: 'permanently slow members count as an overload',
+    seed: 34,
+    file: 'gossip/probes/overload.ts',
+    right: `const rise = roundTrip - (level?.roundTrip ?? roundTrip)`,
+    wrong: `const rise = roundTrip`,
+  },
+  {
+    bug: 'the survivors of a mass loss blame themselves for each dead relay',
+    seed: 24,
+    file: 'gossip/detector/failure-detector.ts',
+    right: `if (this.settings.lifeguardHealth)`,
+    wrong: `if (this.countMissedNacks(probe) > 0)`,
+  },
+  {
+    bug: 'a silent member is suspected 3 s too late',
+    seed: 64,
+    file: 'gossip/probes/prober.ts',
+    right: `probe.pendingRelays = relays`,
+    wrong: `probe.pendingRelays = relays
+    probe.deadline += 3000`,
+    also: [
+      {
+        file: 'gossip/detector/failure-detector.ts',
+        right: `if (!this.settings.phiSuspicion) return`,
+        wrong: `if (this.settings.phiSuspicion) return`,
+      },
+    ],
+  },
+  {
+    bug: 'a down report is verified for 3 s too long',
+    seed: 64,
+    file: 'gossip/detector/failure-detector.ts',
+    right: `this.sendVerification(purpose, now, Math.max(verifyTimeout, timeout))`,
+    wrong: `this.sendVerification(purpose, now, Math.max(verifyTimeout, timeout) + 3000)`,
   },
   {
     bug: 'every suspicion and refutation restarts the wait of anti-entropy',
