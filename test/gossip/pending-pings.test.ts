@@ -64,11 +64,11 @@ test('the send time of a recent ping is found after its ack, and that of no othe
   const pings = createPendingPings()
   const sent = Array.from({ length: 300 }, (_, now) => pings.add(purpose, now, 10))
   for (const { seq } of sent) pings.takePending(seq)
-  const found = sent.map(({ seq }) => pings.findSendTime(seq))
+  const found = sent.map(({ seq }) => pings.takeSendTime(seq))
   expect(found).toEqual(sent.map(({ sentAt }) => (sentAt < 300 - 128 ? undefined : sentAt)))
   const unused = createPendingPings()
   const first = unused.nextSeq(5)
-  expect([-1, 0, 1].map((offset) => unused.findSendTime(first + offset))).toEqual([
+  expect([-1, 0, 1].map((offset) => unused.takeSendTime(first + offset))).toEqual([
     undefined,
     5,
     undefined,

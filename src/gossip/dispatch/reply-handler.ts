@@ -79,7 +79,7 @@ export class ReplyHandler {
   }
 
   private recordDelay(seq: number, index: MemberIndex, now: Millis): void {
-    const sentAt = this.deps.pendingPings.findSendTime(seq)
+    const sentAt = this.deps.pendingPings.takeSendTime(seq)
     if (sentAt !== undefined) this.deps.overload.recordAck(index, now - sentAt, now)
   }
 

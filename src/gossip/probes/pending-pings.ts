@@ -88,10 +88,15 @@ export class PendingPings {
     return this.lastSeq
   }
 
-  /** When a recent ping or probe was sent, even if a relay or TCP has since answered it. */
-  findSendTime(seq: number): Millis | undefined {
+  /**
+   * When a recent ping or probe was sent, even if a relay or TCP has since answered it. Each time is
+   * returned only once, because a duplicate of an ack does not measure a round trip.
+   */
+  takeSendTime(seq: number): Millis | undefined {
+    if ((this.lastSeq - seq) >>> 0 >= RECENT_PINGS) return undefined
     const sentAt = this.recentSendTimes[seq % RECENT_PINGS]
-    return (this.lastSeq - seq) >>> 0 < RECENT_PINGS && sentAt !== NEVER ? sentAt : undefined
+    this.recentSendTimes[seq % RECENT_PINGS] = NEVER
+    return sentAt === NEVER ? undefined : sentAt
   }
 
   forgetSendTimes(): void {
