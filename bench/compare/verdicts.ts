@@ -2,7 +2,8 @@
 import { MEASURES, type MeasureName, type Measures, type RunResult } from './situation.js'
 
 const MIN_RELATIVE_DIFFERENCE = 0.15
-const MIN_STANDARD_ERRORS = 3
+/** More than the usual three, because as few as four runs estimate the variance. */
+const MIN_STANDARD_ERRORS = 3.5
 
 export interface MeasureComparison {
   readonly measure: MeasureName
@@ -49,7 +50,10 @@ function listValues(runs: readonly RunResult[], measure: MeasureName): Values {
   return runs.map((run) => ('measures' in run ? run.measures[measure] : undefined))
 }
 
-/** The numbers of unfinished runs must differ by a third of the runs, and at least by two. */
+/**
+ * An unfinished run always counts if the other build has none. Otherwise their numbers must differ
+ * by a third of the runs, and at least by two.
+ */
 function compareUnfinished(
   measure: MeasureName,
   old: Values,
@@ -59,7 +63,8 @@ function compareUnfinished(
   const before = count(old)
   const after = count(current)
   if (before + after === 0) return []
-  const differs = Math.abs(after - before) >= Math.max(2, current.length / 3)
+  const differs =
+    Math.min(before, after) === 0 || Math.abs(after - before) >= Math.max(2, current.length / 3)
   return [{ measure, of: 'unfinished runs', before, after, verdict: judge(differs, before, after) }]
 }
 
@@ -67,7 +72,8 @@ function compareMeans(measure: MeasureName, old: Values, current: Values): Measu
   const a = estimateMean(old)
   const b = estimateMean(current)
   if (a === undefined || b === undefined) return []
-  const noise = MIN_STANDARD_ERRORS * Math.sqrt(a.squaredError + b.squaredError)
+  // Only the old build shows what chance does. A regression would otherwise hide in its own variance.
+  const noise = MIN_STANDARD_ERRORS * Math.sqrt(2 * a.squaredError)
   // A violated guarantee is never noise, however rare it is.
   const threshold =
     measure === 'violations'

@@ -35,7 +35,21 @@ describe('the verdicts of a comparison of builds', () => {
     ['a difference below 15 % is ignored', 'changeMs', [9000, 9000], [10_300, 10_300], []],
     ['a difference within the noise is ignored', 'changeMs', [1000, 3000], [3000, 7000], []],
     ['one new violation is worse', 'violations', [0, 0, 0, 0], [0, 0, 1, 0], ['mean worse']],
-    ['one unfinished run is ignored', 'changeMs', [9, 9, 9, 9], [9, 9, 9, null], []],
+    [
+      'a regression does not hide in its own variance',
+      'healthyMarkedDown',
+      [0, 0, 0, 0],
+      [40, 90, 300, 20],
+      ['mean worse'],
+    ],
+    [
+      'the first unfinished run is worse',
+      'changeMs',
+      [9, 9, 9, 9],
+      [9, 9, 9, null],
+      ['unfinished runs worse'],
+    ],
+    ['one more unfinished run is ignored', 'changeMs', [9, 9, 9, null], [9, 9, null, null], []],
     ['unfinished runs are worse', 'changeMs', [9, 9], [null, null], ['unfinished runs worse']],
   ])('%s', (_, measure, before, after, expected) => {
     expect(listDifferences(measure, before, after)).toEqual(expected)
