@@ -48,13 +48,13 @@ export const replicaRepairBugs: readonly PlantedBug[] = [
     bug: 'repair treats a row on a majority as deleted if one replica lacks it',
     seed: 30_574,
     file: 'features/kv/core/repair/round.ts',
-    right: `const isOnMajority = holders.length >= majority(this.replicas.length)`,
-    wrong: `const isOnMajority = holders.length > this.replicas.length`,
+    right: `if (holders.includes(hostId)) return 'has'`,
+    wrong: `if (holders.includes(hostId)) return 'lacks'`,
   },
   {
     bug: 'a read treats a row on a majority as deleted if one replica lacks it',
     file: 'features/kv/core/requests/read-attempt.ts',
-    right: `holders.length < majority(order.length)`,
+    right: `judgeRow(evidence, { isDisputed: true }) === 'deleted'`,
     wrong: `true`,
   },
   {

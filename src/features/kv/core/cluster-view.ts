@@ -14,6 +14,7 @@ import {
   getNodeName,
   type RingRecord,
 } from '../../../cluster/record/record.js'
+import { ringAfterMove } from '../../../cluster/plan/layout.js'
 import { toMoveId } from '../../../cluster/record/batch.js'
 import { hasFeature } from '../../../cluster/record/features.js'
 import {
@@ -36,7 +37,7 @@ import type { Entry } from '../../../base/storage.js'
 
 /** The subset of the view that streaming, handover and cleanup need. */
 export type StreamingView = LocalConditions &
-  Partial<Pick<ClusterView, 'getReplicaState' | 'isLostForGood'>> &
+  Partial<Pick<ClusterView, 'getReplicaState' | 'isLostForGood' | 'isBeingRemoved'>> &
   Pick<
     ClusterView,
     | 'self'
@@ -168,6 +169,18 @@ export class ClusterView implements RingAccess, RingReader {
     const isRemoved = moves.some(({ loseData, nodes }) => loseData && nodes.includes(hostId))
     const member = this.record && findRingMember(this.record, hostId)
     return this.isDown(hostId) && (isRemoved || member?.state === 'lost')
+  }
+
+  /** Whether a member is down and on its way out of the ring, so that nothing should wait for it. */
+  isBeingRemoved(hostId: HostId): boolean {
+    const { record } = this
+    if (record === undefined || !this.isDown(hostId)) return false
+    return (
+      this.isLostForGood(hostId) ||
+      record.moves.some((move) =>
+        ringAfterMove(record, move).members.every(({ id }) => id !== hostId),
+      )
+    )
   }
 
   isExcluded(hostId: HostId): boolean {

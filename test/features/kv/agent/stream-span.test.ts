@@ -14,13 +14,14 @@ import {
 import { StreamingJournal } from '../../../../src/features/kv/core/streaming/streaming-journal.js'
 import { AdaptiveRateLimiter } from '../../../../src/features/kv/core/rate-limiter.js'
 import { SpanReceiver } from '../../../../src/features/kv/core/streaming/span-transfer.js'
+import { settleDisputedRows } from '../../../../src/features/kv/core/streaming/disputed-rows.js'
 import { Digester } from '../../../../src/features/kv/core/digester.js'
 import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.js'
 import { withPresentedToken } from '../../../../src/features/kv/core/store/row-fence.js'
 import { VersionedStore } from '../../../../src/features/kv/core/store/versioned-store.js'
 import { ALL_ROWS } from '../../../../src/features/kv/core/row.js'
 import type { StreamChunk, Rpc } from '../../../../src/base/rpc.js'
-import { StorageError } from '../../../../src/base/storage.js'
+import { StorageError, type Entry } from '../../../../src/base/storage.js'
 import { hostIdFor } from '../../../cluster/fixture.js'
 import { MemoryWal, createRow } from '../core/memory-fixtures.js'
 
@@ -103,6 +104,13 @@ test("old local rows below the source's purge watermark are deleted", async () =
     rpc: singleRowSource,
     rateLimiters: [],
     watermarks,
+    settleDisputes: (rows: readonly Entry[]) =>
+      settleDisputedRows(rows, {
+        store,
+        replicas: ['c'],
+        read: () => Promise.resolve({ versions: new Map(), watermarks }),
+        isMoveActive: () => true,
+      }),
     journal: await StreamingJournal.open(new MemoryWal()),
     onRows: () => undefined,
     isMoveActive: () => true,

@@ -158,6 +158,21 @@ test('a snapshot does not silently omit a lost row that an unreadable replica co
   expect(await countRows(3)).toBe(2)
 })
 
+test('a snapshot of two replicas succeeds if only one of them has purged a tombstone', async () => {
+  const stores = await createThreeStores('b')
+  const stamp = { millis: 1000, counter: 0, hostId: hostIdFor('n1') }
+  await stores[1].write([
+    encodeRowEntry({ keyspace: SHOP, key: encodeUtf8('a'), value: null, stamp }),
+  ])
+  await stores[0].versionedStore.updateWatermarks(
+    [getKeyspaceSpan(SHOP)],
+    raiseWatermarksTo({ writeBarrier: 5000, purgeWatermark: 5000 }),
+  )
+  const rows: Entry[] = []
+  for await (const row of createSnapshotService(stores).mergeRows(ids.slice(0, 2))) rows.push(row)
+  expect(rows).toEqual([createRow('b')])
+})
+
 test('a purged row on a stale disk is not saved', async () => {
   const stores = await createThreeStores('ab')
   for (const store of stores.slice(0, 2)) {

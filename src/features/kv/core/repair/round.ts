@@ -15,7 +15,7 @@ import { compareBytes } from '../../../../base/byte-order.js'
 import type { HostId } from '../../../../gossip/identity.js'
 import { distinctTokens, previousToken, type Token } from '../../../../ring/token.js'
 import { toTombstone, decodeVersionMillis } from '../version.js'
-import { majority } from '../../../../cluster/record/record.js'
+import { judgeRow, type RowEvidence, type RowVerdict } from '../store/row-verdict.js'
 import type { Entry } from '../../../../base/storage.js'
 import { estimateFilterCells, InvertibleBloomFilter } from './invertible-bloom-filter.js'
 import { mergeAdjacentRanges, type RepairSegment } from './segment.js'
@@ -255,9 +255,8 @@ export class RepairLeader {
   }
 
   /**
-   * Resolves rows that some replicas hold and others know to be deleted. If a majority holds a row,
-   * the other replicas' disks have lost it. Otherwise a stale disk has resurrected it. If the
-   * holders' versions differ, this round makes them equal and the next one decides.
+   * Resolves rows that some replicas hold and others take for deleted. If the holders' versions
+   * differ, this round makes them equal and the next one decides.
    */
   private *resolveDeletionDisputes(
     rows: readonly FetchedRow[],
@@ -268,32 +267,40 @@ export class RepairLeader {
         .filter(({ key }) => compareBytes(key, entry.key) === 0)
         .map((each) => each.replica)
       const holders = this.participants.filter((hostId) => !missing.to.includes(hostId))
-      const isOnMajority = holders.length >= majority(this.replicas.length)
-      return deletedOn.length === 0 || !missing.isOnlyVariant
-        ? []
-        : [{ entry, deletedOn, holders, isOnMajority }]
+      return deletedOn.length === 0 || !missing.isOnlyVariant ? [] : [{ entry, deletedOn, holders }]
     })
+    const lostRows = disputed.filter((row) => this.judge(row) === 'present')
     // Replicas that lost rows reset their purge watermark, so that they accept the missing rows in
     // the next round.
-    const replicasWithLoss = disputed.flatMap(({ deletedOn, isOnMajority }) =>
-      isOnMajority ? deletedOn : [],
-    )
+    const replicasWithLoss = lostRows.flatMap(({ deletedOn }) => deletedOn)
     yield* this.requestFromReplicas((to) =>
       replicasWithLoss.includes(to) ? { kind: 'resetWatermark' } : undefined,
     )
-    const minorityRows = disputed.filter(({ isOnMajority }) => !isOnMajority)
+    const minorityRows = disputed.filter((row) => !lostRows.includes(row))
     const overwritten = yield* this.findOverwrittenKeys(minorityRows)
     // A replica that did not respond may have overwritten any of these rows.
     if (!this.allParticipating) return
+    const resurrected = minorityRows.filter(
+      (row) =>
+        this.judge(row, overwritten.has(row.entry.key.join()) ? 'unknown' : 'lacks') === 'deleted',
+    )
     // Delete resurrected rows again, using a tombstone with the row's own timestamp.
     yield* this.requestFromReplicas((to) => {
-      const entries = minorityRows.flatMap(({ entry: { key, value }, holders }) =>
-        overwritten.has(key.join()) || !holders.includes(to)
-          ? []
-          : [{ key, value: toTombstone(value) }],
+      const entries = resurrected.flatMap(({ entry: { key, value }, holders }) =>
+        holders.includes(to) ? [{ key, value: toTombstone(value) }] : [],
       )
       return entries.length === 0 ? undefined : { kind: 'merge', entries }
     })
+  }
+
+  /** @param rest the evidence of the replicas that neither hold the row nor have rejected it */
+  private judge({ holders, deletedOn }: DisputedRow, rest: RowEvidence = 'unknown'): RowVerdict {
+    return judgeRow(
+      this.replicas.map((hostId) => {
+        if (holders.includes(hostId)) return 'has'
+        return deletedOn.includes(hostId) ? 'purged' : rest
+      }),
+    )
   }
 
   /**

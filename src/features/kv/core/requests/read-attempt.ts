@@ -1,8 +1,8 @@
 /** One attempt to read a row, including its read repair. */
 import { NEVER, type Millis } from '../../../../base/machine.js'
-import { majority } from '../../../../cluster/record/record.js'
 import type { HostId } from '../../../../gossip/identity.js'
 import { isSameWrite } from '../store/row-fence.js'
+import { judgeRow, type RowEvidence } from '../store/row-verdict.js'
 import { compareVersions, toTombstone } from '../version.js'
 import type { AttemptRequest, AttemptSuccess, ReadCommand, ReplicaAttempt } from './attempts.js'
 import type { AttemptTargets } from './attempt-targets.js'
@@ -194,23 +194,16 @@ export class ReadAttempt implements ReplicaAttempt {
     return this.requestFromAll()
   }
 
-  /**
-   * Whether the newest version was deleted and then resurrected by a stale disk. One replica's
-   * report of the deletion is trusted as long as fewer than a majority can hold the version. If a
-   * majority does, that replica's disk has lost the row instead.
-   */
+  /** Whether the newest version was deleted and then resurrected by a stale disk. */
   private get isNewestResurrected(): boolean {
     const { newest, rejectedAsDeleted, store } = this
     if (rejectedAsDeleted === null || compareVersions(rejectedAsDeleted, newest) !== 0) return false
-    const { order } = this.targets
-    const holders = order.filter((hostId) => {
-      const knownVersion = store.get(hostId)
-      return (
-        knownVersion === undefined ||
-        (knownVersion !== null && isSameWrite(knownVersion, rejectedAsDeleted))
-      )
+    const evidence = this.targets.order.map((hostId): RowEvidence => {
+      const version = store.get(hostId)
+      if (version === undefined) return 'unknown'
+      return version !== null && isSameWrite(version, rejectedAsDeleted) ? 'has' : 'lacks'
     })
-    return holders.length < majority(order.length)
+    return judgeRow(evidence, { isDisputed: true }) === 'deleted'
   }
 
   /**

@@ -233,6 +233,14 @@ export function indicatesStaleDisk(
   return writeBarrier > 0 && writeBarrier < peerPurgeWatermark
 }
 
+/** Returns the watermarks of the span that contains a key. */
+export function findWatermarks(spans: readonly WatermarkSpan[], key: Uint8Array): RepairWatermarks {
+  const span = spans.find(({ from, to }) => {
+    return compareBytes(from, key) <= 0 && (to === null || compareBytes(key, to) < 0)
+  })
+  return span?.watermarks ?? NO_WATERMARKS
+}
+
 function isSame(a: RepairWatermarks, b: RepairWatermarks): boolean {
   return a.writeBarrier === b.writeBarrier && a.purgeWatermark === b.purgeWatermark
 }

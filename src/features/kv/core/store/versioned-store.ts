@@ -26,7 +26,7 @@ import { CommitQueue, type FinalUpdate, type Task } from './commit-queue.js'
 import { LatestTimestampTracker } from './latest-timestamp.js'
 import { LostRows } from './lost-rows.js'
 import { OverwriteFilter } from './overwrite-filter.js'
-import type { RepairWatermarks, WatermarkMap } from './repair-watermarks.js'
+import { NO_WATERMARKS, type RepairWatermarks, type WatermarkMap } from './repair-watermarks.js'
 import { findRejectingFence, withPresentedToken } from './row-fence.js'
 import { StoredRowReader, type EntryVisitor } from './stored-row-reader.js'
 import { StoredWatermarks } from './stored-watermarks.js'
@@ -111,6 +111,13 @@ export class VersionedStore {
   merge(entries: readonly Entry[]): Promise<void> {
     const changes: Task['changes'] = () =>
       this.computeMergeChanges((visit) => this.reader.visitByLookup(entries, visit))
+    return this.enqueueWithRestore({ lane: 'ranges', bytes: countEntryBytes(entries), changes })
+  }
+
+  /** Like `merge`, for rows that are known not to be deleted, whatever the purge watermark says. */
+  restore(entries: readonly Entry[]): Promise<void> {
+    const changes: Task['changes'] = () =>
+      this.computeMergeChanges((visit) => this.reader.visitByLookup(entries, visit), NO_WATERMARKS)
     return this.enqueueWithRestore({ lane: 'ranges', bytes: countEntryBytes(entries), changes })
   }
 
@@ -500,13 +507,16 @@ export class VersionedStore {
    * Computes the changes that merging rows from other replicas would make.
    *
    * @param visitAll calls its visitor with each entry and its stored version
+   * @param watermarks replace those of the store
    */
   private async computeMergeChanges(
     visitAll: (visit: EntryVisitor) => Promise<void>,
+    watermarks?: RepairWatermarks,
   ): Promise<readonly Change[]> {
     const changes: (readonly Change[])[] = []
     await visitAll(({ key, value }, current, index) => {
-      changes[index] = toChanges(key, decideWrite(value, current, this.watermarks.at(key), 'copy'))
+      const decision = decideWrite(value, current, watermarks ?? this.watermarks.at(key), 'copy')
+      changes[index] = toChanges(key, decision)
     })
     return changes.flat()
   }

@@ -9,7 +9,7 @@
 import { errorMessage } from '../../../../base/error-details.js'
 import type { Address, Millis } from '../../../../base/machine.js'
 import { RpcError } from '../../../../base/rpc.js'
-import { CorruptRowError, StorageError, type Span } from '../../../../base/storage.js'
+import { CorruptRowError, StorageError, type Entry, type Span } from '../../../../base/storage.js'
 import type { StopSignal, WorkerClock } from '../../../../base/timers.js'
 import type { StreamStallCause } from '../../../../cluster/changes/wire/streaming-metadata.js'
 import type { RangeStreamTask } from '../../../../cluster/ring-event.js'
@@ -20,6 +20,7 @@ import type { StreamingView } from '../cluster-view.js'
 import type { AdaptiveRateLimiter } from '../rate-limiter.js'
 import { getRangeSpans, decodeRowToken } from '../row.js'
 import type { WatermarkSpan } from '../store/repair-watermarks.js'
+import { settleDisputedRows, UndecidedRowError, type ReplicaRows } from './disputed-rows.js'
 import { PREFILL_POLL_INTERVAL_MS, type PrefillPeers } from './prefill-peers.js'
 import { SourceSelector, type PendingSource, type StreamSource } from './source-selection.js'
 import {
@@ -104,6 +105,8 @@ export class RangeTransfer {
   private fetchedFraction = 0
   /** The fraction that has been compared with the current source, 0..1. */
   private comparedFraction = 0
+  /** The replicas that a disputed row is waiting for; bounded by the replicas of the range. */
+  private awaitedReplicas: readonly HostId[] = []
   private isComplete = false
   private timeoutMs = SOURCE_TIMEOUT_MS
 
@@ -176,12 +179,21 @@ export class RangeTransfer {
         this.isComplete = true
         return { kind: 'complete' }
       }
+      if (this.isAwaitingVerdict) return { kind: 'retry', delayMs: this.sources.recordFailure() }
       const outcome = await (this.pendingPrefills.size > 0
         ? this.prefillNextSpan(next)
         : this.streamFromOldReplica(next, (source) => this.streamFrom(source)))
       if (outcome.kind === 'retry') return outcome
     }
     return { kind: 'abandoned' }
+  }
+
+  /** Whether another attempt would only read the range again, up to the same undecided row. */
+  private get isAwaitingVerdict(): boolean {
+    const { awaitedReplicas, deps } = this
+    const isAway = (id: HostId): boolean => deps.cluster.isDown(id) && this.hasSay(id)
+    if (!awaitedReplicas.every(isAway)) this.awaitedReplicas = []
+    return this.awaitedReplicas.length > 0
   }
 
   /** Fetches the first pending prefill that need not wait for a peer. */
@@ -258,6 +270,7 @@ export class RangeTransfer {
           // A refill streams a range that this node already owns. It must not delete local rows,
           // because the source may have lost some.
           watermarks: task.refills === true ? [] : watermarks,
+          settleDisputes: (rows) => this.settleDisputes(rows),
           onComplete: () => this.adoptWatermarks(watermarks, { isComplete: true }),
         })
         // The journal must not count these rows as those of a complete source after a restart.
@@ -268,6 +281,41 @@ export class RangeTransfer {
       else sources.markCompleted(source)
       this.comparedFraction = 0
     })
+  }
+
+  private settleDisputes(rows: readonly Entry[]): Promise<void> {
+    const { store, cluster } = this.deps
+    const { source, others, refills } = this.task
+    const oldReplicas = [source ?? [], others, refills === true ? cluster.self : []].flat()
+    const replicas = oldReplicas.filter((hostId) => this.hasSay(hostId))
+    const { isMoveActive, readOldReplica: read } = this
+    return settleDisputedRows(rows, { store, replicas, read, isMoveActive })
+  }
+
+  /**
+   * Whether an old replica counts in the verdict on a disputed row. Waiting would never end for one
+   * that is being removed, or for one with lost rows, which is not repaired while its range moves.
+   */
+  private hasSay(hostId: HostId): boolean {
+    const { cluster } = this.deps
+    return (
+      cluster.getReplicaState?.(hostId) !== 'lost-rows' && cluster.isBeingRemoved?.(hostId) !== true
+    )
+  }
+
+  private readonly readOldReplica = async (
+    hostId: HostId,
+    span: Span,
+    keys: ReadonlySet<string>,
+  ): Promise<ReplicaRows> => {
+    const { store, cluster } = this.deps
+    // A refill disputes only rows that this node lacks.
+    if (hostId === cluster.self)
+      return { versions: new Map(), watermarks: (await store.readWatermarks()).splitSpan(span) }
+    const address = cluster.addressOf(hostId)
+    if (address === undefined || cluster.isDown(hostId)) throw new Error('the replica is down')
+    const receiver = new SpanReceiver(address, this.createSpanDeps({ hostId }))
+    return receiver.inspect(this.createRequest(span, hostId), keys)
   }
 
   /**
@@ -294,6 +342,7 @@ export class RangeTransfer {
       return true
     } catch (error) {
       this.waitReason = this.toWaitReason(error, source)
+      if (error instanceof UndecidedRowError) this.awaitedReplicas = error.replicas
       // A source sends no keepalives while it waits for its disk, so allow more time on the next
       // attempt.
       if (error instanceof RpcError && error.kind === 'timeout')
@@ -379,6 +428,8 @@ export class RangeTransfer {
   private toWaitReason(error: unknown, source: HostId): WaitReason {
     if (error instanceof StorageError)
       return { description: `${error.message} ${error.next}`, cause: classifyStorageError(error) }
+    if (error instanceof UndecidedRowError)
+      return { description: `${this.formatNames(error.replicas)}: ${error.message}`, cause: '' }
     const name = this.formatNames([source])
     if (!(error instanceof RpcError))
       return { description: `${name}: ${errorMessage(error)}`, cause: '' }

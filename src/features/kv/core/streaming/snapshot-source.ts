@@ -5,6 +5,7 @@
 import { compareBytes } from '../../../../base/byte-order.js'
 import { partitionPoint } from '../../../../base/binary-search.js'
 import { isWritten } from '../store/row-fence.js'
+import type { RowEvidence } from '../store/row-verdict.js'
 import type { Entry } from '../../../../base/storage.js'
 import { isPlainVersion, decodeRowVersion } from '../version.js'
 import type { PurgedSpan, SnapshotChunk } from './streaming-codec.js'
@@ -48,8 +49,14 @@ export class SnapshotSource {
     this.purgedSpans = purgedSpans
   }
 
+  /** @param writtenAt the time of the row's newest version, as `getWatermarkTime` returns it */
+  getEvidence(key: Uint8Array, writtenAt: number): RowEvidence {
+    if (this.has(key)) return 'has'
+    return this.getPurgeWatermark(key) >= writtenAt ? 'purged' : 'lacks'
+  }
+
   /** Whether the node has a version of the row, even a corrupt one. */
-  has(key: Uint8Array): boolean {
+  private has(key: Uint8Array): boolean {
     const row = this.rows[partitionPoint(this.rows, (each) => compareBytes(each.key, key) <= 0) - 1]
     if (row === undefined || compareBytes(row.key, key) !== 0) return this.isCorrupt(key)
     const version = isPlainVersion(row.value) ? undefined : decodeRowVersion(row.value)
@@ -71,7 +78,7 @@ export class SnapshotSource {
   /**
    * Returns the time up to which a row missing on this node counts as deleted; 0 if there is none.
    */
-  getPurgeWatermark(key: Uint8Array): number {
+  private getPurgeWatermark(key: Uint8Array): number {
     const next = partitionPoint(this.purgedSpans, ({ from }) => compareBytes(from, key) <= 0)
     const found = this.purgedSpans[next - 1]
     if (found === undefined || (found.to !== null && compareBytes(key, found.to) >= 0)) return 0

@@ -4,14 +4,16 @@
  * enough other replicas must have the affected rows. Rows that a QUORUM read would treat as deleted
  * are omitted.
  */
-import { majority, type RingRecord } from '../../../../cluster/record/record.js'
+import type { RingRecord } from '../../../../cluster/record/record.js'
 import { scanPastCorruptRows } from '../corrupt-row-scan.js'
 import { mergeScans } from '../store/merge-scans.js'
 import type { ClusterView } from '../cluster-view.js'
 import { findSourceRejection } from '../local-state.js'
 import { ALL_ROWS, decodeRowKeyspace, decodeRowLocation } from '../row.js'
+import { judgeRow } from '../store/row-verdict.js'
 import type { VersionedStore } from '../store/versioned-store.js'
 import { getWatermarkTime } from '../store/write-rules.js'
+import { isTombstoneVersion } from '../version.js'
 import {
   unknownStreamError,
   type StreamChunk,
@@ -214,16 +216,12 @@ export class Snapshots implements Pick<Service, 'stream'> {
   ): boolean {
     const writtenAt = getWatermarkTime(value)
     const replicas = this.findReplicas(key)?.members ?? []
-    const replicaSources = replicas.flatMap(({ id }) => sources.get(id) ?? [])
-    const isKnownDeleted = replicaSources.some(
-      (source) => !source.has(key) && source.getPurgeWatermark(key) >= writtenAt,
+    const verdict = judgeRow(
+      replicas.map(({ id }) => sources.get(id)?.getEvidence(key, writtenAt) ?? 'unknown'),
     )
-    if (!isKnownDeleted) return false
-    // If a majority has the row, the replica without it has lost it.
-    const holders = replicaSources.filter((source) => source.has(key)).length
-    if (holders >= majority(replicas.length)) return false
-    const unreadable = replicas.length - replicaSources.length
-    if (holders + unreadable < majority(replicas.length)) return true
+    if (verdict === 'present') return false
+    // Replicas purge a tombstone at different times, and it means a deletion under either verdict.
+    if (verdict === 'deleted' || isTombstoneVersion(value)) return true
     const keyspace = decodeRowKeyspace(key) ?? ''
     if (onPartial === undefined)
       throw new Error(

@@ -5,7 +5,6 @@
  * this node has all of the source's rows; the first only makes it fast.
  */
 import { at } from '../../../../base/assert.js'
-import { compareBytes } from '../../../../base/byte-order.js'
 import type { Address, Millis } from '../../../../base/machine.js'
 import type { StreamChunk, Rpc } from '../../../../base/rpc.js'
 import { isSameDigest } from '../digester.js'
@@ -20,12 +19,15 @@ import {
   type Storage,
 } from '../../../../base/storage.js'
 import {
+  findWatermarks,
   raiseWatermarksTo,
   type WatermarkSpan,
   type RepairWatermarks,
 } from '../store/repair-watermarks.js'
 import type { Removal, VersionedStore } from '../store/versioned-store.js'
 import { getPurgeRemainder, getWatermarkTime } from '../store/write-rules.js'
+import { isTombstoneVersion } from '../version.js'
+import type { ReplicaRows } from './disputed-rows.js'
 import {
   WATERMARKS_METHOD,
   STREAM_DIFFERENCES_METHOD,
@@ -81,10 +83,15 @@ export const SOURCE_TIMEOUT_MS = 15_000
 
 export interface SpanTransferDeps extends TransferDeps {
   /**
-   * The source's repair watermarks. Rows below its purge watermark that the source lacks were
+   * The source's repair watermarks. It takes the rows that it lacks below its purge watermark for
    * deleted.
    */
   readonly watermarks?: readonly WatermarkSpan[]
+  /**
+   * Called with rows, in key order, that either this node or the source has, and that the other
+   * takes for deleted. It must store or remove them, or reject.
+   */
+  readonly settleDisputes?: (rows: readonly Entry[]) => Promise<void>
   /** Whether this node already has most rows of the span, so that the first pass is skipped. */
   readonly hasCopy?: boolean
   /** Whether the source is known to have lost rows, and is asked for those that it still has. */
@@ -169,6 +176,15 @@ export class SpanReceiver {
   async prefill(request: StreamingRequest, id: SpanTransfer): Promise<void> {
     await this.fetchAll(request, id)
     await this.deps.journal.recordProgress(id, { kind: 'complete' })
+  }
+
+  /** Returns what the source stores for some keys of a span, and stores nothing. */
+  async inspect(request: StreamingRequest, keys: ReadonlySet<string>): Promise<ReplicaRows> {
+    const versions = new Map<string, Uint8Array>()
+    for await (const { bytes } of this.readChunks(STREAM_ROWS_METHOD, request))
+      for (const { key, value } of decodeRowBatchOrThrow(bytes))
+        if (keys.has(key.join())) versions.set(key.join(), value.slice())
+    return { versions, watermarks: await fetchWatermarks(this.address, request, this.deps.rpc) }
   }
 
   /** The first pass: streams and stores all rows after the last checkpoint. */
@@ -258,7 +274,7 @@ export class SpanReceiver {
       this.deps.onCompared?.(fetchedBytes, position)
       rest = { from: next, to: request.to }
     }
-    await this.removePurgedRows(rest, () => true)
+    await this.settlePurgedRows(rest, () => true)
     // A digest may have included a client's write that is visible but not durable yet.
     await this.deps.store.flush()
   }
@@ -297,7 +313,7 @@ export class SpanReceiver {
     const buckets = new Set(differences.buckets)
     const isMissingAtSource = (key: Uint8Array): boolean =>
       buckets.has(hashes.findBucket(key)) && !sourceKeys.has(key.join())
-    await this.removePurgedRows(batch, isMissingAtSource)
+    await this.settlePurgedRows(batch, isMissingAtSource)
     return differences.rows.length
   }
 
@@ -313,7 +329,7 @@ export class SpanReceiver {
       for (const key of await this.mergeAndCheck(bytes)) sourceKeys.add(key)
       fetchedBytes += bytes.length
     }
-    await this.removePurgedRows(batch, (key) => !sourceKeys.has(key.join()))
+    await this.settlePurgedRows(batch, (key) => !sourceKeys.has(key.join()))
     return fetchedBytes
   }
 
@@ -331,11 +347,30 @@ export class SpanReceiver {
         'The store is missing rows that it reported as written.',
         'Check its disk. The range movement is waiting for this node.',
       )
+    await this.settleDisputes(await this.findRejectedRows(rows))
     return rows.filter(({ value }) => getWatermarkTime(value) > 0).map(({ key }) => key.join())
   }
 
-  /** Deletes local rows that were deleted elsewhere while this node did not own the range. */
-  private async removePurgedRows(
+  /** Returns the merged rows that the store has not kept, because it takes them for deleted. */
+  private async findRejectedRows(rows: readonly Entry[]): Promise<Entry[]> {
+    const { storage, store } = this.deps
+    const watermarks = await store.readWatermarks()
+    const rejected: Entry[] = []
+    for (const { key, value } of rows) {
+      if (getWatermarkTime(value) > watermarks.at(key).purgeWatermark || isTombstoneVersion(value))
+        continue
+      const stored = await storage.get(key)
+      if (stored === undefined || getWatermarkTime(stored) === 0) rejected.push({ key, value })
+    }
+    return rejected
+  }
+
+  private async settleDisputes(rows: readonly Entry[]): Promise<void> {
+    if (rows.length > 0) await this.deps.settleDisputes?.(rows)
+  }
+
+  /** Handles the local rows that the source takes for deleted. Tombstones need no second opinion. */
+  private async settlePurgedRows(
     span: Span,
     isMissingAtSource: (key: Uint8Array) => boolean,
   ): Promise<void> {
@@ -344,7 +379,9 @@ export class SpanReceiver {
     for await (const batch of storage.scan(span)) {
       const extra = batch.filter(({ key }) => isMissingAtSource(key))
       const purged = findPurgedRows(extra, watermarks)
-      if (purged.length > 0) await store.remove(purged, () => true)
+      const tombstones = purged.filter(({ value }) => isTombstoneVersion(value))
+      if (tombstones.length > 0) await store.remove(tombstones, () => true)
+      await this.settleDisputes(purged.filter(({ value }) => !isTombstoneVersion(value)))
     }
   }
 }
@@ -366,10 +403,9 @@ export function createWatermarkAdoption(
 }
 
 /**
- * Returns the rows that a new replica must delete: those that the source lacks and that are at or
- * below the source's purge watermark. The replica may have owned the range before, and all other
- * replicas may since have purged the tombstones. A row's fencing token is kept, so that lower
- * tokens are still rejected.
+ * Returns the rows that the source takes for deleted: those that it lacks and that are at or below
+ * its purge watermark. Removing such a row leaves its fencing token, so that lower tokens are still
+ * rejected.
  *
  * @param extra the rows that the new replica has and the source lacks
  * @param source the source's watermarks for the range
@@ -380,14 +416,7 @@ export function findPurgedRows(
 ): readonly Removal[] {
   return extra.flatMap(({ key, value }) => {
     const timestampMs = getWatermarkTime(value)
-    if (timestampMs === 0 || timestampMs > findPurgeWatermark(key, source)) return []
+    if (timestampMs === 0 || timestampMs > findWatermarks(source, key).purgeWatermark) return []
     return [{ key, value, left: getPurgeRemainder(value) }]
   })
-}
-
-function findPurgeWatermark(key: Uint8Array, source: readonly WatermarkSpan[]): number {
-  const span = source.find(({ from, to }) => {
-    return compareBytes(from, key) <= 0 && (to === null || compareBytes(key, to) < 0)
-  })
-  return span?.watermarks.purgeWatermark ?? 0
 }

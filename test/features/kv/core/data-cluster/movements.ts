@@ -37,7 +37,11 @@ export function listStreamingTargets({ names, ring: { record } }: DataCluster): 
 }
 
 /** Streams the current movement to the given nodes. Returns whether all of them finished. */
-export function streamTo(cluster: DataCluster, names: readonly string[]): Promise<boolean> {
+export function streamTo(
+  cluster: DataCluster,
+  names: readonly string[],
+  limitMs?: number,
+): Promise<boolean> {
   const { record } = cluster.ring
   const move = assertDefined(record.moves[0], 'a movement')
   const nodes = names.map((name) => cluster.getNode(name))
@@ -45,7 +49,7 @@ export function streamTo(cluster: DataCluster, names: readonly string[]): Promis
     const tasks = planStreamTasks(record, move, hostId)
     services.streamer.startMove({ move: move.id, epoch: move.since, tasks })
   }
-  return cluster.runUntil(() => nodes.every(({ hasStreamed }) => hasStreamed))
+  return cluster.runUntil(() => nodes.every(({ hasStreamed }) => hasStreamed), limitMs)
 }
 
 /** Returns the rows of which a node is a replica, before or after any current movement. */
