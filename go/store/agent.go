@@ -21,7 +21,7 @@ const (
 )
 
 // AgentError is an error response of the agent, such as "store.changed", or the store's own rejection of
-// the agent, "store.foreign".
+// the agent, "store.foreign" or "store.ahead".
 type AgentError struct {
 	Code    string
 	Message string

@@ -5,11 +5,15 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 )
 
-const foreignRingCode = "store.foreign"
+const (
+	foreignRingCode = "store.foreign"
+	agentBehindCode = "store.ahead"
+)
 
 // agentRing is the ring of an agent, as GET /v1/cluster reports it.
 type agentRing struct {
@@ -17,10 +21,12 @@ type agentRing struct {
 	ClusterID string
 	// Generation is the number of recoveries. Each gives the ring a new ID.
 	Generation int64
+	Epoch      int64
 }
 
 // A ringBinding binds a store to one ring. Under another, cleanup would delete its rows as those of
-// dropped keyspaces, or would hand them over to a keyspace that happens to have the same label.
+// dropped keyspaces, or would hand them over to a keyspace that happens to have the same label. An earlier
+// epoch of its own ring is as dangerous, because it lacks the keyspaces created since.
 type ringBinding struct {
 	local       *localRows
 	fetchHostID func(context.Context) (string, error)
@@ -28,18 +34,47 @@ type ringBinding struct {
 	mutex                       sync.Mutex
 	checkedClusterID            string
 	savedClusterID, savedHostID string
-	rejection                   error
+	// highestEpoch is the highest epoch of the checked ring that the store has followed.
+	highestEpoch, savedEpoch int64
+	rejection                error
 }
 
 // check returns the AgentError "store.foreign" if the storage belongs to another ring. After that every
-// check does, because tasks of the other ring may still be running.
+// check does, because tasks of the other ring may still be running. It returns "store.ahead" until the
+// agent has reached the store's highest epoch.
 func (b *ringBinding) check(ctx context.Context, ring agentRing) error {
 	b.mutex.Lock()
 	defer b.mutex.Unlock()
-	if b.rejection != nil || ring.ClusterID == "" || ring.ClusterID == b.checkedClusterID {
+	if b.rejection != nil || ring.ClusterID == "" {
 		return b.rejection
 	}
-	own, err := b.local.listNames(ctx, ringSet)
+	if ring.ClusterID != b.checkedClusterID {
+		if err := b.enterRing(ctx, ring); err != nil {
+			return err
+		}
+	}
+	if ring.Epoch < b.highestEpoch {
+		return newAgentBehindError(ring.Epoch, b.highestEpoch)
+	}
+	b.highestEpoch = ring.Epoch
+	return nil
+}
+
+func (b *ringBinding) enterRing(ctx context.Context, ring agentRing) error {
+	rings, err := b.local.list(ctx, ringSet)
+	if err != nil {
+		return err
+	}
+	var own []string
+	var highestEpoch int64
+	for _, each := range rings {
+		own = append(own, each.Key)
+		if each.Key == ring.ClusterID {
+			if highestEpoch, err = strconv.ParseInt(each.Version, 10, 64); err != nil {
+				return err
+			}
+		}
+	}
 	isOwn := len(own) == 0 || slices.Contains(own, ring.ClusterID)
 	if !isOwn && ring.Generation > 0 {
 		isOwn, err = b.hasServedAgent(ctx)
@@ -48,7 +83,7 @@ func (b *ringBinding) check(ctx context.Context, ring agentRing) error {
 		return err
 	}
 	if isOwn {
-		b.checkedClusterID = ring.ClusterID
+		b.checkedClusterID, b.highestEpoch = ring.ClusterID, highestEpoch
 		return nil
 	}
 	keyspaces, err := b.local.listNames(ctx, keyspaceSet)
@@ -66,21 +101,22 @@ func (b *ringBinding) reset() {
 	b.rejection = nil
 }
 
-// save durably adopts the ring that was checked last. The agent must have accepted the store's ID first,
-// so that a store that is started beside the wrong agent is not bound by that mistake.
+// save durably adopts the ring and epoch that were checked last. The agent must have accepted the store's ID
+// first, so that a store that is started beside the wrong agent is not bound by that mistake.
 func (b *ringBinding) save(ctx context.Context, hostID string) error {
 	b.mutex.Lock()
 	defer b.mutex.Unlock()
-	if b.savedHostID == hostID && b.savedClusterID == b.checkedClusterID {
+	if b.savedHostID == hostID && b.savedClusterID == b.checkedClusterID && b.savedEpoch == b.highestEpoch {
 		return nil
 	}
 	if err := b.local.add(ctx, hostSet, hostID, "0"); err != nil {
 		return err
 	}
-	if err := b.local.add(ctx, ringSet, b.checkedClusterID, "0"); err != nil {
+	// An epoch is stored as a version, so a later one must sort later.
+	if err := b.local.add(ctx, ringSet, b.checkedClusterID, fmt.Sprintf("%020d", b.highestEpoch)); err != nil {
 		return err
 	}
-	b.savedHostID, b.savedClusterID = hostID, b.checkedClusterID
+	b.savedHostID, b.savedClusterID, b.savedEpoch = hostID, b.checkedClusterID, b.highestEpoch
 	return nil
 }
 
@@ -90,6 +126,16 @@ func (b *ringBinding) hasServedAgent(ctx context.Context) (bool, error) {
 	hostIDs, listErr := b.local.listNames(ctx, hostSet)
 	hostID, err := b.fetchHostID(ctx)
 	return slices.Contains(hostIDs, hostID), cmp.Or(listErr, err)
+}
+
+func newAgentBehindError(epoch, highestEpoch int64) error {
+	return &AgentError{
+		Code: agentBehindCode,
+		Message: fmt.Sprintf("The store has served epoch %d, but the agent is at epoch %d. The store serves and deletes nothing until the agent has caught up.",
+			highestEpoch, epoch),
+		Next: "If the agents were restored from a backup, stop the stores before you change the ring or a keyspace: " +
+			`see "Keep the rows of external stores after a restore" in docs/runbook.md.`,
+	}
 }
 
 func newForeignRingError(clusterID string, own, keyspaces []string) error {

@@ -21,6 +21,7 @@ func TestWhichRingsAStoreFollows(t *testing.T) {
 			agentRing
 			HostID    string
 			IsForeign bool
+			IsBehind  bool
 		}
 	}
 	for _, each := range decode[[]testCase](t, data) {
@@ -32,10 +33,27 @@ func TestWhichRingsAStoreFollows(t *testing.T) {
 			if err == nil {
 				err = binding.save(background, agent.HostID)
 			}
-			if (err != nil) != agent.IsForeign || hasCode(err, foreignRingCode) != agent.IsForeign {
+			if (err != nil) != (agent.IsForeign || agent.IsBehind) || hasCode(err, foreignRingCode) != agent.IsForeign ||
+				hasCode(err, agentBehindCode) != agent.IsBehind {
 				t.Errorf("%s: agent %d gives %v", each.Name, i, err)
 			}
 		}
+	}
+}
+
+func TestBesideAnAgentThatIsBehindAStoreStopsServingAndDeletesNothing(t *testing.T) {
+	agent := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprintf(w, `{"clusterId":"own","epoch":%d}`, testPeer.Epoch)
+	}))
+	defer agent.Close()
+	storage := memory{}
+	s := newServingStore("self", storage, nil)
+	s.agent.url = agent.URL
+	s.local.add(background, ringSet, "own", fmt.Sprintf("%020d", testPeer.Epoch+1))
+	s.local.merge(background, testPeer.Keyspace, []Row{{Key: "apple", Version: "1"}})
+	err := s.drop(background, task{Epoch: testPeer.Epoch})
+	if kept := storage.newerKeys(nil); !hasCode(err, agentBehindCode) || len(kept) != 1 || s.routing.hostID() != "" {
+		t.Errorf("the storage has %v after %v, and serves as %q", kept, err, s.routing.hostID())
 	}
 }
 

@@ -168,13 +168,16 @@ func (s *Store) claimAgent(running context.Context) error {
 func (s *Store) fetchRoutes(ctx context.Context) (*routeTable, error) {
 	var cluster struct {
 		agentRing
-		Epoch     int64
 		Keyspaces []struct{ Name string }
 	}
 	if err := s.agent.call(ctx, http.MethodGet, "/v1/cluster", nil, &cluster); err != nil {
 		return nil, err
 	}
 	if err := s.binding.check(ctx, cluster.agentRing); err != nil {
+		if hasCode(err, agentBehindCode) {
+			// The record with which the agent catches up lets the store serve again.
+			s.routing.servingHostID.Store(nil)
+		}
 		return nil, err
 	}
 	epoch, all := cluster.Epoch, []*keyspaceRoutes{}

@@ -21,8 +21,8 @@ import {
 import type { PeerCall, PeerReply, PeerRequest } from './peer-messages.js'
 import { RangeTasks } from './range-tasks.js'
 import { serveRequest, type ReplicaDeps } from './replica.js'
-import { Retrier, RETRY_DELAY_MS } from './retry.js'
-import { RingBinding } from './ring-binding.js'
+import { hasCode, Retrier, RETRY_DELAY_MS } from './retry.js'
+import { AGENT_BEHIND_CODE, RingBinding, type AgentRing } from './ring-binding.js'
 import { Routing } from './routing.js'
 import type { RowStorage, StoreTransport } from './row-storage.js'
 import { createStoreKeyspace } from './store-keyspace.js'
@@ -75,6 +75,8 @@ export class ReplicatedStore implements StoreKeyspace {
   private readonly retrier: Retrier
   private readonly defaultKeyspace: StoreKeyspace
   private isAddressInDoubt = false
+  /** Whether the store has stopped serving, because its agent is at an earlier epoch. */
+  private isSuspended = false
   /** Whether the agent may still show a stream or a missed write. */
   private hasReportedWork = true
   private removedHostId: string | undefined
@@ -85,7 +87,7 @@ export class ReplicatedStore implements StoreKeyspace {
     const agent = new FollowedAgent(options.agent ?? DEFAULT_API, options.token)
     const local = new LocalRows(options.storage)
     const binding = new RingBinding(local, async () => (await agent.client.info()).hostId)
-    const routing = new Routing(() => agent.fetchRoutes((ring) => binding.check(ring)))
+    const routing = new Routing(() => agent.fetchRoutes((ring) => this.checkRing(ring)))
     const missed = new MissedWriteTable()
     const throttle = new Throttle()
     const transfer = new PageTransfer(local, call, throttle)
@@ -110,7 +112,7 @@ export class ReplicatedStore implements StoreKeyspace {
 
   /**
    * Follows the agent, streams and drops ranges, and catches up, until the signal aborts. It waits
-   * for an agent that is not running.
+   * for an agent that is not running, or is behind the highest epoch that the store has served.
    * @throws {ClientError} `store.changed` if the storage has lost this node's data, or
    *   `store.foreign` if it belongs to another ring
    * @throws {Error} if this process already runs a store with another address for the agent
@@ -218,6 +220,16 @@ export class ReplicatedStore implements StoreKeyspace {
     }
   }
 
+  private async checkRing(ring: AgentRing): Promise<void> {
+    await this.binding.check(ring).catch((error: unknown) => {
+      if (hasCode(error, [AGENT_BEHIND_CODE])) {
+        this.isSuspended = true
+        this.replica.routing.servingHostId = undefined
+      }
+      throw error
+    })
+  }
+
   private async followRecords(id: string, signal: AbortSignal): Promise<void> {
     const { routing } = this.replica
     for await (const { generation, banned } of this.agent.watchRecords(signal)) {
@@ -243,7 +255,8 @@ export class ReplicatedStore implements StoreKeyspace {
       local.roundCache.expire()
       const { isAddressInDoubt } = this
       this.isAddressInDoubt = false
-      if (waitedMs >= REPORT_INTERVAL_MS && routing.servingHostId !== undefined) {
+      const isReportDue = waitedMs >= REPORT_INTERVAL_MS && routing.servingHostId !== undefined
+      if (isReportDue || this.isSuspended) {
         waitedMs = 0
         await this.adoptEpoch(id)
       } else if (isAddressInDoubt) await routing.refresh()
@@ -268,6 +281,7 @@ export class ReplicatedStore implements StoreKeyspace {
     })
     await this.binding.save(hostId)
     routing.servingHostId = hostId
+    this.isSuspended = false
   }
 
   private async reportProgress(): Promise<void> {

@@ -9,24 +9,35 @@ import { MemoryStorage } from './memory-storage.js'
 /** Each case starts one storage beside several agents in turn. */
 const cases = JSON.parse(readFileSync('go/store/testdata/rings.json', 'utf8')) as {
   name: string
-  agents: (AgentRing & { hostId: string; isForeign?: true })[]
+  agents: (AgentRing & { hostId: string; isForeign?: true; isBehind?: true })[]
 }[]
 
 const getCode = (error: unknown): unknown => (error instanceof ClientError ? error.code : error)
 
 test.each(cases)('$name', async ({ agents }) => {
   const storage = new MemoryStorage()
-  for (const { hostId, isForeign, ...ring } of agents) {
+  for (const { hostId, isForeign, isBehind, ...ring } of agents) {
     const binding = new RingBinding(new LocalRows(storage), () => Promise.resolve(hostId))
     const outcome = await binding.check(ring).then(() => binding.save(hostId), getCode)
-    expect([ring, outcome]).toEqual([ring, isForeign && 'store.foreign'])
+    expect([ring, outcome]).toEqual([ring, isForeign ? 'store.foreign' : isBehind && 'store.ahead'])
   }
+})
+
+test('a running store rejects an agent that falls behind, until it has caught up', async () => {
+  const local = new LocalRows(new MemoryStorage())
+  // Version 0.5.0 saved no epoch.
+  await local.add('rings', 'a')
+  const binding = new RingBinding(local, () => Promise.resolve('h1'))
+  const outcomes = []
+  for (const epoch of [5, 4, 5, 6])
+    outcomes.push(await binding.check({ clusterId: 'a', generation: 0, epoch }).catch(getCode))
+  expect(outcomes).toEqual([undefined, 'store.ahead', undefined, undefined])
 })
 
 test('after it has seen another ring, a store rejects every agent until it runs again', async () => {
   const binding = new RingBinding(new LocalRows(new MemoryStorage()), () => Promise.resolve('h1'))
   const check = (clusterId: string | null) =>
-    binding.check({ clusterId, generation: 0 }).catch(getCode)
+    binding.check({ clusterId, generation: 0, epoch: 1 }).catch(getCode)
   await check('a')
   await binding.save('h1')
   expect(await check(null)).toBeUndefined()
