@@ -1,5 +1,4 @@
 /** Checks the verdict that a replica which has lost rows is repaired. */
-import type { DetectedLoss } from '../../src/features/kv/core/repair/repair-replica.js'
 import { isTombstoneVersion } from '../../src/features/kv/core/version.js'
 import type { HostId } from '../../src/gossip/identity.js'
 import type { VirtualHost } from '../host.js'
@@ -28,12 +27,13 @@ export class LostLogChecks {
   }
 
   /** Marks the rows as an agent does, and checks that a disk which is reported as stale really is. */
-  onLossDetected(host: VirtualHost, loss: DetectedLoss): void {
+  onLossDetected(host: VirtualHost, loss: 'stale-disk' | 'missing-rows'): void {
     const { context } = this
     context.counts[loss === 'stale-disk' ? 'stale disks detected' : 'replicas with lost rows']++
+    if (loss === 'missing-rows') return
     const rows = context.getRowStore(host.hostId)
-    rows.isRepairingStaleDisk ||= loss === 'stale-disk'
-    if (loss === 'stale-disk' && !rows.isStale)
+    rows.isRepairingStaleDisk = true
+    if (!rows.isStale)
       context.reportViolation(
         'old rows',
         host,

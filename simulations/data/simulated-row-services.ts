@@ -27,7 +27,6 @@ import type { NodeCommand, NodeEvent } from '../../src/cluster/node.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
 import { createFinding } from '../../src/cluster/reports/finding.js'
 import { encodeReplicaState } from '../../src/cluster/reports/replica-state.js'
-import type { DetectedLoss } from '../../src/features/kv/core/repair/repair-replica.js'
 import { REPAIR_METHOD } from '../../src/features/kv/core/repair/repair-service.js'
 import { Hints } from '../../src/features/kv/core/repair/hints.js'
 import type { ObsoleteRange } from '../../src/cluster/ring-event.js'
@@ -102,7 +101,7 @@ export interface SimulatedRowServicesDeps {
   /** Called when the node declares that repair has restored the rows which it had lost. */
   readonly onLostRowsRepaired: () => void
   /** Called when repair finds that the node has lost rows. */
-  readonly onLossDetected: (loss: DetectedLoss) => void
+  readonly onLossDetected: (loss: 'stale-disk' | 'missing-rows') => void
   /** Called when repair raises a purge watermark. */
   readonly onWatermarkRaised: () => void
   /** Called with the number of rows that a scan has read. */
@@ -243,8 +242,9 @@ export class SimulatedRowServices {
       getWriteError: () => (rows.diskFullFaults > 0 ? createDiskFullError() : undefined),
       sendCommand: (command) => this.sendCommand(command),
       log: () => undefined,
-      onLossDetected: (loss, recovery) => {
-        deps.onLossDetected(loss)
+      onRowsMissing: () => deps.onLossDetected('missing-rows'),
+      onStaleDisk: (recovery) => {
+        deps.onLossDetected('stale-disk')
         void this.awaitRecovery(recovery)
       },
     })

@@ -80,8 +80,8 @@ export const verdictBugs: readonly PlantedBug[] = [
     seed: 15,
     scenarioFilter: drillsFault('stale disk'),
     file: 'features/kv/core/row-services.ts',
-    right: `onLossDetected(loss, this.recoverLostRows())`,
-    wrong: `onLossDetected(loss, Promise.resolve(false))`,
+    right: `onStaleDisk(this.recoverLostRows())`,
+    wrong: `onStaleDisk(Promise.resolve(false))`,
   },
   {
     bug: 'a node with a slow disk counts as a replica',

@@ -58,13 +58,21 @@ export class LostRowsTracker {
   }
 
   /**
-   * Handles a loss that repair has found. Resolves once the marker is durable.
+   * Handles a stale disk that repair has found. Resolves once the marker is durable.
    * @param recovery resolves to whether the recovery, which has already begun, completed
    */
   onFoundByRepair(recovery: Promise<boolean>): Promise<void> {
     this.logLoss('repair', 'Repairing all rows.')
     this.track('repair', recovery)
     return this.writeMarker('repair')
+  }
+
+  /** Warns of single rows that repair has found missing. Those need no recovery of the whole node. */
+  onRowsMissing(): void {
+    if (this.unrepaired !== undefined) return
+    const finding = createFinding('rows.lost', { detectedBy: 'repair', isBlocked: false })
+    this.log('warn', describeFinding(finding).text, finding.steps)
+    this.findings?.report(finding)
   }
 
   /**

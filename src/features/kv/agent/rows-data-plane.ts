@@ -51,7 +51,6 @@ import { LostRowsTracker } from './lost-rows.js'
 import { openMissedLog } from './missed-file.js'
 import { openStorage } from './open-storage.js'
 import { HINT_FLUSH_DELAY_MS, RowServices } from '../core/row-services.js'
-import type { DetectedLoss } from '../core/repair/repair-replica.js'
 import { StorageHealth } from './storage-health.js'
 import type { Traffic } from '../../common/agent/rpc/rpc-socket.js'
 import type { DataPlaneHooks, Host } from '../../../agent/feature.js'
@@ -150,7 +149,7 @@ class EmbeddedDataPlane implements DataPlaneHooks {
     this.isConnected = true
     lostRows.start(host.findings, () => this.services.recoverLostRows())
     if (onDisk.staleDisk?.isLossRecorded === true) this.reportStaleDisk()
-    else if (onDisk.staleDisk) this.handleLoss('stale-disk', this.services.recoverLostRows())
+    else if (onDisk.staleDisk) this.handleStaleDisk(this.services.recoverLostRows())
     health.start(host.storageScope, host.findings, () => onDisk.rawStorage.probe())
     onDisk.missedLog.connect((command) => host.sources.command(command))
     keyValue.corruptRows.reportFinding = (finding) => host.findings.report(finding)
@@ -200,7 +199,8 @@ class EmbeddedDataPlane implements DataPlaneHooks {
         })
         host.emit('ring.streamed', { move, sources })
       },
-      onLossDetected: (loss, recovery) => this.handleLoss(loss, recovery),
+      onStaleDisk: (recovery) => this.handleStaleDisk(recovery),
+      onRowsMissing: () => this.deps.lostRows.onRowsMissing(),
     })
   }
 
@@ -220,16 +220,15 @@ class EmbeddedDataPlane implements DataPlaneHooks {
     return new LoadReporter(host.storageScope, sources, (key, value) => host.publish(key, value))
   }
 
-  /** Reports a loss to the operator, and leaves markers for the next start. */
-  private handleLoss(loss: DetectedLoss, recovery: Promise<boolean>): void {
+  /** Reports a stale disk to the operator, and leaves markers for the next start. */
+  private handleStaleDisk(recovery: Promise<boolean>): void {
     const { log, configuration } = this.deps.host
-    let marked = this.deps.lostRows.onFoundByRepair(recovery)
-    if (loss === 'stale-disk') {
-      const { next, steps } = this.reportStaleDisk()
-      const text = `The disk of this node is stale: it is missing writes that it had acknowledged.`
-      log.say('error', `${text} ${next}`, steps)
-      marked = marked.then(() => writeStaleDiskMarker(configuration.dataDir))
-    }
+    const marked = this.deps.lostRows
+      .onFoundByRepair(recovery)
+      .then(() => writeStaleDiskMarker(configuration.dataDir))
+    const { next, steps } = this.reportStaleDisk()
+    const text = `The disk of this node is stale: it is missing writes that it had acknowledged.`
+    log.say('error', `${text} ${next}`, steps)
     void marked.catch((error: unknown) =>
       log.say(
         'warn',

@@ -30,7 +30,7 @@ import {
   type RangeStreamerSettings,
 } from './streaming/range-streamer.js'
 import { AdaptiveRateLimiter } from './rate-limiter.js'
-import { RepairReplica, type DetectedLoss } from './repair/repair-replica.js'
+import { RepairReplica } from './repair/repair-replica.js'
 import { RepairNow } from './repair/repair-now.js'
 import { RepairService } from './repair/repair-service.js'
 import { Repairer, type RepairTimes } from './repair/repairer.js'
@@ -82,12 +82,14 @@ export interface RowServicesDeps extends DiskMonitorDeps {
   readonly sendCommand: (command: NodeCommand) => void
   readonly log: (level: 'info' | 'warn', text: string) => void
   /**
-   * Called when repair finds that rows are lost. The recovery has begun. The host must remember the
+   * Called when repair finds that the disk is stale. The recovery has begun. The host must remember the
    * loss until it has ended, and call `recoverLostRows` after a restart in between.
    *
    * @param recovery the result of `recoverLostRows`
    */
-  readonly onLossDetected: (loss: DetectedLoss, recovery: Promise<boolean>) => void
+  readonly onStaleDisk: (recovery: Promise<boolean>) => void
+  /** Called when repair finds that rows of one segment are missing. It restores them by itself. */
+  readonly onRowsMissing: () => void
 }
 
 /** The dependencies that all services have in common. */
@@ -263,11 +265,15 @@ export class RowServices {
   }
 
   private createRepairReplica(common: CommonDeps): RepairReplica {
-    const { sessionId, onLossDetected } = this.deps
+    const { sessionId, onStaleDisk, onRowsMissing } = this.deps
     return new RepairReplica({
       ...common,
       sessionId,
-      onLossDetected: (loss) => onLossDetected(loss, this.recoverLostRows()),
+      onStaleDisk: () => onStaleDisk(this.recoverLostRows()),
+      onRowsMissing: (keyspace, range) => {
+        this.repairer.recoverRange(keyspace, range)
+        onRowsMissing()
+      },
     })
   }
 

@@ -257,7 +257,8 @@ async function createRowServices(sleep: () => Promise<void>, clock?: WorkerClock
     getStoredBytes: () => 0,
     sendCommand: noop,
     log: noop,
-    onLossDetected: noop,
+    onStaleDisk: noop,
+    onRowsMissing: noop,
   })
   return { services, cluster }
 }

@@ -116,7 +116,8 @@ async function createReplica(
     time,
     sessionId: 1,
     rateLimiter: new AdaptiveRateLimiter(0, time),
-    onLossDetected: () => undefined,
+    onStaleDisk: () => undefined,
+    onRowsMissing: () => undefined,
   })
   return { storage, store, responder }
 }

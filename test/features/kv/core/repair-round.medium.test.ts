@@ -70,7 +70,8 @@ class TestReplica {
       time,
       sessionId: this.sessionId,
       rateLimiter: this.rateLimiter,
-      onLossDetected: (loss) => (this.reportedStaleDisk ||= loss === 'stale-disk'),
+      onStaleDisk: () => (this.reportedStaleDisk = true),
+      onRowsMissing: () => undefined,
     }).handleRequest(request)
   }
 

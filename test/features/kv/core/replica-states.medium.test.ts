@@ -136,29 +136,47 @@ async function repairAll(cluster: DataCluster): Promise<void> {
   await cluster.advance(2 * MINUTE_MS)
 }
 
-test.each(['stale-disk', 'missing-rows'] as const)(
-  'a replica in which repair finds the loss %s counts in no quorum until it has all rows again',
-  async (loss) => {
-    const cluster = await startCluster()
-    const node = cluster.getNode('n3')
-    const rows = createRows(cluster, START_TIME - 10 * MINUTE_MS)
-    publishCleanup(cluster)
-    await storeRows(cluster, REPLICAS, rows)
-    startRepair(cluster)
-    await repairAll(cluster)
-    await node.storage.drop(ALL_ROWS)
-    if (loss === 'stale-disk')
-      await node.store.updateWatermarks([ALL_ROWS], () => ({ writeBarrier: 1, purgeWatermark: 1 }))
+/** Starts three replicas that have repaired their rows. */
+async function startRepaired() {
+  const cluster = await startCluster()
+  const rows = createRows(cluster, START_TIME - 10 * MINUTE_MS)
+  publishCleanup(cluster)
+  await storeRows(cluster, REPLICAS, rows)
+  startRepair(cluster)
+  await repairAll(cluster)
+  return { cluster, rows }
+}
 
-    for (const name of REPLICAS) cluster.getNode(name).services.repairer.triggerRepair()
-    await cluster.runUntil(() => node.detectedLosses.length > 0, MINUTE_MS)
-    expect(getGossipedState(cluster, 'n3')).toBe('lost-rows')
-    await cluster.runUntil(() => getGossipedState(cluster, 'n3') === 'serving', MINUTE_MS)
+test('a replica in which repair finds a stale disk counts in no quorum until it has all rows again', async () => {
+  const { cluster, rows } = await startRepaired()
+  const node = cluster.getNode('n3')
+  await node.storage.drop(ALL_ROWS)
+  await node.store.updateWatermarks([ALL_ROWS], () => ({ writeBarrier: 1, purgeWatermark: 1 }))
+
+  for (const name of REPLICAS) cluster.getNode(name).services.repairer.triggerRepair()
+  await cluster.runUntil(() => node.detectedLosses.length > 0, MINUTE_MS)
+  expect(getGossipedState(cluster, 'n3')).toBe('lost-rows')
+  await cluster.runUntil(() => getGossipedState(cluster, 'n3') === 'serving', MINUTE_MS)
+  expect(await node.readRows()).toHaveLength(rows.length)
+  await repairAll(cluster)
+  expect([node.detectedLosses, getGossipedState(cluster, 'n3')]).toEqual([['stale-disk'], 'serving'])
+})
+
+test('two replicas that each lose a row keep serving, and have it back within seconds', async () => {
+  const { cluster, rows } = await startRepaired()
+  const nodes = ['n1', 'n2'].map((name) => cluster.getNode(name))
+  for (const [i, { storage }] of nodes.entries())
+    await storage.write(rows.slice(i, i + 1).map(({ key }) => ({ key, value: null })))
+
+  for (const name of REPLICAS) cluster.getNode(name).services.repairer.triggerRepair()
+  const hasStoppedServing = (): boolean => nodes.some(({ view }) => view.replicaState !== 'serving')
+  expect(await cluster.runUntil(hasStoppedServing, 5000)).toBe(false)
+  for (const node of nodes) {
     expect(await node.readRows()).toHaveLength(rows.length)
-    await repairAll(cluster)
-    expect([node.detectedLosses, getGossipedState(cluster, 'n3')]).toEqual([[loss], 'serving'])
-  },
-)
+    expect(new Set(node.detectedLosses)).toEqual(new Set(['missing-rows']))
+  }
+  expect(cluster.getNode('n3').detectedLosses).toEqual([])
+})
 
 /** Resolves to the number of rows, or to undefined if the snapshot is refused or fails. */
 async function takeSnapshot(cluster: DataCluster, name: string, isPartial = false) {

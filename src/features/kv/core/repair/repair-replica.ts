@@ -54,15 +54,11 @@ export interface RepairReplicaDeps {
   readonly time: WorkerClock
   /** Differs after each start, so that rounds begun before a restart are rejected. */
   readonly sessionId: number
-  /** Called when a round shows that this replica has lost rows; for a stale disk, only once. */
-  readonly onLossDetected: (loss: DetectedLoss) => void
+  /** Called once, when a round shows that the disk is stale, for example restored from a backup. */
+  readonly onStaleDisk: () => void
+  /** Called when a round shows that this replica lacks rows of a segment that a majority has. */
+  readonly onRowsMissing: (keyspace: string, range: Range) => void
 }
-
-/**
- * What repair can find: a disk that is stale, for example restored from a backup, or one that lacks
- * rows which all replicas had stored.
- */
-export type DetectedLoss = 'stale-disk' | 'missing-rows'
 
 export class RepairReplica implements RepairResponder {
   readonly tombstones = new TombstoneCounts()
@@ -87,14 +83,14 @@ export class RepairReplica implements RepairResponder {
   }
 
   async handleRequest(round: RepairRoundRequest): Promise<RepairResponse | undefined> {
-    const { cluster, time, onLossDetected } = this.deps
+    const { cluster, time, onRowsMissing } = this.deps
     const isAhead = round.writeBarrier > cluster.time(time.now()) + MAX_BARRIER_AHEAD_MS
     if (isAhead || !this.isParticipating(round)) return undefined
     const response = await this.execute(round)
     // The ring record may have changed meanwhile, and the round proves nothing about replicas that
     // it did not include.
     if (!this.isParticipating(round)) return undefined
-    if (response.kind === 'reset') onLossDetected('missing-rows')
+    if (response.kind === 'reset') onRowsMissing(round.keyspace, round.range)
     return response
   }
 
@@ -170,7 +166,7 @@ export class RepairReplica implements RepairResponder {
     const isStale = before.some((current) => indicatesStaleDisk(current, purgeWatermark))
     if (!isStale || this.hasFoundStaleDisk) return
     this.hasFoundStaleDisk = true
-    this.deps.onLossDetected('stale-disk')
+    this.deps.onStaleDisk()
   }
 
   /** Sketches the segment's rows, and purges the tombstones that all replicas have received. */

@@ -142,6 +142,15 @@ export class Repairer implements RepairControl {
     this.idleUntil = 0
   }
 
+  /**
+   * Starts to restore the missing rows of one range. The node keeps counting in quorums: the round
+   * that found those rows saw them on a majority, and every quorum includes one of that majority.
+   */
+  recoverRange(keyspace: string, range: Range): void {
+    this.schedule.recoverRange(keyspace, range)
+    this.idleUntil = 0
+  }
+
   /** Ends the recovery if all ranges of the current ring record are restored, and says if it has. */
   endRecovery(): boolean {
     return !this.awaitsHandover && this.schedule.endRecovery(this.deps.cluster.epoch)

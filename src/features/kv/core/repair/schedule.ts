@@ -20,7 +20,7 @@ export const REPAIR_INTERVAL_MS: Millis = 12 * 3_600_000
 const BACKUP_LEADER_DELAY_FACTOR = 1.25
 /** The minimum time between two rounds of a segment, unless a replica returns. */
 const MIN_ROUND_GAP_MS: Millis = 60_000
-/** Replaces `MIN_ROUND_GAP_MS` while this node counts in no quorum until the segment is repaired. */
+/** Replaces `MIN_ROUND_GAP_MS` while this node has lost rows of the segment. */
 const RECOVERY_ROUND_GAP_MS: Millis = 1000
 /**
  * The minimum time after a round in which a replica was missing. The replica's return ends the
@@ -119,6 +119,16 @@ export class RepairSchedule {
   startRecovery(): void {
     this.isRecovering = true
     for (const state of this.states) {
+      state.isRecovering = true
+      markUrgent(state)
+    }
+  }
+
+  /** Makes this node lead a round of the segments that overlap a range, to restore their lost rows. */
+  recoverRange(keyspace: string, range: Range): void {
+    for (const state of this.states) {
+      if (state.segment.keyspace !== keyspace || !rangesOverlap(state.segment.range, range))
+        continue
       state.isRecovering = true
       markUrgent(state)
     }

@@ -6,7 +6,6 @@ import type { Entry, Storage } from '../../../../../src/base/storage.js'
 import type { ServiceClock } from '../../../../../src/base/timers.js'
 import { ServiceRouter } from '../../../../../src/features/common/core/rpc/service-router.js'
 import { ClusterView } from '../../../../../src/features/kv/core/cluster-view.js'
-import type { DetectedLoss } from '../../../../../src/features/kv/core/repair/repair-replica.js'
 import { Hints } from '../../../../../src/features/kv/core/repair/hints.js'
 import { KeyValue } from '../../../../../src/features/kv/core/requests/key-value.js'
 import { MissedLog } from '../../../../../src/features/kv/core/requests/missed-log.js'
@@ -35,7 +34,7 @@ export class DataNode {
   /** Whether it has reported the end of its streaming. */
   hasStreamed = false
   /** What repair has found, in order. */
-  readonly detectedLosses: DetectedLoss[] = []
+  readonly detectedLosses: ('stale-disk' | 'missing-rows')[] = []
   private readonly cluster: DataCluster
   readonly clock: ServiceClock
   private readonly rpc: Rpc
@@ -121,7 +120,8 @@ export class DataNode {
           this.cluster.gossip.publish(this.hostId, command.key, command.value)
       },
       log: ignore,
-      onLossDetected: (loss) => this.detectedLosses.push(loss),
+      onStaleDisk: () => this.detectedLosses.push('stale-disk'),
+      onRowsMissing: () => this.detectedLosses.push('missing-rows'),
     })
     this.kv = services.keyValue
     this.rowServices = { services, hints, missedLog }
