@@ -159,7 +159,10 @@ test('a replica in which repair finds a stale disk counts in no quorum until it 
   await cluster.runUntil(() => getGossipedState(cluster, 'n3') === 'serving', MINUTE_MS)
   expect(await node.readRows()).toHaveLength(rows.length)
   await repairAll(cluster)
-  expect([node.detectedLosses, getGossipedState(cluster, 'n3')]).toEqual([['stale-disk'], 'serving'])
+  expect([node.detectedLosses, getGossipedState(cluster, 'n3')]).toEqual([
+    ['stale-disk'],
+    'serving',
+  ])
 })
 
 test('two replicas that each lose a row keep serving, and have it back within seconds', async () => {
@@ -321,7 +324,7 @@ test('a replica whose disk hangs says so, and keeps no client waiting, until the
   services.handleEvent({ kind: 'gossip.started', self: { generation: 1 } } as NodeEvent)
   void put(Uint8Array.of(1))
   await cluster.advance(9000)
-  expect(getGossipedState(cluster, 'n1')).toBe('slow')
+  expect(getGossipedState(cluster, 'n1')).toBe('serving')
   await cluster.advance(4000)
   expect(getGossipedState(cluster, 'n1')).toBe('stalled')
 
@@ -415,8 +418,8 @@ test.each([
   },
 )
 
-test('one slow sync does not make a replica slow', async () => {
-  const syncTimes = [1, 1, 1, 1, 1, 1800]
+test.each([1800, 3500, 8000])('one sync of %d ms does not make a replica slow', async (syncMs) => {
+  const syncTimes = [1, 1, 1, 1, 1, syncMs]
   const { states } = await writeToAll(await startWithSyncTime(() => syncTimes.shift() ?? 1))
   expect([...states]).toEqual(['serving'])
 })

@@ -19,8 +19,11 @@ export class StallDetector {
   private lastSeenBatch: number | undefined
   /** Counted in polls, so that a pause of the process is not blamed on the disk. */
   private waitedMs: Millis = 0
-  /** One slow batch is only a suspicion. It is confirmed if a probe is pending at the next poll. */
-  private slowness: 'none' | 'suspected' | 'confirmed' = 'none'
+  /**
+   * One slow batch is only a suspicion. A probe starts once that batch has ended, so that it does not
+   * wait for it, and confirms the suspicion if it is still pending at the next poll.
+   */
+  private slowness: 'none' | 'suspected' | 'probing' | 'confirmed' = 'none'
 
   constructor(store: WatchedStore) {
     this.store = store
@@ -40,8 +43,9 @@ export class StallDetector {
       const isSameBatch = batch !== undefined && batch === this.lastSeenBatch
       this.waitedMs = isSameBatch ? this.waitedMs + SLOW_BATCH_MS : 0
       this.lastSeenBatch = batch
-      if (this.slowness !== 'none') this.slowness = 'confirmed'
-      else if (isSameBatch) void this.probeUntilFast(time)
+      if (this.slowness === 'probing') this.slowness = 'confirmed'
+      else if (this.slowness === 'none' && isSameBatch) this.slowness = 'suspected'
+      else if (this.slowness === 'suspected' && !isSameBatch) void this.probeUntilFast(time)
       onPoll?.(this.delay)
       await time.sleep(SLOW_BATCH_MS, this.shutdown)
     }
@@ -53,7 +57,7 @@ export class StallDetector {
 
   /** Clients may have stopped writing, so the detector needs writes of its own to see a recovery. */
   private async probeUntilFast(time: WorkerClock): Promise<void> {
-    this.slowness = 'suspected'
+    this.slowness = 'probing'
     while (!this.shutdown.isStopped) {
       const startedAt = time.now()
       await this.store.probeDisk()
