@@ -35,6 +35,7 @@ export function createStoreAdapters(
       put,
       putAll: (entries) => Promise.all(entries.map((entry) => put(entry, 'client'))),
       replace: () => Promise.reject(new Error('an external store reports no damaged rows')),
+      verifyRow: () => Promise.resolve(),
       presentToken: (key, token) => afterDiskDelay(() => rows.presentFencingToken(key, token)),
       mayHaveFencedRows: () => Promise.resolve(true),
       getLatestTimestamp: () => MAX_HLC_TIME,

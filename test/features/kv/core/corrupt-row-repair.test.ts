@@ -3,10 +3,18 @@
  * with a repair.
  */
 import { expect, test } from '@jest/globals'
+import {
+  CorruptRowError,
+  type Change,
+  type Entry,
+  type Span,
+} from '../../../../src/base/storage.js'
 import { encodeUtf8 } from '../../../../src/base/utf8.js'
 import type { Finding } from '../../../../src/cluster/reports/finding.js'
 import type { RowOperationOutcome } from '../../../../src/features/kv/core/requests/coordinator.js'
 import { CorruptRowRepairer } from '../../../../src/features/kv/core/requests/corrupt-row-repair.js'
+import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.js'
+import { VersionedStore } from '../../../../src/features/kv/core/store/versioned-store.js'
 import { encodeRowKey } from '../../../../src/features/kv/core/row.js'
 
 const apple = encodeRowKey('shop@1', encodeUtf8('apple'))
@@ -30,7 +38,7 @@ test('a corrupt row that a client overwrites during its repair counts as repaire
   let resolveRead: (outcome: RowOperationOutcome) => void = () => undefined
   const findings: Finding[] = []
   const repairer = new CorruptRowRepairer({
-    store: { replace: () => Promise.resolve({ kind: 'written' }) },
+    store: new VersionedStore(new MemoryStorage()),
     fetchFromReplicas: () => new Promise((resolve) => (resolveRead = resolve)),
     warn: () => undefined,
     time: () => 0,
@@ -46,3 +54,36 @@ test('a corrupt row that a client overwrites during its repair counts as repaire
   expect(await restoringPear).toBe('lost')
   expect(findings.at(-1)).toMatchObject({ grave: true })
 })
+
+/** A disk on which scans fail at `apple`, while lookups find nothing, as after a bit flip in a key. */
+class CorruptKeyStorage extends MemoryStorage {
+  isCorrupt = true
+  keepsWrites = true
+
+  override write(changes: readonly Change[]): Promise<void> {
+    if (this.keepsWrites && changes.some(({ key }) => key === apple)) this.isCorrupt = false
+    return super.write(changes)
+  }
+
+  override scan(span: Span): AsyncIterable<readonly Entry[]> {
+    if (this.isCorrupt && span.from === apple) throw new CorruptRowError(apple, 'wrong checksum')
+    return super.scan(span)
+  }
+}
+
+test.each([true, false])(
+  'a corrupt key that no replica has counts as repaired only if it is gone (writes kept: %s)',
+  async (keepsWrites) => {
+    const storage = Object.assign(new CorruptKeyStorage(), { keepsWrites })
+    const repairer = new CorruptRowRepairer({
+      store: new VersionedStore(storage),
+      fetchFromReplicas: () => Promise.resolve(rowOutcome),
+      warn: () => undefined,
+      time: () => 0,
+    })
+    const outcome = await repairer.restore(apple).catch(() => 'failed')
+    expect([outcome, storage.isCorrupt, repairer.counts.repaired]).toEqual(
+      keepsWrites ? ['restored', false, 1] : ['failed', true, 0],
+    )
+  },
+)

@@ -11,7 +11,7 @@ import { CorruptRowError, type Entry } from '../../../../base/storage.js'
 import { createFinding, type Finding } from '../../../../cluster/reports/finding.js'
 
 export interface CorruptRowRepairerDeps {
-  readonly store: Pick<VersionedStore, 'replace'>
+  readonly store: Pick<VersionedStore, 'replace' | 'verifyRow'>
   /** Reads a row from the other replicas. */
   readonly fetchFromReplicas: (key: Uint8Array) => Promise<RowOperationOutcome>
   readonly warn: (text: string) => void
@@ -78,7 +78,7 @@ export class CorruptRowRepairer {
 
   /**
    * Restores a row. Concurrent callers share one attempt.
-   * @throws {CorruptRowError} if too many other replicas are down
+   * @throws {CorruptRowError} if too many other replicas are down, or the row stays corrupt
    */
   restore(key: Uint8Array): Promise<'restored' | 'lost'> {
     const rowId = key.join()
@@ -107,6 +107,10 @@ export class CorruptRowRepairer {
     const value = getRestoredValue(outcome)
     if (value !== undefined) {
       await this.deps.store.replace(key, value)
+      await this.deps.store.verifyRow(key).catch((error: unknown) => {
+        if (isNew) this.report(key, 'and is still unreadable after its repair')
+        throw error
+      })
       this.markRepaired(key, corruption, 'and has been restored from the other replicas')
       return 'restored'
     }

@@ -119,6 +119,7 @@ export interface KeyValueDeps {
   readonly store: Pick<
     VersionedStore,
     | 'restoreRow'
+    | 'verifyRow'
     | 'onLostRowOverwritten'
     | 'hasCorruptRows'
     | 'put'

@@ -11,6 +11,7 @@ import { compareBytes } from '../../../../base/byte-order.js'
 import {
   CorruptRowError,
   spanAfter,
+  successorKey,
   countEntryBytes,
   NO_OP_CHANGE,
   type Change,
@@ -18,6 +19,7 @@ import {
   type Span,
   type Storage,
 } from '../../../../base/storage.js'
+import { scanPastCorruptRows } from '../corrupt-row-scan.js'
 import { MAX_HLC_TIME, type HlcTime } from '../hybrid-clock.js'
 import { ALL_ROWS } from '../row.js'
 import { decodeVersionTime, type FenceToken } from '../version.js'
@@ -346,7 +348,8 @@ export class VersionedStore {
       let isCorrupt = false
       try {
         current = await this.storage.get(key)
-        if (value === null) return []
+        // A lookup can miss a corrupt key that scans find, so an absent row is deleted too.
+        if (value === null) return current === undefined ? [{ key, value }] : []
       } catch (error) {
         if (!(error instanceof CorruptRowError)) throw error
         // Watermarks do not apply: the local version is unreadable, so only the other replicas know
@@ -361,6 +364,16 @@ export class VersionedStore {
     }
     await this.queue.enqueue({ lane: 'rows', bytes: countEntryBytes([{ key, value }]), changes })
     return result
+  }
+
+  /**
+   * Reads a row back by a scan, because a lookup can miss a corrupt key.
+   * @throws {CorruptRowError} if the row is corrupt
+   */
+  async verifyRow(key: Uint8Array): Promise<void> {
+    const span = { from: key, to: successorKey(key) }
+    for await (const found of scanPastCorruptRows(this.storage, span))
+      if (found instanceof CorruptRowError) throw found
   }
 
   /**
