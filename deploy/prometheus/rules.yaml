@@ -647,6 +647,16 @@ groups:
           runbook: docs/runbook.md#rowsrefused
           agents: '{{ $value }}'
 
+      - alert: disk.low
+        expr: count by (cluster, node, grave) (murmur_findings{code="disk.low"})
+        for: 5m
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}the disk of a node is nearly full'
+          runbook: docs/runbook.md#disklow
+          agents: '{{ $value }}'
+
       - alert: rows.engine
         expr: count by (cluster, node, grave) (murmur_findings{code="rows.engine"})
         for: 1m

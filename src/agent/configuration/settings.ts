@@ -410,7 +410,7 @@ export const coreAgentSettings = {
     max: 1048576,
     rare: true,
     why:
-      'Disk space to keep free for compaction. Below it, writes are rejected. Streaming pauses ' +
+      'Least disk space to keep free for compaction. Below it, writes are rejected. Streaming pauses ' +
       'at twice this, or 1 GiB above it if that is less.',
   },
   lockTtl: {

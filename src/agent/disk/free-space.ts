@@ -1,6 +1,7 @@
 /** Measures the free space on a directory's disk, and enforces a reserve. */
 import { execFile } from 'node:child_process'
-import { statfs } from 'node:fs/promises'
+import { readdir, stat, statfs } from 'node:fs/promises'
+import { join } from 'node:path'
 
 /** The relevant fields of statvfs(3). */
 export interface FileSystemStats {
@@ -53,11 +54,30 @@ export async function getFreeBytes(
 const CHECK_INTERVAL_BYTES = 4 * 1024 * 1024
 
 /**
- * Deletions may use the reserve as long as this much is free. With less, LevelDB may fail to
- * compact or to reopen: one compaction of the row store writes up to 25 tables of 4 MiB before it
- * deletes any, and a write buffer of 16 MiB may be flushed meanwhile.
+ * The most space that LevelDB needs to compact or to reopen: one compaction of the row store writes
+ * up to 25 tables of 4 MiB before it deletes any, and a write buffer of 16 MiB may be flushed
+ * meanwhile. A smaller database needs at most its own size.
  */
-const MIN_FREE_BYTES_FOR_DELETES = 128 * 1024 * 1024
+const MAX_COMPACTION_BYTES = 128 * 1024 * 1024
+
+/**
+ * Returns the free bytes below which writes are rejected. That is at least twice what a compaction
+ * needs, because deletions may use half of the reserve, and free nothing until they are compacted.
+ */
+async function getWriteReserve(directory: string, configuredBytes: number): Promise<number> {
+  if (configuredBytes >= 2 * MAX_COMPACTION_BYTES) return configuredBytes
+  const compactionBytes = Math.min(await measureDirectory(directory), MAX_COMPACTION_BYTES)
+  return Math.max(configuredBytes, 2 * compactionBytes)
+}
+
+/** Files that disappear meanwhile count as empty. */
+async function measureDirectory(directory: string): Promise<number> {
+  const names = await readdir(directory, { recursive: true }).catch(() => [])
+  const files = await Promise.all(
+    names.map((name) => stat(join(directory, name)).catch(() => undefined)),
+  )
+  return files.reduce((sum, file) => sum + (file?.isFile() === true ? file.size : 0), 0)
+}
 
 /** Keeps a minimum of space free on a disk, checking periodically as data is written. */
 export class DiskReserve {
@@ -66,11 +86,21 @@ export class DiskReserve {
   private readonly directory: string
   private readonly reservedBytes: number
   private readonly getFree: (directory: string) => Promise<number>
+  private readonly widen: (bytes: number) => number
   /** Setting this to `CHECK_INTERVAL_BYTES` forces a check on the next write. */
   private bytesSinceCheck = CHECK_INTERVAL_BYTES
 
-  /** @param bytes the size of the reserve; 0 disables all checks */
-  constructor(directory: string, bytes: number, free = getFreeBytes) {
+  /**
+   * @param bytes the least size of the reserve; 0 disables all checks
+   * @param widen turns the reserve for writes into a larger one, for work that must stop earlier
+   */
+  constructor(
+    directory: string,
+    bytes: number,
+    free = getFreeBytes,
+    widen = (reserve: number) => reserve,
+  ) {
+    this.widen = widen
     this.directory = directory
     this.reservedBytes = bytes
     this.getFree = free
@@ -91,10 +121,12 @@ export class DiskReserve {
     this.bytesSinceCheck += bytes
     if (this.bytesSinceCheck < CHECK_INTERVAL_BYTES || this.reservedBytes === 0) return undefined
     const free = await this.getFree(this.directory)
-    this.isLow = free < this.reservedBytes
+    const reserve = this.widen(await getWriteReserve(this.directory, this.reservedBytes))
+    this.isLow = free < reserve
     if (!this.isLow) this.bytesSinceCheck = 0
-    if (!this.isLow || (isFreeing && free >= MIN_FREE_BYTES_FOR_DELETES)) return undefined
-    return `${formatMib(free)} free, ${formatMib(this.reservedBytes)} reserved`
+    if (!this.isLow || (isFreeing && free >= Math.min(reserve / 2, MAX_COMPACTION_BYTES)))
+      return undefined
+    return `${formatMib(free)} free, ${formatMib(reserve)} reserved`
   }
 }
 

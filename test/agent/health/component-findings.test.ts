@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createGrant } from '../../../src/features/security/api/grants.js'
 import { openAccessControl } from '../../../src/features/security/api/access.js'
+import { createLowDiskCheck } from '../../../src/features/kv/agent/low-disk-warning.js'
 import { StorageHealth } from '../../../src/features/kv/agent/storage-health.js'
 import { Encryption } from '../../../src/features/security/encryption/encryption.js'
 import type { FindingReporter } from '../../../src/agent/health/local-findings.js'
@@ -123,4 +124,16 @@ test('an engine that truncates scans raises rows.engine', () => {
   health.onTruncatedRange()
   void scope.close()
   expect([...activeCodes]).toEqual(['rows.engine'])
+})
+
+test('a disk raises disk.low while less than twice minFreeDisk is free', async () => {
+  let freeMib = 0
+  const getFree = () => Promise.resolve(freeMib * 2 ** 20)
+  const check = createLowDiskCheck(base, 256 * 2 ** 20, findings, getFree)
+  const codes = []
+  for (freeMib of [512, 511, 100, 512]) {
+    await check()
+    codes.push([...activeCodes])
+  }
+  expect(codes).toEqual([[], ['disk.low'], ['disk.low'], []])
 })

@@ -384,6 +384,7 @@ const CASES_BY_FINDING: Readonly<
   'state.lost': 'manual',
   'rows.refused': 'manual',
   'rows.engine': 'manual',
+  'disk.low': 'manual',
   'rows.damaged': 'manual',
   'rows.lost': 'manual',
   'rows.old-disk': 'voter.mute',

@@ -149,6 +149,14 @@ export const DATA_FINDINGS = {
     impact: 'Writes succeed only if enough other replicas accept them.',
   }),
 
+  'disk.low': defineFinding({
+    summary: 'the disk of a node is nearly full',
+    critical: false,
+    cause: () => 'The disk that holds the rows is nearly full',
+    impact: 'Streaming to the node is paused. If the disk fills further, the node rejects writes.',
+    steps: () => ['Enlarge the disk, or free space outside the data directory'],
+  }),
+
   'rows.engine': defineFinding({
     summary: 'a storage engine violates its contract',
     critical: false,

@@ -47,6 +47,7 @@ import {
 import { hasFeature } from '../../../cluster/record/features.js'
 import type { ReplicaState } from '../../../cluster/reports/replica-state.js'
 import { mustAwaitRepair } from '../core/local-state.js'
+import { createLowDiskCheck, LOW_DISK_CHECK_INTERVAL_MS } from './low-disk-warning.js'
 import { LostRowsTracker } from './lost-rows.js'
 import { openMissedLog } from './missed-file.js'
 import { openStorage } from './open-storage.js'
@@ -151,6 +152,7 @@ class EmbeddedDataPlane implements DataPlaneHooks {
     if (onDisk.staleDisk?.isLossRecorded === true) this.reportStaleDisk()
     else if (onDisk.staleDisk) this.handleStaleDisk(this.services.recoverLostRows())
     health.start(host.storageScope, host.findings, () => onDisk.rawStorage.probe())
+    this.watchFreeSpace()
     onDisk.missedLog.connect((command) => host.sources.command(command))
     keyValue.corruptRows.reportFinding = (finding) => host.findings.report(finding)
     this.loadReporter = this.startLoadReports()
@@ -164,6 +166,13 @@ class EmbeddedDataPlane implements DataPlaneHooks {
   handleEvent(event: NodeEvent): void {
     if (!isLockEvent(event)) this.services.handleEvent(event)
     if (event.kind === 'ring.changed') this.deps.lostRows.updateFinding()
+  }
+
+  private watchFreeSpace(): void {
+    const { configuration, findings, storageScope } = this.deps.host
+    const directory = getRowsDirectory(configuration.dataDir)
+    const check = createLowDiskCheck(directory, configuration.dataReserve * MIB, findings)
+    storageScope.every(LOW_DISK_CHECK_INTERVAL_MS, check)
   }
 
   private createServices(): RowServices {

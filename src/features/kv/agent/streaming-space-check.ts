@@ -10,7 +10,7 @@ export function createStreamingSpaceCheck(
   minFreeBytes: number,
   getFree = getFreeBytes,
 ): SpaceCheck {
-  const reserve = new DiskReserve(directory, getStreamingReserve(minFreeBytes), getFree)
+  const reserve = new DiskReserve(directory, minFreeBytes, getFree, getStreamingReserve)
   return async (bytes) => {
     const shortage = await reserve.checkSpace(bytes)
     if (shortage !== undefined)

@@ -74,6 +74,7 @@ const SELF_DETECTION_TESTS: Readonly<Record<string, readonly FindingCode[]>> = {
     'tokens.refused',
     'keyring.refused',
     'rows.engine',
+    'disk.low',
   ],
   'test/agent/health/reachability.test.ts': ['bind.loopback', 'udp.blocked'],
   'test/features/doctor/setting-mistakes.slow.test.ts': ['seed.http'],

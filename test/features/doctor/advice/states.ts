@@ -595,6 +595,7 @@ export const SELF_REPORTED_FINDINGS: readonly FindingCode[] = [
   ...(['databases.full', 'database.unwritable', 'service.failing'] as const),
   'state.lost',
   'rows.unconfirmed',
+  'disk.low',
 ]
 
 /** All lock voters of a recovered ring are up, and wait for earlier leases to expire. */
