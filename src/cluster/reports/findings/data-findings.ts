@@ -87,8 +87,13 @@ export const DATA_FINDINGS = {
       return `Keyspace ${keyspace}: ${unavailable} of ${total} ranges have no quorum because ${reasons.join(' and ')}`
     },
     impact: (evidence) => {
-      const { keyspace, unavailable, total } = evidence
-      const quorum = `Reads and writes at QUORUM fail for ${unavailable} of ${total} ranges in keyspace ${keyspace}.`
+      const { keyspace, unavailable, total, rejectingWrites } = evidence
+      const ranges = `${unavailable} of ${total} ranges in keyspace ${keyspace}`
+      // A node whose disk is merely full still serves reads.
+      const quorum =
+        rejectingWrites.length === 0
+          ? `Reads and writes at QUORUM fail for ${ranges}.`
+          : `Writes at QUORUM fail for ${ranges}, and reads may fail too.`
       return quorum + describeOtherLevels(evidence)
     },
   }),
@@ -124,7 +129,7 @@ export const DATA_FINDINGS = {
     critical: false,
     cause: ({ node, sinceMs, downMs }) =>
       downMs > 0
-        ? `${node} missed writes while it was down for ${formatDuration(downMs)}, starting ${formatDuration(sinceMs)} ago`
+        ? `${node} missed writes while it was down or rejected them, for ${formatDuration(downMs)}, starting ${formatDuration(sinceMs)} ago`
         : `${node} missed a write during a ring change ${formatDuration(sinceMs)} ago`,
     impact: 'Reads at QUORUM are correct. Reads at ONE may be stale.',
   }),
