@@ -1,5 +1,6 @@
 /** When a store may forget that a replica has missed a write. */
-import { expect, test } from '@jest/globals'
+import { expect, jest, test } from '@jest/globals'
+import type { DataPlaneTask } from '../../src/client/client.js'
 import type { RouteResponse } from '../../src/client/route-types.js'
 import { StoreCatchUp } from '../../src/store/catch-up.js'
 import { PageTransfer } from '../../src/store/page-transfer.js'
@@ -31,10 +32,10 @@ function createPair() {
     delivered.push(kind)
     return Promise.resolve({})
   }
-  const { local, missed, throttle } = createServedStore()
+  const { storage, local, missed, throttle } = createServedStore()
   const transfer = new PageTransfer(local, call, throttle)
   const catchUp = new StoreCatchUp({ routing, local, missed, transfer, call })
-  return { other, delivered, missed, catchUp }
+  return { other, delivered, missed, catchUp, storage }
 }
 
 test('a write that is missed during a partition of the agents is passed on afterwards', async () => {
@@ -62,4 +63,17 @@ test('one of two replicas stays behind until it has reached the other', async ()
   other.isReachable = true
   await catchUp.pullMissed(signal)
   expect(missed.list()).toEqual([])
+})
+
+test('a round reaches no replica if the local storage cannot be scanned', async () => {
+  const { other, catchUp, storage } = createPair()
+  other.isReachable = true
+  const replicas = [{ hostId: 'n2' }]
+  const fields = { epoch: PEER.epoch, keyspace, range: ['0', '0'], replicas, upTo: '1' }
+  const round = fields as unknown as Extract<DataPlaneTask, { kind: 'promise' }>
+  const failure = new Error('EIO')
+  jest.spyOn(storage, 'scan').mockImplementation(() => {
+    throw failure
+  })
+  expect(await catchUp.compare(round, signal)).toEqual({ reached: [], errors: [failure] })
 })

@@ -6,6 +6,7 @@ import { LocalRows } from '../../src/store/local-rows.js'
 import { PageTransfer } from '../../src/store/page-transfer.js'
 import { decodeReply, encodeMessage, type PeerCall } from '../../src/store/peer-messages.js'
 import { RangeTasks } from '../../src/store/range-tasks.js'
+import { Routing, StoreRoutes } from '../../src/store/routing.js'
 import { computeKeyToken } from '../../src/store/token-intervals.js'
 import { createServedStore, PEER } from './served-store.js'
 
@@ -64,4 +65,16 @@ test('a range that moves back keeps all rows, whichever storage call of its clea
   for (let outcome; (outcome = await moveBackDuringCall(outcomes.length));) outcomes.push(outcome)
   expect(outcomes.filter(({ rowCount }) => rowCount !== ROWS.length)).toEqual([])
   expect(outcomes.filter(({ method }) => method === 'delete').length).toBeGreaterThan(2)
+})
+
+test('a drop at the epoch of the routes deletes nothing if the ring has been replaced since', async () => {
+  const { local, storage, throttle } = createServedStore()
+  await local.merge(keyspace, ROWS)
+  const rejection = new Error('another ring')
+  const routing = new Routing(() => Promise.reject(rejection))
+  routing.table = new StoreRoutes(epoch, new Map())
+  const transfer = new PageTransfer(local, () => Promise.resolve({}), throttle)
+  const drop = { epoch, ranges: [], keyspaces: [] } as unknown as TaskOf<'drop'>
+  await expect(new RangeTasks(routing, local, transfer).drop(drop, signal)).rejects.toBe(rejection)
+  expect(storage.getRows(keyspace).size).toBe(ROWS.length)
 })

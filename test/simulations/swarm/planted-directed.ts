@@ -1,5 +1,5 @@
 /**
- * Bugs in the key-value store that need an order of events or a size that the swarm rarely or never
+ * Bugs in the stores that need an order of events or a size that the swarm rarely or never
  * draws. Each names the test that must fail with it.
  */
 import type { DirectedTest } from './directed-tests.js'
@@ -180,5 +180,43 @@ export const directedBugs: readonly DirectedBug[] = [
     file: 'features/kv/core/streaming/snapshots.ts',
     right: `if (gap === 'local') onLocallyPartial?.(keyspace)`,
     wrong: ``,
+  },
+  {
+    bug: 'only one unread replica counts in the verdict on a row',
+    foundBy: ['features/kv/core/snapshot-coverage.test.ts', 'two unreadable replicas of five'],
+    file: 'features/kv/core/store/row-verdict.ts',
+    right: `+ count('unknown'))`,
+    wrong: `+ Math.min(count('unknown'), 1))`,
+  },
+  {
+    bug: 'a later range clears the mark of a snapshot for a local quorum',
+    foundBy: ['features/kv/core/snapshot-coverage.test.ts', 'wherever it lies on the ring'],
+    file: 'features/kv/core/streaming/snapshot-coverage.ts',
+    right: ` ?? worst`,
+    wrong: ``,
+  },
+  {
+    bug: 'a store deletes rows without checking the ring',
+    foundBy: ['store/range-tasks.test.ts', 'if the ring has been replaced'],
+    file: 'store/range-tasks.ts',
+    right: `await routing.refresh()`,
+    wrong: `await routing.reach(epoch)`,
+  },
+  {
+    bug: 'a store with failing storage counts as caught up',
+    foundBy: ['store/catch-up.test.ts', 'the local storage cannot be scanned'],
+    file: 'store/catch-up.ts',
+    right: `reached: [], errors: hostIds`,
+    wrong: `reached: [...reached], errors: hostIds`,
+  },
+  {
+    bug: 'a stream follows one source that takes a row for deleted',
+    foundBy: [
+      'features/kv/core/stream-disputes.medium.test.ts',
+      'only n1 disagrees about lost rows',
+    ],
+    file: 'features/kv/core/streaming/disputed-rows.ts',
+    right: `if (verdict === 'present') present`,
+    wrong: `if (verdict !== 'present') present`,
   },
 ]

@@ -8,7 +8,11 @@ import { VersionedStore } from '../../../../src/features/kv/core/store/versioned
 import { CorruptRowError } from '../../../../src/base/storage.js'
 import type { Rpc } from '../../../../src/base/rpc.js'
 import { bootstrapRing, hostIdFor, withKeyspace } from '../../../cluster/fixture.js'
+import { ALL_ROWS } from '../../../../src/features/kv/core/row.js'
+import { START_TIME } from './data-cluster/gossip.js'
 import { startWithRowServices } from './data-cluster/layouts.js'
+import { filterReplicated } from './data-cluster/movements.js'
+import { createRows } from './memory-fixtures.js'
 
 const UNUSED_RPC: Rpc = {
   serve: () => undefined,
@@ -126,4 +130,37 @@ test('a snapshot is marked if a row is corrupt on the only replica in its datace
   await cluster.advance(5000)
   expect((await end).done).toBe(true)
   expect(onLocallyPartial.mock.calls).toEqual([[cluster.keyspace]])
+})
+
+test('a snapshot is marked if any range lacks a local quorum, wherever it lies on the ring', async () => {
+  const cluster = await startWithRowServices({ dc1: 3, dc2: 5 }, { dc1: 3, dc2: 3 })
+  const { snapshots } = cluster.getNode('n1').services
+  const { record } = cluster.ring
+  const rows = createRows(200, 1, 1, cluster.keyspace)
+  const dc2 = cluster.names.slice(3)
+  const owned = new Map(dc2.map((name) => [name, filterReplicated(cluster, name, rows)]))
+  let sharingPairs = 0
+  for (const [a, rowsOfA] of owned)
+    for (const [b, rowsOfB] of owned) {
+      if (a >= b || !rowsOfA.some((row) => rowsOfB.includes(row))) continue
+      sharingPairs++
+      cluster.gossip.isDown = (_, name) => name === a || name === b
+      expect(snapshots.checkCoverage(record, false).locallyIncompleteKeyspaces).toEqual(['shop'])
+    }
+  expect(sharingPairs).toBeGreaterThan(3)
+})
+
+test('a snapshot is marked if two unreadable replicas of five could confirm a lost row', async () => {
+  const cluster = await startWithRowServices({ dc1: 5 }, { dc1: 5 })
+  await cluster.storeVersion(['n1'], 'a', 'x')
+  for (const name of ['n2', 'n3'])
+    await cluster.getNode(name).store.updateWatermarks([ALL_ROWS], () => {
+      return { writeBarrier: START_TIME, purgeWatermark: START_TIME }
+    })
+  const { snapshots } = cluster.getNode('n1').services
+  const onPartial = jest.fn()
+  const end = snapshots.mergeRows(['n1', 'n2', 'n3'].map(hostIdFor), onPartial).next()
+  await cluster.advance(5000)
+  expect((await end).done).toBe(true)
+  expect(onPartial.mock.calls).toEqual([[cluster.keyspace]])
 })
