@@ -121,7 +121,12 @@ export class DiskReserve {
     this.bytesSinceCheck += bytes
     if (this.bytesSinceCheck < CHECK_INTERVAL_BYTES || this.reservedBytes === 0) return undefined
     const free = await this.getFree(this.directory)
-    const reserve = this.widen(await getWriteReserve(this.directory, this.reservedBytes))
+    // Measuring a large directory would delay the write, and matters only if space is short.
+    const upperBound = this.widen(Math.max(this.reservedBytes, 2 * MAX_COMPACTION_BYTES))
+    const reserve =
+      free >= upperBound
+        ? upperBound
+        : this.widen(await getWriteReserve(this.directory, this.reservedBytes))
     this.isLow = free < reserve
     if (!this.isLow) this.bytesSinceCheck = 0
     if (!this.isLow || (isFreeing && free >= Math.min(reserve / 2, MAX_COMPACTION_BYTES)))

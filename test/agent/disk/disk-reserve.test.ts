@@ -1,5 +1,6 @@
 /** Tests that a disk which rejects writes still has the space to delete rows. */
 import { afterAll, expect, test } from '@jest/globals'
+import { createHook } from 'node:async_hooks'
 import { mkdtempSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -29,3 +30,15 @@ test.each([1, 64, 127, 128, 255, 256, 1000])(
     }
   },
 )
+
+test('a check of a disk with ample space does not read the directory', async () => {
+  const reserve = new DiskReserve(directory, 64 * MIB, () => Promise.resolve(256 * MIB))
+  let fileRequests = 0
+  const hook = createHook({
+    init: (_, type) => {
+      if (type.startsWith('FSREQ')) fileRequests++
+    },
+  }).enable()
+  const shortage = await reserve.checkSpace(0).finally(() => hook.disable())
+  expect({ shortage, fileRequests }).toEqual({ shortage: undefined, fileRequests: 0 })
+})
