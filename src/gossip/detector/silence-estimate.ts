@@ -64,7 +64,10 @@ const HISTORY_FACTOR = 2
 /** A suspicion passes through about three queues on its way, and so does its refutation. */
 const OVERLOAD_FACTOR = 6
 
-/** In clusters up to this size, `suspicionMaxFactor` is at most `SMALL_CLUSTER_MAX_FACTOR`. */
+/**
+ * In clusters up to this size, the terms `confirmations` and `health` together raise the estimate at
+ * most by this factor. Two dead members can leave a node there without confirmations and responses.
+ */
 const SMALL_CLUSTER_SIZE = 4
 const SMALL_CLUSTER_MAX_FACTOR = 3
 
@@ -82,7 +85,12 @@ export function estimateSilence(
     limit - history,
     (OVERLOAD_FACTOR * roundTripRise) / SILENCE_PER_ESTIMATE,
   )
-  const health = (size + confirmations) * settings.suspicionHealthFactor * healthScore
+  const maxHealth =
+    present <= SMALL_CLUSTER_SIZE ? (SMALL_CLUSTER_MAX_FACTOR - 1) * size - confirmations : Infinity
+  const health = Math.min(
+    maxHealth,
+    (size + confirmations) * settings.suspicionHealthFactor * healthScore,
+  )
   return { size, confirmations, history, overload, health }
 }
 // ANCHOR_END: estimate

@@ -95,3 +95,14 @@ test.each([1, 2, 3])(
     expect(measureDetectionTime(world, hosts.slice(3), hosts.slice(0, 3), since)).toBeDefined()
   },
 )
+
+test.each([1, 2, 3])(
+  'the sole survivor of three hosts marks the others down within 15 s (seed %i)',
+  (seed) => {
+    const { world, hosts } = createCluster(3, seed)
+    const since = world.now
+    injectFault(world, { kind: 'outage', nodes: listHostNames(hosts.slice(1)) })
+    world.run(15_000)
+    expect(measureDetectionTime(world, hosts.slice(1), hosts.slice(0, 1), since)).toBeDefined()
+  },
+)
