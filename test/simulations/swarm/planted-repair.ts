@@ -37,6 +37,14 @@ export const replicaRepairBugs: readonly PlantedBug[] = [
     file: 'features/kv/core/streaming/span-transfer.ts',
     right: `return raiseWatermarksTo(isComplete ? watermarks : { writeBarrier: watermarks.writeBarrier })`,
     wrong: `return raiseWatermarksTo(isComplete ? watermarks : watermarks)`,
+    // The other replicas' majority would restore the rows that the new replica then rejects.
+    also: [
+      {
+        file: 'features/kv/core/streaming/span-transfer.ts',
+        right: `await this.settleDisputes(await this.findRejectedRows(rows))`,
+        wrong: ``,
+      },
+    ],
   },
   {
     bug: 'a repair of only the reachable replicas counts as complete',
