@@ -9,6 +9,8 @@ import type { NamedScenario } from '../../simulations/scenarios/named.js'
 import { noiseScenario } from '../../simulations/scenarios/noise.js'
 
 const SEEDS = [1, 2, 3, 4, 5, 6]
+/** False alarms are rare at high thresholds, so their order needs more runs. */
+const MORE_SEEDS = [...SEEDS, 7, 8, 9, 10, 11, 12]
 const THRESHOLDS = [4, 8, 12, 16]
 
 /** Returns means over the seeds. */
@@ -16,9 +18,10 @@ function measure(
   named: NamedScenario,
   options: Record<string, unknown>,
   settings: Partial<ProtocolSettings>,
+  seeds = SEEDS,
 ) {
   const means = { detectionMs: 0, falseAlarms: 0 }
-  for (const seed of SEEDS) {
+  for (const seed of seeds) {
     const built = named.build(options, Random.from(seed))
     if (built.kind === 'refused') throw new RangeError('the options were rejected')
     const scenario = { ...built.scenario, settings: { ...built.scenario.settings, ...settings } }
@@ -26,8 +29,8 @@ function measure(
     while (run.step(1000)) continue
     const { summary } = run.measured
     const read = (name: string) => assertDefined(summary[name] ?? undefined, name)
-    means.detectionMs += read('detectionMedianMs') / SEEDS.length
-    means.falseAlarms += (read('troubledCalledDown') + read('falseAlarms')) / SEEDS.length
+    means.detectionMs += read('detectionMedianMs') / seeds.length
+    means.falseAlarms += (read('troubledCalledDown') + read('falseAlarms')) / seeds.length
   }
   return means
 }
@@ -57,7 +60,7 @@ describe.each([
 ])('with $noise', ({ noise, suspicionFactor }) => {
   test('each step of phiThreshold from 4 to 16 raises fewer false alarms', () => {
     const alarms = THRESHOLDS.map(
-      (phiThreshold) => measure(noiseScenario, { noise }, { phiThreshold }).falseAlarms,
+      (phiThreshold) => measure(noiseScenario, { noise }, { phiThreshold }, MORE_SEEDS).falseAlarms,
     )
     expect(alarms).toEqual([...new Set(alarms)].sort((a, b) => b - a))
   })

@@ -296,14 +296,21 @@ test('a blocked replication change that is reverted through another agent has no
   expect(getRingRecord(n1)).toMatchObject({ moves: [], keyspaces: [shopWithReplicas(3)] })
 })
 
+/** Returns the first run in which a voter has decided n1's replication change before n1 knows. */
+function findUnnoticedDecision() {
+  for (let seed = 1; seed <= 20; seed++) {
+    const { world, hosts } = bootstrapCluster(4, { seed, keepsData: true })
+    createShopKeyspace(world, hosts, 2)
+    const n1 = nth(hosts, 0)
+    submitChange(world, n1, { kind: 'alter', ...shopWithReplicas(3) })
+    world.until(() => hosts.some((host) => getRingRecord(host).moves.length > 0), 9000, 0.5)
+    if (getRingRecord(n1).moves.length === 0) return { world, n1 }
+  }
+  throw new Error('n1 proposed its own change in every run')
+}
+
 test('a replication change that is reverted while the voters decide on it has no effect', () => {
-  const { world, hosts } = bootstrapCluster(4, { seed: 1, keepsData: true })
-  createShopKeyspace(world, hosts, 2)
-  const n1 = nth(hosts, 0)
-  submitChange(world, n1, { kind: 'alter', ...shopWithReplicas(3) })
-  world.until(() => hosts.some((host) => getRingRecord(host).moves.length > 0), 9000, 0.5)
-  // The seed is one in which another voter proposes, so n1 learns of the decision later.
-  expect(getRingRecord(n1).moves).toEqual([])
+  const { world, n1 } = findUnnoticedDecision()
   submitChange(world, n1, { kind: 'alter', ...shopWithReplicas(2) })
   expect(findEvents(world, 'command.refused')).toEqual([])
   world.run(5000)

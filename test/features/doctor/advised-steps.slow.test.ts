@@ -598,18 +598,18 @@ const HARMLESS_COMMANDS = [
   'murmur keyspace create NAME --replication dc1=3',
   'murmur keyspace list',
   'murmur services',
-  'murmur drain --check',
   'murmur info',
 ]
 /**
- * These commands need more than a ring (tokens, keys, rows, locks, files, datacenters or an older
- * release) and have their own tests.
+ * These commands need more than a ring (tokens, keys, rows, locks, files, datacenters, connections
+ * between agents or an older release) and have their own tests.
  */
 const COMMANDS_TESTED_ELSEWHERE = [
   ...[
     'access',
     'agent',
     'datacenter',
+    'drain',
     'key',
     'lock',
     'snapshot',

@@ -36,7 +36,7 @@ const HAS_ENTRY_PER_DEAD_HOLDER = /^SessionTable\.(rejected|revoked)$/
  * for good, so that it cannot return, and counts towards the table's size limit.
  */
 const HAS_ENTRY_PER_MEMBER =
-  /^(MemberPage\.|RttEstimator\.estimates|ReplyHandler\.heardAt|AntiEntropy\.lastCompared|Peers\.peers)/
+  /^(MemberPage\.|RttEstimator\.(estimates|measuredAt)|OverloadDetector\.levels|ReplyHandler\.heardAt|AntiEntropy\.lastCompared|Peers\.peers)/
 
 /** Counts the items of each collection that `root` can reach, by the class and field that hold it. */
 function measureCollections(root: object): Map<string, number> {
