@@ -251,12 +251,12 @@ export class CrashDetector {
 
   /**
    * Whether a relay or another observer confirms the crash. Not required if only two members are
-   * left.
+   * left. An unknown accuser does not count, because it may be a former instance of this node.
    */
   private isCorroborated(index: MemberIndex, evidence: CrashEvidence): boolean {
     const { members, suspicions } = this.deps
     const hasProof = (accusation: Accusation): boolean =>
-      accusation.by !== members.ownInstanceId && hasCrashProof(accusation)
+      members.indexOfInstance(accusation.by) > SELF && hasCrashProof(accusation)
     return evidence.nacked || members.present <= 2 || suspicions.accusers(index).some(hasProof)
   }
 }

@@ -23,6 +23,76 @@ const manyNodeNames = Array.from({ length: 24 }, (_, index) => `n${index + 1}`)
 
 const regressions: readonly Regression[] = [
   {
+    // A proxy refused the connections of n8, which then started a new generation. It took the crash
+    // proof of its former instance for another node's, and marked a running member down.
+    title: "a node's own earlier crash proof does not corroborate a crash",
+    seed: 2001957,
+    scenario: {
+      name: 'swarm-2001957',
+      nodes: [
+        { name: 'n4', dc: 'dc1', rack: 'rack2', startAt: 6579 },
+        { name: 'n6', dc: 'dc3', rack: 'rack2', startAt: 2491 },
+        { name: 'n7', dc: 'dc1', rack: 'rack2', startAt: 6545 },
+        { name: 'n8', dc: 'dc2', rack: 'rack2', startAt: 1753 },
+        { name: 'n9', dc: 'dc3', rack: 'rack1', startAt: 4046 },
+        { name: 'n10', dc: 'dc1', rack: 'rack1', startAt: 1191 },
+        { name: 'n11', dc: 'dc2', rack: 'rack1', startAt: 5411 },
+        { name: 'n12', dc: 'dc3', rack: 'rack1', startAt: 3206 },
+      ],
+      links: [
+        { link: { loss: 0.01, repeated: 0, late: 0.05, lateMax: 100 } },
+        { between: ['dc1', 'dc2'], link: { delay: { kind: 'lognormal', median: 20, sigma: 0.2 } } },
+        { between: ['dc1', 'dc3'], link: { delay: { kind: 'lognormal', median: 5, sigma: 0.2 } } },
+        { between: ['dc2', 'dc3'], link: { delay: { kind: 'lognormal', median: 20, sigma: 0.2 } } },
+      ],
+      settings: {
+        profile: 'lan',
+        minTombstoneAge: 21673,
+        gossipFanout: 1,
+        retransmitFactor: 1,
+        syncDelay: 200,
+      },
+      steps: [
+        { at: 58767, fault: { kind: 'rejoin', nodes: ['n8'] } },
+        {
+          at: 14794,
+          fault: {
+            kind: 'refuse',
+            from: ['n4', 'n7', 'n8', 'n9', 'n10', 'n11', 'n12'],
+            to: ['n6'],
+            span: 4000,
+            breaks: false,
+            datagrams: true,
+          },
+        },
+        {
+          at: 31557,
+          fault: {
+            kind: 'refuse',
+            from: ['n7'],
+            to: ['n4', 'n6', 'n8', 'n9', 'n10', 'n11', 'n12'],
+            span: 4000,
+            breaks: true,
+            datagrams: true,
+          },
+        },
+        {
+          at: 57405,
+          fault: {
+            kind: 'refuse',
+            from: ['n8'],
+            to: ['n4', 'n6', 'n7', 'n9', 'n10', 'n11', 'n12'],
+            span: 1000,
+            breaks: true,
+            datagrams: true,
+          },
+        },
+      ],
+      faultPhase: 60000,
+      recoveryPhase: 180000,
+    },
+  },
+  {
     // n10 restarted and left while n8 was partitioned from it. When n8 learned of the leave, the
     // tombstone was older than `minTombstoneAge` and was ignored, so n8 kept the earlier generation
     // as down forever.
