@@ -133,6 +133,60 @@ test('health fails for an agent that is ready but serves no rows', async () => {
   expect(JSON.parse(out)).toMatchObject([{ healthy: true }, { healthy: false, says: 'No rows.' }])
 })
 
+describe('health --wait', () => {
+  type Answer = (response: ServerResponse) => void
+  const hangUp: Answer = (response) => void response.destroy()
+  const reject = (code: string, status: number): Answer => {
+    return (response) => sendJson(response, { error: { code, message: 'No.', next: '' } }, status)
+  }
+  const report = (readiness: typeof READY | typeof NOT_READY): Answer => {
+    return (response) =>
+      response.req.url === '/readyz'
+        ? sendJson(response, readiness, readiness.ready ? 200 : 503)
+        : reject('token.missing', 401)(response)
+  }
+
+  /** Runs the command against an agent that gives one answer for each check, and repeats the last. */
+  async function runAgainst(answers: readonly Answer[], flags: string) {
+    let checks = 0
+    let result = { code: -1, out: '', err: '' }
+    await withServer(
+      (request, response) => {
+        if (request.url === '/v1/info') checks += 1
+        answers[Math.min(checks, answers.length) - 1]?.(response)
+      },
+      async (api) => void (result = await runCommand(`health --api ${api} --json ${flags}`)),
+    )
+    return { ...result, checks }
+  }
+
+  test('outlasts an agent that does not respond and then is not ready, and prints only the last result', async () => {
+    const { code, out, err, checks } = await runAgainst(
+      [hangUp, report(NOT_READY), report(NOT_READY), report(READY)],
+      '--wait 600',
+    )
+    expect({ code, checks }).toEqual({ code: 0, checks: 4 })
+    expect(JSON.parse(out)).toMatchObject([{ healthy: true }])
+    expect(err.split('A seed is silent.')).toHaveLength(2)
+  })
+
+  test('checks once more when the time is up, and exits with 1', async () => {
+    const { code, out, checks } = await runAgainst([report(NOT_READY)], '--wait 0.01')
+    expect({ code, checks }).toEqual({ code: 1, checks: 2 })
+    expect(JSON.parse(out)).toMatchObject([{ healthy: false }])
+    expect(await runAgainst([hangUp], '--wait 0.01')).toMatchObject({ code: 1, out: '' })
+  })
+
+  test('fails immediately if the agent rejects the request', async () => {
+    const result = await runAgainst([reject('request.host', 403)], '--wait 600')
+    expect(result).toMatchObject({ code: 1, checks: 1 })
+  })
+
+  test('rejects a value that is no time', async () => {
+    expect(await runAgainst([report(READY)], '--wait soon')).toMatchObject({ code: 2, checks: 0 })
+  })
+})
+
 describe('doctor --exit-code', () => {
   const finding = { code: 'ring.frozen', what: 'the ring is frozen', next: 'Bring nodes back.' }
 

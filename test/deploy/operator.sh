@@ -239,6 +239,7 @@ stop_and_start_in_order() {
   local host
   together stop_service "${members[@]}"
   for host in "${members[@]}"; do on "$host" "$(doc_command docs/restart.md 'systemctl start murmur')"; done
+  for host in "${members[@]}"; do on "$host" "$(doc_command docs/restart.md 'murmur health --wait')" || return; done
 }
 
 restore_into_a_new_cluster() {

@@ -72,7 +72,6 @@ no_write_fails() { # COMMAND...: succeeds if no write fails while it runs
   while kill -0 $busy 2>/dev/null; do write >/dev/null || lost=1; sleep 1; done
   wait $busy && [ $lost = 0 ]
 }
-# The documented command waits for `murmur health` without a limit.
 restart_command=$(doc_command docs/restart.md 'murmur drain --if-safe')
 check 'the agents restart, and no write fails' no_write_fails on_all "timeout 720 bash -ec ${restart_command@Q}"
 stop_agents_while_paused() {

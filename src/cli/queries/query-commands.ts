@@ -11,6 +11,7 @@ import {
   addRingCommands,
 } from './ring-commands.js'
 import { stateOption, tagOption } from './selection.js'
+import type { HealthOptions } from './health.js'
 import type { StopOptions } from './stopping.js'
 import type { CommandContext } from '../command-context.js'
 import type { ExplainSubject } from '../feature-commands.js'
@@ -172,8 +173,9 @@ Examples:
 function defineHealthCommand(program: Command, context: CommandContext): void {
   defineQueryCommand(program, 'health', 'check whether agents are ready (exit status 0 or 1)')
     .option('--all', 'check every agent in the cluster')
+    .addOption(waitOption('wait up to this long until the check succeeds'))
     .addHelpText('after', HEALTH_NOTES)
-    .action(async (options: QueryOptions & { all?: true }) => {
+    .action(async (options: HealthOptions) => {
       const { checkHealth } = await import('./health.js')
       await checkHealth(options, context)
     })
@@ -186,6 +188,7 @@ check for risks to data, use murmur doctor --exit-code.
 
 Examples:
   murmur health --all
+  systemctl restart murmur && murmur health --wait 600
   murmur health --all --json | jq -r '.[] | select(.healthy | not) | .name'
 `
 
@@ -216,7 +219,7 @@ function defineStopCommands(program: Command, context: CommandContext): void {
   )
     .argument('[node]', NODE_ARGUMENT_HELP)
     .option('--if-safe', IF_SAFE_HELP)
-    .addOption(waitOption('with --if-safe'))
+    .addOption(waitOption(`with --if-safe: ${STOP_WAIT_HELP}`))
     .addHelpText('after', LEAVE_NOTES)
     .action(async (node: string | undefined, options: StopOptions) => {
       const { stopNode } = await import('./stopping.js')
@@ -231,7 +234,7 @@ function defineStopCommands(program: Command, context: CommandContext): void {
         'only check whether it is safe to stop (exit status 0 if so)',
       ).conflicts('ifSafe'),
     )
-    .addOption(waitOption('with --check or --if-safe'))
+    .addOption(waitOption(`with --check or --if-safe: ${STOP_WAIT_HELP}`))
     .addHelpText('after', DRAIN_NOTES)
     .action(async (node: string | undefined, options: StopOptions & { check?: true }) => {
       const { printStopSafety, stopNode } = await import('./stopping.js')
@@ -240,10 +243,11 @@ function defineStopCommands(program: Command, context: CommandContext): void {
     })
 }
 
-function waitOption(condition: string): Option {
-  const description = `${condition}: wait up to this long until it is safe to stop`
+function waitOption(description: string): Option {
   return new Option('--wait <SECONDS>', description).argParser(secondsParser())
 }
+
+const STOP_WAIT_HELP = 'wait up to this long until it is safe to stop'
 
 const IF_SAFE_HELP = 'stop only if it is safe, otherwise exit with status 1'
 
