@@ -12,6 +12,7 @@ import type { Keyspace } from './keyspace.js'
 import type { ExitMessage, Locks, LockVoterStatus } from './locks/lock-subsystem.js'
 import type { NodeComponents, NodeOptions } from './node-components.js'
 import type { EncodedRecord } from './record/record-codec.js'
+import type { RecordMember } from './record/record.js'
 import { addDeprecatedAliases, type RingViewWithAliases } from './reports/deprecated-ring-view.js'
 import { resolveKnownRing } from './reports/known-ring.js'
 import { createRingView } from './reports/ring-view.js'
@@ -202,6 +203,14 @@ export abstract class NodeQueries {
 
   addressOf(hostId: HostId): Address | undefined {
     return this.peers.address(hostId)
+  }
+
+  /**
+   * Returns a ring member's address, also if gossip has no entry for it.
+   * @internal
+   */
+  getLastKnownAddress(member: RecordMember): Address {
+    return this.peers.getLastKnownAddress(member)
   }
 
   /** This node's status as a lock voter; undefined if the cluster has no lock voters yet. */

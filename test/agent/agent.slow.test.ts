@@ -373,11 +373,11 @@ test('when two isolated agents with the same identity meet, the earlier generati
 
 test('a membership event does not recompute the names of all ring members', async () => {
   const first = await startAgent('n1')
-  await startAgent('n2', { settings: { seeds: [first.address] } })
-  await until(() => seesExactlyUp(first, 'n1', 'n2'))
   const namedRecordGetter = jest.spyOn(Node.prototype, 'namedRecord', 'get')
   try {
-    await agents[1]?.stop('drain')
+    const second = await startAgent('n2', { settings: { seeds: [first.address] } })
+    await until(() => [first, second].every((agent) => seesExactlyUp(agent, 'n1', 'n2')))
+    await second.stop('drain')
     await until(() => seesExactlyUp(first, 'n1'))
     expect(namedRecordGetter).not.toHaveBeenCalled()
   } finally {

@@ -7,7 +7,6 @@ import type { Configuration } from '../configuration/configuration.js'
 import type { Log } from '../events/log.js'
 import type { Scope, Timer } from '../system/scope.js'
 import { writeLeftMarker, writeNodeManifest } from './node-manifest.js'
-import { getLastKnownAddress } from '../../cluster/record/member-address.js'
 
 /** The number of peer addresses stored in the manifest. */
 const MANIFEST_PEER_COUNT = 3
@@ -15,7 +14,7 @@ const RETRY_DELAY_MS: Millis = 1000
 
 interface ManifestWriterDeps {
   readonly configuration: Configuration
-  readonly node: Pick<Node, 'record' | 'namedRecord' | 'addressOf'>
+  readonly node: Pick<Node, 'record' | 'getLastKnownAddress'>
   readonly log: Log
   /** Owns the retry timer, and waits for the last write. */
   readonly scope: Scope
@@ -50,12 +49,12 @@ export class ManifestWriter {
     const { hostId, generation, address } = identity
     const { dataDir, cluster, kv: keepsRows, dc, rack, tokens } = this.deps.configuration
     const { node } = this.deps
-    const record = node.namedRecord?.record
+    const record = node.record?.record
     const others = (record?.members ?? [])
       .slice(0, MANIFEST_PEER_COUNT + 1)
       .filter((member) => member.hostId !== hostId)
       .slice(0, MANIFEST_PEER_COUNT)
-      .map((member) => getLastKnownAddress(member, (peer) => node.addressOf(peer)))
+      .map((member) => node.getLastKnownAddress(member))
     const manifest = {
       cluster,
       hostId,
