@@ -244,6 +244,11 @@ export abstract class NodeQueries {
     return this.peers.getPublishedValues(key)
   }
 
+  /** Returns one member's value of `getMetadata`, without the cost of visiting all members. */
+  getMemberMetadata(hostId: HostId, key: string): Uint8Array | undefined {
+    return this.peers.isPresent(hostId) ? this.peers.getPublishedValue(hostId, key) : undefined
+  }
+
   /** Returns this node's view of ring consensus, including blocked changes and their reasons. */
   ringView(): RingViewWithAliases {
     const { wallTime } = this.gossip

@@ -388,14 +388,16 @@ export class Peers {
   getPublishedValues(key: string): ReadonlyMap<HostId, Uint8Array> {
     const found = new Map<HostId, Uint8Array>()
     for (const { hostId } of this.members.presentMembers()) {
-      const value = findMetadataEntry(this.members.getMetadata(hostId), key)?.value
-      if (value)
-        found.set(
-          hostId,
-          key === CLEANED_METADATA_KEY ? this.raiseCleanedEpoch(hostId, value) : value,
-        )
+      const value = this.getPublishedValue(hostId, key)
+      if (value) found.set(hostId, value)
     }
     return found
+  }
+
+  /** Returns the metadata value that a member has last published under `key`, even if it is absent. */
+  getPublishedValue(hostId: HostId, key: string): Uint8Array | undefined {
+    const value = findMetadataEntry(this.members.getMetadata(hostId), key)?.value ?? undefined
+    return value && key === CLEANED_METADATA_KEY ? this.raiseCleanedEpoch(hostId, value) : value
   }
 
   private raiseCleanedEpoch(hostId: HostId, gossiped: Uint8Array): Uint8Array {

@@ -78,6 +78,7 @@ export class ClusterView implements RingAccess, RingReader {
         | 'isMute'
         | 'keeps'
         | 'said'
+        | 'getMemberMetadata'
         | 'namedRecord'
       >
     >
@@ -157,7 +158,7 @@ export class ClusterView implements RingAccess, RingReader {
     if (hostId === this.self) return getLocalState(this)
     if (!this.node.isPresent(hostId)) return 'unknown'
     if (this.node.isMute?.(hostId) === true) return 'non-voting'
-    return decodeReplicaState((key) => this.getMetadata(key).get(hostId))
+    return decodeReplicaState((key) => this.getMemberMetadata(hostId, key))
   }
 
   /**
@@ -253,6 +254,13 @@ export class ClusterView implements RingAccess, RingReader {
    */
   getMetadata(key: string): ReadonlyMap<HostId, Uint8Array> {
     return this.node.said?.(key) ?? new Map<HostId, Uint8Array>()
+  }
+
+  /** Returns one member's value of `getMetadata`, without visiting all members if the node can. */
+  getMemberMetadata(hostId: HostId, key: string): Uint8Array | undefined {
+    return this.node.getMemberMetadata === undefined
+      ? this.getMetadata(key).get(hostId)
+      : this.node.getMemberMetadata(hostId, key)
   }
 
   /**

@@ -4,7 +4,12 @@
  */
 import { afterEach, expect, jest, test } from '@jest/globals'
 import { MemberLifetime } from '../../../../src/base/member-lifetime.js'
-import { CAUGHT_UP_METADATA_KEY, REPAIR_METADATA_KEY } from '../../../../src/base/metadata-keys.js'
+import {
+  CAUGHT_UP_METADATA_KEY,
+  MISSED_WRITES_METADATA_KEY,
+  REPAIR_METADATA_KEY,
+  STORE_KIND_METADATA_KEY,
+} from '../../../../src/base/metadata-keys.js'
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
 import { machineClock } from '../../../../src/agent/system/clock.js'
 import { deferred } from '../../../../src/agent/system/deferred.js'
@@ -19,6 +24,7 @@ import { RpcError, UNKNOWN_SERVICE_CODE } from '../../../../src/base/rpc.js'
 import { decodeCaughtUpGeneration } from '../../../../src/cluster/changes/wire/caught-up-metadata.js'
 import { Hints } from '../../../../src/features/kv/core/repair/hints.js'
 import type { RepairProgress } from '../../../../src/cluster/reports/repair-progress.js'
+import { encodeMissedWrites } from '../../../../src/cluster/reports/missed-writes-metadata.js'
 import { encodeRepairMetadata } from '../../../../src/cluster/reports/repair-metadata.js'
 import type { NodeEvent } from '../../../../src/cluster/node.js'
 import { StreamingJournal } from '../../../../src/features/kv/core/streaming/streaming-journal.js'
@@ -48,23 +54,34 @@ const running: CatchUp[] = []
 afterEach(() => running.splice(0).forEach((each) => each.close()))
 
 /**
- * Creates the catch-up state of n1 and of its peer n2. Peer n3 rejects the RPC, like an older
- * build.
+ * Creates the catch-up state of n1 and of its peer n2. Both peers report that n1 has missed writes,
+ * but n3 rejects the RPC, like an older build.
  */
 async function createFixture({ record } = withKeyspace(ringWithoutKeyspace)) {
   const down = new Set<string>()
-  const metadata = new Map<string, Uint8Array>()
+  const miss = {
+    hostId: hostIdFor('n1'),
+    keyspace: 'shop@2',
+    epoch: 2,
+    from: NOW,
+    away: 1,
+    since: 0,
+  }
+  /** The entries of both peers, by key. */
+  const metadata = new Map<string, Uint8Array | null>([
+    [STORE_KIND_METADATA_KEY, Uint8Array.of(1)],
+    [MISSED_WRITES_METADATA_KEY, encodeMissedWrites([miss])],
+  ])
   const cluster = {
     untilLeavesRing: new MemberLifetime<string>(),
     self: hostIdFor('n1'),
     record,
     trusted: true,
     hasLostRows: false,
-    storesRows: () => true,
     isPresent: (hostId: string) => !down.has(hostId),
     addressOf: (hostId: string) => hostId,
     time: () => START_TIME,
-    getMetadata: () => metadata,
+    getMemberMetadata: (_: string, key: string) => metadata.get(key) ?? undefined,
   }
   const repairProgress: RepairProgress[] = []
   const publishedGenerations: number[] = []
@@ -143,13 +160,17 @@ test('a node is up to date once no live peer holds hints for it, including peers
   expect(publishedGenerations).toEqual([GENERATION, 0, GENERATION])
 })
 
-test('a response requested before local health degraded is ignored', async () => {
+test('a response requested before the peer reported further misses is ignored', async () => {
   const { node, peer, hints, publishedGenerations } = await createFixture()
   const response = deferred<Uint8Array>()
   const peerHandler = jest.spyOn(peer, 'answer').mockReturnValueOnce(response.promise)
   node.handleEvent(GOSSIP_STARTED)
   hints.add(hostIdFor('n1'), Uint8Array.of(0x61, 0, 1))
-  node.handleEvent({ kind: 'health.changed', score: 1 })
+  node.handleEvent({
+    ...createMemberUpEvent('n2'),
+    kind: 'member.facts',
+    keys: [MISSED_WRITES_METADATA_KEY],
+  } as NodeEvent)
   response.resolve(Uint8Array.of(0))
   await until(
     () => publishedGenerations.length > 0 || peerHandler.mock.calls.length > 1,
@@ -187,10 +208,8 @@ test('a running node learns by gossip that it missed writes without hints', asyn
   hints.markHintsLost([hostIdFor('n1')])
   await hints.close()
   const hintTotals = hints.all.map((totals) => ({ ...totals, lastUnhintedMissAt: START_TIME }))
-  metadata.set(
-    hostIdFor('n2'),
-    encodeRepairMetadata({ keyspaces: [], hints: hintTotals }) ?? new Uint8Array(),
-  )
+  metadata.delete(MISSED_WRITES_METADATA_KEY)
+  metadata.set(REPAIR_METADATA_KEY, encodeRepairMetadata({ keyspaces: [], hints: hintTotals }))
   repairProgress.push({ keyspace: 'shop@2', upTo: NOW, waitsFor: [], since: 0, marks: 0 })
   node.handleEvent({
     ...createMemberUpEvent('n2'),

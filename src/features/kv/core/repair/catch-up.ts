@@ -1,16 +1,25 @@
 /**
  * Publishes whether this replica has caught up. Coordinators contact replicas that are behind last.
  *
- * After a start, the node is behind until every live member confirms that it has no hints for it. A
- * member that comes up is polled too, because it may have considered this node down. A member is
- * also polled if it reports that this node missed writes for which it kept no hints. This node is
- * then behind until repair has covered those writes. If its disk has lost rows, it is behind until
- * all rows have been repaired.
+ * A node is behind while a live member holds writes that it has missed. Any member may have
+ * coordinated those, so the holders identify themselves, and the node polls only them. A holder
+ * names the node in its metadata. It also sends a notice when it sees the node return, because
+ * gossip may take seconds to reach a node that was away. If the holder has kept no hints, the node
+ * is behind until repair has covered those writes.
+ *
+ * After a start, the node is behind until it has the metadata of every live member, and notices have
+ * had time to arrive. If its disk has lost rows, it is behind until all rows have been repaired.
  *
  * A node that is behind still serves requests, unless it has lost rows. Other replicas have the
  * writes that it lacks, and without it no quorum read could succeed while one more replica is down.
  */
-import { CAUGHT_UP_METADATA_KEY, REPAIR_METADATA_KEY } from '../../../../base/metadata-keys.js'
+import {
+  CAUGHT_UP_METADATA_KEY,
+  MISSED_WRITES_METADATA_KEY,
+  REPAIR_METADATA_KEY,
+  RING_METADATA_KEY,
+  STORE_KIND_METADATA_KEY,
+} from '../../../../base/metadata-keys.js'
 import { struct, varint } from '../../../../base/codec.js'
 import type { Millis } from '../../../../base/machine.js'
 import type { ClusterView } from '../cluster-view.js'
@@ -23,6 +32,9 @@ import {
 } from '../../../../base/rpc.js'
 import { hostId as hostIdCodec } from '../../../../cluster/record/fields.js'
 import { encodeCaughtUpGeneration } from '../../../../cluster/changes/wire/caught-up-metadata.js'
+import { hasFeature } from '../../../../cluster/record/features.js'
+import { findRingMember } from '../../../../cluster/record/record.js'
+import { decodeMissedWrites } from '../../../../cluster/reports/missed-writes-metadata.js'
 import { decodeRepairMetadata } from '../../../../cluster/reports/repair-metadata.js'
 import { computeRepairSegments } from './segment.js'
 import type { Hints } from './hints.js'
@@ -33,15 +45,23 @@ import { StopSignal, type WorkerClock } from '../../../../base/timers.js'
 import { defineWireFormat } from '../wire-format.js'
 
 const PENDING_HINTS_METHOD = 'hints/left'
+const HINT_NOTICE_METHOD = 'hints/held'
 const POLL_INTERVAL_MS = 1000
 const CALL_OPTIONS = { timeout: 5000 }
 const MAX_CONCURRENT_POLLS = 16
+/** The entries in which a holder names the replicas that have missed its writes. */
+const HOLDER_KEYS: readonly string[] = [MISSED_WRITES_METADATA_KEY, REPAIR_METADATA_KEY]
+/** Every member of a ring publishes at least one of these, so without both its metadata is unknown. */
+const MANDATORY_KEYS = [STORE_KIND_METADATA_KEY, RING_METADATA_KEY]
 
 /** Identifies the node that polls for its hints, and the time up to which it has been repaired. */
 export const CatchUpRequest = defineWireFormat(
   'catch-up request',
   struct({ hostId: hostIdCodec, repairedUpTo: varint }),
 )
+
+/** Identifies a member that holds writes which the receiver has missed. */
+export const HintNotice = defineWireFormat('hint notice', struct({ holder: hostIdCodec }))
 
 export interface CatchUpDeps {
   readonly rpc: Pick<Rpc, 'ask'>
@@ -55,10 +75,9 @@ export interface CatchUpDeps {
     | 'hasLostRows'
     | 'isPresent'
     | 'addressOf'
-    | 'storesRows'
     | 'untilLeavesRing'
     | 'time'
-    | 'getMetadata'
+    | 'getMemberMetadata'
   >
   readonly time: WorkerClock
   readonly sendCommand: (command: NodeCommand) => void
@@ -78,15 +97,18 @@ export class CatchUp implements Pick<Service, 'answer'> {
    * create hints removes the member, so that a response from before the event is ignored.
    */
   private readonly confirmedNoHints: Map<HostId, boolean>
+  /** The members that have sent a notice, and have not confirmed since that they have no hints. */
+  private readonly notifiers: Set<HostId>
   private generation = 0
-  /** Lifeguard's local health score; higher is worse. */
-  private localHealthScore = 0
+  /** The last generation in which this node has learned the metadata of all live members. */
+  private informedGeneration = 0
   private isCaughtUp = false
   private isPolling = false
 
   constructor(deps: CatchUpDeps) {
     this.deps = deps
     this.confirmedNoHints = deps.cluster.untilLeavesRing.createMap()
+    this.notifiers = deps.cluster.untilLeavesRing.createSet()
   }
 
   handleEvent(event: NodeEvent): void {
@@ -96,44 +118,36 @@ export class CatchUp implements Pick<Service, 'answer'> {
         this.generation = event.self.generation
         this.isCaughtUp = false
         this.confirmedNoHints.clear()
-        break
-      case 'health.changed': {
-        // While this node was unhealthy, other nodes may have considered it down and stored hints
-        // for it.
-        const isWorse = event.score > this.localHealthScore
-        this.localHealthScore = event.score
-        if (!isWorse) return
-        this.confirmedNoHints.clear()
-        break
-      }
+        return this.startPolling()
       case 'member.up':
-        this.confirmedNoHints.delete(event.member.hostId)
-        break
+      case 'member.refuted':
+        this.notifyIfOwed(event.member.hostId)
+        return this.recheckMember(event.member.hostId)
       case 'member.facts':
-        if (
-          !event.keys.includes(REPAIR_METADATA_KEY) ||
-          !this.reportsUnhintedMisses(event.member.hostId)
-        )
-          return
-        this.confirmedNoHints.delete(event.member.hostId)
-        break
-      case 'ring.changed':
-        break
-      default:
+        if (event.keys.some((key) => HOLDER_KEYS.includes(key)))
+          this.recheckMember(event.member.hostId)
         return
+      case 'ring.changed':
+        return this.startPolling()
+      default:
     }
-    if (!this.isPolling && this.generation > 0) void this.pollUntilCaughtUp()
   }
 
   /** Records that the disk has lost rows, or that they have been restored. */
   setRowsLost(hasLost: boolean): void {
     this.deps.cluster.hasLostRows = hasLost
     if (hasLost) this.publishCaughtUp(false)
-    if (!this.isPolling && this.generation > 0) void this.pollUntilCaughtUp()
+    this.startPolling()
   }
 
-  /** Responds with whether this node has hints for the requester. */
+  /** Accepts a holder's notice, or responds with whether this node has hints for the requester. */
   async answer(method: string, body: Uint8Array): Promise<Uint8Array> {
+    if (method === HINT_NOTICE_METHOD) {
+      const { holder } = HintNotice.decodeOrThrow(body)
+      this.notifiers.add(holder)
+      this.recheckMember(holder)
+      return new Uint8Array()
+    }
     if (method !== PENDING_HINTS_METHOD) throw unknownMethodError(method)
     const { hostId, repairedUpTo } = CatchUpRequest.decodeOrThrow(body)
     const result = await this.checkPendingHints(hostId, repairedUpTo)
@@ -142,16 +156,35 @@ export class CatchUp implements Pick<Service, 'answer'> {
 
   /** Starts polling if this node has hints for itself. */
   pollIfMissingOwnWrites(): void {
-    if (!this.isPolling && this.generation > 0 && this.isMissingOwnWrites)
-      void this.pollUntilCaughtUp()
+    if (!this.isPolling && this.isMissingOwnWrites) this.startPolling()
+  }
+
+  /** Tells a member that this node holds writes for it. If that fails, it learns so by gossip. */
+  private notifyIfOwed(hostId: HostId): void {
+    const { cluster, rpc } = this.deps
+    if (hostId === cluster.self || !this.holdsWritesFor(hostId)) return
+    const level = (cluster.record && findRingMember(cluster.record, hostId)?.features) ?? 0
+    const address = cluster.addressOf(hostId)
+    if (address === undefined || !hasFeature(level, 'hintNotices')) return
+    const notice = HintNotice.encode({ holder: cluster.self })
+    rpc.ask(address, HINT_NOTICE_METHOD, notice, CALL_OPTIONS).catch(() => undefined)
+  }
+
+  /** Discards a member's earlier response, and polls it if it is a holder. */
+  private recheckMember(hostId: HostId): void {
+    this.confirmedNoHints.delete(hostId)
+    if (!this.isPolling && this.isHolder(hostId)) this.startPolling()
+  }
+
+  private startPolling(): void {
+    if (!this.isPolling && this.generation > 0) void this.pollUntilCaughtUp()
   }
 
   private async checkPendingHints(hostId: HostId, repairedUpTo: Millis): Promise<PollResult> {
     const { hints, startHintReplay, onCaughtUp } = this.deps
     await hints.markRepaired(hostId, repairedUpTo)
     startHintReplay()
-    const { count, lastUnhintedMissAt } = hints.getPending(hostId)
-    const hasPending = count > 0 || lastUnhintedMissAt > 0
+    const hasPending = this.holdsWritesFor(hostId)
     if (!hasPending) onCaughtUp(hostId)
     return hasPending ? 'has-hints' : 'no-hints'
   }
@@ -164,50 +197,73 @@ export class CatchUp implements Pick<Service, 'answer'> {
     this.isPolling = true
     const { cluster, time } = this.deps
     while (!this.shutdown.isStopped) {
-      const unconfirmed = this.unconfirmedMembers
-      // This node becomes `trusted` only after it has heard from a quorum of voters. Before that,
-      // it does not know which members are up.
-      const isKnown = cluster.record !== undefined && cluster.trusted
-      if (isKnown && unconfirmed.length === 0 && !cluster.hasLostRows) break
-      const results: PollResult[] = []
-      for (let from = 0; from < unconfirmed.length; from += MAX_CONCURRENT_POLLS) {
-        const polled = unconfirmed.slice(from, from + MAX_CONCURRENT_POLLS)
-        results.push(...(await Promise.all(polled.map((to) => this.pollMember(to)))))
-      }
-      unconfirmed.forEach((hostId, i) => {
-        if (results[i] === 'no-hints' && this.confirmedNoHints.has(hostId))
-          this.confirmedNoHints.set(hostId, true)
-      })
-      if (results.includes('has-hints')) this.publishCaughtUp(false)
-      if (!isKnown || this.unconfirmedMembers.length > 0 || cluster.hasLostRows)
+      const holders = this.unconfirmedHolders
+      const isInformed = this.informedGeneration === this.generation
+      if (isInformed && cluster.trusted && holders.length === 0 && !cluster.hasLostRows) break
+      // The pause below then lets the notices of these members arrive.
+      if (!isInformed && this.knowsLiveMembers) this.informedGeneration = this.generation
+      await this.pollHolders(holders)
+      const mustWait = !isInformed || !cluster.trusted || cluster.hasLostRows
+      if (mustWait || this.unconfirmedHolders.length > 0)
         await time.sleep(POLL_INTERVAL_MS, this.shutdown)
     }
     this.isPolling = false
     if (!this.shutdown.isStopped) this.publishCaughtUp(true)
   }
 
-  /** Live members that store rows and have not confirmed that they have no hints for this node. */
-  private get unconfirmedMembers(): readonly HostId[] {
-    const { cluster } = this.deps
-    const others = (cluster.record?.members ?? [])
-      .map(({ hostId }) => hostId)
-      .filter((hostId) => hostId !== cluster.self && this.confirmedNoHints.get(hostId) !== true)
-      .filter((hostId) => cluster.isPresent(hostId) && cluster.storesRows(hostId))
-    return this.isMissingOwnWrites ? [...others, cluster.self] : others
+  private async pollHolders(holders: readonly HostId[]): Promise<void> {
+    for (let from = 0; from < holders.length; from += MAX_CONCURRENT_POLLS)
+      await Promise.all(
+        holders.slice(from, from + MAX_CONCURRENT_POLLS).map(async (hostId) => {
+          const result = await this.pollMember(hostId)
+          if (result === 'has-hints') this.publishCaughtUp(false)
+          if (result !== 'no-hints' || !this.confirmedNoHints.has(hostId)) return
+          this.confirmedNoHints.set(hostId, true)
+          this.notifiers.delete(hostId)
+        }),
+      )
   }
 
   /**
-   * Whether a member's metadata reports writes that this node missed and for which there are no
-   * hints. Only polling that member clears the report.
+   * Whether this node knows which members are up, and has their metadata. It becomes `trusted` only
+   * after it has heard from a quorum of voters.
    */
-  private reportsUnhintedMisses(member: HostId): boolean {
+  private get knowsLiveMembers(): boolean {
     const { cluster } = this.deps
-    const { hints } = decodeRepairMetadata(
-      cluster.getMetadata(REPAIR_METADATA_KEY).get(member) ?? new Uint8Array(),
+    const hasMetadata = (hostId: HostId): boolean =>
+      MANDATORY_KEYS.some((key) => cluster.getMemberMetadata(hostId, key) !== undefined)
+    return cluster.record !== undefined && cluster.trusted && this.liveMembers.every(hasMetadata)
+  }
+
+  /** The other members of the ring that are up. */
+  private get liveMembers(): readonly HostId[] {
+    const { cluster } = this.deps
+    return (cluster.record?.members ?? [])
+      .map(({ hostId }) => hostId)
+      .filter((hostId) => hostId !== cluster.self && cluster.isPresent(hostId))
+  }
+
+  /** Live holders that have not confirmed that they have no more hints for this node. */
+  private get unconfirmedHolders(): readonly HostId[] {
+    const others = this.liveMembers.filter(
+      (hostId) => this.confirmedNoHints.get(hostId) !== true && this.isHolder(hostId),
     )
-    return hints.some(
-      ({ hostId, lastUnhintedMissAt }) => hostId === cluster.self && lastUnhintedMissAt > 0,
+    return this.isMissingOwnWrites ? [...others, this.deps.cluster.self] : others
+  }
+
+  /**
+   * Whether a member has reported writes that this node missed. If it has no hints for them, only
+   * polling that member clears the report.
+   */
+  private isHolder(member: HostId): boolean {
+    const { cluster } = this.deps
+    const missed = cluster.getMemberMetadata(member, MISSED_WRITES_METADATA_KEY)
+    const repair = cluster.getMemberMetadata(member, REPAIR_METADATA_KEY)
+    const unhinted = (repair ? decodeRepairMetadata(repair).hints : []).filter(
+      ({ lastUnhintedMissAt }) => lastUnhintedMissAt > 0,
     )
+    const named = [...(missed ? decodeMissedWrites(missed) : []), ...unhinted]
+    return this.notifiers.has(member) || named.some(({ hostId }) => hostId === cluster.self)
   }
 
   /**
@@ -215,8 +271,11 @@ export class CatchUp implements Pick<Service, 'answer'> {
    * full.
    */
   private get isMissingOwnWrites(): boolean {
-    const { hints, cluster } = this.deps
-    const { count, lastUnhintedMissAt } = hints.getPending(cluster.self)
+    return this.holdsWritesFor(this.deps.cluster.self)
+  }
+
+  private holdsWritesFor(hostId: HostId): boolean {
+    const { count, lastUnhintedMissAt } = this.deps.hints.getPending(hostId)
     return count > 0 || lastUnhintedMissAt > 0
   }
 
