@@ -46,7 +46,11 @@ import { MAX_TOPOLOGY_BYTES } from '../../src/features/planner/cli/topology-sour
 import { MAX_SCENARIO_BYTES } from '../../simulations/laboratory/scenario-file.js'
 import { HELD_STREAM_IDLE_TIMEOUT_MS } from '../../src/base/machine.js'
 import { MAX_ROW_KEY_BYTES, MAX_ROW_VALUE_BYTES } from '../../src/features/kv/core/row.js'
-import { MAX_HOSTS_PER_REQUEST } from '../../src/cluster/change-request.js'
+import { MAX_HOSTS_PER_REQUEST, MAX_REQUESTS_PER_NODE } from '../../src/cluster/change-request.js'
+import {
+  MAX_BATCH_NODES,
+  MAX_PLANNED_TOKENS,
+} from '../../src/cluster/changes/proposals/gathering.js'
 import { MAX_BANNED_NODES } from '../../src/cluster/plan/move-effects.js'
 import { MAX_RECORD_LIST_LENGTH } from '../../src/cluster/record/record.js'
 import {
@@ -120,6 +124,10 @@ const limits: Readonly<Record<string, string>> = {
   'Settings in the ring record': formatCount(MAX_RECORD_LIST_LENGTH),
   'Banned nodes in the ring record': formatCount(MAX_BANNED_NODES),
   'Nodes per `murmur remove`': formatCount(MAX_HOSTS_PER_REQUEST),
+  'Pending change requests per agent, such as the nodes of one `murmur decommission`':
+    formatCount(MAX_REQUESTS_PER_NODE),
+  'Nodes that join or leave in one batch': formatCount(MAX_BATCH_NODES),
+  'New tokens in one batch': formatCount(MAX_PLANNED_TOKENS),
   'Node state per disk write': formatBytes(MAX_STATE_BATCH_BYTES),
   'Metadata key': formatBytes(MAX_NAME_BYTES),
   'Metadata value': formatBytes(MAX_METADATA_VALUE_BYTES),

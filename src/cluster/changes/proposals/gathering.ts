@@ -16,9 +16,9 @@ import { describeWait, type WaitReason } from '../../plan/wait-reasons.js'
 import type { RingRecord } from '../../record/record.js'
 
 /** Half the decisions that a record remembers, so that one batch does not expire other requests. */
-const MAX_BATCH_NODES = 128
+export const MAX_BATCH_NODES = 128
 /** Limit on the tokens that one plan allocates. */
-const MAX_PLANNED_TOKENS = 4096
+export const MAX_PLANNED_TOKENS = 4096
 /** With more requests than this, planning again for each new one would be expensive. */
 const MAX_UNGATHERED_REQUESTS = 8
 const MIN_GATHERING_WINDOW_MS: Millis = 1000
