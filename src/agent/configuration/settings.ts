@@ -399,7 +399,9 @@ export const coreAgentSettings = {
     min: 1,
     max: 64,
     rare: true,
-    why: 'Number of ranges streamed at once. Each uses up to about 4 MiB of memory.',
+    why:
+      'Number of ranges streamed at once. Each uses up to about 4 MiB of memory. With ' +
+      'streamInterDcThroughput, as many again are streamed from other datacenters.',
   },
   dataReserve: {
     name: 'minFreeDisk',
