@@ -9,8 +9,8 @@ const read = (path: string): string => readFileSync(path, 'utf8')
 
 /** Prefixes of the commands that no script runs, by page. */
 const NOT_RUN: Readonly<Record<string, readonly string[]>> = {
-  // .ci/run runs `npm test`. The simulator has its own tests, and deploys nothing.
-  'README.md': ['npm test', 'murmur simulate convergence'],
+  // The simulator has its own tests, and deploys nothing.
+  'README.md': ['murmur simulate convergence'],
   'docs/install.md': [],
   'docs/postgresql.md': [],
   'docs/kubernetes.md': [],
