@@ -53,7 +53,8 @@ export const coreAgentSettings = {
     ...OPTIONAL_ADDRESS,
     why:
       'Address at which other agents reach this one, if it differs from the bind address, as ' +
-      'behind NAT or in some containers.',
+      'behind NAT or in some containers. Without it, an agent that binds to [::] advertises the ' +
+      'IP version that most of its seeds have.',
   },
   advertiseInternal: {
     ...OPTIONAL_ADDRESS,
@@ -208,7 +209,8 @@ export const coreAgentSettings = {
     variable: 'MURMUR_AGENT_API',
     why:
       "Address of the HTTP API; unix:PATH for a socket open to the agent's user and group; off " +
-      'to disable it. A new node serves other hosts only with --tokens-file or --api-open.',
+      'to disable it. A new node serves other hosts only with --tokens-file or --api-open. If ' +
+      'this is unset, the agent tries the address in MURMUR_API, which commands contact.',
   },
   tokensFile: {
     ...OPTIONAL_FILE,
