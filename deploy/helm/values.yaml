@@ -40,7 +40,7 @@ storage:
   retention: { whenScaled: Retain, whenDeleted: Retain }
 # The memory request covers an agent under load, because the kubelet first evicts pods that exceed their request.
 # A lower memory limit also lowers the request.
-# Node uses half of the memory limit for its heap; docs/limits.md explains the rest.
+# Node uses half of the memory limit for its heap; see Sizing in docs/production.md.
 resources:
   requests: { cpu: 50m, memory: 640Mi }
   limits: { memory: 1Gi }
