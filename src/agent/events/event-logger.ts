@@ -68,6 +68,9 @@ export class EventLogger {
     this.firstTable = undefined
     if (table === undefined || table.omitted === 0) return
     const { members, omitted } = table
-    this.log.say('info', `Found ${members.size} members, of which ${omitted} are not listed above.`)
+    this.log.say(
+      'info',
+      `Found ${members.size} members, of which ${omitted} are not listed above. The log level debug lists all.`,
+    )
   }
 }
