@@ -243,7 +243,8 @@ export const protocolSettings = {
     fraction: true,
     why:
       'Fraction by which each point of the local health score extends the tolerated silence. ' +
-      'Lower values cause more false positives.',
+      'Among up to four members, the score and missing confirmations together at most triple ' +
+      'it. Lower values cause more false positives.',
   },
   isolationTimeout: {
     kind: 'number',

@@ -60,6 +60,7 @@ import {
 import { MAX_RECORD_BYTES } from '../../src/cluster/record/fields.js'
 import { MAX_HINT_BYTES_PER_REPLICA } from '../../src/features/kv/core/repair/hints.js'
 import { MAX_NAME_BYTES } from '../../src/gossip/identity.js'
+import { MAX_BROKEN_LINKS } from '../../src/gossip/probes/broken-links.js'
 import { MAX_METADATA_VALUE_BYTES } from '../../src/gossip/wire/member-update.js'
 import { MAX_PAGE_BYTES, MAX_PAGE_ROWS, MAX_STORE_VALUE_BYTES } from '../../src/store/pages.js'
 import { MAX_CACHED_BYTES } from '../../src/store/round-cache.js'
@@ -135,6 +136,7 @@ const limits: Readonly<Record<string, string>> = {
   'Gossip connections': formatCount(MAX_CONNECTIONS),
   'Liveness connection idle timeout': formatSeconds(HELD_STREAM_IDLE_TIMEOUT_MS),
   'Gossip frame': formatBytes(MAX_FRAME_BYTES),
+  'Broken links that an agent reports': formatCount(MAX_BROKEN_LINKS),
   'Partially received gossip frames': formatBytes(MAX_PARTIAL_FRAME_BYTES),
   'Inbound RPC connections': formatCount(MAX_INBOUND_RPC_CONNECTIONS),
   'RPC handshake timeout': formatSeconds(HANDSHAKE_TIMEOUT_MS),
