@@ -52,4 +52,5 @@ patience: 600
 
 # Upgrade one rack at a time. The chart then creates Roles that let its Jobs patch its StatefulSets.
 # If false, all racks start upgrading at once, and only the wait set by `stopTimeout` keeps pods from stopping together.
+# The Job then cannot check the new StatefulSets before the upgrade either.
 inTurn: true

@@ -76,8 +76,9 @@ export const clusterSettings = {
     shape: 'KEYSPACE',
     default: '',
     why:
-      'The keyspace whose replicas joins and rebalances even out. If it is unset, they use the ' +
-      'highest replication factor of any keyspace. Dropping the keyspace unsets it.',
+      'The keyspace whose replicas joins and rebalances even out. If it is unset, or has no ' +
+      'replicas in a datacenter, they use the highest replication factor of any keyspace. ' +
+      'Dropping the keyspace unsets it.',
   },
 } as const satisfies SettingDeclarations
 

@@ -103,7 +103,7 @@ function drawPanel(
 function describeOwnership(placement: Placement): string[] {
   const shares = [...getOwnership(placement).effective]
   const extremes = new Set([Math.min(...shares), Math.max(...shares)].map(formatPercent))
-  return ['each node has', [...extremes].join(' to '), 'of the keys']
+  return ['each is primary for', [...extremes].join(' to '), 'of the keys']
 }
 
 function drawRing({ ring }: Placement): string[] {

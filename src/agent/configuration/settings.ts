@@ -209,8 +209,8 @@ export const coreAgentSettings = {
     variable: 'MURMUR_AGENT_API',
     why:
       "Address of the HTTP API; unix:PATH for a socket open to the agent's user and group; off " +
-      'to disable it. A new node serves other hosts only with --tokens-file or --api-open. If ' +
-      'this is unset, the agent tries the address in MURMUR_API, which commands contact.',
+      'to disable it. A new node serves other hosts only with --tokens-file or --api-open. ' +
+      'Without this flag or its variable, the agent first tries the address in MURMUR_API.',
   },
   tokensFile: {
     ...OPTIONAL_FILE,

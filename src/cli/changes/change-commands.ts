@@ -100,11 +100,7 @@ export function addReportCommands(program: Command, context: CommandContext): vo
 
 /** Adds `decommission`, `remove`, `replace`, `forget` and `cleanup`. */
 function addMemberCommands(program: Command, context: CommandContext): void {
-  addRemovalCommand(
-    program,
-    'decommission',
-    "stream a live node's data away, then remove and stop it",
-  )
+  addRemovalCommand(program, 'decommission', "stream a node's data away, then remove and stop it")
     .argument('[nodes...]', 'names, host IDs or addresses (default: the contacted agent)')
     .option('--force', 'proceed even if fewer nodes or racks than replicas remain')
     .addHelpText('after', DECOMMISSION_NOTES)
