@@ -5,7 +5,9 @@
 
 export type {
   /** @deprecated Use `ConfigurationResult`. */
-  ConfigurationResult as Loaded,
+  PublicConfigurationResult as Loaded,
+} from './agent/configuration/public-configuration.js'
+export type {
   /** @deprecated Use `ConfigurationSources`. */
   ConfigurationSources as Sources,
 } from './agent/configuration/configuration.js'

@@ -17,12 +17,15 @@ export { apiHeaders } from './agent/api/api-headers.js'
 
 // Settings.
 export type { AgentSettings } from './agent/configuration/agent-settings.js'
-export { configurationOf, loadConfiguration } from './agent/configuration/configuration.js'
+export {
+  loadPublicConfiguration as loadConfiguration,
+  publicConfigurationOf as configurationOf,
+} from './agent/configuration/public-configuration.js'
 export type {
-  Configuration,
-  ConfigurationResult,
-  ConfigurationSources,
-} from './agent/configuration/configuration.js'
+  PublicConfiguration as Configuration,
+  PublicConfigurationResult as ConfigurationResult,
+} from './agent/configuration/public-configuration.js'
+export type { ConfigurationSources } from './agent/configuration/configuration.js'
 export { agentSettings } from './agent/configuration/settings.js'
 
 // Events.

@@ -27,7 +27,7 @@ const storage: RowStorage = {
 
 const dataDir = await mkdtemp(join(tmpdir(), 'store-'))
 const addresses = { bind: '127.0.0.1:0', api: '127.0.0.1:0' }
-const agent = await runAgent({ ...addresses, dataDir, expect: 1, ownData: true })
+const agent = await runAgent({ ...addresses, dataDir, expect: 1, externalData: true })
 const client = new Client({ agents: agent.api })
 while ((await client.moves()).epoch === null)
   await new Promise((resolve) => setTimeout(resolve, 50))

@@ -8,7 +8,7 @@ import { withDefaults } from '../../src/base/settings.js'
 import type { NodeOptions } from '../../src/cluster/node-components.js'
 import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import type { Move, RingRecord } from '../../src/cluster/record/record.js'
-import { ringSettings } from '../../src/cluster/ring-settings.js'
+import { releasedRingSettings } from '../../src/cluster/released-ring-settings.js'
 import type { HostId } from '../../src/gossip/identity.js'
 import type { VirtualHost } from '../host.js'
 import { World } from '../world.js'
@@ -28,7 +28,7 @@ const SUPERVISOR_RESTART_MS: Millis = 1000
 /** The mean interval between repair rounds while the run is idle. */
 const IDLE_REPAIR_INTERVAL_MS: Millis = 10_000
 /** A short grace period before obsolete ranges are deleted exposes premature deletions. */
-const FAST_CLEANUP_SETTINGS = withDefaults(ringSettings, { dropGrace: 1000 })
+const CLEANUP_DELAY_MS: Millis = 1000
 
 export class RingCluster {
   readonly scenario: RingScenario
@@ -209,7 +209,6 @@ export class RingCluster {
 
   private createNode(options: NodeOptions, now: Millis, host: VirtualHost): DataNode {
     const { initialSize, policies } = this.scenario
-    const joinerTimeout = policies?.joinerTimeout ?? FAST_CLEANUP_SETTINGS.joinerPatience
     const nodeOptions = {
       ...options,
       expect: this.initialMembers.has(options.hostId) ? initialSize : 0,
@@ -217,7 +216,12 @@ export class RingCluster {
         ? Math.min(MAX_FEATURE_LEVEL - 1, this.featureLevel)
         : this.featureLevel,
       ephemeral: this.checks.isEphemeral,
-      ringSettings: { ...FAST_CLEANUP_SETTINGS, joinerPatience: joinerTimeout },
+      ringSettings: withDefaults(releasedRingSettings, {
+        cleanupDelay: CLEANUP_DELAY_MS,
+        ...(policies?.joinerTimeout !== undefined && {
+          joiningNodeTimeout: policies.joinerTimeout,
+        }),
+      }),
     }
     return new DataNode(nodeOptions, this.createDataPlaneOptions(host), now)
   }

@@ -122,7 +122,7 @@ export interface RingPrelude {
 export interface Policies {
   /** Cluster settings, which are set before anything else happens. */
   readonly settings: Readonly<Record<string, string>>
-  /** The agents' setting `joinerPatience`. */
+  /** The agents' setting `joiningNodeTimeout`. */
   readonly joinerTimeout: Millis
   /** Whether all nodes are ephemeral. */
   readonly ephemeral: boolean

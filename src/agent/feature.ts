@@ -152,7 +152,7 @@ export interface DiagnosisContext {
 /** Provided by the feature that stores this node's rows. */
 export interface DataPlaneHooks extends DataPlaneStatus {
   readonly counters: readonly Counter[]
-  /** Applies the setting `copyRate`. */
+  /** Applies the setting `streamThroughput`. */
   setStreamingRate(mibPerSecond: number): void
   /** Starts background work. It runs before the node publishes any other metadata. */
   connect(): void

@@ -10,7 +10,7 @@ type SettingName = keyof Configuration
 /** Settings that only a feature can honour. A build without that feature must not ignore them. */
 const FEATURE_SETTINGS = [
   ...(['keyring', 'tokensFile', 'apiCert', 'apiKey'] as const),
-  ...(['kv', 'ownData', 'consul', 'dns', 'record'] as const),
+  ...(['kv', 'externalData', 'consul', 'dns', 'record'] as const),
 ]
 
 export class LoadedFeatures implements FeatureSet {

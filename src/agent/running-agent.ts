@@ -546,8 +546,8 @@ export class RunningAgent implements AgentCore, Host {
       log,
       settings: new LiveSettings(initialSettings, {
         logLevel: log.level && ((level) => (log.level = level)),
-        copyRate:
-          configuration.kv || configuration.ownData
+        streamThroughput:
+          configuration.kv || configuration.externalData
             ? (rate) => this.dataPlane?.setStreamingRate(rate)
             : undefined,
       }),

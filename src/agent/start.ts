@@ -481,7 +481,7 @@ function createLocalNode(
   const hostId = restored?.hostId ?? randomUUID()
   const name = getNodeName(configuration) || hostId.slice(0, 8)
   const identity = { cluster, hostId, name, address, dc, rack, tokens }
-  const keepsData = configuration.kv || configuration.ownData
+  const keepsData = configuration.kv || configuration.externalData
   const role = { expect, replaces: replace, uniqueName, ephemeral, keepsData, lockTtl }
   const ringOptions = { ...role, ringSettings: ring, restoredRing }
   const { wall, now } = readBothClocks()

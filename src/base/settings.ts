@@ -10,8 +10,8 @@ import { findClosestName } from './closest-name.js'
 
 interface SettingBase {
   /**
-   * The documented name, if it differs from the key. The key then remains as a deprecated alias,
-   * and as the name under which code, recordings and JSON output hold the value.
+   * The documented name, if it differs from the key. The key is then a deprecated alias, under
+   * which the library's exports and JSON output hold the value.
    */
   readonly name?: string
   /**

@@ -138,9 +138,9 @@ async function describeEncryption({ keyring, encryption, join }: Configuration):
   return `${mode}, keys ${keyring === '' ? 'from the join token' : `in ${resolve(keyring)}`}`
 }
 
-function describeStore({ kv, ownData, storage }: Configuration): string {
+function describeStore({ kv, externalData, storage }: Configuration): string {
   if (kv) return `built-in, ${storage === '' ? 'LevelDB' : storage}`
-  return ownData ? 'external' : 'none: this agent stores no rows'
+  return externalData ? 'external' : 'none: this agent stores no rows'
 }
 
 async function describeSeed(seed: string, resolver: Resolver): Promise<string> {

@@ -1,6 +1,6 @@
 /**
  * Former names of flags and commands. They keep working, and help lists them apart from the current
- * names. Settings declare their former names themselves: see `name` in `base/settings.ts`.
+ * names. For the former names of settings, see `base/released-keys.ts`.
  */
 import { Option, type Command } from 'commander'
 import { usageError } from './failure.js'

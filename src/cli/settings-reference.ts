@@ -10,17 +10,21 @@ import {
 } from '../base/settings.js'
 import { command } from '../base/message.js'
 import { liveSettings } from '../agent/configuration/live-settings.js'
-import { coreAgentSettings } from '../agent/configuration/settings.js'
+import { releasedCoreSettings } from '../agent/configuration/settings.js'
 import { clusterSettings } from '../cluster/cluster-settings.js'
 import { SETTING_VALUE_BYTES } from '../cluster/record/fields.js'
-import { ringSettings } from '../cluster/ring-settings.js'
+import { releasedRingSettings } from '../cluster/released-ring-settings.js'
 import { LOCAL_LIMITS } from '../agent/configuration/uniform-settings.js'
 import { formatList } from '../base/format-list.js'
 import { gossipSettings } from '../gossip/settings.js'
 
 type SettingsTable = Readonly<Record<string, Setting>>
 
-const AGENT_SETTINGS: SettingsTable = { ...coreAgentSettings, ...gossipSettings, ...ringSettings }
+const AGENT_SETTINGS: SettingsTable = {
+  ...releasedCoreSettings,
+  ...gossipSettings,
+  ...releasedRingSettings,
+}
 
 export const MAIN_KEYS = [
   'name',
@@ -35,17 +39,17 @@ export const MAIN_KEYS = [
   'tokensFile',
 ] as const
 const MAIN_SETTINGS: SettingsTable = Object.fromEntries(
-  MAIN_KEYS.map((key) => [key, coreAgentSettings[key]]),
+  MAIN_KEYS.map((key) => [key, releasedCoreSettings[key]]),
 )
 const OTHER_AGENT_SETTINGS: SettingsTable = Object.fromEntries(
-  Object.entries(coreAgentSettings).filter(([key]) => !(key in MAIN_SETTINGS)),
+  Object.entries(releasedCoreSettings).filter(([key]) => !(key in MAIN_SETTINGS)),
 )
 
 export function renderSettings(format: { readonly markdown?: true; readonly json?: true }): string {
   if (format.json) return `${JSON.stringify({ ...AGENT_SETTINGS, ...clusterSettings }, null, 2)}\n`
   return format.markdown
     ? renderSettingsPage()
-    : [MAIN_SETTINGS, OTHER_AGENT_SETTINGS, gossipSettings, ringSettings]
+    : [MAIN_SETTINGS, OTHER_AGENT_SETTINGS, gossipSettings, releasedRingSettings]
         .map(renderPlainText)
         .join('\n')
 }
@@ -102,7 +106,7 @@ ${renderAgentTable(gossipSettings)}
 
 These are shown and compared like those above.
 
-${renderAgentTable(ringSettings)}
+${renderAgentTable(releasedRingSettings)}
 
 ## Cluster-wide settings
 

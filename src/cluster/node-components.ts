@@ -3,7 +3,6 @@
  * ID.
  */
 import type { Millis } from '../base/machine.js'
-import { withDefaults } from '../base/settings.js'
 import { ENCRYPTION_OVERHEAD_BYTES } from '../gossip/dissemination/message-sender.js'
 import { Gossip, type GossipOptions } from '../gossip/gossip.js'
 import { isGone } from '../gossip/precedence.js'
@@ -18,7 +17,7 @@ import { Peers } from './changes/state/peers.js'
 import { MAX_FEATURE_LEVEL } from './record/features.js'
 import { RingOutbox } from './changes/state/ring-outbox.js'
 import { RingSender } from './changes/ring-sender.js'
-import { ringSettings, type RingSettings } from './ring-settings.js'
+import { toRingSettings, type ReleasedRingSettings } from './released-ring-settings.js'
 
 /** Options for constructing a `Node`. */
 export interface NodeOptions extends Omit<GossipOptions, 'tokenCount' | 'tokenDigest'> {
@@ -42,7 +41,7 @@ export interface NodeOptions extends Omit<GossipOptions, 'tokenCount' | 'tokenDi
    * 'copied' command.
    */
   readonly keepsData?: boolean
-  readonly ringSettings?: RingSettings
+  readonly ringSettings?: ReleasedRingSettings
   /**
    * The longest time for which this node's locks stay held after it dies. Defaults to
    * `DEFAULT_LOCK_TTL_MS`.
@@ -86,7 +85,7 @@ export function createComponents(
   const consensusOptions = {
     self,
     lockTtl: ttl,
-    settings: options.ringSettings ?? withDefaults(ringSettings, {}),
+    settings: toRingSettings(options.ringSettings),
     gossipPeriod: settings.gossipPeriod,
     bootstrapExpect: tokens === 0 ? 0 : (options.expect ?? 0),
     hasNoStore: options.keepsData !== true,

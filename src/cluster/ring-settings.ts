@@ -1,15 +1,11 @@
 /**
  * The tunable parameters of the ring protocol, with their help texts. Times are in milliseconds.
- *
- * Each key is the released name of a setting, which keeps working. `name` is the name that the
- * documentation uses, and `why` is the help text.
  */
 import { command } from '../base/message.js'
 import type { SettingDeclarations, SettingValues } from '../base/settings.js'
 
 export const ringSettings = {
-  quietRounds: {
-    name: 'stableRounds',
+  stableRounds: {
     kind: 'number',
     unit: 'rounds',
     default: 2,
@@ -19,8 +15,7 @@ export const ringSettings = {
       'A change is proposed once all ring voters have had the same view for one window: this ' +
       'many gossip rounds times log2 N, for N members.',
   },
-  quietWindows: {
-    name: 'stragglerWindows',
+  stragglerWindows: {
     kind: 'number',
     unit: 'windows',
     default: 5,
@@ -30,8 +25,7 @@ export const ringSettings = {
       'Number of such windows after which a majority that agrees proceeds without the rest, so ' +
       'that neither a stuck voter nor a steady stream of requests can block changes.',
   },
-  rankDelay: {
-    name: 'proposerDelay',
+  proposerDelay: {
     kind: 'number',
     unit: 'ms',
     default: 400,
@@ -41,8 +35,7 @@ export const ringSettings = {
       'Ring voters propose in a fixed order, each this much later than the previous one, so ' +
       'that proposals rarely compete.',
   },
-  ballotPatience: {
-    name: 'ballotTimeout',
+  ballotTimeout: {
     kind: 'number',
     unit: 'ms',
     default: 1500,
@@ -52,8 +45,7 @@ export const ringSettings = {
       'How long a Paxos ballot waits for a majority before it is retried. Each retry waits twice ' +
       'as long, up to eight times this time.',
   },
-  askPatience: {
-    name: 'ringFetchTimeout',
+  ringFetchTimeout: {
     kind: 'number',
     unit: 'ms',
     default: 1000,
@@ -63,8 +55,7 @@ export const ringSettings = {
       'How long this node waits for missing ring epochs from one member before it tries the ' +
       'next.',
   },
-  silentFor: {
-    name: 'minDowntime',
+  minDowntime: {
     kind: 'number',
     unit: 'ms',
     default: 5000,
@@ -74,8 +65,7 @@ export const ringSettings = {
       'A node is not removed or replaced if this node has heard from it within this time, ' +
       'whatever other nodes report.',
   },
-  joinerPatience: {
-    name: 'joiningNodeTimeout',
+  joiningNodeTimeout: {
     kind: 'number',
     unit: 'ms',
     default: 600_000,
@@ -85,8 +75,7 @@ export const ringSettings = {
       'If a joining node is down this long during streaming, its join is cancelled as soon as ' +
       'another change needs its ranges. No data is lost.',
   },
-  dropGrace: {
-    name: 'cleanupDelay',
+  cleanupDelay: {
     kind: 'number',
     unit: 'ms',
     default: 10000,
@@ -96,8 +85,7 @@ export const ringSettings = {
       'How long a node keeps the rows of a range after all new owners have confirmed the ' +
       'transfer, for requests still in flight.',
   },
-  historyRecords: {
-    name: 'historyEpochs',
+  historyEpochs: {
     kind: 'number',
     unit: 'records',
     default: 256,

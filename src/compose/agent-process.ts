@@ -138,7 +138,7 @@ function openProcessLog(
  */
 async function printJoinInstructions(
   agent: Agent,
-  { logFormat, kv, ownData }: Pick<Configuration, 'logFormat' | 'kv' | 'ownData'>,
+  { logFormat, kv, externalData }: Pick<Configuration, 'logFormat' | 'kv' | 'externalData'>,
   { stdout }: ProcessHost,
   log: Log,
 ): Promise<void> {
@@ -151,7 +151,7 @@ async function printJoinInstructions(
     )
     return
   }
-  const flags = [...(kv ? ['--kv'] : []), ...(ownData ? ['--external-data'] : [])]
+  const flags = [...(kv ? ['--kv'] : []), ...(externalData ? ['--external-data'] : [])]
   const lines = await agent.joinToken().then(
     (joinToken) => formatJoinInstructions(joinToken, flags),
     () => [],

@@ -6,7 +6,10 @@ import type {
   RuntimeText,
   UsualSettings,
 } from '../agent/configuration/agent-settings.js'
-import { toConfiguration, type Configuration } from '../agent/configuration/configuration.js'
+import {
+  toConfiguration,
+  type PublicConfiguration,
+} from '../agent/configuration/public-configuration.js'
 import { startAgent } from '../agent/start.js'
 import type { ChannelsFacade } from '../features/channels/index.js'
 import { FEATURES } from '../features/list.js'
@@ -53,7 +56,7 @@ export function runAgent<T extends Readonly<Record<string, unknown>>>(
 ): Promise<Agent>
 /** Starts an agent with rare settings, with values from the environment, or from a configuration. */
 export function runAgent<Text extends string>(
-  settings: AgentSettings<RuntimeText<Text>> | Configuration,
+  settings: AgentSettings<RuntimeText<Text>> | PublicConfiguration,
   options?: AgentOptions,
 ): Promise<Agent>
 export async function runAgent(settings: unknown, options: AgentOptions = {}): Promise<Agent> {

@@ -8,7 +8,7 @@ import type { FeatureEntry } from '../agent/feature.js'
 export const FEATURES: readonly FeatureEntry[] = [
   { name: 'security', enabledBy: ['keyring', 'tokensFile', 'apiCert', 'apiKey'], load: () => import('./security/index.js'), hasCommands: true },
   { name: 'recording', enabledBy: ['record'], load: () => import('./recording/index.js'), hasCommands: true },
-  { name: 'kv', enabledBy: ['kv', 'ownData'], load: () => import('./kv/index.js'), hasCommands: true },
+  { name: 'kv', enabledBy: ['kv', 'externalData'], load: () => import('./kv/index.js'), hasCommands: true },
   { name: 'locks', load: () => import('./locks/index.js'), hasCommands: true },
   { name: 'services', load: () => import('./services/index.js'), hasCommands: true },
   { name: 'channels', load: () => import('./channels/index.js') },

@@ -3,13 +3,13 @@
  * There, many settings still have the key of earlier releases. This file translates between those
  * keys and the documented names, which the protocol uses (`protocol-settings.ts`).
  */
+import {
+  findDocumentedName,
+  getReleasedKey,
+  toReleasedDeclarations,
+} from '../base/released-keys.js'
 import { indexByKey, resolveOverrides, withDefaults } from '../base/settings.js'
-import type {
-  SettingDeclarations,
-  SettingOverrides,
-  SettingProblem,
-  SettingValues,
-} from '../base/settings.js'
+import type { SettingOverrides, SettingProblem, SettingValues } from '../base/settings.js'
 import { profiles, protocolSettings, retiredSettings } from './protocol-settings.js'
 import type { Profile, ProtocolSettings } from './protocol-settings.js'
 
@@ -53,33 +53,8 @@ const RELEASED_KEYS = {
   tcpPing: 'streamPing',
 } as const satisfies Partial<Record<keyof typeof acceptedSettings, string>>
 
-type RenamedSetting = keyof typeof RELEASED_KEYS
-type ReleasedKey<Name> = Name extends RenamedSetting ? (typeof RELEASED_KEYS)[Name] : Name
-
-/** Declarations by released key. That of a renamed setting has the documented name as `name`. */
-type ReleasedDeclarations<D> = {
-  readonly [Name in keyof D as ReleasedKey<Name>]: Name extends RenamedSetting
-    ? D[Name] & { readonly name: Name }
-    : D[Name]
-}
-
-function getReleasedKey(name: string): string {
-  const keys: Readonly<Record<string, string>> = RELEASED_KEYS
-  return keys[name] ?? name
-}
-
-function toReleasedDeclarations<D extends SettingDeclarations>(table: D): ReleasedDeclarations<D>
-function toReleasedDeclarations(table: SettingDeclarations): object {
-  return Object.fromEntries(
-    Object.entries(table).map(([name, setting]) => {
-      const key = getReleasedKey(name)
-      return [key, key === name ? setting : { name, ...setting }]
-    }),
-  )
-}
-
 /** The gossip settings, each with its unit, default, range and description. */
-export const gossipSettings = toReleasedDeclarations(acceptedSettings)
+export const gossipSettings = toReleasedDeclarations(acceptedSettings, RELEASED_KEYS)
 
 /** A value for every gossip setting. */
 export type GossipSettings = SettingValues<typeof gossipSettings>
@@ -102,7 +77,10 @@ export function createGossipSettings(
 export function toProtocolSettings(settings: GossipSettings): ProtocolSettings
 export function toProtocolSettings(settings: Readonly<Record<string, unknown>>): object {
   return Object.fromEntries(
-    Object.keys(protocolSettings).map((name) => [name, settings[getReleasedKey(name)]]),
+    Object.keys(protocolSettings).map((name) => [
+      name,
+      settings[getReleasedKey(name, RELEASED_KEYS)],
+    ]),
   )
 }
 
@@ -116,7 +94,7 @@ export function createProtocolSettings(
 
 /** Returns the documented name for a released key, and any other name unchanged. */
 export function getDocumentedName(name: string): string {
-  return Object.entries(RELEASED_KEYS).find(([, key]) => key === name)?.[0] ?? name
+  return findDocumentedName(name, RELEASED_KEYS)
 }
 
 /** Returns a warning for each retired setting among these names, which may be released keys. */

@@ -28,7 +28,7 @@ test('an ephemeral agent is joined and ready only once it is a ring member', asy
 
 test('a removed ephemeral agent rejoins with a new host ID and owns shards again', async () => {
   // A ring bootstrapped by agents with disks grants locks immediately.
-  const bootstrapSettings = { expect: 2, silentFor: 0 }
+  const bootstrapSettings = { expect: 2, minDowntime: 0 }
   const n1 = await startAgent('n1', bootstrapSettings)
   await startAgent('n2', bootstrapSettings)
   await until(() => n1.node.status(n1.now()).epoch !== null)

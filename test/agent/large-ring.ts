@@ -125,8 +125,8 @@ export function createApiSources(view: GossipView, ring: RingView, journal: Jour
     journal,
     log: silentLog,
     settings: new LiveSettings(
-      { logLevel: 'info', copyRate: 32 },
-      { logLevel: undefined, copyRate: undefined },
+      { logLevel: 'info', streamThroughput: 32 },
+      { logLevel: undefined, streamThroughput: undefined },
     ),
     locks: new AgentLocks(new FakeVoters()),
     streams: 1,

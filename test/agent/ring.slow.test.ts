@@ -31,7 +31,7 @@ async function startAgent(
 ): Promise<Agent> {
   const defaults = { name, bind: '127.0.0.1:0', api: '127.0.0.1:0', dataDir: join(base, name) }
   const seeds = agents.slice(0, 1).map(({ address }) => address)
-  const timing = { probePeriod: 200, gossipPeriod: 50, rankDelay: 100 }
+  const timing = { probePeriod: 200, gossipPeriod: 50, proposerDelay: 100 }
   const agent = await runAgent(
     configurationOf({ ...defaults, ...timing, ...overrides, seeds, expect }),
   )
@@ -242,7 +242,7 @@ test('/v1/watch serves history after a restart, and gives 410 for trimmed epochs
   expect((await fetch(`http://${restarted.api}/v1/watch?from=x`)).status).toBe(400)
   await restarted.stop('drain')
   agents = []
-  const withShortHistory = await startAgent('n1', 0, { historyRecords: 1 })
+  const withShortHistory = await startAgent('n1', 0, { historyEpochs: 1 })
   const trimmed = await fetch(`http://${withShortHistory.api}/v1/watch?from=1`)
   expect([trimmed.status, await trimmed.json()]).toMatchObject([
     410,

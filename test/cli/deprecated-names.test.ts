@@ -6,7 +6,6 @@ import type { Command } from 'commander'
 import { selectVariants, applySettingOptions } from '../../simulations/laboratory/plan.js'
 import type { Scenario } from '../../simulations/scenario.js'
 import { parseGossipScenario } from '../../simulations/laboratory/gossip-file.js'
-import { configurationOf, loadConfiguration } from '../../src/agent/configuration/configuration.js'
 import { LiveSettings } from '../../src/agent/configuration/live-settings.js'
 import { agentSettings } from '../../src/agent/configuration/settings.js'
 import {
@@ -21,6 +20,7 @@ import { createBaseProgram } from '../../src/cli/base-program.js'
 import { buildProgram } from '../../src/cli/program.js'
 import { runCli } from '../../src/cli/run.js'
 import { gossipSettings, createGossipSettings } from '../../src/gossip/settings.js'
+import { configurationOf, loadConfiguration } from '../../src/index.js'
 import { FakeContext } from './fake-context.js'
 
 type SettingValues = Readonly<Record<string, unknown>>
@@ -160,8 +160,11 @@ test('a documented name overrides the profile, and has a type', () => {
 
 test.each(['streamThroughput', 'copyRate'])('a running agent sets and resets %s', (name) => {
   const rates: number[] = []
-  const listeners = { logLevel: undefined, copyRate: (rate: number) => void rates.push(rate) }
-  const live = new LiveSettings({ logLevel: 'info', copyRate: 32 }, listeners)
+  const listeners = {
+    logLevel: undefined,
+    streamThroughput: (rate: number) => void rates.push(rate),
+  }
+  const live = new LiveSettings({ logLevel: 'info', streamThroughput: 32 }, listeners)
   expect([live.set(name, '200'), live.set(name, undefined)]).toEqual([undefined, undefined])
   expect(rates).toEqual([200, 32])
   expect(live.list()).toMatchObject([{ name: 'copyRate', value: 32 }])

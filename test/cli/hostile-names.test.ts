@@ -24,7 +24,7 @@ let log = ''
 
 async function startTestAgent(name: string, seeds: readonly string[]): Promise<Agent> {
   const dataDir = join(folder, String(agents.length))
-  const timing = { expect: 2, probePeriod: 200, gossipPeriod: 50, rankDelay: 50 }
+  const timing = { expect: 2, probePeriod: 200, gossipPeriod: 50, proposerDelay: 50 }
   const addresses = { bind: '127.0.0.1:0', api: '127.0.0.1:0', dataDir, seeds }
   const out = new PassThrough().on('data', (chunk: Buffer) => (log += chunk.toString()))
   const options = { log: openLog({ format: 'text', level: 'debug', out, err: out }) }

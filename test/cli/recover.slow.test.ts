@@ -23,9 +23,9 @@ const NAMES = ['n1', 'n2', 'n3']
 const { base, start } = setUpAgentFixture({
   api: '127.0.0.1:0',
   kv: true,
-  dataReserve: 1,
+  minFreeDisk: 1,
   expect: NAMES.length,
-  rankDelay: 100,
+  proposerDelay: 100,
 })
 const recoveryFile = join(base, 'ring.record')
 

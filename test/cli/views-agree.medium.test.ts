@@ -43,8 +43,8 @@ beforeAll(async () => {
     journal: new Journal({ name: 'n1', hostId: 'n1' }, () => NOW, 4),
     log: silentLog,
     settings: new LiveSettings(
-      { logLevel: 'info', copyRate: 32 },
-      { logLevel: undefined, copyRate: undefined },
+      { logLevel: 'info', streamThroughput: 32 },
+      { logLevel: undefined, streamThroughput: undefined },
     ),
     services: noServices,
     locks: new AgentLocks(new FakeVoters()),

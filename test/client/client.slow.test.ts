@@ -24,7 +24,7 @@ let agents: readonly Agent[] = []
 const startedAgents: Agent[] = []
 
 /** The lease is the longest, so that a paused process keeps its locks. */
-const TIMING = { probePeriod: 200, gossipPeriod: 50, rankDelay: 100, lockTtl: 60_000 }
+const TIMING = { probePeriod: 200, gossipPeriod: 50, proposerDelay: 100, lockTtl: 60_000 }
 
 async function startAgent(settings: AgentSettings): Promise<Agent> {
   const agent = await runAgent(configurationOf({ ...settings, ...TIMING, kv: true }))

@@ -10,7 +10,7 @@ import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/recor
 import { RingOutbox } from '../../src/cluster/changes/state/ring-outbox.js'
 import { applyChanges, bootstrapRing } from './fixture.js'
 
-const LARGE_LIMITS = { historyRecords: 100, historyBytes: 1_000_000 }
+const LARGE_LIMITS = { historyEpochs: 100, historyBytes: 1_000_000 }
 
 /** Builds a chain of records, each of which changes a setting. */
 function createChain(length: number): EncodedRecord[] {
@@ -77,7 +77,7 @@ test('records appended one at a time survive a restart', () => {
 })
 
 test('the history is trimmed to its record and byte limits, in memory and on disk', () => {
-  const limitedByCount = new LogFixture({ ...LARGE_LIMITS, historyRecords: 3 })
+  const limitedByCount = new LogFixture({ ...LARGE_LIMITS, historyEpochs: 3 })
   for (const encoded of createChain(9)) limitedByCount.append([encoded])
   expect(limitedByCount.epochs).toEqual([7, 8, 9])
   expect([...limitedByCount.disk.keys()].sort()).toEqual([

@@ -128,8 +128,8 @@ test('the contract detects an engine with non-atomic batches', () => {
 async function start(name: string, storage: string, overrides: object = {}): Promise<Agent> {
   const settings = { name, bind: '127.0.0.1:0', api: '127.0.0.1:0', dataDir: join(folder, name) }
   const seeds = agents.slice(0, 1).map(({ address }) => address)
-  const timing = { probePeriod: 200, gossipPeriod: 50, rankDelay: 100 }
-  const data = { kv: true, dataReserve: 1, storage }
+  const timing = { probePeriod: 200, gossipPeriod: 50, proposerDelay: 100 }
+  const data = { kv: true, minFreeDisk: 1, storage }
   const agent = await runAgent(
     configurationOf({ ...settings, ...timing, ...data, seeds, ...overrides }),
   )

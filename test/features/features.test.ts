@@ -75,7 +75,7 @@ const ALWAYS_ON = ['locks', 'services', 'channels', 'sharding', 'doctor', 'monit
 test.each([
   { settings: {}, expected: [] },
   { settings: { api: '127.0.0.1:0' }, expected: ['dashboard'] },
-  { settings: { ownData: true }, expected: ['kv'] },
+  { settings: { externalData: true }, expected: ['kv'] },
   { settings: { consul: '127.0.0.1:0', dns: '127.0.0.1:0' }, expected: ['consul', 'dns'] },
   { settings: { tokensFile: 'off', record: 'off' }, expected: ['security', 'recording'] },
 ])('the settings $settings add the features $expected', async ({ settings, expected }) => {

@@ -20,8 +20,8 @@ afterEach(async () => {
 })
 
 const { start } = setUpAgentFixture({
-  ...{ api: '127.0.0.1:0', ownData: true },
-  ...{ rankDelay: 100, dropGrace: 0, tokens: 2 },
+  ...{ api: '127.0.0.1:0', externalData: true },
+  ...{ proposerDelay: 100, cleanupDelay: 0, tokens: 2 },
 })
 
 async function deliver(address: string, message: string): Promise<string> {

@@ -11,7 +11,7 @@ import type {
   NumberSetting,
   Setting,
 } from '../../base/settings.js'
-import type { agentSettings, coreAgentSettings } from './settings.js'
+import type { agentSettings, releasedCoreSettings } from './settings.js'
 
 /**
  * The type of one setting's value. Numbers and flags may be text, because they often come from the
@@ -46,12 +46,12 @@ type SettingsTable = typeof agentSettings
 
 /** The names of settings that are not marked as rare. */
 type CommonSettingName = {
-  [Name in keyof typeof coreAgentSettings]: (typeof coreAgentSettings)[Name] extends {
+  [Name in keyof typeof releasedCoreSettings]: (typeof releasedCoreSettings)[Name] extends {
     readonly rare: true
   }
     ? never
-    : Name | DocumentedName<Name, (typeof coreAgentSettings)[Name]>
-}[keyof typeof coreAgentSettings]
+    : Name | DocumentedName<Name, (typeof releasedCoreSettings)[Name]>
+}[keyof typeof releasedCoreSettings]
 
 /** The settings that an editor offers for completion. Rare settings are accepted too. */
 export type UsualSettings = Pick<AgentSettings, CommonSettingName>

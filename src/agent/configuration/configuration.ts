@@ -8,18 +8,19 @@ import { existsSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { msg, setting } from '../../base/message.js'
+import { toDocumentedNames } from '../../base/released-keys.js'
 import { acceptedNames, flagName, indexByKey } from '../../base/settings.js'
 import { resolveSettings, resolveOverrides } from '../../base/settings.js'
 import type { SettingProblem, Setting, SettingValues } from '../../base/settings.js'
 import { warnOnce } from '../../client/warn-once.js'
-import { ringSettings, type RingSettings } from '../../cluster/ring-settings.js'
+import { releasedRingSettings } from '../../cluster/released-ring-settings.js'
+import type { ReleasedRingSettings } from '../../cluster/released-ring-settings.js'
 import { gossipSettings, createGossipSettings, type GossipSettings } from '../../gossip/settings.js'
 import { listRetiredSettingWarnings } from '../../gossip/settings.js'
-import type { AgentSettings, RuntimeKeys, RuntimeText, UsualSettings } from './agent-settings.js'
 import { readConfigurationFile, type FileContent, type ReadFile } from './configuration-file.js'
 import { describeConflicts } from './conflicts.js'
 import { assignOrigin, type Origins } from './origins.js'
-import { agentSettings, coreAgentSettings } from './settings.js'
+import { agentSettings, coreAgentSettings, RELEASED_AGENT_KEYS } from './settings.js'
 import {
   CLI_API_VARIABLE,
   findMisspelledVariables,
@@ -34,7 +35,7 @@ import {
  */
 export interface Configuration extends SettingValues<typeof coreAgentSettings> {
   readonly gossip: GossipSettings
-  readonly ring: RingSettings
+  readonly ring: ReleasedRingSettings
   /** The source of each value. */
   readonly origins: Origins
   /**
@@ -45,10 +46,10 @@ export interface Configuration extends SettingValues<typeof coreAgentSettings> {
 }
 
 /** The result of loading settings: a valid configuration (`settled`), or all problems found. */
-export type ConfigurationResult =
+export type ConfigurationResult<Loaded = Configuration> =
   | {
       readonly kind: 'settled'
-      readonly configuration: Configuration
+      readonly configuration: Loaded
       /** One sentence for each value that was accepted but may be a mistake. */
       readonly warnings: readonly string[]
       /** By setting, the value that older versions would have read, if it differs. */
@@ -183,19 +184,9 @@ function warnOfMisplacedTokens(settings: RawSettings): string[] {
 }
 
 /**
- * Builds a configuration for an embedded agent from the defaults and the given settings. Misspelled
- * literal names and values are compile errors.
- *
+ * Builds a configuration from the defaults and the settings that an application gives.
  * @throws {RangeError} listing every invalid setting
- *
- * @example
- *   configurationOf({ name: 'worker-1', dataDir: './data', seeds: ['10.0.0.2:7946'], api: 'off' })
  */
-export function configurationOf(settings: UsualSettings): Configuration
-export function configurationOf<T extends RawSettings>(settings: RuntimeKeys<T>): Configuration
-export function configurationOf<Text extends string>(
-  settings: AgentSettings<RuntimeText<Text>>,
-): Configuration
 export function configurationOf(settings: RawSettings): Configuration {
   for (const warning of listRetiredSettingWarnings(Object.keys(omitUndefined(settings))))
     warnOnce(warning, warning)
@@ -204,24 +195,6 @@ export function configurationOf(settings: RawSettings): Configuration {
     { usual: 'program', of: expandOriginAliases(assignOrigin(settings, 'program')) },
     '',
   )
-}
-
-/**
- * Returns the configuration for the first argument of `runAgent`.
- *
- * @throws {TypeError} if it is not an object
- * @throws {RangeError} listing every invalid setting
- */
-export function toConfiguration(settings: unknown): Configuration {
-  if (typeof settings !== 'object' || settings === null || Array.isArray(settings))
-    throw new TypeError(`The agent's settings must be an object, such as { name: 'worker-1' }`)
-  if (isConfiguration(settings)) return settings
-  const raw: RawSettings = { ...settings }
-  return configurationOf(raw)
-}
-
-function isConfiguration(value: object): value is Configuration {
-  return 'origins' in value
 }
 
 function buildConfiguration(
@@ -238,9 +211,19 @@ function buildConfiguration(
   const gossip = Object.freeze(
     createGossipSettings(values.profile, Object.fromEntries(gossipOverrides)),
   )
-  const ringEntries = Object.entries(values).filter(([key]) => Object.hasOwn(ringSettings, key))
-  const ring = Object.freeze(resolveSettings(ringSettings, Object.fromEntries(ringEntries)).values)
-  return Object.freeze({ ...values, gossip, ring, origins, apiElse })
+  const ringEntries = Object.entries(values).filter(([key]) =>
+    Object.hasOwn(releasedRingSettings, key),
+  )
+  const ring = Object.freeze(
+    resolveSettings(releasedRingSettings, Object.fromEntries(ringEntries)).values,
+  )
+  return Object.freeze({
+    ...toDocumentedNames(values, RELEASED_AGENT_KEYS),
+    gossip,
+    ring,
+    origins,
+    apiElse,
+  })
 }
 
 /** Lists each origin under all names of its setting, because a message may use any of them. */

@@ -13,12 +13,14 @@ const KV_ONLY_SETTINGS = [
 
 interface CheckedSettings {
   readonly gossip: GossipSettings
-  readonly ownData: boolean
+  readonly externalData: boolean
   readonly origins: Origins
 }
 
-export function describeConflicts({ gossip, ownData, origins }: CheckedSettings): string[] {
-  const ignored = ownData ? KV_ONLY_SETTINGS.filter((name) => isExplicitlySet(origins, name)) : []
+export function describeConflicts({ gossip, externalData, origins }: CheckedSettings): string[] {
+  const ignored = externalData
+    ? KV_ONLY_SETTINGS.filter((name) => isExplicitlySet(origins, name))
+    : []
   return [
     ...findSettingConflicts(gossip).map(({ description }) => description),
     ...ignored.map((name) => `${name} applies only to kv, and has no effect with externalData`),

@@ -3,21 +3,28 @@
  * the configured values.
  */
 import {
-  documentedName,
-  findKey,
+  findDocumentedName,
+  getReleasedKey,
+  toDocumentedNames,
+  toReleasedDeclarations,
+} from '../../base/released-keys.js'
+import {
   resolveSettings,
   describeValidRange,
   type SettingDeclarations,
   type SettingValues,
 } from '../../base/settings.js'
-import { coreAgentSettings } from './settings.js'
+import { coreAgentSettings, RELEASED_AGENT_KEYS } from './settings.js'
 
-export const liveSettings = {
+const declarations = {
   logLevel: coreAgentSettings.logLevel,
-  copyRate: coreAgentSettings.copyRate,
+  streamThroughput: coreAgentSettings.streamThroughput,
 } as const satisfies SettingDeclarations
 
-type LiveValues = SettingValues<typeof liveSettings>
+/** The declarations by released key, which is how the API names them. */
+export const liveSettings = toReleasedDeclarations(declarations, RELEASED_AGENT_KEYS)
+
+type LiveValues = SettingValues<typeof declarations>
 
 /**
  * For each setting, the function that applies it, or undefined if this agent lacks the affected
@@ -33,28 +40,21 @@ export class LiveSettings {
   private current: LiveValues
 
   /** Takes the values from startup, which are also the ones restored by a reset. */
-  constructor({ logLevel, copyRate }: LiveValues, appliers: SettingAppliers) {
-    this.initial = { logLevel, copyRate }
+  constructor({ logLevel, streamThroughput }: LiveValues, appliers: SettingAppliers) {
+    this.initial = { logLevel, streamThroughput }
     this.appliers = appliers
     this.current = this.initial
   }
 
   /** The settings that this agent can change, as `murmur config get` shows them. */
   list() {
-    return (['logLevel', 'copyRate'] as const)
-      .filter((name) => this.appliers[name] !== undefined)
-      .map((name) => {
-        const setting = liveSettings[name]
-        const value = this.current[name]
-        const initialValue = this.initial[name]
-        return {
-          name,
-          value,
-          default: initialValue,
-          values: describeValidRange(setting),
-          why: setting.why,
-        }
-      })
+    return this.listChangeable().map((name) => ({
+      name: getReleasedKey(name, RELEASED_AGENT_KEYS),
+      value: this.current[name],
+      default: this.initial[name],
+      values: describeValidRange(declarations[name]),
+      why: declarations[name].why,
+    }))
   }
 
   /**
@@ -62,20 +62,25 @@ export class LiveSettings {
    * @returns the reason if the value is rejected, otherwise undefined
    */
   set(name: string, newValue: string | undefined): string | undefined {
-    const keys = this.list().map((each) => each.name)
-    const key = keys.find((each) => each === findKey(liveSettings, name))
-    if (key === undefined) {
-      const names = keys.map((each) => documentedName(each, liveSettings[each]))
+    const names = this.listChangeable()
+    const changed = names.find((each) => each === findDocumentedName(name, RELEASED_AGENT_KEYS))
+    if (changed === undefined) {
       const hint = names.length > 0 ? `; only ${names.join(' and ')} can` : ''
       return `this agent cannot change ${name} while it runs${hint}`
     }
-    const requested = { ...this.current, [key]: undefined, [name]: newValue ?? this.initial[key] }
+    const value = newValue ?? this.initial[changed]
+    const requested = { ...this.current, [changed]: undefined, [name]: value }
     const { values, problems } = resolveSettings(liveSettings, requested)
     const [problem] = problems
     if (problem !== undefined) return problem.says
-    this.current = values
-    this.appliers.logLevel?.(values.logLevel)
-    this.appliers.copyRate?.(values.copyRate)
+    this.current = toDocumentedNames(values, RELEASED_AGENT_KEYS)
+    this.appliers.logLevel?.(this.current.logLevel)
+    this.appliers.streamThroughput?.(this.current.streamThroughput)
     return undefined
+  }
+
+  private listChangeable(): (keyof LiveValues)[] {
+    const names = ['logLevel', 'streamThroughput'] as const
+    return names.filter((name) => this.appliers[name] !== undefined)
   }
 }

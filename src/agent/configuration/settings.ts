@@ -6,9 +6,10 @@
 import { isIP } from 'node:net'
 import { command } from '../../base/message.js'
 import { splitAddress } from '../../base/address.js'
+import { toReleasedDeclarations } from '../../base/released-keys.js'
 import type { SettingDeclarations } from '../../base/settings.js'
 import { utf8Length } from '../../base/utf8.js'
-import { ringSettings } from '../../cluster/ring-settings.js'
+import { releasedRingSettings } from '../../cluster/released-ring-settings.js'
 import { DEFAULT_CLUSTER_NAME, DEFAULT_LOCATION } from '../../gossip/identity.js'
 import { gossipSettings } from '../../gossip/settings.js'
 import { formatServiceMapping } from './service-mapping.js'
@@ -355,16 +356,14 @@ export const coreAgentSettings = {
       'Storage engine for --kv: a module whose default export opens it, or unix:PATH for ' +
       'another process. LevelDB by default. Agents may use different engines.',
   },
-  ownData: {
-    name: 'externalData',
+  externalData: {
     kind: 'flag',
     default: false,
     why:
       "Declares that an external data plane stores this node's data. Range transfers wait until " +
       'it confirms them through the API.',
   },
-  copyRate: {
-    name: 'streamThroughput',
+  streamThroughput: {
     kind: 'number',
     unit: 'MiB/s',
     default: 32,
@@ -374,8 +373,7 @@ export const coreAgentSettings = {
       'Rate limit for streaming rows to and from this node when ranges move; 0 for none. If ' +
       'clients need the CPU, the agent throttles further, down to 1/16 of it.',
   },
-  copyLinkRate: {
-    name: 'streamPeerThroughput',
+  streamPeerThroughput: {
     kind: 'number',
     unit: 'MiB/s',
     default: 0,
@@ -393,8 +391,7 @@ export const coreAgentSettings = {
     rare: true,
     why: 'Rate limit for streaming to this node from other datacenters; 0 for no separate limit.',
   },
-  copyParallel: {
-    name: 'streamConcurrency',
+  streamConcurrency: {
     kind: 'number',
     unit: 'ranges',
     default: 4,
@@ -405,8 +402,7 @@ export const coreAgentSettings = {
       'Number of ranges streamed at once. Each uses up to about 4 MiB of memory. With ' +
       'streamInterDcThroughput, as many again are streamed from other datacenters.',
   },
-  dataReserve: {
-    name: 'minFreeDisk',
+  minFreeDisk: {
     kind: 'number',
     unit: 'MiB',
     default: 256,
@@ -495,11 +491,22 @@ export const coreAgentSettings = {
   },
 } as const satisfies SettingDeclarations
 
-/** All settings, including the protocol parameters, which `--help` omits. */
+/** The released key of each setting that was renamed, by its documented name. Frozen. */
+export const RELEASED_AGENT_KEYS = {
+  externalData: 'ownData',
+  streamThroughput: 'copyRate',
+  streamPeerThroughput: 'copyLinkRate',
+  streamConcurrency: 'copyParallel',
+  minFreeDisk: 'dataReserve',
+} as const satisfies Partial<Record<keyof typeof coreAgentSettings, string>>
+
+export const releasedCoreSettings = toReleasedDeclarations(coreAgentSettings, RELEASED_AGENT_KEYS)
+
+/** All settings by released key, including the protocol parameters, which `--help` omits. */
 export const agentSettings = {
-  ...coreAgentSettings,
+  ...releasedCoreSettings,
   ...asProtocolParameters(gossipSettings),
-  ...asProtocolParameters(ringSettings),
+  ...asProtocolParameters(releasedRingSettings),
 }
 
 /** Where the API listens. */

@@ -20,8 +20,8 @@ export function checkStorageSettings(
   hostId: HostId,
   hasCustomEngine: boolean,
 ): void {
-  const { kv, ownData, dataDir, ephemeral } = configuration
-  if (ephemeral && (kv || ownData))
+  const { kv, externalData, dataDir, ephemeral } = configuration
+  if (ephemeral && (kv || externalData))
     throw new OperatorError(
       'ephemeral.rows',
       msg`${setting('ephemeral')} cannot be combined with ${setting('kv')} or
@@ -39,7 +39,7 @@ export function checkStorageSettings(
     getPreviousMembership(restoredRing.record?.record, hostId, lookUpInStoredTable(restored)),
   )
   checkRowsDirectory(dataDir, { kv, hadRows: manifest?.keepsRows === true, rebuildSteps })
-  if (kv && ownData)
+  if (kv && externalData)
     throw new OperatorError(
       'data.twice',
       msg`${setting('kv')} and ${setting('externalData')} cannot be combined: data is stored either

@@ -125,8 +125,8 @@ export async function resolveBootstrapOptions(requested: Configuration): Promise
  * Whether the settings leave the built-in store open. A new node then follows its join token. A node
  * with a ring continues as before, because a store that is turned on later would lack its rows.
  */
-function mayInheritStore({ origins, kv, ownData, ephemeral }: Configuration): boolean {
-  return !kv && !isExplicitlySet(origins, 'kv') && !ownData && !ephemeral
+function mayInheritStore({ origins, kv, externalData, ephemeral }: Configuration): boolean {
+  return !kv && !isExplicitlySet(origins, 'kv') && !externalData && !ephemeral
 }
 
 /**

@@ -5,7 +5,7 @@ import { createKvRoutes } from './agent/routes.js'
 
 export const feature: Feature<KvState> = {
   async open(host) {
-    if (host.configuration.ownData) {
+    if (host.configuration.externalData) {
       const { openExternalDataPlane } = await import('./agent/external-data-plane.js')
       return openExternalDataPlane(host)
     }

@@ -177,8 +177,8 @@ beforeEach(async () => {
     journal,
     log: silentLog,
     settings: new LiveSettings(
-      { logLevel: 'info', copyRate: 32 },
-      { logLevel: undefined, copyRate: undefined },
+      { logLevel: 'info', streamThroughput: 32 },
+      { logLevel: undefined, streamThroughput: undefined },
     ),
     locks: new AgentLocks(voters),
     streams: 2,

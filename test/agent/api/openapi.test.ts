@@ -43,7 +43,7 @@ let ajv: Ajv2020
 beforeAll(async () => {
   folder = await mkdtemp(join(tmpdir(), 'murmur-description-'))
   const addresses = { bind: '127.0.0.1:0', api: '127.0.0.1:0', dataDir: join(folder, 'n1') }
-  const timing = { probePeriod: 200, gossipPeriod: 50, rankDelay: 100 }
+  const timing = { probePeriod: 200, gossipPeriod: 50, proposerDelay: 100 }
   agent = await runAgent(
     configurationOf({ name: 'n1', ...addresses, ...timing, expect: 1, kv: true }),
   )

@@ -81,7 +81,7 @@ test('a new node exposes its API to other hosts only with apiOpen', async () => 
 
 test.each([
   { ephemeral: true, kv: true },
-  { kv: true, ownData: true },
+  { kv: true, externalData: true },
   { storage: 'engine.mjs' },
   { encryption: 'require' },
   { consul: ALL_INTERFACES },

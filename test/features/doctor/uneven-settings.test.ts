@@ -11,7 +11,7 @@ import { documentedName, findKey, flagName, type Setting } from '../../../src/ba
 import { encodeUtf8 } from '../../../src/base/utf8.js'
 import { runCli } from '../../../src/cli/run.js'
 import { clusterSettings } from '../../../src/cluster/cluster-settings.js'
-import { ringSettings } from '../../../src/cluster/ring-settings.js'
+import { releasedRingSettings } from '../../../src/cluster/released-ring-settings.js'
 import { checkUnevenSettings } from '../../../src/features/doctor/agent/uneven-settings.js'
 import { retiredSettings } from '../../../src/gossip/protocol-settings.js'
 import { gossipSettings } from '../../../src/gossip/settings.js'
@@ -46,7 +46,7 @@ function chooseOtherValue(setting: Setting): unknown {
 }
 
 test('the profile and all protocol settings are gossiped', () => {
-  const keys = ['profile', ...Object.keys(gossipSettings), ...Object.keys(ringSettings)]
+  const keys = ['profile', ...Object.keys(gossipSettings), ...Object.keys(releasedRingSettings)]
   expect(Object.keys(uniformSettings).sort()).toEqual(keys.sort())
 })
 

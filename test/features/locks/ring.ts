@@ -41,7 +41,7 @@ export async function startAgent(
   const defaults = { name, bind: '127.0.0.1:0', api: '127.0.0.1:0', dataDir: join(base, name) }
   const seeds = agents.slice(0, 1).map(({ address }) => address)
   // The longest lease, so that a paused process keeps its locks.
-  const timing = { probePeriod: 200, gossipPeriod: 50, rankDelay: 100, lockTtl: 60_000 }
+  const timing = { probePeriod: 200, gossipPeriod: 50, proposerDelay: 100, lockTtl: 60_000 }
   const agent = await runAgent(
     configurationOf({ ...defaults, ...timing, seeds, ...settings }),
     options,

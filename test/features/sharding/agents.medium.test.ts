@@ -47,7 +47,7 @@ async function startAgent(name: string, settings: AgentSettings = {}): Promise<A
     expect: 3,
   }
   // The longest lease, so that a paused process keeps its shards.
-  const timing = { probePeriod: 100, gossipPeriod: 50, rankDelay: 100, lockTtl: 60_000 }
+  const timing = { probePeriod: 100, gossipPeriod: 50, proposerDelay: 100, lockTtl: 60_000 }
   const agent = await runAgent(configurationOf({ ...defaults, ...timing, ...settings }))
   agents.push(agent)
   return agent

@@ -298,7 +298,7 @@ export const ringBugs: readonly PlantedBug[] = [
   {
     bug: 'a failed ballot is retried without backoff',
     file: 'cluster/changes/proposals/proposals.ts',
-    right: `const wait = this.settings.rankDelay * this.failures`,
+    right: `const wait = this.settings.proposerDelay * this.failures`,
     wrong: `const wait = 0 * this.failures`,
   },
   {

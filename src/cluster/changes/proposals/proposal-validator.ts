@@ -105,7 +105,7 @@ export class ProposalValidator {
         )
       )
     const isAlive = (hostId: HostId): boolean =>
-      hostId === self || peers.wasPresentWithin(hostId, settings.silentFor, now)
+      hostId === self || peers.wasPresentWithin(hostId, settings.minDowntime, now)
     const targets = change.kind === 'replaceVoters' ? change.hostIds : getRemovedHosts(change)
     const alive = targets.find(isAlive)
     if (alive !== undefined)
@@ -113,7 +113,7 @@ export class ProposalValidator {
     // Skipped on a proposer without a quorum, which has a better reason to report and proposes
     // nothing anyway.
     const unconfirmed = targets.find(
-      (hostId) => (peers.downtime.absentFor(hostId, now) ?? 0) < settings.silentFor,
+      (hostId) => (peers.downtime.absentFor(hostId, now) ?? 0) < settings.minDowntime,
     )
     if (unconfirmed !== undefined && (self === undefined || peers.downtime.isObserving))
       return `${getNodeName(record, unconfirmed)} has not been seen down for long enough yet`

@@ -137,7 +137,7 @@ export class Proposals {
 
   /** Grows with each unfinished ballot, or slow voters would never reply to one in time. */
   private get ballotTimeout(): Millis {
-    return this.settings.ballotPatience * getBackoffFactor(this.unfinishedBallots)
+    return this.settings.ballotTimeout * getBackoffFactor(this.unfinishedBallots)
   }
 
   get hasLostQuorum(): boolean {
@@ -239,12 +239,12 @@ export class Proposals {
     turn: Millis,
     now: Millis,
   ): void {
-    const { quietRounds, quietWindows } = this.settings
+    const { stableRounds, stragglerWindows } = this.settings
     const window =
-      this.gossipPeriod * quietRounds * estimateGossipRounds(getRingVoters(current.record).length)
+      this.gossipPeriod * stableRounds * estimateGossipRounds(getRingVoters(current.record).length)
     // Neither a stuck voter nor a steady stream of requests may block the ring. At the deadline, an
     // agreeing majority proceeds.
-    const deadline = this.neededSince + window * quietWindows
+    const deadline = this.neededSince + window * stragglerWindows
     const allAgree = laggards.length === 0
     const ready = allAgree
       ? Math.max(Math.min(this.stableSince + window, deadline), this.neededSince)
@@ -275,7 +275,9 @@ export class Proposals {
 
   /** Returns how long this voter waits for the voters ranked before it. */
   private computeTurnDelay(current: EncodedRecord, present: readonly HostId[]): Millis {
-    return countVotersAhead(current, present, this.self, this.deps.peers) * this.settings.rankDelay
+    return (
+      countVotersAhead(current, present, this.self, this.deps.peers) * this.settings.proposerDelay
+    )
   }
 
   /** Returns the requests that gossip has had time to spread. */
@@ -355,7 +357,7 @@ export class Proposals {
     if (cause === 'objection') this.selector.handleObjection(reason, now)
     if (cause === 'timeout' || cause === 'preemption') this.unfinishedBallots++
     this.failures = Math.min(this.failures + 1, MAX_BACKOFF_STEPS)
-    const wait = this.settings.rankDelay * this.failures
+    const wait = this.settings.proposerDelay * this.failures
     this.notBefore = now + this.deps.random.between(wait / 2, wait * 2)
     this.deps.outbox.emit({ kind: 'ring.lost', epoch: epoch + 1, reason })
   }

@@ -22,7 +22,7 @@ export const DETECTION_SPREAD_MS: Millis = 30_000
 interface VoterView {
   readonly peers: Peers
   readonly pending: readonly ChangeRequest[]
-  readonly settings: Pick<RingSettings, 'silentFor' | 'joinerPatience'>
+  readonly settings: Pick<RingSettings, 'minDowntime' | 'joiningNodeTimeout'>
 }
 
 /** The absent members that pending requests will remove or replace. */
@@ -61,9 +61,9 @@ export function findObjectionToCancel(
   const isByVoters = request.id === createVoterRollback(move.id).id
   if (!isByVoters && !isBySuccessor(request, record)) return undefined
 
-  const { silentFor, joinerPatience } = settings
-  const timeout = Math.max(joinerPatience - DETECTION_SPREAD_MS, joinerPatience / 2)
-  const required = isByVoters ? timeout : silentFor
+  const { minDowntime, joiningNodeTimeout } = settings
+  const timeout = Math.max(joiningNodeTimeout - DETECTION_SPREAD_MS, joiningNodeTimeout / 2)
+  const required = isByVoters ? timeout : minDowntime
   const joiner = getJoiningHosts(move).find((hostId) => {
     const absentFor = peers.downtime.absentFor(hostId, now)
     return absentFor === undefined || absentFor < required

@@ -91,7 +91,7 @@ type RuleName =
   | 'autoRebalance'
   | 'roll back movements'
 
-interface RuleSettings extends Pick<RingSettings, 'silentFor' | 'joinerPatience'> {
+interface RuleSettings extends Pick<RingSettings, 'minDowntime' | 'joiningNodeTimeout'> {
   /** The longest time for which a node's locks stay held after it dies. */
   readonly lockTtl: Millis
   /** Name, host ID or address of the dead member that this node replaces, or ''. */
@@ -141,7 +141,7 @@ export class AutomaticRules {
     this.self = self
     this.deps = deps
     this.settings = settings
-    this.ephemeralRemovalDelay = Math.max(settings.silentFor, settings.lockTtl + WORK_STOP_MS)
+    this.ephemeralRemovalDelay = Math.max(settings.minDowntime, settings.lockTtl + WORK_STOP_MS)
     this.joinRule = new JoinRule(self, deps, settings)
     this.countdowns = new RemovalCountdowns(self, deps)
   }
@@ -277,12 +277,12 @@ export class AutomaticRules {
 
   // ---- Rules on voters ----
 
-  /** Replaces committee members that have been absent for `silentFor`. */
+  /** Replaces committee members that have been absent for `minDowntime`. */
   private planCommitteeRepair(context: RuleContext): readonly ChangeRequest[] {
     const { record, now } = context
     const { downtime } = this.deps.peers
     const down = record.committee.filter((hostId) =>
-      this.pollDowntime(downtime.absentFor(hostId, now), this.settings.silentFor, now),
+      this.pollDowntime(downtime.absentFor(hostId, now), this.settings.minDowntime, now),
     )
     // A small cluster has a committee only to balance its datacenters, which must stay balanced. In
     // a large one, voters without a successor come last, because their replacement may have to
@@ -572,11 +572,11 @@ export class AutomaticRules {
     )
   }
 
-  /** Polls whether a joining node of the movement has been absent for `joinerPatience`. */
+  /** Polls whether a joining node of the movement has been absent for `joiningNodeTimeout`. */
   private pollJoinerTimeout(move: Move, now: Millis): boolean {
     const { downtime } = this.deps.peers
     return getJoiningHosts(move).some((hostId) =>
-      this.pollDowntime(downtime.absentFor(hostId, now), this.settings.joinerPatience, now),
+      this.pollDowntime(downtime.absentFor(hostId, now), this.settings.joiningNodeTimeout, now),
     )
   }
 

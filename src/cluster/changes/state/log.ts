@@ -23,7 +23,7 @@ const MAX_COUNTED_RECORD_BYTES = 200_000
 
 /** Limits on the history that is retained for lagging nodes and watching clients. */
 interface HistoryLimits {
-  readonly historyRecords: number
+  readonly historyEpochs: number
   readonly historyBytes: number
 }
 
@@ -187,7 +187,7 @@ export class RecordLog {
     const { oldest } = this
     if (oldest === undefined || oldest.record.epoch === 1) return false
     return (
-      this.records.length < this.limits.historyRecords &&
+      this.records.length < this.limits.historyEpochs &&
       this.getRemainingBytes() >= getCountedBytes(oldest)
     )
   }
@@ -248,7 +248,7 @@ export class RecordLog {
   }
 
   private exceedsLimits(): boolean {
-    return this.records.length > this.limits.historyRecords || this.getRemainingBytes() < 0
+    return this.records.length > this.limits.historyEpochs || this.getRemainingBytes() < 0
   }
 
   private getRemainingBytes(): number {

@@ -4,7 +4,7 @@
  * - the latest record assigns them to other nodes and has no movement in progress;
  * - all new owners have applied that record;
  * - a majority of the voters is up, since a partitioned node may have missed a newer record;
- * - the grace period `dropGrace` has passed since then.
+ * - the grace period `cleanupDelay` has passed since then.
  */
 import { NEVER, type Millis } from '../../../base/machine.js'
 import type { HostId } from '../../../gossip/identity.js'

@@ -171,24 +171,25 @@ class EmbeddedDataPlane implements DataPlaneHooks {
   private watchFreeSpace(): void {
     const { configuration, findings, storageScope } = this.deps.host
     const directory = getRowsDirectory(configuration.dataDir)
-    const check = createLowDiskCheck(directory, configuration.dataReserve * MIB, findings)
+    const check = createLowDiskCheck(directory, configuration.minFreeDisk * MIB, findings)
     storageScope.every(LOW_DISK_CHECK_INTERVAL_MS, check)
   }
 
   private createServices(): RowServices {
     const { host, clusterView, health, onDisk } = this.deps
-    const { copyRate, copyLinkRate, streamInterDcThroughput, copyParallel } = host.configuration
-    const { dataDir, dataReserve } = host.configuration
+    const { streamThroughput, streamPeerThroughput, streamInterDcThroughput, streamConcurrency } =
+      host.configuration
+    const { dataDir, minFreeDisk } = host.configuration
     return new RowServices({
       ...onDisk,
       cluster: clusterView,
       rpc: this.rpc,
       log: (level, text) => host.log.say(level, text),
       settings: {
-        rate: copyRate * MIB,
-        linkRate: copyLinkRate * MIB,
+        rate: streamThroughput * MIB,
+        linkRate: streamPeerThroughput * MIB,
         interDcRate: streamInterDcThroughput * MIB,
-        parallel: copyParallel,
+        parallel: streamConcurrency,
       },
       // Yield for one event-loop tick, so that writes from many clients and nodes share a batch.
       store: new VersionedStore(onDisk.rawStorage, () => machineClock.sleep(0)),
@@ -197,7 +198,7 @@ class EmbeddedDataPlane implements DataPlaneHooks {
       sessionId: wallTime(),
       getStoredBytes: () => this.loadReporter?.publishedBytes ?? 0,
       getWriteError: () => health.writeError,
-      checkStreamingSpace: createStreamingSpaceCheck(getRowsDirectory(dataDir), dataReserve * MIB),
+      checkStreamingSpace: createStreamingSpaceCheck(getRowsDirectory(dataDir), minFreeDisk * MIB),
       onStallCheck: health.onStallCheck,
       sendCommand: (command) => {
         if (this.isConnected) host.sources.command(command)
@@ -215,12 +216,12 @@ class EmbeddedDataPlane implements DataPlaneHooks {
 
   private startLoadReports(): LoadReporter {
     const { host, clusterView, onDisk } = this.deps
-    const { dataDir, dataReserve } = host.configuration
+    const { dataDir, minFreeDisk } = host.configuration
     const sources = {
       measureSize: (span?: Span) => onDisk.rawStorage.size(span),
       measureStreamingSpace: () =>
         getFreeBytes(getRowsDirectory(dataDir)).then(
-          (free) => Math.max(0, free - getStreamingReserve(dataReserve * MIB)),
+          (free) => Math.max(0, free - getStreamingReserve(minFreeDisk * MIB)),
           () => undefined,
         ),
       listKeyspaces: () => clusterView.record?.keyspaces ?? [],
@@ -286,12 +287,12 @@ async function openPersistentState(
   { onLogCorrupt: onLoss, onEngineRestored }: LostRowsTracker,
   time: () => number,
 ) {
-  const { dataDir, dataReserve, storage: name } = configuration
+  const { dataDir, minFreeDisk, storage: name } = configuration
   const membership = getPreviousMembership(node.record?.record, node.self, (hostId) =>
     node.addressOf(hostId),
   )
   const rebuildSteps = adviseFreshStart(configuration, membership)
-  const reserve = dataReserve * MIB
+  const reserve = minFreeDisk * MIB
   const opened: { close(): Promise<void> }[] = []
   try {
     const { storage: open } = options

@@ -146,9 +146,9 @@ async function fetchProgress(queried: LocalAgent, name: string): Promise<string 
 async function describeStreamingLimit({ api }: LocalAgent): Promise<string | undefined> {
   const response = await callAgent(parseApiUrl(api), 'GET /v1/settings', {}).catch(() => undefined)
   const rate = Number(response?.settings.find(({ name }) => name === 'copyRate')?.value ?? 0)
-  const { name, default: usual, unit } = coreAgentSettings.copyRate
+  const { default: usual, unit } = coreAgentSettings.streamThroughput
   return rate > 0 && rate < usual
-    ? `Streaming is slowed to ${rate} ${unit} by the setting ${name} (default ${usual}).`
+    ? `Streaming is slowed to ${rate} ${unit} by the setting streamThroughput (default ${usual}).`
     : undefined
 }
 

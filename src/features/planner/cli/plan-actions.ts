@@ -43,7 +43,7 @@ import type { PlanChangeOptions, PlanOptions } from './plan-options.js'
 import { loadTopology, type TopologySource } from './topology-source.js'
 
 /** The agents' default limit for streaming, in bytes per second. */
-const DEFAULT_RATE = coreAgentSettings.copyRate.default * 1024 * 1024
+const DEFAULT_RATE = coreAgentSettings.streamThroughput.default * 1024 * 1024
 
 export async function planReplicas(options: PlanOptions, context: CommandContext): Promise<void> {
   const { topology, assumptions } = toInput(await loadTopology(options, context), options)

@@ -43,8 +43,8 @@ async function stopAll(): Promise<void> {
 async function startAgent(name: string, kv = true): Promise<Agent> {
   const settings = { name, bind: '127.0.0.1:0', api: '127.0.0.1:0', dataDir: join(base, name) }
   const seeds = agents.slice(0, 1).map(({ address }) => address)
-  const timing = { probePeriod: 200, gossipPeriod: 50, rankDelay: 100, dropGrace: 300 }
-  const data = { kv, dataReserve: 1, expect: 3 }
+  const timing = { probePeriod: 200, gossipPeriod: 50, proposerDelay: 100, cleanupDelay: 300 }
+  const data = { kv, minFreeDisk: 1, expect: 3 }
   const log = { ...silentLog, say: (_: unknown, text: string) => void logLines.push(text) }
   const agent = await runAgent(configurationOf({ ...settings, ...timing, ...data, seeds }), { log })
   agents.push(agent)
@@ -183,7 +183,7 @@ test('a node without storage cannot replace a node that stores rows', async () =
 
 test('startup fails if both kv and an external data plane are enabled', async () => {
   const settings = { name: 'n1', bind: '127.0.0.1:0', api: 'off', dataDir: join(base, 'n1') }
-  const starting = runAgent(configurationOf({ ...settings, kv: true, ownData: true }))
+  const starting = runAgent(configurationOf({ ...settings, kv: true, externalData: true }))
   await expect(starting).rejects.toMatchObject({ code: 'data.twice' })
 })
 

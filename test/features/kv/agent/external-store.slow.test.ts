@@ -16,9 +16,9 @@ import { setUpAgentFixture } from '../../../agent/agent-fixture.js'
 
 const { base, agents, start } = setUpAgentFixture({
   api: '127.0.0.1:0',
-  ownData: true,
-  rankDelay: 100,
-  dropGrace: 0,
+  externalData: true,
+  proposerDelay: 100,
+  cleanupDelay: 0,
 })
 const subscriptions: AbortController[] = []
 

@@ -33,8 +33,8 @@ afterEach(async () => {
 async function startAgent(name: string): Promise<Agent> {
   const settings = { name, bind: '127.0.0.1:0', api: '127.0.0.1:0', dataDir: join(base, name) }
   const seeds = [...agents.values()].slice(0, 1).map(({ address }) => address)
-  const timing = { probePeriod: 200, gossipPeriod: 50, rankDelay: 100, dropGrace: 300 }
-  const data = { kv: true, dataReserve: 1, expect: 3 }
+  const timing = { probePeriod: 200, gossipPeriod: 50, proposerDelay: 100, cleanupDelay: 300 }
+  const data = { kv: true, minFreeDisk: 1, expect: 3 }
   const agent = await runAgent(configurationOf({ ...settings, ...timing, ...data, seeds }))
   agents.set(name, agent)
   await agent.ready

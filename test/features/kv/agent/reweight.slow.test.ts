@@ -9,8 +9,8 @@ import { until } from '../../../harness/until.js'
 import { setUpAgentFixture } from '../../../agent/agent-fixture.js'
 
 const { agents, start } = setUpAgentFixture({
-  ...{ api: '127.0.0.1:0', kv: true, dataReserve: 1, expect: 4 },
-  ...{ rankDelay: 100, dropGrace: 300 },
+  ...{ api: '127.0.0.1:0', kv: true, minFreeDisk: 1, expect: 4 },
+  ...{ proposerDelay: 100, cleanupDelay: 300 },
 })
 
 async function startNode(name: string): Promise<void> {

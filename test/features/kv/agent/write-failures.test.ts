@@ -227,7 +227,13 @@ test('a full disk is reported by the CLI, the doctor, the log and the metrics', 
   const log: string[] = []
   const settings = { bind: '127.0.0.1:0', api: '127.0.0.1:0', dataDir: directory, name: 'n1' }
   const agent = await runAgent(
-    configurationOf({ ...settings, expect: 1, kv: true, dataReserve: 1_048_576, rankDelay: 50 }),
+    configurationOf({
+      ...settings,
+      expect: 1,
+      kv: true,
+      minFreeDisk: 1_048_576,
+      proposerDelay: 50,
+    }),
     {
       log: {
         writes: () => true,

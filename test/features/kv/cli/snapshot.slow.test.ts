@@ -85,8 +85,8 @@ async function bootstrapCluster(cluster: string, count: number): Promise<void> {
       dataDir: join(folder, `${cluster}${i}`),
     }
     const seeds = agents.slice(0, 1).map(({ address }) => address)
-    const timing = { probePeriod: 200, gossipPeriod: 50, rankDelay: 100 }
-    const settings = { name: `${cluster}${i}`, cluster, kv: true, dataReserve: 1, expect: count }
+    const timing = { probePeriod: 200, gossipPeriod: 50, proposerDelay: 100 }
+    const settings = { name: `${cluster}${i}`, cluster, kv: true, minFreeDisk: 1, expect: count }
     agents.push(await runAgent(configurationOf({ ...settings, ...addresses, ...timing, seeds })))
   }
   const isSettled = (agent: Agent): boolean => {
@@ -284,7 +284,7 @@ describe('saving a snapshot', () => {
   test('a snapshot records that it lacks corrupt rows, and stays readable by released CLIs', async () => {
     const engine = new MemoryStorage()
     const addresses = { bind: '127.0.0.1:0', api: '127.0.0.1:0', dataDir: join(folder, 'alone') }
-    const settings = configurationOf({ ...addresses, kv: true, dataReserve: 1, expect: 1 })
+    const settings = configurationOf({ ...addresses, kv: true, minFreeDisk: 1, expect: 1 })
     const agent = await runAgent(settings, { storage: () => engine })
     agents.push(agent)
     await until(() => agent.node.status(agent.now()).epoch !== null, 'a ring')

@@ -15,7 +15,11 @@ const PASSWORD = 'hunter2'
 const ADDRESS = `http://store:${PASSWORD}@127.0.0.1:9001/peer?s=${PASSWORD}`
 const SHOWN_ADDRESS = 'http://127.0.0.1:9001/peer'
 
-const { base, start } = setUpAgentFixture({ api: '127.0.0.1:0', ownData: true, rankDelay: 100 })
+const { base, start } = setUpAgentFixture({
+  api: '127.0.0.1:0',
+  externalData: true,
+  proposerDelay: 100,
+})
 
 test.each([
   [ADDRESS, SHOWN_ADDRESS],

@@ -97,7 +97,7 @@ test('a new node without expect also reports an old key, and joins with the new 
 
 test('a ring member that restarts with an old key and no seeds reports key.unknown', async () => {
   // Nodes that store rows connect to each other for repair.
-  const kvSettings = { kv: true, dataReserve: 1, api: '127.0.0.1:0' }
+  const kvSettings = { kv: true, minFreeDisk: 1, api: '127.0.0.1:0' }
   for (const name of ['a', 'b', 'c']) {
     const seeds = agents[0]?.address ?? []
     await start(name, { keyring: writeKeyring(name, KEY_1), seeds, expect: 3, ...kvSettings })
