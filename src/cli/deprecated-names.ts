@@ -23,7 +23,7 @@ export function deprecatedOption(current: Option, formerFlag: string): Option {
 }
 
 /**
- * Adds a renamed option together with its former flag. The action finds the value under the former
+ * Adds a renamed option together with its former flag. The action finds the value under the current
  * name, whichever flag was given. Giving both with different values is a usage error.
  */
 export function addRenamedOption(command: Command, current: Option): Command {
@@ -31,12 +31,12 @@ export function addRenamedOption(command: Command, current: Option): Command {
   const formerFlag = FORMER_FLAGS[flag]
   if (formerFlag === undefined) throw new TypeError(`${flag} has no former name`)
   const alias = deprecatedOption(current, formerFlag)
-  const attribute = alias.attributeName()
-  current.attributeName = () => attribute
   const values = new Map<Option, unknown>()
   for (const option of [current, alias]) {
     command.addOption(option).on(`option:${option.name()}`, () => {
-      values.set(option, command.getOptionValue(attribute))
+      const value: unknown = command.getOptionValue(option.attributeName())
+      command.setOptionValueWithSource(current.attributeName(), value, 'cli')
+      values.set(option, value)
       if (new Set(values.values()).size > 1)
         throw usageError(
           `${formerFlag} is a deprecated alias of ${flag}, which has a different value. Remove one.`,

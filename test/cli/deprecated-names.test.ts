@@ -179,10 +179,10 @@ function findCommand(path: string): Command {
 }
 
 describe.each([
-  ['rebalance', '--max-imbalance', '--bar', { bar: 1.2 }, '1.2', '1.3'],
-  ['kv get', '--consistency', '--level', { level: 'ALL' }, 'ALL', 'ONE'],
-  ['kv put', '--fencing-token', '--fence', { fence: 'a:1' }, 'a:1', 'a:2'],
-  ['snapshot restore', '--consistency', '--level', { level: 'ALL' }, 'ALL', 'ONE'],
+  ['rebalance', '--max-imbalance', '--bar', { maxImbalance: 1.2 }, '1.2', '1.3'],
+  ['kv get', '--consistency', '--level', { consistency: 'ALL' }, 'ALL', 'ONE'],
+  ['kv put', '--fencing-token', '--fence', { fencingToken: 'a:1' }, 'a:1', 'a:2'],
+  ['snapshot restore', '--consistency', '--level', { consistency: 'ALL' }, 'ALL', 'ONE'],
 ])('%s %s', (path, flag, former, expected, value, otherValue) => {
   test(`has the same effect as ${former}`, () => {
     for (const args of [

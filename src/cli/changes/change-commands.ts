@@ -167,13 +167,12 @@ function addDatacenterCommands(program: Command, context: CommandContext): void 
 }
 
 function addMovementCommands(program: Command, context: CommandContext): void {
-  // `bar` is the former name of --max-imbalance. Both Commander and the API use it for the value.
   const rebalance = addChangeCommand(
     program,
     'rebalance',
     'balance the ring by moving tokens',
-  ).action(({ bar = 1.05, ...options }: ChangeOptions & { bar?: number }) =>
-    changeRing({ kind: 'rebalance', bar }, options, context),
+  ).action(({ maxImbalance = 1.05, ...options }: ChangeOptions & { maxImbalance?: number }) =>
+    changeRing({ kind: 'rebalance', bar: maxImbalance }, options, context),
   )
   addRenamedOption(
     rebalance,

@@ -469,7 +469,7 @@ test('alternating text and binary rows are sent as one request per encoding', as
     }),
     async (api) => {
       const file = { name: 'mixed', size: 4, notices: [], rows: Readable.from([rows]) }
-      await new BulkLoader('shop', { api, level: 'ONE' }, new FakeContext()).processFile(
+      await new BulkLoader('shop', { api, consistency: 'ONE' }, new FakeContext()).processFile(
         file,
         'put',
       )

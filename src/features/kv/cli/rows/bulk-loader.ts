@@ -254,7 +254,7 @@ export class BulkLoader {
    */
   private async putLarge({ key, value }: FileRow): Promise<RowResult> {
     const { keyspace, options, url } = this
-    const input = { keyspace, key, level: options.level, body: value }
+    const input = { keyspace, key, level: options.consistency, body: value }
     const callOptions = { timeoutMs: BATCH_TIMEOUT_MS }
     return callAgent(url, 'PUT /v1/kv/:keyspace/:key', input, callOptions).catch(
       (error: unknown) => {
@@ -271,7 +271,7 @@ export class BulkLoader {
     const { keyspace, options, url } = this
     const input = {
       keyspace,
-      level: options.level,
+      level: options.consistency,
       timeout: ROW_TIMEOUT_MS,
       stamp: timestamp,
       body,

@@ -69,7 +69,7 @@ export async function verifyFile(
   const found = rows - mismatchCount - failed.length
   const lines = createLineReport(opened.lines, rows)
   const report = [
-    `${found} of ${rows} rows match, read at ${options.level}.`,
+    `${found} of ${rows} rows match, read at ${options.consistency}.`,
     ...formatLineReport(lines, rows),
     ...formatKeyList('missing', missing),
     ...formatKeyList('different', different),

@@ -2,12 +2,11 @@
 import type { QueryOptions } from '../../../../cli/query-options.js'
 
 export interface KvOptions extends QueryOptions {
-  /** The value of --consistency. */
-  readonly level: string
+  readonly consistency: string
   /** A timestamp from an earlier response. The write is ordered after it. */
   readonly seen?: string
-  /** The value of --fencing-token, as LOCK:TOKEN. */
-  readonly fence?: string
+  /** LOCK:TOKEN. */
+  readonly fencingToken?: string
 }
 
 /** The format of an import file. Omitted options are guessed from the file. */

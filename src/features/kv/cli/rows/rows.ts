@@ -70,9 +70,10 @@ export async function printReplicas(
   print(response, formatReplicas(response).join('\n'), options, context)
 }
 
-function buildRowOptions({ level, seen, fence }: KvOptions, { err }: CommandContext) {
-  if (fence === '') err.write('--fencing-token is empty, so the request is sent without one.\n')
-  return { level, ...(seen && { seen }), ...(fence && { fence }) }
+function buildRowOptions({ consistency, seen, fencingToken }: KvOptions, { err }: CommandContext) {
+  if (fencingToken === '')
+    err.write('--fencing-token is empty, so the request is sent without one.\n')
+  return { level: consistency, ...(seen && { seen }), ...(fencingToken && { fence: fencingToken }) }
 }
 
 function print(

@@ -7,8 +7,7 @@ export interface SaveOptions extends QueryOptions {
 }
 
 export interface RestoreOptions extends QueryOptions {
-  /** The value of --consistency. */
-  readonly level: string
+  readonly consistency: string
   /** Restore only this keyspace. */
   readonly keyspace?: string
 }

@@ -45,7 +45,7 @@ export async function restoreSnapshot(
   await checkPreconditions(url, {
     changes: changes.map(({ change }) => change),
     keyspaces: first.done === true ? [] : names.filter((name) => (keyspace ?? name) === name),
-    level: options.level,
+    level: options.consistency,
   })
   for (const remaining = [...changes]; remaining.length > 0;)
     await applyNextChanges(url, remaining, context)
