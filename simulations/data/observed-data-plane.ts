@@ -22,11 +22,11 @@ export class ObservedDataPlane extends DataPlane<ReplyCallback> {
   /** Called when a replica rejects a request because it has a newer ring record. */
   onStale: () => void = () => undefined
 
-  override timestampWrite(
+  override encodeWrite(
     request: ObservedPut,
-    ...rest: Tail<Parameters<DataPlane<ReplyCallback>['timestampWrite']>>
+    ...rest: Tail<Parameters<DataPlane<ReplyCallback>['encodeWrite']>>
   ): Entry | undefined {
-    const entry = super.timestampWrite(request, ...rest)
+    const entry = super.encodeWrite(request, ...rest)
     const stamp = entry && decodeVersionTimestamp(entry.value)
     if (stamp !== undefined) request.onAttempt?.(stamp)
     return entry

@@ -2,9 +2,9 @@
  * The classes that the package exports. Each adds the member names of earlier releases to an
  * internal class, so that existing callers keep working. No other module uses these names.
  *
- * A released name calls its successor. Where an internal class calls a renamed member on itself, it
- * goes through `overridable`, which leads to the released name here. A user's subclass is therefore
- * consulted whichever of the two names it overrides.
+ * A deprecated name calls its successor. Where an internal class calls a member on itself, the class
+ * here intercepts the call, and passes it through `overridable` to the oldest name. A user's subclass
+ * is therefore consulted whichever name it overrides, and its override may call any later name.
  */
 /* oxlint-disable typescript/no-deprecated -- a subclass may override the released names */
 import type { ConsistencyLevel } from '../../../base/consistency-level.js'
@@ -12,16 +12,15 @@ import type { Millis, Ticket } from '../../../base/machine.js'
 import type { Entry, Span } from '../../../base/storage.js'
 import type { HostId } from '../../../gossip/identity.js'
 import { ClusterView, type HandoverOrigin } from './cluster-view.js'
-import { HybridClock, type HlcTime } from './hybrid-clock.js'
+import { HybridClock, maxHlcTime, type HlcTime } from './hybrid-clock.js'
 import type { PutRequest } from './requests/client-request.js'
 import type { ReplicaOperation } from './requests/coordinator.js'
-import type { OverridableMembers } from './requests/data-plane.js'
 import type { PlaneEffect, Serial, StartedRequest } from './requests/plane-effects.js'
 import { HostedPlane, type HostedEffect, type StampedEntry } from './requests/hosted-plane.js'
 import type { StoreReadResult } from './requests/replica.js'
 import type { ReplicaCommand, ReplicaReply, ReplicaRowRequest } from './requests/request.js'
 import type { RepairWatermarks, WatermarkMap } from './store/repair-watermarks.js'
-import { VersionedStore, type RestoreRow, type StoreCallbacks } from './store/versioned-store.js'
+import { VersionedStore, type RestoreRow } from './store/versioned-store.js'
 import type { WriteResult } from './store/write-rules.js'
 import type { FenceToken, RowTimestamp } from './version.js'
 
@@ -65,7 +64,12 @@ export class PublicClusterView extends ClusterView {
 
 /** Issues timestamps later than every timestamp that this node has issued or observed. */
 export class PublicHybridClock extends HybridClock {
-  protected override readonly overridable = redirectClock(this)
+  protected readonly overridable = redirectClock(this)
+
+  override now(wallTime: Millis): HlcTime {
+    this.resetIfTooFarAhead(wallTime)
+    return maxHlcTime(this.overridable.latest, { millis: Math.floor(wallTime), counter: 0 })
+  }
 
   /** @deprecated Use `now`. */
   present(wallTime: Millis): HlcTime {
@@ -110,11 +114,13 @@ interface LegacyWatermarkMap {
   within(span: Span): readonly (Span & { readonly bounds: LegacyWatermarks })[]
 }
 
+type StoreCallbacks = Pick<VersionedStore, 'restoreRow' | 'onLostRowOverwritten'>
+
 type LegacyRestoreRow = (key: Uint8Array) => Promise<'mended' | 'lost'>
 
 /** Writes rows to a store so that the newer version wins and deleted rows are not resurrected. */
 export class PublicVersionedStore extends VersionedStore {
-  protected override readonly overridable = redirectStore(this)
+  protected readonly overridable = redirectStore(this)
   private legacyRestoreRow: LegacyRestoreRow | undefined
 
   /** @deprecated Use `getLatestTimestamp`. */
@@ -181,6 +187,14 @@ export class PublicVersionedStore extends VersionedStore {
       return { writeBarrier: promise, purgeWatermark: floor }
     })
   }
+
+  protected override startRestore(key: Uint8Array): ReturnType<RestoreRow> | undefined {
+    return this.overridable.restoreRow?.(key)
+  }
+
+  protected override reportLostRowOverwritten(key: Uint8Array): void {
+    this.overridable.onLostRowOverwritten?.(key)
+  }
 }
 
 /** The callbacks were fields. A subclass that redeclares one bypasses its setter. */
@@ -228,10 +242,62 @@ interface LegacyOperation {
 
 type Effects<Caller> = readonly HostedEffect<Caller>[]
 
+/** The members that a data plane calls on itself. */
+type OverridableMembers<Caller> = Pick<
+  PublicDataPlane<Caller>,
+  | 'canQueryTimestamps'
+  | 'observeTimestamp'
+  | 'getStorageKey'
+  | 'timestampWrite'
+  | 'startInternal'
+  | 'handleLatestTimestamp'
+>
+
 /** Coordinates reads and writes of rows, and serves other coordinators as a replica. */
 export class PublicDataPlane<Caller> extends HostedPlane<Caller> {
-  protected override readonly overridable: OverridableMembers<Caller, HostedEffect<Caller>> =
-    redirectPlane(this)
+  protected readonly overridable: OverridableMembers<Caller> = redirectPlane(this)
+
+  /** Whether all replicas can report their latest timestamp. */
+  get canQueryTimestamps(): boolean {
+    return super.supportsTimestampQueries
+  }
+
+  /**
+   * Advances the clock to a timestamp from a row or another node.
+   * @returns false if the timestamp is too far ahead and was ignored
+   */
+  observeTimestamp(time: HlcTime, now: Millis): boolean {
+    return super.advanceClock(time, now)
+  }
+
+  /** Returns a row's storage key. */
+  getStorageKey(row: Pick<PutRequest, 'keyspace' | 'key'>): Uint8Array {
+    return super.encodeKey(row)
+  }
+
+  /** Encodes a client's write, with a timestamp later than `after` and than any observed one. */
+  timestampWrite(
+    request: PutRequest,
+    key: Uint8Array,
+    now: Millis,
+    after?: HlcTime,
+  ): Entry | undefined {
+    return super.encodeWrite(request, key, now, after)
+  }
+
+  /** Starts an internal operation of this node. */
+  startInternal(
+    operation: ReplicaOperation,
+    deadline: Millis,
+    now: Millis,
+  ): StartedRequest<HostedEffect<Caller>> {
+    return super.startReplicaOperation(operation, deadline, now)
+  }
+
+  /** Reports the store's latest timestamp. */
+  handleLatestTimestamp(ticket: Ticket, latest: HlcTime, now: Millis): Effects<Caller> {
+    return super.handleTimestampResult(ticket, latest, now)
+  }
 
   /** @deprecated Use `readClock`. */
   present(now: Millis): HlcTime {
@@ -367,11 +433,48 @@ export class PublicDataPlane<Caller> extends HostedPlane<Caller> {
   protected override translateEffects(effects: readonly PlaneEffect<Caller>[]): Effects<Caller> {
     return this.given(effects)
   }
+
+  /** @hidden */
+  override get supportsTimestampQueries(): boolean {
+    return this.overridable.canQueryTimestamps
+  }
+
+  /** @hidden */
+  override advanceClock(time: HlcTime, now: Millis): boolean {
+    return this.overridable.observeTimestamp(time, now)
+  }
+
+  /** @hidden */
+  override encodeKey(row: Pick<PutRequest, 'keyspace' | 'key'>): Uint8Array {
+    return this.overridable.getStorageKey(row)
+  }
+
+  /** @hidden */
+  override encodeWrite(
+    request: PutRequest,
+    key: Uint8Array,
+    now: Millis,
+    after?: HlcTime,
+  ): Entry | undefined {
+    return this.overridable.timestampWrite(request, key, now, after)
+  }
+
+  /** @hidden */
+  override startReplicaOperation(
+    operation: ReplicaOperation,
+    deadline: Millis,
+    now: Millis,
+  ): StartedRequest<HostedEffect<Caller>> {
+    return this.overridable.startInternal(operation, deadline, now)
+  }
+
+  /** @hidden */
+  override handleTimestampResult(ticket: Ticket, latest: HlcTime, now: Millis): Effects<Caller> {
+    return this.overridable.handleLatestTimestamp(ticket, latest, now)
+  }
 }
 
-function redirectPlane<Caller>(
-  plane: PublicDataPlane<Caller>,
-): OverridableMembers<Caller, HostedEffect<Caller>> {
+function redirectPlane<Caller>(plane: PublicDataPlane<Caller>): OverridableMembers<Caller> {
   return {
     get canQueryTimestamps() {
       return plane.knowsMoments

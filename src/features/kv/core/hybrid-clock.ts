@@ -30,8 +30,6 @@ export const MAX_HLC_TIME: HlcTime = { millis: MILLIS_LIMIT - 1, counter: MAX_CO
 
 /** Issues timestamps later than every timestamp that this node has issued or observed. */
 export class HybridClock {
-  /** The exported subclass redirects this to the released name, which a user may override. */
-  protected readonly overridable: Pick<HybridClock, 'latest'> = this
   private readonly hostId: HostId
   private last: HlcTime = MIN_HLC_TIME
 
@@ -51,7 +49,7 @@ export class HybridClock {
    */
   now(wallTime: Millis): HlcTime {
     this.resetIfTooFarAhead(wallTime)
-    return maxHlcTime(this.overridable.latest, { millis: Math.floor(wallTime), counter: 0 })
+    return maxHlcTime(this.latest, { millis: Math.floor(wallTime), counter: 0 })
   }
 
   /**
@@ -101,7 +99,7 @@ export class HybridClock {
    * Discards a clock value that is too far ahead after the wall clock was corrected. Other nodes
    * would ignore such timestamps, and clients that received them could no longer write.
    */
-  private resetIfTooFarAhead(wallTime: Millis): void {
+  protected resetIfTooFarAhead(wallTime: Millis): void {
     // Allow one extra millisecond, because a counter overflow carries into the next one.
     if (isTooFarAhead(this.last, wallTime + 1)) this.last = MIN_HLC_TIME
   }

@@ -279,7 +279,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
     return this.writeRow(
       request,
       timeoutMs,
-      this.plane.canQueryTimestamps ? this.writes : undefined,
+      this.plane.supportsTimestampQueries ? this.writes : undefined,
     )
   }
 
@@ -295,7 +295,11 @@ export class KeyValue implements Pick<Service, 'answer'> {
 
   /** Reads a row, in one batch with concurrent reads. */
   getMerged(request: GetRequest, timeoutMs: Millis): Promise<GetResult> {
-    return this.readRow(request, timeoutMs, this.plane.canQueryTimestamps ? this.reads : undefined)
+    return this.readRow(
+      request,
+      timeoutMs,
+      this.plane.supportsTimestampQueries ? this.reads : undefined,
+    )
   }
 
   private async writeRow(
@@ -308,7 +312,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
     this.lastRequestAt = now
     if (!this.plane.observeClientTimestamps(request, now)) return { kind: 'too far ahead' }
     const deadline = now + timeoutMs
-    const key = this.plane.getStorageKey(request)
+    const key = this.plane.encodeKey(request)
     let done = await new Promise<DoneEffect>((resolve) => {
       if (batcher === undefined) this.runWrites([{ request, key, deadline, resolve }], deadline)
       else batcher.add({ request, key, deadline, resolve }, timeoutMs)
@@ -332,7 +336,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
     const now = this.time.now()
     this.lastRequestAt = now
     const deadline = now + timeoutMs
-    const key = this.plane.getStorageKey(request)
+    const key = this.plane.encodeKey(request)
     const { outcome } = await new Promise<DoneEffect>((resolve) => {
       if (batcher === undefined) this.runReads([{ request, key, deadline, resolve }], deadline)
       else batcher.add({ request, key, deadline, resolve }, timeoutMs)
@@ -458,7 +462,9 @@ export class KeyValue implements Pick<Service, 'answer'> {
     const now = this.time.now()
     const deadline = now + timeoutMs
     const { outcome } = await new Promise<DoneEffect>((resolve) => {
-      this.runOperation(this.plane.startInternal(operation, deadline, now), [{ deadline, resolve }])
+      this.runOperation(this.plane.startReplicaOperation(operation, deadline, now), [
+        { deadline, resolve },
+      ])
     })
     return outcome
   }
@@ -565,7 +571,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
    */
   private reportLatestTimestamp(ticket: Ticket): void {
     const report = (latest: HlcTime): void =>
-      this.performEffects(this.plane.handleLatestTimestamp(ticket, latest, this.time.now()))
+      this.performEffects(this.plane.handleTimestampResult(ticket, latest, this.time.now()))
     const latest = this.deps.store.getLatestTimestamp()
     if (latest instanceof Promise) void latest.then(report, () => report(MAX_HLC_TIME))
     else report(latest)

@@ -56,8 +56,6 @@ export interface Removal extends Entry {
  */
 export type RestoreRow = (key: Uint8Array) => Promise<'restored' | 'lost'>
 
-export type StoreCallbacks = Pick<VersionedStore, 'restoreRow' | 'onLostRowOverwritten'>
-
 /** Writes rows to a store so that the newer version wins and deleted rows are not resurrected. */
 export class VersionedStore {
   /**
@@ -68,8 +66,6 @@ export class VersionedStore {
   onLostRowOverwritten: ((key: Uint8Array) => void) | undefined
   /** Whether corrupt rows await repair. Writes then read their rows, to report those they replace. */
   hasCorruptRows?: () => boolean
-  /** The exported subclass redirects these to the released names, which a user may override. */
-  protected readonly overridable: StoreCallbacks = this
   private readonly storage: Storage
   private readonly reader: StoredRowReader
   private readonly watermarks: StoredWatermarks
@@ -443,6 +439,15 @@ export class VersionedStore {
     return this.queue.enqueue(task).catch((error: unknown) => this.restoreAndRetry(task, error))
   }
 
+  /** Returns undefined if this store has no way to restore a row. */
+  protected startRestore(key: Uint8Array): ReturnType<RestoreRow> | undefined {
+    return this.restoreRow?.(key)
+  }
+
+  protected reportLostRowOverwritten(key: Uint8Array): void {
+    this.onLostRowOverwritten?.(key)
+  }
+
   /** @param failure the error with which the task failed */
   private async restoreAndRetry(
     task: Task,
@@ -452,8 +457,10 @@ export class VersionedStore {
     const isNewCorruptRow =
       failure instanceof CorruptRowError &&
       (!previousKey || compareBytes(previousKey, failure.key) !== 0)
-    if (this.overridable.restoreRow === undefined || !isNewCorruptRow) throw failure
-    if ((await this.overridable.restoreRow(failure.key)) === 'lost') this.lostRows.add(failure.key)
+    if (!isNewCorruptRow) throw failure
+    const restoring = this.startRestore(failure.key)
+    if (restoring === undefined) throw failure
+    if ((await restoring) === 'lost') this.lostRows.add(failure.key)
     await this.queue
       .enqueue(task)
       .catch((error: unknown) => this.restoreAndRetry(task, error, failure.key))
@@ -472,15 +479,13 @@ export class VersionedStore {
    * one since, and a write must not replace it without being checked against that token.
    */
   private async retryRestore(entries: readonly Entry[]): Promise<void> {
-    for (const { key } of entries)
-      if (this.lostRows.has(key)) await this.overridable.restoreRow?.(key)
+    for (const { key } of entries) if (this.lostRows.has(key)) await this.startRestore(key)
   }
 
   /** Overwritten rows are no longer lost, so any new corruption is restored normally. */
   private forgetOverwrittenRows(changes: readonly Change[]): void {
     if (this.lostRows.isEmpty) return
-    for (const { key } of changes)
-      if (this.lostRows.delete(key)) this.overridable.onLostRowOverwritten?.(key)
+    for (const { key } of changes) if (this.lostRows.delete(key)) this.reportLostRowOverwritten(key)
   }
 
   /**
@@ -509,9 +514,10 @@ export class VersionedStore {
         for (const { value } of batch) this.timestamps.observe(decodeVersionTime(value))
       return undefined
     } catch (error) {
-      if (!(error instanceof CorruptRowError) || this.overridable.restoreRow === undefined)
-        throw error
-      await this.overridable.restoreRow(error.key)
+      if (!(error instanceof CorruptRowError)) throw error
+      const restoring = this.startRestore(error.key)
+      if (restoring === undefined) throw error
+      await restoring
       return spanAfter(span, error.key)
     }
   }
