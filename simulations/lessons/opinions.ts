@@ -141,9 +141,9 @@ function collectObserverBands(
   let from = 0
   let state = 0
   for (const { at: time, event } of changes) {
-    const moment = Number((time / 1000).toFixed(3))
-    bands.push({ from, to: moment, state })
-    from = moment
+    const seconds = Number((time / 1000).toFixed(3))
+    bands.push({ from, to: seconds, state })
+    from = seconds
     state = event.kind === 'down' ? 1 : 0
   }
   return [...bands, { from, to: END_MS / 1000, state }]
@@ -155,11 +155,11 @@ function sumFalseDownSeconds(bands: readonly Band[]): number {
 }
 
 function sumDisagreementSeconds(rows: readonly (readonly Band[])[]): number {
-  const moments = rows.flatMap((bands) => bands.map(({ from }) => from)).sort((a, b) => a - b)
+  const starts = rows.flatMap((bands) => bands.map(({ from }) => from)).sort((a, b) => a - b)
   let sum = 0
-  moments.forEach((from, i) => {
+  starts.forEach((from, i) => {
     const states = new Set(rows.map((bands) => stateAt(bands, from)))
-    if (states.size > 1) sum += (moments[i + 1] ?? END_MS / 1000) - from
+    if (states.size > 1) sum += (starts[i + 1] ?? END_MS / 1000) - from
   })
   return sum
 }

@@ -565,7 +565,8 @@ export class RunningAgent implements AgentCore, Host {
       ],
       command: (command) => this.submitCommand(command),
       addSeeds: (seeds) => this.background.spawn(() => this.seeds.lookup.add(seeds)),
-      auditOperatorAction: (action) => this.emit('operator.acted', { ...action }),
+      auditOperatorAction: ({ by, request, requestId, body, status }) =>
+        this.emit('operator.acted', { by, request, requestId, wish: body, status }),
       safeStop: this.safeStop,
       stop: (how) => void this.stop(how),
       certificateExpiry: () => this.components.api?.certificate?.expiresAt,

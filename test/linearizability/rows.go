@@ -39,8 +39,8 @@ type Timestamp struct {
 }
 
 func parseTimestamp(text string) Timestamp {
-	moment, host, _ := strings.Cut(text, "@")
-	millis, counter, _ := strings.Cut(moment, ".")
+	clockTime, host, _ := strings.Cut(text, "@")
+	millis, counter, _ := strings.Cut(clockTime, ".")
 	var s Timestamp
 	s.Millis, _ = strconv.ParseInt(millis, 10, 64)
 	s.Counter, _ = strconv.ParseInt(counter, 10, 64)

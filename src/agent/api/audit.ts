@@ -28,13 +28,13 @@ export function misplacedTokenResponse(): HttpResponse {
 /** Emits `operator.acted`, which every API token can read. @param action has the whole body */
 export function auditRequest(
   sources: Pick<ApiSources, 'auditOperatorAction'>,
-  { by, request, requestId, wish, status }: OperatorAction,
+  { by, request, requestId, body, status }: OperatorAction,
 ): void {
   sources.auditOperatorAction({
     by,
     request: redactSecrets(request),
     requestId: redactSecrets(requestId),
-    wish: redactSecrets(stripPrivateFields(wish)).slice(0, MAX_AUDITED_BODY_CHARS),
+    body: redactSecrets(stripPrivateFields(body)).slice(0, MAX_AUDITED_BODY_CHARS),
     status,
   })
 }

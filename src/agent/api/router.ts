@@ -136,7 +136,7 @@ class Router implements RequestHandler {
         by: admission.auditedToken,
         request: `${method} ${path}`,
         requestId,
-        wish: bodyText,
+        body: bodyText,
       }
       auditRequest(this.sources, { ...audited, status: httpResponse.status })
     }

@@ -29,8 +29,8 @@ export interface OperatorAction {
   /** The method and the path. */
   readonly request: string
   readonly requestId: string
-  /** The start of the request body. The name is a public event field. */
-  readonly wish: string
+  /** The start of the request body. */
+  readonly body: string
   /** HTTP status code. */
   readonly status: number
 }

@@ -106,8 +106,8 @@ test.each([
   const theirs = await startEndpoint(handshake)
   const attempt = theirs.rpc.ask(ours.address, 'any', new Uint8Array(), LONG_TIMEOUT)
   await expect(attempt).rejects.toThrow(expectedMessage)
-  const trouble = await attempt.catch((error: unknown) => error instanceof RpcError && error.kind)
-  expect(trouble).toBe('foreign')
+  const kind = await attempt.catch((error: unknown) => error instanceof RpcError && error.kind)
+  expect(kind).toBe('foreign')
 })
 
 test.each([

@@ -161,7 +161,7 @@ export class ConsulRequestHandler {
       const requestId = this.generateRequestId()
       response.setHeader(REQUEST_ID_HEADER, requestId)
       const audited = { by: tokenName, request: `${method} ${publicTarget}`, requestId }
-      auditRequest(agent.host.sources, { ...audited, wish: bodyText, status: result.status })
+      auditRequest(agent.host.sources, { ...audited, body: bodyText, status: result.status })
     }
     return result
   }

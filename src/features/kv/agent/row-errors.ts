@@ -77,9 +77,9 @@ export function toFailureResponse(
   const fencingError = toFencingError(outcome, key, fence)
   if (fencingError !== undefined) return new HttpResponse(409, fencingError)
   const { record, dc } = kv
-  const { trouble, short, said } = outcome
-  if (trouble === 'no keyspace') return rejectUnknownKeyspace(keyspace, record)
-  if (trouble === 'forgotten') {
+  const { trouble: code, short, said } = outcome
+  if (code === 'no keyspace') return rejectUnknownKeyspace(keyspace, record)
+  if (code === 'forgotten') {
     const message =
       `${JSON.stringify(key)} at ${level}: this retry is too old to ` +
       'determine whether the original write was applied.'
@@ -92,7 +92,7 @@ export function toFailureResponse(
     ...said.map((each) => describeReplicaRejection(kv, each)),
   ].join('; ')
   const escalation = outcome.escalation ? ` ${ESCALATION_REASONS[outcome.escalation]}` : ''
-  const message = `${JSON.stringify(key)} at ${level}: ${trouble}${why === '' ? '' : `: ${why}`}.${escalation}`
+  const message = `${JSON.stringify(key)} at ${level}: ${code}${why === '' ? '' : `: ${why}`}.${escalation}`
   const downNodes = short.flatMap(({ refused }) =>
     refused.map((hostId) => getNodeName(record, hostId)),
   )
@@ -101,17 +101,17 @@ export function toFailureResponse(
     : msg`${formatStep({ do: 'start', nodes: [...new Set(downNodes)] })} Run ${command('doctor')} for
       further steps.`
   const next =
-    trouble === 'unavailable'
+    code === 'unavailable'
       ? msg`Nothing was changed. ${advice}`
       : msg`${attemptTimestamp ? 'The write may have been applied. ' : ''}Retry, or run
         ${command('doctor')}.`
-  const { error } = createErrorBody(`kv.${trouble}`, message, next)
+  const { error } = createErrorBody(`kv.${code}`, message, next)
   const stamp = attemptTimestamp && { stamp: formatTimestamp(attemptTimestamp) }
-  return new HttpResponse(trouble === 'timeout' ? 504 : 503, { error: { ...error, ...stamp } })
+  return new HttpResponse(code === 'timeout' ? 504 : 503, { error: { ...error, ...stamp } })
 }
 
 function describeShortfalls(
-  { trouble, short }: RowOperationFailure,
+  { trouble: code, short }: RowOperationFailure,
   placement: Parameters<typeof describeShortfallScope>[1],
 ): string[] {
   const formatNames = (ids: readonly string[]): string =>
@@ -121,7 +121,7 @@ function describeShortfalls(
       .join(', ')
   // An unavailable request was never sent, so do not blame replica sets whose members are all up.
   const shortfalls = short.filter(
-    (each) => trouble !== 'unavailable' || hasTooFewReplicas(each) || each.refused.length > 0,
+    (each) => code !== 'unavailable' || hasTooFewReplicas(each) || each.refused.length > 0,
   )
   return shortfalls.map((each) => {
     const { needed, got, missing, refused } = each
@@ -130,7 +130,7 @@ function describeShortfalls(
       return got + missing.length === 0
         ? `the row has no replicas${scope}`
         : `${needed} replicas are required, but the row has only ${got + missing.length}`
-    return trouble === 'unavailable'
+    return code === 'unavailable'
       ? `${needed} replicas are required${scope}, but these are down: ${formatNames(refused)}`
       : `${needed} replicas are required${scope}, but ${got} responded (no response from ${formatNames(missing)})`
   })
@@ -169,11 +169,11 @@ function describeReplicaRejection(
  * not support fencing. Returns undefined for other failures.
  */
 function toFencingError(
-  { trouble, guard }: RowOperationFailure,
+  { trouble: code, guard }: RowOperationFailure,
   key: string,
   fence: Fence | undefined,
 ): ErrorBody | undefined {
-  if (trouble === 'level') {
+  if (code === 'level') {
     const message =
       'Fencing tokens on rows need feature level ' +
       `${FEATURE_LEVELS.rowFencing}, and the cluster is at a lower ` +
@@ -181,7 +181,7 @@ function toFencingError(
     const next = msg`Nothing was changed. Upgrade every agent, then run ${command('config upgrade')}.`
     return createErrorBody('kv.level', message, next)
   }
-  if (trouble !== 'guarded' || guard === undefined) return undefined
+  if (code !== 'guarded' || guard === undefined) return undefined
   const { lock, token } = guard
   const message =
     `The row ${JSON.stringify(key)} is fenced by the lock ` +

@@ -760,14 +760,14 @@ describe('failed requests', () => {
   })
 
   test.each([
-    { trouble: 'full', expected: 'n2: disk is full' },
-    { trouble: 'failed', expected: 'n2: storage error' },
+    { code: 'full', expected: 'n2: disk is full' },
+    { code: 'failed', expected: 'n2: storage error' },
   ] as const)(
-    'a read reports the cause if the storage of a replica is $trouble',
-    async ({ trouble, expected }) => {
+    'a read reports the cause if the storage of a replica is $code',
+    async ({ code, expected }) => {
       for (const name of ['n2', 'n3'])
         mustExist(stores.get(name)).get = () =>
-          Promise.reject(new StorageError(trouble, 'The read failed.', 'Check the disk.'))
+          Promise.reject(new StorageError(code, 'The read failed.', 'Check the disk.'))
       const read = await getRow(getService('n1'), createQuery(), 'apple')
       expect(read.status).toBe(503)
       expect(JSON.stringify(read.body)).toContain(expected)
