@@ -2,6 +2,7 @@
 import type { ContractFixtureFactory } from '../../src/features/kv/core/contract/case.js'
 import { walContract } from '../../src/features/kv/core/contract/wal-contract.js'
 import type { Verdict } from './chapter.js'
+import { Crash } from './given/cluster.js'
 import type { Wal } from './given/log.js'
 import { answerOf } from './waiting.js'
 
@@ -14,9 +15,10 @@ export async function keepsContract(
   const cases = walContract(make, seed).filter(({ name }) => isTried(name))
   const broken: string[] = []
   for (const { name, run } of cases)
-    await answerOf(run(), name).catch((error: unknown) =>
-      broken.push(`it ${name}: ${error instanceof Error ? error.message : String(error)}`),
-    )
+    await answerOf(run(), name).catch((error: unknown) => {
+      if (error instanceof Crash) throw error
+      broken.push(`it ${name}: ${error instanceof Error ? error.message : String(error)}`)
+    })
   const kept = `${cases.length - broken.length} of ${cases.length} cases`
   return { ok: broken.length === 0, saw: [kept, ...broken.slice(0, 1)].join('; ') }
 }

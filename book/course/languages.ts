@@ -9,10 +9,23 @@ import type { Recipe } from './given/program.js'
 import { classOf } from './node-text.js'
 
 /** The chapters whose file may be an external program. */
-export const BY_LINES = [12, 17, 18, 19, 20, 21, 22, 22.1, 23, 25, 29]
+export const BY_LINES = [11, 12, 13, 17, 18, 19, 20, 21, 22, 22.1, 23, 23.1, 25, 29]
 
 /** The stubs of files that export anything but the class of a plain module of the node. */
 const STUBS: Readonly<Record<string, Stub>> = {
+  slos: {
+    exports: '[slos]',
+    adapter: 'slosProgram',
+    from: 'slos-adapter',
+    types: `
+export type Slos = typeof slos
+`,
+  },
+  interfaces: {
+    exports: '{ Log, Operator }',
+    adapter: 'interfacesProgram',
+    from: 'interfaces-adapter',
+  },
   ring: {
     exports: '{ tokenOf, ringOf, replicasOf }',
     adapter: 'ringProgram',
@@ -25,11 +38,19 @@ export type RingEntry = ReturnType<typeof ringOf>[number]
   balance: { exports: '[tokensFor, rebalance]', adapter: 'balanceProgram' },
   replica: { exports: 'Replica' },
   ballot: { exports: '{ Ballot }', adapter: 'ballotProgram' },
+  plan: {
+    exports: '{ nextRing }',
+    adapter: 'planProgram',
+    from: 'plan-adapter',
+    uses: ['balance'],
+    argument: '[balance.tokensFor, balance.rebalance]',
+  },
   rows: {
     exports: 'Rows',
     adapter: 'rowsProgram',
     from: 'rows-adapter',
     uses: ['ring', 'stages'],
+    argument: '{ ...ring, ...stages }',
     types: `
 export type Rows = InstanceType<typeof Rows>
 `,
@@ -45,6 +66,8 @@ interface Stub {
   readonly from?: string
   /** The reader's files whose exports the adapter needs. */
   readonly uses?: readonly string[]
+  /** The expression that passes those exports to the adapter. */
+  readonly argument?: string
   readonly types?: string
 }
 
@@ -161,10 +184,11 @@ export function standIn(
     adapter = 'program',
     from = adapter === 'program' ? 'program' : 'adapters',
     uses = [],
+    argument,
     types = '',
   } = STUBS[file] ?? { exports: classOf(assertDefined(part, 'a part')) }
   const imports = uses.map((name) => `import * as ${name} from './${name}.js'\n`)
-  const used = uses.length === 0 ? '' : `, { ${uses.map((name) => `...${name}`).join(', ')} }`
+  const used = argument === undefined ? '' : `, ${adapt(argument)}`
   const fields = Object.entries(recipe).map(([key, value]) => `  ${key}: ${JSON.stringify(value)},`)
   return `/** This module is an external program: see the appendix "Modules in other languages". */
 import { ${adapter} } from '../book/course/given/${from}.js'

@@ -88,12 +88,14 @@ testWithRust(
   'the core chapters can be added in Rust, and the earlier Rust module still builds',
   () => {
     const library = checkout.read('rust/src/lib.rs')
-    remove('ring', 'balance', 'replica', 'ballot', 'rows', 'lease')
+    remove('promises', 'doors', 'ring', 'balance', 'replica', 'ballot', 'plan', 'rows', 'lease')
     runMine('take', '35', '--in', 'rust')
     expect(checkout.read('rust/src/lib.rs.old')).toBe(library)
     expect(checkout.read('rust/src/bin/ballot.rs')).not.toContain('ANCHOR')
-    // This builds all programs. The planner of chapter 23.1 calls those of chapters 21 and 22, and
-    // imports `rebalance` under its former name.
+    // This builds all programs. The planner of chapter 23.1 calls that of chapter 22, and finds
+    // `rebalance` under its former name.
     expect(runMine('23.1', '--only')).toMatch(/^23.1 .*\n( {2}ok .*\n)+$/)
+    // The log on disk, in TypeScript, extends the log in Rust.
+    expect(runMine('30', '--only')).toMatch(/^30 .*\n( {2}ok .*\n)+$/)
   },
 )

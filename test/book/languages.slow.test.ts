@@ -11,7 +11,9 @@ import type { AnyCheck, Chapter, Subject } from '../../book/course/chapter.js'
 import { balanceProgram, ballotProgram, ringProgram } from '../../book/course/given/adapters.js'
 import { chosen, firstRing, listed } from '../../book/course/given/agreed.js'
 import { clusterOf, Crash } from '../../book/course/given/cluster.js'
+import { interfacesProgram } from '../../book/course/given/interfaces-adapter.js'
 import { Part, type Start } from '../../book/course/given/node.js'
+import { planProgram } from '../../book/course/given/plan-adapter.js'
 import { built, endPrograms, program } from '../../book/course/given/program.js'
 import type { ProgramPart, Recipe } from '../../book/course/given/program.js'
 import { rowsProgram } from '../../book/course/given/rows-adapter.js'
@@ -25,6 +27,7 @@ import {
 } from '../../book/course/languages.js'
 import { reportOf, SEED } from '../../book/course/report.js'
 import { unseeded } from '../../book/course/seeded.js'
+import { rebalance, tokensFor } from '../../book/course/solution/balance.js'
 import { LocalHealth } from '../../book/course/solution/health.js'
 import { Facts } from '../../book/course/solution/facts.js'
 import { Members } from '../../book/course/solution/members.js'
@@ -150,9 +153,30 @@ describe('an external program used as a course part', () => {
     ['rebalance', 'return n1 r1 1,,2', '`return NAME RACK TOKENS...`'],
   ])('names the valid response if it responds to `call %s` with "%s"', (name, line, form) => {
     writeFileSync(join(folder, `${++scripts}.sh`), `read line; echo ${line}; read line`)
-    const [tokensFor, rebalance] = balanceProgram({ folder, run: `sh ${scripts}.sh` })
-    expect(() => (name === 'tokens' ? tokensFor : rebalance)([])).toThrow(form)
+    const [allocate, move] = balanceProgram({ folder, run: `sh ${scripts}.sh` })
+    expect(() => (name === 'tokens' ? allocate : move)([])).toThrow(form)
   })
+
+  test.each([
+    ['return 1 n1 r1 5', '`return EPOCH MEMBERS | GRANTED | OLD`'],
+    ['return 1 n1 r1 5 | n1 join 1 |', '`return EPOCH MEMBERS | GRANTED | OLD`'],
+    ['call tokens n1', '`call tokens NAME RACK TOKENS...`'],
+  ])('names the valid lines if it responds to `call plan` with "%s"', (line, form) => {
+    writeFileSync(join(folder, `${++scripts}.sh`), `read line; echo '${line}'; read line`)
+    const { nextRing } = planProgram({ folder, run: `sh ${scripts}.sh` }, [tokensFor, rebalance])
+    expect(() => nextRing(firstRing(['n1']), new Map())).toThrow(form)
+  })
+
+  test.each(['return 0', 'return 0 0g', 'return x 00'])(
+    'names the valid response if it responds to `call read` with "%s"',
+    async (line) => {
+      const text = `read line; echo return 0; read line; echo ${line}; read line`
+      writeFileSync(join(folder, `${++scripts}.sh`), text)
+      const { Log } = interfacesProgram({ folder, run: `sh ${scripts}.sh` })
+      const records = new Log().read(0)[Symbol.asyncIterator]()
+      await expect(records.next()).rejects.toThrow('`return POSITION RECORD...`')
+    },
+  )
 
   test('exchanges the documented lines of chapter 25, and shares its rows with later modules', () => {
     writeFileSync(

@@ -1,6 +1,7 @@
 /**
- * Runs the checks of chapters 21 to 23, 25 and 29 against the Rust programs: each solution passes,
- * each skeleton fails, and a solution with one mistake fails the check that is meant to find it.
+ * Runs the checks of chapters 11, 13, 21 to 23.1, 25 and 29 against the Rust programs: each
+ * solution passes, each skeleton fails, and a solution with one mistake fails the check that is
+ * meant to find it.
  */
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import { spawnSync } from 'node:child_process'
@@ -11,11 +12,15 @@ import { balanceProgram, ballotProgram } from '../../book/course/given/adapters.
 import { leaseProgram, ringProgram } from '../../book/course/given/adapters.js'
 import { listed, ringAt, ringIn, type Ring } from '../../book/course/given/agreed.js'
 import { clusterOf } from '../../book/course/given/cluster.js'
+import { interfacesProgram } from '../../book/course/given/interfaces-adapter.js'
+import { planProgram } from '../../book/course/given/plan-adapter.js'
 import { built, endPrograms, program, type Recipe } from '../../book/course/given/program.js'
 import { rowsProgram } from '../../book/course/given/rows-adapter.js'
+import { slosProgram } from '../../book/course/given/slos-adapter.js'
 import { judge, type Judged } from '../../book/course/judge.js'
 import { LANGUAGES, layOut } from '../../book/course/languages.js'
 import { SEED } from '../../book/course/report.js'
+import { rebalance, tokensFor } from '../../book/course/solution/balance.js'
 import * as ring from '../../book/course/solution/ring.js'
 import * as stages from '../../book/course/solution/stages.js'
 import { chapters, planted, solution } from '../../book/course/subjects.js'
@@ -23,8 +28,23 @@ import { assertDefined } from '../../src/base/assert.js'
 import { hasRust } from './reader.js'
 
 const loadRows = (recipe: Recipe) => ({ Rows: rowsProgram(recipe, { ...ring, ...stages }) })
+const loadPlan = (recipe: Recipe) => planProgram(recipe, [tokensFor, rebalance])
 
 const CASES = [
+  {
+    file: 'slos',
+    load: (recipe: Recipe) => ({ slos: slosProgram(recipe)[0] }),
+    mistake: 'no node may have more data than the mean',
+    edit: ['balance: 1.1', 'balance: 1.0'],
+    breaks: 'balance',
+  },
+  {
+    file: 'interfaces',
+    load: interfacesProgram,
+    mistake: 'a trimmed log renumbers its records',
+    edit: ['(self.first..).zip', '(0..).zip'],
+    breaks: 'the log passes',
+  },
   {
     file: 'ring',
     load: ringProgram,
@@ -35,8 +55,8 @@ const CASES = [
   {
     file: 'balance',
     load: (recipe: Recipe) => {
-      const [tokensFor, rebalance] = balanceProgram(recipe)
-      return { tokensFor, rebalance }
+      const functions = balanceProgram(recipe)
+      return { tokensFor: functions[0], rebalance: functions[1] }
     },
     mistake: 'a joining node takes too little of each range',
     edit: ['widest.width * 3 / 4', 'widest.width / 4'],
@@ -58,6 +78,13 @@ const CASES = [
     mistake: 'a proposer takes the first reported ring',
     edit: ['it.ballot > attempt.highest.ballot', 'it.ballot > 0 && attempt.highest.ballot == 0'],
     breaks: 'one ring per epoch when the promises',
+  },
+  {
+    file: 'plan',
+    load: loadPlan,
+    mistake: 'requests are applied in their order of arrival',
+    edit: ['    pending.sort_by(|(a, _), (b, _)| a.cmp(b));\n', ''],
+    breaks: 'the same requests',
   },
   {
     file: 'rows',
@@ -137,13 +164,14 @@ describeIfInstalled('the core chapters in Rust', () => {
   })
 
   test.each([
-    [27, 'all ranges move to other nodes'],
-    [28, 'a hint reaches a replica'],
-  ])('chapter %d works on top of the Rust rows module: %s', async (number, title) => {
-    const rows = loadRows({ folder, run: rust.commands('rows_solution').run })
+    [24, 'plan', 'five concurrent joins', loadPlan],
+    [27, 'rows', 'all ranges move to other nodes', loadRows],
+    [28, 'rows', 'a hint reaches a replica', loadRows],
+  ])('chapter %d works on top of %s in Rust: %s', async (number, file, title, load) => {
+    const exports = load({ folder, run: rust.commands(`${file}_solution`).run })
     const checks = allChapters.flatMap((each) => each.checks)
     const results = await judge(
-      await solution(number, new Map([['rows', rows]])),
+      await solution(number, new Map([[file, exports]])),
       checks.filter(({ promise }) => promise.startsWith(title)),
       SEED,
     )

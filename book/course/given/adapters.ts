@@ -8,7 +8,7 @@ import type { Member, RingEntry, Token } from '../solution/ring.js'
 import { listed, namesOf, ringAt, wordOf, type Proposer, type Ring } from './agreed.js'
 import type { Part, Start } from './node.js'
 import { ExternalModule, register, type Functions, type Recipe } from './program.js'
-import { parseInteger, parseRing } from './protocol.js'
+import { parseInteger, parseRing, parseSingleInteger } from './protocol.js'
 
 export interface RingFile {
   readonly tokenOf: (key: string) => Token
@@ -24,10 +24,7 @@ export interface RingFile {
 export function ringProgram(recipe: Recipe): RingFile {
   const running = register(recipe)
   return {
-    tokenOf: (key) =>
-      running.call(['token', key], '`return TOKEN`', ([token = '', ...rest]) =>
-        rest.length === 0 ? parseInteger(token) : undefined,
-      ),
+    tokenOf: (key) => running.call(['token', key], '`return TOKEN`', parseSingleInteger),
     ringOf: (members) =>
       running.call(
         ['ring', ...formatMembers(members)],
@@ -58,7 +55,7 @@ function parseEntries(words: readonly string[]): RingEntry[] | undefined {
 }
 
 /** A tuple, so that the stub can export `rebalance` under its former name. */
-type BalanceFile = readonly [
+export type BalanceFile = readonly [
   tokensFor: (members: readonly Member[]) => Token[],
   rebalance: (members: readonly Member[]) => readonly Member[],
 ]
@@ -74,11 +71,11 @@ export function balanceProgram(recipe: Recipe): BalanceFile {
   ]
 }
 
-function formatMembers(members: readonly Member[]): string[] {
+export function formatMembers(members: readonly Member[]): string[] {
   return members.flatMap(({ name, rack, tokens }) => [name, rack, tokens.join(',')])
 }
 
-function parseMembers(words: readonly string[]): Member[] | undefined {
+export function parseMembers(words: readonly string[]): Member[] | undefined {
   const members: Member[] = []
   for (let i = 0; i < words.length; i += 3) {
     const [name = '', rack = '', list] = words.slice(i, i + 3)

@@ -30,8 +30,8 @@ export interface NoLine {
   readonly detail: string
 }
 
-/** Characters of one line. */
-const LONGEST = 1_000_000
+/** Characters of one line. The longest lines hold all records of a write-ahead log. */
+const LONGEST = 64_000_000
 
 export class Pipes {
   private readonly to: number
@@ -68,11 +68,13 @@ export class Pipes {
   }
 
   read(): string | NoLine {
-    while (!this.text.includes('\n')) {
+    let unsearched = this.text
+    while (!unsearched.includes('\n')) {
       if (this.text.length > LONGEST) return { why: 'endless', detail: '' }
       const count = this.wait(() => readSync(this.from, this.bytes))
       if (count === 0) return { why: 'ended', detail: 'no status' }
-      this.text += this.decoder.write(this.bytes.subarray(0, count))
+      unsearched = this.decoder.write(this.bytes.subarray(0, count))
+      this.text += unsearched
     }
     const end = this.text.indexOf('\n')
     const line = this.text.slice(0, end)

@@ -123,15 +123,26 @@ class ProgramProcess {
    * Calls a function of the program.
    * @param form the expected response, for an error message
    * @param parse returns undefined if the response is invalid
+   * @param functions what the program may call before it returns
    */
   call<T>(
     words: readonly Word[],
     form: string,
     parse: (words: readonly string[]) => T | undefined,
+    functions?: Functions,
   ): T {
     const line = lineOf(['call', ...words])
     return this.exchange(line, (pipes) => {
-      const [text, output] = this.read(pipes, line)
+      let [text, output] = this.read(pipes, line)
+      for (let count = 0; functions !== undefined && output.verb === 'call'; count++) {
+        if (count === MAX_LINES_PER_STEP)
+          throw this.mistake(line, `made ${count} calls without \`return\`. Look for a loop.`)
+        const returned = functions.call(output.words)
+        if (returned === undefined)
+          throw this.mistake(line, `wrote ${quoted(text)}. Write ${functions.forms}.`)
+        pipes.write(lineOf(['return', ...returned]))
+        ;[text, output] = this.read(pipes, line)
+      }
       const result = output.verb === 'return' ? parse(output.words) : undefined
       if (result === undefined) throw this.mistake(line, `wrote ${quoted(text)}. Write ${form}.`)
       this.expectNoMore(pipes, line, 'return')
@@ -275,7 +286,12 @@ export class ExternalModule extends Part {
     this.step('command', now, words)
   }
 
-  private step(verb: Step['verb'], now: Millis, words: readonly string[]): void {
+  /** Passes on another module's event. Events have no time, so it repeats that of the last step. */
+  protected reportEvent(words: readonly string[]): void {
+    this.step('noticed', this.now, words)
+  }
+
+  private step(verb: Step['verb'] | 'noticed', now: Millis, words: readonly string[]): void {
     if (verb !== 'meet')
       while (this.met < this.peers.length) this.step('meet', now, [this.peers[this.met++] ?? ''])
     this.now = now

@@ -159,6 +159,10 @@ export function parseInteger(word: string): number | undefined {
   return /^-?\d+$/.test(word) && Number.isSafeInteger(Number(word)) ? Number(word) : undefined
 }
 
+export function parseSingleInteger([word = '', ...rest]: readonly string[]): number | undefined {
+  return rest.length === 0 ? parseInteger(word) : undefined
+}
+
 /** Returns undefined if the word is not an encoded ring, for example because it was cut off. */
 export function parseRing(word: string): Ring | undefined {
   try {

@@ -11,17 +11,24 @@ pub fn serve(
     loop {
         let result = match borrowed(&read())[..] {
             ["call", "tokens", ref words @ ..] => words_of(&tokens_for(&parse_members(words))),
-            ["call", "rebalance", ref words @ ..] => rebalance(parse_members(words))
-                .into_iter()
-                .flat_map(|member| [member.name, member.rack, words_of(&member.tokens).join(",")])
-                .collect(),
+            ["call", "rebalance", ref words @ ..] => {
+                format_members(&rebalance(parse_members(words)))
+            }
             ref other => panic!("unknown call: {other:?}"),
         };
         print!("{}", line(&["return"], &result));
     }
 }
 
-fn parse_members(words: &[&str]) -> Vec<Member> {
+pub(crate) fn format_members(members: &[Member]) -> Vec<String> {
+    members
+        .iter()
+        .cloned()
+        .flat_map(|member| [member.name, member.rack, words_of(&member.tokens).join(",")])
+        .collect()
+}
+
+pub(crate) fn parse_members(words: &[&str]) -> Vec<Member> {
     words.chunks(3).map(parse_member).collect()
 }
 

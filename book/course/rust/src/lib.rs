@@ -10,10 +10,13 @@ pub mod election;
 mod former;
 mod lines;
 pub mod placement;
+pub mod plan;
 mod random;
 mod ring;
 pub mod rows;
 pub mod shard;
+pub mod slos;
+pub mod wal;
 
 pub use former::Told;
 pub use lines::{Inner, escape, serve, unescape};
@@ -74,6 +77,9 @@ pub trait Part {
 
     /// A key is on the disk. If the process ends before, this is never called.
     fn saved(&mut self, _out: &mut Out, _key: &str, _now: Millis) {}
+
+    /// Another module of this node has emitted [`Event::Up`] or [`Event::Down`]: chapter 13.
+    fn noticed(&mut self, _event: Event) {}
 
     /// There is one more peer: chapter 20.
     fn meet(&mut self, _peer: &str, _now: Millis) {}

@@ -7,13 +7,26 @@ use crate::{Event, Millis, NEVER, Out, Part, Random, Start, words};
 
 /// Runs the part of every node, until the input ends.
 pub fn serve<P: Part>(new: impl Fn(Start) -> P) -> ! {
+    serve_with_calls(new, |call| panic!("unknown call: {call:?}"))
+}
+
+/// Like [`serve`], for a program that also has functions. `respond` gets the words after `call`.
+pub(crate) fn serve_with_calls<P: Part>(
+    new: impl Fn(Start) -> P,
+    mut respond: impl FnMut(&[&str]) -> Vec<String>,
+) -> ! {
     let mut parts = BTreeMap::new();
     // What waits for each write in flight, by an ID that the line `saved` echoes.
     let mut deferred = BTreeMap::new();
     let mut last_write = 0_u64;
     loop {
         let words = read();
-        let [id, verb, now, ref words @ ..] = borrowed(&words)[..] else {
+        let words = borrowed(&words);
+        if let ["call", ref call @ ..] = words[..] {
+            print!("{}", line(&["return"], &respond(call)));
+            continue;
+        }
+        let [id, verb, now, ref words @ ..] = words[..] else {
             panic!("no step: {words:?}");
         };
         let now = time_in(now);
@@ -29,6 +42,8 @@ pub fn serve<P: Part>(new: impl Fn(Start) -> P) -> ! {
                 out = deferred.remove(*write).expect("a write in flight");
                 part.saved(&mut out, key, now);
             }
+            ("noticed", ["up", peer]) => part.noticed(Event::Up(peer.to_string())),
+            ("noticed", ["down", peer]) => part.noticed(Event::Down(peer.to_string())),
             ("meet", [peer]) => part.meet(peer, now),
             _ => {}
         }
