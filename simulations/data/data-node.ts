@@ -66,8 +66,10 @@ export interface DataNodeOptions {
   readonly isRepairHeld: () => boolean
   /** Called when the node declares that repair has restored the rows which it had lost. */
   readonly onLostRowsRepaired: () => void
-  /** Called when repair finds that the node has lost rows. */
-  readonly onLossDetected: SimulatedRowServicesDeps['onLossDetected']
+  /** Called when repair reports that the node's disk is stale. */
+  readonly onStaleDisk: () => void
+  /** Called when repair reports that the node has lost rows of a segment. */
+  readonly onRowsMissing: SimulatedRowServicesDeps['onRowsMissing']
   /** Called when repair raises a purge watermark. */
   readonly onWatermarkRaised: () => void
   /** Called when an RPC to another node is abandoned too early. */

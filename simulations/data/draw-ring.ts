@@ -33,6 +33,7 @@ import type { RingScenario } from './ring-scenario.js'
 import { drawRevisions, pickRevisionScenario } from './draw-revisions.js'
 import { withWeightChanges } from './draw-weights.js'
 import { drawDrill, isDrillSeed } from './drills/draw-drill.js'
+import { drawSilentLoss, isSilentLossSeed } from './draw-silent-loss.js'
 import { drawSteps } from './draw-steps.js'
 
 const NODE_COUNT = 9
@@ -57,6 +58,7 @@ function drawWithDefaultThresholds(seed: number): RingScenario {
   if (isDeadNodeSeed(seed)) return drawDeadNodes(seed)
   if (isBatchSeed(seed)) return withDatacenterFaults(drawBatches(seed), random)
   if (isRemovalSeed(random.fork('removal run'))) return drawRemoval(seed)
+  if (isSilentLossSeed(random.fork('silent loss'))) return drawSilentLoss(seed)
   const general = drawGeneralScenario(seed, random)
   return withExtensions(withNodeAndRowFaults(general, random), random)
 }

@@ -1,6 +1,7 @@
-/** Checks the verdict that a replica which has lost rows is repaired. */
+/** Checks the verdicts that a replica has lost rows, and that it is repaired. */
 import { isTombstoneVersion } from '../../src/features/kv/core/version.js'
 import type { HostId } from '../../src/gossip/identity.js'
+import type { Range } from '../../src/ring/range.js'
 import type { VirtualHost } from '../host.js'
 import { locateRow } from './data-loss.js'
 import type { IsLost } from './operation-history.js'
@@ -27,10 +28,9 @@ export class LostLogChecks {
   }
 
   /** Marks the rows as an agent does, and checks that a disk which is reported as stale really is. */
-  onLossDetected(host: VirtualHost, loss: 'stale-disk' | 'missing-rows'): void {
+  onStaleDisk(host: VirtualHost): void {
     const { context } = this
-    context.counts[loss === 'stale-disk' ? 'stale disks detected' : 'replicas with lost rows']++
-    if (loss === 'missing-rows') return
+    context.counts['stale disks detected']++
     const rows = context.getRowStore(host.hostId)
     rows.isRepairingStaleDisk = true
     if (!rows.isStale)
@@ -40,6 +40,21 @@ export class LostLogChecks {
         'its rows are reported as stale, but are its latest',
       )
     this.markLost(host)
+  }
+
+  /**
+   * Checks that a replica which reports missing rows in a segment has really been without one. Either
+   * its own disk has lost that row, or a stream from such a disk has left it out.
+   */
+  onRowsMissing(host: VirtualHost, keyspace: string, range: Range): void {
+    const { context } = this
+    context.counts['replicas with lost rows']++
+    const rows = context.getRowStore(host.hostId)
+    rows.missedWrites.segmentsWithMissingRows.push({ keyspace, range })
+    const disks = context.hosts().flatMap(({ hostId }) => context.findRowStore(hostId) ?? [])
+    const losses = disks.flatMap((disk) => disk.listLostRows(keyspace, range))
+    if (!losses.some(({ key }) => rows.wasLost(key) || rows.wasStreamedWithout(key)))
+      context.reportViolation('missing rows', host, 'reports missing rows, but has lost none there')
   }
 
   private markLost({ hostId }: VirtualHost): void {

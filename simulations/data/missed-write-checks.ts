@@ -14,6 +14,7 @@ import { compareBytes } from '../../src/base/byte-order.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
 import type { Hints } from '../../src/features/kv/core/repair/hints.js'
 import type { HostId } from '../../src/gossip/identity.js'
+import { rangeContains } from '../../src/ring/range.js'
 import type { Exemptions } from '../checks/exemptions.js'
 import { majority } from '../checks/quorums.js'
 import type { IsLost } from './operation-history.js'
@@ -28,6 +29,12 @@ interface AckedWrite {
   readonly hints: Hints | undefined
   readonly record: RingRecord
 }
+
+/** Whether a replica must have a write. */
+type IsRequired = (
+  id: HostId,
+  row: { write: AckedWrite; rowKey: Uint8Array; replicas: readonly HostId[] },
+) => boolean
 
 export interface RunningDisks {
   readonly live: readonly HostId[]
@@ -69,7 +76,8 @@ export class MissedWriteChecks {
     const reported = new Set(
       disks.live.flatMap((hostId) => disks.getRowStore(hostId).missedWrites.reportedReplicas),
     )
-    const isUnreported = (id: HostId): boolean => !reported.has(id)
+    const isUnreported: IsRequired = (id, { rowKey }) =>
+      !reported.has(id) && !hasReportedLoss(disks.getRowStore(id), rowKey)
     return this.findMisses(record, disks, isUnreported, exemptions).map(
       (what) => `${what}, and no node reports it`,
     )
@@ -81,21 +89,18 @@ export class MissedWriteChecks {
    */
   findOverdueMisses(record: RingRecord, disks: RunningDisks): string[] {
     const { live } = disks
-    return this.findMisses(record, disks, (id, replicas, { coordinator, hints }) => {
+    return this.findMisses(record, disks, (id, { replicas, write: { coordinator, hints } }) => {
       if (disks.getRowStore(coordinator).missedWrites.hasLostHints(hints, id)) return false
       const liveReplicas = replicas.filter((replica) => live.includes(replica))
       return liveReplicas.includes(id) && liveReplicas.length >= majority(replicas.length)
     })
   }
 
-  /**
-   * @param isRequired whether a replica must have the row, given all replicas of that row
-   * @param exemptions counts the excused misses. A check that is polled leaves it out
-   */
+  /** @param exemptions counts the excused misses. A check that is polled leaves it out */
   private findMisses(
     record: RingRecord,
     disks: RunningDisks,
-    isRequired: (id: HostId, replicas: readonly HostId[], write: AckedWrite) => boolean,
+    isRequired: IsRequired,
     exemptions?: Exemptions,
   ): string[] {
     const keyspace = record.keyspaces.find(({ name }) => name === KEYSPACE)
@@ -105,7 +110,8 @@ export class MissedWriteChecks {
       const rowKey = encodeRowKey(getKeyspaceLabel(keyspace), encodeUtf8(write.key))
       const replicas = listReadReplicas(record, rowKey)
       for (const id of replicas) {
-        if (!wasSentWrite(id, write, rowKey) || !isRequired(id, replicas, write)) continue
+        if (!wasSentWrite(id, write, rowKey) || !isRequired(id, { write, rowKey, replicas }))
+          continue
         if (disks.getRowStore(id).hasSeenVersion(rowKey, write.version)) continue
         const exemption =
           findWriteExemption(write, rowKey, replicas, disks) ??
@@ -124,6 +130,14 @@ function findReplicaPlan(record: RingRecord, rowKey: Uint8Array): ReplicaPlan | 
 
 function listReadReplicas(record: RingRecord, rowKey: Uint8Array): HostId[] {
   return findReplicaPlan(record, rowKey)?.reads.members.map(({ id }) => id) ?? []
+}
+
+/** Whether a node reports that it has lost rows in the segment of this one. */
+function hasReportedLoss({ missedWrites }: RowStore, rowKey: Uint8Array): boolean {
+  const { keyspace, token } = assertDefined(decodeRowLocation(rowKey), 'the location of a row')
+  return missedWrites.segmentsWithMissingRows.some(
+    (segment) => segment.keyspace === keyspace && rangeContains(segment.range, token),
+  )
 }
 
 function wasSentWrite(id: HostId, { record }: AckedWrite, rowKey: Uint8Array): boolean {

@@ -21,6 +21,7 @@ import type { Hints } from '../../src/features/kv/core/repair/hints.js'
 import type { Rpc } from '../../src/base/rpc.js'
 import type { NodeCommand } from '../../src/cluster/node.js'
 import type { HostId } from '../../src/gossip/identity.js'
+import type { Range } from '../../src/ring/range.js'
 import type { ObservedDataPlane } from './observed-data-plane.js'
 import { decodeMissedWrites } from '../../src/cluster/reports/missed-writes-metadata.js'
 
@@ -46,6 +47,12 @@ export class SimulatedMissedWriteTracker {
   isRolledBack = false
   /** The number of writes in flight to each replica; bounded by the hosts. */
   private readonly pendingWrites = new Map<HostId, number>()
+
+  /**
+   * The segments in which the running process has reported `rows.lost` about its own disk; bounded by
+   * the repair rounds.
+   */
+  segmentsWithMissingRows: { readonly keyspace: string; readonly range: Range }[] = []
 
   /** The hints of the running process. */
   hints: Hints | undefined
@@ -87,6 +94,7 @@ export class SimulatedMissedWriteTracker {
     for (const hostId of this.reportedReplicas) if (!stored.has(hostId)) this.unrecorded.add(hostId)
     this.pendingWrites.clear()
     this.gossiped = null
+    this.segmentsWithMissingRows = []
     if (this.hints !== undefined) this.earlierHints.push(this.hints)
     this.hints = undefined
   }

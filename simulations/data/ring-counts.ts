@@ -142,6 +142,7 @@ export type RingCheckName =
   | 'lost'
   /** A current disk was reported as stale, or one that predates a repair was not. */
   | 'old rows'
+  | 'missing rows'
   | 'overlap'
   | 'own disk'
   | 'own place'

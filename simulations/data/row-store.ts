@@ -94,7 +94,9 @@ export class RowStore {
   /** The version that each row had when it was last corrupted; bounded by the rows. */
   private readonly corruptedVersions = new Map<string, Uint8Array>()
   /** The rows that `loseRows` has removed; bounded by the rows. */
-  private readonly lostKeys = new Set<string>()
+  private readonly lostRows = new Map<string, PlacedRow>()
+  /** The rows that the disk held when its last stream ended; bounded by the rows. */
+  private keysAfterStream: ReadonlySet<string> | undefined
   /** The number of active disk-full faults; 0 if the disk has space. */
   diskFullFaults = 0
   /** When the latest timed disk-full fault ends. */
@@ -208,9 +210,9 @@ export class RowStore {
       return getWatermarkTime(value) <= this.watermarks.at(key).purgeWatermark
     })
     const removed = repaired.filter((_, i) => i % oneIn === 0)
-    for (const [keyString] of removed) {
+    for (const [keyString, row] of removed) {
       this.rows.delete(keyString)
-      this.lostKeys.add(keyString)
+      this.lostRows.set(keyString, row)
     }
     this.onRowsDamaged()
     return removed.length
@@ -293,7 +295,23 @@ export class RowStore {
 
   /** Whether this disk has ever lost the row. */
   wasLost(key: Uint8Array): boolean {
-    return this.lostKeys.has(keyToString(key))
+    return this.lostRows.has(keyToString(key))
+  }
+
+  /** Records the end of a stream that started at this epoch. */
+  recordStream(epoch: number): void {
+    this.streamedAtEpoch = Math.max(this.streamedAtEpoch, epoch)
+    this.keysAfterStream = new Set(this.rows.keys())
+  }
+
+  /** Whether this disk has streamed ranges, and lacked the row afterwards. */
+  wasStreamedWithout(key: Uint8Array): boolean {
+    return this.keysAfterStream?.has(keyToString(key)) === false
+  }
+
+  /** The rows of a range that this disk has ever lost. */
+  listLostRows(keyspace: string, range: Range): PlacedRow[] {
+    return [...this.lostRows.values()].filter((row) => isInRange(row, keyspace, range))
   }
 
   isCorrupt(key: Uint8Array): boolean {
@@ -316,9 +334,7 @@ export class RowStore {
   }
 
   listRange(keyspace: string, range: Range): Entry[] {
-    return [...this.rows.values()].filter(
-      ({ location }) => location.keyspace === keyspace && rangeContains(range, location.token),
-    )
+    return [...this.rows.values()].filter((row) => isInRange(row, keyspace, range))
   }
 
   /** Adds all rows of a keyspace to a map, by their key as a string. */
@@ -403,6 +419,10 @@ export class RowStore {
     }
     return removed
   }
+}
+
+function isInRange({ location }: PlacedRow, keyspace: string, range: Range): boolean {
+  return location.keyspace === keyspace && rangeContains(range, location.token)
 }
 
 function locateRowKey(key: Uint8Array): RowLocation {

@@ -30,7 +30,7 @@ import { encodeReplicaState } from '../../src/cluster/reports/replica-state.js'
 import { REPAIR_METHOD } from '../../src/features/kv/core/repair/repair-service.js'
 import { Hints } from '../../src/features/kv/core/repair/hints.js'
 import type { ObsoleteRange } from '../../src/cluster/ring-event.js'
-import { rangeContains } from '../../src/ring/range.js'
+import { rangeContains, type Range } from '../../src/ring/range.js'
 import { publishStoreKind, startAgentReports } from './agent-reports.js'
 import type { SimulatedMissedWriteTracker } from './missed-write-tracker.js'
 import type { RingCount } from './ring-counts.js'
@@ -100,8 +100,10 @@ export interface SimulatedRowServicesDeps {
   readonly isRepairHeld: () => boolean
   /** Called when the node declares that repair has restored the rows which it had lost. */
   readonly onLostRowsRepaired: () => void
-  /** Called when repair finds that the node has lost rows. */
-  readonly onLossDetected: (loss: 'stale-disk' | 'missing-rows') => void
+  /** Called when repair reports that the node's disk is stale. */
+  readonly onStaleDisk: () => void
+  /** Called when repair reports that the node has lost rows of a segment. */
+  readonly onRowsMissing: (keyspace: string, range: Range) => void
   /** Called when repair raises a purge watermark. */
   readonly onWatermarkRaised: () => void
   /** Called with the number of rows that a scan has read. */
@@ -242,9 +244,9 @@ export class SimulatedRowServices {
       getWriteError: () => (rows.diskFullFaults > 0 ? createDiskFullError() : undefined),
       sendCommand: (command) => this.sendCommand(command),
       log: () => undefined,
-      onRowsMissing: () => deps.onLossDetected('missing-rows'),
+      onRowsMissing: deps.onRowsMissing,
       onStaleDisk: (recovery) => {
-        deps.onLossDetected('stale-disk')
+        deps.onStaleDisk()
         void this.awaitRecovery(recovery)
       },
     })
@@ -317,7 +319,7 @@ export class SimulatedRowServices {
   private recordStreamingDone(move: string): void {
     const { rows, count } = this.deps
     const subranges = [...(this.sources.get(move)?.values() ?? [])]
-    rows.streamedAtEpoch = Math.max(rows.streamedAtEpoch, this.epochs.get(move) ?? 0)
+    rows.recordStream(this.epochs.get(move) ?? 0)
     const isMerged = subranges.some((replicas) => replicas.size > 1)
     count(isMerged ? 'multi-source streams' : 'single-source streams')
   }

@@ -38,9 +38,6 @@ const UNREACHED_FILES: Readonly<Record<string, readonly string[]>> = {
   'Only simulated baselines run it': ['gossip/dissemination/periodic-sync.ts'],
   'The swarm forms its clusters by gossip': ['gossip/membership/preset-members.ts'],
   'Drawn rings are not at feature levels 1 to 4': ['cluster/record/legacy-reason-text.ts'],
-  'The sources of a stream rarely disagree, so `stream-disputes.medium.test.ts` makes them': [
-    `${KV}/streaming/disputed-rows.ts`,
-  ],
   'A full simulated disk has no reserve': [
     `${KV}/space-freeing-writes.ts`,
     'cluster/changes/streaming/streaming-space.ts',
@@ -193,7 +190,6 @@ export const DIRECTLY_TESTED_FUNCTIONS: Readonly<
       `${KV}/datacenter-fencing.test.ts`,
       'replaces a row that all replicas have lost',
     ],
-    restore: [`${KV}/stream-disputes.medium.test.ts`, 'only n1 disagrees about lost rows'],
     merge: [`${KV}/versioned-store.test.ts`, 'concurrent merges share one disk write'],
   },
   // These need a rare order of events.

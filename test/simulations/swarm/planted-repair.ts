@@ -60,6 +60,20 @@ export const replicaRepairBugs: readonly PlantedBug[] = [
     wrong: `if (holders.includes(hostId)) return 'lacks'`,
   },
   {
+    bug: 'a stream treats a row as deleted if one of its sources has lost it',
+    seed: 5,
+    file: 'features/kv/core/streaming/disputed-rows.ts',
+    right: `: judgeStreamedRow(getWatermarkTime(newest), evidence)`,
+    wrong: `: 'deleted'`,
+  },
+  {
+    bug: 'repair reports missing rows on every replica of a segment',
+    seed: 29,
+    file: 'features/kv/core/repair/round.ts',
+    right: `replicasWithLoss.includes(to) ?`,
+    wrong: `replicasWithLoss.length > 0 ?`,
+  },
+  {
     bug: 'a read treats a row on a majority as deleted if one replica lacks it',
     file: 'features/kv/core/requests/read-attempt.ts',
     right: `judgeRow(evidence, { isDisputed: true }) === 'deleted'`,

@@ -48,7 +48,7 @@ export const storageWorkerBugs: readonly PlantedBug[] = [
   },
   {
     bug: 'a snapshot includes deleted rows from a stale disk',
-    seed: 118,
+    seed: 4,
     file: 'features/kv/core/streaming/snapshots.ts',
     right: `if (!this.isPurged(entry, sources, onPartial)) yield entry`,
     wrong: `yield entry`,

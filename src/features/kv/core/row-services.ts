@@ -37,6 +37,7 @@ import { Repairer, type RepairTimes } from './repair/repairer.js'
 import { ServiceRouter } from '../../common/core/rpc/service-router.js'
 import { Snapshots } from './streaming/snapshots.js'
 import type { ServiceClock } from '../../../base/timers.js'
+import type { Range } from '../../../ring/range.js'
 import { StatePublisher } from './local-state.js'
 import { DiskMonitor, type DiskMonitorDeps } from './disk-monitor.js'
 import { LostRowsRecovery } from './repair/lost-rows-recovery.js'
@@ -89,7 +90,7 @@ export interface RowServicesDeps extends DiskMonitorDeps {
    */
   readonly onStaleDisk: (recovery: Promise<boolean>) => void
   /** Called when repair finds that rows of one segment are missing. It restores them by itself. */
-  readonly onRowsMissing: () => void
+  readonly onRowsMissing: (keyspace: string, range: Range) => void
 }
 
 /** The dependencies that all services have in common. */
@@ -272,7 +273,7 @@ export class RowServices {
       onStaleDisk: () => onStaleDisk(this.recoverLostRows()),
       onRowsMissing: (keyspace, range) => {
         this.repairer.recoverRange(keyspace, range)
-        onRowsMissing()
+        onRowsMissing(keyspace, range)
       },
     })
   }
