@@ -16,7 +16,6 @@ import type { MessageText } from '../base/message.js'
 import {
   API_METADATA_KEY,
   BUILD_METADATA_KEY,
-  VOTES_METADATA_KEY,
   INTERNAL_ADDRESS_METADATA_KEY,
   SCHEME_METADATA_KEY,
   SETTINGS_METADATA_KEY,
@@ -62,12 +61,6 @@ import {
   type EventDetails,
   type EventName,
 } from './events/events.js'
-import {
-  addVote,
-  encodeVotes,
-  shouldGossipVotes,
-  type ReportedVote,
-} from '../cluster/reports/vote-metadata.js'
 import { Journal, type AgentEventListener } from './events/journal.js'
 import { silentLog, type Log } from './events/log.js'
 import type { AgentSources, DataPlaneHooks, FeatureState, Host } from './feature.js'
@@ -92,6 +85,7 @@ import { NetworkChecks } from './runtime/network-checks.js'
 import { NodeStorage } from './runtime/node-storage.js'
 import { SeedContact } from './runtime/seed-contact.js'
 import { Shutdown } from './runtime/shutdown.js'
+import { VoteReporter } from './runtime/vote-reporter.js'
 import { monotonic, wallTime } from './system/clock.js'
 import { deferred } from './system/deferred.js'
 import { getLocalBuild, getVersion } from './system/release.js'
@@ -129,14 +123,13 @@ export class RunningAgent implements AgentCore, Host {
   private readonly joinStatus: JoinStatus
   private readonly shutdown: Shutdown
   private readonly safeStop: SafeStop
+  private readonly votes: VoteReporter
   private readonly recordPause: (durationMs: Millis) => void
   private readonly logEvent: AgentEventListener
   private readonly becameReady = deferred<undefined>()
   private startedAt = monotonic()
   /** The range movements in the last announced ring record. Bounded by the record. */
   private lastMoveIds: readonly string[] = []
-  /** This node's part in the latest epochs. Bounded by `addVote`. */
-  private votes: readonly ReportedVote[] = []
   private hasWarnedOfUpgrade = false
 
   constructor(components: AgentComponents) {
@@ -171,6 +164,7 @@ export class RunningAgent implements AgentCore, Host {
           node.record?.record.features,
         ),
     )
+    this.votes = new VoteReporter(node, (key, value) => this.publish(key, value))
     this.recordPause = createPauseReporter(scopes.node, this.findings, monotonic)
     this.driver = new Driver(components.machine, {
       send: (to, bytes) => transport.datagrams.send(to, bytes),
@@ -415,9 +409,7 @@ export class RunningAgent implements AgentCore, Host {
         this.joinStatus.resolveJoinedIfDue()
         break
       case 'ring.voted':
-        if (!shouldGossipVotes(this.node.record?.record)) break
-        this.votes = addVote(this.votes, event)
-        this.publish(VOTES_METADATA_KEY, encodeVotes(this.votes))
+        this.votes.report(event)
         break
       case 'member.up':
         // The member may have restarted at another address.
