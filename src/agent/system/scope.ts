@@ -54,6 +54,11 @@ export class Scope {
     return this.controller.signal
   }
 
+  /** The time on the clock that runs this scope's timers. */
+  now(): Millis {
+    return this.clock.now()
+  }
+
   get isClosed(): boolean {
     return this.signal.aborted
   }

@@ -29,7 +29,6 @@ import {
   type RepairMetadata,
 } from '../../../cluster/reports/repair-metadata.js'
 import type { Host } from '../../../agent/feature.js'
-import { monotonic } from '../../../agent/system/clock.js'
 import type { Scope } from '../../../agent/system/scope.js'
 import { getKeyspaceSpan } from '../core/row.js'
 
@@ -107,12 +106,12 @@ export class LoadReporter {
   }
 
   private async pollSize(): Promise<void> {
-    const startedAt = monotonic()
+    const startedAt = this.scope.now()
     const bytes = await this.sources.measureSize()
     const measured = await this.measureKeyspaces()
     const space = await this.sources.measureStreamingSpace?.()
     if (this.scope.isClosed) return
-    const duration = monotonic() - startedAt
+    const duration = this.scope.now() - startedAt
     // A single slow measurement may be due to a pause of the process, and not to the engine.
     const cost = Math.min(duration, this.lastPollDuration)
     this.lastPollDuration = duration
@@ -141,7 +140,7 @@ export class LoadReporter {
       shouldPublishLoad(publishedBytes, bytes) ||
       (space !== undefined && shouldPublishLoad(this.publishedSpace, space)) ||
       [...keyspaces].some(([hash, size]) => shouldPublishLoad(publishedKeyspaces.get(hash), size))
-    const now = monotonic()
+    const now = this.scope.now()
     if (!hasChanged || now < this.publishedAt + this.sources.getGossipInterval()) return
     this.publishedAt = now
     this.publishedBytes = bytes
