@@ -17,7 +17,8 @@ import type { WorkKind } from '../simulations/cpu-costs.js'
 import { at } from '../src/base/assert.js'
 import { closePeers, startPeer } from '../test/agent/net/peers.js'
 import { freePort } from '../test/harness/ports.js'
-import { SimulatedFleet, type FleetResult } from '../test/harness/simulated-fleet.js'
+import { SimulatedFleet, type FleetResult } from '../test/harness/fleet/simulated-fleet.js'
+import { killZone, restartZone, setCut, startCold } from '../test/harness/fleet/zone-events.js'
 import type { WorkSample } from './metered-agent.js'
 import { fitNonNegative, median } from './statistics.js'
 
@@ -34,25 +35,25 @@ const folder = mkdtempSync(join(tmpdir(), 'murmur-costs-'))
 const [mode, argument] = process.argv.slice(2)
 try {
   if (mode === 'measure') await measure(Number(argument ?? 48))
-  else if (mode === 'simulate') simulate(Number(argument ?? 1))
+  else if (mode === 'simulate') await simulate(Number(argument ?? 1))
   else throw new Error('Usage: cpu-costs.ts measure [AGENTS] | simulate [SEED]')
 } finally {
   rmSync(folder, { recursive: true, force: true })
 }
 
-function simulate(seed: number): void {
-  const fleet = new SimulatedFleet(seed, 33, 2, 300_000)
+async function simulate(seed: number): Promise<void> {
+  const fleet = new SimulatedFleet({ seed, agents: 99, cores: 2, limit: 300_000 })
   const print = (event: string, { seconds, cpuSeconds, falseDowns }: FleetResult): void =>
     console.log(
       `${event}: ${seconds ?? 'over 300'} s, ${cpuSeconds.toFixed(0)} CPU s, ${falseDowns} false down events`,
     )
-  const { members, ring } = fleet.startCold()
+  const { members, ring } = await startCold(fleet)
   print('cold start', members)
   print('every agent has the ring', ring)
-  print('a zone is cut off', fleet.setCut(true))
-  print('the partition heals', fleet.setCut(false))
-  print('a zone is killed', fleet.killZone())
-  print('the zone returns', fleet.restartZone())
+  print('a zone is cut off', await setCut(fleet, true))
+  print('the partition heals', await setCut(fleet, false))
+  print('a zone is killed', await killZone(fleet))
+  print('the zone returns', await restartZone(fleet))
 }
 
 async function measure(agents: number): Promise<void> {

@@ -33,7 +33,11 @@ import { StoreRing } from './store-ring.js'
 import { VirtualProcess } from './virtual-process.js'
 import type { EngineLimits } from './virtual-storage.js'
 import { ObservedDataPlane } from './observed-data-plane.js'
-import { SimulatedRowServices, type SimulatedRowServicesDeps } from './simulated-row-services.js'
+import {
+  SimulatedRowServices,
+  type OpenStore,
+  type SimulatedRowServicesDeps,
+} from './simulated-row-services.js'
 
 type Effects = readonly Effect<NodeEvent>[]
 
@@ -63,6 +67,7 @@ export interface DataNodeOptions {
   readonly count: (what: RingCount, amount?: number) => void
   /** Whether the node publishes the metadata on which the verdicts about its rows depend. */
   readonly publishesReports: boolean
+  readonly onOpen?: (store: OpenStore) => void
   readonly isRepairHeld: () => boolean
   /** Called when the node declares that repair has restored the rows which it had lost. */
   readonly onLostRowsRepaired: () => void

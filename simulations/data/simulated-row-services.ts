@@ -23,6 +23,7 @@ import type { ClusterView } from '../../src/features/kv/core/cluster-view.js'
 import { decodeRowLocation } from '../../src/features/kv/core/row.js'
 import type { Rpc, Service } from '../../src/base/rpc.js'
 import type { Entry, Storage } from '../../src/base/storage.js'
+import type { ServiceClock } from '../../src/base/timers.js'
 import type { NodeCommand, NodeEvent } from '../../src/cluster/node.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
 import { createFinding } from '../../src/cluster/reports/finding.js'
@@ -77,6 +78,14 @@ const DISK_FULL_FINDING = createFinding('rows.refused', { error: 'The disk is fu
 /** Each loss of rows takes the next session ID. An agent's clock leaves such room between starts. */
 const SESSION_IDS_PER_START = 1024
 
+/** What an agent's reporters work with. */
+export interface OpenStore {
+  readonly services: RowServices
+  readonly hints: Hints
+  readonly time: ServiceClock
+  readonly sendCommand: (command: NodeCommand) => void
+}
+
 export interface SimulatedRowServicesDeps {
   readonly process: VirtualProcess
   readonly cluster: ClusterView
@@ -96,6 +105,8 @@ export interface SimulatedRowServicesDeps {
   readonly count: (name: RingCount, amount?: number) => void
   /** Whether to publish what an agent does, see `startAgentReports`. */
   readonly publishesReports: boolean
+  /** Called once the store is open. */
+  readonly onOpen?: (store: OpenStore) => void
   /** Whether repair requests to other nodes must wait. */
   readonly isRepairHeld: () => boolean
   /** Called when the node declares that repair has restored the rows which it had lost. */
@@ -173,6 +184,7 @@ export class SimulatedRowServices {
       if (rows.hasLostRows) void this.awaitRecovery(this.services.recoverLostRows())
       if (deps.publishesReports) this.startReports(this.services, hints)
       this.startRepair(this.services)
+      deps.onOpen?.({ ...deps, services: this.services, hints, time: process.time })
     })
   }
 

@@ -1,23 +1,24 @@
 /** Tests that a ring whose agents are short of CPU time forms, and recovers from a zone's outage. */
 import { expect, test } from '@jest/globals'
-import { SimulatedFleet } from '../../harness/simulated-fleet.js'
+import { SimulatedFleet } from '../../harness/fleet/simulated-fleet.js'
+import { killZone, restartZone, setCut, startCold } from '../../harness/fleet/zone-events.js'
 
-test('99 agents in three zones on two cores form a ring in time, and recover from a partition and a zone outage without false down events (seed 1)', () => {
-  const fleet = new SimulatedFleet(1, 33, 2, 90_000)
-  const { ring } = fleet.startCold()
+test('99 agents with a store on two cores form a ring in time, and recover from a partition and a zone outage without false down events (seed 1)', async () => {
+  const fleet = new SimulatedFleet({ seed: 1, agents: 99, cores: 2, limit: 90_000 })
+  const { ring } = await startCold(fleet)
   expect(ring.falseDowns).toBe(0)
   expect(ring.seconds).toBeLessThanOrEqual(50)
 
-  expect(fleet.setCut(true).falseDowns).toBe(0)
-  const healing = fleet.setCut(false)
+  expect((await setCut(fleet, true)).falseDowns).toBe(0)
+  const healing = await setCut(fleet, false)
   expect(healing.seconds).toBeLessThanOrEqual(15)
   expect(healing.falseDowns).toBe(0)
 
-  const loss = fleet.killZone()
+  const loss = await killZone(fleet)
   expect(loss.seconds).toBeLessThanOrEqual(15)
   expect(loss.falseDowns).toBe(0)
 
-  const recovery = fleet.restartZone()
+  const recovery = await restartZone(fleet)
   expect(recovery.seconds).toBeLessThanOrEqual(30)
   expect(recovery.falseDowns).toBe(0)
 }, 600_000)

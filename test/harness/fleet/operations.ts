@@ -1,0 +1,150 @@
+/** The steps of `bench/operations.py`, an operator's routine, for a simulated fleet. */
+import { KEYSPACE } from '../../../simulations/data/keyspace.js'
+import type { VirtualHost } from '../../../simulations/host.js'
+import { at } from '../../../src/base/assert.js'
+import type { Millis } from '../../../src/base/machine.js'
+import { encodeUtf8 } from '../../../src/base/utf8.js'
+import type { RingChange } from '../../../src/cluster/change-request.js'
+import { MIN_HLC_TIME } from '../../../src/features/kv/core/hybrid-clock.js'
+import type { KeyValue } from '../../../src/features/kv/core/requests/key-value.js'
+import { networkTopologyStrategy } from '../../../src/ring/replication.js'
+import { FleetAgent } from './fleet-agent.js'
+import type { FleetResult, SimulatedFleet } from './simulated-fleet.js'
+
+/** Enough to make every agent a replica of several rows. */
+const ROWS = Array.from({ length: 1000 }, (_, i) => ({
+  keyspace: KEYSPACE,
+  key: encodeUtf8(`k${i}`),
+  level: 'QUORUM' as const,
+}))
+const VALUE = new Uint8Array(200)
+const REQUEST_TIMEOUT_MS: Millis = 30_000
+const IDLE_MS: Millis = 15_000
+
+export function startAll(fleet: SimulatedFleet): Promise<FleetResult> {
+  const measure = fleet.startMeasuring()
+  fleet.start(fleet.world.hosts)
+  return measure(() => isSettled(fleet))
+}
+
+export function createKeyspace(fleet: SimulatedFleet): Promise<FleetResult> {
+  const replication = networkTopologyStrategy({ dc1: 3 })
+  return changeRing(fleet, { kind: 'create', name: KEYSPACE, replication })
+}
+
+export function changeSetting(fleet: SimulatedFleet): Promise<FleetResult> {
+  return changeRing(fleet, { kind: 'configure', name: 'app.color', value: 'blue' })
+}
+
+export function importRows(fleet: SimulatedFleet): Promise<FleetResult> {
+  const measure = fleet.startMeasuring()
+  const puts = ROWS.map((row) => ({ ...row, value: VALUE, seen: MIN_HLC_TIME }))
+  let isWritten = false
+  coordinate(fleet, async (keyValue) => {
+    const results = await keyValue.putAll(puts, REQUEST_TIMEOUT_MS)
+    isWritten = results.every((each) => each.kind === 'ended' && each.outcome.kind === 'written')
+  })
+  return measure(() => isWritten)
+}
+
+/** Returns the number of imported rows that a read does not return. */
+export async function countMissingRows(fleet: SimulatedFleet): Promise<number> {
+  let missing: number | undefined
+  coordinate(fleet, async (keyValue) => {
+    const reads = ROWS.map((row) => keyValue.getMerged(row, REQUEST_TIMEOUT_MS))
+    missing = (await Promise.all(reads)).filter(
+      (each) => each.kind !== 'ended' || each.outcome.kind !== 'row' || each.outcome.value === null,
+    ).length
+  })
+  await fleet.waitFor(() => missing !== undefined)
+  return missing ?? ROWS.length
+}
+
+export function idle(fleet: SimulatedFleet): Promise<FleetResult> {
+  return fleet.startMeasuring()(() => true, IDLE_MS)
+}
+
+/** Stops an agent once that is safe, and starts it again. */
+export async function restart(fleet: SimulatedFleet, host: VirtualHost): Promise<FleetResult> {
+  const { world } = fleet
+  const measure = fleet.startMeasuring()
+  const requestStop = (): void =>
+    world.drive(host, (_, now) => getAgent(host).requestSafeStop(handleVerdict, now))
+  const handleVerdict = (isApproved: boolean): void => {
+    if (isApproved) world.after(0, () => world.sendCommand(host, { kind: 'drain' }))
+    else world.after(1000, requestStop)
+  }
+  requestStop()
+  const hasStopped = await fleet.waitFor(() => !host.hasProcess)
+  fleet.start([host])
+  return measure(() => hasStopped && isSettled(fleet))
+}
+
+export function join(fleet: SimulatedFleet, hosts: readonly VirtualHost[]): Promise<FleetResult> {
+  const measure = fleet.startMeasuring()
+  fleet.start(hosts)
+  return measure(() => isSettled(fleet))
+}
+
+export function decommission(
+  fleet: SimulatedFleet,
+  hosts: readonly VirtualHost[],
+): Promise<FleetResult> {
+  const { world } = fleet
+  const measure = fleet.startMeasuring()
+  for (const { hostId } of hosts) request(fleet, { kind: 'leave', hostId, force: false })
+  const previous = world.onEvent
+  // An agent leaves gossip once it is out of the ring.
+  world.onEvent = (entry) => {
+    previous(entry)
+    if (entry.event.kind === 'ring.decommissioned')
+      world.after(0, () => world.sendCommand(world.host(entry.by), { kind: 'leave' }))
+  }
+  return measure(() => hosts.every((host) => !host.hasProcess) && isSettled(fleet))
+}
+
+export function cutPower(fleet: SimulatedFleet): Promise<FleetResult> {
+  const measure = fleet.startMeasuring()
+  const { live } = fleet.world
+  fleet.kill(live)
+  fleet.start(live)
+  return measure(() => isSettled(fleet))
+}
+
+function changeRing(fleet: SimulatedFleet, change: RingChange): Promise<FleetResult> {
+  const measure = fleet.startMeasuring()
+  const getEpoch = (): number => getOperatorHost(fleet).node?.record?.record.epoch ?? 0
+  const before = getEpoch()
+  request(fleet, change)
+  return measure(() => getEpoch() > before && isSettled(fleet))
+}
+
+/** Whether the running agents are the members of one ring without movements, and all are current. */
+function isSettled(fleet: SimulatedFleet): boolean {
+  const hosts = fleet.world.hosts.filter(({ hasProcess }) => hasProcess)
+  const current = getOperatorHost(fleet).node?.record
+  if (current?.record.members.length !== hosts.length || current.record.moves.length > 0)
+    return false
+  const isReady = ({ node, hostId }: VirtualHost): boolean =>
+    node?.record?.digest === current.digest && node.isUpToDate(hostId)
+  return hosts.every(isReady) && fleet.areViewsRight
+}
+
+function request(fleet: SimulatedFleet, change: RingChange): void {
+  fleet.world.sendCommand(getOperatorHost(fleet), { kind: 'intend', change })
+}
+
+function coordinate(fleet: SimulatedFleet, run: (keyValue: KeyValue) => Promise<void>): void {
+  const host = getOperatorHost(fleet)
+  fleet.world.drive(host, (_, now) => getAgent(host).coordinate((kv) => void run(kv), now))
+}
+
+/** The host on which the operator runs all commands. */
+function getOperatorHost({ world }: SimulatedFleet): VirtualHost {
+  return at(world.hosts, 1)
+}
+
+function getAgent({ node, name }: VirtualHost): FleetAgent {
+  if (node instanceof FleetAgent) return node
+  throw new Error(`${name} is not running.`)
+}
