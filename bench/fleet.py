@@ -5,7 +5,8 @@
 
 For each event it prints the time until every running agent has the right list of members, the CPU time of all agents
 meanwhile, and how often an agent logged a member as down that was running and reachable. The last line has the same
-as JSON. It needs root, `ip` and `unshare`, and runs in network and mount namespaces of its own.
+as JSON. It stops at an event that does not end in time, since the later ones would start from a wrong state.
+It needs root, `ip` and `unshare`, and runs in network and mount namespaces of its own.
 """
 import argparse
 import json
@@ -70,7 +71,7 @@ class Murmur:
         return [
             *self.executable, "agent", "--name", agent.name, "--rack", f"z{agent.zone}", "--bind", agent.address,
             "--api", f"unix:{agent.path}.sock", "--seeds", ",".join(SEEDS), "--expect", str(count),
-            "--data-dir", agent.path, "--log-format", "json",
+            "--data-dir", agent.path, "--log-format", "json", "--kv",
         ]
 
     def parse(self, line):
@@ -250,6 +251,8 @@ def main():
     try:
         for step in fleet.list_steps()[: options.events]:
             step()
+            if any(result.get("seconds", 0) is None for result in fleet.results.values()):
+                break
     finally:
         fleet.kill([agent for agent in fleet.agents if agent.process is not None])
         print(json.dumps({"system": options.system, "agents": len(fleet.agents), "cores": len(os.sched_getaffinity(0)), "events": fleet.results}))

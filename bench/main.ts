@@ -24,6 +24,10 @@ const PARTS: Readonly<Record<string, () => Promise<void>>> = {
     for (const system of ['murmur', 'serf'])
       await runProgram(`fleet ${system}`, 'python3', ['bench/fleet.py', system])
   },
+  async operations() {
+    for (const args of [['30'], ['90'], ['150', '--steps', '3']])
+      await runProgram(`operations ${args[0]}`, 'python3', ['bench/operations.py', ...args])
+  },
   'cassandra-membership': () => compareWithCassandra('membership'),
   'cassandra-rates': () => compareWithCassandra('rates'),
   size: measureClusterSizes,
@@ -36,6 +40,10 @@ const PARTS: Readonly<Record<string, () => Promise<void>>> = {
   'ring-balance': () => runBundled('ring-balance'),
   planner: () => runScript('large-rings/planner'),
   'large-rings': () => runScript('large-rings/join', '100', '1000', '3000', '--after', '0'),
+  async 'agent-cost'() {
+    await runScript('large-rings/agent-cost', '1000', '16')
+    await runScript('large-rings/agent-cost', '300', '256')
+  },
   rates: () => runScript('requests', 'rates'),
   // The client of the locks is an agent in the benchmark's own process.
   locks: () => runBundled('requests', 'locks'),

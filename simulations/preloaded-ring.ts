@@ -14,7 +14,7 @@ import {
 } from '../src/cluster/record/record-codec.js'
 import type { ConfigEntry } from '../src/cluster/record/record.js'
 import { networkTopologyStrategy } from '../src/ring/replication.js'
-import { World } from './world.js'
+import { World, type WorldOptions } from './world.js'
 
 export interface PreloadedRingOptions {
   readonly nodes: number
@@ -28,6 +28,7 @@ export interface PreloadedRingOptions {
   readonly keepsData?: boolean
   /** Returns the datacenter of a node. By default, all are in `dc1`. */
   readonly getDatacenter?: (index: number) => string
+  readonly make?: WorldOptions['make']
 }
 
 const DEFAULT_TOKENS = 16
@@ -48,8 +49,9 @@ export function createWorldWithRing({
   config = [],
   keepsData = false,
   getDatacenter = () => 'dc1',
+  make,
 }: PreloadedRingOptions): World {
-  const world = new World({ seed, tokens, keepsData })
+  const world = new World({ seed, tokens, keepsData, ...(make && { make }) })
   for (let i = 0; i < nodes; i++)
     world.add(`n${i}`, { dc: getDatacenter(i), rack: rackForIndex(i) })
   const initialMembers = world.hosts.map(({ name, hostId, address, dc, rack }): JoiningNode => {

@@ -24,12 +24,19 @@ def version():
 
 
 def command(index, name, addr, join, folder, opts):
-    """The argv of one agent. opts: rest=... passed on."""
+    """The argv of one agent. opts: n=N makes N agents form a ring with a store; rest=... is passed on."""
     argv = [*MURMUR, "agent", "--name", name, "--bind", f"{addr}:7946", "--api", f"{addr}:7980",
             "--data-dir", f"{folder}/data", "--cluster", "lab", "--log-format", "json", "--api-open"]
     if join:
         argv += ["--seeds", f"{join}:7946"]
+    if "n" in opts:
+        argv += ["--expect", str(opts["n"]), "--kv"]
     return argv + opts.get("rest", "").split()
+
+
+def setup_command(addr):
+    """The argv that creates a keyspace."""
+    return [*MURMUR, "keyspace", "create", "lab", "--replication", "3", "--wait", "--api", f"{addr}:7980"]
 
 
 def parse(line):

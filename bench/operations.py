@@ -1,0 +1,252 @@
+#!/usr/bin/env python3
+"""Takes a ring of real agents with rows through an operator's routine: a start, an import, a rolling restart, growth,
+shrinking and a power cut.
+
+    python3 bench/operations.py [AGENTS] [--steps N] [--checkout FOLDER] [--keep]
+
+For each step it prints the time, the CPU time of all agents, how often an agent logged a running member as down, and
+whether all rows can be read afterwards. The last line has the same as JSON. It exits with 1 if a step does not end or
+a row is lost. It needs root, `ip` and `unshare`, and runs in a network namespace of its own.
+"""
+import argparse
+import json
+import os
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+import time
+
+SEEDS = ",".join(f"127.0.0.1:{7000 + index}" for index in range(3))
+ROWS = 20_000
+ROW_BYTES = 200
+RESTARTS = 8
+STEP_LIMIT_S = 400
+# False down events are counted for this long after a step.
+AFTERMATH_S = 8
+IDLE_WINDOW_S = 15
+CALM_WINDOW_S = 5
+# The commands that observe the agents must not starve with them.
+OBSERVER_PRIORITY = 15
+
+
+class Agent:
+    def __init__(self, index, folder):
+        self.index = index
+        self.name = f"n{index}"
+        self.path = os.path.join(folder, self.name)
+        self.api = f"unix:{self.path}.sock"
+        self.process = None
+        self.log_offset = 0
+        self.has_ring = False
+
+    def start(self, executable, count):
+        command = [
+            *executable, "agent", "--name", self.name, "--rack", f"z{self.index % 3}", "--bind", f"127.0.0.1:{7000 + self.index}",
+            "--api", self.api, "--seeds", SEEDS, "--expect", str(count), "--data-dir", self.path, "--log-format", "json", "--kv",
+        ]
+        with open(f"{self.path}.log", "ab") as log:
+            self.process = subprocess.Popen(command, stdout=log, stderr=log, preexec_fn=lambda: os.nice(OBSERVER_PRIORITY))
+
+    def is_running(self):
+        return self.process is not None and self.process.poll() is None
+
+    def read_new_events(self):
+        with open(f"{self.path}.log", "rb") as log:
+            log.seek(self.log_offset)
+            complete, newline, _ = log.read().rpartition(b"\n")
+        self.log_offset += len(complete) + len(newline)
+        return [json.loads(line) for line in complete.splitlines() if line.startswith(b"{")]
+
+    def cpu_seconds(self):
+        with open(f"/proc/{self.process.pid}/stat") as stat:
+            user, system = stat.read().rpartition(")")[2].split()[11:13]
+        return (int(user) + int(system)) / os.sysconf("SC_CLK_TCK")
+
+    def proportional_mib(self):
+        with open(f"/proc/{self.process.pid}/smaps_rollup") as lines:
+            return sum(int(line.split()[1]) for line in lines if line.startswith("Pss:")) / 1024
+
+
+def wait_until(is_done, interval_s=2):
+    deadline = time.monotonic() + STEP_LIMIT_S
+    while not is_done():
+        if time.monotonic() > deadline:
+            return False
+        time.sleep(interval_s)
+    return True
+
+
+def count_loopback_bytes():
+    with open("/proc/net/dev") as lines:
+        return next(int(line.split()[1]) for line in lines if line.split()[0] == "lo:")
+
+
+class Routine:
+    def __init__(self, executable, count, folder):
+        self.executable = executable
+        self.members = [Agent(index, folder) for index in range(count)]
+        self.joiners = [Agent(index, folder) for index in range(count, count + count // 5)]
+        self.rows_file = os.path.join(folder, "rows.csv")
+        self.has_rows = False
+        # The last reading of each process, which outlives it.
+        self.cpu_by_process = {}
+        self.reported_down = []
+        self.results = {}
+
+    def list_started(self):
+        return [agent for agent in self.members + self.joiners if agent.process is not None]
+
+    def start(self, agents):
+        for agent in agents:
+            agent.start(self.executable, len(self.members))
+
+    def stop(self, agents, how):
+        self.cpu_seconds()
+        for agent in agents:
+            agent.process.send_signal(how)
+        for agent in agents:
+            agent.process.wait()
+
+    def run_command(self, *words, agent=None):
+        command = [*self.executable, *words, "--api", (agent or self.members[1]).api]
+        return subprocess.run(command, capture_output=True, text=True, check=False)
+
+    def succeeds(self, *words, agent=None):
+        return self.run_command(*words, agent=agent).returncode == 0
+
+    def cpu_seconds(self):
+        for agent in filter(Agent.is_running, self.list_started()):
+            self.cpu_by_process[agent.process.pid] = agent.cpu_seconds()
+        return sum(self.cpu_by_process.values())
+
+    def follow_logs(self):
+        for agent in self.list_started():
+            for entry in agent.read_new_events():
+                agent.has_ring |= entry.get("event") == "ring.changed"
+                if entry.get("event") == "member.down":
+                    self.reported_down.append(entry["node"])
+
+    def has_ring(self):
+        self.follow_logs()
+        return all(agent.has_ring for agent in self.members)
+
+    def is_calm(self):
+        """Whether the agents together use less than three quarters of the cores."""
+        before = self.cpu_seconds()
+        time.sleep(CALM_WINDOW_S)
+        return self.cpu_seconds() - before < 0.75 * CALM_WINDOW_S * len(os.sched_getaffinity(0))
+
+    def is_settled(self, count):
+        """Whether three agents each list this many nodes, all up and none joining or leaving."""
+        def is_settled_at(agent):
+            nodes = json.loads(self.run_command("status", "--json", agent=agent).stdout or "{}").get("nodes", [])
+            return len(nodes) == count and all((node["liveness"], node["state"]) == ("up", "normal") for node in nodes)
+
+        return all(map(is_settled_at, self.members[1:4]))
+
+    def wait_until_calm(self):
+        return wait_until(self.is_calm, 0) and wait_until(lambda: self.is_settled(len(self.members)))
+
+    def measure(self, title, act, stopped=()):
+        """Runs a step. The agents in `stopped` are rightly reported as down."""
+        self.reported_down.clear()
+        cpu_before, began = self.cpu_seconds(), time.monotonic()
+        is_done = act()
+        seconds, cpu_seconds = round(time.monotonic() - began), round(self.cpu_seconds() - cpu_before)
+        time.sleep(AFTERMATH_S)
+        self.follow_logs()
+        stopped_names = {agent.name for agent in stopped}
+        false_downs = sum(name not in stopped_names for name in self.reported_down)
+        has_all_rows = not self.has_rows or self.succeeds("kv", "verify", "shop", self.rows_file)
+        self.results[title] = {"seconds": seconds if is_done else None, "cpuSeconds": cpu_seconds, "falseDowns": false_downs, "hasAllRows": has_all_rows}
+        outcome = f"{seconds} s" if is_done else f"not done after {seconds} s"
+        print(f"{title}: {outcome}, {cpu_seconds} CPU s, {false_downs} false down events{'' if has_all_rows else ', ROWS ARE MISSING'}", flush=True)
+        return is_done and has_all_rows
+
+    def start_cold(self):
+        self.start(self.members)
+        return wait_until(self.has_ring, 1) and self.wait_until_calm()
+
+    def import_rows(self):
+        if not self.succeeds("keyspace", "create", "shop", "--replication", "3", "--wait"):
+            return False
+        with open(self.rows_file, "w") as rows:
+            rows.writelines(["key,value\n", *(f"k{index},{'v' * ROW_BYTES}\n" for index in range(ROWS))])
+        self.has_rows = True
+        return self.measure("import", lambda: self.succeeds("kv", "import", "shop", self.rows_file))
+
+    def measure_idle(self):
+        time.sleep(IDLE_WINDOW_S)
+        cpu_before, bytes_before = self.cpu_seconds(), count_loopback_bytes()
+        time.sleep(IDLE_WINDOW_S)
+        agent_seconds = IDLE_WINDOW_S * len(self.members)
+        cpu_ms = round((self.cpu_seconds() - cpu_before) * 1000 / agent_seconds, 1)
+        traffic = round((count_loopback_bytes() - bytes_before) / agent_seconds)
+        memory = round(sum(agent.proportional_mib() for agent in self.members) / len(self.members))
+        self.results["idle"] = {"cpuMsPerSecond": cpu_ms, "bytesPerSecond": traffic, "proportionalMiB": memory}
+        print(f"idle: {cpu_ms} CPU ms/s, {traffic} B/s and {memory} MiB per agent", flush=True)
+        return True
+
+    def restart(self, agent):
+        if not self.succeeds("drain", "--check", "--wait", "120", agent=agent):
+            return False
+        self.stop([agent], signal.SIGTERM)
+        self.start([agent])
+        return wait_until(lambda: self.succeeds("health", agent=agent), 0.5)
+
+    def join(self):
+        self.start(self.joiners)
+        return wait_until(lambda: self.is_settled(len(self.members) + len(self.joiners)))
+
+    def decommission(self):
+        names = [agent.name for agent in self.joiners]
+        return self.succeeds("decommission", *names, "--wait") and wait_until(lambda: self.is_settled(len(self.members)))
+
+    def cut_power(self):
+        self.stop(self.members, signal.SIGKILL)
+        self.start(self.members)
+        return self.wait_until_calm()
+
+    def list_steps(self):
+        restarted = self.members[4 : 4 + RESTARTS]
+        return [
+            lambda: self.measure("cold start", self.start_cold),
+            self.import_rows,
+            self.measure_idle,
+            lambda: self.measure(f"{len(restarted)} graceful restarts", lambda: all(map(self.restart, restarted)), restarted),
+            lambda: self.measure(f"{len(self.joiners)} join", self.join),
+            lambda: self.measure(f"{len(self.joiners)} are decommissioned", self.decommission, self.joiners),
+            lambda: self.measure("power cut", self.cut_power),
+        ]
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("agents", type=int, nargs="?", default=90, choices=range(5, 501), metavar="AGENTS")
+    parser.add_argument("--steps", type=int, choices=range(1, 8), help="stop after this many; 1 is the cold start, 3 the idle cost")
+    parser.add_argument("--checkout", default=os.path.join(os.path.dirname(__file__), ".."), help="a built checkout to measure")
+    parser.add_argument("--keep", action="store_true", help="keep the agents' logs")
+    parser.add_argument("--in-namespace", action="store_true", help=argparse.SUPPRESS)
+    options = parser.parse_args()
+    if not options.in_namespace:
+        os.execvp("unshare", ["unshare", "--net", sys.executable, *sys.argv, "--in-namespace"])
+
+    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+    os.nice(-OBSERVER_PRIORITY)
+    folder = tempfile.mkdtemp(prefix="murmur-operations-")
+    routine = Routine(["node", os.path.join(os.path.abspath(options.checkout), "dist/murmur.js")], options.agents, folder)
+    try:
+        return 0 if all(step() for step in routine.list_steps()[: options.steps]) else 1
+    finally:
+        routine.stop(routine.list_started(), signal.SIGKILL)
+        print(json.dumps({"agents": options.agents, "cores": len(os.sched_getaffinity(0)), "steps": routine.results}))
+        if options.keep:
+            print(f"The logs are in {folder}.", file=sys.stderr)
+        else:
+            shutil.rmtree(folder)
+
+
+if __name__ == "__main__":
+    sys.exit(main())
