@@ -19,6 +19,7 @@ import { root } from './run.mjs'
 
 const BUILD_INPUTS = [
   'docs/runbook.md',
+  'docs/recovery.md',
   'src',
   'simulations',
   'scripts',

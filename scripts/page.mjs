@@ -5,10 +5,11 @@
 import { createHash } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
-import { join } from 'node:path'
+import { join, posix } from 'node:path'
 import { root } from './run.mjs'
 
 const DASHBOARD_FOLDER = join(root, 'src/features/dashboard/page')
+const RUNBOOK_PAGES = ['runbook.md', 'recovery.md']
 
 /**
  * @returns {Promise<{
@@ -100,20 +101,25 @@ function renderPage(title, style, body, script) {
 }
 
 /**
- * Headings get the same anchors as in rendered Markdown. Links to other documents are removed,
- * because the agent does not serve them.
+ * Renders the runbook and the recovery procedures as one page, with the same anchors as in rendered
+ * Markdown. The agent serves no other page of the manual, so a link to one becomes a placeholder
+ * without a target, followed by the path of the file.
  */
-function renderRunbook() {
-  const text = readFileSync(join(root, 'docs/runbook.md'), 'utf8')
+export function renderRunbook() {
+  const texts = RUNBOOK_PAGES.map((name) => readFileSync(join(root, 'docs', name), 'utf8'))
   /** @type {new () => { render(text: string): string }} */
   const Markdown = createRequire(import.meta.url)('markdown-it')
   return new Markdown()
-    .render(text)
+    .render(texts.join('\n').replace(/^<!--.*-->$/gm, ''))
     .replace(
       /<(h[1-4])>(.*?)<\/h/g,
       (_, tag, words) => `<${tag} id="${slugify(words)}">${words}</h`,
     )
-    .replace(/<a href="[^#"][^"]*">(.*?)<\/a>/gs, '$1')
+    .replace(/<a href="([^#"]+)(#[^"]*)?">(.*?)<\/a>/gs, (_, file, anchor = '', words) =>
+      RUNBOOK_PAGES.includes(file)
+        ? `<a href="${anchor || '#'}">${words}</a>`
+        : `<a class="unserved">${words}</a> (<code>${posix.join('docs', file)}${anchor}</code>)`,
+    )
 }
 
 /** @param {string} heading */

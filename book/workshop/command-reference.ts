@@ -2,10 +2,13 @@
 import type { Command, Option } from 'commander'
 import { addSimulations } from '../../simulations/laboratory/commands.js'
 import { agentSettings } from '../../src/agent/configuration/settings.js'
+import { AGENT_EXIT_CODES } from '../../src/agent/process/exit-codes.js'
 import { findKey } from '../../src/base/settings.js'
 import { createProcessContext } from '../../src/cli/command-context.js'
 import { DEPRECATED_HEADING } from '../../src/cli/deprecated-names.js'
+import { EXIT_FAILURE, EXIT_USAGE } from '../../src/cli/failure.js'
 import { buildProgram } from '../../src/cli/program.js'
+import { LOCK_EXIT_CODES } from '../../src/features/locks/cli/exit-codes.js'
 
 /** A flag that at least this many commands declare identically is described only once. */
 const MIN_COMMANDS_PER_SHARED_FLAG = 3
@@ -14,8 +17,7 @@ const INTRODUCTION = `# Command reference
 
 <!-- Generated from the commands' declarations. Edit those, then run: npm run references -->
 
-\`--help\` after any command shows its arguments and examples. Commands exit with 0 on success, 1 on
-failure and 2 on a usage error; \`murmur lock\` passes on the exit code of the command that it runs.
+\`--help\` after any command shows its arguments and examples.
 
 Without \`--api\` or \`MURMUR_API\`, a command contacts the local cluster in \`./.murmur\`, or else
 127.0.0.1:7980. It reads its API token from the file that \`MURMUR_TOKEN_FILE\` names. A command that stops or
@@ -29,6 +31,7 @@ export function commandsPage(): string {
   const shared = findSharedOptions(commands)
   const sections = [
     INTRODUCTION,
+    ...exitCodeSection(),
     '## Shared flags',
     optionTable([...shared.values()]),
     ...commands.flatMap((command) => commandSection(command, shared)),
@@ -37,6 +40,23 @@ export function commandsPage(): string {
     aliasTable(commands),
   ]
   return `${sections.join('\n\n')}\n`
+}
+
+function exitCodeSection(): string[] {
+  return [
+    '## Exit codes',
+    `Commands exit with 0 on success, ${EXIT_FAILURE} on failure and ${EXIT_USAGE} on a usage error.`,
+    '`murmur agent` has the following codes. The systemd unit does not restart it after codes 2 to 5.',
+    exitCodeTable(AGENT_EXIT_CODES),
+    '`murmur lock` exits with the code of the command that it ran, or with 128 plus the number of ' +
+      'the signal that ended that command. It also has these codes of its own:',
+    exitCodeTable(LOCK_EXIT_CODES),
+  ]
+}
+
+function exitCodeTable(codes: readonly { code: number; meaning: string }[]): string {
+  const rows = codes.map(({ code, meaning }) => `| ${code} | ${toSentence(meaning)} |`)
+  return ['| Exit code | Meaning |', '|---|---|', ...rows].join('\n')
 }
 
 /** All visible commands below `parent`, in the order of the help. */

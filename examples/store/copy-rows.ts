@@ -1,4 +1,4 @@
-/** Copies a keyspace from the storages of a lost ring into a new one. See docs/runbook.md. */
+/** Copies a keyspace from the storages of a lost ring into a new one. See docs/recovery.md. */
 import type { RowStorage, StoreKeyspace, StoreRow } from 'murmuration-cluster/store'
 
 /** A 256th of the ring is in memory at a time. */

@@ -134,7 +134,7 @@ func newAgentBehindError(epoch, highestEpoch int64) error {
 		Message: fmt.Sprintf("The store has served epoch %d, but the agent is at epoch %d. The store serves and deletes nothing until the agent has caught up.",
 			highestEpoch, epoch),
 		Next: "If the agents were restored from a backup, stop the stores before you change the ring or a keyspace: " +
-			`see "Keep the rows of external stores after a restore" in docs/runbook.md.`,
+			`see "Keep the rows of external stores after a restore" in docs/recovery.md.`,
 	}
 }
 
@@ -144,6 +144,6 @@ func newForeignRingError(clusterID string, own, keyspaces []string) error {
 		Message: fmt.Sprintf("The storage belongs to ring %s, but the agent is in ring %s. No row was deleted or sent. Keyspaces in the storage: %s.",
 			strings.Join(own, " or "), clusterID, cmp.Or(strings.Join(keyspaces, ", "), "none")),
 		Next: "Start the agents with their former data directories. If those are lost, keep this storage, start the store with an empty one, " +
-			`and copy the rows: see "Keep the rows of external stores after a redeployment" in docs/runbook.md.`,
+			`and copy the rows: see "Keep the rows of external stores after a redeployment" in docs/recovery.md.`,
 	}
 }

@@ -89,7 +89,7 @@ function createBehindError(epoch: number, highestEpoch: number): ClientError {
       'The store serves and deletes nothing until the agent has caught up.',
     next:
       'If the agents were restored from a backup, stop the stores before you change the ring or a keyspace: ' +
-      'see "Keep the rows of external stores after a restore" in docs/runbook.md.',
+      'see "Keep the rows of external stores after a restore" in docs/recovery.md.',
   })
 }
 
@@ -101,6 +101,6 @@ function createRejection(clusterId: string, own: string[], keyspaces: string[]):
       `No row was deleted or sent. Keyspaces in the storage: ${keyspaces.join(', ') || 'none'}.`,
     next:
       'Start the agents with their former data directories. If those are lost, keep this storage, start the store with an empty one, ' +
-      'and copy the rows: see "Keep the rows of external stores after a redeployment" in docs/runbook.md.',
+      'and copy the rows: see "Keep the rows of external stores after a redeployment" in docs/recovery.md.',
   })
 }

@@ -250,24 +250,6 @@ test('docs/api.md lists exactly the routes that an agent serves', () => {
   expect([...new Set(listed)].sort()).toEqual([...new Set(paths)].sort())
 })
 
-test('docs/runbook.md has a section with a check and a fix for every finding', () => {
-  const [, ...sections] = read('docs/runbook.md').split(/^### /m)
-  const summaries = sections.map((section) => {
-    const [code = '', , text = ''] = section.split('\n')
-    expect([code, section]).toEqual([
-      code,
-      expect.stringMatching(/^- \*\*Check:\*\* .*^- \*\*Fix:\*\* /ms),
-    ])
-    return [code, text] as const
-  })
-  const expected = Object.entries(FINDINGS).map(([code, words]) => [
-    code,
-    expect.stringContaining(`${words.slice(0, 1).toUpperCase()}${words.slice(1)}.`),
-  ])
-  expect(Object.fromEntries(summaries)).toEqual(Object.fromEntries(expected))
-  expect(summaries).toHaveLength(expected.length)
-})
-
 test('docs/runbook.md has the commands that agents advise for nodes that are down, in order', () => {
   const page = read('docs/runbook.md')
   const sectionText = (code: string): string => {

@@ -1,12 +1,14 @@
 /** The generated reference pages are current and complete. */
-import { expect, test } from '@jest/globals'
+import { describe, expect, test } from '@jest/globals'
 import type { Command } from 'commander'
 import { readFileSync } from 'node:fs'
-import { commandsPage } from '../../book/workshop/command-reference.js'
+import { posix } from 'node:path'
+import { GENERATED_PAGES } from '../../book/workshop/generated-pages.js'
+import { renderRunbook } from '../../scripts/page.mjs'
 import { addSimulations } from '../../simulations/laboratory/commands.js'
 import { FOREIGN_COMMANDS } from '../../src/cli/foreign-equivalents.js'
 import { buildProgram } from '../../src/cli/program.js'
-import { renderSettingsPage } from '../../src/cli/settings-reference.js'
+import { FINDINGS } from '../../src/cluster/reports/finding.js'
 import { FakeContext } from '../cli/fake-context.js'
 
 const read = (path: string): string =>
@@ -15,10 +17,7 @@ const read = (path: string): string =>
 /** Flags that murmur passes to its own child processes. */
 const INTERNAL_FLAGS = ['--until-killed']
 
-test.each([
-  ['docs/settings.md', renderSettingsPage],
-  ['docs/cli.md', commandsPage],
-])('%s equals the output of `npm run references`', (path, generate) => {
+test.each(GENERATED_PAGES)('%s equals the output of `npm run references`', (path, generate) => {
   expect(read(path)).toBe(generate())
 })
 
@@ -42,4 +41,29 @@ test('the references name every command and every flag that the CLI accepts', ()
     ]
   }
   expect(program.commands.flatMap((each) => findMissing(each, `murmur ${each.name()}`))).toEqual([])
+})
+
+describe('the runbook that agents serve', () => {
+  const page = renderRunbook()
+  const listMatches = (text: string, pattern: RegExp): string[] =>
+    [...text.matchAll(pattern)].map(([, match = '']) => match)
+
+  test('has one target for each link within it, and for the link of each finding', () => {
+    const ids = listMatches(page, / id="([^"]+)"/g)
+    const anchors = [
+      ...listMatches(page, /href="#([^"]+)"/g),
+      ...Object.keys(FINDINGS).map((code) => code.replaceAll('.', '')),
+    ]
+    expect(anchors.filter((anchor) => ids.filter((id) => id === anchor).length !== 1)).toEqual([])
+    expect(listMatches(page, /href="([^#][^"]*)"/g)).toEqual([])
+  })
+
+  test('names the file of each link to a page that agents do not serve', () => {
+    const source = read('docs/runbook.md') + read('docs/recovery.md')
+    const paths = listMatches(source, /\]\((?!#|runbook\.md|recovery\.md)([^)]+)\)/g)
+    expect(paths).not.toEqual([])
+    expect(listMatches(page, /<\/a> \(<code>([^<]+)<\/code>\)/g)).toEqual(
+      paths.map((path) => posix.join('docs', path)),
+    )
+  })
 })

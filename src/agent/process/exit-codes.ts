@@ -1,39 +1,55 @@
 /**
- * Maps error codes to process exit codes: 0 for a requested stop, 1 for a failure that a restart
- * may fix, and 2 for invalid settings. Other permanent failures have their own codes, so that a
+ * The exit codes of the agent. A failure that a restart cannot fix has a code above 1, so that a
  * supervisor does not restart the agent (`RestartPreventExitStatus=` in deploy/murmur.service).
- * docs/install.md lists them.
+ * docs/cli.md is generated from this list.
  */
-const EXIT_CODE_BY_ERROR: Readonly<Record<string, number>> = {
-  /** The settings would open the API to other hosts without a token. */
-  'api.open': 2,
-  'consul.open': 2,
-  /** The settings contradict each other. */
-  'data.twice': 2,
-  'ephemeral.directory': 2,
-  'ephemeral.rows': 2,
-  'keyring.none': 2,
-  'storage.unused': 2,
-  /** The settings need a cipher that the runtime lacks. */
-  'cipher.unavailable': 2,
-  /** The settings would bootstrap a second ring. */
-  'new.again': 2,
-  'new.replace': 2,
-  /** The agent would replace itself while keeping its stale disk. */
-  'replace.itself': 2,
-  /** The node was removed from the cluster, or replaced. */
-  'self.banned': 3,
-  /** Another agent has the identity of this data directory. */
-  'identity.conflict': 4,
-  'identity.in-use': 4,
-  /** The data directory is corrupt, or does not match the settings or this version. */
-  'data.foreign': 5,
-  'data.newer': 5,
-  'data.damaged': 5,
-  'rows.damaged': 5,
-  'place.changed': 5,
+
+interface ExitCode {
+  readonly code: number
+  readonly meaning: string
+  /** The codes of the errors that end the agent with this exit code. */
+  readonly errors?: readonly string[]
 }
 
+export const AGENT_EXIT_CODES: readonly ExitCode[] = [
+  { code: 0, meaning: 'Stopped on request' },
+  { code: 1, meaning: 'A failure that a restart may fix: port, disk or file' },
+  {
+    code: 2,
+    meaning:
+      'A setting is invalid or unsafe. For example, it needs a cipher that the runtime lacks, or ' +
+      'it would expose an unauthenticated API, bootstrap a second ring, or replace a node with ' +
+      'its own stale disk',
+    errors: [
+      'api.open',
+      'consul.open',
+      'data.twice',
+      'ephemeral.directory',
+      'ephemeral.rows',
+      'keyring.none',
+      'storage.unused',
+      'cipher.unavailable',
+      'new.again',
+      'new.replace',
+      'replace.itself',
+    ],
+  },
+  { code: 3, meaning: 'The node was removed or replaced', errors: ['self.banned'] },
+  {
+    code: 4,
+    meaning:
+      'Another agent runs with the same host ID. Compare both data directories before you delete one',
+    errors: ['identity.conflict', 'identity.in-use'],
+  },
+  {
+    code: 5,
+    meaning:
+      'The data directory is corrupt, belongs to another cluster or a newer version, or conflicts ' +
+      'with `dc`, `rack` or `tokens`',
+    errors: ['data.foreign', 'data.newer', 'data.damaged', 'rows.damaged', 'place.changed'],
+  },
+]
+
 export function getExitCode(errorCode: string): number {
-  return EXIT_CODE_BY_ERROR[errorCode] ?? 1
+  return AGENT_EXIT_CODES.find(({ errors }) => errors?.includes(errorCode))?.code ?? 1
 }

@@ -35,7 +35,7 @@ export type FindingEvidence = {
 const DEFINITIONS: { [Code in FindingCode]: FindingDefinition<FindingEvidence[Code]> } =
   DECLARED_FINDINGS
 
-/** The summary of each code. The code's section in docs/runbook.md starts with it. */
+/** The summary of each code. */
 export const FINDINGS: Readonly<Record<string, string>> = Object.fromEntries(
   Object.entries(DECLARED_FINDINGS).map(([code, { summary }]) => [code, summary]),
 )

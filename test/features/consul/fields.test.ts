@@ -3,7 +3,6 @@
  * the registration, a harmless one does not, and a rejected one is named in the error.
  */
 import { describe, expect, test } from '@jest/globals'
-import { readFileSync } from 'node:fs'
 import { ConsulError } from '../../../src/features/consul/agent/call.js'
 import { tryParseGoDuration } from '../../../src/features/consul/agent/duration.js'
 import { readQuery } from '../../../src/features/consul/agent/field-reader.js'
@@ -17,7 +16,6 @@ import {
   parseService,
   parseStandaloneCheck,
 } from '../../../src/features/consul/agent/parse-registration.js'
-import { renderConsulReference } from '../../../src/features/consul/agent/reference.js'
 
 const TTL_CHECK = { TTL: '10s' }
 
@@ -183,9 +181,4 @@ test.each([
   { text: '1s ', ms: undefined },
 ])('the Go duration "$text" is $ms ms', ({ text, ms }) => {
   expect(tryParseGoDuration(text)).toBe(ms)
-})
-
-test('docs/consul.md equals the output of `npm run references`', () => {
-  const page = readFileSync(new URL('../../../docs/consul.md', import.meta.url), 'utf8')
-  expect(page).toBe(renderConsulReference(page))
 })

@@ -73,6 +73,24 @@ export const DATA_FINDINGS = {
     cause: ({ keyspace, underReplicated, total }) =>
       `Keyspace ${keyspace}: ${underReplicated} of ${total} ranges are under-replicated`,
     impact: (evidence) => describeQuorumMargin(evidence) + describeOtherLevels(evidence),
+    runbook: {
+      examples: [
+        {
+          keyspace: 'shop',
+          total: 80,
+          underReplicated: 48,
+          unavailable: 0,
+          atRisk: 24,
+          down: ['n3'],
+          rejectingWrites: [],
+        },
+      ],
+      background:
+        'A replica or [its store](#storedown) is down, or [rejects writes](#rowsrefused).',
+      check:
+        '`murmur status` shows which. Run `murmur drain --check n2` before you stop another node.',
+      fix: ['[Bring the node back](#nodedown)'],
+    },
   }),
 
   'ranges.unavailable': defineFinding<KeyspaceAvailability>({
@@ -96,6 +114,33 @@ export const DATA_FINDINGS = {
           : `Writes at QUORUM fail for ${ranges}, and reads may fail too.`
       return quorum + describeOtherLevels(evidence)
     },
+    runbook: {
+      examples: [
+        {
+          keyspace: 'shop',
+          total: 80,
+          underReplicated: 72,
+          unavailable: 24,
+          atRisk: 24,
+          down: ['n3', 'n4'],
+          rejectingWrites: [],
+        },
+      ],
+      background:
+        'Nodes whose disks are full still serve reads. While a range moves, requests need a ' +
+        'quorum of its old replicas and also a quorum of its new ones, so a joining node that ' +
+        'is down can contribute to this finding.',
+      check: "`murmur endpoints KEYSPACE KEY` lists a key's replicas.",
+      fix: [
+        'Start the nodes, as for [node.down](#nodedown). Starting one of them is often enough',
+        {
+          do: 'run',
+          argv: ['murmur', 'remove', 'n3', 'n4', '--accept-data-loss'],
+          when: 'all gone',
+          loses: ['n3', 'n4'],
+        },
+      ],
+    },
   }),
 
   'keyspace.few-nodes': defineFinding<{
@@ -115,6 +160,15 @@ export const DATA_FINDINGS = {
       msg`Add nodes${dc && ` in ${dc}`}, or lower the replication factor with
         ${command('keyspace alter')}`,
     ],
+    runbook: {
+      examples: [{ keyspace: 'shop', dc: 'dc1', replicationFactor: 3, nodes: 2 }],
+      check: '`murmur keyspace list` shows the replication factors.',
+      fix: [
+        'If a keyspace still names a datacenter whose nodes have all been removed, run ' +
+          '`murmur datacenter remove DC --accept-data-loss`. That takes the datacenter out of ' +
+          'the replication of all keyspaces',
+      ],
+    },
   }),
 
   'replica.behind': defineFinding<
@@ -132,6 +186,19 @@ export const DATA_FINDINGS = {
         ? `${node} missed writes while it was down or rejected them, for ${formatDuration(downMs)}, starting ${formatDuration(sinceMs)} ago`
         : `${node} missed a write during a ring change ${formatDuration(sinceMs)} ago`,
     impact: 'Reads at QUORUM are correct. Reads at ONE may be stale.',
+    runbook: {
+      examples: [{ node: 'n3', sinceMs: 600_000, downMs: 300_000 }],
+      background:
+        'The other nodes send it the writes that it missed ([hinted ' +
+        'handoff](repair.md#hinted-handoff)).',
+      check:
+        '`murmur repair status` counts the missing rows. The metric is ' +
+        '`murmur_replica_behind_seconds`.',
+      fix: [
+        'Wait. If the count does not fall, check that all nodes are up and run `murmur repair ' +
+          'now`',
+      ],
+    },
   }),
 
   'copies.unproved': defineFinding<{
@@ -145,6 +212,11 @@ export const DATA_FINDINGS = {
       `Keyspace ${keyspace}: no full repair has completed in ${hours} h` +
       (waitingFor.length === 0 ? '' : `; repair is waiting for ${formatList(waitingFor)}`),
     impact: 'Tombstones cannot be purged and keep using disk space.',
+    runbook: {
+      examples: [{ keyspace: 'shop', hours: 26, waitingFor: ['n3'] }],
+      check: '`murmur repair status` names the nodes that [repair](repair.md) is waiting for.',
+      fix: ['[Bring them back](#nodedown)'],
+    },
   }),
 
   'rows.refused': defineFinding<{ readonly error: string }>({
@@ -152,6 +224,20 @@ export const DATA_FINDINGS = {
     critical: true,
     cause: ({ error }) => `Rejecting writes: ${withoutFullStop(error)}`,
     impact: 'Writes succeed only if enough other replicas accept them.',
+    runbook: {
+      examples: [{ error: 'The disk has not completed a write for 10 s.' }],
+      background: 'Do not stop any of the other replicas.',
+      check:
+        "The node's log names the cause: free space below `minFreeDisk`, no free file " +
+        'descriptors, a disk that has failed or has not responded for 10 s, a disk [so ' +
+        'slow](repair.md#replica-states) that writes time out, or a storage engine that is ' +
+        'missing or empty.',
+      fix: [
+        'Remove that cause, for example by [making space](recovery.md#a-disk-is-filling-up). ' +
+          'The node retries every 10 s, and resumes by itself',
+        "If the node's data is lost, [replace the node](replace.md#replace-a-dead-node)",
+      ],
+    },
   }),
 
   'disk.low': defineFinding({
@@ -160,6 +246,14 @@ export const DATA_FINDINGS = {
     cause: () => 'The disk that holds the rows is nearly full',
     impact: 'Streaming to the node is paused. If the disk fills further, the node rejects writes.',
     steps: () => ['Enlarge the disk, or free space outside the data directory'],
+    runbook: {
+      examples: [{}],
+      background:
+        'The warning comes late on a large disk, so also watch the disks with the monitoring of ' +
+        'your hosts.',
+      check: "Look at the [free space](data.md#disk-space) of the node's data directory.",
+      fix: ['If you cannot, [move data off the node](recovery.md#a-disk-is-filling-up)'],
+    },
   }),
 
   'rows.engine': defineFinding({
@@ -168,6 +262,14 @@ export const DATA_FINDINGS = {
     cause: () => 'The storage engine reads or deletes only the first rows of a key range',
     impact: 'No rows are lost: the agent repeats the call for the remaining rows.',
     steps: () => [msg`Fix the engine. ${remoteCommand('contract')} shows which rule it violates`],
+    runbook: {
+      examples: [{}],
+      background:
+        'The `scan` or `drop` of the [custom engine](engines.md) stops before the end of the ' +
+        'requested key range.',
+      check: '`murmur contract ENGINE` [tests an empty engine](engines.md#test-an-engine).',
+      fix: ['Restart the agent'],
+    },
   }),
 
   'rows.damaged': defineFinding<{
@@ -185,6 +287,14 @@ export const DATA_FINDINGS = {
         ? 'Start the other replicas, or write the rows again. The log of the node lists them'
         : 'Test the disk and the memory of the host: either may have corrupted the rows',
     ],
+    runbook: {
+      examples: [{ corrupt: 2, repaired: 1, lost: 0 }],
+      background:
+        'The finding is critical until the node has [restored the rows](repair.md#corrupt-data) ' +
+        'from other replicas.',
+      check: "The node's log names the corrupt rows.",
+      fix: ['Test the disk and the memory of the host'],
+    },
   }),
 
   'rows.lost': defineFinding<{
@@ -211,6 +321,23 @@ export const DATA_FINDINGS = {
         ? 'Find out why the engine was empty. It must keep its rows across restarts'
         : TEST_DISK,
     ],
+    runbook: {
+      examples: [{ detectedBy: 'log', isBlocked: true }],
+      background:
+        'Until the node [has the rows back](repair.md#lost-writes), it rejects reads and writes ' +
+        'of its rows, and the finding is critical. Afterwards the finding remains as a warning ' +
+        'for a day. If repair has only found single rows missing, the node keeps serving, and ' +
+        'the finding is a warning from the start.',
+      check:
+        'Look for disk errors in the system log, and for a cleanup job that deletes `*.log` ' +
+        'files in the data directory.',
+      fix: [
+        'If you change the disk, [replace the node](replace.md#replace-a-dead-node) with ' +
+          '`--replace`',
+        'If the finding stays critical, see [Repair cannot ' +
+          'finish](recovery.md#repair-cannot-finish)',
+      ],
+    },
   }),
 
   'rows.old-disk': defineFinding({
@@ -218,6 +345,22 @@ export const DATA_FINDINGS = {
     critical: true,
     cause: () => 'The disk is stale: acknowledged writes are missing',
     impact: 'Repair restores the rows, but the node has to be replaced.',
+    runbook: {
+      examples: [{}],
+      background:
+        "The node's data directory was rolled back. The node does not count towards any quorum " +
+        'until the other replicas have [restored its writes](repair.md#stale-disks). If it has ' +
+        'also [stopped voting](#votermute), it serves no rows even then. The old disk does not ' +
+        'bring back rows that were deleted since. A restart does not clear the finding.',
+      check: 'Find out whether a backup was restored there.',
+      fix: [
+        'Start all other replicas, and wait until `murmur repair status` no longer lists the ' +
+          'node. If one of them is gone for good, see [Repair cannot ' +
+          'finish](recovery.md#repair-cannot-finish)',
+        '[Replace the node](#votermute) when the doctor advises that, because it may also ' +
+          'have forgotten its latest votes',
+      ],
+    },
   }),
 
   'rows.unconfirmed': defineFinding({
@@ -229,6 +372,14 @@ export const DATA_FINDINGS = {
     steps: () => [
       'Start or reconnect a majority of the ring voters. With the built-in store, a majority of a datacenter with several nodes is enough',
     ],
+    runbook: {
+      examples: [{}],
+      background:
+        'After every start, a node asks its peers to confirm that its disk is not ' +
+        '[stale](repair.md#stale-disks). If only the majority of its datacenter confirms that, ' +
+        'counting the node itself, it serves only requests from that datacenter.',
+      check: '`murmur status` on that node shows which peers it reaches.',
+    },
   }),
 
   'data.mixed': defineFinding<{
@@ -245,6 +396,24 @@ export const DATA_FINDINGS = {
       return `The members use different kinds of store: ${groups.join('; ')}`
     },
     impact: 'Members without the store serve no requests and block range movements.',
+    runbook: {
+      examples: [
+        {
+          members: [
+            { name: 'n1', store: 'kv' },
+            { name: 'n2', store: 'kv' },
+            { name: 'n3', store: '' },
+          ],
+        },
+      ],
+      background:
+        'Either all members must run with `--kv`, or all with `--external-data`, or all with ' +
+        'neither. A node that has rows cannot start without `--kv`.',
+      fix: [
+        'Restart the node that the doctor names, with the flags that it shows. Repeat that ' +
+          'until the finding is gone',
+      ],
+    },
   }),
 
   'disk.failing': defineFinding<{ readonly error: string; readonly remedy?: string }>({
@@ -255,6 +424,17 @@ export const DATA_FINDINGS = {
     steps: ({ remedy = 'Check the disk and its permissions' }) => [
       `${remedy}. The agent then resumes automatically`,
     ],
+    runbook: {
+      examples: [{ error: 'ENOSPC' }],
+      background:
+        'While it cannot store its votes on the ring, it also serves no rows, so run `murmur ' +
+        'drain --check` before you stop another node.',
+      check: 'Read its log, and run `df`, `df -i` and `dmesg`.',
+      fix: [
+        'If you change the disk, [replace the node](replace.md#replace-a-dead-node) with ' +
+          '`--replace`',
+      ],
+    },
   }),
 
   'state.lost': defineFinding<{
@@ -269,5 +449,19 @@ export const DATA_FINDINGS = {
         : 'The log of the state database ends in zeros: either a power loss interrupted a write, or the disk lost the latest writes',
     impact: 'If the node has lost votes, it stops voting and voter.mute is reported too.',
     steps: () => [TEST_DISK],
+    runbook: {
+      examples: [{ isCertain: true }],
+      background:
+        "The state database holds the node's votes and ring records. The node keeps voting only " +
+        'if it is the only member of its cluster, or if the only sign of a loss is that the ' +
+        "database's log ends in zeros. If a node notices the loss while it is running, it " +
+        'stores no further votes or ring records until you restart it.',
+      check: 'Look for disk errors in the system log.',
+      fix: [
+        'If [disk.failing](#diskfailing) is reported too, restart the agent',
+        'If the node has [stopped voting](#votermute), replace it',
+        'If it is the only member, add a node with a sound disk, and then decommission this one',
+      ],
+    },
   }),
 }

@@ -23,7 +23,25 @@ export interface FindingDefinition<Evidence> {
    * The fix. Absent if it depends on the state of the cluster, in which case the caller gives it.
    */
   readonly steps?: (evidence: Evidence) => readonly (AdvisedStep | MessageText)[]
+  readonly runbook: RunbookSection<Evidence>
 }
+
+/**
+ * What a finding's section of docs/runbook.md adds to the texts above, in Markdown. Agents never
+ * send it. Run `npm run references` after any change to a declaration.
+ */
+export interface RunbookSection<Evidence> {
+  /** The section shows the cause, the impact and the steps for each example. */
+  readonly examples?: readonly Evidence[]
+  /** What an operator needs to know, and the finding's own texts do not say. */
+  readonly background?: string
+  /** How to confirm the problem, or to learn more about it. */
+  readonly check?: string
+  /** Steps that follow `steps`, or the usual fix if the caller gives the steps. */
+  readonly fix?: readonly (AdvisedStep | string)[]
+}
+
+export const EXAMPLE_HOST_ID = '87fc2035-b2d7-4c78-b104-3116744c96b3'
 
 /** Declares a finding. If the evidence has a `node` or a `database`, the finding is about it. */
 export function defineFinding<Evidence extends object = Readonly<Record<string, never>>>(

@@ -4,7 +4,7 @@ import { splitAddress } from '../../../base/address.js'
 import { formatList } from '../../../base/format-list.js'
 import type { Address } from '../../../base/machine.js'
 import { msg, remoteCommand, setting, type MessageText } from '../../../base/message.js'
-import { defineFinding, type NodeEvidence } from './definition.js'
+import { defineFinding, EXAMPLE_HOST_ID, type NodeEvidence } from './definition.js'
 
 function parsePort(address: Address): number {
   return splitAddress(address)?.port ?? 0
@@ -119,6 +119,10 @@ export const NETWORK_FINDINGS = {
           cluster uses a keyring, anyone who can reach that port can act as a member`,
       ]
     },
+    runbook: {
+      examples: [{ bind: '127.0.0.1:7946', seed: '10.0.0.1:7946' }],
+      check: '`murmur info` shows its address.',
+    },
   }),
 
   'udp.blocked': defineFinding<UnreachableSeed>({
@@ -127,6 +131,14 @@ export const NETWORK_FINDINGS = {
     cause: describeUnreachableSeed,
     impact: 'The agent cannot gossip with this seed.',
     steps: fixUnreachableSeed,
+    runbook: {
+      examples: [
+        { seed: '10.0.0.1:7946', reason: 'no-udp-reply' },
+        { seed: '10.0.0.1:7946', reason: 'keyring-only-there', isMember: false },
+        { seed: '[fd00::1]:7946', reason: 'ipv6-seed', bind: '0.0.0.0:7946' },
+      ],
+      check: 'The field `seeds` of `murmur gossipinfo --json` shows the state of each seed.',
+    },
   }),
 
   'seed.http': defineFinding<{ readonly seed: Address }>({
@@ -138,6 +150,13 @@ export const NETWORK_FINDINGS = {
       msg`Run ${remoteCommand('info')} on the host of the seed. Its line Address has the gossip port`,
       msg`Restart this agent with that port in ${setting('seeds')}`,
     ],
+    runbook: {
+      examples: [{ seed: '10.0.0.1:7980' }],
+      background:
+        'If that API serves HTTPS, the same mistake is reported as [udp.blocked](#udpblocked) ' +
+        'instead.',
+      check: 'The default gossip port is 7946, and that of the API is 7980.',
+    },
   }),
 
   'tcp.blocked': defineFinding<{ readonly links: readonly BlockedTcpLink[] }>({
@@ -149,6 +168,19 @@ export const NETWORK_FINDINGS = {
     steps: ({ links }) => [
       `Allow TCP connections from that agent's host to ${formatList(links.map(({ address }) => address))}. Every agent must be able to connect to every other`,
     ],
+    runbook: {
+      examples: [
+        {
+          links: [
+            { name: 'n3', hostId: EXAMPLE_HOST_ID, address: '10.0.0.3:7946', connection: 'silent' },
+          ],
+        },
+      ],
+      background:
+        'Unless a connection fails, an agent tests only one member every 12 s, so the finding ' +
+        'can take a while to appear.',
+      check: 'Look at the firewalls on the way from that agent to the member.',
+    },
   }),
 
   'seed.foreign': defineFinding<{
@@ -170,6 +202,10 @@ export const NETWORK_FINDINGS = {
             empty ${setting('dataDir')}`
         : '',
     ],
+    runbook: {
+      examples: [{ seed: '10.0.0.1:7946', cluster: 'shop', canSwitch: true }],
+      check: "`murmur info` on each of the two agents shows its cluster's name.",
+    },
   }),
 
   'member.unreached': defineFinding<
@@ -191,6 +227,13 @@ export const NETWORK_FINDINGS = {
         address that the other nodes can reach`
         : msg`If that address is wrong, restart it with ${setting('advertiseInternal', 'HOST:PORT')}`,
     ],
+    runbook: {
+      examples: [{ node: 'n3', address: '10.0.0.3:7946', suspicions: 3, connection: 'refused' }],
+      background:
+        'The messages that the member sends do arrive. A container often advertises an address ' +
+        'that other hosts cannot reach.',
+      check: '`murmur explain n3` shows the advertised address.',
+    },
   }),
 
   'cluster.overloaded': defineFinding<{ readonly latenessMs: number }>({
@@ -202,6 +245,18 @@ export const NETWORK_FINDINGS = {
     steps: () => [
       "Check the CPU load of the agents' hosts, including this one, and whether the network between them is congested",
     ],
+    runbook: {
+      examples: [{ latenessMs: 800 }],
+      background:
+        'The finding ends after a minute without an [overload](detection.md#under-overload). ' +
+        "Each agent reports only what it sees itself, so if just one does, look at that agent's " +
+        'host and link first.',
+      check:
+        '`murmur failuredetector` shows how much longer a dead host goes undetected. On the ' +
+        'hosts, look at the run queue (`r`) and steal time (`st`) in `vmstat 1`, and compare ' +
+        'the round trips of `ping` with the usual ones.',
+      fix: ['Give the agents more CPU, or reduce the traffic that congests their network'],
+    },
   }),
 
   'member.suspected': defineFinding<RefutedSuspicions & { readonly hasAnsweredUdp: boolean }>({
@@ -214,6 +269,10 @@ export const NETWORK_FINDINGS = {
       'Check the network for packet loss',
       hasAnsweredUdp ? '' : `Check that UDP port ${parsePort(address)} is open`,
     ],
+    runbook: {
+      examples: [{ node: 'n3', address: '10.0.0.3:7946', suspicions: 3, hasAnsweredUdp: true }],
+      check: "Run `murmur explain n3`. On the member's host, run `murmur info` and `vmstat 1`.",
+    },
   }),
 
   'link.broken': defineFinding<{
@@ -235,6 +294,25 @@ export const NETWORK_FINDINGS = {
           ({ addresses: [one, other] }) =>
             `Check routes and firewalls between ${one} and ${other}, for UDP and TCP in both directions`,
         ),
+    runbook: {
+      examples: [
+        {
+          links: [
+            {
+              between: ['n1', 'n3'],
+              addresses: ['10.0.0.1:7946', '10.0.0.3:7946'],
+              relays: ['n2'],
+            },
+          ],
+          total: 1,
+        },
+      ],
+      background:
+        'Both members stay up. A third member relays their channel messages and, if it runs ' +
+        'with `--kv`, their key-value requests. Messages for ring changes, locks and streaming ' +
+        'are never relayed. The finding is critical if at most one member can relay.',
+      check: 'Run `murmur drain --check` before you stop any node.',
+    },
   }),
 
   'address.family': defineFinding<{
@@ -256,6 +334,12 @@ export const NETWORK_FINDINGS = {
       msg`Alternatively, if this host has IPv6 connectivity, restart this agent with
         ${setting('bind', `[::]:${parsePort(address)}`)}`,
     ],
+    runbook: {
+      examples: [
+        { address: '10.0.0.1:7946', member: { name: 'n3', address: '[fd00::3]:7946' }, others: 0 },
+      ],
+      check: '`murmur status` shows the advertised addresses.',
+    },
   }),
 
   'address.shut': defineFinding<{
@@ -271,5 +355,12 @@ export const NETWORK_FINDINGS = {
       msg`If that does not help, restart the agent once ${remoteCommand('drain --check NODE')} on
         another host reports that it is safe to stop`,
     ],
+    runbook: {
+      examples: [{ failures: [{ address: '10.0.0.3:7946', error: 'EADDRINUSE' }] }],
+      background:
+        'The listening socket was closed, or the file of a Unix socket was deleted, and the ' +
+        'agent cannot open the socket again.',
+      check: '`ss -lnptu` shows which process uses the address.',
+    },
   }),
 }

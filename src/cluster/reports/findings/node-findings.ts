@@ -8,6 +8,7 @@ import { describeBan } from '../../recovery-advice.js'
 import type { Instability } from '../stability.js'
 import {
   defineFinding,
+  EXAMPLE_HOST_ID,
   formatDuration,
   shortId,
   withVerb,
@@ -69,6 +70,23 @@ export const NODE_FINDINGS = {
     cause: ({ node, hostId, isNameShared }) =>
       `${node}${isNameShared ? ` (${hostId})` : ''} is down`,
     impact: 'A node that is down serves no requests and does not vote.',
+    runbook: {
+      examples: [{ node: 'n3', hostId: EXAMPLE_HOST_ID, isNameShared: false }],
+      background:
+        'Each range that the member stores has one replica fewer. The cluster does not stream ' +
+        'those ranges to other nodes unless ' +
+        '[`autoReplace`](replace.md#remove-dead-nodes-automatically) is on.',
+      check:
+        '`murmur explain n3` shows whether the process exited or stopped responding, and when.',
+      fix: [
+        { do: 'start', nodes: ['n3'] },
+        { do: 'reconnect', nodes: ['n3'], when: 'running' },
+        'If n3 is permanently lost, [start a replacement](replace.md#replace-a-dead-node): ' +
+          '`murmur agent --replace n3 --join TOKEN --data-dir EMPTY-DIR`',
+        'As a last resort, run `murmur remove n3`. Data stored only on n3 is lost, and n3 ' +
+          'cannot rejoin with its disk',
+      ],
+    },
   }),
 
   'datacenter.down': defineFinding<{ readonly dc: string; readonly nodes: readonly string[] }>({
@@ -76,6 +94,14 @@ export const NODE_FINDINGS = {
     critical: false,
     cause: ({ dc, nodes }) => `Datacenter ${dc} is down: ${formatList(nodes)}`,
     impact: 'Requests that need the replicas of that datacenter fail.',
+    runbook: {
+      examples: [{ dc: 'dc2', nodes: ['n4', 'n5', 'n6'] }],
+      check: '`murmur status` on a host in that datacenter shows whether its agents are running.',
+      fix: [
+        'Start or reconnect them. If they are lost, [remove the ' +
+          'datacenter](datacenters.md#recover-from-a-lost-datacenter)',
+      ],
+    },
   }),
 
   'node.expiring': defineFinding<NodeEvidence & { readonly secondsLeft: number }>({
@@ -87,6 +113,14 @@ export const NODE_FINDINGS = {
       { do: 'start', nodes: [node] },
       { do: 'run', argv: ['murmur', 'config', 'set', 'autoReplace', 'false'], when: 'late' },
     ],
+    runbook: {
+      examples: [{ node: 'n3', secondsLeft: 240 }],
+      background:
+        'If you turn the setting off to gain time, turn it on again when the node is back.',
+      check:
+        '`murmur config get autoReplaceAfter` shows how long a member may stay down before it ' +
+        'is removed.',
+    },
   }),
 
   'node.behind': defineFinding<
@@ -102,6 +136,10 @@ export const NODE_FINDINGS = {
       msg`If it does not, run ${remoteCommand('doctor')} on its host. Its disk may hang, or its
         version may be too old`,
     ],
+    runbook: {
+      examples: [{ node: 'n3', epoch: 11, ringEpoch: 12 }],
+      check: "`murmur describecluster` shows each node's epoch.",
+    },
   }),
 
   'node.outside': defineFinding<NonMember>({
@@ -109,6 +147,19 @@ export const NODE_FINDINGS = {
     critical: false,
     cause: describeNonMember,
     impact: 'The node owns no ranges.',
+    runbook: {
+      examples: [{ node: 'n9', reason: 'not-joined', isDown: false }],
+      check: 'The finding or `murmur moves` shows the obstacle.',
+      fix: [
+        "If the ring rejected the node, correct the node's settings and restart it",
+        "If the node's request to join was cancelled before the join had started, just " +
+          'restart the node',
+        "If the node is too old for the ring's [feature level](upgrade.md#feature-levels), " +
+          'upgrade it',
+        "If the node's data directory is stale, start the node with an empty one",
+        'If the node is permanently lost, run `murmur forget n9`',
+      ],
+    },
   }),
 
   'node.banned': defineFinding<
@@ -119,6 +170,17 @@ export const NODE_FINDINGS = {
     cause: (evidence) =>
       `${evidence.node} is ${evidence.isDown ? 'still listed' : 'still running'}: ${describeBan('it', evidence)}`,
     impact: 'The node owns no ranges and cannot rejoin with its data directory.',
+    runbook: {
+      examples: [{ node: 'n9', hostId: EXAMPLE_HOST_ID, as: 'removed', epoch: 12, isDown: false }],
+      background:
+        'Its disk may still hold rows that the cluster has deleted since. A node is also banned ' +
+        'if its join had started and was then cancelled.',
+      check: '`murmur describecluster` lists banned nodes.',
+      fix: [
+        'Stop the agent. To reuse the host, run `murmur agent --join TOKEN --data-dir EMPTY-DIR`',
+        'If the node is stopped but still listed, run `murmur forget n9`',
+      ],
+    },
   }),
 
   'node.stalled': defineFinding<{ readonly pauses: number; readonly longestMs: number }>({
@@ -130,6 +192,16 @@ export const NODE_FINDINGS = {
     steps: () => [
       'Check the CPU load, memory and swap of its host, and whether its virtual machine is being paused',
     ],
+    runbook: {
+      examples: [{ pauses: 3, longestMs: 2400 }],
+      background:
+        'The node detects this with its own timers, so the network is not the cause. Virtual ' +
+        'machines pause during migration and snapshots.',
+      check:
+        '`murmur events` on the node shows each pause. In `vmstat 1`, look at steal time (`st`) ' +
+        'and swapping (`si`, `so`).',
+      fix: ['Reserve memory and CPU for the agent'],
+    },
   }),
 
   'node.unstable': defineFinding<NodeEvidence & Instability>({
@@ -143,6 +215,18 @@ export const NODE_FINDINGS = {
       msg`Run ${command('explain', node)} for the times`,
       "Read the agent's log and the kernel's log on its host. A lack of memory is a common cause",
     ],
+    runbook: {
+      examples: [{ node: 'n3', failures: 3, suspicions: 0 }],
+      background:
+        'A member is unstable while it has had three incidents in the last five minutes. An ' +
+        'incident is a crash, a silence for which it was marked down, a restart that it did not ' +
+        'announce, or a suspicion that it refuted. A graceful stop is announced directly to ' +
+        'only 64 members, so in a larger cluster the others may count it too. If all incidents ' +
+        'were suspicions, the finding is [member.suspected](#membersuspected) instead.',
+      check:
+        "On the member's host, look for the out-of-memory killer with `journalctl -k`, and " +
+        "compare the agent's memory with the [sizing advice](production.md#sizing).",
+    },
   }),
 
   'log.unwritable': defineFinding<LogFileProblem>({
@@ -153,6 +237,15 @@ export const NODE_FINDINGS = {
     steps: () => [
       "Make the file and its directory writable by the agent's user, and check the free disk space. The agent retries without a restart",
     ],
+    runbook: {
+      examples: [
+        { action: 'write', path: '/var/log/murmur/agent.log', error: 'permission denied' },
+      ],
+      background: 'Meanwhile the node keeps up to 1 MiB of log lines in memory.',
+      check:
+        'If you use logrotate, check that its `create` directive gives the new file to the ' +
+        "agent's user.",
+    },
   }),
 
   'settings.conflict': defineFinding<{ readonly conflicts: readonly string[] }>({
@@ -161,6 +254,10 @@ export const NODE_FINDINGS = {
     cause: ({ conflicts }) => `Settings contradict each other: ${conflicts.join('; ')}`,
     impact: 'At least one of these settings does not have its documented effect.',
     steps: () => ['Correct the settings, and restart the agent'],
+    runbook: {
+      examples: [{ conflicts: ['minProbeTimeout (800) is above maxProbeTimeout (500)'] }],
+      check: "Run `murmur agent --check` with the node's configuration.",
+    },
   }),
 
   'name.shared': defineFinding<NodeEvidence & { readonly hostIds: readonly HostId[] }>({
@@ -173,6 +270,15 @@ export const NODE_FINDINGS = {
       'Use host IDs in commands',
       msg`Give each node a unique ${setting('name')} at its next restart`,
     ],
+    runbook: {
+      examples: [
+        { node: 'n3', hostIds: [EXAMPLE_HOST_ID, '8f2a9f05-a195-4196-b01f-78964be5909b'] },
+      ],
+      background:
+        'If a node lost its data directory and joined again under the same name, the ring lists ' +
+        'it twice, and the old entry is down. For that entry, see [node.down](#nodedown).',
+      check: '`murmur status` lists the host IDs.',
+    },
   }),
 
   'datacenter.case': defineFinding<{
@@ -190,6 +296,17 @@ export const NODE_FINDINGS = {
         of the ring with ${command('decommission')}, one at a time. Then start each with an empty
         data directory and ${setting('dc', intended?.dc ?? '')}`,
     ],
+    runbook: {
+      examples: [
+        {
+          datacenters: [
+            { dc: 'dc1', nodes: ['n1', 'n2'] },
+            { dc: 'DC1', nodes: ['n3'] },
+          ],
+        },
+      ],
+      check: '`murmur status` lists the datacenters, and `murmur keyspace list` their replicas.',
+    },
   }),
 
   'datacenter.unused': defineFinding<{
@@ -209,6 +326,13 @@ export const NODE_FINDINGS = {
         ${command('decommission')}, one at a time. Then start each with an empty data directory and
         ${setting('dc', usedDatacenters.length === 1 ? usedDatacenters.join() : 'NAME')}`,
     ],
+    runbook: {
+      examples: [{ dc: 'dc1', nodes: ['n4'], usedDatacenters: ['east'] }],
+      background:
+        'This is expected while you add or retire a datacenter. Otherwise, a node was probably ' +
+        'started without `--dc`.',
+      check: '`murmur status` lists the datacenters, and `murmur keyspace list` their replicas.',
+    },
   }),
 
   'settings.differ': defineFinding<
@@ -227,6 +351,19 @@ export const NODE_FINDINGS = {
       return `${node} was started with ${format('configured')}, but joined with ${format('inRing')}${swap}`
     },
     impact: 'The new values are ignored: replicas are placed by the values in the ring record.',
+    runbook: {
+      examples: [{ node: 'n3', mismatches: [{ setting: 'rack', configured: 'r2', inRing: 'r1' }] }],
+      background:
+        'If you change one of these settings on a member, its agent does not start, but [exits ' +
+        'with code 5](cli.md#exit-codes). The finding is about a member that starts ' +
+        'nevertheless: it already ran with these values, or its data directory does not record ' +
+        'the values of its last start.',
+      check: "`murmur status` shows the ring's values.",
+      fix: [
+        { do: 'restart', node: 'n3', flags: ['--rack', 'r1'] },
+        "If two nodes have each other's data directories, swap them back instead",
+      ],
+    },
   }),
 
   'settings.uneven': defineFinding<
@@ -244,6 +381,26 @@ export const NODE_FINDINGS = {
     cause: ({ setting: name, value, nodes, usualValue, usualNodes }) =>
       `${withVerb(nodes, 'runs', 'run')} with ${setting(name, value).text}, but ${formatList(usualNodes)} with ${usualValue}`,
     impact: 'Agents may disagree on when a node is down, and the setting may not have its effect.',
+    runbook: {
+      examples: [
+        {
+          setting: 'profile',
+          value: 'wan',
+          nodes: ['n3'],
+          usualValue: 'lan',
+          usualNodes: ['n1', 'n2'],
+        },
+      ],
+      background:
+        'All agents should have the same `profile`, and the same settings for ' +
+        '[gossip](settings.md#gossip-and-failure-detection) and for [ring ' +
+        'changes](settings.md#ring-changes). Of those, only `historyBytes`, `historyEpochs` and ' +
+        '`maxMetadataBytes` may differ. You can ignore the finding while you change a setting ' +
+        'on one agent after another. [Members that run no agent](membership.md) are not ' +
+        'compared.',
+      check: '`murmur info` on an agent shows the values in effect.',
+      fix: [{ do: 'restart', node: 'n3', flags: ['--profile', 'lan'] }],
+    },
   }),
 
   'clock.differs': defineFinding<
@@ -263,6 +420,16 @@ export const NODE_FINDINGS = {
       ...(isPair ? ['Check the clocks of both hosts: either may be wrong'] : []),
       'Correct the clock and check NTP. No restart is needed',
     ],
+    runbook: {
+      examples: [{ node: 'n3', aheadMs: 300_000, isPair: false }],
+      background:
+        'The finding is critical if the difference is more than an hour. An agent that is cut ' +
+        'off keeps applying the last correction that it measured. In a small cluster, the ' +
+        'finding can name the wrong node: two nodes cannot tell which of their clocks is wrong, ' +
+        'and a host whose agent has restarted at several addresses in the last 15 minutes ' +
+        'counts several times. In a larger cluster, the finding can take minutes to clear.',
+      check: 'Run `timedatectl` on the host.',
+    },
   }),
 
   'clock.refused': defineFinding<NodeEvidence & { readonly aheadMs: number }>({
@@ -274,6 +441,11 @@ export const NODE_FINDINGS = {
       'If the node runs an older version than the others, upgrade it',
       'Correct its clock. It then rejoins automatically',
     ],
+    runbook: {
+      examples: [{ node: 'n3', aheadMs: 400 * 24 * HOUR_MS }],
+      background: 'If the node is gone, the finding clears after 15 minutes.',
+      check: 'Run `timedatectl` on its host.',
+    },
   }),
 
   'members.full': defineFinding<NodeEvidence & { readonly maxMembers: number }>({
@@ -282,6 +454,11 @@ export const NODE_FINDINGS = {
     cause: ({ node, maxMembers }) => `${node} has reached its limit of ${maxMembers} members`,
     impact: 'No further agent or gossip-only member can join.',
     steps: () => [msg`Raise ${setting('maxMembers')} on every agent and gossip-only member`],
+    runbook: {
+      examples: [{ node: 'n3', maxMembers: 1000 }],
+      background: 'Members that have left count too, until they are forgotten.',
+      check: '`murmur gossipinfo` lists the members.',
+    },
   }),
 
   'program.too-old': defineFinding<{
@@ -300,6 +477,10 @@ export const NODE_FINDINGS = {
         ? 'This agent cannot join.'
         : `This agent stays at epoch ${epoch} and rejects requests about the ring.`,
     steps: () => ['Upgrade this agent to the version that the other nodes run'],
+    runbook: {
+      examples: [{ requiredLevel: 9, supportedLevel: 8, ringEpoch: 12, epoch: 11 }],
+      check: 'Run `murmur version` on its host, and `murmur describecluster` on another.',
+    },
   }),
 
   'service.failing': defineFinding<{
@@ -323,5 +504,16 @@ export const NODE_FINDINGS = {
       msg`Read the check output in ${command('services')} and the log of the service`,
       'Restart the service, or correct its check',
     ],
+    runbook: {
+      examples: [{ instances: ['web'], unavailable: [], output: 'connection refused' }],
+      background:
+        "Either the instance's port is closed, or its [check](services.md#health-checks) fails, " +
+        'or the instance is still starting after a minute. The finding is critical if no other ' +
+        'instance is up.',
+      fix: [
+        "If the service no longer exists, remove it from the agent's configuration or run " +
+          '`murmur service remove ID`',
+      ],
+    },
   }),
 }

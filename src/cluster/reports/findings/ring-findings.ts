@@ -11,7 +11,13 @@ import type { SeedView } from '../../../gossip/view.js'
 import type { ChangeRisk } from '../../changes/preview/change-risks.js'
 import type { StreamStallCause } from '../../changes/wire/streaming-metadata.js'
 import { PREVIOUS_RELEASE_LEVEL } from '../../record/features.js'
-import { defineFinding, shortId, withVerb, type NodeEvidence } from './definition.js'
+import {
+  defineFinding,
+  EXAMPLE_HOST_ID,
+  shortId,
+  withVerb,
+  type NodeEvidence,
+} from './definition.js'
 
 const NO_RING_IMPACT = 'Keyspaces, locks and shard groups are unavailable until there is a ring.'
 
@@ -107,6 +113,18 @@ export const RING_FINDINGS = {
       return `There is no ring yet${reasons.length === 0 ? '' : `: ${reasons.join(', and ')}`}`
     },
     impact: NO_RING_IMPACT,
+    runbook: {
+      examples: [{ bootstrap: { expected: 3, present: 2 } }],
+      background: 'Applications that use only membership and events need no ring.',
+      check: '`murmur status` lists the agents that have found each other.',
+      fix: [
+        'Start the missing agents, including any seed that does not respond. That seed may ' +
+          'already have a ring, and a second ring that you bootstrap would never merge with it',
+        'If this agent was a member of a ring and has lost its disk, give it a join token so ' +
+          'that it rejoins that ring',
+        'Only if no agent has ever had a ring, run `murmur cluster bootstrap` once',
+      ],
+    },
   }),
 
   'ring.several': defineFinding<{
@@ -119,6 +137,11 @@ export const RING_FINDINGS = {
       `${clusterIds.length} rings are named ${cluster}: ${clusterIds.map(shortId).join(', ')}`,
     impact: 'This agent joins none of them.',
     steps: () => ['Give this agent seeds from only one of the rings'],
+    runbook: {
+      examples: [{ cluster: 'shop', clusterIds: ['5f1c09a7b2e4', 'c83d41f06a97'] }],
+      check: '`murmur describecluster` on a member of each ring shows its cluster ID.',
+      fix: ['Give one ring a different `--cluster` name'],
+    },
   }),
 
   'ring.founding': defineFinding<{
@@ -132,6 +155,19 @@ export const RING_FINDINGS = {
       (formatList(down.map(({ name, hostId }) => `${name} (${hostId})`)) ||
         'the other initial members'),
     impact: NO_RING_IMPACT,
+    runbook: {
+      examples: [{ clusterId: '5f1c09a7b2e4', down: [{ name: 'n3', hostId: EXAMPLE_HOST_ID }] }],
+      background:
+        'This agent has already voted for a ring with those members, so it cannot form a ' +
+        'different ring without them.',
+      check: '`murmur status` shows which of them are down.',
+      fix: [
+        'Start the missing nodes with their data directories',
+        'If one of them has lost its disk, start over: stop all initial members, move their ' +
+          'data directories aside, and start them together. Those directories contain no rows ' +
+          'yet',
+      ],
+    },
   }),
 
   'ring.too-large': defineFinding<{ readonly reason: string }>({
@@ -139,6 +175,10 @@ export const RING_FINDINGS = {
     critical: true,
     cause: ({ reason }) => `Cannot bootstrap the ring: ${reason}`,
     impact: NO_RING_IMPACT,
+    runbook: {
+      check: 'Compare the number of tokens with the [limit of the ring record](limits.md).',
+      fix: ['Lower `--tokens`. A ring with 16 tokens per node is already well balanced'],
+    },
   }),
 
   'ring.foreign': defineFinding<
@@ -159,6 +199,22 @@ export const RING_FINDINGS = {
       (soleFounder === undefined ? '' : `, which ${soleFounder} bootstrapped alone`),
     impact:
       'Two rings run independently: they can grant the same lock and accept conflicting writes.',
+    runbook: {
+      examples: [{ node: 'n3', otherClusterId: 'c83d41f06a97', clusterId: '5f1c09a7b2e4' }],
+      background:
+        'The two rings never merge. Keep old data directories until you have verified your data.',
+      check: 'Compare the cluster IDs in `murmur describecluster` on both sides.',
+      fix: [
+        'If a [recovery](recovery.md#recover-the-ring) has excluded the node, run `murmur ' +
+          'doctor` on a member of the recovered ring, and follow only that advice. The excluded ' +
+          'node must rejoin as a new node',
+        "If the node has another cluster's data directory, restart it with its own",
+        'If a member of your ring bootstrapped a ring of its own with `--new`, restart that ' +
+          'member without `--new`. Give it its original data directory, or an empty one to join ' +
+          'as a new node. Change nothing on the other members',
+        'To keep both rings, give one a different `--cluster` name',
+      ],
+    },
   }),
 
   'ring.frozen': defineFinding<LostQuorum>({
@@ -166,6 +222,35 @@ export const RING_FINDINGS = {
     critical: true,
     cause: describeLostQuorum,
     impact: 'Nodes cannot join, leave or be replaced, and keyspaces cannot be changed.',
+    runbook: {
+      examples: [
+        {
+          epoch: 12,
+          voters: 3,
+          available: 1,
+          needed: 2,
+          down: [
+            { node: 'n2', address: '10.0.0.2:7946' },
+            { node: 'n3', address: '10.0.0.3:7946' },
+          ],
+        },
+      ],
+      background:
+        'Rows and locks have their own quorums, and may still work. A node that restarts now ' +
+        'may [serve no rows](#rowsunconfirmed), so run `murmur drain --check` before any ' +
+        'restart. Send your commands to an agent that is already a member.',
+      check:
+        'Run `murmur status` in each rack and datacenter. If only some agents report this ' +
+        'finding, those agents are on the minority side of a partition.',
+      fix: [
+        'Start the voters that are down, as for [node.down](#nodedown), but do not remove any',
+        'If the voters run at [new addresses](restart.md#change-an-address-or-a-name), run ' +
+          '`murmur join HOST:PORT...` with all those addresses',
+        'If the lost voters were ephemeral, and so had no data directory, see [the warning on ' +
+          'split brain](containers.md#split-brain)',
+        'If most voters are lost for good, [recover the ring](recovery.md#recover-the-ring)',
+      ],
+    },
   }),
 
   'ring.recovering': defineFinding<{ readonly waitingFor: readonly string[] }>({
@@ -178,6 +263,16 @@ export const RING_FINDINGS = {
       waitingFor.length === 0 ? '' : { do: 'start', nodes: waitingFor },
       { do: 'read', section: 'ring.recovering', when: 'late' },
     ],
+    runbook: {
+      examples: [{ waitingFor: ['n3'] }],
+      background:
+        '`murmur datacenter remove` has started this recovery. It cannot be cancelled, even if ' +
+        'the lost datacenter returns.',
+      check: '`murmur status` shows whether those survivors are down.',
+      fix: [
+        'If a survivor is lost too, repeat `murmur datacenter remove` with `--also-remove NODE`',
+      ],
+    },
   }),
 
   'voters.few': defineFinding<VoterCount>({
@@ -185,6 +280,11 @@ export const RING_FINDINGS = {
     critical: false,
     cause: describeVoters,
     impact: 'If one more voter fails, the ring cannot change.',
+    runbook: {
+      examples: [{ voters: 3, available: 2, needed: 2 }],
+      check: '`murmur describecluster` lists the voters.',
+      fix: ['[Bring back a voter that is down](#nodedown) before you stop any other node'],
+    },
   }),
 
   'voter.mute': defineFinding<NodeEvidence>({
@@ -192,6 +292,22 @@ export const RING_FINDINGS = {
     critical: true,
     cause: ({ node }) => `${node} has stopped voting because its disk is stale or failing`,
     impact: 'The node does not vote on ring changes and serves no rows.',
+    runbook: {
+      examples: [{ node: 'n3' }],
+      background:
+        'A disk is stale if it was rolled back, for example from a backup. The voter has then ' +
+        'forgotten its latest votes and could contradict them, so it never votes on the ring ' +
+        'again under its host ID.',
+      check: "Look for the event `ring.muted` in the node's log.",
+      fix: [
+        'For a failing disk, see [disk.failing](#diskfailing)',
+        'After a restored backup, [replace the node](replace.md#replace-a-dead-node) with ' +
+          '`--replace`, but only when the doctor advises it. Until then, leave the node ' +
+          'running, and start any other nodes that are down',
+        'If half or more of the ring voters have stale disks, delete nothing, and [recover ' +
+          'the ring from a single node](recovery.md#most-voters-have-stale-disks)',
+      ],
+    },
   }),
 
   'record.doubted': defineFinding<
@@ -208,6 +324,15 @@ export const RING_FINDINGS = {
       `${node} has a record for epoch ${epoch} (${shortId(digest)}) that does not follow from this ` +
       `agent's record: confirmed by ${formatCount(confirmed, 'voter')}, ${needed} needed`,
     impact: 'This agent ignores that record. One of the two nodes may have a stale disk.',
+    runbook: {
+      examples: [{ node: 'n3', epoch: 12, digest: 'c83d41f06a97', confirmed: 1, needed: 2 }],
+      check: 'Run `murmur describecluster` on several agents, preferably ones that see a quorum.',
+      fix: [
+        'Start the other ring voters of that epoch, because they decide which record is valid',
+        "If their record differs from that of the named node, that node's disk is stale or " +
+          'comes from another ring: see [voter.mute](#votermute)',
+      ],
+    },
   }),
 
   'policy.waits': defineFinding<{
@@ -237,6 +362,32 @@ export const RING_FINDINGS = {
         ? [manualStep(`To even it out, ${remedy}`)]
         : [{ do: 'start', nodes }, manualStep(`Or ${remedy}`)]
     },
+    runbook: {
+      examples: [
+        {
+          policy: 'autoReplace',
+          nodes: ['n3'],
+          risks: [
+            {
+              code: 'too-few-nodes',
+              keyspace: 'shop',
+              dc: '',
+              what: 'keyspace shop has replication factor 3, but only 2 nodes would remain',
+            },
+          ],
+        },
+      ],
+      background:
+        'The cluster would remove a dead node or rebalance the ring by itself, but the change ' +
+        'has a [risk](changes.md#warnings-about-a-change). Once that risk is gone, a rebalance ' +
+        'starts, or the [countdown](replace.md#remove-dead-nodes-automatically) to a removal.',
+      check: '`murmur remove NODE --dry-run` or `murmur rebalance --dry-run` lists the warnings.',
+      fix: [
+        'If the warning is about disk space, free or add some',
+        'If a removal would leave a keyspace with fewer nodes or racks than replicas, and you ' +
+          'accept that, run `murmur remove NODE` yourself',
+      ],
+    },
   }),
 
   'ring.uneven': defineFinding<{
@@ -259,6 +410,16 @@ export const RING_FINDINGS = {
       ...(requiredLevel === undefined ? [] : [UPGRADE_STEP]),
       { do: 'run', argv: ['murmur', 'rebalance'] },
     ],
+    runbook: {
+      examples: [{ fullest: 'n3', imbalance: 1.4, autoRebalanceAfterSeconds: null }],
+      background:
+        'The finding appears only if a rebalance would help, and `autoRebalance` is not going ' +
+        'to start one. It does not appear if the nodes report their data sizes and the data is ' +
+        'spread evenly.',
+      check:
+        "`murmur rebalance --dry-run` shows each node's [ownership](balance.md) before and " +
+        'after a rebalance.',
+    },
   }),
 
   'data.uneven': defineFinding<{
@@ -284,6 +445,16 @@ export const RING_FINDINGS = {
       { do: 'run', argv: ['murmur', 'config', 'set', 'balanceKeyspace', keyspace, '--wait'] },
       { do: 'run', argv: ['murmur', 'rebalance'] },
     ],
+    runbook: {
+      examples: [{ fullest: 'n3', imbalance: 1.3, keyspace: 'shop', imbalanceAfter: 1.05 }],
+      background:
+        'By default, the ring is balanced for the keyspace with the highest replication factor. ' +
+        'The usual cause is therefore a small keyspace that has more replicas than your largest ' +
+        'one.',
+      check:
+        '`murmur status` shows the [balance of the data](balance.md#balance-the-data), and ' +
+        '`murmur status KEYSPACE` the ownership for one keyspace.',
+    },
   }),
 
   'rack.small': defineFinding<{
@@ -306,6 +477,22 @@ export const RING_FINDINGS = {
     steps: ({ rack, largestRack }) => [
       msg`Add nodes to ${rack}, or decommission its nodes and add them again with ${setting('rack', largestRack)}`,
     ],
+    runbook: {
+      examples: [
+        {
+          keyspace: 'shop',
+          dc: 'dc1',
+          rack: 'rack1',
+          nodes: 1,
+          members: ['n7'],
+          largestRack: 'r2',
+          ratio: 3,
+        },
+      ],
+      background: 'A rebalance does not help. Give each rack the same number of nodes.',
+      check:
+        '`murmur status` lists the racks. A node that was started without `--rack` is in `rack1`.',
+    },
   }),
 
   'features.unused': defineFinding<{ readonly level: number; readonly supportedLevel: number }>({
@@ -315,6 +502,12 @@ export const RING_FINDINGS = {
       `The ring uses feature level ${level}, but all members support level ${supportedLevel}`,
     impact: 'The features and safety checks of the higher level are off.',
     steps: () => [{ do: 'run', argv: ['murmur', 'config', 'upgrade'], when: 'final' }],
+    runbook: {
+      examples: [{ level: 8, supportedLevel: 9 }],
+      background:
+        'You cannot downgrade once the [feature level](upgrade.md#feature-levels) is raised.',
+      check: "`murmur describecluster` shows the ring's level.",
+    },
   }),
 
   'upgrade.unsupported': defineFinding<{
@@ -331,6 +524,10 @@ export const RING_FINDINGS = {
       manualStep(`Upgrade ${formatList(nodes)} now, and request no ring change until then`),
       UPGRADE_STEP,
     ],
+    runbook: {
+      examples: [{ level: 7, nodes: ['n2', 'n3'] }],
+      check: '`murmur status --versions` shows which agents still need the [upgrade](upgrade.md).',
+    },
   }),
 
   'intent.waits': defineFinding<BlockedChangeEvidence>({
@@ -338,6 +535,23 @@ export const RING_FINDINGS = {
     critical: false,
     cause: (evidence) => describeBlocked('cannot start', evidence),
     impact: 'The ring stays as it is meanwhile.',
+    runbook: {
+      background:
+        'The change waits for a blocked movement, for a node that is down, or for [space in the ' +
+        'ring record](limits.md).',
+      check: '`murmur moves` shows what it waits for.',
+      fix: [
+        'If the change waits for a node that is down, start that node. If the node is lost, ' +
+          'remove it',
+        'If the ring record is full, drop unused keyspaces or reset cluster settings',
+        'If a datacenter removal waits for a lost node, [repeat the removal with ' +
+          '`--also-remove NODE`](datacenters.md#recover-from-a-lost-datacenter)',
+        'If a joining node has a stale disk, start that node again with an empty data directory',
+        'If the change is a removal or a replacement, see [why it may not ' +
+          'proceed](recovery.md#a-removal-or-replacement-does-not-proceed)',
+        'If you no longer want the change, run `murmur cancel ID`',
+      ],
+    },
   }),
 
   'movement.waits': defineFinding<BlockedChangeEvidence>({
@@ -345,6 +559,22 @@ export const RING_FINDINGS = {
     critical: false,
     cause: (evidence) => describeBlocked('is not making progress', evidence),
     impact: 'No data is lost, but later changes to the same ranges have to wait.',
+    runbook: {
+      background:
+        'A movement counts as blocked if it needs a node that is down, or if it has not ' +
+        'advanced for a minute (ten minutes with an external store). In a ring of more than 50 ' +
+        'members, it can also wait for a node that finished streaming and then died, if all ' +
+        'ring voters have restarted since.',
+      check:
+        "`murmur moves` shows the movement's stage, and the node that the movement waits for. " +
+        'If waiting does not help, it also says what to do.',
+      fix: [
+        '[Bring that node back](#nodedown)',
+        'If it was joining and is gone for good, see [A joining node is ' +
+          'lost](recovery.md#a-joining-node-is-lost)',
+        'If the doctor offers `murmur cancel ID`, that rolls the movement back without loss',
+      ],
+    },
   }),
 
   'copy.waits': defineFinding<
@@ -369,5 +599,24 @@ export const RING_FINDINGS = {
       STREAMING_FIXES[cause],
       offersCancel ? { do: 'run', argv: ['murmur', 'cancel', move], when: 'unwanted' } : '',
     ],
+    runbook: {
+      examples: [
+        {
+          node: 'n4',
+          move: '5f1c09a7b2e4d863',
+          reason: 'The disk has no space left for streaming',
+          cause: 'full',
+          offersCancel: true,
+        },
+      ],
+      background:
+        'The reason is too little [disk space](data.md#disk-space), an unresponsive source or a ' +
+        'corrupt row. When it is gone, streaming resumes by itself where it stopped.',
+      check: '`murmur moves` shows the reason.',
+      fix: [
+        'If you cannot make enough space, see [A change does not fit on the ' +
+          'disks](recovery.md#a-change-does-not-fit-on-the-disks)',
+      ],
+    },
   }),
 }

@@ -77,6 +77,14 @@ export const SECURITY_FINDINGS = {
     cause: ({ address }) => `The API at ${address} requires no authentication`,
     impact: 'Anyone who can reach the API can stop the node and change the ring.',
     steps: () => [SECURE_API_ADVICE],
+    runbook: {
+      examples: [{ address: '0.0.0.0:7980' }],
+      background:
+        'A new node refuses to start with such an API. A node that has already run with one ' +
+        'still starts, and reports this finding until you [turn on ' +
+        'authentication](security.md#turn-on-authentication).',
+      check: "Look at the node's `api` setting.",
+    },
   }),
 
   'encryption.partial': defineFinding<
@@ -99,6 +107,17 @@ export const SECURITY_FINDINGS = {
       tooFar === undefined
         ? 'The keyring does not protect the cluster until all agents are in mode require.'
         : 'Nodes that are two modes apart cannot communicate.',
+    runbook: {
+      examples: [{ mode: 'accept', nodes: ['n3'] }],
+      check: "`murmur key status` shows each agent's mode.",
+      fix: [
+        'Start members that are down, and then take [the next ' +
+          'step](security.md#turn-on-encryption-in-a-running-cluster) through the modes ' +
+          '`accept`, `prefer` and `require`',
+        'If the finding is critical, some agents are two modes ahead of others, and cannot ' +
+          'communicate with them. Move the agents that are furthest ahead back by one mode',
+      ],
+    },
   }),
 
   'key.rotation': defineFinding<RotationStage & AwaitedNodes>({
@@ -106,6 +125,16 @@ export const SECURITY_FINDINGS = {
     critical: false,
     cause: (evidence) => describeRotation(evidence) + describeAwaited(evidence),
     impact: 'The old key is still accepted.',
+    runbook: {
+      examples: [{ keyId: 2, stage: 'distribute', pending: ['n3'] }],
+      check: "`murmur key status` shows each agent's keys.",
+      fix: [
+        'Start the members that are down. Agents that were started with a join token then ' +
+          'finish the rotation by themselves',
+        'If you manage the keyring files yourself, take [the next ' +
+          'step](security.md#rotate-the-encryption-key)',
+      ],
+    },
   }),
 
   'key.unknown': defineFinding<KeyConflict>({
@@ -130,6 +159,16 @@ export const SECURITY_FINDINGS = {
             msg`If it was started with a join token, give it a new one instead, from
               ${remoteCommand('cluster join-token')} on another host`,
           ],
+    runbook: {
+      examples: [{ peers: [{ address: '10.0.0.3:7946', problem: 'unknown-key', keyId: 2 }] }],
+      background:
+        'Fix the keys before you replace or recover anything. Agents reload the keyring file ' +
+        'within seconds. If the isolated node has bootstrapped a ring of its own, see ' +
+        '[ring.foreign](#ringforeign).',
+      check:
+        'Run `murmur key status` on both. Compare the fingerprints too, because two different ' +
+        'keys can have the same ID.',
+    },
   }),
 
   'keyring.refused': defineFinding<{ readonly error: string }>({
@@ -138,6 +177,11 @@ export const SECURITY_FINDINGS = {
     cause: ({ error }) => `${withoutFullStop(error)}; the previous keys remain in use`,
     impact: 'The agent works now, but could not rejoin after a restart.',
     steps: () => [COPY_KEYRING_ADVICE],
+    runbook: {
+      examples: [{ error: '/etc/murmur/keyring contains no key that the other nodes have' }],
+      check: 'Run `murmur key check FILE` on its host.',
+      fix: ["Make the file readable only by the agent's user"],
+    },
   }),
 
   'certificate.ends': defineFinding<{
@@ -154,6 +198,15 @@ export const SECURITY_FINDINGS = {
       (daysLeft < 0 ? `expired on ${expiresOn}` : `expires in ${daysLeft} days, on ${expiresOn}`),
     impact: 'Clients reject an expired certificate. Traffic between agents is not affected.',
     steps: () => ['Renew the certificate. The agent reloads its files when they change'],
+    runbook: {
+      examples: [{ file: '/etc/murmur/api.pem', expiresOn: '2026-03-11', daysLeft: 10 }],
+      background:
+        'The warning starts 14 days before expiry. For a short-lived certificate it starts ' +
+        "later, when a quarter of the certificate's lifetime remains. The finding is critical " +
+        'once the certificate has expired.',
+      check:
+        'Run `openssl x509 -enddate -noout -in FILE`, and find out why automatic renewal failed.',
+    },
   }),
 
   'certificate.refused': defineFinding<{
@@ -166,6 +219,10 @@ export const SECURITY_FINDINGS = {
     cause: ({ error, hasPrevious }) =>
       `${withoutFullStop(error)}; the API ${hasPrevious ? 'keeps its previous certificate' : 'cannot accept connections'}`,
     impact: 'With these files the API would not work after a restart.',
+    runbook: {
+      check: 'The finding says whether a file is unreadable or the key does not match.',
+      fix: ["Install both files as PEM, readable by the agent's user"],
+    },
   }),
 
   'tokens.refused': defineFinding<{ readonly file: string; readonly error: string }>({
@@ -180,5 +237,13 @@ export const SECURITY_FINDINGS = {
         why: 'to see the error on the host of that node',
       },
     ],
+    runbook: {
+      examples: [{ file: '/etc/murmur/tokens', error: 'permission denied' }],
+      background:
+        'If the whole [tokens file](security.md#turn-on-authentication) is unreadable, the ' +
+        'tokens that the node loaded earlier stay valid. If one line is invalid, the token on ' +
+        'that line grants no access.',
+      fix: ['Correct the file, or copy it from another host'],
+    },
   }),
 }

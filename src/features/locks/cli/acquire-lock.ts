@@ -10,7 +10,7 @@ import { createDedicatedConnection } from './dedicated-connection.js'
 import { CommandFailure, usageError } from '../../../cli/failure.js'
 import type { LockWaitReason } from '../../../client/lock-schemas.js'
 import { formatLockWait } from './locks-layout.js'
-import { EXIT_NOT_ACQUIRED, EXIT_LOCK_FAILURE } from './child.js'
+import { EXIT_NOT_ACQUIRED, EXIT_LOCK_FAILURE } from './exit-codes.js'
 
 /**
  * After this long without a reply from the voters, the user is told that a quorum is missing. The

@@ -12,19 +12,7 @@ import type { CommandContext } from '../../../cli/command-context.js'
 import { CommandFailure } from '../../../cli/failure.js'
 import { terminateProcessTree, trySignal, signalProcessTree } from './process-tree.js'
 import { startWatchdog, withConnection } from './watchdog.js'
-
-// The exit statuses of `murmur lock` itself, as opposed to those of its command. They follow `env`,
-// `timeout` and sysexits.h, so few commands use them with another meaning.
-
-/** The lock is held or the voters have no quorum; a later attempt may succeed (EX_TEMPFAIL). */
-export const EXIT_NOT_ACQUIRED = 75
-/**
- * The agent is unreachable or rejected the request, or the lock was lost while the command was
- * running.
- */
-export const EXIT_LOCK_FAILURE = 125
-const EXIT_NOT_EXECUTABLE = 126
-const EXIT_NOT_FOUND = 127
+import { EXIT_LOCK_FAILURE, EXIT_NOT_EXECUTABLE, EXIT_NOT_FOUND } from './exit-codes.js'
 
 /** Shells report a command killed by a signal as this value plus the signal number. */
 export const EXIT_SIGNAL_BASE = 128

@@ -9,6 +9,7 @@ import type { LockFlags } from './lock.js'
 import type { OnOptions } from './on.js'
 import { apiOption, jsonOption } from '../../../cli/query-options.js'
 import { secondsParser, integerParser } from '../../../cli/numbers.js'
+import { LOCK_EXIT_CODES } from './exit-codes.js'
 
 export function addLockCommands(program: Command, context: CommandContext): void {
   defineLockCommand(program, context)
@@ -27,10 +28,7 @@ For a scheduled job on several hosts, use --keep so that a host whose timer fire
 the lock held. Choose a time longer than the clock skew and shorter than the interval between runs.
 
 Exit code: that of the command, or 128 plus the number of the signal that killed it, or:
-  75   the lock was not acquired in time, so the command did not run (change it with -E)
-  125  the agent is unreachable or rejected the request, or the lock was lost
-  126  the command is not executable
-  127  the command was not found
+${LOCK_EXIT_CODES.map(({ code, meaning }) => `  ${String(code).padEnd(5)}${meaning}`).join('\n')}
   2    usage error
 
 Examples:

@@ -11,13 +11,8 @@ import { abortableSleep } from '../../../client/when-aborted.js'
 import type { CommandContext } from '../../../cli/command-context.js'
 import { CommandFailure, EXIT_FAILURE } from '../../../cli/failure.js'
 import { resolveTargetUrl } from '../../../cli/client/target.js'
-import {
-  JobProcess,
-  EXIT_NOT_ACQUIRED,
-  EXIT_LOCK_FAILURE,
-  EXIT_SIGNAL_BASE,
-  type Job,
-} from './child.js'
+import { JobProcess, EXIT_SIGNAL_BASE, type Job } from './child.js'
+import { EXIT_LOCK_FAILURE, EXIT_NOT_ACQUIRED } from './exit-codes.js'
 import { acquireAgentLock, type AgentLock } from './acquire-lock.js'
 
 export interface LockFlags {
