@@ -28,6 +28,15 @@ const calls = [
   ...chartCalls.map(([call, prefix]) => [call, 'docs/kubernetes.md', prefix]),
 ]
 
+test('the changelog has the commands that the deployment test scripts take from it', () => {
+  const text = read('CHANGELOG.md')
+  const prefixes = calls.flatMap(([, page, plain, quoted]) =>
+    page === 'CHANGELOG.md' ? [plain ?? quoted ?? ''] : [],
+  )
+  expect(prefixes).not.toEqual([])
+  expect(prefixes.filter((prefix) => !text.includes(`    ${prefix}`))).toEqual([])
+})
+
 test.each(Object.entries(NOT_RUN))(
   'every command in %s is run by a deployment test script',
   (page, exceptions) => {

@@ -57,6 +57,7 @@ import {
   MAX_SHARED_GROUPS,
   MAX_SHARDS,
 } from '../../src/features/sharding/agent/shard-assignment.js'
+import { MAX_SERVICES } from '../../src/cluster/reports/service-metadata.js'
 import { MAX_RECORD_BYTES } from '../../src/cluster/record/fields.js'
 import { MAX_HINT_BYTES_PER_REPLICA } from '../../src/features/kv/core/repair/hints.js'
 import { MAX_NAME_BYTES } from '../../src/gossip/identity.js'
@@ -93,6 +94,9 @@ const limits: Readonly<Record<string, string>> = {
   "Rows waiting for a node's disk": formatBytes(MAX_PENDING_STORE_BYTES),
   'Hints per replica, on each coordinator': formatBytes(MAX_HINT_BYTES_PER_REPLICA),
   'Rows per disk write': formatBytes(MAX_GROUP_COMMIT_BYTES),
+  'Services per agent': formatCount(MAX_SERVICES),
+  'Service definitions per agent, at most half of `maxMetadataBytes`':
+    formatBytes(MAX_METADATA_VALUE_BYTES),
   'Key that your storage must take': formatBytes(REQUIRED_KEY_BYTES),
   'Value that your storage must take': formatBytes(REQUIRED_VALUE_BYTES),
   'Message that your transport must take': formatBytes(REQUIRED_MESSAGE_BYTES),

@@ -36,7 +36,11 @@ const FOREIGN_STATUS_TRIES = 8
 
 /** A newly listed pooled seed is pinged for this long, in case pings are lost. */
 const NEW_ANSWER_TRUST_MS: Millis = 5000
-/** Longer than the 30 s for which the DNS of Kubernetes caches an answer. */
+/**
+ * The address of a stopped member is tried again only if DNS still lists it after this time, because
+ * another application may have taken it over. Longer than the 30 s for which the DNS of Kubernetes
+ * caches an answer.
+ */
 const MAX_DNS_LAG_MS: Millis = 45_000
 
 /** The result of resolving the configured seeds. */

@@ -14,7 +14,7 @@ write an engine.
 With --store, the command starts beside each of up to five local agents. The test crashes stores,
 and joins, decommissions and replaces nodes. It takes one to three minutes on two idle cores. It
 stops at the first broken rule, and adds code, key, section, cause, log and skipped to the JSON. See
-docs/own-data.md for the test interface that the store must offer, and for what is not tested.
+docs/own-data.md for the test interface that the store must offer.
 
 Exit code: 0 if all rules pass, 1 if one fails, 2 if the tests cannot run.
 

@@ -44,7 +44,19 @@ const ADVICE_BY_CODE = {
   'lock.closed': [false, 'Stop the work that needs the lock.'],
 } as const satisfies AdviceByCode<string>
 
-/** Stable error codes that applications can match on. */
+/**
+ * Stable error codes that applications can match on.
+ *
+ * | Code | Meaning |
+ * |---|---|
+ * | `lock.held` | Another holder has the lock |
+ * | `lock.majority` | No quorum of lock voters |
+ * | `lock.ring`, `lock.level` | No ring, or its upgrade is incomplete |
+ * | `lock.name` | A name must be 1 to 255 bytes of Unicode, without control characters |
+ * | `lock.full` | A limit is reached |
+ * | `lock.lost` | The lease expired |
+ * | `lock.closed` | The lock was released, or the agent is stopping |
+ */
 export type LockErrorCode = keyof typeof ADVICE_BY_CODE
 
 /**

@@ -5,6 +5,9 @@
  * UDP services and ports published by NAT, and it does not show whether a socket on `::` accepts
  * IPv4. Where the table is inconclusive, a connection decides. A service that has health checks and
  * shows no sign of using TCP is left to those checks.
+ *
+ * There is no table for a service on another host, or outside Linux. The agent then keeps a
+ * connection to the port open, unless the service has a script or TTL check.
  */
 import { isIPv4 } from 'node:net'
 import type { Millis } from '../../../base/machine.js'

@@ -357,7 +357,8 @@ const CRASH_VALUE_DIGITS = 100
 
 /**
  * Writes batches until the process is killed. All entries of a batch contain its number, which is
- * yielded once the batch is acknowledged.
+ * yielded once the batch is acknowledged. To test a crash, run this in a process, kill that
+ * process, and call `checkBatches` on the reopened engine.
  */
 export async function* batchesForever(engine: Engine, first = 1): AsyncGenerator<number> {
   for (let number = first; ; number++) {
