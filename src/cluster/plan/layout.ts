@@ -20,12 +20,24 @@ import {
   type RecordMember,
   type RingRecord,
 } from '../record/record.js'
+import { hasSameItems } from '../record/shared-members.js'
 import { getBalancedReplication, selectBalancedReplications } from './balanced-ownership.js'
+
+/**
+ * The latest token ring, by its first owner. A member that starts to join changes the member list,
+ * but none of the owners.
+ */
+const latestRings = new WeakMap<RecordMember, { owners: RingRecord['members']; ring: Ring }>()
 
 /** Cached by member list, which records that differ only in other fields share. */
 const buildTokenRing = memoize((members: RingRecord['members']): Ring => {
   const owners = members.filter((member) => member.state !== 'joining' && !isTieBreaker(member))
-  return Ring.of(owners.map(toTokenAssignment))
+  const [first] = owners
+  const latest = first && latestRings.get(first)
+  if (latest && hasSameItems(latest.owners, owners)) return latest.ring
+  const ring = Ring.of(owners.map(toTokenAssignment))
+  if (first) latestRings.set(first, { owners, ring })
+  return ring
 })
 
 export function getTokenRing({ members }: RingRecord): Ring {

@@ -15,6 +15,7 @@ import {
 } from './fields.js'
 import { RingRecord, type RecordMember } from './record.js'
 import { hasJoinedAt } from './member-address.js'
+import { shareMembers } from './shared-members.js'
 
 /** Size of a member without its tokens, assuming names of ordinary length. */
 const TYPICAL_MEMBER_BYTES = 128
@@ -107,7 +108,9 @@ function evictFromCache(): void {
 
 function parseCanonical(bytes: Uint8Array, digest: RecordDigest): EncodedRecord | undefined {
   const record = decodeBytes(RingRecord, bytes)
-  const reencoded = record && encodeRecord(record)
+  if (record === undefined) return undefined
+  const parent = decodeCache.get(record.parent)?.record
+  const reencoded = encodeRecord(parent ? shareMembers(record, parent) : record)
   return reencoded?.digest === digest ? reencoded : undefined
 }
 
