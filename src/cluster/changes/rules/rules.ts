@@ -356,6 +356,7 @@ export class AutomaticRules {
   private planEphemeralRemoval(context: RuleContext): readonly ChangeRequest[] {
     const { record, current, now } = context
     const { peers, requests } = this.deps
+    if (!peers.hasSeenEphemeralNode) return []
     const absent = peers.listAbsentMembers(record, this.self)
     const deadlines = absent.flatMap(({ hostId }) => {
       const due = peers.getEphemeralDeadline(hostId, this.ephemeralRemovalDelay)
@@ -389,7 +390,7 @@ export class AutomaticRules {
     const { record, now } = context
     const { peers } = this.deps
     const { autoReplaceAfter } = parseClusterSettings(record.config)
-    const downMembers = peers.listAbsentMembers(record, this.self).flatMap(({ hostId }) => {
+    const downMembers = peers.downtime.listCountdowns().flatMap((hostId) => {
       const isMoving = record.moves.some(({ nodes }) => nodes.includes(hostId))
       const downFor = isMoving ? undefined : peers.downtime.countedFor(hostId, now)
       return downFor === undefined ? [] : [{ hostId, wait: autoReplaceAfter * SECOND_MS - downFor }]
@@ -481,7 +482,7 @@ export class AutomaticRules {
       requests.refreshPending(record, now).some(isViable)
     )
       return existing
-    if (peers.listAbsentMembers(record, this.self).length > 0) return []
+    if (peers.hasAbsentMember(record, this.self)) return []
     const at = since + rebalancePause * SECOND_MS
     if (now < at) {
       this.scheduleEvaluation(at, now)

@@ -34,7 +34,8 @@ interface Gap {
 export class DowntimeTracker {
   private readonly members: MemberStates
   private observedFrom: Millis
-  private ringMembers: RingRecord['members'] | undefined
+  /** The record whose members were last searched for unknown ones. */
+  private searchedRecord: RingRecord | undefined
   /** In order of time, without overlaps; at most MAX_GAPS. */
   private readonly gaps: Gap[] = []
   /** Ring members that gossip has no entry for, and since when. */
@@ -67,8 +68,8 @@ export class DowntimeTracker {
    *   node that votes later then counts their absence from that time.
    */
   update(record: RingRecord, now: Millis, findsUnknownMembers = true): void {
-    if (findsUnknownMembers && record.members !== this.ringMembers) {
-      this.ringMembers = record.members
+    if (findsUnknownMembers && record !== this.searchedRecord) {
+      this.searchedRecord = record
       for (const hostId of this.unknownSince.keys())
         if (findRingMember(record, hostId) === undefined) this.markKnown(hostId)
       for (const { hostId } of record.members)
@@ -82,6 +83,11 @@ export class DowntimeTracker {
     const lastGap = this.gaps.at(-1)
     if (!hasQuorum) this.addGap(now, Infinity)
     else if (lastGap?.to === Infinity) lastGap.to = now
+  }
+
+  /** The members whose countdowns were running at the last call of `setCountdowns`. */
+  listCountdowns(): HostId[] {
+    return [...this.countdownStarts.keys()].sort()
   }
 
   /** Lets these countdowns continue, starts others from zero, and ends all the rest. */

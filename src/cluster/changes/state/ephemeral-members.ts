@@ -23,8 +23,7 @@ export class EphemeralMemberStore {
   persist({ members }: RingRecord): void {
     const { peers, outbox } = this.deps
     const { lastInputs } = this
-    const hasSeenEphemeralNode = peers.ephemeralRevision > 0 || peers.ephemeral.size > 0
-    if (!hasSeenEphemeralNode) return
+    if (!peers.hasSeenEphemeralNode) return
     if (lastInputs?.members === members && lastInputs.revision === peers.ephemeralRevision) return
     this.lastInputs = { members, revision: peers.ephemeralRevision }
     const hostIds = members.flatMap(({ hostId }) => (peers.isEphemeral(hostId) ? hostId : []))

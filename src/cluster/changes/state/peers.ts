@@ -287,15 +287,29 @@ export class Peers {
    * Rechecks only members that were absent or have changed state.
    */
   listAbsentMembers(record: RingRecord, self: HostId): readonly RecordMember[] {
+    const maybeAbsent = this.getMaybeAbsent(record)
+    for (const each of maybeAbsent)
+      if (each === self || this.isPresent(each)) maybeAbsent.delete(each)
+    return [...maybeAbsent].sort().flatMap((hostId) => findRingMember(record, hostId) ?? [])
+  }
+
+  /** Whether `listAbsentMembers` would return any. It stops at the first one. */
+  hasAbsentMember(record: RingRecord, self: HostId): boolean {
+    const maybeAbsent = this.getMaybeAbsent(record)
+    for (const each of maybeAbsent) {
+      if (each !== self && !this.isPresent(each)) return true
+      maybeAbsent.delete(each)
+    }
+    return false
+  }
+
+  private getMaybeAbsent(record: RingRecord): Set<HostId> {
     if (this.absenceCache?.record !== record)
       this.absenceCache = {
         record,
         maybeAbsent: new Set(record.members.map(({ hostId }) => hostId)),
       }
-    const { maybeAbsent } = this.absenceCache
-    for (const each of maybeAbsent)
-      if (each === self || this.isPresent(each)) maybeAbsent.delete(each)
-    return [...maybeAbsent].sort().flatMap((hostId) => findRingMember(record, hostId) ?? [])
+    return this.absenceCache.maybeAbsent
   }
 
   /**
@@ -370,6 +384,11 @@ export class Peers {
   isEphemeral(hostId: HostId): boolean {
     const entry = findMetadataEntry(this.members.getMetadata(hostId), EPHEMERAL_METADATA_KEY)
     return entry !== undefined || this.ephemeral.has(hostId)
+  }
+
+  /** False as long as `isEphemeral` holds for no ring member, so that a search can be skipped. */
+  get hasSeenEphemeralNode(): boolean {
+    return this.ephemeralRevision > 0 || this.ephemeral.size > 0
   }
 
   /**

@@ -60,6 +60,13 @@ export function decodeRingState(bytes: Uint8Array | null): GossipedRingState | u
  * same requests.
  */
 export function hashRequestIds(ids: readonly string[]): number {
+  return ids.length === 0 ? (hashOfNoIds ??= computeHash(ids)) : computeHash(ids)
+}
+
+/** Every tick of the ring hashes its pending requests, and there are usually none. */
+let hashOfNoIds: number | undefined
+
+function computeHash(ids: readonly string[]): number {
   const out = new Writer(24 * ids.length + 1)
   for (const id of [...ids].sort()) out.text(id)
   return parseInt(digestHex(out.take()).slice(0, 8), 16)
