@@ -190,6 +190,17 @@ function getOrCreatePlacement(
   return getOrCompute(byReplication, key, () => new Placement(ring, replication))
 }
 
+/** Returns the positions of the ranges that a member replicates, in token order. */
+export function listReplicatedPositions(placement: Placement, id: string): number[] {
+  const member = placement.ring.indexOf(id)
+  if (member === undefined) return []
+  const table = placement.table()
+  const positions: number[] = []
+  for (let k = table.indexOf(member); k >= 0; k = table.indexOf(member, k + 1))
+    positions.push(Math.floor(k / placement.width))
+  return positions
+}
+
 /**
  * Visits the ranges that have at least one replica down.
  *

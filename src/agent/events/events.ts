@@ -6,7 +6,7 @@
 import { formatRejection, toApiStep, type AdvisedRejection } from '../../base/advice.js'
 import type { LockEvent } from '../../cluster/locks/lock-event.js'
 import type { NodeEvent } from '../../cluster/node.js'
-import type { ObsoleteRange } from '../../cluster/ring-event.js'
+import { mergeIntoArcs, type ObsoleteRange } from '../../cluster/ring-event.js'
 import type { Accuser } from '../../gossip/event.js'
 import type { Identity } from '../../gossip/identity.js'
 import { formatRange } from '../../ring/range.js'
@@ -163,7 +163,7 @@ export const EVENT_DEFINITIONS = {
     level: 'debug',
     details: ({ epoch, spares, keyspaces }) => ({
       epoch,
-      ranges: spares.map(formatKeyspaceRange),
+      ranges: mergeIntoArcs(spares).map(formatKeyspaceRange),
       keyspaces,
     }),
   },

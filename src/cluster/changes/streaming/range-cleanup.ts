@@ -6,10 +6,11 @@
  * - a majority of the voters is up, since a partitioned node may have missed a newer record;
  * - the grace period `cleanupDelay` has passed since then.
  */
+import { memoize } from '../../../base/cache.js'
 import { NEVER, type Millis } from '../../../base/machine.js'
 import type { HostId } from '../../../gossip/identity.js'
-import { getPlacement } from '../../../ring/placement.js'
-import { sameToken } from '../../../ring/token.js'
+import { getPlacement, listReplicatedPositions } from '../../../ring/placement.js'
+import { describeReplication } from '../../../ring/replication.js'
 import type { Peers } from '../state/peers.js'
 import { getTokenRing } from '../../plan/layout.js'
 import {
@@ -38,6 +39,8 @@ interface RangeCleanupOptions {
  * over.
  */
 interface ScheduledCleanup {
+  readonly record: RingRecord
+  readonly localAcks: LocalAcks
   readonly permission: CleanupPermission
   /**
    * When the grace period ends; NEVER until all new owners have confirmed these ranges for the
@@ -45,6 +48,8 @@ interface ScheduledCleanup {
    */
   readonly at: Millis
   readonly isConfirmed: boolean
+  /** The new owners that are awaited. The last one has not confirmed; the others may have. */
+  readonly awaitedOwners: HostId[]
 }
 
 /** The last thing that a cleanup waits for, as shown by `status` and `doctor`. */
@@ -59,10 +64,11 @@ export class RangeCleanup {
   private scheduledCleanup: ScheduledCleanup | undefined
   /** The ranges that the data plane was last allowed to delete. */
   private droppable: CleanupPermission | undefined
-  /**
-   * Describes what the cleanup is waiting for; null if it is not waiting or has nothing to delete.
-   */
-  waitsFor: string | null = null
+  /** The ranges that were listed last. Most records leave them unchanged. */
+  private lastListing:
+    { readonly record: RingRecord; readonly spares: readonly ObsoleteRange[] } | undefined
+  /** Describes what blocks the cleanup, other than its new owners and the grace period. */
+  private obstacle: string | null = null
 
   constructor({ self, hasNoStore, grace }: RangeCleanupOptions, { outbox, peers }: RingDeps) {
     this.self = self
@@ -74,6 +80,21 @@ export class RangeCleanup {
 
   get wakeAt(): Millis {
     return this.scheduledCleanup?.isConfirmed === true ? this.scheduledCleanup.at : NEVER
+  }
+
+  /**
+   * Describes what the cleanup is waiting for; null if it is not waiting or has nothing to delete.
+   */
+  get waitsFor(): string | null {
+    if (this.obstacle !== null || this.scheduledCleanup === undefined) return this.obstacle
+    const { record, localAcks, awaitedOwners } = this.scheduledCleanup
+    const names = awaitedOwners
+      .filter((id) => this.isLagging(id, record, localAcks))
+      .map((id) => this.peers.getCurrentName(id) ?? getNodeName(record, id))
+      .sort()
+    return names.length === 0
+      ? WAITING_FOR_GRACE
+      : `${names.join(', ')} to apply epoch ${record.epoch}`
   }
 
   /**
@@ -97,14 +118,20 @@ export class RangeCleanup {
     // reset the grace period.
     const isPaused = previous !== undefined && !isStateCurrent && record.moves.length === 0
     this.scheduledCleanup = isPaused ? { ...previous, isConfirmed: false } : undefined
-    this.waitsFor = this.findCleanupObstacle(record, isStateCurrent)
-    if (this.waitsFor !== null) return
-    const permission =
-      previous?.permission.epoch === epoch
-        ? previous.permission
-        : computeCleanupPermission(record, this.self)
-    const unconfirmed = this.describeMissingAcks(record, permission.spares, localAcks)
-    const isConfirmed = unconfirmed === null
+    this.obstacle = this.findCleanupObstacle(record, isStateCurrent)
+    if (this.obstacle !== null) return
+    const current = previous?.permission.epoch === epoch ? previous : undefined
+    const permission = current?.permission ?? this.computePermission(record)
+    const isLagging = (id: HostId): boolean => this.isLagging(id, record, localAcks)
+    let awaitedOwners = current?.awaitedOwners ?? []
+    dropConfirmed(awaitedOwners, isLagging)
+    this.obstacle = this.hasVoterMajority(record) ? null : 'a majority of the voters'
+    // An owner may return with an older disk, so the grace period begins and ends with a check of
+    // all of them. Any other tick only continues with those that are awaited.
+    const isInGrace = current?.isConfirmed === true && now < current.at
+    if (this.obstacle === null && awaitedOwners.length === 0 && !isInGrace)
+      awaitedOwners = listOwners(permission.spares).filter(isLagging)
+    const isConfirmed = this.obstacle === null && awaitedOwners.length === 0
     // Settings may change more often than the grace period lasts, so the deadline carries over to
     // records with the same obsolete ranges.
     const previousDeadline =
@@ -113,8 +140,7 @@ export class RangeCleanup {
         : NEVER
     const at = isConfirmed ? Math.min(previousDeadline, now + this.grace) : previousDeadline
     if (!isConfirmed || at > now) {
-      this.scheduledCleanup = { permission, at, isConfirmed }
-      this.waitsFor = unconfirmed ?? WAITING_FOR_GRACE
+      this.scheduledCleanup = { record, localAcks, permission, at, isConfirmed, awaitedOwners }
       return
     }
     this.droppable = permission
@@ -130,39 +156,51 @@ export class RangeCleanup {
       : 'this node to be a full member'
   }
 
-  /** Describes the nodes whose confirmation the cleanup still needs; null if there are none. */
-  private describeMissingAcks(
-    record: RingRecord,
-    obsoleteRanges: readonly ObsoleteRange[],
-    localAcks: LocalAcks,
-  ): string | null {
+  private hasVoterMajority(record: RingRecord): boolean {
     const voters = getRingVoters(record).map(({ hostId }) => hostId)
     const presentVoters = voters.filter((id) => id === this.self || this.peers.isPresent(id))
-    if (presentVoters.length < majority(voters.length)) return 'a majority of the voters'
-    const owners = new Set(obsoleteRanges.flatMap((range) => range.owners))
-    const lagging = [...owners].filter(
-      (id) => getAppliedEpoch(id, this.peers, localAcks) < record.epoch,
-    )
-    const names = lagging
-      .map((id) => this.peers.getCurrentName(id) ?? getNodeName(record, id))
-      .sort()
-    return lagging.length === 0 ? null : `${names.join(', ')} to apply epoch ${record.epoch}`
+    return presentVoters.length >= majority(voters.length)
+  }
+
+  private isLagging(id: HostId, record: RingRecord, localAcks: LocalAcks): boolean {
+    return getAppliedEpoch(id, this.peers, localAcks) < record.epoch
+  }
+
+  private computePermission(record: RingRecord): CleanupPermission {
+    const { lastListing } = this
+    const spares =
+      lastListing !== undefined && hasSamePlacement(lastListing.record, record)
+        ? lastListing.spares
+        : findObsoleteRanges(record, this.self)
+    this.lastListing = { record, spares }
+    return { epoch: record.epoch, spares, keyspaces: record.keyspaces.map(getKeyspaceLabel) }
   }
 }
 
-function computeCleanupPermission(record: RingRecord, self: HostId): CleanupPermission {
-  const { epoch, keyspaces } = record
-  return {
-    epoch,
-    spares: findObsoleteRanges(record, self),
-    keyspaces: keyspaces.map(getKeyspaceLabel),
-  }
+/** Removes owners from the end of the list, up to one that is lagging. */
+function dropConfirmed(owners: HostId[], isLagging: (id: HostId) => boolean): void {
+  owners.length = owners.findLastIndex(isLagging) + 1
+}
+
+const listOwners = memoize((ranges: readonly ObsoleteRange[]): readonly HostId[] => {
+  const all = new Set<HostId>()
+  for (const { owners } of ranges) for (const id of owners) all.add(id)
+  return [...all]
+})
+
+function hasSamePlacement(a: RingRecord, b: RingRecord): boolean {
+  const describe = ({ keyspaces }: RingRecord): string =>
+    keyspaces
+      .map((each) => `${getKeyspaceLabel(each)} ${describeReplication(each.replication)}`)
+      .join()
+  return getTokenRing(a) === getTokenRing(b) && describe(a) === describe(b)
 }
 
 function isSamePermission(a: CleanupPermission, b: CleanupPermission): boolean {
-  const serialize = ({ spares, keyspaces }: CleanupPermission): string =>
-    JSON.stringify([spares, keyspaces])
-  return a === b || serialize(a) === serialize(b)
+  return (
+    a.keyspaces.join() === b.keyspaces.join() &&
+    (a.spares === b.spares || JSON.stringify(a.spares) === JSON.stringify(b.spares))
+  )
 }
 
 /**
@@ -173,21 +211,28 @@ export function findObsoleteRanges(record: RingRecord, self: HostId): ObsoleteRa
   return record.keyspaces.flatMap((keyspace) => {
     const placement = getPlacement(getTokenRing(record), keyspace.replication)
     const { ring, width } = placement
+    const label = getKeyspaceLabel(keyspace)
     const obsolete: ObsoleteRange[] = []
     // The keyspace has no replicas anywhere: these rows may be the only copy, so they stay.
     if (width === 0) return obsolete
+    const replicated = new Set(listReplicatedPositions(placement, self))
+    /** The range that ends where the next one begins. */
+    let adjacent: ObsoleteRange | undefined
     for (let i = 0; i < ring.size; i++) {
+      if (replicated.has(i)) {
+        adjacent = undefined
+        continue
+      }
       const owners = placement.replicasAt(i).map(({ id }) => id)
-      if (owners.includes(self)) continue
-      const range = ring.rangeAt(i)
-      const last = obsolete.at(-1)
-      const isAdjacent = last !== undefined && sameToken(last.range.right, range.left)
-      if (isAdjacent && hasOwners(last, owners))
-        obsolete[obsolete.length - 1] = {
-          ...last,
-          range: { left: last.range.left, right: range.right },
-        }
-      else obsolete.push({ keyspace: getKeyspaceLabel(keyspace), range, owners })
+      const right = ring.tokenAt(i)
+      if (adjacent !== undefined && hasOwners(adjacent, owners)) {
+        adjacent = { ...adjacent, range: { left: adjacent.range.left, right } }
+        obsolete.pop()
+      } else {
+        const left = adjacent?.range.right ?? ring.rangeAt(i).left
+        adjacent = { keyspace: label, range: { left, right }, owners }
+      }
+      obsolete.push(adjacent)
     }
     return obsolete
   })

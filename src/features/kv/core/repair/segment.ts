@@ -4,7 +4,7 @@
  * because they store their watermarks by row key.
  */
 import type { HostId } from '../../../../gossip/identity.js'
-import { getPlacement } from '../../../../ring/placement.js'
+import { getPlacement, listReplicatedPositions } from '../../../../ring/placement.js'
 import { rangeContains, rangeFraction, type Range } from '../../../../ring/range.js'
 import { sameToken, offsetToken, type Token } from '../../../../ring/token.js'
 import { diffPlacements } from '../../../../ring/transfer.js'
@@ -75,11 +75,11 @@ export function computeRepairSegments(
   const ring = getTokenRing(record)
   const owned = record.keyspaces.flatMap((keyspace) => {
     const placement = getPlacement(ring, keyspace.replication)
-    return Array.from({ length: ring.size }, (_, i): RepairSegment => ({
+    return listReplicatedPositions(placement, self).map((position): RepairSegment => ({
       keyspace: getKeyspaceLabel(keyspace),
-      range: { left: ring.tokenAt((i || ring.size) - 1), right: ring.tokenAt(i) },
-      replicas: placement.replicasAt(i).map(({ id }) => id),
-    })).filter(({ replicas }) => replicas.includes(self))
+      range: ring.rangeAt(position),
+      replicas: placement.replicasAt(position).map(({ id }) => id),
+    }))
   })
   const all = owned.reduce((sum, { range }) => sum + rangeFraction(range), 0)
   return owned.flatMap((segment) => {

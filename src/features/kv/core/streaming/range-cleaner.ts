@@ -5,6 +5,8 @@
  * a write acknowledged at ONE. Cleanup stops as soon as the epoch changes, because the range may be
  * moving back.
  */
+import { assertDefined } from '../../../../base/assert.js'
+import { compareBytes } from '../../../../base/byte-order.js'
 import { findFirstKey } from '../corrupt-row-scan.js'
 import { digestEntries, isSameDigest } from '../digester.js'
 import { NO_WATERMARKS } from '../store/repair-watermarks.js'
@@ -12,7 +14,12 @@ import type { VersionedStore } from '../store/versioned-store.js'
 import { ALL_ROWS, decodeRowKeyspace, getKeyspaceSpan, getRangeSpans } from '../row.js'
 import type { Rpc } from '../../../../base/rpc.js'
 import { spanAfter, countEntryBytes, type Entry, type Span } from '../../../../base/storage.js'
-import type { RingEvent, ObsoleteRange } from '../../../../cluster/ring-event.js'
+import {
+  mergeIntoArcs,
+  type ObsoleteArc,
+  type ObsoleteRange,
+  type RingEvent,
+} from '../../../../cluster/ring-event.js'
 import type { HostId } from '../../../../gossip/identity.js'
 import {
   SPAN_DIGEST_METHOD,
@@ -102,10 +109,9 @@ export class RangeCleaner {
     if (spares.length > 0) await this.deps.store.flush()
     let remaining: readonly ObsoleteRange[] = spares
     for (let isClean = false; !isClean && this.mayContinue();) {
-      const failed: ObsoleteRange[] = []
-      for (const obsoleteRange of remaining)
-        if (!(await this.clearRange(obsoleteRange))) failed.push(obsoleteRange)
-      remaining = failed
+      const failed: (readonly ObsoleteRange[])[] = []
+      for (const arc of mergeIntoArcs(remaining)) failed.push(await this.clearArc(arc))
+      remaining = failed.flat()
       isClean = remaining.length === 0 && (await this.dropUnknownKeyspaces(new Set(keyspaces)))
       if (!isClean) await this.deps.time.sleep(RETRY_DELAY_MS, this.shutdown)
     }
@@ -115,29 +121,52 @@ export class RangeCleaner {
   }
 
   /**
-   * Hands over and deletes the rows of one range.
-   * @returns false if this failed and must be retried
+   * Hands over and deletes the rows of one arc. Nearly all of its ranges are empty, so this goes from
+   * row to row instead of from range to range.
+   * @returns the ranges that failed and must be retried
    */
-  private async clearRange({ keyspace, range, owners }: ObsoleteRange): Promise<boolean> {
+  private async clearArc(arc: ObsoleteArc): Promise<readonly ObsoleteRange[]> {
+    const failed = new Set<ObsoleteRange>()
+    const spans = getRangeSpans(arc.keyspace, arc.range)
+    let partSpans: readonly PartSpan[] | undefined
     try {
-      for (const span of getRangeSpans(keyspace, range)) await this.clearSpan(span, owners)
-      return true
+      await this.clearWatermarks(spans)
+      for (const { from: start, to } of spans)
+        for (let from: Uint8Array | null = start; from && this.mayContinue();) {
+          const key: Uint8Array | undefined = await findFirstKey(this.deps.storage, { from, to })
+          if (key === undefined) break
+          partSpans ??= listPartSpans(arc)
+          const { part, span } = findPartSpan(partSpans, key)
+          // If an owner is down, a disk is full or a snapshot is in progress, other ranges may succeed.
+          await this.clearRows(span, part.owners).catch(() => failed.add(part))
+          from = isBeforeEnd(span.to, to) ? span.to : null
+        }
     } catch {
-      // An owner is down, a disk is full, or a snapshot is in progress. The caller retries the
-      // range.
-      return false
+      return arc.parts
     }
+    return arc.parts.filter((part) => failed.has(part))
   }
 
-  private async clearSpan(span: Span, owners: readonly HostId[]): Promise<void> {
+  /**
+   * Must precede the deletion of rows. A purge watermark left without its rows would imply that they
+   * had all been deleted.
+   */
+  private async clearWatermarks(spans: readonly Span[]): Promise<void> {
     if (!this.mayContinue()) return
-    // Clear the repair watermarks first. A purge watermark left without its rows would imply that
-    // they had all been deleted.
-    await this.deps.store.updateWatermarks([span], (current) =>
+    await this.deps.store.updateWatermarks(spans, (current) =>
       this.mayContinue() ? NO_WATERMARKS : current,
     )
-    for (let rest: Span | undefined = span; rest !== undefined;)
+  }
+
+  private async clearRows(span: Span, owners: readonly HostId[]): Promise<void> {
+    for (let rest: Span | undefined = span; rest !== undefined && this.mayContinue();)
       rest = await this.clearChunk(rest, owners)
+  }
+
+  private async dropKeyspace(keyspace: string): Promise<void> {
+    const span = getKeyspaceSpan(keyspace)
+    await this.clearWatermarks([span])
+    await this.clearRows(span, [])
   }
 
   /**
@@ -219,13 +248,13 @@ export class RangeCleaner {
       // A keyspace may have watermarks but no rows.
       const spans = (await this.deps.store.readWatermarks()).splitSpan(ALL_ROWS)
       for (const keyspace of new Set(spans.flatMap(({ from }) => decodeRowKeyspace(from) ?? [])))
-        if (!knownKeyspaces.has(keyspace)) await this.clearSpan(getKeyspaceSpan(keyspace), [])
+        if (!knownKeyspaces.has(keyspace)) await this.dropKeyspace(keyspace)
       for (let rest: Span | undefined = ALL_ROWS; rest !== undefined && this.mayContinue();) {
         const key = await findFirstKey(this.deps.storage, rest)
         const keyspace = key && decodeRowKeyspace(key)
         if (keyspace === undefined) return true
         const span = getKeyspaceSpan(keyspace)
-        if (!knownKeyspaces.has(keyspace)) await this.clearSpan(span, [])
+        if (!knownKeyspaces.has(keyspace)) await this.dropKeyspace(keyspace)
         rest = span.to === null ? undefined : { from: span.to, to: null }
       }
       return true
@@ -233,4 +262,28 @@ export class RangeCleaner {
       return false
     }
   }
+}
+
+/** A range of an arc with its storage span. A range that wraps around has two. */
+interface PartSpan {
+  readonly part: ObsoleteRange
+  readonly span: Span
+}
+
+function listPartSpans({ keyspace, parts }: ObsoleteArc): PartSpan[] {
+  return parts.flatMap((part) =>
+    getRangeSpans(keyspace, part.range).map((span) => ({ part, span })),
+  )
+}
+
+function findPartSpan(all: readonly PartSpan[], key: Uint8Array): PartSpan {
+  const found = all.find(
+    ({ span }) => compareBytes(span.from, key) <= 0 && isBeforeEnd(key, span.to),
+  )
+  return assertDefined(found, 'the range of a row')
+}
+
+/** Null stands for the end of the store. */
+function isBeforeEnd(key: Uint8Array | null, end: Uint8Array | null): boolean {
+  return key !== null && (end === null || compareBytes(key, end) < 0)
 }
