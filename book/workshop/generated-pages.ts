@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { renderSettingsPage } from '../../src/cli/settings-reference.js'
 import { renderConsulReference } from '../../src/features/consul/agent/reference.js'
+import { renderApi } from './api-reference.js'
 import { commandsPage } from './command-reference.js'
 import { renderFindings } from './finding-reference.js'
 
@@ -13,6 +14,7 @@ export const GENERATED_PAGES: readonly (readonly [string, () => string])[] = [
   ['docs/cli.md', commandsPage],
   ['docs/consul.md', () => renderConsulReference(read('docs/consul.md'))],
   ['docs/runbook.md', () => replaceGeneratedPart('docs/runbook.md', renderFindings())],
+  ['docs/api.md', () => replaceGeneratedPart('docs/api.md', renderApi())],
 ]
 
 function read(path: string): string {

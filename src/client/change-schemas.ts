@@ -1,10 +1,8 @@
 /**
  * Schemas of the API responses about ring changes, settings and the doctor's findings.
  *
- * The keys are JSON fields of the API, so they are frozen.
- *
- * A `share` is a fraction of the ring, `what` is a description, `why` a reason, and `next` is
- * advice as text. A ring record is the cluster metadata of one epoch.
+ * The keys are JSON fields of the API, so they are frozen. A field that every current agent sends
+ * is optional if a released one lacks it.
  */
 import * as v from 'valibot'
 import {
@@ -17,455 +15,706 @@ import {
   store,
   ownershipBasis,
 } from './common-schemas.js'
+import {
+  ADVICE,
+  advice,
+  clusterId,
+  clusterName,
+  datacenter,
+  hostId,
+  keyspaceName,
+  memberCount,
+  nodeAddress,
+  nodeName,
+  rack,
+  recordDigest,
+  recordEpoch,
+  ringDigest,
+  ringEpoch,
+  tokenCount,
+  tokenRange,
+} from './common-fields.js'
+import { described } from './described.js'
 
 const share = v.nullable(v.number())
 
-/**
- * The risks of a change: `too-few-nodes`, `too-few-racks` or `too-little-space`. Absent if there are
- * none, and from older agents.
- */
-const warnings = v.optional(v.array(v.looseObject({ code: v.string(), what: v.string() })))
+const FEATURE_LEVEL = "The ring's [feature level](upgrade.md#feature-levels)."
+
+const requestId = described(v.string(), 'The ID of the request.')
+const moveId = described(v.string(), 'The ID of the movement.')
+const moveKind = described(
+  v.string(),
+  '`join`, `leave`, `remove`, `replace`, `rebalance` or `alter`.',
+)
+const moveDescription = described(v.string(), 'The movement as text.')
+const moveStage = described(v.string(), '`prepare`, `read-new`, or `back` during a rollback.')
+const batch = described(
+  v.optional(v.string()),
+  'If several nodes join or leave in one movement, each has an entry, and this is the ID ' +
+    'of the whole.',
+)
+const keyspaceLabel = described(v.string(), 'The keyspace as `NAME@EPOCH`.')
+const recordChanges = described(v.array(v.string()), 'What the record changes, as text.')
+
+const warnings = described(
+  v.optional(
+    v.array(
+      v.looseObject({
+        code: described(
+          v.string(),
+          '`too-few-nodes` or `too-few-racks`, with the fields `keyspace` and `dc`. ' +
+            '`too-little-space`, with the `node`, the `bytes` that it would receive, and the bytes ' +
+            'that are `available`. `node-down` for the decommission of a node that is down.',
+        ),
+        what: described(v.string(), 'The risk as text.'),
+      }),
+    ),
+  ),
+  'The [risks of the change](changes.md#warnings-about-a-change). Absent if there are none.',
+)
 
 export const acceptedSchema = v.looseObject({
-  accepted: v.literal(true),
-  /** The IDs of the resulting change requests. Absent from older agents. */
-  ids: v.optional(v.array(v.string())),
-  /** The nodes that the change removes or reweights. Absent if none, and from older agents. */
-  nodes: v.optional(
-    v.array(v.looseObject({ name: v.string(), hostId: v.string(), address: v.string() })),
+  accepted: described(
+    v.literal(true),
+    'The change was submitted. It may not have been applied yet.',
   ),
-  /** Why the change cannot start yet, if known. */
-  waitsFor: v.optional(v.string()),
+  ids: described(v.optional(v.array(v.string())), 'The IDs of the resulting requests.'),
+  nodes: described(
+    v.optional(v.array(v.looseObject({ name: nodeName, hostId, address: nodeAddress }))),
+    'The nodes that the change removes or reweights, if any.',
+  ),
+  waitsFor: described(v.optional(v.string()), 'Why the change cannot start yet, if known.'),
   warnings,
-  /** Advice on what else the operator should do. */
-  next: v.optional(v.string()),
+  next: v.optional(advice),
   steps,
 })
 
 /** What the removal of a datacenter does, or would do. */
 export const datacenterRemovalSchema = v.looseObject({
-  datacenters: v.array(v.string()),
-  /** Whether the ring quorum is lost, so that the survivors continue with a new cluster ID. */
-  recovery: v.boolean(),
-  /** The nodes that leave the ring. */
-  nodes: v.array(v.string()),
-  keyspaces: v.array(
-    v.looseObject({
-      keyspace: v.string(),
-      /** The replication, such as `dc1=3,dc2=3`. */
-      before: v.string(),
-      /** Null if the keyspace has no other datacenter. It is then left unchanged. */
-      after: v.nullable(v.string()),
-      ranges: v.number(),
-      /** Ranges that lose all their replicas. */
-      withoutReplica: v.number(),
-      /** Other ranges that lose a quorum in some datacenter, and so may lose recent writes. */
-      withoutQuorum: v.number(),
-    }),
+  datacenters: described(v.array(v.string()), 'The datacenters that are removed.'),
+  recovery: described(
+    v.boolean(),
+    "Whether the ring's quorum is lost, so that the survivors continue with a new cluster ID.",
   ),
-  /** The range movements that are rolled back. */
-  rolledBack: v.array(v.string()),
-  /** The joining nodes of those movements that can join again only with an empty disk. */
-  cancelledJoins: v.array(v.string()),
-  /** Why the removal cannot start yet, if known. */
-  waitsFor: v.optional(v.string()),
+  nodes: described(v.array(v.string()), 'The nodes that leave the ring.'),
+  keyspaces: described(
+    v.array(
+      v.looseObject({
+        keyspace: keyspaceName,
+        before: described(v.string(), 'The replication, such as `dc1=3,dc2=3`.'),
+        after: described(
+          v.nullable(v.string()),
+          'The new replication. Null if the keyspace has no other datacenter; it is then left ' +
+            'unchanged.',
+        ),
+        ranges: described(v.number(), 'The number of ranges.'),
+        withoutReplica: described(v.number(), 'Ranges that lose all their replicas.'),
+        withoutQuorum: described(
+          v.number(),
+          'Other ranges that lose a quorum in some datacenter, and so may lose recent writes.',
+        ),
+      }),
+    ),
+    'The effect on the keyspaces.',
+  ),
+  rolledBack: described(v.array(v.string()), 'The range movements that are rolled back.'),
+  cancelledJoins: described(
+    v.array(v.string()),
+    'The joining nodes of those movements that can join again only with an empty disk.',
+  ),
+  waitsFor: described(v.optional(v.string()), 'Why the change cannot start yet, if known.'),
   warnings,
-  next: v.nullable(v.string()),
+  next: described(v.nullable(v.string()), ADVICE),
   steps,
 })
 export type DatacenterRemovalResponse = v.InferOutput<typeof datacenterRemovalSchema>
 
 /** A node's share of the primary ranges before and after a change, and its ownership. */
 const ownershipChange = v.looseObject({
-  name: v.string(),
-  hostId: v.optional(v.string()),
-  before: share,
-  after: share,
-  ownership: v.optional(v.object({ before: share, after: share })),
-  fairShare: v.optional(share),
+  name: nodeName,
+  hostId: v.optional(hostId),
+  before: described(
+    share,
+    'The share of the ring for which the node is the primary replica now. Null if it is ' +
+      'not in the ring.',
+  ),
+  after: described(share, 'The same after the change.'),
+  ownership: described(
+    v.optional(
+      v.object({
+        before: described(share, 'Before the change.'),
+        after: described(share, 'After the change.'),
+      }),
+    ),
+    "The node's [ownership](balance.md), which counts all its replicas.",
+  ),
+  fairShare: described(
+    v.optional(share),
+    'The ownership that a perfect balance would give the node.',
+  ),
 })
 
 /** The data that is streamed from one node to another. */
 const flow = v.looseObject({
-  from: v.string(),
-  to: v.string(),
-  share: v.number(),
-  bytes: v.optional(share),
+  from: described(
+    v.string(),
+    'The node that sends the data. `nobody` if no replica is left to send it. `replicas` ' +
+      'if `to` already has the range, and only fetches the writes that it may have missed.',
+  ),
+  to: described(v.string(), 'The node that receives it.'),
+  share: described(v.number(), 'The fraction of the ring that is streamed.'),
+  bytes: described(v.optional(share), 'An estimate. Null if a node reports no load.'),
 })
 
 const plan = v.looseObject({
-  epoch: v.optional(count),
-  /** The number of epochs that the change takes. */
-  commits: v.number(),
-  nodes: v.array(ownershipChange),
-  ownershipBasis: v.optional(v.looseObject({ before: ownershipBasis, after: ownershipBasis })),
-  /** The data to stream, by keyspace. */
-  copies: v.array(v.looseObject({ keyspace: v.string(), moved: v.number(), flows: v.array(flow) })),
-  bytes: v.optional(share),
-  /** The part of `bytes` that crosses between datacenters. */
-  interDcBytes: v.optional(share),
+  epoch: described(v.optional(count), 'The epoch on which the plan is based.'),
+  commits: described(v.number(), 'The number of epochs that the change takes.'),
+  nodes: described(v.array(ownershipChange), 'The effect on each node.'),
+  ownershipBasis: described(
+    v.optional(
+      v.looseObject({
+        before: described(ownershipBasis, 'Before the change.'),
+        after: described(ownershipBasis, 'After the change.'),
+      }),
+    ),
+    'The replication that `ownership` assumes.',
+  ),
+  copies: described(
+    v.array(
+      v.looseObject({
+        keyspace: keyspaceName,
+        moved: described(
+          v.number(),
+          'The amount that moves, where 1 is one full copy of the keyspace.',
+        ),
+        flows: described(v.array(flow), 'The streams between pairs of nodes.'),
+      }),
+    ),
+    'The data to stream, by keyspace.',
+  ),
+  bytes: described(v.optional(share), 'An estimate. Null if a node reports no load.'),
+  interDcBytes: described(
+    v.optional(share),
+    'The part of `bytes` that crosses between datacenters.',
+  ),
 })
 
-/** A reason as data. Both are null below feature level 5, and absent from older agents. */
 const reasonFields = {
-  code: v.optional(v.nullable(v.string())),
-  values: v.optional(v.nullable(v.record(v.string(), v.unknown()))),
+  code: described(
+    v.optional(v.nullable(v.string())),
+    'The reason, for programs. Null below feature level 5.',
+  ),
+  values: described(
+    v.optional(v.nullable(v.record(v.string(), v.unknown()))),
+    'The values of that reason, whose fields depend on `code`.',
+  ),
 }
 
 const preview = v.looseObject({
-  /** The change would be applied (`done`), blocked (`waits`), a no-op (`void`) or rejected. */
-  verdict: v.picklist(['done', 'waits', 'void', 'refused']),
-  why: v.string(),
+  verdict: described(
+    v.picklist(['done', 'waits', 'void', 'refused']),
+    'The change would be accepted (`done`), have to wait (`waits`), have no effect ' +
+      '(`void`), or be rejected (`refused`).',
+  ),
+  why: described(v.string(), 'The reason as text.'),
   ...reasonFields,
-  next: v.nullable(v.string()),
+  next: described(v.nullable(v.string()), ADVICE),
   steps,
   warnings,
-  plan: v.nullable(plan),
+  plan: described(v.nullable(plan), 'What the change would do.'),
 })
 
 /** A node as an external data plane needs to know it in order to stream from it. */
 const peer = v.looseObject({
-  name: v.string(),
-  hostId: v.string(),
-  address: v.nullable(v.string()),
+  name: nodeName,
+  hostId,
+  address: described(v.nullable(v.string()), "The node's gossip address, if known."),
   liveness,
   store,
 })
 
-/** A token range: start exclusive, end inclusive. */
-const range = v.tuple([v.string(), v.string()])
-
 const streamTask = v.looseObject({
-  keyspace: v.string(),
-  range,
-  share: v.number(),
-  source: v.nullable(peer),
-  others: v.array(peer),
-  quorums: v.array(v.looseObject({ of: v.array(v.string()), needed: count })),
-  refills: v.optional(v.boolean()),
+  keyspace: keyspaceLabel,
+  range: tokenRange,
+  share: described(v.number(), 'The fraction of the ring that is streamed.'),
+  source: described(v.nullable(peer), 'The replica that loses the range, if there is one.'),
+  others: described(
+    v.array(peer),
+    'The other replicas. If `source` is null or unreachable, merge the rows of several of them.',
+  ),
+  quorums: described(
+    v.array(
+      v.looseObject({
+        of: described(v.array(v.string()), 'Host IDs.'),
+        needed: described(count, 'Stream from at least this many of them.'),
+      }),
+    ),
+    'How many of `others` that takes.',
+  ),
+  refills: described(
+    v.optional(v.boolean()),
+    'True if this node already has the range, and only fetches what it missed.',
+  ),
 })
 
-/** The ranges that a node must stream in for a movement. */
-const streamAssignment = v.looseObject({
-  move: v.string(),
-  epoch: count,
-  tasks: v.array(streamTask),
-})
+const streamAssignment = described(
+  v.looseObject({
+    move: moveId,
+    epoch: described(count, 'The epoch that the sources must serve.'),
+    tasks: described(v.array(streamTask), 'One entry for each range.'),
+  }),
+  'The event `copy`: the [ranges to stream](own-data.md#stream-ranges) for a movement.',
+)
 
-/** The data that a node may delete while the ring is at this epoch. */
-const drop = v.looseObject({
-  epoch: count,
-  ranges: v.array(v.looseObject({ keyspace: v.string(), range, owners: v.array(peer) })),
-  keyspaces: v.array(v.string()),
-})
+const drop = described(
+  v.looseObject({
+    epoch: described(count, 'The permission holds while the ring is at this epoch.'),
+    ranges: described(
+      v.array(
+        v.looseObject({
+          keyspace: keyspaceLabel,
+          range: tokenRange,
+          owners: described(v.array(peer), 'The current replicas.'),
+        }),
+      ),
+      'The ranges that the node no longer replicates.',
+    ),
+    keyspaces: described(
+      v.array(v.string()),
+      'The keyspaces that exist. The rows of any other may be deleted too.',
+    ),
+  }),
+  'The event `drop`: the data that the node may delete.',
+)
 
 /** A node's streaming progress in a movement. */
 const progress = v.looseObject({
-  node: v.string(),
-  hostId: v.optional(v.string()),
-  ranges: v.number(),
-  rangesDone: v.number(),
-  fraction: v.number(),
-  bytes: v.number(),
-  bytesLeft: v.nullable(v.number()),
-  secondsLeft: v.nullable(v.number()),
-  waitsFor: v.array(v.string()),
+  node: nodeName,
+  hostId: v.optional(hostId),
+  ranges: described(v.number(), 'The ranges to stream.'),
+  rangesDone: described(v.number(), 'Those that are complete.'),
+  fraction: described(v.number(), 'The progress, from 0 to 1.'),
+  bytes: described(v.number(), 'The bytes received so far.'),
+  bytesLeft: described(v.nullable(v.number()), 'An estimate of the remaining bytes.'),
+  secondsLeft: described(v.nullable(v.number()), 'An estimate of the remaining time.'),
+  waitsFor: described(v.array(v.string()), 'Why streaming is paused, if it is.'),
 })
 
 const move = v.looseObject({
-  id: v.string(),
-  // Absent from older agents.
-  kind: v.optional(v.string()),
-  what: v.string(),
-  /**
-   * Set if several nodes join or leave in one movement. Each has an entry of its own, and this is
-   * the ID of the whole.
-   */
-  batch: v.optional(v.string()),
-  /** The names of the nodes being replaced. `by` is the name of their replacement. */
-  replaces: v.optional(v.array(v.string())),
-  by: v.optional(v.string()),
-  stage: v.string(),
-  since: v.number(),
-  /**
-   * When the current stage began. Null if the agent has restarted since; absent from older agents.
-   */
-  stageSince: v.optional(v.nullable(v.string())),
-  share: v.number(),
-  waitsFor: v.nullable(v.string()),
-  /** What the operator must do for the movement to proceed, if anything. */
-  next: v.optional(v.string()),
+  id: moveId,
+  kind: v.optional(moveKind),
+  what: moveDescription,
+  batch,
+  replaces: described(
+    v.optional(v.array(v.string())),
+    'For a replacement, the names of the nodes that are replaced.',
+  ),
+  by: described(v.optional(v.string()), 'The name of their replacement.'),
+  stage: moveStage,
+  since: described(v.number(), 'The epoch in which the stage began.'),
+  stageSince: described(
+    v.optional(v.nullable(v.string())),
+    'When this agent learned of the stage. Null if it has restarted since.',
+  ),
+  share: described(v.number(), 'The fraction of the ring that is streamed.'),
+  waitsFor: described(v.nullable(v.string()), 'What the movement waits for.'),
+  next: v.optional(advice),
   steps,
-  /** The streaming progress of each receiving node. */
-  copies: v.optional(v.array(progress), []),
+  copies: described(
+    v.optional(v.array(progress), []),
+    'The progress of each receiving node. It is updated every 2 s, or less often in large ' +
+      'rings.',
+  ),
 })
 
 const changeRequest = v.looseObject({
-  id: v.string(),
-  // A description of the requested change. Older agents do not report it.
-  what: v.optional(v.string(), ''),
-  /**
-   * `asked` (being persisted), `stored` (queued behind the gossip size limit) or `told` (gossiped
-   * to the voters).
-   */
-  state: v.optional(v.string()),
-  stateSince: v.optional(v.nullable(v.string())),
-  /**
-   * The request's timestamp. If the agent reissues the request, it keeps the timestamp but gets a
-   * new ID.
-   */
-  stamp: v.optional(count),
-  /** When `batchWindow` ends, if the request is waiting for that. */
-  startsAt: v.optional(v.string()),
-  why: v.string(),
-  next: v.optional(v.string()),
+  id: requestId,
+  what: described(v.optional(v.string(), ''), 'The requested change as text.'),
+  state: described(
+    v.optional(v.string()),
+    '`asked` (being written to disk), `stored` (waiting until it fits within the size ' +
+      'limit of gossip) or `told` (gossiped to the voters).',
+  ),
+  stateSince: described(v.optional(v.nullable(v.string())), 'When that state began.'),
+  stamp: described(
+    v.optional(count),
+    'The timestamp of the request. If the agent submits the request again, it gets a new ' +
+      '`id` but keeps this.',
+  ),
+  startsAt: described(
+    v.optional(v.string()),
+    'When `batchWindow` ends, if the request waits for that.',
+  ),
+  why: described(v.string(), 'Why the change has not started.'),
+  next: v.optional(advice),
   steps,
 })
 
 /** What the ring voters report about a chosen record. All lists but `why` hold node names. */
 const epochVotes = v.looseObject({
-  epoch: count,
-  why: v.array(v.string()),
-  voters: v.array(v.string()),
-  proposedBy: v.array(v.string()),
-  /** The voters that computed the same record, and had no objection to it. */
-  verifiedBy: v.array(v.string()),
-  acceptedBy: v.array(v.string()),
+  epoch: recordEpoch,
+  why: recordChanges,
+  voters: described(v.array(v.string()), 'The names of the ring voters.'),
+  proposedBy: described(v.array(v.string()), 'Those that proposed the record.'),
+  verifiedBy: described(
+    v.array(v.string()),
+    'Those that computed the same record, and had no objection to it.',
+  ),
+  acceptedBy: described(v.array(v.string()), 'Those that accepted it.'),
 })
 
 const moves = v.looseObject({
-  epoch: v.nullable(v.number()),
-  /** Whether the ring voters have no quorum. */
-  frozen: v.boolean(),
-  /** Present during an online recovery: the survivors that have not agreed to it yet. */
-  recoveryWaitsFor: v.optional(v.array(v.string())),
-  cleaned: v.optional(v.nullable(v.number())),
-  cleanedWaitsFor: v.optional(v.nullable(v.string())),
-  served: v.optional(v.nullable(v.number())),
-  moves: v.array(move),
-  /** The pending change requests. */
-  intents: v.array(changeRequest),
-  /** Requests of this agent that ended without a decision in the last hour. */
-  ended: v.optional(
-    v.array(
-      v.looseObject({
-        id: v.string(),
-        code: v.optional(v.string()),
-        why: v.string(),
-        at: v.string(),
-      }),
-    ),
+  epoch: ringEpoch,
+  frozen: described(
+    v.boolean(),
+    'True if the ring voters have no quorum, so that the ring cannot change.',
   ),
-  /** The latest epochs, oldest first. Absent from older agents. */
-  votes: v.optional(v.array(epochVotes)),
-  /** The ranges that the responding node must stream in. */
-  mine: v.optional(v.array(streamAssignment)),
-  drop: v.optional(v.nullable(drop)),
+  recoveryWaitsFor: described(
+    v.optional(v.array(v.string())),
+    'During the recovery from a lost datacenter: the survivors that have not agreed to it yet.',
+  ),
+  cleaned: described(
+    v.optional(v.nullable(v.number())),
+    "The epoch of this node's last cleanup. Null if it stores no rows.",
+  ),
+  cleanedWaitsFor: described(v.optional(v.nullable(v.string())), 'What delays its next cleanup.'),
+  served: described(
+    v.optional(v.nullable(v.number())),
+    'The epoch that the external store [reports that it ' +
+      'serves](own-data.md#report-the-serving-epoch), or null.',
+  ),
+  moves: described(v.array(move), 'The running movements.'),
+  intents: described(v.array(changeRequest), 'The pending requests.'),
+  ended: described(
+    v.optional(
+      v.array(
+        v.looseObject({
+          id: requestId,
+          code: described(v.optional(v.string()), 'The reason, for programs.'),
+          why: described(v.string(), 'The reason as text.'),
+          at: described(v.string(), 'When the request ended.'),
+        }),
+      ),
+    ),
+    "This agent's requests that were withdrawn in the last hour.",
+  ),
+  votes: described(
+    v.optional(v.array(epochVotes)),
+    '[Who agreed to](ring.md#who-decided) the last four epochs, oldest first. Empty in a ' +
+      'ring of more than 50 members.',
+  ),
+  mine: described(
+    v.optional(v.array(streamAssignment)),
+    "This node's [streaming tasks](own-data.md#stream-ranges).",
+  ),
+  drop: described(v.optional(v.nullable(drop)), "This node's cleanup task."),
 })
 
 /** A node that has permanently left the ring. */
 const banned = v.looseObject({
-  name: v.string(),
-  hostId: v.string(),
-  as: v.string(),
-  epoch: v.optional(count),
+  name: nodeName,
+  hostId,
+  as: described(
+    v.string(),
+    '`left`, `removed`, `replaced`, or `cancelled` for a join that was rolled back.',
+  ),
+  epoch: described(v.optional(count), 'The epoch of the ban.'),
 })
 
 const keyspace = v.looseObject({
-  name: v.string(),
-  replication: v.string(),
-  /** By datacenter, or `replication_factor` for SimpleStrategy. Absent from agents before 0.5.0. */
-  factors: v.optional(dictionary(v.string(), v.string())),
-  /** Whether `keyspace alter` is in progress. Absent from agents before 0.5.0. */
-  changing: v.optional(v.boolean()),
+  name: keyspaceName,
+  replication: described(v.string(), 'The replication as text.'),
+  factors: described(
+    v.optional(dictionary(v.string(), v.string())),
+    'The replication factors, such as `{ "dc1": "3" }` or, for SimpleStrategy, `{ ' +
+      '"replication_factor": "3" }`.',
+  ),
+  changing: described(v.optional(v.boolean()), 'Whether a `keyspace alter` is in progress.'),
 })
 
 const hostIds = v.pipe(v.array(v.string()), v.readonly())
 
-/** One entry for each text in `why`. */
-const recordReasons = v.optional(v.array(v.looseObject({ outcome: v.string(), ...reasonFields })))
+const recordReasons = described(
+  v.optional(
+    v.array(
+      v.looseObject({
+        outcome: described(v.string(), 'The outcome of the request that the text is about.'),
+        ...reasonFields,
+      }),
+    ),
+  ),
+  'One entry for each text in `why`.',
+)
 
 const cluster = v.looseObject({
-  cluster: v.string(),
-  clusterId: v.nullable(v.string()),
-  epoch: v.nullable(v.number()),
-  digest: v.optional(v.nullable(v.string())),
-  why: v.array(v.string()),
+  cluster: clusterName,
+  clusterId,
+  epoch: ringEpoch,
+  digest: v.optional(ringDigest),
+  why: recordChanges,
   reasons: recordReasons,
-  agreed: v.boolean(),
-  unreachable: v.array(v.string()),
-  versions: v.array(
-    v.looseObject({ epoch: v.number(), digest: v.string(), nodes: v.array(v.string()) }),
+  agreed: described(v.boolean(), 'Whether all reachable members have the same record.'),
+  unreachable: described(v.array(v.string()), 'The members that cannot be reached.'),
+  versions: described(
+    v.array(
+      v.looseObject({
+        epoch: described(v.number(), 'The epoch of the record.'),
+        digest: recordDigest,
+        nodes: described(v.array(v.string()), 'The nodes that have it.'),
+      }),
+    ),
+    'The different records that the reachable members have.',
   ),
-  /** The nodes that run each build. The build is null for nodes that do not report one. */
-  builds: v.optional(
-    v.array(v.looseObject({ build: v.nullable(build), nodes: v.array(v.string()) })),
+  builds: described(
+    v.optional(
+      v.array(
+        v.looseObject({
+          build: described(v.nullable(build), "The node's software, or null if it is unknown."),
+          nodes: described(v.array(v.string()), 'The nodes that have it.'),
+        }),
+      ),
+    ),
+    'The nodes, grouped by their software.',
   ),
-  features: v.number(),
-  generation: v.number(),
-  members: v.number(),
-  voters: v.array(v.string()),
-  /** Null without a ring, and absent from agents before 0.5.0. */
-  quorums: v.nullish(
-    v.object({
-      ringVoters: hostIds,
-      lockVoters: hostIds,
-      absentVoters: hostIds,
-      absentReplicas: hostIds,
-    }),
+  features: described(v.number(), FEATURE_LEVEL),
+  generation: described(
+    v.number(),
+    'How often the ring has been [recovered](recovery.md#recover-the-ring).',
   ),
-  banned: v.array(banned),
-  keyspaces: v.array(keyspace),
-  /** The setting of that name. Null if it is unset, and absent from agents before 0.5.0. */
-  balanceKeyspace: v.nullish(v.string()),
+  members: memberCount,
+  voters: described(v.array(v.string()), 'The ring voters.'),
+  quorums: described(
+    v.nullish(
+      v.object({
+        ringVoters: described(hostIds, 'The ring voters.'),
+        lockVoters: described(hostIds, 'The lock voters.'),
+        absentVoters: described(hostIds, 'The members that are down, or that run but cannot vote.'),
+        absentReplicas: described(
+          hostIds,
+          'The members that are down, or that run but cannot [serve as a ' +
+            'replica](repair.md#replica-states).',
+        ),
+      }),
+    ),
+    'Lists of host IDs. Null without a ring.',
+  ),
+  banned: described(v.array(banned), 'The nodes that have left the ring for good.'),
+  keyspaces: described(v.array(keyspace), 'The keyspaces of the ring.'),
+  balanceKeyspace: described(v.nullish(v.string()), 'The setting of that name, or null.'),
 })
 
 const value = v.union([v.number(), v.boolean(), v.string()])
 
 const setting = v.looseObject({
-  name: v.string(),
-  value,
-  default: value,
-  values: v.string(),
-  why: v.string(),
+  name: described(v.string(), 'The name of the setting.'),
+  value: described(value, 'Its current value.'),
+  default: described(value, 'The value to which a reset returns it.'),
+  values: described(v.string(), 'The allowed values, as text.'),
+  why: described(v.string(), 'What the setting does.'),
 })
 
 /** The settings of one agent that can change while it runs. */
-const settings = v.looseObject({ settings: v.array(setting) })
+const settings = v.looseObject({ settings: described(v.array(setting), 'The settings.') })
 
 const config = v.looseObject({
-  epoch: v.nullable(v.number()),
-  features: v.nullable(v.number()),
+  epoch: ringEpoch,
+  features: described(v.nullable(v.number()), FEATURE_LEVEL),
   ...settings.entries,
 })
 
 const finding = v.looseObject({
-  // Absent from older agents.
-  code: v.optional(v.string()),
-  /** The name of the affected node, if there is exactly one. */
-  node: v.optional(v.string()),
-  /** The affected Patroni database. */
-  database: v.optional(v.string()),
-  /** Whether the finding is critical. */
-  grave: v.boolean(),
-  what: v.string(),
-  /** What the finding means for users. Version 0.1.0 sends neither this nor `evidence`. */
-  impact: v.optional(v.string()),
-  /** The values that `what` is rendered from. The fields depend on the code. */
-  evidence: v.optional(v.looseObject({})),
-  next: v.string(),
+  code: described(
+    v.optional(v.string()),
+    'The kind of finding, which the [runbook](runbook.md) explains.',
+  ),
+  node: described(
+    v.optional(v.string()),
+    'The name of the affected node, if there is exactly one.',
+  ),
+  database: described(v.optional(v.string()), 'The affected Patroni database.'),
+  grave: described(v.boolean(), 'Whether the finding is critical.'),
+  what: described(v.string(), 'The cause as text.'),
+  impact: described(v.optional(v.string()), 'What the finding means for users.'),
+  evidence: described(
+    v.optional(v.looseObject({})),
+    'The cause as values, whose fields depend on `code`.',
+  ),
+  next: advice,
   steps,
 })
 
 const doctor = v.looseObject({
-  /** Whether no finding is critical. */
-  well: v.boolean(),
-  /** What the most important findings mean for users; '' if there are none. */
-  impact: v.optional(v.string()),
-  /** Summed over all keyspaces; null without any. `underReplicated` includes `unavailable`. */
-  ranges: v.nullish(v.looseObject({ total: count, underReplicated: count, unavailable: count })),
-  findings: v.array(finding),
-  /** How many more nodes may fail. Null without a ring. */
-  mayFail: v.optional(v.nullable(v.number()), null),
-  /**
-   * The nodes, racks and datacenters whose loss alone would stop something. Absent from older
-   * agents.
-   */
-  singleFailures: v.optional(
-    v.array(
+  well: described(v.boolean(), 'Whether no finding is critical.'),
+  impact: described(
+    v.optional(v.string()),
+    'What the most important findings mean for users. Empty if there are none.',
+  ),
+  ranges: described(
+    v.nullish(
       v.looseObject({
-        /** `datacenter`, `rack` or `node`. */
-        kind: v.string(),
-        name: v.string(),
-        stopsRingChanges: v.boolean(),
-        stopsLocks: v.boolean(),
-        /** The consistency levels that would fail for some range. */
-        keyspaces: v.array(v.looseObject({ name: v.string(), levels: v.array(v.string()) })),
+        total: described(count, 'Their number.'),
+        underReplicated: described(
+          count,
+          'Those that lack a replica, including the unavailable ones.',
+        ),
+        unavailable: described(count, 'Those that have no quorum.'),
       }),
     ),
+    'The ranges of all keyspaces. Null without keyspaces.',
   ),
-  /** Whether removing the nodes that are down would lose rows. Absent from older agents. */
-  removalLoses: v.optional(v.boolean()),
-  /** The nodes that are not safe to stop. */
-  needed: v.optional(v.array(v.looseObject({ name: v.string(), hostId: v.string(), reasons })), []),
+  findings: described(v.array(finding), 'The problems that this agent sees.'),
+  mayFail: described(
+    v.optional(v.nullable(v.number()), null),
+    'How many more arbitrary nodes can fail before a range or the ring loses its quorum. ' +
+      'Null without a ring.',
+  ),
+  singleFailures: described(
+    v.optional(
+      v.array(
+        v.looseObject({
+          kind: described(v.string(), '`node`, `rack` or `datacenter`.'),
+          name: described(v.string(), 'Its name.'),
+          stopsRingChanges: described(
+            v.boolean(),
+            'Whether the ring voters would lose their quorum.',
+          ),
+          stopsLocks: described(v.boolean(), 'Whether the lock voters would.'),
+          keyspaces: described(
+            v.array(
+              v.looseObject({
+                name: keyspaceName,
+                levels: described(
+                  v.array(v.string()),
+                  'The consistency levels that would fail for some range.',
+                ),
+              }),
+            ),
+            'The affected keyspaces.',
+          ),
+        }),
+      ),
+    ),
+    'Each node, rack or datacenter whose loss would stop something, given the members that ' +
+      'are down or impaired now.',
+  ),
+  removalLoses: described(
+    v.optional(v.boolean()),
+    'Whether removing the nodes that are down would lose rows.',
+  ),
+  needed: described(
+    v.optional(v.array(v.looseObject({ name: nodeName, hostId, reasons })), []),
+    'The nodes that, by gossip alone, are not safe to stop.',
+  ),
 })
 
 const decision = v.looseObject({
-  id: v.string(),
-  outcome: v.picklist(['done', 'refused', 'void']),
-  why: v.nullable(v.string()),
+  id: requestId,
+  outcome: described(
+    v.picklist(['done', 'refused', 'void']),
+    '`refused` and `void` (no effect) end the request. With `done` it was accepted, and if ' +
+      'data must move, it continues in `moves` with the same `id`.',
+  ),
+  why: described(v.nullable(v.string()), 'The reason as text.'),
   ...reasonFields,
 })
 
 const recordMember = v.looseObject({
-  state: v.string(),
-  hostId: v.optional(v.string()),
-  name: v.optional(v.string()),
-  address: v.optional(v.string()),
-  dc: v.optional(v.string()),
-  rack: v.optional(v.string()),
-  features: v.optional(count),
-  /** 1 for an ordinary node. */
-  weight: v.optional(v.number()),
-  tokens: v.optional(count),
+  state: described(v.string(), "The member's state in the ring."),
+  hostId: v.optional(hostId),
+  name: v.optional(nodeName),
+  address: v.optional(nodeAddress),
+  dc: v.optional(datacenter),
+  rack: v.optional(rack),
+  features: described(
+    v.optional(count),
+    'The highest feature level that the record lists for the member.',
+  ),
+  weight: described(
+    v.optional(v.number()),
+    "The member's weight, which is 1 for an ordinary node.",
+  ),
+  tokens: v.optional(tokenCount),
 })
 
 const lockVoters = v.looseObject({
-  since: count,
-  voters: v.array(v.string()),
-  before: v.array(v.string()),
-  began: count,
-  resets: count,
+  since: described(count, 'The epoch at which they were chosen.'),
+  voters: described(v.array(v.string()), 'Their host IDs.'),
+  before: described(
+    v.array(v.string()),
+    'The previous voters, while the lock state is still being fetched from them.',
+  ),
+  began: described(count, 'The epoch at which the lock state last started empty.'),
+  resets: described(count, 'How often the lock state was reset after the loss of a majority.'),
 })
 
 const recordMove = v.looseObject({
-  id: v.string(),
-  kind: v.string(),
-  stage: v.string(),
-  since: count,
-  what: v.string(),
-  batch: v.optional(v.string()),
+  id: moveId,
+  kind: moveKind,
+  stage: moveStage,
+  since: described(count, 'The epoch in which the stage began.'),
+  what: moveDescription,
+  batch,
 })
 
 const record = v.looseObject({
-  epoch: v.number(),
-  digest: v.string(),
-  why: v.array(v.string()),
+  epoch: described(v.number(), 'The epoch of the record.'),
+  digest: recordDigest,
+  why: recordChanges,
   reasons: recordReasons,
-  /** The change requests that this ring record decides. Absent from older agents. */
-  decided: v.optional(v.array(decision)),
-  members: v.array(recordMember),
-  parent: v.optional(v.nullable(v.string())),
-  clusterId: v.optional(v.string()),
-  generation: v.optional(count),
-  features: v.optional(count),
-  /** The ring voters. */
-  committee: v.optional(v.array(v.string())),
-  locks: v.optional(v.nullable(lockVoters)),
-  banned: v.optional(v.array(banned)),
-  moves: v.optional(v.array(recordMove)),
-  keyspaces: v.optional(v.array(keyspace)),
-  config: v.optional(v.record(v.string(), value)),
+  decided: described(v.optional(v.array(decision)), 'The requests that this record decides.'),
+  members: described(v.array(recordMember), 'The members of the ring.'),
+  parent: described(v.optional(v.nullable(v.string())), 'The digest of the previous record.'),
+  clusterId: described(v.optional(v.string()), 'The ID of the ring.'),
+  generation: described(
+    v.optional(count),
+    'How often the ring has been [recovered](recovery.md#recover-the-ring).',
+  ),
+  features: described(v.optional(count), FEATURE_LEVEL),
+  committee: described(
+    v.optional(v.array(v.string())),
+    'The host IDs of the ring voters. Empty if all normal and leaving members vote.',
+  ),
+  locks: described(v.optional(v.nullable(lockVoters)), 'The lock voters.'),
+  banned: described(v.optional(v.array(banned)), 'The nodes that have left the ring for good.'),
+  moves: described(
+    v.optional(v.array(recordMove)),
+    'The running movements. When one is no longer listed, it has completed if its last ' +
+      '`stage` was `read-new`. Otherwise it was cancelled.',
+  ),
+  keyspaces: described(v.optional(v.array(keyspace)), 'The keyspaces of the ring.'),
+  config: described(
+    v.optional(v.record(v.string(), value)),
+    'The settings that do not have their default, and the application settings.',
+  ),
 })
 
-/** Notifies a data plane that nothing remains to be streamed for a movement. */
-const streamingEnded = v.looseObject({
-  move: v.string(),
-  why: v.optional(v.picklist(['acknowledged', 'done', 'cancelled'])),
-})
+const streamingEnded = described(
+  v.looseObject({
+    move: moveId,
+    why: described(v.optional(v.picklist(['acknowledged', 'done', 'cancelled'])), 'The reason.'),
+  }),
+  'The event `over`: stop streaming for a movement.',
+)
 
-/** Notifies a data plane that all replicas of a range agree on the writes up to `upTo`. */
-const repairedRange = v.looseObject({ epoch: count, keyspace: v.string(), range, upTo: v.string() })
+const repairedRange = described(
+  v.looseObject({
+    epoch: described(count, 'The epoch of the ring.'),
+    keyspace: keyspaceLabel,
+    range: tokenRange,
+    upTo: described(v.string(), 'A timestamp of writes.'),
+  }),
+  'The event `raise`: all replicas of a range agree on the writes up to `upTo`.',
+)
 
-/**
- * Instructs a data plane to reject new writes with timestamps up to `upTo`, and then to compare the
- * range with the other replicas.
- */
-const repairRound = v.looseObject({
-  ...repairedRange.entries,
-  round: v.string(),
-  replicas: v.array(peer),
-})
+const repairRound = described(
+  v.looseObject({
+    ...repairedRange.entries,
+    round: described(v.string(), 'The ID with which to confirm the round.'),
+    replicas: described(v.array(peer), 'The replicas to compare with.'),
+  }),
+  'The event `promise`: reject new writes with timestamps up to `upTo`, and then ' +
+    '[compare the range](own-data.md#repair) with the other replicas.',
+)
 
 /** The keys from `copy` on are the event names in the task stream of an external data plane. */
 export const changeSchemas = {

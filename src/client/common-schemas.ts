@@ -1,14 +1,31 @@
 /** Building blocks shared by the request and response schemas. */
 import * as v from 'valibot'
 import { STORE_STATES } from '../base/store-status.js'
+import { described } from './described.js'
 
 export const count = v.pipe(v.number(), v.integer(), v.minValue(0))
 
-export const liveness = v.picklist(['up', 'suspect', 'down'])
+export const liveness = described(
+  v.picklist(['up', 'suspect', 'down']),
+  'Whether the responding agent considers the node alive. The text output shows `U`, `?` ' +
+    'or `D`.',
+)
 
-/** A node's external store. Absent if it has none, or its agent is too old to report it. */
-export const store = v.optional(
-  v.object({ state: v.picklist(STORE_STATES), address: v.nullable(v.string()) }),
+export const store = described(
+  v.optional(
+    v.object({
+      state: described(
+        v.picklist(STORE_STATES),
+        '`up` while the store is connected, and `rejected` after it has reported another ID ' +
+          'than before.',
+      ),
+      address: described(
+        v.nullable(v.string()),
+        'Where other stores reach it. Null until it has reported an address.',
+      ),
+    }),
+  ),
+  "The node's [external store](own-data.md#connect). Absent if it has none.",
 )
 
 /** ISO 8601, UTC. */
@@ -18,33 +35,53 @@ export const timestamp = v.pipe(v.string(), v.isoTimestamp())
 const messagePart = v.union([
   v.string(),
   v.object({
-    command: v.pipe(v.array(v.string()), v.readonly()),
-    remote: v.exactOptional(v.literal(true)),
+    command: described(
+      v.pipe(v.array(v.string()), v.readonly()),
+      'The arguments of a `murmur` command.',
+    ),
+    remote: described(
+      v.exactOptional(v.literal(true)),
+      'Set if the command is to be run on another host.',
+    ),
   }),
-  v.object({ setting: v.string(), value: v.exactOptional(v.string()) }),
+  v.object({
+    setting: described(v.string(), 'The name of an agent setting.'),
+    value: described(v.exactOptional(v.string()), 'The value of that setting.'),
+  }),
 ])
 
-/**
- * Advice as structured steps, alongside the same advice as text in `next`. Older agents send only
- * the text.
- */
-export const steps = v.optional(
-  v.array(
-    v.looseObject({
-      do: v.string(),
-      says: v.string(),
-      /** `says` with its commands and settings as values, if it contains any. */
-      saysParts: v.optional(v.pipe(v.array(messagePart), v.readonly())),
-      /** The instruction of a manual step. */
-      how: v.optional(v.string()),
-      /** The command-line arguments, if the step is a command. */
-      argv: v.optional(v.array(v.string())),
-    }),
+export const steps = described(
+  v.optional(
+    v.array(
+      v.looseObject({
+        do: described(v.string(), 'The kind of step, such as `start`, `run` or `replace`.'),
+        says: described(v.string(), 'The step as text.'),
+        saysParts: described(
+          v.optional(v.pipe(v.array(messagePart), v.readonly())),
+          '`says` as a list of texts, commands and settings, if it contains any command or setting.',
+        ),
+        how: described(v.optional(v.string()), 'The instruction of a manual step.'),
+        argv: described(
+          v.optional(v.array(v.string())),
+          'The command line, if the step is a command.',
+        ),
+      }),
+    ),
   ),
+  'The advice of `next` for programs. A step can have further fields, such as `node`. ' +
+    '`when` is a condition under which to take it, such as `gone`. A step that has `loses` ' +
+    'is a last resort.',
 )
 
-/** The reasons why a node is not safe to stop. */
-export const reasons = v.array(v.looseObject({ code: v.string(), what: v.string() }))
+export const reasons = described(
+  v.array(
+    v.looseObject({
+      code: described(v.string(), 'The kind of reason.'),
+      what: described(v.string(), 'The reason as text.'),
+    }),
+  ),
+  'Why the node is not [safe to stop](api.md#drain).',
+)
 
 /**
  * Like `v.record`, but keeps the keys `prototype`, `constructor` and `__proto__`, which users may
@@ -79,17 +116,29 @@ export function dictionary<Key extends v.GenericSchema<string>, Value extends v.
 
 /** The build of an agent: version, git commit and the highest feature level that it supports. */
 export const build = v.object({
-  version: v.string(),
-  commit: v.nullable(v.string()),
-  featureLevel: count,
+  version: described(v.string(), 'The version of Murmuration.'),
+  commit: described(v.nullable(v.string()), 'The git commit, if known.'),
+  featureLevel: described(count, 'The highest feature level that the build supports.'),
 })
 
 /** The replication by which `ownership` is counted. Agents before 0.4.0 report neither. */
 export const ownershipBasis = v.looseObject({
-  keyspace: v.nullable(v.string()),
-  balancedFor: v.optional(v.string()),
-  factors: v.pipe(
-    v.array(v.object({ dc: v.nullable(v.string()), replicas: count, assumed: v.boolean() })),
-    v.readonly(),
+  keyspace: described(v.nullable(v.string()), 'Null unless the request names one.'),
+  balancedFor: described(
+    v.optional(v.string()),
+    'Present if the replication comes from the setting `balanceKeyspace`.',
+  ),
+  factors: described(
+    v.pipe(
+      v.array(
+        v.object({
+          dc: described(v.nullable(v.string()), 'The datacenter, or null for SimpleStrategy.'),
+          replicas: described(count, 'The number of replicas.'),
+          assumed: described(v.boolean(), 'Whether no existing keyspace sets this factor.'),
+        }),
+      ),
+      v.readonly(),
+    ),
+    'The replication factors.',
   ),
 })

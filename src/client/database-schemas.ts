@@ -5,36 +5,45 @@
  */
 import * as v from 'valibot'
 import { liveness, timestamp } from './common-schemas.js'
+import { hostId, nodeName } from './common-fields.js'
+import { described } from './described.js'
 
 const term = v.looseObject({
-  primary: v.string(),
-  /** The node whose agent the primary's Patroni connects to. */
-  node: v.looseObject({
-    hostId: v.string(),
-    name: v.string(),
-    /** As the responding agent sees it. Null if that agent no longer knows the node. */
-    liveness: v.nullable(liveness),
-    /** Since when the responding agent has seen the node in this state. */
-    seenSince: v.nullable(timestamp),
-  }),
-  since: timestamp,
-  /** Null for the current primary. */
-  until: v.nullable(timestamp),
-  /** When the primary's Patroni was last seen, if it lost the leader key by timing out. */
-  silentSince: v.nullable(timestamp),
+  primary: described(v.string(), "Patroni's name of the primary."),
+  node: described(
+    v.looseObject({
+      hostId,
+      name: nodeName,
+      liveness: described(
+        v.nullable(liveness),
+        'Null if the responding agent no longer knows the node.',
+      ),
+      seenSince: described(
+        v.nullable(timestamp),
+        'Since when the responding agent has seen the node in this state.',
+      ),
+    }),
+    "The node to whose agent the primary's Patroni connects.",
+  ),
+  since: described(timestamp, 'When the primary took over.'),
+  until: described(v.nullable(timestamp), 'When its term ended. Null for the current primary.'),
+  silentSince: described(
+    v.nullable(timestamp),
+    "When the primary's Patroni was last seen, if it lost the leader key by timing out.",
+  ),
 })
 
 const history = v.looseObject({
-  /** The Patroni namespace; '' for `/`. Absent from older agents. */
-  namespace: v.optional(v.string()),
-  database: v.string(),
-  /** Newest first. */
-  terms: v.array(term),
+  namespace: described(v.optional(v.string()), 'The Patroni namespace. Empty for `/`.'),
+  database: described(v.string(), 'The Patroni scope.'),
+  terms: described(v.array(term), 'The terms of the primaries, newest first.'),
 })
 
 export type DatabaseHistoryResponse = v.InferOutput<typeof history>
 
-const list = v.looseObject({ databases: v.array(history) })
+const list = v.looseObject({
+  databases: described(v.array(history), 'The databases that Patroni manages.'),
+})
 
 export const databaseSchemas = { history, list }
 

@@ -1,22 +1,23 @@
 /** The schema of an agent's event. Further fields depend on the kind of event. */
 import * as v from 'valibot'
 import { timestamp } from './common-schemas.js'
+import { described } from './described.js'
 
 export const event = v.objectWithRest(
   {
-    /**
-     * RUN-NUMBER. A client passes the last ID that it received to resume after it. A `gap` event
-     * has none.
-     */
-    id: v.optional(v.string()),
-    time: v.optional(timestamp),
-    level: v.optional(v.string()),
-    event: v.string(),
-    /** The node that the event is about. */
-    node: v.optional(v.string()),
-    hostId: v.optional(v.string()),
-    /** The agent that emitted the event. */
-    agent: v.optional(v.string()),
+    id: described(
+      v.optional(v.string()),
+      'Pass the last ID that you received to resume after it. The event `gap` has none.',
+    ),
+    time: described(v.optional(timestamp), 'When the agent emitted the event.'),
+    level: described(v.optional(v.string()), '`error`, `warn`, `info` or `debug`.'),
+    event: described(
+      v.string(),
+      'The [type of the event](api.md#event-types), which determines its further fields.',
+    ),
+    node: described(v.optional(v.string()), 'The name of the node that the event is about.'),
+    hostId: described(v.optional(v.string()), "That node's host ID."),
+    agent: described(v.optional(v.string()), 'The name of the agent that reports the event.'),
   },
   v.unknown(),
 )

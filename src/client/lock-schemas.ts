@@ -6,88 +6,136 @@
 import * as v from 'valibot'
 import { responseSchemas } from './response-schemas.js'
 import { count } from './common-schemas.js'
+import { hostId, nodeName } from './common-fields.js'
+import { described } from './described.js'
+
+const lockName = described(v.string(), 'The name of the lock.')
+const fencingToken = described(count, 'The fencing token.')
+const note = described(v.string(), 'The note that the holder has passed.')
+const grantingNode = described(v.string(), 'The node whose agent holds the lock for you.')
 
 const holder = v.looseObject({
-  hostId: v.string(),
-  name: v.string(),
-  /** ISO 8601. */
-  since: v.nullable(v.string()),
-  note: v.string(),
+  hostId,
+  name: nodeName,
+  since: described(v.nullable(v.string()), 'When the lock was granted, if known.'),
+  note,
 })
 
 const waiting = v.looseObject({
-  event: v.literal('waiting'),
-  /** The reason for waiting, such as `held` or `majority` (no quorum of voters). */
-  why: v.string(),
-  holder: v.nullable(holder),
+  event: described(
+    v.literal('waiting'),
+    'The request waits. Sent again when the reason changes. When the holder changes, only ' +
+      'the first seven waiters at each agent are told.',
+  ),
+  why: described(
+    v.string(),
+    '`held`, `majority` (the lock voters have no quorum), `ring` or `level`.',
+  ),
+  holder: described(v.nullable(holder), 'The node that holds the lock, or null.'),
 })
 
-/** Sent every 300 ms on a stream that holds locks, to show that the agent is alive. */
-const heartbeat = v.looseObject({ event: v.literal('beat') })
+const heartbeat = v.looseObject({
+  event: described(
+    v.literal('beat'),
+    "A heartbeat, every 300 ms. It confirms that you hold the stream's locks for at least " +
+      'another second.',
+  ),
+})
 
-/** The lock's name, and the node whose agent holds it for the client. */
-const grantLocationFields = { name: v.optional(v.string()), node: v.optional(v.string()) }
+const grantLocationFields = { name: v.optional(lockName), node: v.optional(grantingNode) }
 
 /** A message, other than a heartbeat, on the stream that holds a single lock. */
 const lockStreamMessage = v.variant('event', [
   waiting,
-  v.looseObject({ event: v.literal('refused'), ...responseSchemas.error.entries }),
-  v.looseObject({ event: v.literal('granted'), token: count, ...grantLocationFields }),
-  v.looseObject({ event: v.literal('lost'), why: v.string() }),
+  v.looseObject({
+    event: described(v.literal('refused'), 'The lock was not acquired. The stream ends.'),
+    ...responseSchemas.error.entries,
+  }),
+  v.looseObject({
+    event: described(v.literal('granted'), 'You hold the lock.'),
+    token: fencingToken,
+    ...grantLocationFields,
+  }),
+  v.looseObject({
+    event: described(v.literal('lost'), 'The lease is ending. Stop your work within one second.'),
+    why: described(v.string(), 'The reason.'),
+  }),
 ])
 
 /** The response when a lock is granted to a session. */
-const granted = v.looseObject({ name: v.string(), token: count, node: v.string() })
+const granted = v.looseObject({ name: lockName, token: fencingToken, node: grantingNode })
 
 /** A message, other than a heartbeat, on a session: a stream that can hold many locks. */
 const session = v.variant('event', [
-  v.looseObject({ event: v.literal('session'), session: v.string() }),
-  v.looseObject({ event: v.literal('lost'), name: v.string(), token: count, why: v.string() }),
+  v.looseObject({
+    event: described(v.literal('session'), 'The first line of the stream.'),
+    session: described(v.string(), 'The ID to pass as `session` when you acquire a lock.'),
+  }),
+  v.looseObject({
+    event: described(v.literal('lost'), 'The lease is ending. Stop your work within one second.'),
+    name: lockName,
+    token: fencingToken,
+    why: described(v.string(), 'The reason.'),
+  }),
 ])
 
 const held = v.looseObject({
-  name: v.string(),
-  token: count,
-  holder: v.looseObject({ hostId: v.string(), name: v.string() }),
-  since: v.string(),
-  note: v.string(),
-  /** The number of agents waiting for the lock. */
-  waiting: count,
+  name: lockName,
+  token: fencingToken,
+  holder: described(v.looseObject({ hostId, name: nodeName }), 'The node that holds the lock.'),
+  since: described(v.string(), 'When the lock was granted.'),
+  note,
+  waiting: described(count, 'The number of agents that wait for the lock.'),
 })
 
-/** A page of locks. Pass `next` as `after` to get the next page; it is null on the last page. */
-const list = v.looseObject({ locks: v.array(held), next: v.nullable(v.string()) })
+const list = v.looseObject({
+  locks: described(v.array(held), 'Up to 1,000 held locks, sorted by name.'),
+  next: described(
+    v.nullable(v.string()),
+    'Pass it as `after` to get the next page. Null on the last page.',
+  ),
+})
 
 /** A message on the stream of lock changes. The first one lists all held locks. */
 const change = v.variant('event', [
-  v.looseObject({ event: v.literal('locks'), held: v.array(held), free: v.array(v.string()) }),
-  /** The locks could not be listed. */
-  v.looseObject({ event: v.literal('unanswered'), why: v.string() }),
+  v.looseObject({
+    event: described(
+      v.literal('locks'),
+      "The first such line lists all held locks, and later ones each second's changes.",
+    ),
+    held: described(v.array(held), 'Locks that are held.'),
+    free: described(v.array(v.string()), 'The names of locks that have become free.'),
+  }),
+  v.looseObject({
+    event: described(v.literal('unanswered'), 'The locks could not be listed.'),
+    why: described(v.string(), 'The reason.'),
+  }),
 ])
 
-const voter = { hostId: v.optional(v.string()), name: v.string() }
+const voter = { hostId: v.optional(hostId), name: nodeName }
 
 /** A lock's state at one voter. `answers` is whether the voter responded. */
 const voterState = v.variant('answers', [
-  v.looseObject({ answers: v.literal(false), ...voter }),
+  v.looseObject({ answers: described(v.literal(false), 'The voter did not respond.'), ...voter }),
   v.looseObject({
-    answers: v.literal(true),
+    answers: described(v.literal(true), 'The voter responded.'),
     ...voter,
-    token: count,
-    holder: v.nullable(holder),
-    /** Milliseconds since the voter last received a message from the holder. */
-    silence: v.nullable(v.number()),
-    /** The names of the waiting nodes. */
-    waiting: v.array(v.string()),
+    token: fencingToken,
+    holder: described(v.nullable(holder), 'The node that holds the lock, or null.'),
+    silence: described(
+      v.nullable(v.number()),
+      'Milliseconds since the voter last heard from the holder.',
+    ),
+    waiting: described(v.array(v.string()), 'The names of the waiting nodes.'),
   }),
 ])
 
 const lockReport = v.looseObject({
-  name: v.string(),
-  state: v.picklist(['held', 'free', 'unknown']),
-  token: count,
-  holder: v.nullable(holder),
-  voters: v.array(voterState),
+  name: lockName,
+  state: described(v.picklist(['held', 'free', 'unknown']), 'Whether the lock is held.'),
+  token: fencingToken,
+  holder: described(v.nullable(holder), 'The node that holds the lock, or null.'),
+  voters: described(v.array(voterState), 'The state of the lock at each lock voter.'),
 })
 
 export const lockSchemas = {

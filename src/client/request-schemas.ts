@@ -6,83 +6,127 @@
 import * as v from 'valibot'
 import { dictionary } from './common-schemas.js'
 import { MAX_NODE_WEIGHT, MIN_NODE_WEIGHT } from '../base/node-weight.js'
+import { keyspaceName, rowKey } from './common-fields.js'
+import { described } from './described.js'
 
-const replicationFactors = dictionary(v.string(), v.union([v.number(), v.string()]))
+const replicationFactors = described(
+  dictionary(v.string(), v.union([v.number(), v.string()])),
+  'The replication factors, such as `{ "dc1": 3 }`.',
+)
 const flag = v.optional(v.boolean(), false)
+const dry = described(flag, 'Change nothing, and return a preview.')
+const acceptDataLoss = described(flag, 'Proceed even if rows may be lost.')
+const node = described(v.string(), "A node's name, host ID or address.")
 
 /** The removal of permanently lost datacenters. With `dry`, it is only previewed. */
 const datacenterRemoval = v.strictObject({
-  datacenters: v.pipe(v.array(v.pipe(v.string(), v.minLength(1))), v.minLength(1)),
-  /** Nodes of other datacenters that are permanently lost too. */
-  alsoRemove: v.optional(v.array(v.string()), []),
-  acceptDataLoss: flag,
-  dry: flag,
+  datacenters: described(
+    v.pipe(v.array(v.pipe(v.string(), v.minLength(1))), v.minLength(1)),
+    'The names of the lost datacenters.',
+  ),
+  alsoRemove: described(
+    v.optional(v.array(v.string()), []),
+    'Nodes of other datacenters that are permanently lost too.',
+  ),
+  acceptDataLoss,
+  dry,
 })
 
 /** A ring change. With `dry`, it is only previewed. */
 const change = v.variant('kind', [
-  /** Bootstraps the ring. */
-  v.strictObject({ kind: v.literal('found') }),
-  v.strictObject({ kind: v.literal('forget'), node: v.string() }),
+  v.strictObject({ kind: described(v.literal('found'), 'Bootstraps the ring.') }),
   v.strictObject({
-    kind: v.literal('leave'),
-    node: v.optional(v.string()),
-    /** Instead of `node`: several nodes, which leave in one movement. An agent tracks at most 64. */
-    nodes: v.optional(v.pipe(v.array(v.string()), v.minLength(1), v.maxLength(64))),
-    force: flag,
-    dry: flag,
+    kind: described(
+      v.literal('forget'),
+      'Makes gossip forget a dead node that is not a ring member. If that node restarts, it ' +
+        'appears again.',
+    ),
+    node,
   }),
   v.strictObject({
-    kind: v.literal('remove'),
-    nodes: v.pipe(v.array(v.string()), v.minLength(1)),
-    acceptDataLoss: flag,
-    dry: flag,
+    kind: described(v.literal('leave'), 'Decommissions nodes.'),
+    node: v.optional(node),
+    nodes: described(
+      v.optional(v.pipe(v.array(v.string()), v.minLength(1), v.maxLength(64))),
+      'Instead of `node`: up to 64 nodes, which leave in one movement.',
+    ),
+    force: described(flag, 'Proceed even if fewer nodes or racks than replicas remain.'),
+    dry,
   }),
   v.strictObject({
-    kind: v.literal('replace'),
-    node: v.string(),
-    by: v.string(),
-    acceptDataLoss: flag,
-    dry: flag,
+    kind: described(v.literal('remove'), 'Removes dead nodes.'),
+    nodes: described(v.pipe(v.array(v.string()), v.minLength(1)), 'The nodes to remove.'),
+    acceptDataLoss,
+    dry,
   }),
   v.strictObject({
-    kind: v.literal('rebalance'),
-    /** The highest acceptable ratio of a node's ownership to its fair share. */
-    bar: v.optional(v.pipe(v.number(), v.minValue(1.001), v.maxValue(10)), 1.05),
-    dry: flag,
+    kind: described(v.literal('replace'), 'Replaces a dead node.'),
+    node,
+    by: described(v.string(), 'The node that takes its place.'),
+    acceptDataLoss,
+    dry,
   }),
-  v.strictObject({ kind: v.literal('cancel'), id: v.string(), dry: flag }),
   v.strictObject({
-    kind: v.literal('create'),
-    keyspace: v.pipe(v.string(), v.regex(/^\w{1,48}$/)),
+    kind: described(v.literal('rebalance'), 'Evens out the ring.'),
+    bar: described(
+      v.optional(v.pipe(v.number(), v.minValue(1.001), v.maxValue(10)), 1.05),
+      "The highest acceptable ratio of a node's ownership to its fair share.",
+    ),
+    dry,
+  }),
+  v.strictObject({
+    kind: described(v.literal('cancel'), 'Withdraws a request, or rolls a movement back.'),
+    id: described(v.string(), 'The ID of the request or movement.'),
+    dry,
+  }),
+  v.strictObject({
+    kind: described(v.literal('create'), 'Creates a keyspace.'),
+    keyspace: described(
+      v.pipe(v.string(), v.regex(/^\w{1,48}$/)),
+      'Its name: up to 48 letters, digits and underscores.',
+    ),
     replication: replicationFactors,
-    dry: flag,
+    dry,
   }),
   v.strictObject({
-    kind: v.literal('alter'),
-    keyspace: v.string(),
+    kind: described(v.literal('alter'), 'Changes the replication of a keyspace.'),
+    keyspace: keyspaceName,
     replication: replicationFactors,
-    dry: flag,
-  }),
-  v.strictObject({ kind: v.literal('drop'), keyspace: v.string(), dry: flag }),
-  v.strictObject({
-    kind: v.literal('configure'),
-    name: v.string(),
-    value: v.pipe(v.union([v.string(), v.number(), v.boolean()]), v.transform(String)),
-    dry: flag,
+    dry,
   }),
   v.strictObject({
-    kind: v.literal('upgrade'),
-    /** The target feature level. The default is the highest that the receiving agent supports. */
-    features: v.optional(v.pipe(v.number(), v.integer(), v.minValue(1))),
-    dry: flag,
+    kind: described(v.literal('drop'), 'Drops a keyspace, with all its rows.'),
+    keyspace: keyspaceName,
+    dry,
   }),
   v.strictObject({
-    kind: v.literal('reweight'),
-    node: v.string(),
-    /** The node's share of the data, relative to a node with the default number of tokens. */
-    weight: v.pipe(v.number(), v.minValue(MIN_NODE_WEIGHT), v.maxValue(MAX_NODE_WEIGHT)),
-    dry: flag,
+    kind: described(v.literal('configure'), 'Changes a cluster setting.'),
+    name: described(v.string(), 'The name of the setting.'),
+    value: v.pipe(
+      described(
+        v.union([v.string(), v.number(), v.boolean()]),
+        'The new value. An empty string resets the setting.',
+      ),
+      v.transform(String),
+    ),
+    dry,
+  }),
+  v.strictObject({
+    kind: described(v.literal('upgrade'), "Raises the ring's feature level."),
+    features: described(
+      v.optional(v.pipe(v.number(), v.integer(), v.minValue(1))),
+      'The new level. The default is the highest that the receiving agent supports.',
+    ),
+    dry,
+  }),
+  v.strictObject({
+    kind: described(v.literal('reweight'), 'Changes the weight of a node.'),
+    node,
+    weight: described(
+      v.pipe(v.number(), v.minValue(MIN_NODE_WEIGHT), v.maxValue(MAX_NODE_WEIGHT)),
+      "The node's share of the data, relative to a node with the default number of tokens.",
+    ),
+    dry,
   }),
 ])
 
@@ -90,10 +134,18 @@ const change = v.variant('kind', [
 const MAX_SEEDS = 64
 
 const join = v.strictObject({
-  seeds: v.pipe(v.array(v.string()), v.minLength(1), v.maxLength(MAX_SEEDS)),
+  seeds: described(
+    v.pipe(v.array(v.string()), v.minLength(1), v.maxLength(MAX_SEEDS)),
+    'Gossip addresses, as `HOST:PORT`.',
+  ),
 })
 
-const repair = v.strictObject({ keyspace: v.optional(v.string()) })
+const repair = v.strictObject({
+  keyspace: described(
+    v.optional(v.string()),
+    'The keyspace to repair. Without it, all are repaired.',
+  ),
+})
 
 export const MAX_API_BATCH_ROWS = 1000
 
@@ -103,33 +155,52 @@ const pairs = <S extends v.GenericSchema<string>>(value: S) =>
 const keys = v.pipe(v.array(v.string()), v.maxLength(MAX_API_BATCH_ROWS))
 
 const batch = v.union([
-  v.strictObject({ put: pairs(v.string()), encoding: v.optional(v.literal('utf8'), 'utf8') }),
-  v.strictObject({ put: pairs(v.pipe(v.string(), v.base64())), encoding: v.literal('base64') }),
-  v.strictObject({ get: keys }),
+  v.strictObject({
+    put: described(
+      pairs(v.string()),
+      'Pairs of a key and a value. If a key appears more than once, its last value wins.',
+    ),
+    encoding: described(v.optional(v.literal('utf8'), 'utf8'), 'The encoding of the values.'),
+  }),
+  v.strictObject({
+    put: described(
+      pairs(v.pipe(v.string(), v.base64())),
+      'Pairs of a key and a value. If a key appears more than once, its last value wins.',
+    ),
+    encoding: described(v.literal('base64'), 'The encoding of the values.'),
+  }),
+  v.strictObject({ get: described(keys, 'The keys to read.') }),
   // A separate form, rather than `put` with null, because a value that an application forgot to set
   // also becomes null in JSON.
-  v.strictObject({ delete: keys }),
+  v.strictObject({ delete: described(keys, 'The keys to delete.') }),
 ])
 
 const write = v.union([
   v.strictObject({
-    key: v.string(),
-    value: v.string(),
-    encoding: v.optional(v.literal('utf8'), 'utf8'),
+    key: rowKey,
+    value: described(v.string(), 'The new value.'),
+    encoding: described(v.optional(v.literal('utf8'), 'utf8'), 'The encoding of the value.'),
   }),
   v.strictObject({
-    key: v.string(),
-    value: v.pipe(v.string(), v.base64()),
-    encoding: v.literal('base64'),
+    key: rowKey,
+    value: described(v.pipe(v.string(), v.base64()), 'The new value.'),
+    encoding: described(v.literal('base64'), 'The encoding of the value.'),
   }),
-  v.strictObject({ key: v.string(), delete: v.literal(true) }),
+  v.strictObject({ key: rowKey, delete: described(v.literal(true), 'Deletes the row.') }),
 ])
 
 /** Independent writes that share a request. */
-const writes = v.strictObject({ writes: v.pipe(v.array(write), v.maxLength(MAX_API_BATCH_ROWS)) })
+const writes = v.strictObject({
+  writes: described(
+    v.pipe(v.array(write), v.maxLength(MAX_API_BATCH_ROWS)),
+    'The writes, which succeed or fail independently.',
+  ),
+})
 
 /** The result of a repair comparison: the replicas that responded to the data plane. */
-const comparison = v.strictObject({ reached: v.array(v.string()) })
+const comparison = v.strictObject({
+  reached: described(v.array(v.string()), 'The host IDs of the replicas that responded.'),
+})
 
 const text = v.pipe(v.string(), v.maxBytes(255))
 
@@ -137,26 +208,36 @@ const amount = v.pipe(v.number(), v.safeInteger(), v.minValue(0))
 
 /** The epoch that an external store serves from now on, and its ID, address and size. */
 const serving = v.strictObject({
-  epoch: v.pipe(v.number(), v.integer(), v.minValue(1)),
-  id: v.optional(v.pipe(text, v.nonEmpty())),
-  address: v.optional(v.pipe(text, v.nonEmpty())),
-  bytes: v.optional(amount),
+  epoch: described(
+    v.pipe(v.number(), v.integer(), v.minValue(1)),
+    'The epoch by which the store serves requests from now on.',
+  ),
+  id: described(
+    v.optional(v.pipe(text, v.nonEmpty())),
+    'The random ID that the store keeps with its data.',
+  ),
+  address: described(v.optional(v.pipe(text, v.nonEmpty())), 'Where other stores reach it.'),
+  bytes: described(v.optional(amount), 'The size of its data.'),
 })
 
 /** How far an external store has streamed, and which replicas it knows to have missed writes. */
 const storeProgress = v.strictObject({
-  streams: v.array(
-    v.strictObject({
-      move: v.string(),
-      ranges: amount,
-      rangesDone: amount,
-      bytes: amount,
-      /** Why the last attempt failed. */
-      error: v.optional(v.string()),
-    }),
+  streams: described(
+    v.array(
+      v.strictObject({
+        move: described(v.string(), 'The ID of the movement.'),
+        ranges: described(amount, 'The ranges to stream.'),
+        rangesDone: described(amount, 'Those that are complete.'),
+        bytes: described(amount, 'The bytes received so far.'),
+        error: described(v.optional(v.string()), 'Why the last attempt failed.'),
+      }),
+    ),
+    'The movements for which the store is streaming.',
   ),
-  /** Host IDs. */
-  behind: v.array(v.string()),
+  behind: described(
+    v.array(v.string()),
+    'The host IDs of the replicas that the store knows to have missed writes.',
+  ),
 })
 
 const seconds = v.pipe(v.number(), v.minValue(1), v.maxValue(86_400))
@@ -168,40 +249,52 @@ const healthPath = v.pipe(
 )
 
 const serviceFields = v.strictObject({
-  /** Must be usable in a DNS name, because services are discovered by name. */
-  name: v.pipe(
-    v.string(),
-    v.regex(
-      /^(?!.*\.\.)\w([\w.-]{0,61}\w)?$/,
-      'expected at most 63 letters, digits, hyphens, underscores and dots',
-    ),
-  ),
-  port: v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(65_535)),
-  /** The service's host, if it differs from its agent's. */
-  host: v.optional(
+  name: described(
     v.pipe(
       v.string(),
-      v.regex(/^[\w.:-]{1,255}$/, 'expected an IP address or a hostname'),
       v.regex(
-        /[^0.:]/,
-        "expected an address that clients can reach; omit it to use the agent's address",
+        /^(?!.*\.\.)\w([\w.-]{0,61}\w)?$/,
+        'expected at most 63 letters, digits, hyphens, underscores and dots',
       ),
     ),
+    'The name of the service. It must be usable in a DNS name.',
   ),
-  tags: v.optional(v.pipe(v.array(text), v.maxLength(32)), []),
-  /** The instance's key-value metadata. */
-  texts: v.optional(v.pipe(dictionary(text, text), v.maxEntries(32)), {}),
-  /**
-   * A health check path that returns a status from 200 to 399 while the service is healthy:
-   * /health, or :8008/health for another port.
-   */
-  http: v.optional(healthPath),
-  /** Like `http`, but over HTTPS. The certificate is not verified, since nothing secret is sent. */
-  https: v.optional(healthPath),
-  /** Seconds between two checks. */
-  every: v.optional(seconds, 5),
-  /** A TTL check: the service fails unless it reports itself healthy within this many seconds. */
-  heartbeat: v.optional(seconds),
+  port: described(
+    v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(65_535)),
+    "The instance's port.",
+  ),
+  host: described(
+    v.optional(
+      v.pipe(
+        v.string(),
+        v.regex(/^[\w.:-]{1,255}$/, 'expected an IP address or a hostname'),
+        v.regex(
+          /[^0.:]/,
+          "expected an address that clients can reach; omit it to use the agent's address",
+        ),
+      ),
+    ),
+    "The instance's host, if it differs from its agent's.",
+  ),
+  tags: described(v.optional(v.pipe(v.array(text), v.maxLength(32)), []), "The instance's tags."),
+  texts: described(
+    v.optional(v.pipe(dictionary(text, text), v.maxEntries(32)), {}),
+    "The instance's key-value metadata.",
+  ),
+  http: described(
+    v.optional(healthPath),
+    'A path that returns a status from 200 to 399 while the service is healthy: `/health`, ' +
+      'or `:8008/health` for another port.',
+  ),
+  https: described(
+    v.optional(healthPath),
+    'Like `http`, but over HTTPS. The certificate is not verified.',
+  ),
+  every: described(v.optional(seconds, 5), 'Seconds between two checks.'),
+  heartbeat: described(
+    v.optional(seconds),
+    'A TTL check: the service fails unless it reports itself healthy within this many seconds.',
+  ),
 })
 
 /**
@@ -224,9 +317,11 @@ const service = v.pipe(
  * or restarted.
  */
 const health = v.strictObject({
-  state: v.picklist(['up', 'failing', 'draining', 'resumed']),
-  /** The reason, shown to operators. */
-  words: v.optional(text, ''),
+  state: described(
+    v.picklist(['up', 'failing', 'draining', 'resumed']),
+    'The new state. A draining service stays so until it is `resumed` or restarted.',
+  ),
+  words: described(v.optional(text, ''), 'The reason, which operators see.'),
 })
 
 /**

@@ -2,7 +2,8 @@
  * Schemas of the agent's API responses. The CLI and the client validate responses against them and
  * let unknown fields through. The agent generates its OpenAPI description from them.
  *
- * The keys are JSON fields of the API, so they are frozen.
+ * The keys are JSON fields of the API, so they are frozen. A field that every current agent sends
+ * is optional if a released one lacks it.
  */
 import * as v from 'valibot'
 import {
@@ -16,29 +17,71 @@ import {
   timestamp,
   ownershipBasis,
 } from './common-schemas.js'
+import {
+  ADVICE,
+  clusterId,
+  clusterName,
+  datacenter,
+  hostId,
+  keyspaceName,
+  nodeAddress,
+  nodeName,
+  rack,
+  recordDigest,
+  recordEpoch,
+  ringDigest,
+  ringEpoch,
+  tokenCount,
+  tokenRange,
+} from './common-fields.js'
+import { described } from './described.js'
 
-const state = v.picklist(['normal', 'joining', 'leaving', 'moving', 'left'])
+const state = described(
+  v.picklist(['normal', 'joining', 'leaving', 'moving', 'left']),
+  "The node's state in the ring.",
+)
 
 const serviceState = v.picklist(['up', 'starting', 'failing', 'draining', 'down'])
 
-const identityFields = { hostId: v.string(), name: v.string() }
+const phi = described(
+  v.nullable(v.number()),
+  'The [suspicion level](detection.md#silent-hosts). 0 if this agent monitors the node ' +
+    'and does not suspect it. Null if it neither monitors nor suspects the node.',
+)
+const load = described(v.nullable(v.number()), 'Bytes of row storage, if the node reports them.')
+
+const identityFields = { hostId, name: nodeName }
 const locatedNodeFields = {
   ...identityFields,
-  address: v.string(),
-  dc: v.string(),
-  rack: v.string(),
+  address: nodeAddress,
+  dc: datacenter,
+  rack,
 }
-const incarnationFields = { generation: count, incarnation: count }
+const incarnationFields = {
+  generation: described(count, 'Rises with each start of the agent.'),
+  incarnation: described(count, 'Rises when the node refutes a suspicion.'),
+}
 /** Identifies the ring record that a node has applied. */
-const ringVersionFields = { epoch: v.nullable(v.number()), digest: v.nullable(v.string()) }
+const ringVersionFields = { epoch: ringEpoch, digest: ringDigest }
 const clusterFields = {
-  cluster: v.string(),
-  clusterId: v.nullable(v.string()),
+  cluster: clusterName,
+  clusterId,
   ...ringVersionFields,
 }
 
-const nodeServices = v.optional(
-  v.pipe(v.array(v.object({ name: v.string(), state: serviceState })), v.readonly()),
+const nodeServices = described(
+  v.optional(
+    v.pipe(
+      v.array(
+        v.object({
+          name: described(v.string(), 'The name of the service.'),
+          state: described(serviceState, 'The health of the instance.'),
+        }),
+      ),
+      v.readonly(),
+    ),
+  ),
+  "The node's service instances.",
 )
 
 const node = v.looseObject({
@@ -46,61 +89,114 @@ const node = v.looseObject({
   liveness,
   state,
   ...incarnationFields,
-  phi: v.nullable(v.number()),
-  load: v.nullable(v.number()),
-  tokens: count,
-  weight: v.optional(v.number()),
-  owns: v.nullable(v.number()),
-  // Absent from older agents.
-  ownsEffective: v.nullish(v.number()),
-  ownership: v.nullish(v.number()),
-  tags: v.optional(dictionary(v.string(), v.string())),
+  phi,
+  load,
+  tokens: tokenCount,
+  weight: described(
+    v.optional(v.number()),
+    "The node's [weight](balance.md#move-load-off-a-node). Present only if it differs from " +
+      '`tokens` / 16.',
+  ),
+  owns: described(
+    v.nullable(v.number()),
+    'The share of the ring for which the node is the primary replica, from 0 to 1. With ' +
+      '`?keyspace=`, its effective share instead: the share of which it holds any replica.',
+  ),
+  ownsEffective: described(
+    v.nullish(v.number()),
+    'Its effective share, which `murmur nodetool status` shows. Null if the keyspaces ' +
+      'differ in replication, and absent without keyspaces.',
+  ),
+  ownership: described(
+    v.nullish(v.number()),
+    "The node's [ownership](balance.md), from 0 to 1. Null if its tokens are unknown.",
+  ),
+  tags: described(
+    v.optional(dictionary(v.string(), v.string())),
+    'Node metadata whose keys start with `tag.`.',
+  ),
   services: nodeServices,
   store,
-  build: v.nullish(build),
-  since: v.nullish(v.string()),
-  api: v.nullish(v.string()),
+  build: described(v.nullish(build), "The node's software, or null if it is unknown."),
+  since: described(v.nullish(v.string()), 'When the liveness last changed, if known.'),
+  api: described(v.nullish(v.string()), "The address of the node's API, if known."),
 })
 
 const awaitedNodes = v.array(
-  v.looseObject({ name: v.string(), hostId: v.string(), for: v.string() }),
+  v.looseObject({ name: nodeName, hostId, for: described(v.string(), 'What is awaited.') }),
 )
 
-/** The phi at which the agent marks a suspect down. Absent from agents before 0.5.0. */
-const phiThreshold = v.optional(v.number())
+const unknownTokenNodes = described(awaitedNodes, 'The nodes whose tokens are not known yet.')
+
+const phiThreshold = described(
+  v.optional(v.number()),
+  'The phi at which the agent marks a suspected node down.',
+)
 
 const status = v.looseObject({
   ...clusterFields,
-  /** Whether all nodes agree and no change is pending. */
-  settled: v.boolean(),
-  waitingFor: awaitedNodes,
-  nodes: v.array(node),
-  ownershipBasis: v.optional(ownershipBasis),
-  // Advice about nodes that are down. Absent from older agents.
-  next: v.nullish(v.string()),
+  settled: described(v.boolean(), 'Whether all nodes agree and no change is pending.'),
+  waitingFor: described(
+    awaitedNodes,
+    'The nodes that keep the cluster from being settled, including running agents that are ' +
+      'outside the ring.',
+  ),
+  nodes: described(v.array(node), 'The nodes of the cluster.'),
+  ownershipBasis: described(
+    v.optional(ownershipBasis),
+    'The replication that `ownership` assumes.',
+  ),
+  next: described(v.nullish(v.string()), 'Advice about nodes that are down.'),
   steps,
-  // The number of critical findings of the doctor.
-  grave: v.optional(count),
-  /** Null without a ring, and absent from agents before 0.5.0. */
-  balance: v.nullish(
-    v.looseObject({
-      measure: v.picklist(['data', 'ownership']),
-      fullest: v.string(),
-      imbalance: v.number(),
-    }),
+  grave: described(v.optional(count), 'The number of critical findings.'),
+  balance: described(
+    v.nullish(
+      v.looseObject({
+        measure: described(
+          v.picklist(['data', 'ownership']),
+          '[What is compared](balance.md#balance-the-data).',
+        ),
+        fullest: described(v.string(), 'The node that has the most, relative to its fair share.'),
+        imbalance: described(v.number(), "That node's ratio to its fair share."),
+      }),
+    ),
+    'How even the ring is. Null without a ring.',
   ),
   phiThreshold,
 })
 
 const ring = v.looseObject({
   ...clusterFields,
-  keyspace: v.nullable(v.string()),
-  replication: v.nullable(v.string()),
-  waitingFor: awaitedNodes,
-  nodes: v.array(v.looseObject({ ...node.entries, tokens: v.array(v.string()) })),
-  ownershipBasis: v.optional(ownershipBasis),
-  /** Tokens that are assigned to two nodes. */
-  clashes: v.array(v.looseObject({ token: v.string(), winner: v.string(), loser: v.string() })),
+  keyspace: described(v.nullable(v.string()), 'The keyspace that the request names.'),
+  replication: described(v.nullable(v.string()), 'The replication that was applied.'),
+  waitingFor: unknownTokenNodes,
+  nodes: described(
+    v.array(
+      v.looseObject({
+        ...node.entries,
+        tokens: described(
+          v.array(v.string()),
+          "The node's tokens in ascending order, as decimal strings. The library's `Ring.of` " +
+            'builds a ring from them.',
+        ),
+      }),
+    ),
+    'The nodes, with their tokens.',
+  ),
+  ownershipBasis: described(
+    v.optional(ownershipBasis),
+    'The replication that `ownership` assumes.',
+  ),
+  clashes: described(
+    v.array(
+      v.looseObject({
+        token: described(v.string(), 'The token.'),
+        winner: described(v.string(), 'The node with the lower host ID, which gets the token.'),
+        loser: described(v.string(), 'The other node.'),
+      }),
+    ),
+    'Tokens that two nodes of a provisional ring have.',
+  ),
 })
 
 const endpoint = v.looseObject({
@@ -112,45 +208,77 @@ const endpoint = v.looseObject({
 })
 
 const keyspaceResponse = v.looseObject({
-  keyspace: v.string(),
-  replication: v.string(),
-  replicationFrom: v.string(),
-  waitingFor: awaitedNodes,
+  keyspace: keyspaceName,
+  replication: described(v.string(), 'The replication that was applied.'),
+  replicationFrom: described(
+    v.string(),
+    "Where the replication came from: `record` (the keyspace's definition), `asked` (the " +
+      'parameter `replication`) or `default`.',
+  ),
+  waitingFor: unknownTokenNodes,
 })
 
 /** The replica sets that receive a key's writes, and the replicas that serve its reads. */
-const replicaSetFields = { writes: v.array(v.array(v.string())), reads: v.array(v.string()) }
+const replicaSetFields = {
+  writes: described(
+    v.array(v.array(v.string())),
+    'The replica sets [in each of which a write needs a ' +
+      'quorum](own-data.md#route-requests-by-epoch): the old and the new one while the range ' +
+      'moves. Empty if the keyspace does not exist.',
+  ),
+  reads: described(v.array(v.string()), 'The replicas that serve reads.'),
+}
 
 const endpoints = v.looseObject({
   ...keyspaceResponse.entries,
-  token: v.string(),
-  epoch: v.optional(v.nullable(count)),
-  digest: v.optional(v.nullable(v.string())),
-  endpoints: v.array(endpoint),
-  label: v.optional(v.nullable(v.string())),
+  token: described(v.string(), 'The token of the key.'),
+  epoch: described(
+    v.optional(v.nullable(count)),
+    'The epoch of the ring record, or null without a ring.',
+  ),
+  digest: v.optional(ringDigest),
+  endpoints: described(
+    v.array(endpoint),
+    'The replicas, primary first, including those that are down. While the range moves, ' +
+      'these are the old replicas.',
+  ),
+  label: described(v.optional(v.nullable(v.string())), 'The keyspace as `NAME@EPOCH`, or null.'),
   ...v.partial(v.looseObject(replicaSetFields)).entries,
-  since: v.optional(v.nullable(count)),
-  writers: v.optional(v.array(endpoint)),
+  since: described(
+    v.optional(v.nullable(count)),
+    'The epoch in which `writes` or `reads` last changed.',
+  ),
+  writers: described(v.optional(v.array(endpoint)), 'All replicas that receive writes.'),
 })
 
 const ranges = v.looseObject({
   ...keyspaceResponse.entries,
-  epoch: v.nullable(v.number()),
-  digest: v.optional(v.nullable(v.string())),
-  nodes: v.array(endpoint),
-  ranges: v.array(
-    v.looseObject({ range: v.tuple([v.string(), v.string()]), replicas: v.array(v.string()) }),
-  ),
-  label: v.optional(v.nullable(v.string())),
-  writers: v.optional(v.array(endpoint)),
-  served: v.optional(
+  epoch: ringEpoch,
+  digest: v.optional(ringDigest),
+  nodes: described(v.array(endpoint), 'The nodes that `ranges` refers to.'),
+  ranges: described(
     v.array(
       v.looseObject({
-        range: v.tuple([v.string(), v.string()]),
-        ...replicaSetFields,
-        since: count,
+        range: tokenRange,
+        replicas: described(v.array(v.string()), 'The host IDs of the replicas.'),
       }),
     ),
+    'The ranges of the ring. The first one wraps around, from the highest token to the lowest.',
+  ),
+  label: described(v.optional(v.nullable(v.string())), 'The keyspace as `NAME@EPOCH`, or null.'),
+  writers: described(v.optional(v.array(endpoint)), 'All replicas that receive writes.'),
+  served: described(
+    v.optional(
+      v.array(
+        v.looseObject({
+          range: tokenRange,
+          ...replicaSetFields,
+          since: described(count, 'The epoch in which `writes` or `reads` last changed.'),
+        }),
+      ),
+    ),
+    'Where to route requests. A range of `ranges` is split here wherever its parts are ' +
+      'routed differently.',
   ),
 })
 
@@ -158,214 +286,298 @@ const ranges = v.looseObject({
 const time = v.pipe(timestamp, v.transform(Date.parse))
 
 const evidence = v.looseObject({
-  time,
-  kind: v.string(),
-  by: v.nullable(v.string()),
-  phi: v.nullable(v.number()),
-  detail: v.string(),
+  time: v.pipe(described(timestamp, 'When it happened.'), v.transform(Date.parse)),
+  kind: described(v.string(), 'What happened, such as `suspect`, `refuted` or `down`.'),
+  by: described(v.nullable(v.string()), 'The node that reported it.'),
+  phi: described(
+    v.nullable(v.number()),
+    "For a suspicion, the node's phi on this agent at that time, capped at 25.5. The value " +
+      '25.4 is a marker: the connection to the node was closed and new ones were refused, as ' +
+      'after a crash.',
+  ),
+  detail: described(v.string(), 'A description.'),
 })
 
-/**
- * How many ms a suspected member may be silent before it is marked down: the `total`, and the terms
- * of that sum. Absent from agents before 0.6.0.
- */
 const toleratedSilence = v.optional(
   v.looseObject({
-    total: v.number(),
-    size: v.number(),
-    confirmations: v.number(),
-    history: v.number(),
-    overload: v.number(),
-    health: v.number(),
-    acceptablePause: v.number(),
+    total: described(
+      v.number(),
+      'The [wait before a suspected member is marked down](detection.md#silent-hosts), in ' +
+        'ms. It is the sum of the other fields.',
+    ),
+    size: described(v.number(), 'The part that follows from the size of the cluster.'),
+    confirmations: described(
+      v.number(),
+      'The part for confirmations of the suspicion that are still missing.',
+    ),
+    history: described(v.number(), "The part for the member's past irregularity."),
+    overload: described(v.number(), 'The part for an overload of the cluster.'),
+    health: described(v.number(), "The part for this agent's local health."),
+    acceptablePause: described(
+      v.number(),
+      'What the other parts lack to reach `phiAcceptablePause`.',
+    ),
   }),
 )
 
 const explanation = v.looseObject({
-  node: v.string(),
-  hostId: v.string(),
-  /** The node's state, such as `up`, `down` or `left`. */
-  verdict: v.string(),
-  since: v.nullable(time),
-  evidence: v.array(evidence),
-  /** Set for another member that is up or suspected. */
-  toleratedSilence,
-  next: v.nullish(v.string()),
+  node: nodeName,
+  hostId,
+  verdict: described(v.string(), '`up`, `suspect`, `down`, `left`, `removed` or `replaced`.'),
+  since: described(v.nullable(time), 'Since when that has been so, if known.'),
+  evidence: described(v.array(evidence), 'Up to 32 entries, oldest first.'),
+  toleratedSilence: described(
+    toleratedSilence,
+    'Absent for the agent itself, and for a node that is neither up nor suspected.',
+  ),
+  next: described(v.nullish(v.string()), ADVICE),
   steps,
 })
 
 const requests = v.looseObject({
-  /** Requests per time slot, oldest first. */
-  counts: v.array(count),
-  medianMs: v.nullable(v.number()),
-  p99Ms: v.nullable(v.number()),
+  counts: described(
+    v.array(count),
+    'The requests in each slot of the last ten minutes, oldest first.',
+  ),
+  medianMs: described(v.nullable(v.number()), 'The median latency.'),
+  p99Ms: described(v.nullable(v.number()), 'The 99th percentile of the latency.'),
 })
 
 const traffic = v.looseObject({
-  slotSeconds: v.number(),
-  reads: requests,
-  writes: requests,
-  /** Bytes received and sent since the agent started. */
-  bytes: v.looseObject({ gossip: count, rows: count }),
+  slotSeconds: described(v.number(), 'The length of a slot.'),
+  reads: described(requests, 'Reads of rows.'),
+  writes: described(requests, 'Writes of rows.'),
+  bytes: described(
+    v.looseObject({ gossip: described(count, 'For gossip.'), rows: described(count, 'For rows.') }),
+    'Bytes sent and received since the agent started.',
+  ),
 })
 
 const info = v.looseObject({
   ...locatedNodeFields,
-  cluster: v.string(),
+  cluster: clusterName,
   ...incarnationFields,
-  tokens: count,
-  gossipActive: v.boolean(),
-  /** In seconds. */
-  uptime: v.number(),
-  /** The resident set size, in bytes. */
-  rss: v.number(),
-  /** The used and total size of the JavaScript heap, in bytes. */
-  heapUsed: v.number(),
-  heapTotal: v.number(),
-  /** The size to which the heap may grow. Absent from agents before 0.5.0. */
-  heapLimit: v.optional(v.number()),
-  /** Lifeguard's local health score; 0 is healthy. */
-  health: v.number(),
-  /** The epoch of the ring record that the agent has applied, or null without a ring. */
-  epoch: v.nullable(count),
-  digest: v.nullable(v.string()),
-  // Why the node can never rejoin the ring under its host ID, or null. Older agents do not report
-  // it.
-  banned: v.optional(v.nullable(v.string()), null),
-  load: v.optional(v.nullable(v.number()), null),
-  members: v.looseObject({ up: count, suspect: count, down: count }),
-  // The path of the keyring on the agent's host, or null if it has none. Older agents do not report
-  // it.
-  keyring: v.optional(v.nullable(v.string()), null),
-  /**
-   * Whether the agent manages the keyring itself and rotates keys with its peers. Absent from older
-   * agents.
-   */
-  ownKeys: v.optional(v.boolean()),
-  /** The profile and the protocol settings in effect, by their current names. Absent from older agents. */
-  settings: v.optional(v.record(v.string(), v.union([v.string(), v.number(), v.boolean()]))),
-  /** The names of the settings that do not have their default. */
-  changedSettings: v.optional(v.array(v.string())),
-  pid: count,
-  release: v.string(),
-  build: v.optional(build),
-  /** The Node.js version. */
-  node: v.optional(v.string()),
+  tokens: tokenCount,
+  gossipActive: described(v.boolean(), 'Whether the agent has started to gossip.'),
+  uptime: described(v.number(), 'In seconds.'),
+  rss: described(v.number(), 'The resident set size, in bytes.'),
+  heapUsed: described(v.number(), 'The used part of the JavaScript heap, in bytes.'),
+  heapTotal: described(v.number(), 'The size of that heap.'),
+  heapLimit: described(v.optional(v.number()), 'The size to which it may grow.'),
+  health: described(v.number(), 'The local health score, from 0 (healthy) to 8.'),
+  epoch: described(v.nullable(count), 'The epoch of the ring record, or null without a ring.'),
+  digest: ringDigest,
+  banned: described(
+    v.optional(v.nullable(v.string()), null),
+    'Why this node can no longer join the ring under its host ID, or null.',
+  ),
+  load: v.optional(load, null),
+  members: described(
+    v.looseObject({
+      up: described(count, 'Members that are up.'),
+      suspect: described(count, 'Members that are suspected.'),
+      down: described(count, 'Members that are down.'),
+    }),
+    'How many members have each liveness. The counts cover the nodes that have not left, ' +
+      'and the gossip-only members.',
+  ),
+  keyring: described(
+    v.optional(v.nullable(v.string()), null),
+    "The path of the keyring on the agent's host, or null.",
+  ),
+  ownKeys: described(
+    v.optional(v.boolean()),
+    'Whether the agent manages the keyring itself, in its data directory.',
+  ),
+  settings: described(
+    v.optional(v.record(v.string(), v.union([v.string(), v.number(), v.boolean()]))),
+    'The profile and every [protocol setting](settings.md#gossip-and-failure-detection) in ' +
+      'effect, by name.',
+  ),
+  changedSettings: described(
+    v.optional(v.array(v.string())),
+    'The names of those that do not have their default.',
+  ),
+  pid: described(count, 'The process ID.'),
+  release: described(v.string(), 'The version of Murmuration.'),
+  build: described(v.optional(build), "The agent's software."),
+  node: described(v.optional(v.string()), 'The version of Node.js.'),
 })
 
 const readiness = v.looseObject({
-  ready: v.boolean(),
-  reasons: v.array(v.looseObject({ code: v.optional(v.string()), message: v.string() })),
-  warnings: v.optional(v.array(v.looseObject({ code: v.string(), message: v.string() }))),
+  ready: described(v.boolean(), 'Whether the agent is [ready](monitoring.md#readiness).'),
+  reasons: described(
+    v.array(
+      v.looseObject({
+        code: described(v.optional(v.string()), 'The kind of problem.'),
+        message: described(v.string(), 'The problem as text.'),
+      }),
+    ),
+    'Why it is not ready.',
+  ),
+  warnings: described(
+    v.optional(
+      v.array(
+        v.looseObject({
+          code: described(v.string(), 'The kind of problem.'),
+          message: described(v.string(), 'The problem as text.'),
+        }),
+      ),
+    ),
+    'Problems of a ready agent, for which `murmur health` fails.',
+  ),
 })
 
 const metadataEntry = v.looseObject({
-  key: v.string(),
-  version: count,
-  size: count,
-  text: v.optional(v.string()),
-  /** Set instead of `text` if the value is not printable text. */
-  base64: v.optional(v.string()),
+  key: described(v.string(), 'The key of the entry.'),
+  version: described(count, 'The version at which it was set.'),
+  size: described(count, 'The size of the value, in bytes.'),
+  text: described(v.optional(v.string()), 'The value, if it is printable text.'),
+  base64: described(v.optional(v.string()), 'Any other value.'),
 })
 
 const gossipMember = v.looseObject({
   ...locatedNodeFields,
   liveness,
-  gone: v.nullable(v.picklist(['left', 'removed', 'replaced'])),
-  ...incarnationFields,
-  phi: v.nullable(v.number()),
-  version: count,
-  /** The ring record that the member reports having applied, or null without a ring. */
-  ring: v.nullable(v.looseObject({ epoch: count, digest: v.string() })),
-  /**
-   * The member as `GET /v1/status` describes it. Null for a gossip-only member, and absent from
-   * agents before 0.5.0.
-   */
-  status: v.nullish(
-    v.looseObject({ state, dc: v.string(), rack: v.string(), load: v.nullable(v.number()) }),
+  gone: described(
+    v.nullable(v.picklist(['left', 'removed', 'replaced'])),
+    'Set if the member has left, or was removed or replaced.',
   ),
-  /** The member's metadata. */
-  facts: v.array(metadataEntry),
-  self: v.boolean(),
-  tokenCount: v.optional(count),
-  rtt: v.optional(v.nullable(v.number())),
-  /** Set if the member has been irregular: how many ms longer than others it may be silent. */
-  extraTolerance: v.optional(v.number()),
-  /** Set if the member is suspected or has been irregular. Otherwise that of the table applies. */
-  toleratedSilence,
-  /** How many ms ago the agent last heard from the member, if it has. */
-  silence: v.optional(v.number()),
-  /** Set if the agent has marked the member down: what decided that. */
-  downReason: v.optional(v.string()),
-  since: v.optional(timestamp),
-  observers: v.optional(v.array(v.string())),
+  ...incarnationFields,
+  phi,
+  version: described(count, "The highest version of the member's metadata that this agent has."),
+  ring: described(
+    v.nullable(v.looseObject({ epoch: recordEpoch, digest: recordDigest })),
+    'The ring record that the member has applied, or null.',
+  ),
+  status: described(
+    v.nullish(v.looseObject({ state, dc: datacenter, rack, load })),
+    'The member as `GET /v1/status` describes it. Null for a [gossip-only ' +
+      'member](membership.md#in-a-cluster-with-agents).',
+  ),
+  facts: described(v.array(metadataEntry), "The member's metadata."),
+  self: described(v.boolean(), 'Whether this is the responding agent.'),
+  tokenCount: described(v.optional(count), 'The number of tokens that the member announces.'),
+  rtt: described(
+    v.optional(v.nullable(v.number())),
+    'The smoothed round-trip time in ms, if one has been measured.',
+  ),
+  extraTolerance: described(
+    v.optional(v.number()),
+    'For a member that has been irregular: how many ms longer than others it may be silent.',
+  ),
+  toleratedSilence: described(
+    toleratedSilence,
+    'Only for a member that is suspected or has been irregular. For the others, the field ' +
+      'at the top level applies.',
+  ),
+  silence: described(
+    v.optional(v.number()),
+    'How many ms ago the agent last heard from the member, if it has.',
+  ),
+  downReason: described(
+    v.optional(v.string()),
+    'If the agent has marked the member down: what decided that.',
+  ),
+  since: described(v.optional(timestamp), "When the member's state last changed."),
+  observers: described(
+    v.optional(v.array(v.string())),
+    'The host IDs of the nodes that monitor the member. Empty if more than 64 members are up.',
+  ),
 })
 
 const gossip = v.looseObject({
-  members: v.array(gossipMember),
-  cluster: v.optional(v.string()),
-  /** The host ID of the responding agent. */
-  self: v.optional(v.string()),
-  started: v.optional(v.boolean()),
-  /** Hash of the member table, 8 hexadecimal digits. */
-  digest: v.optional(v.string()),
-  health: v.optional(count),
+  members: described(v.array(gossipMember), 'The member table.'),
+  cluster: v.optional(clusterName),
+  self: described(v.optional(v.string()), 'The host ID of the responding agent.'),
+  started: described(v.optional(v.boolean()), 'Whether the agent has started to gossip.'),
+  digest: described(v.optional(v.string()), 'A hash of the member table, as 8 hexadecimal digits.'),
+  health: described(v.optional(count), 'The local health score, from 0 (healthy) to 8.'),
   phiThreshold,
-  /** For a regular member, once its suspicion is confirmed. */
-  toleratedSilence,
-  /** By how many ms the acks of several members are late, or 0 if the cluster is not overloaded. */
-  overload: v.optional(v.number()),
-  differing: v.optional(v.array(v.string())),
-  seeds: v.optional(
-    v.array(
-      v.looseObject({
-        address: v.string(),
-        state: v.string(),
-        /** The number of attempts to join the seed. */
-        tries: v.optional(count),
-        /** Why a seed that responds cannot be joined: `refused` by this node, or `self` if it is this node. */
-        leadsTo: v.optional(v.string()),
-      }),
+  toleratedSilence: described(
+    toleratedSilence,
+    'For a regular member, once its suspicion is confirmed.',
+  ),
+  overload: described(
+    v.optional(v.number()),
+    'The [lateness of acks](detection.md#under-overload) in ms, or 0 if the cluster is not ' +
+      'overloaded.',
+  ),
+  differing: described(
+    v.optional(v.array(v.string())),
+    'The live members that have reported another hash of their table.',
+  ),
+  seeds: described(
+    v.optional(
+      v.array(
+        v.looseObject({
+          address: described(v.string(), 'The address of the seed.'),
+          state: described(
+            v.string(),
+            '`joined`, `trying`, or `foreign` if it belongs to another cluster.',
+          ),
+          tries: described(v.optional(count), 'The number of attempts to join it.'),
+          leadsTo: described(
+            v.optional(v.string()),
+            'Why a seed that responds cannot be joined: this node has `refused` it, or it is this ' +
+              'node (`self`).',
+          ),
+        }),
+      ),
     ),
+    'The seeds of this agent.',
   ),
 })
 
 const service = v.looseObject({
-  /** Unique among the service instances of one agent. */
-  id: v.string(),
-  name: v.string(),
-  /** HOST:PORT. */
-  address: v.string(),
-  tags: v.array(v.string()),
-  /** The instance's key-value metadata. */
-  texts: dictionary(v.string(), v.string()),
-  state: serviceState,
-  /** The latest output of the health check; empty while the service is up. */
-  words: v.string(),
-  /** The name of the node on which the instance runs. */
-  node: v.string(),
-  hostId: v.string(),
-  dc: v.string(),
-  rack: v.string(),
+  id: described(v.string(), 'Unique among the service instances of one agent.'),
+  name: described(v.string(), 'The name of the service.'),
+  address: described(v.string(), "The instance's `HOST:PORT`."),
+  tags: described(v.array(v.string()), "The instance's tags."),
+  texts: described(dictionary(v.string(), v.string()), "The instance's key-value metadata."),
+  state: described(serviceState, 'The health of the instance.'),
+  words: described(
+    v.string(),
+    'The latest output of the health check. Empty while the instance is up.',
+  ),
+  node: described(v.string(), 'The name of the node on which the instance runs.'),
+  hostId,
+  dc: datacenter,
+  rack,
 })
 
-const services = v.looseObject({ services: v.array(service) })
+const services = v.looseObject({
+  services: described(v.array(service), 'The [service instances](services.md).'),
+})
 
 const error = v.looseObject({
-  error: v.looseObject({
-    message: v.string(),
-    next: v.nullish(v.string()),
-    steps,
-    code: v.nullish(v.string()),
-  }),
+  error: described(
+    v.looseObject({
+      message: described(v.string(), 'The error as text for people. Its wording can change.'),
+      next: described(v.nullish(v.string()), ADVICE),
+      steps,
+      code: described(
+        v.nullish(v.string()),
+        'The kind of error. It does not change between versions.',
+      ),
+    }),
+    'Why the request failed.',
+  ),
 })
 
 const stopping = v.looseObject({
-  safe: v.boolean(),
-  node: v.string(),
+  safe: described(v.boolean(), 'Whether it is safe to stop the node.'),
+  node: nodeName,
   reasons,
-  // The locks that clients hold through this agent. Absent from older agents.
-  locks: v.optional(v.looseObject({ count, names: v.array(v.string()) })),
+  locks: described(
+    v.optional(
+      v.looseObject({
+        count: described(count, 'Their number.'),
+        names: described(v.array(v.string()), 'Up to ten of their names.'),
+      }),
+    ),
+    'The locks that a stop would release.',
+  ),
 })
 
 /**
@@ -373,44 +585,58 @@ const stopping = v.looseObject({
  * unavailable.
  */
 const stopped = v.looseObject({
-  stopping: v.optional(v.picklist(['leave', 'drain'])),
-  /** The name of the node that stops. Absent from older agents. */
-  node: v.optional(v.string()),
+  stopping: described(v.optional(v.picklist(['leave', 'drain'])), 'How the agent stops.'),
+  node: v.optional(nodeName),
   reasons: v.optional(reasons, []),
 })
 
 const keyspaceRepair = v.looseObject({
-  keyspace: v.string(),
-  /** The time up to which repair has found the replicas equal, or null if it never has. */
-  provedTo: v.nullable(timestamp),
-  /** The number of tombstones. */
-  marks: count,
-  waitsFor: v.array(v.string()),
+  keyspace: keyspaceName,
+  provedTo: described(
+    v.nullable(timestamp),
+    'All replicas have every write before this time. Null until the first full repair.',
+  ),
+  marks: described(count, 'Tombstones, summed over all replicas.'),
+  waitsFor: described(v.array(v.string()), 'The nodes that block repair.'),
 })
 
-/**
- * A node that has missed `rows` rows. `more` is set if it also missed rows that were not counted.
- */
-const laggingNode = v.looseObject({ ...identityFields, liveness, rows: count, more: v.boolean() })
+const laggingNode = v.looseObject({
+  ...identityFields,
+  liveness,
+  rows: described(count, 'The [hints](repair.md#hinted-handoff) that are stored for the node.'),
+  more: described(v.boolean(), 'Whether the node also missed writes for which there is no hint.'),
+})
 
 const repair = v.looseObject({
-  keyspaces: v.array(keyspaceRepair),
-  behind: v.array(laggingNode),
-  /** The replicas that are down and not in `behind`. Absent up to version 0.4.0. */
-  unknown: v.optional(v.array(v.string())),
-  /**
-   * Present if the stores are external, so that their tombstones are not counted. `withoutRepair`
-   * names the nodes whose store takes no part in repair. Whether those missed writes is unknown.
-   */
-  externalStores: v.optional(v.looseObject({ withoutRepair: v.array(v.string()) })),
+  keyspaces: described(
+    v.array(keyspaceRepair),
+    'How far [repair](repair.md) has come in each keyspace.',
+  ),
+  behind: described(v.array(laggingNode), 'The nodes that may lack writes.'),
+  unknown: described(
+    v.optional(v.array(v.string())),
+    'The names of replicas that are down but not in `behind`. They too may have missed writes.',
+  ),
+  externalStores: described(
+    v.optional(
+      v.looseObject({
+        withoutRepair: described(
+          v.array(v.string()),
+          'The nodes whose store takes no part in repair. Whether those missed writes is unknown.',
+        ),
+      }),
+    ),
+    'Present if the stores are external, so that their tombstones are not counted.',
+  ),
 })
 
-/** The nodes that accepted the repair request (`told`), and those that did not respond. */
 const repairStarted = v.looseObject({
-  told: v.array(v.string()),
-  silent: v.array(v.string()),
-  /** The nodes whose external store takes no part in repair, if any. They are in neither list. */
-  withoutRepair: v.optional(v.array(v.string())),
+  told: described(v.array(v.string()), 'The nodes that received the request.'),
+  silent: described(v.array(v.string()), 'The nodes that could not be reached.'),
+  withoutRepair: described(
+    v.optional(v.array(v.string())),
+    'The nodes whose external store takes no part in repair, if any. They are in neither list.',
+  ),
 })
 
 export const responseSchemas = {

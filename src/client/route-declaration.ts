@@ -32,8 +32,12 @@ type Body = Schema | MediaBody
 export interface RouteDeclaration {
   /** The OpenAPI `operationId`. It is frozen, and `Client` has a method or an alias of this name. */
   readonly name: string
-  /** What the route does, for the OpenAPI description. */
+  /** What the route does, for the OpenAPI description and docs/api.md. */
   readonly summary: string
+  /** What a client needs to know beyond the summary and the schemas, in Markdown. */
+  readonly description?: string
+  /** The `murmur` commands that call the route. */
+  readonly commands?: readonly string[]
   /**
    * The required role; see `getRequiredRole` for the default. `anyone` needs no token, and is for
    * routes that reveal nothing sensitive.

@@ -5,67 +5,86 @@
  */
 import * as v from 'valibot'
 import { responseSchemas } from './response-schemas.js'
+import { hostId, keyspaceName, nodeName, rowKey } from './common-fields.js'
+import { described } from './described.js'
 
 const rowFields = {
-  keyspace: v.string(),
-  key: v.string(),
-  /** The consistency level. */
-  level: v.string(),
-  /**
-   * The latest timestamp that the agent has observed. A write that passes it as `seen` is ordered
-   * after it.
-   */
-  seen: v.nullable(v.string()),
+  keyspace: keyspaceName,
+  key: rowKey,
+  level: described(v.string(), 'The consistency level.'),
+  seen: described(
+    v.nullable(v.string()),
+    'The latest timestamp that the agent has observed. A write that passes it as `seen` is ' +
+      'ordered after it.',
+  ),
 }
 
 const versionFields = {
-  found: v.boolean(),
-  value: v.nullable(v.string()),
-  encoding: v.picklist(['utf8', 'base64']),
-  /** The write timestamp, or null if the row has never existed. */
-  stamp: v.nullable(v.string()),
-  /** The lock that protects the row and its fencing token, as NAME:TOKEN. */
-  fence: v.optional(v.string()),
+  found: described(v.boolean(), 'Whether the row has a value.'),
+  value: described(v.nullable(v.string()), 'The value, or null.'),
+  encoding: described(v.picklist(['utf8', 'base64']), '`base64` if the value is not UTF-8.'),
+  stamp: described(
+    v.nullable(v.string()),
+    'The timestamp of the last write. A deleted row has one too.',
+  ),
+  fence: described(
+    v.optional(v.string()),
+    'The lock that protects the row, and its fencing token, as `NAME:TOKEN`.',
+  ),
 }
 
 const row = v.looseObject({ ...rowFields, ...versionFields })
 
 const replicas = v.looseObject({
-  keyspace: v.string(),
-  key: v.string(),
-  replicas: v.array(
-    v.looseObject({
-      hostId: v.string(),
-      name: v.string(),
-      /** Why the replica's version is unknown, or null if it is known. */
-      why: v.nullable(v.string()),
-      /** Whether no responding replica has a newer version. */
-      newest: v.boolean(),
-      ...versionFields,
-    }),
+  keyspace: keyspaceName,
+  key: rowKey,
+  replicas: described(
+    v.array(
+      v.looseObject({
+        hostId,
+        name: nodeName,
+        why: described(
+          v.nullable(v.string()),
+          "Why the replica's version is unknown, or null if it is known.",
+        ),
+        newest: described(v.boolean(), 'Whether no responding replica has a newer version.'),
+        ...versionFields,
+      }),
+    ),
+    'The version at each replica.',
   ),
 })
 
 const written = v.looseObject({
   ...rowFields,
-  stamp: v.string(),
-  /** The replicas that were down or rejected the write. */
-  missed: v.array(v.string()),
+  stamp: described(v.string(), 'The timestamp of the write.'),
+  missed: described(
+    v.array(v.string()),
+    'The replicas that were down or had rejected the write when the level was met. A ' +
+      'replica that fails later is not named, but gets a [hint](repair.md#hinted-handoff) ' +
+      'too.',
+  ),
 })
 
 const batch = v.looseObject({
-  results: v.array(v.union([row, written, responseSchemas.error])),
-  /** The current time of the clock that timestamps writes. Absent from older agents. */
-  seen: v.optional(v.string()),
+  results: described(
+    v.array(v.union([row, written, responseSchemas.error])),
+    'The result for each row, in request order.',
+  ),
+  seen: described(v.optional(v.string()), 'The current time of the clock that timestamps writes.'),
 })
 
 const failedWrite = v.looseObject({
   ...responseSchemas.error.entries,
-  /** The HTTP status that the write would have had alone. */
-  status: v.number(),
+  status: described(v.number(), 'The HTTP status that the write would have had alone.'),
 })
 
-const writes = v.looseObject({ results: v.array(v.union([written, failedWrite])) })
+const writes = v.looseObject({
+  results: described(
+    v.array(v.union([written, failedWrite])),
+    'What each `PUT` or `DELETE` would have returned alone, in request order.',
+  ),
+})
 
 export type ReplicasResponse = v.InferOutput<typeof replicas>
 

@@ -5,25 +5,33 @@
  */
 import * as v from 'valibot'
 import { dictionary } from './common-schemas.js'
+import { clusterName, keyspaceName, memberCount } from './common-fields.js'
+import { described } from './described.js'
 
 const header = v.looseObject({
-  snapshot: v.literal(1),
-  cluster: v.string(),
-  /** ISO 8601. */
-  at: v.string(),
-  epoch: v.number(),
-  members: v.number(),
-  /** The nodes that were down, whose rows were read from other replicas. */
-  away: v.array(v.string()),
-  /**
-   * Keyspaces that may be missing rows, because too few replicas were available. Absent from older
-   * files.
-   */
-  short: v.optional(v.array(v.string()), []),
-  keyspaces: v.array(
-    v.looseObject({ name: v.string(), replication: dictionary(v.string(), v.string()) }),
+  snapshot: described(v.literal(1), 'The version of the format. This is the first line.'),
+  cluster: clusterName,
+  at: described(v.string(), 'When the snapshot was taken.'),
+  epoch: described(v.number(), 'The epoch of the ring at that time.'),
+  members: memberCount,
+  away: described(
+    v.array(v.string()),
+    'The nodes that were down, whose rows were read from other replicas.',
   ),
-  config: v.record(v.string(), v.string()),
+  short: described(
+    v.optional(v.array(v.string()), []),
+    'Keyspaces that may lack rows, because too few replicas were available.',
+  ),
+  keyspaces: described(
+    v.array(
+      v.looseObject({
+        name: keyspaceName,
+        replication: described(dictionary(v.string(), v.string()), 'The replication factors.'),
+      }),
+    ),
+    'The keyspaces of the snapshot.',
+  ),
+  config: described(v.record(v.string(), v.string()), 'The cluster settings.'),
 })
 
 /**
@@ -31,20 +39,33 @@ const header = v.looseObject({
  * reject any additional field.
  */
 const trailer = v.union([
-  v.strictObject({ rows: v.number() }),
-  v.strictObject({ error: v.string() }),
+  v.strictObject({
+    rows: described(v.number(), 'The number of rows. This line follows the last row.'),
+  }),
+  v.strictObject({
+    error: described(v.string(), 'Why the snapshot has failed. This line ends the stream.'),
+  }),
 ])
 
 /**
  * Further incomplete keyspaces, discovered through corrupt rows. This line follows the trailer,
  * where released CLIs stop reading.
  */
-const incompleteKeyspaces = v.looseObject({ short: v.array(v.string()) })
+const incompleteKeyspaces = v.looseObject({
+  short: described(
+    v.array(v.string()),
+    'The keyspaces of rows that turned out to be unreadable. This line follows the count, ' +
+      'if you pass `short`.',
+  ),
+})
 
-const row = v.union([
-  v.strictTuple([v.string(), v.string(), v.string()]),
-  v.strictTuple([v.string(), v.string(), v.string(), v.literal('base64')]),
-])
+const row = described(
+  v.union([
+    v.strictTuple([v.string(), v.string(), v.string()]),
+    v.strictTuple([v.string(), v.string(), v.string(), v.literal('base64')]),
+  ]),
+  'A row: its keyspace, key and value, and `base64` if the value is binary.',
+)
 
 export const snapshotLines = {
   header,

@@ -6,8 +6,6 @@ import { describe, expect, test } from '@jest/globals'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { EVENT_DEFINITIONS } from '../../src/agent/events/events.js'
-import { routes } from '../../src/client/routes.js'
 import { addSimulations } from '../../simulations/laboratory/commands.js'
 import { FOREIGN_COMMANDS } from '../../src/cli/foreign-equivalents.js'
 import { runCli } from '../../src/cli/run.js'
@@ -230,24 +228,10 @@ test('docs/session.svg shows the ring before, during and after a join', () => {
   }
 })
 
-test('docs/api.md lists exactly the events that an agent emits', () => {
-  const [, section = ''] = /^## events\n([^]*?)^## /m.exec(read('docs/api.md')) ?? []
-  const firstCells = section.match(/^\| `[^|]*/gm) ?? []
-  const listed = firstCells.flatMap((cell) => cell.match(/[\w-]+\.[\w-]+/g) ?? [])
-  expect(listed.sort()).toEqual(Object.keys(EVENT_DEFINITIONS).sort())
-})
-
 test('docs/SUMMARY.md lists every page of the manual', () => {
   const summary = read('docs/SUMMARY.md')
   const names = readdirSync(join(root, 'docs')).filter((name) => name.endsWith('.md'))
   expect(names.filter((name) => !summary.includes(`](${name})`))).toEqual(['SUMMARY.md'])
-})
-
-test('docs/api.md lists exactly the routes that an agent serves', () => {
-  const paths = Object.keys(routes).map((route) => route.replace(/^\w+ /, '').replace(/:\w+/g, '*'))
-  const rows = read('docs/api.md').matchAll(/^\| `[A-Z`, ]*(\/[^`?]*)`/gm)
-  const listed = [...rows].map(([, path = '']) => path.replace(/[A-Z]+/g, '*'))
-  expect([...new Set(listed)].sort()).toEqual([...new Set(paths)].sort())
 })
 
 test('docs/runbook.md has the commands that agents advise for nodes that are down, in order', () => {

@@ -17,6 +17,10 @@ const SCHEMA_CONVERSION = {
   target: 'draft-2020-12',
   errorMode: 'ignore',
   overrideRef: ({ referenceId }) => schemaRef(referenceId),
+  overrideAction: ({ valibotAction, jsonSchema }) =>
+    valibotAction.type === 'description'
+      ? { ...jsonSchema, description: replaceLinks(jsonSchema.description ?? '') }
+      : undefined,
 } satisfies ConversionConfig
 
 const definitions = Object.fromEntries(
@@ -53,7 +57,7 @@ const API_DESCRIPTION =
 function describeOperation(
   path: string,
   requiredRole: string,
-  { name, summary, query = {}, body, responses }: RouteDeclaration,
+  { name, summary, description, query = {}, body, responses }: RouteDeclaration,
 ) {
   const security = requiredRole === 'anyone' ? [] : [{}, { token: [requiredRole] }]
   const pathParameters = [...path.matchAll(/:(\w+)/g)].map(([, key]) => ({
@@ -69,6 +73,7 @@ function describeOperation(
   return {
     operationId: name,
     summary: `${summary}.`,
+    ...(description && { description: replaceLinks(description) }),
     security,
     ...(parameters.length > 0 && { parameters }),
     ...(body && { requestBody: { content: describeContent([body]) } }),
@@ -122,6 +127,11 @@ function toSchemaOrRef(shape: Schema) {
   delete schema.$schema
   delete schema.$defs
   return schema
+}
+
+/** Agents do not serve the manual, so a link to one of its pages becomes the page's path. */
+function replaceLinks(markdown: string): string {
+  return markdown.replaceAll(/\[([^\]]+)\]\(([^)]+)\)/g, '$1 (docs/$2)')
 }
 
 function schemaRef(name: string): string {

@@ -1,7 +1,7 @@
 /**
  * The definition of every agent event: its log level, and the details that it carries to logs,
- * streams and applications. Event names and detail fields are public and never change. docs/api.md
- * explains what each event means.
+ * streams and applications. Event names and detail fields are public and never change.
+ * event-descriptions.ts says what each event means.
  */
 import { formatRejection, toApiStep, type AdvisedRejection } from '../../base/advice.js'
 import type { LockEvent } from '../../cluster/locks/lock-event.js'

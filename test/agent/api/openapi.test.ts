@@ -129,6 +129,24 @@ test('/v1/openapi.json is a valid OpenAPI document', async () => {
   expect(await new Validator().validate(rawDocument)).toEqual({ valid: true })
 })
 
+/** Returns the fields and query parameters of a document that have no description. */
+function findUndescribed(value: unknown, pointer = ''): readonly string[] {
+  const isDescribed = v.is(
+    v.union([v.object({ description: v.string() }), v.object({ in: v.literal('path') })]),
+    value,
+  )
+  const needsDescription = /\/(properties|parameters)\/[^/]+$/.test(pointer)
+  return [
+    ...(needsDescription && !isDescribed ? [pointer] : []),
+    ...toKeyedEntries(value).flatMap(([name, each]) => findUndescribed(each, `${pointer}/${name}`)),
+  ]
+}
+
+test('/v1/openapi.json describes every field and query parameter, without links to the manual', () => {
+  expect(findUndescribed(rawDocument)).toEqual([])
+  expect(JSON.stringify(rawDocument).match(/\]\([\w-]+\.md/g)).toBeNull()
+})
+
 /**
  * Returns the paths of all values of the old document that are missing or changed in the new one.
  * Prose is ignored.
