@@ -110,7 +110,8 @@ const plugin = {
       "NewExpression[callee.name='AbortController']": SCOPE_MESSAGE,
     }),
     'commands-as-values': createRule({
-      'Literal[value=/`murmur /]': COMMAND_MESSAGE,
+      // The runbook section of a finding is Markdown for the manual, which no output formats.
+      "Literal[value=/`murmur /]:not(Property[key.name='runbook'] Literal)": COMMAND_MESSAGE,
       'TemplateElement[value.cooked=/`murmur /]': COMMAND_MESSAGE,
     }),
     'settings-as-values': createRule({

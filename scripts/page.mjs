@@ -117,7 +117,7 @@ export function renderRunbook() {
     )
     .replace(/<a href="([^#"]+)(#[^"]*)?">(.*?)<\/a>/gs, (_, file, anchor = '', words) =>
       RUNBOOK_PAGES.includes(file)
-        ? `<a href="${anchor || '#'}">${words}</a>`
+        ? `<a href="${anchor === '' ? '#' : anchor}">${words}</a>`
         : `<a class="unserved">${words}</a> (<code>${posix.join('docs', file)}${anchor}</code>)`,
     )
 }

@@ -104,7 +104,7 @@ const node = v.looseObject({
   ),
   ownsEffective: described(
     v.nullish(v.number()),
-    'Its effective share, which `murmur nodetool status` shows. Null if the keyspaces ' +
+    'Its effective share, which `nodetool status` shows. Null if the keyspaces ' +
       'differ in replication, and absent without keyspaces.',
   ),
   ownership: described(
@@ -424,7 +424,7 @@ const readiness = v.looseObject({
         }),
       ),
     ),
-    'Problems of a ready agent, for which `murmur health` fails.',
+    'Problems of a ready agent, for which the command `health` fails.',
   ),
 })
 
